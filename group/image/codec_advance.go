@@ -66,7 +66,7 @@ func appendAdvance(dst []byte, a *Advance) []byte {
 		dst = codec.AppendVarint(dst, p.Offset)
 		dst = codec.AppendVarint(dst, int64(p.LeaderEpoch))
 	}
-	return dst
+	return codec.AppendVarint(dst, a.Seen)
 }
 
 func readAdvance(r *reader) Advance {
@@ -74,6 +74,7 @@ func readAdvance(r *reader) Advance {
 		First:    r.flag(),
 		Origin:   keyrange.Position{Offset: r.Varint(), LeaderEpoch: r.Int32()},
 		Evidence: keyrange.Position{Offset: r.Varint(), LeaderEpoch: r.Int32()},
+		Seen:     r.Varint(),
 	}
 }
 

@@ -1,138 +1,154 @@
 package coordinator
 
 import (
+	"context"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// CommittedOffset is a group's offset of a partition.
-type CommittedOffset struct {
-	Group     string
-	Topic     string
-	ID        image.TopicID
-	Partition int32
-	Offset    int64 // -1: the group has none
-	Epoch     int32
-	// Origin is the offset that a client has committed, -1 if none has; it differs from Offset where this leader has advanced that.
-	Origin int64
+// AdvanceRounds is the number of the cursor loop's rounds from one [Advancer.Round] to the next.
+const AdvanceRounds = 5
+
+// Advancer lets the lag of groups that read views reach 0 (ADR 18). A consumer commits the offset after its last record, and the records
+// of other virtual partitions follow it. The leader advances such offsets up to the next record of their own, or to the end of the log.
+type Advancer struct {
+	Views func() *view.Image
+	// Read calls a function with the replicated state, and waits for it.
+	Read func(func(*image.State))
+	// Ready reports whether this node leads and every daemon knows reversible records. Propose replicates them without waiting.
+	Ready   func() bool
+	Propose func([]*image.OffsetRest)
+	// ReadsCommitted is true only if a group is known to skip the aborted records of a view. MayCompact is false only if a topic is known
+	// not to be compacted. Neither blocks.
+	ReadsCommitted func(group, view string) bool
+	MayCompact     func(fetch.Log) bool
+	// LeaderEpoch returns the newest leader epoch of a log that is known, -1 if none is. It does not block.
+	LeaderEpoch func(fetch.Log) int32
+	Now         func() time.Time
+	// LookUp is [cursor.Loop.LookUp].
+	LookUp func(context.Context, []cursor.Query) []cursor.Result
+
+	commits map[groupPartition]int64 // the clients' offsets in the round before
 }
 
-// advances remembers, by group, the offsets that this leader has advanced. After an election they count as the clients' own.
-type advances map[string]map[topicPartition]advance
-
-type topicPartition struct {
-	topic     string
+// groupPartition names a virtual partition of a group. A view gets a new id when it is updated, since its partitions then have other records.
+type groupPartition struct {
+	group     string
+	view      image.TopicID
 	partition int32
 }
 
-// advance records that a client has committed origin, and that the offset was advanced to limit at most.
-type advance struct {
-	id            image.TopicID
-	origin, limit int64
+type groupOffset struct {
+	groupPartition
+	viewOffset
 }
 
-func (a advance) covers(id image.TopicID, offset int64) bool {
-	return a.id == id && a.origin < offset && offset <= a.limit
-}
-
-func (a *advances) put(group string, tp topicPartition, v advance) {
-	if *a == nil {
-		*a = make(advances)
+// offsetIn returns the offset of a partition; noOffset if there is none.
+func offsetIn(offsets *image.Offsets, partition int32) viewOffset {
+	o, ok := offsets.Get(partition)
+	if !ok {
+		return viewOffset{stored: noOffset}
 	}
-	if (*a)[group] == nil {
-		(*a)[group] = make(map[topicPartition]advance)
-	}
-	(*a)[group][tp] = v
+	return viewOffset{stored: keyrange.Position{Offset: o.Offset, LeaderEpoch: o.Epoch}, advance: offsets.Advance(o)}
 }
 
-// OffsetsOf returns the offsets of topics in all but range groups; none on a follower. A group whose members are, or were, assigned the
-// whole topic is also listed for the partitions of which it has no offset.
-func (l *Loop) OffsetsOf(topics []Topic) (all []CommittedOffset) {
-	_ = l.call(func(time.Time) { all = l.core.OffsetsOf(topics) })
-	return all
-}
-
-// OffsetsOf is [Loop.OffsetsOf]. It forgets the advances of other offsets.
-func (c *Core) OffsetsOf(topics []Topic) (all []CommittedOffset) {
-	if !c.leading {
-		return nil
-	}
-	before := c.advanced
-	c.advanced = nil
-	for _, im := range c.m.Image().Groups() {
-		for _, t := range topics {
-			offsets := im.PlainOffsets(t.Name, t.ID)
+// offsetsOfViews lists the offsets of views in all but range groups. A group whose members are, or were, assigned the whole view is also
+// listed for the partitions of which it has no offset.
+func offsetsOfViews(st *image.State, views *view.Image) (all []groupOffset) {
+	for _, im := range st.Groups() {
+		for i := range views.Views {
+			v := &views.Views[i]
+			offsets := im.PlainOffsets(v.Name, v.ID)
 			if offsets == nil {
 				continue
 			}
-			whole := im.WholeTopics().Has(t.Name)
-			for partition := range t.Partitions {
-				o, ok := offsets.Get(partition)
-				if !ok && !whole {
-					continue
+			whole := im.WholeTopics().Has(v.Name)
+			for partition := range v.Size() {
+				if o := offsetIn(offsets, partition); o.stored.Offset >= 0 || whole && o.stored == noOffset {
+					all = append(all, groupOffset{groupPartition{im.Name, v.ID, partition}, o})
 				}
-				if !ok {
-					o.Offset, o.Epoch = -1, -1
-				}
-				out, tp := CommittedOffset{im.Name, t.Name, t.ID, partition, o.Offset, o.Epoch, o.Offset}, topicPartition{t.Name, partition}
-				if a := before[im.Name][tp]; a.covers(t.ID, o.Offset) {
-					out.Origin = a.origin
-					c.advanced.put(im.Name, tp, a)
-				}
-				all = append(all, out)
 			}
 		}
 	}
 	return all
 }
 
-// Advance proposes to move committed offsets; see [image.OffsetRest]. It does not wait for the result.
+// Round is a [cursor.Client]. Offsets that a client has changed since the round before are left to that client.
+func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Result)) {
+	views, before := a.Views(), a.commits
+	var all, idle []groupOffset
+	if len(views.Views) > 0 && a.Ready() {
+		a.Read(func(st *image.State) { all = offsetsOfViews(st, views) })
+	}
+	a.commits = make(map[groupPartition]int64, len(all))
+	var v *view.View
+	committed, now := false, a.Now()
+	for i, o := range all {
+		if i == 0 || o.group != all[i-1].group || o.view != v.ID {
+			v = views.WithID(o.view)
+			committed = a.ReadsCommitted(o.group, v.Name)
+		}
+		a.commits[o.groupPartition] = o.commit().Offset
+		if offset, seen := before[o.groupPartition]; o.advance == nil && (!seen || offset != o.stored.Offset) {
+			continue
+		}
+		b := v.Bucket(o.partition)
+		q := o.query(b.Log, a.LeaderEpoch(b.Log), now)
+		q.Committed = committed
+		q.Cursors = []fetch.Cursor{{Selector: b.Selector(), From: o.stored.Offset}}
+		idle = append(idle, o)
+		queries = append(queries, q)
+	}
+	return queries, func(indexes []int, results []cursor.Result) {
+		offsets := make([]groupOffset, len(indexes))
+		for i, index := range indexes {
+			offsets[i] = idle[index]
+		}
+		a.propose(views, offsets, results, viewOffset.move)
+	}
+}
+
+// decision returns the change of an offset, without its partition; false: there is none.
+type decision func(viewOffset, *cursor.Result) (image.RestedPartition, bool)
+
+// propose decides on offsets by their results, and proposes one record for each group and view with a change.
+func (a *Advancer) propose(views *view.Image, offsets []groupOffset, results []cursor.Result, decide decision) {
+	var records []*image.OffsetRest
+	topics := make(map[groupPartition]*image.RestedTopic)
+	for i, o := range offsets {
+		if results[i].Code != 0 {
+			continue
+		}
+		m, moved := decide(o.viewOffset, &results[i])
+		if !moved {
+			continue
+		}
+		k := groupPartition{group: o.group, view: o.view}
+		if topics[k] == nil {
+			r := &image.OffsetRest{Group: o.group, Set: true, Reversible: true}
+			r.Topics = []image.RestedTopic{{Name: views.WithID(o.view).Name, ID: o.view}}
+			topics[k] = &r.Topics[0]
+			records = append(records, r)
+		}
+		m.Partition = o.partition
+		topics[k].Partitions = append(topics[k].Partitions, m)
+	}
+	if len(records) > 0 && a.Ready() {
+		a.Propose(records)
+	}
+}
+
+// Advance is the [Advancer.Propose] of a loop.
 func (l *Loop) Advance(records []*image.OffsetRest) {
-	l.do(func(now time.Time) { l.core.Advance(now, records) })
-}
-
-// Advance is [Loop.Advance].
-func (c *Core) Advance(now time.Time, records []*image.OffsetRest) {
-	if !c.leading {
-		return
-	}
-	for _, r := range records {
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				tp := topicPartition{t.Name, p.Partition}
-				a := c.advanced[r.Group][tp]
-				if !a.covers(t.ID, p.From) {
-					a = advance{id: t.ID, origin: p.From}
-				}
-				a.limit = max(a.limit, p.To)
-				c.advanced.put(r.Group, tp, a)
-			}
+	l.do(func(now time.Time) {
+		if l.core.leading {
+			l.core.effects(now, l.core.m.Step(now, event.Rest{Records: records}))
 		}
-	}
-	c.effects(now, c.m.Step(now, event.Rest{Records: records}))
-}
-
-// keepAdvanced replaces an offset that a client commits again by the one to which it was advanced. Flink and aiokafka repeat their last
-// commit at every interval, and the lag would never stay at 0.
-func (c *Core) keepAdvanced(commit *event.Commit) {
-	advanced := c.advanced[commit.Group]
-	if len(advanced) == 0 {
-		return
-	}
-	for i := range commit.Topics {
-		t := &commit.Topics[i]
-		offsets := c.m.Image().Group(commit.Group).PlainOffsets(t.Name, t.ID)
-		for j := 0; offsets != nil && j < len(t.Partitions); j++ {
-			p := &t.Partitions[j]
-			tp := topicPartition{t.Name, p.Partition}
-			stored, ok := offsets.Get(p.Partition)
-			if a := advanced[tp]; a.origin != p.Offset {
-				delete(advanced, tp)
-			} else if ok && a.covers(t.ID, stored.Offset) {
-				p.Offset, p.LeaderEpoch = stored.Offset, stored.Epoch
-			}
-		}
-	}
+	})
 }

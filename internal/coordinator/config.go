@@ -40,6 +40,8 @@ type Config struct {
 	Lanes LaneSource
 	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
 	Adopter Adopter
+	// Advancer verifies the advanced offsets of views for OffsetFetch; nil: there are no views.
+	Advancer *Advancer
 
 	// Fatal ends the process: a committed record cannot be understood, and going on would make this node disagree with the
 	// others. It must not return. Default: panic.

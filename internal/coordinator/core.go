@@ -38,7 +38,6 @@ type Core struct {
 	verifying       []heldRead     // reads that the verification in flight covers
 	verifyingLeader bool           // a verification of leadership is in flight
 	seenTopics      map[string]seenTopic
-	advanced        advances
 
 	out     Output
 	arena   []byte // the commands of out.Proposals
@@ -99,9 +98,6 @@ func (c *Core) Serve(now time.Time, r *Request) {
 		c.waiting.take(id)
 		c.reply(r, r.Answer(nil), image.None, outcomeServed)
 		return
-	}
-	if commit, ok := ev.(*event.Commit); ok && len(c.advanced) > 0 {
-		c.keepAdvanced(commit)
 	}
 	c.addLogEnds(ev)
 	c.effects(now, c.m.Step(now, ev))
@@ -173,7 +169,7 @@ func (c *Core) Lead(now time.Time, term uint64) {
 
 // Resign ends leadership, and fails all waiting requests.
 func (c *Core) Resign(now time.Time) {
-	c.leading, c.advanced = false, nil
+	c.leading = false
 	clear(c.seenTopics)
 	c.declining = outcomeUnknown
 	c.effects(now, c.m.Resign())

@@ -15,8 +15,8 @@ import (
 )
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while it queries
-// Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, or for the offsets that a new
-// group adopts.
+// Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, for the offsets that a new
+// group adopts, or to verify advanced offsets.
 func (l *Loop) Serve(c Call) {
 	if l.serveGate(c) {
 		return
@@ -52,6 +52,9 @@ func (l *Loop) Serve(c Call) {
 	}
 	if !l.admit(r, c.Msg) {
 		return
+	}
+	if r.Key == int16(kmsg.OffsetFetch) {
+		l.verifyAdvances(r, image.Client{ID: c.ClientID, Host: c.Host})
 	}
 	if commit, ok := req.(*protocol.TxnOffsetCommit); ok && !commit.Empty() {
 		l.serveTxnCommit(r, commit)

@@ -190,7 +190,6 @@ func (p *process) start(ctx context.Context) error {
 	if p.cfg.clustered() {
 		p.workers.Go(p.watchSilent)
 	}
-	p.workers.Go(p.advanceOffsets)
 	p.workers.Go(func() { p.lag.Run(p.ctx) })
 	p.followRangeGroups()
 	p.workers.Go(p.keepSummaries)

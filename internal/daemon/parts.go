@@ -33,6 +33,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
 	groups.Streams.Layout = p.viewLayout
 	bridge := p.newBridge(registry)
+	advancer := p.newAdvancer()
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
 		Adopter: bridge,
@@ -44,6 +45,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
 		Fatal:   p.die,
 
+		Advancer:           advancer,
 		Transactions:       p.txns,
 		TransactionVersion: p.transactionVersion,
 		Gated:              func() bool { return p.allSupport(featureGate) },
@@ -51,6 +53,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		StreamsConfig:      p.directory.StreamsConfig,
 	})
 	p.loop.Store(loop)
+	p.cursors.Add(advancer.Round, coordinator.AdvanceRounds)
 	p.migration.mirror = bridge.Mirror(loop)
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {

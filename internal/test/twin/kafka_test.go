@@ -147,16 +147,22 @@ func (d *realDaemons) commit(c client, group string, offsets map[int32]position)
 	})
 }
 
-func (d *realDaemons) committed(c client, group string) map[int32]position {
+func (d *realDaemons) committed(c client, group string, partitions []int32) map[int32]position {
+	req := &kmsg.OffsetFetchRequest{Version: 7, Group: group}
+	if partitions != nil {
+		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: c.view, Partitions: partitions}}
+	}
 	offsets := map[int32]position{}
 	await(d.t, "fetch the committed offsets", func() error {
-		resp, err := ask[*kmsg.OffsetFetchResponse](d.wire, d.bootstrap(c), &kmsg.OffsetFetchRequest{Version: 7, Group: group})
+		resp, err := ask[*kmsg.OffsetFetchResponse](d.wire, d.bootstrap(c), req)
 		if err != nil {
 			return err
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				offsets[p.Partition] = position{p.Offset, p.LeaderEpoch}
+				if p.Offset >= 0 {
+					offsets[p.Partition] = position{p.Offset, p.LeaderEpoch}
+				}
 			}
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)

@@ -2,12 +2,9 @@ package twin
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,16 +14,19 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	cursors "github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/view"
-	"github.com/coordinatord/coordinatord/internal/view/advance"
 )
 
-// modelDaemons wires the daemon's packages cache, summary, advance and view as internal/daemon and the gateway do. Shared memory stands for
-// the Raft log, and daemon 0 for its leader.
+// modelDaemons wires the daemon's packages cache, watch, cursor, summary and view as internal/daemon and the gateway do. Shared memory stands
+// for the Raft log, and daemon 0 for its leader.
 type modelDaemons struct {
 	t       *testing.T
 	kafka   *modelCluster
@@ -37,7 +37,8 @@ type modelDaemons struct {
 	mu        sync.Mutex
 	views     *view.Image
 	summaries *summary.Image
-	offsets   map[groupPartition]advance.Stored
+
+	groups modelGroups
 }
 
 type modelConfig struct {
@@ -48,19 +49,17 @@ type modelConfig struct {
 	followers   bool  // the daemons read from followers
 }
 
-type groupPartition struct {
-	group     string
-	partition int32
-}
-
 // modelDaemon is the memory of one process.
 type modelDaemon struct {
 	*cache.Cache
-	source  *modelSource
-	spill   *cache.Spill
-	ctx     context.Context
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	source   *modelSource
+	watch    *watch.Watch
+	cursors  *cursors.Loop
+	advancer *coordinator.Advancer // of daemon 0
+	spill    *cache.Spill
+	ctx      context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
 }
 
 func startModelDaemons(t *testing.T, kafka *modelCluster, cfg modelConfig, total *tally) *modelDaemons {
@@ -68,7 +67,8 @@ func startModelDaemons(t *testing.T, kafka *modelCluster, cfg modelConfig, total
 	strict := v
 	strict.Name, strict.ID, strict.FailOnDataLoss = strictView, [16]byte{2}, true
 	d := &modelDaemons{
-		t: t, kafka: kafka, cfg: cfg, views: new(view.Image).With(v).With(strict), summaries: new(summary.Image), offsets: map[groupPartition]advance.Stored{},
+		t: t, kafka: kafka, cfg: cfg, views: new(view.Image).With(v).With(strict), summaries: new(summary.Image),
+		groups: modelGroups{state: image.New(nil)},
 	}
 	t.Cleanup(func() { d.checkStopped(total) })
 	for i := range d.nodes {
@@ -107,7 +107,10 @@ func (d *modelDaemons) start(daemon int) {
 		defer d.mu.Unlock()
 		return d.summaries
 	}
+	n.watch = watch.New(n.source)
+	cfg.Watch = n.watch
 	n.Cache = cache.New(cfg)
+	n.cursors = cursors.New(cursors.Config{Watch: n.watch, Next: n.Next, MayCompact: n.source.MayCompact, Peers: d.searchPeers})
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	d.nodes[daemon].Store(n)
 	n.running.Go(func() {
@@ -124,13 +127,7 @@ func (d *modelDaemons) start(daemon int) {
 		}
 	})
 	if daemon == 0 {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		for k, o := range d.offsets { // only the leader's memory tells advanced offsets from those of clients
-			o.Origin = o.Offset
-			d.offsets[k] = o
-		}
-		n.running.Go(func() { d.advancer(n).Run(n.ctx) })
+		d.lead(n)
 	}
 }
 
@@ -138,7 +135,9 @@ func (d *modelDaemons) stop(daemon int, inOrder bool) {
 	n := d.nodes[daemon].Load()
 	n.cancel()
 	n.running.Wait()
+	n.cursors.Close()
 	n.Close()
+	defer n.watch.Close()
 	if d.stopped = append(d.stopped, n); n.spill != nil {
 		assert.NoError(d.t, n.spill.Close())
 	}
@@ -189,74 +188,12 @@ func (d *modelDaemons) replicate(ctx context.Context, news []*summary.Summary) e
 	return err
 }
 
-func (d *modelDaemons) advancer(n *modelDaemon) *advance.Advancer {
-	return advance.New(advance.Config{
-		Views: d.image, Offsets: d.stored, Source: n.source, Cached: n.Cached, Search: n.Search,
-		Refresh: func(context.Context, []string) error { n.source.refresh(); return nil },
-		Peers: func(ctx context.Context, places []advance.Place) (answers [][]cache.Seen) {
-			views := d.image()
-			for i := 1; i < daemonCount; i++ {
-				var seen []cache.Seen
-				for _, p := range places {
-					seen = append(seen, d.nodes[i].Load().Cached(views.Named(p.View).Bucket(p.Partition), p.Offset))
-				}
-				answers = append(answers, seen)
-			}
-			travel(ctx, -5)
-			return answers
-		},
-		Move: func(moves []advance.Move) {
-			travel(n.ctx, -6)
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			for _, m := range moves {
-				if k := (groupPartition{m.Group, m.Partition}); d.offsets[k].Offset == m.Offset {
-					o := d.offsets[k]
-					o.Offset, o.Epoch = m.To, m.Epoch
-					d.offsets[k] = o
-				}
-			}
-		},
-	})
-}
-
-// stored returns the committed offsets, with -1 for the partitions in which a group has none.
-func (d *modelDaemons) stored([]view.View) []advance.Stored {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, o := range maps.Clone(d.offsets) {
-		o.Offset, o.Epoch, o.Origin = -1, -1, -1
-		for o.Partition = range d.views.Named(o.View).Size() {
-			if _, ok := d.offsets[groupPartition{o.Group, o.Partition}]; !ok {
-				d.offsets[groupPartition{o.Group, o.Partition}] = o
-			}
-		}
+func (d *modelDaemons) searchPeers(ctx context.Context, searches []fetch.Search) (answers [][]fetch.NextRecord) {
+	for i := 1; i < daemonCount; i++ {
+		answers = append(answers, d.nodes[i].Load().cursors.Known(searches))
 	}
-	return slices.SortedFunc(maps.Values(d.offsets), func(a, b advance.Stored) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
-	})
-}
-
-func (d *modelDaemons) commit(c client, group string, offsets map[int32]position) {
-	v := d.image().Named(c.view)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for p, at := range offsets {
-		place := advance.Place{View: v.Name, ID: v.ID, Partition: p, Offset: at.offset}
-		d.offsets[groupPartition{group, p}] = advance.Stored{Committed: advance.Committed{Group: group, Place: place}, Epoch: at.epoch, Origin: at.offset}
-	}
-}
-
-func (d *modelDaemons) committed(_ client, group string) map[int32]position {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	offsets := map[int32]position{}
-	for k, o := range d.offsets {
-		if k.group == group && o.Offset >= 0 {
-			offsets[k.partition] = position{o.Offset, o.Epoch}
-		}
-	}
-	return offsets
+	travel(ctx, -5)
+	return answers
 }
 
 var markers = map[string]cache.Marker{"apache-kafka-java": cache.EmptyBatch, "librdkafka": cache.EmptyControlBatch}

@@ -48,13 +48,6 @@ func playModel(t *testing.T, seed uint64, total *tally) {
 	if seed%2 == 0 {
 		cfg.spillBytes = pick[int64](rng, 64<<10, 16<<20)
 	}
-	kafka := newModelCluster(l)
-	r := &run{t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg, total), layout: l, tally: total, form: form{
-		exact: true, strict: true, largeBatch: 24 << 10, cache: int(cfg.CacheBytes),
-		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second},
-		pauses: []time.Duration{time.Millisecond, 100 * time.Millisecond, 600 * time.Millisecond, 1100 * time.Millisecond, 6 * time.Second, 61 * time.Second},
-		idle:   11 * time.Second, replication: 3 * time.Second, recovery: time.Millisecond,
-	}}
 	ops := generate(seed, len(disruptions), 60, slices.Concat(slices.Repeat([]kind{opFilter}, 12), []kind{opProduceRun, opProduceRun, opCrowd, opCrowd})...)
 	if !cfg.compacted {
 		replace(ops, opCompact, opProduceRun)
@@ -62,7 +55,17 @@ func playModel(t *testing.T, seed uint64, total *tally) {
 	if seed%8 == 0 { // it takes most of its episode's time
 		ops = slices.Insert(ops, rng.IntN(len(ops)), op{kind: opProduceHuge, seed: seed})
 	}
-	r.play(ops)
+	newModelRun(t, l, cfg, total).play(ops)
+}
+
+func newModelRun(t *testing.T, l *layout, cfg modelConfig, total *tally) *run {
+	kafka := newModelCluster(l)
+	return &run{t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg, total), layout: l, tally: total, form: form{
+		exact: true, strict: true, largeBatch: 24 << 10, cache: int(cfg.CacheBytes),
+		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second},
+		pauses: []time.Duration{time.Millisecond, 100 * time.Millisecond, 600 * time.Millisecond, 1100 * time.Millisecond, 6 * time.Second, 61 * time.Second},
+		idle:   11 * time.Second, replication: 3 * time.Second, recovery: time.Millisecond,
+	}}
 }
 
 func replace(ops []op, old, with kind) {

@@ -10,14 +10,13 @@ import (
 type commit struct {
 	position
 	basis int32 // as in cursor
-	at    time.Time
 }
 
 // commit commits the reader's positions.
 func (r *run) commit(rd *reader) {
 	offsets := map[int32]position{}
 	for _, c := range r.ready(rd) {
-		c.commit = &commit{c.position, c.basis, time.Now()}
+		c.commit = &commit{c.position, c.basis}
 		if !rd.epochs {
 			c.commit.epoch = -1
 		}
@@ -34,8 +33,18 @@ func (r *run) audit(rd *reader) {
 	if !slices.ContainsFunc(rd.cursors, func(c *cursor) bool { return c.commit != nil }) {
 		return
 	}
-	stored := r.daemons.committed(rd.client, rd.name)
-	r.note("%s: the group has %v", rd.name, stored)
+	r.auditOffsets(rd, nil)
+	var partitions []int32
+	for _, c := range rd.cursors {
+		partitions = append(partitions, c.partition)
+	}
+	r.auditOffsets(rd, partitions)
+}
+
+// auditOffsets fetches the offsets of some partitions, as a consumer does, or with nil all offsets, as a tool does.
+func (r *run) auditOffsets(rd *reader, partitions []int32) {
+	stored := r.daemons.committed(rd.client, rd.name, partitions)
+	r.note("%s: for the partitions %v the group has %v", rd.name, partitions, stored)
 	for _, c := range rd.cursors {
 		got, ok := stored[c.partition]
 		switch h := r.logOf(c.partition); {
@@ -46,6 +55,10 @@ func (r *run) audit(rd *reader) {
 			r.checkAdvance(rd, c.partition, &commit{position: position{min(h.deleted, got.offset), -1}, basis: h.epoch}, got)
 		case got != c.commit.position:
 			r.checkAdvance(rd, c.partition, c.commit, got)
+		}
+		advanced := ok && (c.commit == nil || got.offset > c.commit.offset)
+		if h := r.logOf(c.partition); advanced && partitions != nil && h.firstVisible(c.partition, max(got.offset, h.start), got.offset+1, rd.committed) != nil {
+			r.differs("%v: partition %d is advanced to the record at %d, which a client that resumes after its offset skips", rd, c.partition, got.offset)
 		}
 	}
 }
@@ -77,13 +90,7 @@ func (r *run) checkAdvance(rd *reader, partition int32, c *commit, got position)
 		fail("that passes the record at %d", e.offset)
 	}
 	// Other consumers rely on the daemon to take the advance back.
-	switch e := unread(max(to, c.offset, h.start), got.offset); {
-	case e == nil:
-	case time.Since(h.truncated) < r.idle+r.recovery:
-		r.tally.allow(allowAdvancedTruncated)
-	case r.restarted.After(c.at):
-		r.tally.allow(allowAdvanceForgotten)
-	default:
+	if e := unread(max(to, c.offset, h.start), got.offset); e != nil {
 		fail("%v after a truncation, that still passes the record at %d", time.Since(h.truncated), e.offset)
 	}
 }

@@ -28,7 +28,6 @@ type run struct {
 	gaps      map[gap]bool
 	lastID    uint64
 	disturbed time.Time // the end of the last election, growth or restart
-	restarted time.Time // the end of the last restart
 	trace     []string
 }
 
@@ -115,7 +114,6 @@ func (r *run) apply(o op) {
 		r.forgetUnreplicated(rd.daemon, o.kind)
 		r.daemons.restart(rd.daemon, o.kind)
 		r.disturbed = time.Now()
-		r.restarted = r.disturbed
 		r.note("%s (%d)", o.kind, rd.daemon)
 	}
 }

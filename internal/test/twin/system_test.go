@@ -113,7 +113,8 @@ type daemons interface {
 	// epochEnd is OffsetForLeaderEpoch.
 	epochEnd(c client, broker, partition, current, epoch int32) (offset int64, code int16)
 	commit(c client, group string, offsets map[int32]position)
-	committed(c client, group string) map[int32]position
+	// committed is OffsetFetch, for partitions of the view or with nil for all topics. It omits partitions without an offset.
+	committed(c client, group string, partitions []int32) map[int32]position
 	// restart ends a daemon and starts it again; how is opRestart, opKill, opReplace or opKillAll.
 	restart(daemon int, how kind)
 	// unverified returns how many gaps a daemon has let readers pass in doubt since it started.

@@ -30,10 +30,8 @@ const (
 	allowDoubtRewritten allowance = "doubt: deleted offsets were written anew after a truncation and deleted again; there is no error or count"
 
 	// A view has the offsets of its real partitions. These follow from that.
-	allowSharedStable      allowance = "a transaction that is open in another virtual partition holds back read_committed"
-	allowBlindTruncation   allowance = "a position without a leader epoch lies beyond a truncation; the reader goes on at that number"
-	allowAdvancedTruncated allowance = "an advanced committed offset lies beyond a truncation of the last seconds; its leader epoch tells so"
-	allowAdvanceForgotten  allowance = "the same for longer, because the daemon that advanced it has restarted"
+	allowSharedStable    allowance = "a transaction that is open in another virtual partition holds back read_committed"
+	allowBlindTruncation allowance = "a position without a leader epoch lies beyond a truncation; the reader goes on at that number"
 
 	// Kafka may answer these in the same way, depending on timing.
 	allowConcurrent       allowance = "the log changed during the fetch, which shows it as it was before"
@@ -45,7 +43,7 @@ const (
 
 var allowances = []allowance{
 	allowLateEpoch, allowLateStart, allowLateCompaction, allowDoubtGoesOn, allowDoubtFails, allowDoubtTruncated, allowDoubtRewritten, allowSharedStable,
-	allowBlindTruncation, allowAdvancedTruncated, allowAdvanceForgotten,
+	allowBlindTruncation,
 	allowConcurrent, allowInvisibleDeleted, allowRetry, allowNothingYet, allowShortResponse,
 }
 

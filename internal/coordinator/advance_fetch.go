@@ -1,0 +1,183 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// verifyTimeout is how long an OffsetFetch request, and the heartbeats after it on its connection, wait for Kafka. It then gets the
+// clients' own commits, as it would from Kafka.
+const verifyTimeout = 3 * time.Second
+
+// VerifiedOffsets has the advanced offsets that an OffsetFetch request asks for, compared with the logs after its arrival. A consumer may
+// resume after a truncation, and before the round that takes the advance back.
+type VerifiedOffsets struct {
+	advancer *Advancer
+	groups   []event.FetchGroup
+	indexes  map[groupPartition]int // into offsets and results
+	offsets  []groupOffset
+	results  []cursor.Result
+}
+
+// Verify checks the advanced offsets of an OffsetFetch request. It blocks for up to three seconds, and only if there are any. It is safe for
+// concurrent use.
+func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *VerifiedOffsets {
+	out := &VerifiedOffsets{advancer: a, groups: groups, indexes: make(map[groupPartition]int)}
+	views := a.Views()
+	var logs []fetch.Log
+	add := func(group string, v *view.View, offsets *image.Offsets, partition int32) {
+		k := groupPartition{group, v.ID, partition}
+		o := offsetIn(offsets, partition)
+		if _, listed := out.indexes[k]; listed || o.advance == nil || !v.Has(partition) {
+			return
+		}
+		out.indexes[k] = len(logs)
+		out.offsets = append(out.offsets, groupOffset{k, o})
+		logs = append(logs, v.Bucket(partition).Log)
+	}
+	a.Read(func(st *image.State) {
+		listed := make(map[string]bool) // a small request can name a large group many times
+		for _, g := range groups {
+			im := st.Group(g.Group)
+			if im == nil || listed[g.Group] {
+				continue
+			}
+			listed[g.Group] = g.All
+			for i := 0; g.All && i < len(im.Topics); i++ {
+				if v := views.WithID(im.Topics[i].ID); v != nil {
+					im.Topics[i].Each(func(partition int32, _ image.Offset) { add(im.Name, v, im.Topics[i], partition) })
+				}
+			}
+			for _, t := range g.Topics {
+				v, offsets := offsetsOfView(views, im, t.Topic)
+				for i := 0; offsets != nil && i < len(t.Partitions); i++ {
+					add(im.Name, v, offsets, t.Partitions[i])
+				}
+			}
+		}
+	})
+	if len(logs) == 0 {
+		return out
+	}
+	queries, now := make([]cursor.Query, len(logs)), a.Now()
+	for i, log := range logs {
+		queries[i] = out.offsets[i].query(log, a.LeaderEpoch(log), now)
+	}
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+	defer cancel()
+	out.results = a.LookUp(ctx, queries)
+	a.propose(views, out.offsets, out.results, viewOffset.takeBack) // by the next round, a shrunken log may have regrown
+	return out
+}
+
+// offsetsOfView returns the offsets that a group, which may be nil, has of the view with a name; nil if there are none.
+func offsetsOfView(views *view.Image, im *image.Group, name string) (*view.View, *image.Offsets) {
+	if v := views.Named(name); v != nil && im != nil {
+		if at, ok := im.TopicIndex(name, v.ID); ok {
+			return v, im.Topics[at]
+		}
+	}
+	return nil, nil
+}
+
+// Rewrite replaces the advanced offsets in the request's result, which was made from st, by those that its sender is to get.
+func (f *VerifiedOffsets) Rewrite(st *image.State, result event.FetchResult, sender image.Client) {
+	views, requesters := f.advancer.Views(), make(map[*image.Offsets]requester)
+	for i, g := range result.Groups {
+		im := st.Group(g.Group)
+		for _, t := range g.Topics {
+			v, offsets := offsetsOfView(views, im, t.Topic)
+			if offsets == nil {
+				continue
+			}
+			by, known := requesters[offsets]
+			switch {
+			case f.groups[i].All:
+				by = exactRequester
+			case !known:
+				by = f.advancer.requester(im, v, offsets, sender, f.groups[i].MemberID)
+				requesters[offsets] = by
+			}
+			for j := range t.Partitions {
+				p := &t.Partitions[j]
+				if o := offsetIn(offsets, p.Partition); o.advance != nil && p.Offset == o.stored.Offset {
+					at := f.fetched(groupPartition{g.Group, v.ID, p.Partition}, o, by)
+					p.Offset, p.LeaderEpoch = at.Offset, at.LeaderEpoch
+				}
+			}
+		}
+	}
+}
+
+// fetched returns no more than was verified: the offset may have been advanced since.
+func (f *VerifiedOffsets) fetched(k groupPartition, now viewOffset, by requester) keyrange.Position {
+	if i, ok := f.indexes[k]; ok && f.offsets[i].commit() == now.commit() && f.offsets[i].stored.Offset <= now.stored.Offset {
+		return f.offsets[i].fetched(&f.results[i], by)
+	}
+	return now.commit()
+}
+
+// requester classifies the sender of a request that names partitions of a view. That of a classic member has no member id.
+func (a *Advancer) requester(im *image.Group, v *view.View, offsets *image.Offsets, sender image.Client, memberID *string) requester {
+	// Without compaction, an offset that the present members have committed can advance only if it was not that of a processed record.
+	commitsNext := false
+	if len(im.Members) > 0 && !a.MayCompact(v.Bucket(0).Log) {
+		offsets.Each(func(partition int32, o image.Offset) {
+			advance := offsets.Advance(o)
+			added := len(v.Growths) > 0 && partition >= v.Growths[0].First // the daemon commits the log start there
+			commitsNext = commitsNext || advance != nil && !advance.First && !added && o.CommitTime > im.StateTime
+		})
+	}
+	isSender := func(m image.MemberImage) bool {
+		return m.Client == sender || memberID != nil && m.MemberID == *memberID
+	}
+	switch {
+	case commitsNext:
+		return exactRequester
+	case slices.ContainsFunc(im.Members, isSender):
+		return memberRequester
+	}
+	return otherRequester
+}
+
+// verifyAdvances prepares an OffsetFetch request that may ask for offsets of views.
+func (l *Loop) verifyAdvances(r *Request, sender image.Client) {
+	a := l.cfg.Advancer
+	if a == nil || len(a.Views().Views) == 0 {
+		return
+	}
+	views := a.Views()
+	namesView := func(g event.FetchGroup) bool {
+		return g.All || slices.ContainsFunc(g.Topics, func(t image.PartitionSet) bool { return views.Named(t.Topic) != nil })
+	}
+	if ev, ok := r.Event(0).(event.Fetch); ok && slices.ContainsFunc(ev.Groups, namesView) {
+		r.Request = &verifiedFetch{r.Request, l.core, sender, a.Verify(l.ctx, ev.Groups)}
+	}
+}
+
+// verifiedFetch is an OffsetFetch request with its [VerifiedOffsets].
+type verifiedFetch struct {
+	protocol.Request
+	core     *Core
+	sender   image.Client
+	verified *VerifiedOffsets
+}
+
+// Answer implements protocol.Request.
+func (f *verifiedFetch) Answer(res event.Result) kmsg.Response {
+	if result, ok := res.(event.FetchResult); ok {
+		f.verified.Rewrite(f.core.m.Image(), result, f.sender)
+	}
+	return f.Request.Answer(res)
+}
