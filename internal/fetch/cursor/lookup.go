@@ -6,7 +6,6 @@ import (
 	"iter"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -108,12 +107,16 @@ func (r *lookup) begin(ctx context.Context, batch []*logWork, finished chan<- *l
 			open = append(open, r.searchLocally(w)...)
 		}
 	}
-	askPeers := sync.OnceFunc(func() { r.askPeers(ctx, open) })
+	peersAsked := make(chan struct{})
+	go func() {
+		defer close(peersAsked)
+		r.askPeers(ctx, open)
+	}()
 	for _, w := range batch {
 		go func() {
 			code := w.bounds.Code
 			if len(w.searches) > 0 {
-				askPeers()
+				<-peersAsked
 				code = r.finishSearches(ctx, w)
 			}
 			w.results = make([]Result, len(w.queries))
