@@ -10,7 +10,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 1, "the seed of the operations")
-	traceFlag = flag.Int("trace", 60, "how many steps before a difference are printed")
+	traceFlag = flag.Int("steps", 60, "how many steps before a difference are printed")
 )
 
 // allowance is a difference between a view and its twin that the oracle accepts and counts. There are no others.
