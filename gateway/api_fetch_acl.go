@@ -8,9 +8,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 )
 
-// deniedTopics returns the error code for each topic that the client may not read. The cache reads with the daemon's login, so the
-// client's ACLs are checked whatever --group-authorization says.
-func (u *upstream) deniedTopics(names []string) (map[string]int16, error) {
+// DeniedTopics implements serve.Client. The cache reads with the daemon's login, so the client's ACLs are checked whatever
+// --group-authorization says.
+func (u fetchClient) DeniedTopics(names []string) (map[string]int16, error) {
 	if u.loggedOut() {
 		return nil, errLostLogin
 	}

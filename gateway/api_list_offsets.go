@@ -2,9 +2,11 @@ package gateway
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -18,19 +20,19 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
 	var targets []offsetTarget
-	resolver := u.newTargetResolver()
+	resolver := u.fetch.Resolver()
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			targets = append(targets, offsetTarget{resolver.resolve(req.Topics[i].Topic, p.Partition), p})
+			targets = append(targets, offsetTarget{resolver.Resolve(req.Topics[i].Topic, p.Partition), p})
 		}
 	}
-	if !resolver.translated {
+	if !slices.ContainsFunc(targets, func(t offsetTarget) bool { return t.Kind != serve.Real }) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	var a, atLeaders offsetQueries
 	for _, lanes := range [...]bool{false, true} { // a shared query has the leader epoch of its first partition, and lanes have none
 		for i := range targets {
-			if t := &targets[i]; t.numbered() == lanes && t.partition >= 0 {
+			if t := &targets[i]; t.Numbered() == lanes && t.Partition >= 0 {
 				a.add(t)
 			}
 		}
@@ -42,7 +44,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 		return wire.Verdict{Resp: notLeaderListOffsets(req)}, nil
 	}
 	for i := range targets {
-		if t := &targets[i]; t.kind == laneTarget && needsLeader(a.result(t, codeUnknownTopic).ErrorCode) {
+		if t := &targets[i]; t.Kind == serve.Lane && needsLeader(a.result(t, codeUnknownTopic).ErrorCode) {
 			atLeaders.add(t)
 		}
 	}
@@ -63,7 +65,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 
 // offsetTarget is one partition of a ListOffsets request.
 type offsetTarget struct {
-	target
+	serve.Target
 	requested kmsg.ListOffsetsRequestTopicPartition
 }
 
@@ -71,16 +73,16 @@ type offsetTarget struct {
 func (t *offsetTarget) response(atBroker, atLeaders *offsetQueries) kmsg.ListOffsetsResponseTopicPartition {
 	p := atBroker.result(t, codeUnknownTopic)
 	switch {
-	case t.kind == laneTarget && needsLeader(p.ErrorCode):
+	case t.Kind == serve.Lane && needsLeader(p.ErrorCode):
 		p = atLeaders.result(t, codeNotLeader)
-	case t.kind == blankTarget && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
+	case t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
 		// An empty log. If the number becomes a partition, or is a lane that this daemon does not know yet, 0 skips no record.
 		p = kmsg.ListOffsetsResponseTopicPartition{Timestamp: -1, Offset: -1}
 		if at := t.requested.Timestamp; at == kafka.AtLatest || at == kafka.AtEarliest || at == atEarliestLocal {
 			p.Offset = 0
 		}
 	}
-	if p.Partition = t.requested.Partition; t.numbered() {
+	if p.Partition = t.requested.Partition; t.Numbered() {
 		p.LeaderEpoch = -1
 		if p.OldStyleOffsets == nil && p.ErrorCode == codeNone && p.Offset >= 0 {
 			p.OldStyleOffsets = []int64{p.Offset} // for version 0
@@ -107,8 +109,8 @@ type offsetQueries struct {
 }
 
 func (a *offsetQueries) add(t *offsetTarget) {
-	topic, p := t.topic, t.requested
-	if p.Partition = t.partition; t.numbered() {
+	topic, p := t.Topic, t.requested
+	if p.Partition = t.Partition; t.Numbered() {
 		p.CurrentLeaderEpoch = -1
 	}
 	if a.results == nil {
@@ -161,7 +163,7 @@ func (a *offsetQueries) send(like *kmsg.ListOffsetsRequest, roundTrip func(kmsg.
 
 // result returns the result of a partition's query, or one with the code missing if there is none.
 func (a *offsetQueries) result(t *offsetTarget, missing int16) kmsg.ListOffsetsResponseTopicPartition {
-	if found := a.results[offsetQuery{t.topic, t.partition, t.requested.Timestamp}]; found != nil {
+	if found := a.results[offsetQuery{t.Topic, t.Partition, t.requested.Timestamp}]; found != nil {
 		return *found
 	}
 	p := kmsg.NewListOffsetsResponseTopicPartition()

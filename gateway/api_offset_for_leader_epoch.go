@@ -3,9 +3,11 @@ package gateway
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -18,13 +20,13 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
 	var targets, atLeaders []*epochTarget
-	resolver := u.newTargetResolver()
+	resolver := u.fetch.Resolver()
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			targets = append(targets, &epochTarget{target: resolver.resolve(req.Topics[i].Topic, p.Partition), requested: p})
+			targets = append(targets, &epochTarget{Target: resolver.Resolve(req.Topics[i].Topic, p.Partition), requested: p})
 		}
 	}
-	if !resolver.translated {
+	if !slices.ContainsFunc(targets, func(t *epochTarget) bool { return t.Kind != serve.Real }) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	switch brokerResp, err := u.roundTrip(h.ClientID, epochRequest(*req, targets)); {
@@ -36,7 +38,7 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 		return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
 	}
 	for _, t := range targets {
-		if t.kind == laneTarget && needsLeader(t.result.ErrorCode) {
+		if t.Kind == serve.Lane && needsLeader(t.result.ErrorCode) {
 			atLeaders = append(atLeaders, t)
 		}
 	}
@@ -57,15 +59,15 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 
 // epochTarget is one partition of an OffsetForLeaderEpoch request.
 type epochTarget struct {
-	target
+	serve.Target
 	requested kmsg.OffsetForLeaderEpochRequestTopicPartition
 	result    kmsg.OffsetForLeaderEpochResponseTopicPartition
 }
 
 func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	p := t.result
-	unknown := t.numbered() && p.ErrorCode == codeNone && p.EndOffset < 0
-	if unknown || t.kind == blankTarget && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)) {
+	unknown := t.Numbered() && p.ErrorCode == codeNone && p.EndOffset < 0
+	if unknown || t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)) {
 		// No position is truncated. After an unknown end, a client would reset its offset, and might skip records.
 		p = kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: t.requested.LeaderEpoch, EndOffset: math.MaxInt64}
 	}
@@ -78,11 +80,11 @@ func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition
 func epochRequest(req kmsg.OffsetForLeaderEpochRequest, targets []*epochTarget) kmsg.Request {
 	req.Topics = nil
 	for i, t := range targets {
-		if i == 0 || t.topic != targets[i-1].topic {
-			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.topic})
+		if i == 0 || t.Topic != targets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Topic})
 		}
 		p, last := t.requested, &req.Topics[len(req.Topics)-1]
-		if p.Partition = t.partition; t.numbered() {
+		if p.Partition = t.Partition; t.Numbered() {
 			p.CurrentLeaderEpoch = -1
 		}
 		last.Partitions = append(last.Partitions, p)
@@ -104,7 +106,7 @@ func takeEpochs(targets []*epochTarget, resp kmsg.Response, missing int16) {
 	}
 	shared := map[partition]map[int32]kmsg.OffsetForLeaderEpochResponseTopicPartition{} // by epoch
 	for _, t := range targets {
-		of := partition{t.topic, t.partition}
+		of := partition{t.Topic, t.Partition}
 		if left := results[of]; len(left) > 0 {
 			if shared[of] == nil {
 				shared[of] = map[int32]kmsg.OffsetForLeaderEpochResponseTopicPartition{}

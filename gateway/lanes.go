@@ -99,10 +99,3 @@ func (u *upstream) warnCollision(what collision, topic, clientID string) {
 	u.srv.collisions.add(key, now)
 	u.srv.wire.Log.Warn(string(what)+"; "+collisionCure, zap.String("topic", topic), zap.String("client", clientID), zap.String("host", u.host))
 }
-
-// noteLaneFetch recognises a consumer that fetches all numbers by the blank below the first lane, which no member is assigned.
-func (u *upstream) noteLaneFetch(t *lane.Table, clientID string, number int32) {
-	if number == t.First-1 {
-		u.warnCollision(collidingReader, t.Topic, clientID)
-	}
-}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -102,7 +103,7 @@ type Server struct {
 
 	cache      *cache.Cache
 	closeCache func()
-	fetch      fetchShared
+	fetch      *serve.Service
 
 	since     time.Time // when the server was created
 	anonymous anonymous
@@ -183,8 +184,10 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 			brokers.Close()
 		}
 	}
-	s.initFetch()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.fetch = serve.New(s.ctx, serve.Config{
+		Metadata: dir.metadata, Cache: s.cache, LaneTables: s.laneTables, Truncations: s.cfg.Truncations, Log: log,
+	})
 	return s, nil
 }
 
@@ -316,8 +319,8 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	local, ended := s.open()
 	defer ended()
 	up := newUpstream(s, broker)
-	up.socket, up.fetch.stop = accepted, stop
-	defer up.closeFetchSession()
+	up.socket, up.accepting = accepted, stop
+	defer up.fetch.Close()
 	if user != "" {
 		up.setCertUser(user)
 	}
@@ -366,7 +369,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.done.Wait()
 	}()
 	defer s.closeCache()
-	defer s.fetch.quotas.Close()
+	defer s.fetch.Close()
 	defer s.cancel()
 	select {
 	case <-ended:

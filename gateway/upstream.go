@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -67,11 +68,12 @@ type upstream struct {
 
 	traits  atomic.Pointer[clientTraits] // never nil
 	lookup  coordinatorLookup
-	fetch   fetchConn
+	fetch   *serve.Conn
 	produce produceConn
 
-	socket           net.Conn    // the client's, below TLS
-	needsOtherDaemon atomic.Bool // see noteNoCoordinator
+	accepting        context.Context // ends when the server stops accepting
+	socket           net.Conn        // the client's, below TLS
+	needsOtherDaemon atomic.Bool     // see noteNoCoordinator
 
 	awaitingIdle atomic.Bool // a goroutine waits in awaitIdle
 	idle         sync.Cond   // signalled when pending reaches 0, and by Close
@@ -83,6 +85,7 @@ type upstream struct {
 
 func newUpstream(srv *Server, broker int32) *upstream {
 	u := &upstream{srv: srv, broker: broker}
+	u.fetch = srv.fetch.Open(fetchClient{u}, broker)
 	u.idle.L = &u.mu
 	u.traits.Store(unnamedClient)
 	if srv.cfg.SASL {
@@ -111,7 +114,7 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		return wire.Look, nil
 	}
 	if h.Key == keyFetch {
-		return u.routeFetch(h), nil
+		return u.fetch.Route(h), nil
 	}
 	if h.Key == keyTxnOffsetCommit && h.Version > newestTxnCommit(u.srv.dir.transactionLevel()) {
 		return 0, fmt.Errorf("api key %d is not served in version %d at this transaction.version", h.Key, h.Version)
@@ -210,4 +213,16 @@ func (u *upstream) Close() {
 		_ = u.nc.Close() // the connection is being dropped
 	}
 	u.idle.Broadcast()
+}
+
+// untilClosed returns a context that ends with the connection, or when the daemon stops.
+func (u *upstream) untilClosed() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(u.srv.ctx)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.cancel = cancel
+	if u.closed {
+		cancel()
+	}
+	return ctx, cancel
 }

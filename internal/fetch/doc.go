@@ -1,5 +1,6 @@
 // Package fetch names the parts into which the fetch path divides a real partition. The packages below it divide record batches by key
-// (split), cache the result (cache) and remember where the records lay (summary). None of them knows a view or a group.
+// (split), cache the result (cache) and remember where the records lay (summary). None of these knows a view or a group: serve
+// translates the requests of clients for them.
 package fetch
 
 // Log names a real partition.

@@ -1,4 +1,4 @@
-package gateway
+package serve
 
 import (
 	"time"
@@ -10,8 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
-	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // minOptionalWait is the least fetch.max.wait.ms with which idle partitions may be omitted. A client that waits less polls for the end
@@ -20,40 +18,30 @@ const minOptionalWait = 100
 
 // fetchTopic is the current meaning of a topic in a request.
 type fetchTopic struct {
-	view    *view.View  // nil: a real topic
-	stopped bool        // the view cannot be read
-	lanes   *lane.Table // nil: none
+	numbering
+	stopped bool // the view cannot be read
 	// name and id are those of the real topic behind a view or a filter. The name is empty if there is neither.
 	name string
 	id   [16]byte
 }
 
-func viewOf(views *view.Image, t session.Topic) *view.View {
-	if t.Name == "" {
-		return views.WithID(t.ID)
-	}
-	return views.Named(t.Name)
-}
-
 // resolveTopics fills f.topics, and returns the real topics that the cache would read.
 func (f *cachedFetch) resolveTopics() (names []string) {
-	metadata := f.upstream.srv.dir.metadata
-	views, tables := metadata.Views(), f.upstream.srv.laneTables()
+	resolver := f.conn.Resolver()
 	clear(f.topics)
 	for _, p := range f.session.Partitions {
 		if _, ok := f.topics[p.Topic]; ok {
 			continue
 		}
-		var t fetchTopic
-		if v := viewOf(views, p.Topic.Value()); v != nil {
-			t = fetchTopic{view: v, stopped: metadata.ViewState(v) != nil, name: v.Topic, id: v.TopicID}
+		t := fetchTopic{numbering: resolver.topic(p.Topic.Value())}
+		if t.view != nil {
+			t.name, t.id = t.view.Topic, t.view.TopicID
+			t.stopped = f.cfg.Metadata.ViewState(t.view) != nil
 		} else if f.filter != nil {
-			t = f.filteredTopic(p.Topic.Value())
+			t.name, t.id = f.filteredTopic(t.requested)
 		}
-		if t.view == nil {
-			t.lanes = tableOf(tables, p.Topic.Value().Name, p.Topic.Value().ID)
-		}
-		if f.topics[p.Topic] = t; t.name != "" {
+		f.topics[p.Topic] = t
+		if t.name != "" {
 			names = append(names, t.name)
 		}
 		if t.lanes != nil {
@@ -65,7 +53,7 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 
 // plan divides the session's partitions between the cache and the broker, and keeps their order.
 func (f *cachedFetch) plan() error {
-	denied, err := f.upstream.deniedTopics(f.resolveTopics())
+	denied, err := f.conn.client.DeniedTopics(f.resolveTopics())
 	if err != nil {
 		return err
 	}
@@ -81,13 +69,15 @@ func (f *cachedFetch) plan() error {
 			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now),
 		}
 		c := cachedPartition{Partition: p}
-		n, isLane := f.upstream.resolveNumber(t.lanes, r.Partition)
+		target := f.conn.resolve(t.numbering, r.Partition)
 		switch {
-		case t.view != nil:
-			f.viewPart(&part, t, denied[t.name])
-		case isLane:
-			f.upstream.noteLaneFetch(t.lanes, f.clientID, r.Partition)
-			c.lane = f.lanePart(&part, n, denied[n.log.Topic])
+		case target.Kind == Virtual:
+			f.viewPart(&part, t, target.Bucket, denied[target.Topic])
+		case target.Numbered():
+			if r.Partition == t.lanes.First-1 { // a blank that no member is assigned
+				f.conn.client.WarnSelfAssigned(target.Topic, f.clientID)
+			}
+			c.lane = f.lanePart(&part, &target, denied[target.Topic])
 		case !f.filteredPart(&part, t, denied[t.name], now):
 			if p.Topic != lastDirect {
 				topic := p.Topic.Value()
@@ -98,9 +88,7 @@ func (f *cachedFetch) plan() error {
 			continue
 		}
 		shown := part.Bucket.Log
-		if isLane {
-			shown = fetch.Log{Topic: n.log.Topic, TopicID: n.log.TopicID, Partition: n.shownAs}
-		}
+		shown.Partition = target.shownAs
 		c.preferredReplica = f.preferReplica(&part, shown, rack, now)
 		f.parts, f.cached = append(f.parts, part), append(f.cached, c)
 	}
@@ -109,7 +97,7 @@ func (f *cachedFetch) plan() error {
 }
 
 // viewPart completes the part of a virtual partition. denied is the error code of the client's ACLs.
-func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, denied int16) {
+func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, bucket fetch.Bucket, denied int16) {
 	v := t.view
 	part.Topic, part.FailOnDataLoss = v.Name, v.FailOnDataLoss
 	switch {
@@ -117,11 +105,11 @@ func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, denied int16) {
 		part.Refused = kerr.UnsupportedForMessageFormat.Code
 	case denied != 0:
 		part.Refused = denied
-	case !v.Has(part.Partition):
+	case bucket.Partition < 0:
 		part.Refused = codeUnknownTopic
 	case t.stopped:
 		part.Refused = codeNotLeader // clients refresh their metadata, which has no leader
 	default:
-		part.Bucket, part.Refused = v.Bucket(part.Partition), f.upstream.srv.dir.metadata.EpochError(v, part.Partition, part.LeaderEpoch)
+		part.Bucket, part.Refused = bucket, f.cfg.Metadata.EpochError(v, part.Partition, part.LeaderEpoch)
 	}
 }

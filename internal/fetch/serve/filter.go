@@ -1,4 +1,4 @@
-package gateway
+package serve
 
 import (
 	"context"
@@ -45,15 +45,15 @@ type rackFilter struct {
 }
 
 // filterOf returns the filter in a request's rack field; nil if there is none, or it is malformed.
-func (u *upstream) filterOf(rack string) *rackFilter {
+func (c *Conn) filterOf(rack string) *rackFilter {
 	if !strings.HasPrefix(rack, krframe.MetadataPrefix) {
-		u.fetch.filter = nil
+		c.filter = nil
 		return nil
 	}
-	if u.fetch.filter == nil || u.fetch.filter.text != rack {
+	if c.filter == nil || c.filter.text != rack {
 		next := &rackFilter{bypassUntil: map[fetch.Log]time.Time{}, unconfirmed: map[fetch.Log]time.Time{}}
-		if u.fetch.filter != nil {
-			next.refreshed = u.fetch.filter.refreshed
+		if c.filter != nil {
+			next.refreshed = c.filter.refreshed
 		}
 		if len(rack) <= krframe.MaxParsedRack {
 			next.text = strings.Clone(rack)
@@ -61,13 +61,13 @@ func (u *upstream) filterOf(rack string) *rackFilter {
 		if filter, _, err := krframe.ParseRack(rack); err == nil {
 			next.Filter = filter
 		}
-		u.fetch.filter = next
+		c.filter = next
 	}
-	if u.fetch.filter.Filter == nil {
-		u.srv.fetch.malformedFilters.Add(1)
+	if c.filter.Filter == nil {
+		c.service.malformedFilters.Add(1)
 		return nil
 	}
-	return u.fetch.filter
+	return c.filter
 }
 
 func (r *rackFilter) names(topic string) bool {
@@ -76,17 +76,17 @@ func (r *rackFilter) names(topic string) bool {
 }
 
 // filteredTopic resolves a real topic. The result is empty unless the filter names it.
-func (f *cachedFetch) filteredTopic(t session.Topic) fetchTopic {
-	metadata := f.upstream.srv.dir.metadata
+func (f *cachedFetch) filteredTopic(t session.Topic) (name string, id [16]byte) {
+	metadata := f.cfg.Metadata
 	if t.Name == "" {
 		t.Name, _, _ = metadata.LookupID(t.ID)
 	} else {
 		t.ID, _, _ = metadata.LookupName(t.Name)
 	}
 	if !f.filter.names(t.Name) {
-		return fetchTopic{}
+		return "", id
 	}
-	return fetchTopic{name: t.Name, id: t.ID}
+	return t.Name, t.ID
 }
 
 // refreshMetadata requests the metadata of filtered topics about which the client seems to know more than the daemon. Without it their
@@ -95,8 +95,8 @@ func (f *cachedFetch) refreshMetadata() {
 	if time.Since(f.filter.refreshed) < metadataPause {
 		return
 	}
-	u := f.upstream
-	metadata := u.srv.dir.metadata
+	c := f.conn
+	metadata := f.cfg.Metadata
 	var names []string
 	var ids [][16]byte
 	for _, p := range f.session.Partitions {
@@ -104,11 +104,11 @@ func (f *cachedFetch) refreshMetadata() {
 			break
 		}
 		requested := p.Topic.Value()
-		if t := f.filteredTopic(requested); t.name != "" {
-			replicas, _ := metadata.Replicas(fetch.Log{Topic: t.name, TopicID: t.id, Partition: p.Request.Partition})
+		if name, id := f.filteredTopic(requested); name != "" {
+			replicas, _ := metadata.Replicas(fetch.Log{Topic: name, TopicID: id, Partition: p.Request.Partition})
 			epoch := p.Request.CurrentLeaderEpoch
-			if (epoch > replicas.Epoch || !u.atReplica(replicas)) && !slices.Contains(names, t.name) {
-				names = append(names, t.name)
+			if (epoch > replicas.Epoch || !c.atReplica(replicas)) && !slices.Contains(names, name) {
+				names = append(names, name)
 			}
 		} else if _, _, ok := metadata.LookupID(requested.ID); !ok && requested.Name == "" && !slices.Contains(ids, requested.ID) {
 			ids = append(ids, requested.ID)
@@ -118,15 +118,15 @@ func (f *cachedFetch) refreshMetadata() {
 		return
 	}
 	f.filter.refreshed = time.Now()
-	ctx, cancel := context.WithTimeout(u.srv.ctx, metadataWait)
+	ctx, cancel := context.WithTimeout(c.service.ctx, metadataWait)
 	defer cancel()
 	_ = metadata.RefreshTopics(ctx, names, ids) // after a failure the broker serves these partitions
 }
 
 // atReplica reports whether the port's broker leads a partition, or is an in-sync follower, which serves consumers too (KIP-392). The
 // bootstrap port stands for every broker.
-func (u *upstream) atReplica(r kafka.Replicas) bool {
-	return r.Leader >= 0 && (u.broker < 0 || u.broker == r.Leader || slices.Contains(r.InSync, u.broker))
+func (c *Conn) atReplica(r kafka.Replicas) bool {
+	return r.Leader >= 0 && (c.broker < 0 || c.broker == r.Leader || slices.Contains(r.InSync, c.broker))
 }
 
 // filteredPart completes the part of a real partition, and returns false if the broker has to serve it. denied is the error code of the
@@ -139,8 +139,8 @@ func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16,
 		return false
 	}
 	log := fetch.Log{Topic: t.name, TopicID: t.id, Partition: part.Partition}
-	replicas, _ := f.upstream.srv.dir.metadata.Replicas(log)
-	current := f.upstream.atReplica(replicas) && (part.LeaderEpoch < 0 || part.LeaderEpoch == replicas.Epoch)
+	replicas, _ := f.cfg.Metadata.Replicas(log)
+	current := f.conn.atReplica(replicas) && (part.LeaderEpoch < 0 || part.LeaderEpoch == replicas.Epoch)
 	if !current || denied != 0 || f.failed[log] || now.Before(f.filter.bypassUntil[log]) {
 		f.unfiltered++
 		return false
@@ -163,7 +163,7 @@ func (f *cachedFetch) divertFailed() (diverted bool) {
 		case !p.Filtered() || f.cached[i].preferredReplica >= 0:
 			continue
 		case p.Code == kerr.TopicAuthorizationFailed.Code:
-			f.upstream.srv.logDaemonDenied(log.Topic)
+			f.conn.service.logDaemonDenied(log.Topic)
 			f.filter.bypassUntil[log] = now.Add(bypassFor)
 		case p.Code != 0:
 		case p.Omit || p.High >= 0:
@@ -183,9 +183,9 @@ func (f *cachedFetch) divertFailed() (diverted bool) {
 	return diverted
 }
 
-func (s *Server) logDaemonDenied(topic string) {
-	last, now := s.fetch.deniedLogged.Load(), s.clock()
-	if (last == 0 || time.Duration(now-last) >= deniedLogPause) && s.fetch.deniedLogged.CompareAndSwap(last, now) {
-		s.log.Warn("cannot filter fetches, so each worker reads whole partitions: the daemon's user needs READ on the topic", zap.String("topic", topic))
+func (s *Service) logDaemonDenied(topic string) {
+	last, now := s.deniedLogged.Load(), time.Now()
+	if (last == nil || now.Sub(*last) >= deniedLogPause) && s.deniedLogged.CompareAndSwap(last, &now) {
+		s.cfg.Log.Warn("cannot filter fetches, so each worker reads whole partitions: the daemon's user needs READ on the topic", zap.String("topic", topic))
 	}
 }

@@ -1,4 +1,4 @@
-package gateway
+package serve
 
 import (
 	"context"
@@ -54,19 +54,20 @@ type cachedLane struct {
 
 // lanePart completes the part of a lane or a blank. denied is the error code of the client's ACLs. It returns nil unless the cache reads a
 // lane for the part.
-func (f *cachedFetch) lanePart(part *cache.Part, n laneNumber, denied int16) *cachedLane {
-	switch part.Topic = n.log.Topic; {
+func (f *cachedFetch) lanePart(part *cache.Part, target *Target, denied int16) *cachedLane {
+	part.Topic = target.Topic
+	switch {
 	case f.req.Version < versionFetchBatches:
 		part.Refused = kerr.UnsupportedForMessageFormat.Code
 	case denied != 0:
 		part.Refused = denied
-	case n.blank:
+	case target.Kind == Blank:
 		part.Blank = true
 	default:
 		// The client knows no leader epoch. With the daemon's, the cache refuses to serve a log that planLanes has not checked.
-		replicas, _ := f.upstream.srv.dir.metadata.Replicas(n.log)
-		l := &cachedLane{ranges: [...]keyrange.Range{n.slots}}
-		part.Bucket, part.Ranges, part.Lane = fetch.Bucket{Log: n.log}, l.ranges[:], &l.Lane
+		replicas, _ := f.cfg.Metadata.Replicas(target.Log)
+		l := &cachedLane{ranges: [...]keyrange.Range{target.slots}}
+		part.Bucket, part.Ranges, part.Lane = target.Bucket, l.ranges[:], &l.Lane
 		part.Offset, part.LeaderEpoch = max(part.Offset, 0), replicas.Epoch
 		f.lanes.count++
 		return l
@@ -88,9 +89,9 @@ func (f *cachedFetch) planLanes() {
 	if f.lanes.count == 0 {
 		return
 	}
-	u := f.upstream
+	c := f.conn
 	f.admitLanes()
-	reader, client, tables, now := &u.fetch.lanes, u.sender(f.clientID), u.srv.laneTables(), time.Now().UnixMilli()
+	reader, client, tables, now := &c.lanes, c.client.Sender(f.clientID), f.cfg.LaneTables(), time.Now().UnixMilli()
 	f.lanes.maxRecords = reader.pace.Limit(f.arrived)
 	sharing := f.lanes.count
 	if reader.busy > 0 {
@@ -112,8 +113,7 @@ func (f *cachedFetch) planLanes() {
 
 // admitLanes decides which lanes may get records: those whose positions no truncation has made void.
 func (f *cachedFetch) admitLanes() {
-	srv := f.upstream.srv
-	guard := srv.cfg.Truncations
+	guard := f.cfg.Truncations
 	for _, patience := range [...]time.Duration{0, withheldWait} { // the checks of all logs run at once
 		var last fetch.Log
 		for p := range f.eachLane {
@@ -124,7 +124,7 @@ func (f *cachedFetch) admitLanes() {
 		}
 	}
 	admits := func(p *cache.Part, offset int64) bool {
-		return guard.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: f.upstream.sender(f.clientID), Number: p.Partition}, offset)
+		return guard.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: f.conn.client.Sender(f.clientID), Number: p.Partition}, offset)
 	}
 	// A lane that is granted again may begin beyond the truncation, because the coordinator has advanced it up to its next record. A
 	// position that skips no record of the new log is as good as one at the truncation.
@@ -142,7 +142,7 @@ func (f *cachedFetch) admitLanes() {
 	if doubtful == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(srv.ctx, metadataWait)
+	ctx, cancel := context.WithTimeout(f.conn.service.ctx, metadataWait)
 	defer cancel()
 	for log, parts := range doubtful {
 		end, truncated := guard.TruncatedTo(log, f.parts[parts[0]].LeaderEpoch)
@@ -150,7 +150,7 @@ func (f *cachedFetch) admitLanes() {
 		for j, i := range parts {
 			searches[j] = cache.Pending{Range: f.parts[i].Ranges[0], From: end}
 		}
-		if !truncated || srv.cache.FindPending(ctx, log, searches, withheldWait) != codeNone {
+		if !truncated || f.cfg.Cache.FindPending(ctx, log, searches, withheldWait) != codeNone {
 			continue
 		}
 		for j, i := range parts {
@@ -173,11 +173,11 @@ func (f *cachedFetch) lanesOutdated() bool {
 	if f.lanes.count == 0 {
 		return false
 	}
-	u := f.upstream
-	client, tables, now := u.sender(f.clientID), u.srv.laneTables(), time.Now().UnixMilli()
+	c := f.conn
+	client, tables, now := c.client.Sender(f.clientID), f.cfg.LaneTables(), time.Now().UnixMilli()
 	for p := range f.eachLane {
 		if p.Code == kerr.FencedLeaderEpoch.Code {
-			if replicas, _ := u.srv.dir.metadata.Replicas(p.Bucket.Log); replicas.Epoch > p.LeaderEpoch {
+			if replicas, _ := f.cfg.Metadata.Replicas(p.Bucket.Log); replicas.Epoch > p.LeaderEpoch {
 				return true
 			}
 			p.Code = codeNotLeader // the client has sent no epoch
@@ -185,7 +185,7 @@ func (f *cachedFetch) lanesOutdated() bool {
 		if p.Size == 0 {
 			continue
 		}
-		if _, partitions, _ := u.srv.dir.metadata.LookupName(p.Topic); p.Partition < partitions {
+		if _, partitions, _ := f.cfg.Metadata.LookupName(p.Topic); p.Partition < partitions {
 			return true
 		}
 		if offset, held := tables.ByID(p.Bucket.TopicID).HeldAt(client, p.Bucket.Partition, now); held && p.Reached() > offset {
@@ -205,11 +205,11 @@ func (f *cachedFetch) reportLanes(now time.Time) {
 	if f.lanes.count == 0 {
 		return
 	}
-	reader, records, cut := &f.upstream.fetch.lanes, 0, false
+	reader, records, cut := &f.conn.lanes, 0, false
 	reader.busy = 0
 	for p, l := range f.eachLane {
 		if l.admitted && p.Reached() <= p.High {
-			f.upstream.srv.cfg.Truncations.Note(p.Bucket.Log, p.LeaderEpoch, p.Reached())
+			f.cfg.Truncations.Note(p.Bucket.Log, p.LeaderEpoch, p.Reached())
 		}
 		if records, cut = records+p.LaneRecords, cut || p.Cut; p.LaneRecords > 0 || p.Cut {
 			reader.busy++

@@ -1,4 +1,4 @@
-package gateway
+package serve
 
 import (
 	"maps"
@@ -41,11 +41,11 @@ func (f *cachedFetch) remoteRack() string {
 	if f.filter != nil {
 		rack = f.filter.Rack
 	}
-	if rack == "" || f.upstream.broker < 0 {
+	if rack == "" || f.conn.broker < 0 {
 		return ""
 	}
-	table := f.upstream.srv.dir.metadata.Table()
-	if own, ok := table.DaemonRack(table.AtPortOf(f.upstream.broker)); !ok || own == rack {
+	table := f.cfg.Metadata.Table()
+	if own, ok := table.DaemonRack(table.AtPortOf(f.conn.broker)); !ok || own == rack {
 		return ""
 	}
 	return rack
@@ -57,15 +57,15 @@ func (f *cachedFetch) preferReplica(part *cache.Part, shown fetch.Log, rack stri
 	if rack == "" || part.Refused != 0 || part.Blank {
 		return -1
 	}
-	metadata := f.upstream.srv.dir.metadata
+	metadata := f.cfg.Metadata
 	table := metadata.Table()
 	replicas, _ := metadata.Replicas(shown)
 	replica, ok := replicas.InRack(table, rack)
-	if !ok || replica == replicas.Leader || table.AtPortOf(f.upstream.broker) != replicas.Leader {
+	if !ok || replica == replicas.Leader || table.AtPortOf(f.conn.broker) != replicas.Leader {
 		return -1
 	}
 	daemonRack, _ := table.DaemonRack(replica)
-	if _, _, advertised := table.Advertised(replica); !advertised || daemonRack != rack || f.upstream.fetch.redirects.of(part, now).count >= maxRedirects {
+	if _, _, advertised := table.Advertised(replica); !advertised || daemonRack != rack || f.conn.redirects.of(part, now).count >= maxRedirects {
 		return -1
 	}
 	part.Refused = codeNotLeader
@@ -75,7 +75,7 @@ func (f *cachedFetch) preferReplica(part *cache.Part, shown fetch.Log, rack stri
 // reportRedirect turns the refusal of preferReplica into a result without an error, and counts it.
 func (f *cachedFetch) reportRedirect(part *cache.Part, now time.Time) {
 	part.Code = codeNone
-	r := &f.upstream.fetch.redirects
+	r := &f.conn.redirects
 	if r.byPart == nil {
 		r.byPart = map[redirectKey]replicaRedirect{}
 	}

@@ -1,4 +1,4 @@
-package gateway
+package serve
 
 import (
 	"encoding/binary"
@@ -41,8 +41,8 @@ func (f *cachedFetch) report() {
 	f.reportLanes(now)
 	f.session.Rotate()
 	if f.filter != nil {
-		f.upstream.srv.fetch.filteredBytes.Add(uint64(filtered))
-		f.upstream.srv.fetch.unfiltered.Add(uint64(f.unfiltered))
+		f.conn.service.filteredBytes.Add(uint64(filtered))
+		f.conn.service.unfiltered.Add(uint64(f.unfiltered))
 	}
 }
 

@@ -1,0 +1,236 @@
+package serve
+
+import (
+	"context"
+	"sync"
+	"time"
+	"unique"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/quota"
+	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// mixedWait is how long a broker may hold its part of a fetch that the cache serves too. A request to the broker cannot be cancelled
+// when the cache gets records, so the daemon polls the two in turns.
+const mixedWait = 50 * time.Millisecond
+
+// cachedFetch is a Fetch request that the gateway answers itself: lanes, virtual and filtered partitions from the cache, all others from
+// the broker, in one response and with one wait.
+type cachedFetch struct {
+	conn     *Conn
+	cfg      *Config // the service's
+	clientID string
+	req      *kmsg.FetchRequest
+	session  *session.Session // has all partitions, also those that an incremental request omits
+	filter   *rackFilter      // nil: none
+	arrived  time.Time
+
+	topics     map[unique.Handle[session.Topic]]fetchTopic
+	failed     map[fetch.Log]bool // filtered partitions that the cache could not serve
+	unfiltered int                // filtered partitions in direct
+
+	lanes      lanePlan
+	parts      []cache.Part
+	cached     []cachedPartition // by part
+	fromCache  *cache.Fetch
+	direct     []kmsg.FetchRequestTopic // for the broker
+	fromBroker *kmsg.FetchResponse      // nil if direct is empty
+
+	pieces [][]byte // of the encoded response
+	buffer []byte   // for the pieces that are not records; its length stays 0
+}
+
+// cachedPartition is the gateway's side of a cache.Part.
+type cachedPartition struct {
+	*session.Partition
+	lane             *cachedLane // nil: none
+	preferredReplica int32       // -1: none
+	listed           bool        // in the response
+}
+
+// cachedFetches recycles the slices and maps, which would be most of what an incremental fetch allocates.
+var cachedFetches = sync.Pool{New: func() any {
+	return &cachedFetch{topics: map[unique.Handle[session.Topic]]fetchTopic{}, failed: map[fetch.Log]bool{}}
+}}
+
+// maxRecycled bounds the partitions of a cachedFetch that is recycled.
+const maxRecycled = 10_000
+
+// serveFetch answers a request for the partitions of a session.
+func (c *Conn) serveFetch(h wire.Header, req *kmsg.FetchRequest, s *session.Session, filter *rackFilter) (wire.Verdict, error) {
+	if len(s.Partitions) == 0 {
+		return wire.Verdict{Resp: req.ResponseKind()}, nil
+	}
+	f := cachedFetches.Get().(*cachedFetch)
+	f.conn, f.cfg = c, &c.service.cfg
+	f.clientID, f.req = h.ClientID, req
+	f.session, f.filter = s, filter
+	f.arrived = time.Now()
+	limit := c.service.quotas.Lookup(quota.Client{Broker: c.broker, User: c.client.User(), ID: h.ClientID})
+	if err := f.read(limit.MaxBytes(int(req.MaxBytes))); err != nil {
+		f.discard()
+		f.release()
+		return wire.Verdict{}, err
+	}
+	if resp := f.rejection(limit); resp != nil {
+		f.discard()
+		f.release()
+		return wire.Verdict{Resp: resp}, nil
+	}
+	f.report()
+	if f.fromBroker == nil {
+		return wire.Verdict{Parts: &wire.Parts{Pieces: f.encode(), Done: f.release}}, nil
+	}
+	defer f.release()
+	return wire.Verdict{Resp: f.merged()}, nil
+}
+
+func (f *cachedFetch) committed() bool { return f.req.IsolationLevel == 1 }
+
+// read waits for the results of all partitions. The cache returns at most maxBytes, except for a first batch.
+func (f *cachedFetch) read(maxBytes int) error {
+	c, deadline := f.conn, f.arrived
+	if f.req.MinBytes > 0 {
+		deadline = deadline.Add(time.Duration(max(f.req.MaxWaitMillis, 0)) * time.Millisecond)
+	}
+	if f.filter != nil {
+		f.refreshMetadata()
+	}
+	if c.reader == 0 {
+		c.reader = c.service.readers.Add(1)
+	}
+	marker, lacks := c.client.Format(f.req.Version)
+	for { // each repetition gives the broker at least one more partition, or follows a new hold or leader epoch
+		if err := f.plan(); err != nil {
+			return err
+		}
+		f.fromCache = f.cfg.Cache.Begin(cache.Request{
+			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: maxBytes, Committed: f.committed(),
+			Marker: marker, Reader: c.reader, Uncompressed: lacks, MaxLaneRecords: f.lanes.maxRecords,
+		})
+		ctx, cancel := c.client.UntilClosed()
+		diverted, err := f.await(ctx, f.lanes.until(deadline))
+		cancel()
+		if err != nil {
+			return err
+		}
+		if !diverted && !f.lanesOutdated() {
+			return nil
+		}
+		f.discard()
+	}
+}
+
+// await waits until there is enough or the deadline has passed. It returns early if filtered parts must be diverted to the broker.
+func (f *cachedFetch) await(ctx context.Context, deadline time.Time) (diverted bool, err error) {
+	if f.direct == nil {
+		f.fromCache.Await(ctx, deadline)
+		return f.divertFailed(), nil
+	}
+	turn := mixedWait
+	if len(f.parts) == 0 {
+		turn = time.Until(deadline)
+	}
+	for turnEnd := time.Now(); ; {
+		due, wait := f.fromCache.Await(ctx, turnEnd), time.Duration(0) // it waits if the broker has responded early
+		if f.divertFailed() {
+			return true, nil
+		}
+		if !due {
+			wait = max(min(turn, time.Until(deadline)), 0)
+		}
+		turnEnd = time.Now().Add(wait)
+		if err := f.fetchFromBroker(wait); err != nil {
+			return false, err
+		}
+		size, final := recordBytes(f.fromBroker)
+		if due || final || size+f.fromCache.Size() >= int(f.req.MinBytes) && size > 0 || !time.Now().Before(deadline) || ctx.Err() != nil {
+			f.fit(size)
+			return false, nil //nolint:nilerr // A client that is still connected gets the partial result.
+		}
+		if size > 0 {
+			turn *= 2 // each turn transfers these records again
+		}
+	}
+}
+
+// fit keeps the response within fetch.max.bytes if the broker has sent a first batch beyond its limit. The side with the first
+// partition keeps its records, as at Kafka; the order of partitions rotates.
+func (f *cachedFetch) fit(brokerSize int) {
+	switch size := f.fromCache.Size(); {
+	case size == 0 || brokerSize == 0 || brokerSize+size <= int(f.req.MaxBytes):
+	case f.cached[0].Partition != f.session.Partitions[0] || !f.fromCache.HasRecords():
+		f.fromCache.Shrink(int(f.req.MaxBytes) - brokerSize)
+	default:
+		for i := range f.fromBroker.Topics {
+			for j := range f.fromBroker.Topics[i].Partitions {
+				f.fromBroker.Topics[i].Partitions[j].RecordBatches = []byte{}
+			}
+		}
+	}
+}
+
+// fetchFromBroker fetches f.direct on the client's own connection. It uses no session, since a turn's response may be dropped.
+func (f *cachedFetch) fetchFromBroker(wait time.Duration) (err error) {
+	req, size := *f.req, int32(f.fromCache.Size())
+	req.Topics, req.SessionID, req.SessionEpoch, req.ForgottenTopics = f.direct, 0, -1, nil
+	if f.filter != nil {
+		req.Rack = f.filter.Rack
+	}
+	req.MaxWaitMillis = int32((wait + time.Millisecond - 1).Milliseconds())
+	req.MinBytes = max(1, req.MinBytes-size)
+	if wait == 0 {
+		req.MinBytes = 0
+	}
+	req.MaxBytes = max(1, req.MaxBytes-size)
+	f.fromBroker, err = f.conn.client.FetchFromBroker(f.clientID, &req)
+	return err
+}
+
+// recordBytes returns the size of the records in a broker's response, and whether it has something else that the client must act on.
+func recordBytes(resp *kmsg.FetchResponse) (size int, final bool) {
+	final = resp.ErrorCode != 0 || resp.ThrottleMillis > 0
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			p := &resp.Topics[i].Partitions[j]
+			size += len(p.RecordBatches)
+			final = final || hasException(p)
+		}
+	}
+	return size, final
+}
+
+func hasException(p *kmsg.FetchResponseTopicPartition) bool {
+	return p.ErrorCode != 0 || p.PreferredReadReplica >= 0 || p.DivergingEpoch.EndOffset >= 0
+}
+
+// discard drops results that will not be sent, so that they do not count as served.
+func (f *cachedFetch) discard() {
+	if f.fromCache != nil {
+		f.fromCache.Shrink(0)
+		f.fromCache.Release()
+	}
+	f.fromCache, f.fromBroker = nil, nil
+}
+
+// release ends the fetch. It may run on the goroutine that writes to the client, while the next request is being read.
+func (f *cachedFetch) release() {
+	if f.fromCache != nil {
+		f.fromCache.Release()
+	}
+	if cap(f.parts) > maxRecycled || len(f.topics) > maxRecycled {
+		return
+	}
+	clear(f.parts)
+	clear(f.cached)
+	clear(f.topics)
+	clear(f.failed)
+	clear(f.pieces)
+	*f = cachedFetch{parts: f.parts[:0], cached: f.cached[:0], topics: f.topics, failed: f.failed, pieces: f.pieces[:0], buffer: f.buffer}
+	cachedFetches.Put(f)
+}
