@@ -100,6 +100,9 @@ func New(cfg Config) *Cache {
 	return c
 }
 
+// Watch returns [Config.Watch].
+func (c *Cache) Watch() *watch.Watch { return c.cfg.Watch }
+
 func (c *Cache) inFlightBytes() int64 { return c.cfg.CacheBytes / 8 }
 
 func (c *Cache) encoding(uncompressed split.Codecs) split.Encoding {

@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/pace"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -67,7 +68,9 @@ func (f *cachedFetch) lanePart(part *cache.Part, target *Target, denied int16) *
 		// The client knows no leader epoch. With the daemon's, the cache refuses to serve a log that planLanes has not checked.
 		replicas, _ := f.cfg.Metadata.Replicas(target.Log)
 		l := &cachedLane{ranges: [...]keyrange.Range{target.slots}}
-		part.Bucket, part.Ranges, part.Lane = target.Bucket, l.ranges[:], &l.Lane
+		l.Client = cache.Client(f.conn.client.Sender(f.clientID))
+		part.Bucket = target.Bucket
+		part.Ranges, part.Lane = l.ranges[:], &l.Lane
 		part.Offset, part.LeaderEpoch = max(part.Offset, 0), replicas.Epoch
 		f.lanes.count++
 		return l
@@ -123,20 +126,18 @@ func (f *cachedFetch) admitLanes() {
 			}
 		}
 	}
-	admits := func(p *cache.Part, offset int64) bool {
-		return guard.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: f.conn.client.Sender(f.clientID), Number: p.Partition}, offset)
-	}
-	// A lane that is granted again may begin beyond the truncation, because the coordinator has advanced it up to its next record. A
-	// position that skips no record of the new log is as good as one at the truncation.
 	var doubtful map[fetch.Log][]int
 	for i := range f.parts {
-		if p, l := &f.parts[i], f.cached[i].lane; l != nil {
-			if l.admitted = admits(p, p.Offset); !l.admitted {
-				if doubtful == nil {
-					doubtful = map[fetch.Log][]int{}
-				}
-				doubtful[p.Bucket.Log] = append(doubtful[p.Bucket.Log], i)
+		p, l := &f.parts[i], f.cached[i].lane
+		if l == nil {
+			continue
+		}
+		l.admitted = f.admits(p, p.Offset)
+		if !l.admitted {
+			if doubtful == nil {
+				doubtful = map[fetch.Log][]int{}
 			}
+			doubtful[p.Bucket.Log] = append(doubtful[p.Bucket.Log], i)
 		}
 	}
 	if doubtful == nil {
@@ -145,17 +146,35 @@ func (f *cachedFetch) admitLanes() {
 	ctx, cancel := context.WithTimeout(f.conn.service.ctx, metadataWait)
 	defer cancel()
 	for log, parts := range doubtful {
-		end, truncated := guard.TruncatedTo(log, f.parts[parts[0]].LeaderEpoch)
-		searches := make([]cache.Pending, len(parts))
-		for j, i := range parts {
-			searches[j] = cache.Pending{Range: f.parts[i].Ranges[0], From: end}
-		}
-		if !truncated || f.cfg.Cache.FindPending(ctx, log, searches, withheldWait) != codeNone {
-			continue
-		}
-		for j, i := range parts {
-			f.cached[i].lane.admitted = searches[j].Next.Offset >= f.parts[i].Offset && admits(&f.parts[i], end)
-		}
+		f.admitAdvanced(ctx, log, parts)
+	}
+}
+
+func (f *cachedFetch) admits(p *cache.Part, offset int64) bool {
+	return f.cfg.Truncations.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: lane.Client(p.Lane.Client), Number: p.Partition}, offset)
+}
+
+// admitAdvanced admits the lanes of a truncated log whose positions skip no record of the new log. A lane that is granted again may begin
+// beyond the truncation, because the coordinator has advanced it up to its next record.
+func (f *cachedFetch) admitAdvanced(ctx context.Context, log fetch.Log, parts []int) {
+	end, truncated := f.cfg.Truncations.TruncatedTo(log, f.parts[parts[0]].LeaderEpoch)
+	if !truncated {
+		return
+	}
+	bounds, _ := f.cfg.Cache.Watch().Known(log)
+	search, began := fetch.Search{Log: log, Committed: f.committed()}, time.Now()
+	for _, i := range parts {
+		search.Cursors = append(search.Cursors, fetch.Cursor{Selector: fetch.Slots(f.parts[i].Ranges[0]), From: max(end, bounds.Start)})
+	}
+	patience := f.cfg.Cache.Watch().Patience(log, withheldWait)
+	next, code := f.cfg.Cache.Next(ctx, search, cache.Effort{Until: cache.NoEnd, MayRead: func() bool { return time.Since(began) < patience }})
+	if code != codeNone {
+		return
+	}
+	for j, i := range parts {
+		p := &f.parts[i]
+		// The first call tells the guard that the reader has returned.
+		f.cached[i].lane.admitted = next[j].Offset >= p.Offset && f.admits(p, end) && f.admits(p, p.Offset)
 	}
 }
 
@@ -167,15 +186,15 @@ func (p *lanePlan) until(deadline time.Time) time.Time {
 	return deadline
 }
 
-// lanesOutdated reports whether the fetch must be planned again: during the wait, a lane's leader epoch has changed, its topic has grown
-// over it, or a hold has begun that its result exceeds.
+// lanesOutdated reports whether the fetch must be planned again: during the wait, a lane's leader epoch has changed, its log has shrunk,
+// its topic has grown over it, or a hold has begun that its result exceeds.
 func (f *cachedFetch) lanesOutdated() bool {
 	if f.lanes.count == 0 {
 		return false
 	}
 	c := f.conn
 	client, tables, now := c.client.Sender(f.clientID), f.cfg.LaneTables(), time.Now().UnixMilli()
-	for p := range f.eachLane {
+	for p, l := range f.eachLane {
 		if p.Code == kerr.FencedLeaderEpoch.Code {
 			if replicas, _ := f.cfg.Metadata.Replicas(p.Bucket.Log); replicas.Epoch > p.LeaderEpoch {
 				return true
@@ -184,6 +203,9 @@ func (f *cachedFetch) lanesOutdated() bool {
 		}
 		if p.Size == 0 {
 			continue
+		}
+		if l.admitted && !f.admits(p, p.Offset) {
+			return true
 		}
 		if _, partitions, _ := f.cfg.Metadata.LookupName(p.Topic); p.Partition < partitions {
 			return true
