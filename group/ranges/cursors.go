@@ -75,7 +75,8 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 
 func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	key := partKey{b.Topic, b.ID, b.Partition}
-	pi, l, w := g.partitionOf(key), g.logs[key], g.watchAt(key)
+	pi := g.partitionOf(key)
+	l, w := g.logs[key], g.watchAt(key)
 	if pi == nil || l == nil || l.truncation != nil || b.AskedAt < max(l.validFrom, l.askedAt) {
 		return false
 	}

@@ -29,10 +29,11 @@ type laneState struct {
 	notMerged  string // why the last merge was given up
 	balancer
 
-	stays   bool // the group must not become a consumer group; false: not known
-	settled bool // every partition with lanes is held as the target says
-	tickAt  time.Duration
-	planAt  time.Duration // the earliest time at which [Group.LanesChanged] plans again
+	stays     bool // the group must not become a consumer group; false: not known
+	settled   bool // every partition with lanes is held as the target says
+	tickAt    time.Duration
+	idleTicks int           // since the last reconciliation for an event
+	planAt    time.Duration // the earliest time at which [Group.LanesChanged] plans again
 }
 
 type topicKey struct {

@@ -1,6 +1,7 @@
 package ranges
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -33,7 +34,8 @@ const (
 
 // takeClaim takes the verdict on the committed offset of a whole partition.
 func (g *Group) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlog) (news bool) {
-	c, low, before := &w.claim, pi.Frontier.LowWatermark(), w.claim.state
+	c, before := &w.claim, w.claim.state
+	low := pi.Frontier.LowWatermark()
 	switch {
 	case b.Claim == nil:
 		*c = claim{}
@@ -63,13 +65,20 @@ func (c *claim) validatedIn(epoch int32) bool {
 	return c.state == claimValidated && c.position.LeaderEpoch == epoch
 }
 
+// awaitsClaims is awaitsClaim for all partitions of a column: if one has to stay whole, the joined ones stay with it.
+func (g *Group) awaitsClaims(key partKey, pi *image.PartitionImage) bool {
+	return pi.Lanes == nil && slices.ContainsFunc(g.lanes.columns[key].keys, g.awaitsClaim)
+}
+
 // awaitsClaim reports whether the split of a released partition waits for a lookup, and asks for it. The verified log must include the
 // last commit, or nothing would show that a truncation has removed the records before it.
-func (g *Group) awaitsClaim(key partKey, pi *image.PartitionImage) bool {
-	if pi.Lanes != nil || pi.Owners.Len() > 0 {
+func (g *Group) awaitsClaim(key partKey) bool {
+	pi := g.partitionOf(key)
+	if pi == nil || pi.Lanes != nil || pi.Owners.Len() > 0 {
 		return false
 	}
-	l, c, low := g.logs[key], &g.lanes.watchOf(key).claim, pi.Frontier.LowWatermark()
+	l, c := g.logOf(key), &g.lanes.watchOf(key).claim
+	low := pi.Frontier.LowWatermark()
 	if g.Image.Uncommitted(pi) {
 		return !g.lanes.watchOf(key).empty
 	}

@@ -33,6 +33,7 @@ type column struct {
 	keys         []partKey
 	pieces       []lane.Piece
 	splittable   bool
+	detached     bool // it is joined to a split column, and cannot follow it yet
 	awaitsCommit bool // it was split without a commit, and keeps its lanes as they are
 	wantsMerge   bool
 	mustMerge    string // why it is merged even if that repeats records; "": it is not
@@ -130,6 +131,7 @@ func (g *Group) addColumns(c *class, keys []partKey) {
 	for _, key := range keys {
 		if split && !g.hasLanes(key) && !g.splittable(c, key) {
 			g.addColumns(c, []partKey{key})
+			c.columns[len(c.columns)-1].detached = true
 			continue
 		}
 		col.keys = append(col.keys, key)

@@ -46,7 +46,7 @@ func (g *Group) eachLaneMove(key partKey, pi *image.PartitionImage, pieces []ass
 	t, withdrawn := g.Tables.Of(key.topic), g.withdrawn(key)
 	grantable := !withdrawn && g.logVerified(key, pi)
 	ready := grantable // no lane is revoked before its successors can be granted
-	grantable = grantable && !g.awaitsClaim(key, pi)
+	grantable = grantable && !g.awaitsClaims(key, pi)
 	settled = len(pi.Drains) == 0
 	for _, p := range pieces {
 		mb := g.workers[p.Worker]

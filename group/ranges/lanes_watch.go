@@ -13,6 +13,9 @@ import (
 const (
 	// laneInterval is how often the backlogs of split partitions are looked up.
 	laneInterval = time.Second
+	// After ticksUntilIdle intervals without an event, a group that has its target is reconciled once in idleInterval.
+	ticksUntilIdle = 3
+	idleInterval   = 10 * time.Second
 	// endSamples is how many log end offsets give the rate of a partition.
 	endSamples = 4
 )
@@ -57,7 +60,7 @@ func (l *laneState) watchOf(key partKey) *watch {
 
 // watched reports whether a column is split, or is to be.
 func (g *Group) watched(col *column) bool {
-	return col.class.wantsLanes || slices.ContainsFunc(col.keys, g.hasLanes)
+	return col.class.wantsLanes || col.detached || slices.ContainsFunc(col.keys, g.hasLanes)
 }
 
 // watchAt returns the watch of a partition, or nil.
@@ -198,9 +201,7 @@ func advanceOf(key partKey, b *event.RangeBacklog, to keyrange.Position) image.R
 
 // reconcileWatches adds the changes that follow from the lookups, and takes merges and the balance by load a step further.
 func (g *Group) reconcileWatches() {
-	if g.Now >= g.lanes.tickAt {
-		g.lanes.tickAt = g.Now + laneInterval
-	}
+	g.lanes.scheduleTick(g.Now)
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
 		w := g.lanes.watches[key]
@@ -213,6 +214,19 @@ func (g *Group) reconcileWatches() {
 	}
 	g.balance()
 	g.provideLanes()
+}
+
+// scheduleTick sets the time of the next reconciliation that no event causes. Retries and the steps of merges depend on it.
+func (l *laneState) scheduleTick(now time.Duration) {
+	switch {
+	case now < l.tickAt:
+		l.idleTicks, l.tickAt = 0, min(l.tickAt, now+laneInterval)
+	case l.idleTicks < ticksUntilIdle || !l.settled || len(l.merges) > 0 || now < l.mergeAt:
+		l.idleTicks++
+		l.tickAt = now + laneInterval
+	default:
+		l.tickAt = now + idleInterval
+	}
 }
 
 // epochSeen returns a leader epoch under which the daemon has seen a log reach an offset, or -1. It replaces the client's epoch in the
