@@ -77,7 +77,7 @@ func (g *Group) endMerge(m *merge) {
 func (g *Group) beginMerge(col *column) {
 	l := g.lanes
 	m := &merge{keys: col.keys, since: g.Now, slack: min(3*g.lookupTime(col.keys...), maxSlack)}
-	switch caughtUp := g.caughtUp(col); {
+	switch caughtUp := g.caughtUp(col, nil); {
 	case col.mustMerge == "" && g.Now < l.mergeAt:
 		return
 	case !g.holdsLanes(col.keys):
@@ -100,14 +100,16 @@ func (g *Group) beginMerge(col *column) {
 	g.continueMerge(m, col)
 }
 
-// caughtUp reports whether no lane of a column has a backlog.
-func (g *Group) caughtUp(col *column) bool {
+// caughtUp reports whether no lane of a column has a backlog. Records that a hold keeps from their member are none.
+func (g *Group) caughtUp(col *column, holds map[partKey]int64) bool {
 	for _, key := range col.keys {
 		if !g.hasLanes(key) {
 			continue
 		}
 		for r := range g.partitionOf(key).Cut() {
-			if delay, known := g.delayOf(key, r); !known || delay > lateAfter {
+			delay, known := g.delayOf(key, r)
+			hold, held := holds[key]
+			if !known || delay > lateAfter && (!held || g.watchAt(key).backlogs[r].Next.Offset < hold) {
 				return false
 			}
 		}
@@ -135,7 +137,8 @@ func (w *watch) endSoon(now time.Duration) int64 {
 func (g *Group) continueMerge(m *merge, col *column) {
 	if !m.revoking {
 		late := g.Now >= m.since+2*holdMost+m.slack
-		if m.revoking = g.heldLongEnough(m) && g.caughtUp(col) || late && col.mustMerge != ""; late && !m.revoking {
+		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) || late && col.mustMerge != ""
+		if late && !m.revoking {
 			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
 		}
 		return

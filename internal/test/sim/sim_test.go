@@ -43,12 +43,14 @@ func TestLanes(t *testing.T) {
 
 func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 	for name, seed := range map[string]uint64{
-		"a split after a merge by force": 14278190344327520055,
-		"a pause defers a hang":          5901060392905390196,
+		"a split after a merge by force":       14278190344327520055,
+		"a pause defers a hang":                5901060392905390196,
+		"a joined partition follows late":      14288844362299961427,
+		"a joined partition has a stale epoch": 9303240594752032234,
+		"records wait beyond a hold":           14198356047016680993,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := WalkLanes(seed)
-			ep.Setting.Lanes.StaleEpochs, ep.Setting.Lanes.LastProcessed = false, false
 			if _, f := Play(ep); f != nil {
 				fail(t, ep, f)
 			}
