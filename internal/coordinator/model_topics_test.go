@@ -107,6 +107,8 @@ func (m *modelTopics) Gone(_ context.Context, id image.TopicID) (bool, error) {
 	return m.gone[id], nil
 }
 
+func (m *modelTopics) Patience(base time.Duration) time.Duration { return base }
+
 func (m *modelTopics) set(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,6 +119,7 @@ func (m *modelTopics) set(f func()) {
 type modelOffsets struct {
 	mu    sync.Mutex
 	ends  map[int32]int64 // by partition, of whichever topic; 0 where nothing is set
+	known map[int32]int64 // the ends that were listed
 	fails map[int32]bool
 	asked []event.Ask
 	hold  chan struct{} // not nil: answers wait until it is closed, or for the end of their context
@@ -143,9 +146,23 @@ func (o *modelOffsets) List(ctx context.Context, asks []event.Ask) []event.Liste
 		}
 		if o.fails[a.Partition] || ctx.Err() != nil {
 			out[i].Code = image.CoordinatorNotAvailable
+		} else if a.At == event.AskLatest {
+			if o.known == nil {
+				o.known = map[int32]int64{}
+			}
+			o.known[a.Partition] = out[i].Offset
 		}
 	}
 	return out
+}
+
+func (o *modelOffsets) KnownEnd(_ string, _ image.TopicID, partition int32) int64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if end, ok := o.known[partition]; ok {
+		return end
+	}
+	return image.EndUnknown
 }
 
 func (o *modelOffsets) set(f func()) {

@@ -62,10 +62,6 @@ func TestEndsOfLogs(t *testing.T) {
 		require.Equal(t, []int64{14}, w.ends(14))
 		require.Equal(t, []int32{0}, w.asked())
 		require.Nil(t, w.ends(), "nothing is wanted")
-
-		w.loop.resolver.ForgetEnds(orders)
-		require.Equal(t, []int64{14}, w.ends(3))
-		require.Equal(t, []int32{0}, w.asked())
 	})
 }
 

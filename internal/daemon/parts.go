@@ -38,7 +38,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Group:   groups,
 		Adopter: bridge,
 		Topics:  resolver.Source{Directory: p.directory},
-		Offsets: resolver.Source{Directory: p.directory},
+		Offsets: resolver.Source{Directory: p.directory, Watch: p.watch},
 		Lanes:   laneSource{p},
 		Logger:  p.log.Named("groups"),
 		Metrics: coordinator.NewMetrics(registry),

@@ -15,9 +15,6 @@ func (l *LastTime) Set(now time.Time) { l.at.Store(&now) }
 // Clear resets l to never.
 func (l *LastTime) Clear() { l.at.Store(nil) }
 
-// CopyFrom sets l to the value of other.
-func (l *LastTime) CopyFrom(other *LastTime) { l.at.Store(other.at.Load()) }
-
 // IsSet reports whether the event has happened since the last Clear.
 func (l *LastTime) IsSet() bool { return l.at.Load() != nil }
 

@@ -34,7 +34,11 @@ func (orders) ByID(id image.TopicID) (coordinator.Topic, bool)          { return
 func (orders) Fresh(string, time.Duration) bool                         { return true }
 func (orders) Refresh(context.Context, []string, []image.TopicID) error { return nil }
 func (orders) Gone(context.Context, image.TopicID) (bool, error)        { return false, nil }
-func (orders) List(context.Context, []event.Ask) []event.ListedOffset   { return nil }
+func (orders) Patience(base time.Duration) time.Duration                { return base }
+
+func (orders) KnownEnd(string, image.TopicID, int32) int64 { return image.EndUnknown }
+
+func (orders) List(context.Context, []event.Ask) []event.ListedOffset { return nil }
 
 // member is a node with a real log and a real coordinator. It is the owner that the log calls.
 type member struct {

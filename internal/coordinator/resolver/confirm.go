@@ -23,9 +23,11 @@ import (
 const (
 	// commitConfirmTimeout bounds how long a commit waits for Kafka to confirm its topics.
 	commitConfirmTimeout = 250 * time.Millisecond
-	// fetchConfirmTimeout bounds the same wait for an OffsetFetch. It is longer: a consumer that starts from another topic's offset
-	// skips records.
+	// fetchConfirmTimeout bounds the same wait for an operator, and for an OffsetFetch while Kafka is down. Otherwise that waits until
+	// Kafka counts as down: a consumer that starts from another topic's offset skips records.
 	fetchConfirmTimeout = time.Second
+	// maxFetchConfirm is below the shortest request timeout of clients, the 10 s of franz-go. Each retry would begin the wait anew.
+	maxFetchConfirm = 9 * time.Second
 
 	// MinCacheAge is the age up to which a commit accepts a cached topic: less than it takes to delete and recreate a topic. If Kafka is
 	// slow, the age grows to cacheAgeFactor times its latency, up to maxCacheAge, so that commits wait for Kafka at most a twentieth of
@@ -39,7 +41,8 @@ const (
 // queue behind them.
 type kafkaHealth struct {
 	failed        kafka.LastTime
-	silent        kafka.LastTime       // the first failure since the last response
+	silent        kafka.LastTime       // the start of the first request that has failed since the last response
+	outwaited     kafka.LastTime       // a commit has stopped waiting for a Kafka that is known to be slow
 	everResponded atomic.Bool          // Kafka has responded at least once
 	latency       atomic.Int64         // the latency of the latest request, in nanoseconds
 	retry         chan metadataRequest // capacity 1: the request to retry until Kafka responds
@@ -50,10 +53,10 @@ func (a *kafkaHealth) responded() {
 	a.silent.Clear()
 }
 
-func (a *kafkaHealth) noteFailure(now time.Time) {
+func (a *kafkaHealth) noteFailure(begin, now time.Time) {
 	a.failed.Set(now)
 	if !a.silent.IsSet() {
-		a.silent.Set(now)
+		a.silent.Set(begin)
 	}
 }
 
@@ -142,7 +145,12 @@ func (r *Resolver) renewTopics() {
 
 // refreshTopics refreshes topics in the cache. An error means that some of them were not refreshed.
 func (r *Resolver) refreshTopics(timeout time.Duration, names []string, ids []image.TopicID) error {
-	ctx, cancel := context.WithTimeout(r.ctx, min(timeout, r.cfg.MetadataTimeout))
+	return r.refreshWithin(r.cfg.Topics.Patience(timeout), names, ids)
+}
+
+// refreshWithin is refreshTopics with a timeout that a slow Kafka does not extend.
+func (r *Resolver) refreshWithin(timeout time.Duration, names []string, ids []image.TopicID) error {
+	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
 	begin := r.cfg.Clock.Now()
 	err := r.cfg.Topics.Refresh(ctx, names, ids)
@@ -158,7 +166,7 @@ func (r *Resolver) refreshTopics(timeout time.Duration, names []string, ids []im
 		r.health.responded()
 		return err
 	}
-	r.health.noteFailure(now)
+	r.health.noteFailure(begin, now)
 	retry := metadataRequest{make([]string, len(names)), slices.Clone(ids)}
 	for i := range names {
 		retry.names[i] = strings.Clone(names[i]) // it may point into a request
@@ -199,8 +207,8 @@ func (r *Resolver) awaitKafka() {
 }
 
 // confirm refreshes the request's topics in the cache. If Kafka does not respond, the cache is used as it is. The exception is an
-// OffsetFetch just after Kafka has stopped responding, for which confirm returns false: a consumer that got another topic's offset
-// would skip records, whereas a retry costs it only a moment.
+// OffsetFetch just after Kafka has begun to refuse connections, for which confirm returns false: a consumer that got another topic's
+// offset would skip records, whereas a retry costs it only a moment. A slow Kafka is waited for, since some clients retry only three times.
 func (r *Resolver) confirm(q *protocol.Question) bool {
 	switch q.Purpose {
 	case protocol.ToFetch:
@@ -211,15 +219,32 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 				held = append(held, t)
 			}
 		}
-		return r.confirmHeld(held, names, ids)
+		return r.confirmHeld(Backoff, held, names, ids)
 	case protocol.ToStore:
-		names, ids := q.Stale(r.metadata, r.isFresh)
-		if (names != nil || ids != nil) && !r.health.failed.Within(Backoff+r.cfg.MetadataTimeout, r.cfg.Clock.Now()) {
-			_ = r.refreshTopics(commitConfirmTimeout, names, ids)
+		if names, ids := q.Stale(r.metadata, r.isFresh); names != nil || ids != nil {
+			r.confirmCommit(names, ids)
 		}
 	case protocol.ToDelete:
 	}
 	return true
+}
+
+// confirmCommit refreshes the topics of a commit. A slow Kafka does not extend its wait, and does not count as failed either.
+func (r *Resolver) confirmCommit(names []string, ids []image.TopicID) {
+	now, timeout := r.cfg.Clock.Now(), min(commitConfirmTimeout, r.cfg.MetadataTimeout)
+	if r.health.failed.Within(Backoff+r.cfg.MetadataTimeout, now) || r.health.outwaited.Within(Backoff, now) {
+		return
+	}
+	if r.cfg.Topics.Patience(0) < timeout {
+		_ = r.refreshWithin(timeout, names, ids)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, timeout)
+	defer cancel()
+	if r.cfg.Topics.Refresh(ctx, names, ids) != nil && ctx.Err() != nil { // a late response is cached all the same
+		r.health.outwaited.Set(now)
+	}
+	r.health.latency.Store(int64(r.cfg.Clock.Now().Sub(now)))
 }
 
 // ConfirmTopics refreshes topics, those that do not exist too, and returns those that the image has to learn, and the partition count of
@@ -242,12 +267,12 @@ func (r *Resolver) ConfirmTopics(names []string) (changed []Topic, partitions ma
 
 // ConfirmGroup refreshes the topics in which a group has offsets, if Kafka responds.
 func (r *Resolver) ConfirmGroup(name string) {
-	r.confirmHeld(r.cfg.Groups.HeldBy([]string{name}), nil, nil)
+	r.confirmHeld(fetchConfirmTimeout, r.cfg.Groups.HeldBy([]string{name}), nil, nil)
 }
 
 // confirmHeld refreshes the held topics, whose offsets are about to be fetched, and other names and ids. A held topic is marked as
 // deleted if Kafka knows neither its name nor its id. False means that Kafka has only just stopped responding.
-func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID) bool {
+func (r *Resolver) confirmHeld(wait time.Duration, held []Topic, names []string, ids []image.TopicID) bool {
 	if names = append(names, topicNames(held)...); len(names) == 0 && len(ids) == 0 {
 		return true
 	}
@@ -256,10 +281,13 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID
 	if !r.cfg.Groups.Leading() || down && r.health.failed.Within(ShortBackoff, now) {
 		return true
 	}
-	if err := r.refreshTopics(fetchConfirmTimeout, names, ids); err != nil {
-		return down || isTopicError(err)
+	if down {
+		wait = min(fetchConfirmTimeout, r.cfg.MetadataTimeout)
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
+	if err := r.refreshWithin(min(r.cfg.Topics.Patience(wait), maxFetchConfirm), names, ids); err != nil {
+		return down || isTopicError(err) || errors.Is(err, context.DeadlineExceeded)
+	}
+	ctx, cancel := r.withPatience(min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
 	defer cancel()
 	for _, t := range held {
 		current, ok := r.metadata.ByName(t.Name)

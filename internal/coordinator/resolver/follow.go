@@ -1,7 +1,6 @@
 package resolver
 
 import (
-	"context"
 	"time"
 
 	"go.uber.org/zap"
@@ -87,7 +86,7 @@ func (r *Resolver) follow(f *follower, changed bool) {
 	subscribed := r.cfg.Groups.Subscribed()
 	known := func(name string) bool { _, ok := r.cfg.Topics.ByName(name); return ok }
 	if requested := f.wanted(r.cfg.Clock.Now(), subscribed, known, changed); len(requested) > 0 {
-		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.MetadataTimeout)
+		ctx, cancel := r.withPatience(r.cfg.MetadataTimeout)
 		err := r.refreshAll(ctx, requested)
 		cancel()
 		if err != nil {
@@ -108,7 +107,7 @@ func (r *Resolver) follow(f *follower, changed bool) {
 
 // withdrawDeleted revokes the partitions of topics that Kafka has just reported as unknown.
 func (r *Resolver) withdrawDeleted(requested []string) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.MetadataTimeout)
+	ctx, cancel := r.withPatience(r.cfg.MetadataTimeout)
 	defer cancel()
 	for _, name := range requested {
 		// The cache also lacks a topic whose request failed, so this one needs a successful request of its own.

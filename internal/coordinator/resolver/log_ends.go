@@ -1,73 +1,48 @@
 package resolver
 
 import (
-	"context"
+	"maps"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// logEnds caches high watermarks. They only grow, so a commit at or below a cached one needs no request to Kafka. Truncations are
-// detected by leader epochs instead (group.Config.LogCheck).
-type logEnds struct {
-	mu     sync.RWMutex
-	topics map[endsKey]*topicEnds
+// LogEndBackoff is how long a log end offset is not requested again after a failure, so that the heartbeats of a connection do not
+// wait behind one commit after another.
+const LogEndBackoff = 2 * time.Second
+
+// failedEnds has the requests for log end offsets that have failed within LogEndBackoff, and some older ones.
+type failedEnds struct {
+	mu sync.Mutex
+	at map[event.Ask]time.Time // without a group
 }
 
-// endsKey identifies a topic, by its id if it has one, because a name can be reused.
-type endsKey struct {
-	id   image.TopicID
-	name string // "" with an id
+func (f *failedEnds) has(q event.Ask, now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	q.Group = ""
+	return now.Sub(f.at[q]) < LogEndBackoff
 }
 
-// topicEnds has an entry for each partition, and spare capacity.
-type topicEnds struct{ ends []logEnd }
-
-type logEnd struct {
-	next   atomic.Int64   // the log end offset plus one, so that 0 means unknown
-	failed kafka.LastTime // the last failed request since the last response
-}
-
-func newLogEnds() *logEnds { return &logEnds{topics: make(map[endsKey]*topicEnds)} }
-
-func keyOf(name string, id image.TopicID) endsKey {
-	if id != (image.TopicID{}) {
-		return endsKey{id: id}
+func (f *failedEnds) add(requests []event.Ask, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.at, func(_ event.Ask, at time.Time) bool { return now.Sub(at) >= LogEndBackoff })
+	for _, q := range requests {
+		q.Group, q.Topic = "", strings.Clone(q.Topic) // it may point into a request
+		f.at[q] = now
 	}
-	return endsKey{name: name}
 }
 
-// topic returns the entries of a topic; nil if there are none yet.
-func (e *logEnds) topic(key endsKey) *topicEnds {
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	return e.topics[key]
-}
-
-// entry returns the entry of a partition; nil if there is none yet.
-func (t *topicEnds) entry(partition int32) *logEnd {
-	if t == nil || partition < 0 || int(partition) >= len(t.ends) {
-		return nil
-	}
-	return &t.ends[partition]
-}
-
-// fill is the CachedEnds of a [protocol.Answer].
-func (e *logEnds) fill(t *image.RangeTopic) bool {
-	ends := e.topic(keyOf(t.Name, t.ID))
+// fillEnds is the CachedEnds of a [protocol.Answer].
+func (r *Resolver) fillEnds(t *image.RangeTopic) bool {
 	for i := 0; i < len(t.Compact); i += int(t.Compact[i].Count) {
 		first := &t.Compact[i]
-		p := ends.entry(first.Partition)
-		if p == nil {
-			return false
-		}
-		end := p.next.Load() - 1
-		if end < first.End {
+		end := r.cfg.Offsets.KnownEnd(t.Name, t.ID, first.Partition)
+		if end == image.EndUnknown || end < first.End {
 			return false
 		}
 		first.End = end
@@ -75,78 +50,23 @@ func (e *logEnds) fill(t *image.RangeTopic) bool {
 	return true
 }
 
-// put caches a log end offset. The partition must exist.
-func (e *logEnds) put(name string, id image.TopicID, partition int32, end int64) {
-	// A response that arrives out of order is as valid as the newer one, and the end may also have moved back.
-	p := e.ensure(name, id, partition)
-	p.next.Store(end + 1)
-	p.failed.Clear()
-}
-
-// fail records that a request for a log end offset failed.
-func (e *logEnds) fail(name string, id image.TopicID, partition int32, now time.Time) {
-	e.ensure(name, id, partition).failed.Set(now)
-}
-
-func (e *logEnds) ensure(name string, id image.TopicID, partition int32) *logEnd {
-	key := keyOf(name, id)
-	if p := e.topic(key).entry(partition); p != nil {
-		return p
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	old := e.topics[key]
-	if p := old.entry(partition); p != nil {
-		return p
-	}
-	size := int(partition) + 1
-	if old != nil {
-		size = max(size, 2*len(old.ends)) // partitions come one by one, and each growth copies all that are there
-	}
-	t := &topicEnds{ends: make([]logEnd, size)}
-	if old != nil {
-		for i := range old.ends { // a concurrent update is lost, and requested again
-			t.ends[i].next.Store(old.ends[i].next.Load())
-			t.ends[i].failed.CopyFrom(&old.ends[i].failed)
-		}
-	}
-	key.name = strings.Clone(key.name) // it may point into a request
-	e.topics[key] = t
-	return &t.ends[partition]
-}
-
-// forget drops a topic that is gone.
-func (e *logEnds) forget(name string, id image.TopicID) {
-	e.mu.Lock()
-	delete(e.topics, keyOf(name, id))
-	e.mu.Unlock()
-}
-
-// LogEndBackoff is how long a log end offset is not requested again after a failure, so that the heartbeats of a connection do not
-// wait behind one commit after another.
-const LogEndBackoff = 2 * time.Second
-
-// FindEnds is the Ends of a [protocol.Answer]. A cached log end offset suffices for an offset at or below it. For the others the
-// leader queries Kafka, and waits at most EndTimeout. The state machine refuses a partition whose end stays unknown with a retriable
-// code.
+// FindEnds is the Ends of a [protocol.Answer]. A known log end offset suffices for an offset at or below it. For the others the
+// leader queries Kafka, and waits for EndTimeout. The state machine refuses a partition whose end stays unknown with a retriable code.
 func (r *Resolver) FindEnds(groupName string, topics []image.OffsetTopic, offsets []int64) {
 	var requests []event.Ask
 	var indexes []int // the index in offsets of each request
 	n := 0
 	for i := range topics {
 		t := &topics[i]
-		ends := r.ends.topic(keyOf(t.Name, t.ID))
 		for j := range t.Partitions {
 			partition := t.Partitions[j].Partition
-			end, p := image.EndUnknown, ends.entry(partition)
-			if p != nil {
-				end = p.next.Load() - 1
-			}
+			end := r.cfg.Offsets.KnownEnd(t.Name, t.ID, partition)
 			if end < offsets[n] {
 				end = image.EndUnknown
-				if p == nil || !p.failed.Within(LogEndBackoff, r.cfg.Clock.Now()) {
+				q := event.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: event.AskLatest}
+				if !r.failedEnds.has(q, r.cfg.Clock.Now()) {
 					indexes = append(indexes, n)
-					requests = append(requests, event.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: event.AskLatest})
+					requests = append(requests, q)
 				}
 			}
 			offsets[n] = end
@@ -159,34 +79,25 @@ func (r *Resolver) FindEnds(groupName string, topics []image.OffsetTopic, offset
 }
 
 func (r *Resolver) fetchEnds(requests []event.Ask, indexes []int, ends []int64) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.EndTimeout)
-	responses := r.cfg.Offsets.List(ctx, requests)
-	cancel()
-	for i := range requests {
-		q := &requests[i]
-		if responses[i].Code != image.None {
+	ctx, cancel := r.withPatience(r.cfg.EndTimeout)
+	defer cancel()
+	var failed []event.Ask
+	for i, response := range r.cfg.Offsets.List(ctx, requests) {
+		if response.Code != image.None {
 			r.cfg.EndFailed()
-			r.ends.fail(q.Topic, q.ID, q.Partition, r.cfg.Clock.Now())
+			failed = append(failed, requests[i])
 			continue
 		}
-		ends[indexes[i]] = responses[i].Offset
-		r.ends.put(q.Topic, q.ID, q.Partition, responses[i].Offset)
+		ends[indexes[i]] = response.Offset
+	}
+	if failed != nil {
+		r.failedEnds.add(failed, r.cfg.Clock.Now())
 	}
 }
 
-// ListOffsets sends the state machine's offset requests to Kafka, waits at most MetadataTimeout, and caches the log end offsets among
-// the responses.
+// ListOffsets sends the state machine's offset requests to Kafka, and waits for MetadataTimeout.
 func (r *Resolver) ListOffsets(requests []event.Ask) []event.ListedOffset {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.MetadataTimeout)
+	ctx, cancel := r.withPatience(r.cfg.MetadataTimeout)
 	defer cancel()
-	responses := r.cfg.Offsets.List(ctx, requests)
-	for i := range responses {
-		if a := &responses[i]; a.Code == image.None && a.At == event.AskLatest {
-			r.ends.put(a.Topic, a.ID, a.Partition, a.Offset)
-		}
-	}
-	return responses
+	return r.cfg.Offsets.List(ctx, requests)
 }
-
-// ForgetEnds drops the cached log end offsets of a topic.
-func (r *Resolver) ForgetEnds(t Topic) { r.ends.forget(t.Name, t.ID) }

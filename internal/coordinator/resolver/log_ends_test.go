@@ -8,33 +8,24 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// TestEndsOfManyPartitionsAreCopiedSeldom counts the places that are copied while the partitions of a topic are heard of one by
-// one, as from the first commits of a large group.
-func TestEndsOfManyPartitionsAreCopiedSeldom(t *testing.T) {
-	const partitions = 5000
-	e := newLogEnds()
-	id := image.TopicID{1}
-	copied := 0
-	for p := range int32(partitions) {
-		before := e.topic(keyOf("t", id))
-		e.put("t", id, p, int64(p))
-		if before != nil && before != e.topic(keyOf("t", id)) {
-			copied += len(before.ends)
-		}
+// knownEnds has the log ends of the topic with the id 1.
+type knownEnds struct {
+	Offsets
+	ends map[int32]int64
+}
+
+func (k knownEnds) KnownEnd(_ string, id image.TopicID, partition int32) int64 {
+	if end, ok := k.ends[partition]; ok && id == (image.TopicID{1}) {
+		return end
 	}
-	require.LessOrEqual(t, copied, 2*partitions)
-	for p := range int32(partitions) {
-		require.EqualValues(t, p+1, e.topic(keyOf("t", id)).entry(p).next.Load())
-	}
+	return image.EndUnknown
 }
 
 func TestCachedEndsAreThoseAtOrAboveTheCommit(t *testing.T) {
-	e, id := newLogEnds(), image.TopicID{1}
-	e.put("t", id, 0, 10)
-	e.put("t", id, 2, 30)
+	r, id := New(t.Context(), Config{Offsets: knownEnds{ends: map[int32]int64{0: 10, 2: 30}}}), image.TopicID{1}
 	fill := func(id image.TopicID, partition int32, offset int64) ([2]int64, bool) {
 		ranges := []image.CompactRange{{Partition: 0, End: 4, Count: 2}, {}, {Partition: partition, End: offset, Count: 1}}
-		ok := e.fill(&image.RangeTopic{Name: "t", ID: id, Compact: ranges})
+		ok := r.fillEnds(&image.RangeTopic{Name: "t", ID: id, Compact: ranges})
 		return [2]int64{ranges[0].End, ranges[2].End}, ok
 	}
 	for _, c := range []struct {
@@ -56,24 +47,4 @@ func TestCachedEndsAreThoseAtOrAboveTheCommit(t *testing.T) {
 		require.Equal(t, c.ends, ends, c.name)
 		require.Equal(t, c.ok, ok, c.name)
 	}
-}
-
-func TestEndsByName(t *testing.T) {
-	e := newLogEnds()
-	end := func(name string, id image.TopicID, partition int32) int64 {
-		if p := e.topic(keyOf(name, id)).entry(partition); p != nil {
-			return p.next.Load() - 1
-		}
-		return image.EndUnknown
-	}
-	e.put("old", image.TopicID{}, 3, 0)
-	require.Zero(t, end("old", image.TopicID{}, 3), "an empty log ends at 0, which is known")
-	require.Equal(t, image.EndUnknown, end("old", image.TopicID{}, 2))
-	require.Equal(t, image.EndUnknown, end("old", image.TopicID{}, -1))
-	e.put("old", image.TopicID{}, 7, 5)
-	require.Zero(t, end("old", image.TopicID{}, 3))
-	e.put("a", image.TopicID{1}, 0, 9)
-	require.EqualValues(t, 9, end("renamed", image.TopicID{1}, 0), "by id where there is one")
-	e.forget("a", image.TopicID{1})
-	require.Equal(t, image.EndUnknown, end("a", image.TopicID{1}, 0))
 }

@@ -1,7 +1,6 @@
 package resolver
 
 import (
-	"context"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -15,7 +14,7 @@ const (
 )
 
 // Resolve looks up the topics of a request in the cache, else in Kafka, else in the image: while Kafka is unreachable, a topic that
-// existed is taken to still exist, so groups keep working. Each wait for Kafka is bounded by MetadataTimeout.
+// existed is taken to still exist, so groups keep working. Each wait for Kafka is bounded.
 //
 // changed has the topics that the image must learn before the request is served. If ok is false there is no safe result, and the
 // client has to retry.
@@ -69,7 +68,7 @@ func (r *Resolver) fetchMissing(q *protocol.Question) bool {
 // changedTopics returns the request's topics that differ between Kafka and the image. The image needs them to serve while Kafka is
 // unreachable, and to notice their deletion.
 func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
-	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
+	ctx, cancel := r.withPatience(min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
 	defer cancel()
 	for i := range q.Topics {
 		ref := &q.Topics[i]

@@ -28,12 +28,16 @@ type Topics interface {
 	Refresh(ctx context.Context, names []string, ids []image.TopicID) error
 	// Gone queries up to two brokers, and is true only if each returns UNKNOWN_TOPIC_ID for the id.
 	Gone(ctx context.Context, id image.TopicID) (bool, error)
+	// Patience extends a timeout by a few of Kafka's recent response times. It never blocks.
+	Patience(base time.Duration) time.Duration
 }
 
 // Offsets lists the offsets of partitions. [Source] implements it.
 type Offsets interface {
 	// List returns a response for each request, in the same order, at the latest when ctx ends. It does not retain the requests.
 	List(ctx context.Context, requests []event.Ask) []event.ListedOffset
+	// KnownEnd returns the last known high watermark, or [image.EndUnknown]. It takes no exclusive lock, and does not allocate.
+	KnownEnd(topic string, id image.TopicID, partition int32) int64
 }
 
 // Clock is a resolver's only source of time.
@@ -63,7 +67,7 @@ type Groups interface {
 	TopicGone(t Topic)
 }
 
-// Timing has a resolver's timeouts and intervals. Zero values get their defaults.
+// Timing has a resolver's timeouts and intervals. Zero values get their defaults. A slow Kafka extends the timeouts.
 type Timing struct {
 	MetadataTimeout time.Duration // how long a request waits for the metadata of an unknown topic; default 3 s
 	EndTimeout      time.Duration // how long a commit waits for log end offsets; default 1 s
@@ -112,12 +116,12 @@ type Config struct {
 // Resolver looks up the topics and log end offsets of group requests, and keeps the topics of the image in step with Kafka's. It
 // decides when cached data suffices and how long a request waits for Kafka. It is safe for concurrent use.
 type Resolver struct {
-	cfg      Config
-	ctx      context.Context
-	metadata *kafkaTopics
-	health   kafkaHealth
-	renewals renewals
-	ends     *logEnds
+	cfg        Config
+	ctx        context.Context
+	metadata   *kafkaTopics
+	health     kafkaHealth
+	renewals   renewals
+	failedEnds failedEnds
 
 	// Methods that are bound once, so that a commit does not allocate them.
 	isFresh    func(name string) bool
@@ -129,12 +133,12 @@ type Resolver struct {
 func New(ctx context.Context, cfg Config) *Resolver {
 	cfg.setDefaults()
 	r := &Resolver{
-		cfg: cfg, ctx: ctx, ends: newLogEnds(),
+		cfg: cfg, ctx: ctx, failedEnds: failedEnds{at: make(map[event.Ask]time.Time)},
 		metadata: &kafkaTopics{Topics: cfg.Topics},
 		health:   kafkaHealth{retry: make(chan metadataRequest, 1)},
 		renewals: renewals{names: make(map[string]struct{}), wake: make(chan struct{}, 1)},
 	}
-	r.isFresh, r.endsOf, r.cachedEnds = r.fresh, r.FindEnds, r.ends.fill
+	r.isFresh, r.endsOf, r.cachedEnds = r.fresh, r.FindEnds, r.fillEnds
 	return r
 }
 
@@ -150,3 +154,7 @@ func (r *Resolver) Run() {
 
 // Known returns the cached topics.
 func (r *Resolver) Known() protocol.DeletedLookup { return r.metadata }
+
+func (r *Resolver) withPatience(base time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.ctx, r.cfg.Topics.Patience(base))
+}

@@ -109,7 +109,6 @@ func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 	if r.suspect(t) < r.cfg.TopicGone {
 		return nil
 	}
-	r.ForgetEnds(t)
 	r.cfg.Groups.TopicGone(t)
 	return nil
 }
