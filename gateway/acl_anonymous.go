@@ -141,7 +141,7 @@ func (a *anonymous) request(ctx context.Context, req kmsg.Request) (resp kmsg.Re
 	err = kafka.ErrUnknownBroker
 	for _, id := range a.srv.dir.metadata.Table().IDs() {
 		for range 2 {
-			if resp, err = a.srv.dir.metadata.Client().Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
+			if resp, err = a.srv.dir.metadata.ClientFor(kafka.ForACLs).Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
 				return resp, err
 			}
 		}

@@ -84,6 +84,7 @@ type Directory struct {
 	log     *zap.Logger
 	client  *kgo.Client
 	times   responseTimes
+	spares  spareClients
 	table   atomic.Pointer[Table]
 	tableMu sync.Mutex    // held while the table is replaced
 	kick    chan struct{} // capacity 1: a refresh is wanted soon
@@ -172,6 +173,7 @@ func (d *Directory) Close() {
 	d.offsets.close()
 	d.topics.close()
 	d.client.Close()
+	d.spares.close()
 	d.times.close()
 }
 

@@ -132,7 +132,7 @@ func (c *topicCache) send(ctx context.Context, batch *topicBatch) {
 	ctx, cancel := context.WithTimeout(ctx, c.d.Patience(retryTimeout))
 	defer cancel()
 	for piece := range slices.Chunk(slices.Sorted(maps.Keys(batch.names)), topicsPerRequest) {
-		resp, err := c.d.metadata(ctx, c.d.client, piece, nil)
+		resp, err := c.d.metadata(ctx, c.d.ClientFor(forTopics), piece, nil)
 		if err == nil {
 			c.store(resp, batch)
 			continue
@@ -142,7 +142,7 @@ func (c *topicCache) send(ctx context.Context, batch *topicBatch) {
 		}
 	}
 	for piece := range slices.Chunk(slices.Collect(maps.Keys(batch.ids)), topicsPerRequest) {
-		resp, err := c.d.metadata(ctx, c.d.client, nil, piece)
+		resp, err := c.d.metadata(ctx, c.d.ClientFor(forTopics), nil, piece)
 		if err == nil {
 			c.store(resp, batch)
 			continue

@@ -146,7 +146,7 @@ func (b *Brokers) send(broker int32, batch *describeBatch) error {
 	defer cancel()
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = slices.Collect(maps.Keys(batch.states))
-	resp, err := req.RequestWith(ctx, b.dir.Client().Broker(int(broker)))
+	resp, err := req.RequestWith(ctx, b.dir.ClientFor(kafka.ForClients).Broker(int(broker)))
 	if err != nil {
 		return fmt.Errorf("DescribeTransactions failed at broker %d: %w", broker, err)
 	}

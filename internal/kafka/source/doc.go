@@ -7,5 +7,5 @@
 //     for those that arrive while the long one is in flight.
 //
 // The watch has one for ListOffsets, or three if the broker is slow, and one for OffsetForLeaderEpoch. Metadata and DescribeConfigs use
-// the directory's client, which has at most two more.
+// the directory's client, which has at most two more; see also [kafka.Directory.ClientFor].
 package source

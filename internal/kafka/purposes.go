@@ -1,0 +1,67 @@
+package kafka
+
+import (
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// slowResponse is the response time from which requests that clients wait for get connections of their own. A broker serves the requests
+// of a connection one after another, so each would also wait for all of the daemon's background work.
+const slowResponse = 500 * time.Millisecond
+
+// Purpose is a kind of request that clients wait for.
+type Purpose int
+
+// The purposes.
+const (
+	forTopics Purpose = iota
+	ForACLs
+	ForClients // any other request that serves one of a client
+	purposes
+)
+
+// spareClients are made at their first use.
+type spareClients struct {
+	mu        sync.Mutex
+	byPurpose [purposes]*kgo.Client
+	closed    bool
+}
+
+// ClientFor returns [Directory.Client], or while a broker is slow a client for one purpose alone.
+func (d *Directory) ClientFor(p Purpose) *kgo.Client {
+	if d.Patience(0) < patienceFactor*slowResponse {
+		return d.client
+	}
+	s := &d.spares
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return d.client
+	}
+	if s.byPurpose[p] == nil {
+		var seeds []string
+		table := d.Table()
+		for _, id := range table.IDs() { // the configured seeds may be gone by now
+			seeds = append(seeds, table.Broker(id).Addr)
+		}
+		client, err := newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.log, d.times.clientOptions()...)
+		if err != nil {
+			return d.client
+		}
+		s.byPurpose[p] = client
+	}
+	return s.byPurpose[p]
+}
+
+func (s *spareClients) close() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	for _, client := range s.byPurpose {
+		if client != nil {
+			client.Close()
+		}
+	}
+}
