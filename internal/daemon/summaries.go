@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/replicated"
 )
@@ -55,13 +56,27 @@ func (p *process) keepSummaries() {
 	}()
 	for pause, refreshed := publishEvery, time.Now(); await.Sleep(ctx, pause); {
 		if p.leads.Load() && time.Since(refreshed) >= refreshEvery {
-			p.cache.Refresh(ctx, p.views.Image().Divides())
+			p.dropSummaries(ctx, p.cache.Refresh(ctx, p.views.Image().Divides()))
 			refreshed = time.Now()
 		}
 		if err := p.publishSummaries(ctx, publishTimeout); err != nil {
 			p.log.Debug("cannot replicate the summaries of views' logs; trying again", zap.Error(err))
 		}
 		pause = publishEvery + time.Duration(p.summaries.value.Now().Size())*time.Second/publishRate
+	}
+}
+
+// dropSummaries removes the replicated summaries of some logs, on the node that leads.
+func (p *process) dropSummaries(ctx context.Context, logs map[fetch.Log]bool) {
+	if len(logs) == 0 {
+		return
+	}
+	err := p.summaries.value.Change(ctx, func(now *summary.Image) (*summary.Image, error) {
+		next, _ := now.With(nil, func(log fetch.Log, _ fetch.Rule) bool { return !logs[log] })
+		return next, nil
+	})
+	if err != nil {
+		p.log.Warn("cannot drop the summaries of logs that have shrunk", zap.Error(err))
 	}
 }
 

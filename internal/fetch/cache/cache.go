@@ -85,7 +85,10 @@ func New(cfg Config) *Cache {
 	}
 	c := &Cache{
 		cfg: cfg, arena: newArena(cfg.CacheBytes), logs: make(map[key]*logCache), warned: make(map[string]time.Time),
-		summaries: summaries{source: cfg.Source, replicated: cfg.Replicated, logs: make(map[summary.Key]*local)},
+		summaries: summaries{
+			source: cfg.Source, watch: cfg.Watch, replicated: cfg.Replicated,
+			logs: make(map[summary.Key]*local), held: make(map[summary.Key]time.Time),
+		},
 		refusals:  refusals{all: make(map[refusalKey]refusal)},
 		encoders:  sync.Pool{New: func() any { return new(split.Encoder) }},
 		splitters: make(chan *split.Splitter, min(runtime.GOMAXPROCS(0), max(2, int(cfg.CacheBytes/(4*split.ScratchBytes))))),

@@ -2,12 +2,15 @@ package cache
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
@@ -25,7 +28,9 @@ type Replicate func(ctx context.Context, updates []*summary.Summary) error
 func (c *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool, replicate Replicate) error {
 	s := &c.summaries
 	keys := s.unpublished(shown)
-	s.each(ctx, keys, func(ctx context.Context, k summary.Key) {
+	reconciling, cancel := context.WithTimeout(ctx, reconcileTimeout) // the watch keeps a slow broker's response for the next call
+	defer cancel()
+	s.each(reconciling, keys, func(ctx context.Context, k summary.Key) {
 		s.reconcile(ctx, k, s.source.LeaderEpoch(k.Log)) // after a failure the key waits for the next call
 	})
 	for len(keys) > 0 {
@@ -56,8 +61,8 @@ func (s *summaries) unpublished(shown func(fetch.Log, fetch.Rule) bool) (keys []
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, l := range s.logs {
-		switch {
-		case !shown(k.Log, k.Rule), l.published == l.version && time.Since(l.changed) > idleAfter:
+		switch b, _ := s.watch.Known(k.Log); {
+		case !shown(k.Log, k.Rule), l.shrunken(&b), l.published == l.version && time.Since(l.changed) > idleAfter:
 			delete(s.logs, k)
 		case l.published != l.version:
 			keys = append(keys, k)
@@ -82,28 +87,56 @@ func (s *summaries) newest(k summary.Key) (sum *summary.Summary, version uint64)
 // Refresh brings the replicated summaries up to the present leader epochs and log starts, for the next Publish. One daemon calls it every
 // few seconds, also without readers: once retention has passed the first offset of a leader epoch, Kafka cannot tell any more whether
 // the log was truncated before it.
-func (c *Cache) Refresh(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool) {
+//
+// It returns the logs that have shrunk without an election. The caller removes their summaries, which no update can correct.
+func (c *Cache) Refresh(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool) (shrunken map[fetch.Log]bool) {
 	s := &c.summaries
+	im, began := s.replicated(), time.Now()
 	var keys []summary.Key
-	for _, sum := range s.replicated().Summaries {
+	for _, sum := range im.Summaries {
 		if shown(sum.Log, sum.Rule) && (sum.LogStart < sum.End() || sum.Epoch < s.source.LeaderEpoch(sum.Log)) {
 			keys = append(keys, sum.Key)
 		}
 	}
+	shrunken = make(map[fetch.Log]bool)
+	s.mu.Lock()
+	maps.DeleteFunc(s.held, func(k summary.Key, _ time.Time) bool { return !shown(k.Log, k.Rule) })
+	held := maps.Clone(s.held)
+	s.mu.Unlock()
 	s.each(ctx, keys, func(ctx context.Context, k summary.Key) {
-		if b := s.source.Bounds(ctx, BoundsRequest{Log: k.Log, LogStart: true}); b.Code == 0 && s.reconcile(ctx, k, b.Epoch) == 0 {
-			s.trim(k, b.Epoch, b.LogStart)
+		b, sum := s.watch.Bounds(ctx, k.Log, watch.Need{Since: began, Start: true}), im.Of(k)
+		if b.Code != 0 {
+			return
+		}
+		var v watch.Verdict
+		if b.Epoch <= sum.Epoch {
+			v = s.watch.Judge(ctx, k.Log, keyrange.Position{Offset: sum.End(), LeaderEpoch: sum.Epoch}, held[k])
+		}
+		if v.Code != 0 {
+			return
+		}
+		if !v.Truncated && s.reconcile(ctx, k, b.Epoch) == 0 {
+			s.trim(k, b.Epoch, b.Start)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.held[k] = b.Requested
+		if v.Truncated && v.Epoch <= sum.Epoch {
+			shrunken[k.Log] = true
 		}
 	})
+	return shrunken
 }
 
-// each calls do for all keys at once, so that the source can batch their requests.
+// each calls do for all keys at once, so that the watch can batch their requests.
 func (s *summaries) each(ctx context.Context, keys []summary.Key, do func(context.Context, summary.Key)) {
-	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
-	defer cancel()
 	var running sync.WaitGroup
 	for _, k := range keys {
-		running.Go(func() { do(ctx, k) })
+		running.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, s.watch.Patience(k.Log, reconcileTimeout))
+			defer cancel()
+			do(ctx, k)
+		})
 	}
 	running.Wait()
 }

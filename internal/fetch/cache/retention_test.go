@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // silentSince has the reader of virtual partition 0 read all of a log of 110 offsets, of which 0 to 9 are its records.
@@ -100,4 +102,39 @@ func TestCommittedOffsetPassesDeletedOffsetsOfOthers(t *testing.T) {
 		next := r.nextOfBucket(reads(5), 0, 9)
 		require.Equal(r.t, []any{int64(9), true, true}, []any{next.Offset, next.Found, next.Lost})
 	})
+}
+
+// TestSummariesOfAShrunkenLog: a broker that starts on a backup writes offsets anew under the same leader epoch.
+func TestSummariesOfAShrunkenLog(t *testing.T) {
+	for name, meanwhile := range map[string]func(*rig){"the daemon runs": (*rig).publish, "it restarts": (*rig).restart} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 0, func(r *rig) {
+				refresh := func() {
+					time.Sleep(MaxStale)
+					shrunken := r.cache.Refresh(r.t.Context(), all)
+					r.imageMu.Lock()
+					r.image, _ = r.image.With(nil, func(log fetch.Log, _ fetch.Rule) bool { return !shrunken[log] })
+					r.imageMu.Unlock()
+					r.publish()
+				}
+				r.view.FailOnDataLoss = true
+				silentSince(r)
+				meanwhile(r)
+				time.Sleep(time.Minute)
+				r.change(func() { r.batches, r.end = r.batches[:10], 10 })
+				refresh()
+				r.produce(100, 0)
+				r.trim(100)
+				time.Sleep(MaxStale)
+				require.Equal(r.t, codeOutOfRange, r.fetch(0, 10).Code, "it had no records in the old log only")
+
+				r.drain(0, 100)
+				refresh()
+				refresh()
+				r.crash()
+				r.trim(110)
+				require.Zero(r.t, r.fetch(1, 100).Code, "the summary of the new log stays")
+			})
+		})
+	}
 }

@@ -7,16 +7,21 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // summaries holds the summaries of the reads of this daemon, until the replicated image has them too. It outlives the logs of the cache.
 type summaries struct {
 	source     Source
+	watch      *watch.Watch
 	replicated func() *summary.Image
 
 	mu   sync.Mutex // taken after a logCache's
 	logs map[summary.Key]*local
+	// held is when each log last had all that its replicated summary describes. Only Refresh uses it.
+	held map[summary.Key]time.Time
 }
 
 // local is this daemon's own knowledge of one log.
@@ -26,6 +31,14 @@ type local struct {
 	absorbed           *summary.Summary
 	version, published uint64 // changes so far; those that the image has
 	changed            time.Time
+	// generation and epoch are those of the log at the last change; see [watch.Bounds].
+	generation uint64
+	epoch      int32
+}
+
+// shrunken reports whether the watch has found another log since the last change, and no election explains that.
+func (l *local) shrunken(b *watch.Bounds) bool {
+	return l.generation != 0 && b.Generation > l.generation && b.Epoch <= l.epoch
 }
 
 // change returns the summary of a leader epoch, for a change. The caller holds mu.
@@ -34,6 +47,12 @@ func (s *summaries) change(k summary.Key, epoch int32) *summary.Summary {
 	if l == nil {
 		l = new(local)
 		s.logs[k] = l
+	}
+	if b, ok := s.watch.Known(k.Log); ok {
+		if l.shrunken(&b) {
+			l.byEpoch = nil
+		}
+		l.generation, l.epoch = b.Generation, b.Epoch
 	}
 	l.version, l.changed = l.version+1, time.Now()
 	i := slices.IndexFunc(l.byEpoch, func(sum *summary.Summary) bool { return sum.Epoch == epoch })
@@ -149,22 +168,18 @@ func (s *summaries) unchangedBelow(ctx context.Context, sum *summary.Summary, ep
 	if sum.BatchEpoch < 0 {
 		return sum.LogStart, 0
 	}
-	end := s.source.EpochEnd(ctx, sum.Log, sum.BatchEpoch)
-	if end.Code != 0 {
-		return 0, end.Code
-	}
-	b := s.source.Bounds(ctx, BoundsRequest{Log: sum.Log, LogStart: true})
-	switch {
-	case b.Code != 0:
-		return 0, b.Code
-	case end.Epoch != epoch || b.Epoch != epoch:
+	// After a restore from a backup, Refresh drops the whole summary. So earlier shrinks do not count here.
+	seen := keyrange.Position{Offset: max(sum.End(), sum.AbortsBelow, sum.LogStart), LeaderEpoch: sum.BatchEpoch}
+	switch v := s.watch.Judge(ctx, sum.Log, seen, time.Now()); {
+	case v.Code != 0:
+		return 0, v.Code
+	case v.Epoch != epoch:
 		return 0, codeNotLeader
-	case end.BatchEpoch == sum.BatchEpoch && end.End > b.LogStart:
-		return end.End, 0
-	case end.End >= 0: // the logs may have parted in an earlier epoch, or at an offset that Kafka has deleted since
-		return min(end.End, sum.LogStart), 0 // deleted offsets are rewritten only by a leader that has missed the deletion
+	case v.Uncertain:
+		return min(v.At, sum.LogStart), 0 // deleted offsets are rewritten only by a leader that has missed the deletion
+	default:
+		return v.At, 0
 	}
-	return sum.LogStart, 0
 }
 
 // judge reports whether readers of an isolation level had records of a bucket at deleted offsets, or returns the task that has to end
