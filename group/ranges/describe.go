@@ -286,7 +286,7 @@ func (g *Group) Fetched(topics []event.FetchedTopic, progress bool) {
 			p := &t.Partitions[j]
 			key := partKey{t.Topic, t.ID, p.Partition}
 			if p.Offset >= 0 {
-				if l := g.logs[key]; l != nil && l.start > p.Offset {
+				if l := g.logs[key]; l != nil && l.start > p.Offset && !g.showsLoss(key, l.start) {
 					p.Offset, p.LeaderEpoch = l.start, -1
 				}
 			}

@@ -94,6 +94,9 @@ func (g *Group) cursorsOf(pi *image.PartitionImage) (cursors []event.RangeBacklo
 	for r := range pi.Cut() {
 		low, _ := pi.Frontier.Low(r)
 		c := event.RangeBacklog{Range: r, From: low.Offset}
+		if l := g.logOf(keyOf(pi)); g.passesDeleted(l, r, low.Offset) {
+			c.From = max(c.From, l.start)
+		}
 		if mb := g.workers[pi.SoleOwner(r).Worker]; mb != nil && mb.committedAt > mb.syncedAt {
 			c.CommittedAt = mb.committedAt
 		}

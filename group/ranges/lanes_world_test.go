@@ -32,6 +32,7 @@ type laneWorld struct {
 	processed     []int // how often, by offset
 	consumers     []*plainConsumer
 	producers     []lane.Client
+	lossKnown     bool // lookups know the deleted records
 	denied        bool
 	slowKey       int   // takes two seconds; -1: none
 	end           int64 // the log end offset that comes with a commit
@@ -106,6 +107,11 @@ func (w *laneWorld) findBacklog(b *event.Backlog) {
 		r, end := &b.Ranges[i], int64(len(w.keys))
 		r.Next = keyrange.Position{Offset: w.next(r.Range, r.From), LeaderEpoch: -1}
 		r.Pending = r.Next.Offset < end
+		if start := w.logOf("t", 0)[0]; w.lossKnown {
+			r.Lost = r.Next.Offset < start
+		} else if r.From < start {
+			r.Next.Offset, r.Pending = r.From, false
+		}
 		if r.Pending {
 			r.Age = max(0, w.Now.Sub(w.arrived[r.Next.Offset].Truncate(time.Second).Add(time.Second))) + w.lookupTime
 		}

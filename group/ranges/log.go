@@ -26,6 +26,8 @@ type logState struct {
 	judged     bool        // a lookup has had evidence
 	judgedAt   int64       // Unix milliseconds, after the last verdict
 	truncation *truncation // no result is taken while it is not nil
+
+	deleted map[keyrange.Range]deletedOffset // by lane; under the whole range if the log start has passed all
 }
 
 func (l *logState) endPosition() keyrange.Position {

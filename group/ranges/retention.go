@@ -1,25 +1,128 @@
 package ranges
 
 import (
+	"maps"
 	"strconv"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// passLogStart raises a frontier to the log start offset: the records below it are deleted and cannot be processed.
+// Records below the log start cannot be processed, so the frontier is raised to it. But a consumer of a group with lanes is to learn of
+// a loss as on Kafka, by OFFSET_OUT_OF_RANGE. Its offset therefore stays if the log start has passed all slots of the partition, and for a
+// while if a record of its lane is known to be lost.
+
+// lossShownFor is how long a lane with a lost record keeps its offset: the default of max.poll.interval.ms. After its reset, a member
+// commits nothing until the lane gets another record, and that must not pin the partition.
+const lossShownFor = 5 * time.Minute
+
+// deletedOffset is the committed offset of a lane that lies below the log start.
+type deletedOffset struct {
+	offset   int64
+	passesAt time.Duration // from then on the lane goes on at the log start
+}
+
+// passLogStart handles the part of a frontier that is below the log start offset.
 func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int64) {
-	low := pi.Frontier.LowWatermark()
-	if low.Offset >= logStart {
+	l, low := g.logOf(key), pi.Frontier.LowWatermark().Offset
+	if low >= logStart {
+		l.deleted = nil
 		return
 	}
-	ch := changeOf(image.ChangeRaise, key, keyrange.Whole(), 0, 0)
-	ch.Position = keyrange.Position{Offset: logStart, LeaderEpoch: keyrange.NoLeaderEpoch}
+	switch {
+	case g.showsLoss(key, logStart):
+		if d, known := l.deleted[keyrange.Whole()]; !known || d.offset != low {
+			l.deleted = map[keyrange.Range]deletedOffset{keyrange.Whole(): {offset: low}}
+			g.noticeDeleted(key, low, logStart)
+		}
+	case g.onlyConsumers() && pi.Lanes != nil && g.LaneMode(g.Name).Enabled() && g.lanes.merges[key] == nil:
+		g.passLanes(key, pi, l)
+	default:
+		g.raise(key, keyrange.Whole(), logStart)
+		g.noticeDeleted(key, low, logStart)
+	}
+}
+
+// showsLoss reports whether the log start has passed all slots of a partition whose consumers are to learn that.
+func (g *Group) showsLoss(key partKey, logStart int64) bool {
+	pi := g.partitionOf(key)
+	if pi == nil || !g.onlyConsumers() {
+		return false
+	}
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	return high.Offset < logStart
+}
+
+// onlyConsumers reports whether the group has lanes, and no worker.
+func (g *Group) onlyConsumers() bool {
+	for _, mb := range g.Members {
+		if !mb.plain {
+			return false
+		}
+	}
+	return g.lanes != nil
+}
+
+// passLanes takes the lanes below the log start a step further, by the last lookup. Like an advance, it stops short of a lane's next
+// record; see [Group.advanceLanes].
+func (g *Group) passLanes(key partKey, pi *image.PartitionImage, l *logState) {
+	w := g.watchAt(key)
+	if w == nil {
+		return
+	}
+	if l.deleted == nil {
+		l.deleted = make(map[keyrange.Range]deletedOffset)
+	}
+	maps.DeleteFunc(l.deleted, func(r keyrange.Range, _ deletedOffset) bool { return pi.LaneAt(r.Lo) != r })
+	lowest := l.start
+	for r := range pi.Cut() {
+		low, _ := pi.Frontier.Low(r)
+		b, lookedUp := w.backlogs[r]
+		switch d, known := l.deleted[r]; {
+		case low.Offset >= l.start || !lookedUp:
+		case g.passesDeleted(l, r, low.Offset) && b.From > low.Offset && !b.Lost: // searched from the log start
+			to := l.start
+			if b.Next.Offset <= l.start && !b.atEnd {
+				to--
+			}
+			if to > low.Offset {
+				g.raise(key, r, to)
+				l.deleted[r] = deletedOffset{offset: to}
+			}
+		case b.From < low.Offset, b.From == low.Offset && known && d.offset == low.Offset:
+		case b.From == low.Offset && b.Next.Offset > low.Offset+1: // it is advanced first
+		case b.Next.Offset < l.start:
+			d = deletedOffset{offset: low.Offset}
+			if b.Lost {
+				d.passesAt = g.Now + lossShownFor
+			}
+			l.deleted[r] = d
+			lowest = min(lowest, low.Offset)
+		}
+	}
+	if lowest < l.start {
+		g.noticeDeleted(key, lowest, l.start)
+	}
+}
+
+// passesDeleted reports whether a lane with a committed offset goes on at the log start.
+func (g *Group) passesDeleted(l *logState, r keyrange.Range, offset int64) bool {
+	d, known := l.deleted[r]
+	return known && r != keyrange.Whole() && d.offset == offset && g.Now >= d.passesAt
+}
+
+func (g *Group) raise(key partKey, r keyrange.Range, to int64) {
+	ch := changeOf(image.ChangeRaise, key, r, 0, 0)
+	ch.Position = keyrange.Position{Offset: to, LeaderEpoch: keyrange.NoLeaderEpoch}
 	g.logChanges = append(g.logChanges, ch)
+}
+
+func (g *Group) noticeDeleted(key partKey, from, logStart int64) {
 	g.Notice(event.Notice{
-		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Count: int(min(logStart-low.Offset, 1<<31-1)),
-		Reason: partText(key) + ": offsets " + strconv.FormatInt(low.Offset, 10) + " to " + strconv.FormatInt(logStart, 10) +
+		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Count: int(min(logStart-from, 1<<31-1)),
+		Reason: partText(key) + ": offsets " + strconv.FormatInt(from, 10) + " to " + strconv.FormatInt(logStart, 10) +
 			" were removed from the log before all of them were processed",
 	})
 }

@@ -26,7 +26,7 @@ func (p *process) laneLost(ctx context.Context, d *cache.Deletion) bool {
 	passed := false
 	p.loop.Load().ReadImage(func(st *image.State) {
 		reached, ok := st.LanesReached(image.Client(d.Client), d.Log.Topic, d.Log.TopicID, d.Log.Partition, d.Cursors[0].Slots)
-		passed = ok && reached < d.LogStart
+		passed = ok && reached+1 < d.LogStart // some clients commit the offset of their last processed record
 	})
 	return passed
 }

@@ -1,0 +1,69 @@
+package ranges_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// overtaken returns a group of two in which the first members have stopped committing, and the log start has passed their lanes.
+func overtaken(t *testing.T, stopped int, lossKnown bool) (w *laneWorld, logStart int64) {
+	t.Helper()
+	w = splitWorld(t, 2)
+	w.lossKnown = lossKnown
+	for _, c := range w.consumers[:stopped] {
+		c.silent = true
+	}
+	w.run(5 * time.Second)
+	w.rate = 0
+	logStart = int64(len(w.keys)) - 100
+	w.logOf("t", 0)[0] = logStart
+	w.run(10 * time.Second)
+	return w, logStart
+}
+
+func (w *laneWorld) lanesReached(client image.Client) (int64, bool) {
+	return w.Leader.Image().LanesReached(client, "t", w.id, 0, w.part(0).LaneAt(0))
+}
+
+func TestOffsetsStayWhenTheLogStartHasPassedEveryLane(t *testing.T) {
+	w, logStart := overtaken(t, 2, false)
+	w.run(10 * time.Minute)
+	require.Less(t, w.committed(0), logStart)
+	reached, ok := w.lanesReached(w.consumers[0].client)
+	require.True(t, ok)
+	require.Less(t, reached, logStart-1, "so members get OFFSET_OUT_OF_RANGE")
+	require.Equal(t, 1, w.noticed(event.RecordsGone))
+	_, ok = w.lanesReached(image.Client{ID: "another"})
+	require.False(t, ok)
+}
+
+func TestALaneWithLostRecordsWaitsForItsOwnerToLearnIt(t *testing.T) {
+	w, logStart := overtaken(t, 1, true)
+	require.Less(t, w.part(0).Frontier.LowWatermark().Offset, logStart-1)
+	w.run(6 * time.Minute)
+	require.GreaterOrEqual(t, w.part(0).Frontier.LowWatermark().Offset, logStart-1, "a member that has reset need never commit")
+	require.Equal(t, 1, w.noticed(event.RecordsGone))
+}
+
+func TestALaneThatMayHaveBeenQuietGoesOnAtTheLogStart(t *testing.T) {
+	w, logStart := overtaken(t, 1, false)
+	require.Equal(t, 1, w.noticed(event.RecordsGone))
+	for range 6 {
+		for r := range w.part(0).Cut() {
+			if low, _ := w.part(0).Frontier.Low(r); low.Offset < int64(len(w.keys))-10 {
+				require.Equal(t, w.next(r, logStart)-1, low.Offset, "a client may resume after the committed offset")
+			}
+		}
+		logStart += 7
+		w.logOf("t", 0)[0] = logStart
+		w.run(5 * time.Second)
+	}
+	low, _ := w.part(0).Frontier.Low(keyrange.Whole())
+	require.Less(t, low.Offset, logStart+10)
+}
