@@ -48,6 +48,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"a joined partition follows late":      14288844362299961427,
 		"a joined partition has a stale epoch": 9303240594752032234,
 		"records wait beyond a hold":           14198356047016680993,
+		"a lane is revoked before it is taken": 8058172451948379992,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := WalkLanes(seed)
