@@ -43,6 +43,10 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		if !j.oracle.active { // a classic offset was taken over
 			return
 		}
+		if j.w.lanes != nil && p.view.firstCommit == 0 && p.view.lanes == 0 { // a worker's reset policy starts a partition without a commit
+			j.opened(p, k)
+			return
+		}
 		if p.view.lanes > 0 && !slices.ContainsFunc(k.offsets, func(o int64) bool { return o >= max(was.frontier, p.start) && o < to && !p.lost.explains(o, j.w.now) }) {
 			j.once(LaneAdvanced)
 			return
