@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,9 +16,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 var (
@@ -54,6 +58,7 @@ func TestKafka(t *testing.T) {
 	}}
 	defer func() { t.Logf("seed %d: %v", *seedFlag, r.tally) }()
 	r.play(generate(*seedFlag, *disruptionsFlag, 80))
+	r.tally.checkAllowances(t)
 }
 
 // realDaemons is three daemons, as processes.
@@ -92,7 +97,59 @@ func (d *realDaemons) createView(name string, factor int32, settings map[string]
 	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
+// split lets a group with more members than partitions have lanes. Their numbers keep their meaning after the members have left.
+func (d *realDaemons) split(partitions int) (lanes []lane) {
+	const group = "lanes"
+	n := d.Nodes[0]
+	command := func(args ...string) ([]byte, error) {
+		return exec.CommandContext(d.t.Context(), n.Bin, args...).Output()
+	}
+	await(d.t, "enable lanes", func() error {
+		_, err := command("lanes", "enable", group, "--no-merge", "--bootstrap", n.Bootstrap)
+		return err
+	})
+	zeros := map[int32]position{}
+	for p := range int32(partitions) {
+		zeros[p] = position{0, -1}
+	}
+	d.commit(client{view: topicName}, group, zeros)
+	members := 3 * partitions
+	for range members {
+		member, err := kgo.NewClient(kgo.SeedBrokers(n.Bootstrap), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topicName),
+			kgo.DisableAutoCommit(), kgo.HeartbeatInterval(200*time.Millisecond))
+		require.NoError(d.t, err)
+		defer member.Close()
+	}
+	await(d.t, "await the lanes", func() error {
+		var described []struct{ Shared httpapi.RangeGroup }
+		out, err := command("groups", "describe", group, "--http", n.HTTP, "--output", "json")
+		if err := errors.Join(err, json.Unmarshal(out, &described)); err != nil {
+			return err
+		}
+		lanes = nil
+		for _, p := range described[0].Shared.Partitions {
+			for _, r := range p.Ranges {
+				if r.Lane != 0 && r.State == "owned" {
+					lanes = append(lanes, lane{p.Partition, r.Lane, keyrange.Range{Lo: r.Lo, Hi: r.Hi}})
+				}
+			}
+		}
+		if len(lanes) < members {
+			return fmt.Errorf("the group is %s", out)
+		}
+		return nil
+	})
+	return lanes
+}
+
 func (d *realDaemons) fetch(broker int32, r *request) []response {
+	if r.lanes != nil {
+		r = new(*r)
+		r.view, r.partitions = topicName, slices.Clone(r.partitions)
+		for i, l := range r.lanes {
+			r.partitions[i].partition = l.number
+		}
+	}
 	var id [16]byte
 	if known, ok := d.ids.Load(r.view); ok && r.software != "" {
 		id = known.([16]byte)

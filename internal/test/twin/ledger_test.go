@@ -68,6 +68,8 @@ type ledger struct {
 	open       map[int64]int64   // the first offset of each open transaction, by producer
 	sequences  map[sequenceKey]int32
 	epochs     []position // the first offset that was written under each leader epoch
+	grown      time.Time  // the last write
+	quietEnds  []int64    // the ends at which the log has stayed for quietAfter
 }
 
 type sequenceKey struct {
@@ -78,18 +80,25 @@ type sequenceKey struct {
 func (l *ledger) clone() *ledger {
 	c := *l
 	c.entries, c.open, c.sequences = maps.Clone(l.entries), maps.Clone(l.open), maps.Clone(l.sequences)
-	c.epochs = slices.Clone(l.epochs)
+	c.epochs, c.quietEnds = slices.Clone(l.epochs), slices.Clone(l.quietEnds)
 	for p, entries := range c.entries {
 		c.entries[p] = slices.Clone(entries)
 	}
 	return &c
 }
 
+// quietAfter is the time without a write after which the daemon lets readers wait at the end without asking Kafka for it.
+const quietAfter = 2 * time.Second
+
 // extend notes that offsets were written.
 func (l *ledger) extend(count int) {
 	if l.epochAt(l.end) != l.epoch {
 		l.epochs = append(l.epochs, position{l.end, l.epoch})
 	}
+	if time.Since(l.grown) >= quietAfter {
+		l.quietEnds = append(l.quietEnds, l.end)
+	}
+	l.grown = time.Now()
 	l.end += int64(count)
 }
 

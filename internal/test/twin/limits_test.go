@@ -28,6 +28,7 @@ func (v verdict) delivers() bool { return v.batches > 0 }
 func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 	size, delivered := 0, false
 	var records, behind, gap bool // the twin has more records; the real log has more offsets; a marker ends a gap
+	var quietGap bool             // a marker ends a gap that the daemon may not have known of
 	limited := x.maxBytes < unlimited
 	for i, v := range verdicts {
 		p := x.partitions[i]
@@ -40,7 +41,13 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 		size, limited = size+len(x.responses[i].records), limited || p.maxBytes < unlimited
 		records, behind = records || v.more, behind || v.next < r.logOf(p.partition).limit(x.committed)
 		// A partition that may be omitted counts as at the end when its request came, so only a record ends its wait.
-		gap, delivered = gap || v.marked && p.offset < x.ends[i] && !x.optional, delivered || len(v.records) > 0
+		marked := v.marked && p.offset < x.ends[i] && !x.optional
+		if slices.Contains(r.logOf(p.partition).quietEnds, p.offset) {
+			quietGap = quietGap || marked
+		} else {
+			gap = gap || marked
+		}
+		delivered = delivered || len(v.records) > 0
 	}
 	short, waited := size < int(x.minBytes), x.took >= x.wait-time.Millisecond
 	switch {
@@ -52,6 +59,8 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 	case !r.exact || !waited || x.wait < 5*time.Second:
 	case !short && (gap || delivered), records && (!limited || size == 0):
 		return fmt.Errorf("the fetch waits %v for %d bytes; the twin answers at once", x.took, size)
+	case !short && quietGap:
+		r.tally.allow(allowLateMarker)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // modelDaemons wires the daemon's packages cache, watch, cursor, summary and view as internal/daemon and the gateway do. Shared memory stands
@@ -109,6 +110,7 @@ func (d *modelDaemons) start(daemon int) {
 	}
 	n.watch = watch.New(n.source)
 	cfg.Watch = n.watch
+	cfg.LaneLost = func(_ context.Context, d *cache.Deletion) bool { return d.Client.ID == strictView }
 	n.Cache = cache.New(cfg)
 	n.cursors = cursors.New(cursors.Config{Watch: n.watch, Next: n.Next, MayCompact: n.source.MayCompact, Peers: d.searchPeers})
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -196,6 +198,29 @@ func (d *modelDaemons) searchPeers(ctx context.Context, searches []fetch.Search)
 	return answers
 }
 
+// split makes lanes from a half of a partition down to one that few keys have.
+func (d *modelDaemons) split(partitions int) (lanes []lane) {
+	for p := range int32(partitions) {
+		for _, slots := range []keyrange.Range{{Lo: 1 << 31, Hi: 1<<32 - 1}, {Lo: 1 << 30, Hi: 1<<31 - 1}, {Hi: 1<<26 - 1}} {
+			lanes = append(lanes, lane{p, 100 + int32(len(lanes)), slots})
+		}
+	}
+	return lanes
+}
+
+// lookUp has the leader search the lanes of a request from its offsets.
+func (d *modelDaemons) lookUp(r *request) []cursors.Result {
+	queries := make([]cursors.Query, len(r.lanes))
+	for i, l := range r.lanes {
+		queries[i] = cursors.Query{
+			Log: fetch.Log{Topic: topicName, Partition: l.partition}, Committed: r.committed,
+			Cursors: []fetch.Cursor{{Selector: fetch.Slots(l.slots), From: r.partitions[i].offset}},
+		}
+	}
+	leader := d.nodes[0].Load()
+	return leader.cursors.LookUp(leader.ctx, queries)
+}
+
 var markers = map[string]cache.Marker{"apache-kafka-java": cache.EmptyBatch, "librdkafka": cache.EmptyControlBatch}
 
 func (d *modelDaemons) fetch(_ int32, r *request) []response {
@@ -203,9 +228,14 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	parts := make([]cache.Part, len(r.partitions))
 	for i, p := range r.partitions {
 		parts[i] = cache.Part{Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes, Optional: r.optional, Ranges: r.ranges}
-		if r.ranges != nil {
+		switch {
+		case r.lanes != nil:
+			parts[i].Bucket.Log = fetch.Log{Topic: topicName, Partition: p.partition}
+			parts[i].Partition, parts[i].Ranges = r.lanes[i].number, r.rangesOf(i)
+			parts[i].Lane = &cache.Lane{Client: cache.Client{ID: r.view}, End: cache.NoEnd, MaxRecords: r.laneRecords}
+		case r.ranges != nil:
 			parts[i].Bucket.Log, parts[i].FailOnDataLoss = fetch.Log{Topic: topicName, Partition: p.partition}, true
-		} else {
+		default:
 			parts[i].Bucket, parts[i].FailOnDataLoss = v.Bucket(p.partition), v.FailOnDataLoss
 		}
 		// The gateway compares the client's epoch with its Metadata first.
@@ -224,6 +254,7 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	}
 	req := cache.Request{
 		Parts: parts, MinBytes: int(r.minBytes), MaxBytes: int(r.maxBytes), Committed: r.committed, Marker: markers[r.software], Reader: r.id,
+		MaxLaneRecords: r.laneRecords,
 	}
 	if r.software == "" {
 		req.Uncompressed = split.Snappy | split.LZ4 | split.Zstd

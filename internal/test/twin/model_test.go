@@ -28,6 +28,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	t.Log(total)
+	total.checkAllowances(t)
 	if total.total() < 1500 || t.Failed() {
 		return
 	}
@@ -48,7 +49,8 @@ func playModel(t *testing.T, seed uint64, total *tally) {
 	if seed%2 == 0 {
 		cfg.spillBytes = pick[int64](rng, 64<<10, 16<<20)
 	}
-	ops := generate(seed, len(disruptions), 60, slices.Concat(slices.Repeat([]kind{opFilter}, 12), []kind{opProduceRun, opProduceRun, opCrowd, opCrowd})...)
+	ops := generate(seed, len(disruptions), 60, slices.Concat(slices.Repeat([]kind{opFilter}, 12), slices.Repeat([]kind{opAuditLanes}, 4),
+		[]kind{opProduceRun, opProduceRun, opCrowd, opCrowd})...)
 	if !cfg.compacted {
 		replace(ops, opCompact, opProduceRun)
 	}

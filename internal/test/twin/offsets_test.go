@@ -82,9 +82,10 @@ func (r *run) checkAdvance(rd *reader, partition int32, c *commit, got position)
 	if got.epoch >= 0 {
 		to = h.surviving(to, got.epoch)
 	}
-	if cut := max(from, h.surviving(h.start, c.basis)); unread(from, cut) == nil && unread(cut, min(to, h.start)) != nil {
+	// Once Kafka has deleted the truncation point, the reader's own epoch takes it back no further than to the log start.
+	if own := min(c.offset, h.start); unread(from, min(own, to)) != nil {
 		r.tally.allow(allowDoubtTruncated)
-		from = h.start
+		from = own
 	}
 	if e := unread(from, to); e != nil {
 		fail("that passes the record at %d", e.offset)

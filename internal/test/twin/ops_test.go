@@ -15,6 +15,7 @@ const (
 	opEndTxn     kind = "end a transaction"
 	opFetch      kind = "fetch"
 	opDrain      kind = "read to the end"
+	opLanes      kind = "fetch lanes"
 	opSeek       kind = "seek"
 	opCommit     kind = "commit"
 	opAudit      kind = "check committed offsets"
@@ -36,6 +37,7 @@ const (
 	opProduceRun  kind = "produce batches to merge"
 	opProduceHuge kind = "produce a huge batch"
 	opFilter      kind = "fetch key ranges"
+	opAuditLanes  kind = "search lanes"
 	opCrowd       kind = "fetch all at once"
 )
 
@@ -58,7 +60,7 @@ var ordinary = slices.Concat(
 	slices.Repeat([]kind{opFetch}, 40), slices.Repeat([]kind{opProduce}, 16), slices.Repeat([]kind{opProduceHot}, 6),
 	slices.Repeat([]kind{opSeek}, 8), slices.Repeat([]kind{opDrain}, 8), slices.Repeat([]kind{opEndTxn}, 6),
 	slices.Repeat([]kind{opCommit}, 4), slices.Repeat([]kind{opAudit}, 3), slices.Repeat([]kind{opPause}, 4),
-	slices.Repeat([]kind{opDelete}, 2),
+	slices.Repeat([]kind{opDelete}, 2), slices.Repeat([]kind{opLanes}, 12),
 )
 
 type generator struct {
@@ -81,6 +83,7 @@ func generate(seed uint64, count, between int, extra ...kind) []op {
 		round = round[1:]
 	}
 	g.all(opDrain)
+	g.all(opLanes)
 	g.all(opAudit)
 	return g.ops
 }
@@ -114,9 +117,9 @@ func (g *generator) maybeWaiting(kinds ...kind) {
 	for _, k := range kinds {
 		fetch.during = append(fetch.during, g.op(k, reader))
 	}
-	if slices.Contains(g.kinds, opFilter) && g.rng.IntN(4) == 0 {
-		fetch.kind = opFilter
-		g.ops = append(g.ops, fetch, g.op(opFilter, reader))
+	if k := pick(g.rng, opFilter, opLanes); slices.Contains(g.kinds, k) && g.rng.IntN(5) < 2 {
+		fetch.kind = k
+		g.ops = append(g.ops, fetch, g.op(k, reader))
 		return
 	}
 	g.ops = append(g.ops, g.op(opDrain, reader), fetch, g.op(pick(g.rng, opSeek, opFetch), reader))

@@ -20,15 +20,16 @@ type run struct {
 	daemons daemons
 	tally   *tally
 
-	layout    *layout
-	logs      []*history // by real partition
-	readers   []*reader
-	workers   []*worker
-	reads     map[int32][]read // by virtual partition
-	gaps      map[gap]bool
-	lastID    uint64
-	disturbed time.Time // the end of the last election, growth or restart
-	trace     []string
+	layout      *layout
+	logs        []*history // by real partition
+	readers     []*reader
+	workers     []*worker
+	laneReaders []*laneReader
+	reads       map[int32][]read // by virtual partition
+	gaps        map[gap]bool
+	lastID      uint64
+	disturbed   time.Time // the end of the last election, growth or restart
+	trace       []string
 }
 
 // mostPartitions bounds the growth of the topic.
@@ -48,6 +49,7 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 func (r *run) play(ops []op) {
 	r.reads, r.gaps = map[int32][]read{}, map[gap]bool{}
 	r.readers, r.workers = newReaders(r.strict), newWorkers()
+	r.laneReaders = newLaneReaders(r.daemons.split(len(r.layout.reals)), r.exact)
 	r.noteLeaders()
 	for _, o := range ops {
 		r.apply(o)
@@ -75,6 +77,10 @@ func (r *run) apply(o op) {
 		r.produceHuge(rng, partition)
 	case opFilter:
 		r.filter(rng, r.workers[o.reader%len(r.workers)], o.during)
+	case opLanes:
+		r.readLanes(rng, r.laneReaders[o.reader%len(r.laneReaders)], o.during)
+	case opAuditLanes:
+		r.auditLanes(r.laneReaders[o.reader%len(r.laneReaders)])
 	case opCrowd:
 		r.crowd(rng, partition)
 	case opFlood:

@@ -52,11 +52,21 @@ type request struct {
 	wait               time.Duration
 	minBytes, maxBytes int32
 	partitions         []requestPartition
+	lanes              []lane // by partitions, which are real ones then; nil: the request is for no lanes
 
 	// Only in the model:
-	optional bool             // partitions without records may be omitted, as in a fetch session
-	ranges   []keyrange.Range // the filter of a request for real partitions; nil: the request is for the view
-	writing  time.Duration    // how long the response takes to be written
+	optional    bool             // partitions without records may be omitted, as in a fetch session
+	ranges      []keyrange.Range // the filter of a request for real partitions; nil: the request is for the view
+	writing     time.Duration    // how long the response takes to be written
+	laneRecords int              // the limit that the gateway derives from the reader's pace
+}
+
+// rangesOf returns the key ranges that a request of a worker, or one for lanes, selects in one of its partitions.
+func (r *request) rangesOf(i int) []keyrange.Range {
+	if r.lanes != nil {
+		return []keyrange.Range{r.lanes[i].slots}
+	}
+	return r.ranges
 }
 
 type requestPartition struct {
@@ -105,6 +115,8 @@ type cluster interface {
 
 // daemons are the daemons as clients and operators see them.
 type daemons interface {
+	// split divides the partitions of the topic, which is still empty, into lanes.
+	split(partitions int) []lane
 	// fetch returns the responses in the order of the request. It may run beside the other methods.
 	fetch(broker int32, r *request) []response
 	// metadata returns the leader epoch of each partition of the view; nil if the daemon does not answer.

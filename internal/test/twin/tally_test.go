@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 )
 
 var (
@@ -13,23 +14,31 @@ var (
 	traceFlag = flag.Int("steps", 60, "how many steps before a difference are printed")
 )
 
-// allowance is a difference between a view and its twin that the oracle accepts and counts. There are no others.
+// allowance is a difference from the twin that the oracle accepts and counts. There are no others. Those that permit a skipped record say
+// why a plain consumer on Kafka skips it too.
 type allowance string
 
 const (
 	// The daemon may learn of a new leader epoch or log start a second late, unless the client names the new epoch.
 	allowLateEpoch allowance = "served from the previous leader epoch, at most a second late"
 	allowLateStart allowance = "served from below the log start, at most a second late"
+	// A reader of the twin is at its end then, and waits as long.
+	allowLateMarker allowance = "at the former end of a quiet log, a marker comes only after fetch.max.wait.ms"
 	// Chunks of the cache live for a minute.
 	allowLateCompaction allowance = "records that compaction erased at most a minute ago"
-	// The daemon cannot know whether deleted offsets that it never read had records of the virtual partition.
+
+	// The daemon cannot know whether deleted offsets that it never read had records of the reader. No consumer gets such records, and
+	// a plain one with auto.offset.reset=earliest goes on at the log start too. Only the error differs.
 	allowDoubtGoesOn allowance = "doubt: unread records were deleted; the reader goes on, and the metric counts it"
 	allowDoubtFails  allowance = "doubt: no unread record was deleted; the view that fails on data loss fails"
-	// Nor can it, or a consumer of a topic, find a truncation once Kafka has deleted the offset at which the logs parted.
-	allowDoubtTruncated allowance = "doubt: a committed offset passes records that were written after a truncation and are deleted"
+	allowLaneGoesOn  allowance = "doubt: unread records of a lane were deleted; it goes on, since the log start has not passed every lane"
+	allowLaneFails   allowance = "doubt: no unread record of a lane was deleted; it fails, since the log start has passed every lane"
+	// Nor can it, or a plain consumer, find a truncation once Kafka has deleted the offset at which the logs parted. These records are
+	// deleted too.
+	allowDoubtTruncated allowance = "doubt: the reader's own commit passes records that were written after a truncation and are deleted"
 	allowDoubtRewritten allowance = "doubt: deleted offsets were written anew after a truncation and deleted again; there is no error or count"
 
-	// A view has the offsets of its real partitions. These follow from that.
+	// A view has the offsets of its real partitions. A plain consumer of the topic, at the same position, waits and skips in the same way.
 	allowSharedStable    allowance = "a transaction that is open in another virtual partition holds back read_committed"
 	allowBlindTruncation allowance = "a position without a leader epoch lies beyond a truncation; the reader goes on at that number"
 
@@ -41,34 +50,56 @@ const (
 	allowShortResponse    allowance = "fewer than fetch.min.bytes at once, while the real partition has more"
 )
 
-var allowances = []allowance{
-	allowLateEpoch, allowLateStart, allowLateCompaction, allowDoubtGoesOn, allowDoubtFails, allowDoubtTruncated, allowDoubtRewritten, allowSharedStable,
-	allowBlindTruncation,
-	allowConcurrent, allowInvisibleDeleted, allowRetry, allowNothingYet, allowShortResponse,
+// allowedRates bounds the uses of each allowance in 1,000 operations, at about twice the mean of the model. A fault that hides behind an
+// allowance shows as its count.
+var allowedRates = map[allowance]int{
+	allowLateEpoch: 4, allowLateStart: 16, allowLateMarker: 1, allowLateCompaction: 60,
+	allowDoubtGoesOn: 260, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
+	allowSharedStable: 550, allowBlindTruncation: 70,
+	allowConcurrent: 3, allowInvisibleDeleted: 20, allowRetry: 25, allowNothingYet: 850, allowShortResponse: 35,
+}
+
+// limit returns how often an allowance may have been used so far. Uses come in bursts, since one disruption affects all readers and
+// partitions, and that matters in a short run.
+func (t *tally) limit(a allowance) int {
+	const burstOperations, burstUses = 3000, 40
+	return allowedRates[a]*(t.total()+burstOperations)/1000 + burstUses
+}
+
+// checkAllowances fails the test for each allowance that was used too often.
+func (t *tally) checkAllowances(test testing.TB) {
+	for a, count := range t.allowed {
+		if count > t.limit(a) {
+			test.Errorf("an allowance was used %d times, of at most %d: %s", count, t.limit(a), a)
+		}
+	}
 }
 
 // event is a case in which the view and its twin agree.
 type event string
 
 const (
-	eventTruncation event = "truncations found by a reader"
-	eventFenced     event = "fetches under a fenced epoch"
-	eventLoss       event = "losses reported by OFFSET_OUT_OF_RANGE"
-	eventNoLoss     event = "fetches below the log start that lost nothing"
-	eventOutOfRange event = "OFFSET_OUT_OF_RANGE"
-	eventRecord     event = "records compared"
-	eventEnd        event = "ends told"
-	eventAdvanced   event = "advanced offsets checked"
-	eventCompressed event = "records that came compressed"
-	eventOmitted    event = "partitions omitted from a response"
-	eventFiltered   event = "records of key ranges compared"
-	eventProgress   event = "progress markers"
-	eventSpilled    event = "daemons that have used a spill file"
+	eventTruncation  event = "truncations found by a reader"
+	eventFenced      event = "fetches under a fenced epoch"
+	eventLoss        event = "losses reported by OFFSET_OUT_OF_RANGE"
+	eventNoLoss      event = "fetches below the log start that lost nothing"
+	eventOutOfRange  event = "OFFSET_OUT_OF_RANGE"
+	eventRecord      event = "records compared"
+	eventEnd         event = "ends told"
+	eventAdvanced    event = "advanced offsets checked"
+	eventCompressed  event = "records that came compressed"
+	eventOmitted     event = "partitions omitted from a response"
+	eventFiltered    event = "records of key ranges compared"
+	eventProgress    event = "progress markers"
+	eventLaneRecord  event = "records of lanes compared"
+	eventLaneLoss    event = "losses of lanes reported by OFFSET_OUT_OF_RANGE"
+	eventLaneAdvance event = "searches that let a lane advance"
+	eventSpilled     event = "daemons that have used a spill file"
 )
 
 var events = []event{
 	eventRecord, eventEnd, eventOutOfRange, eventLoss, eventNoLoss, eventFenced, eventTruncation, eventAdvanced,
-	eventCompressed, eventOmitted, eventFiltered, eventProgress, eventSpilled,
+	eventCompressed, eventOmitted, eventFiltered, eventProgress, eventLaneRecord, eventLaneLoss, eventLaneAdvance, eventSpilled,
 }
 
 // tally counts the operations, comparisons and allowances of one or more runs.
@@ -104,8 +135,8 @@ func (t *tally) String() string {
 		fmt.Fprintf(&out, "%9d %s\n", t.seen[e], e)
 	}
 	out.WriteString("allowances:\n")
-	for _, a := range allowances {
-		fmt.Fprintf(&out, "%9d %s\n", t.allowed[a], a)
+	for _, a := range slices.Sorted(maps.Keys(allowedRates)) {
+		fmt.Fprintf(&out, "%9d of %6d %s\n", t.allowed[a], t.limit(a), a)
 	}
 	return out.String()
 }

@@ -110,37 +110,48 @@ func (r *run) sendFiltered(req *request) *exchange {
 	for _, p := range req.partitions {
 		x.ends = append(x.ends, r.logs[p.partition].limit(req.committed))
 	}
-	r.send(x, 0)
+	r.send(x, 1) // the port of any broker serves lanes, and this one always runs
 	return x
 }
 
 // receiveFiltered judges a response, and moves the worker's offsets.
 func (r *run) receiveFiltered(w *worker, x *exchange) {
+	for i, v := range r.judgeRanges(x) {
+		p := x.partitions[i]
+		w.offsets[p.partition] = v.next
+		if h := r.logs[p.partition]; x.responses[i].code == codeOutOfRange {
+			w.offsets[p.partition] = min(max(p.offset, h.start), h.end)
+		}
+		r.tally.seen[eventFiltered] += len(v.records)
+		if v.progress {
+			r.tally.seen[eventProgress]++
+		}
+	}
+}
+
+// judgeRanges awaits the response for a worker or for lanes, and fails the test at a difference that has no allowance.
+func (r *run) judgeRanges(x *exchange) []verdict {
 	<-x.done
 	r.noteLeaders()
-	r.note("worker %d: fetch %v committed=%t wait=%v min=%d max=%d at daemon %d took %v", w.id, x.ranges, x.committed, x.wait, x.minBytes, x.maxBytes, x.daemon, x.took)
+	r.note("client %d: fetch %v %v committed=%t wait=%v min=%d max=%d at daemon %d took %v", x.id, x.ranges, x.lanes, x.committed, x.wait, x.minBytes, x.maxBytes, x.daemon, x.took)
 	verdicts := make([]verdict, len(x.partitions))
 	for i, p := range x.partitions {
-		resp, h := &x.responses[i], r.logs[p.partition]
+		resp := &x.responses[i]
 		d, err := consume(resp, p.offset)
 		r.note("  real partition %d from %d, epoch %d, max %d: code %d, %d records in %d bytes, position %d (epoch %d), log [%d, %d), stable %d",
 			p.partition, p.offset, p.epoch, p.maxBytes, resp.code, len(d.records), len(resp.records), d.next, d.epoch, resp.start, resp.high, resp.stable)
 		if err == nil {
-			err = r.judgeFiltered(x, i, d)
+			verdicts[i].basis, err = r.judgeFiltered(x, i, d)
 		}
 		if err != nil {
-			r.differs("worker %d, real partition %d from offset %d: %v", w.id, p.partition, p.offset, err)
+			r.differs("client %d, %v of real partition %d from offset %d: %v", x.id, x.rangesOf(i), p.partition, p.offset, err)
 		}
-		if verdicts[i].delivery, w.offsets[p.partition] = d, d.next; resp.code == codeOutOfRange {
-			w.offsets[p.partition] = min(max(p.offset, h.start), h.end)
-		}
-		if r.tally.seen[eventFiltered] += len(d.records); d.progress {
-			r.tally.seen[eventProgress]++
-		}
+		verdicts[i].delivery = d
 	}
 	if err := errors.Join(checkLimits(x, verdicts), r.checkFilteredWait(x, verdicts)); err != nil {
-		r.differs("worker %d: %v", w.id, err)
+		r.differs("client %d: %v", x.id, err)
 	}
+	return verdicts
 }
 
 // checkFilteredWait checks that a fetch does not time out while the log has a record for it.
@@ -150,7 +161,7 @@ func (r *run) checkFilteredWait(x *exchange, verdicts []verdict) error {
 	}
 	for i, p := range x.partitions {
 		h := r.logs[p.partition]
-		entries := h.inRanges(x.ranges, max(p.offset, h.start), h.limit(x.committed))
+		entries := h.inRanges(x.rangesOf(i), max(p.offset, h.start), h.limit(x.committed))
 		if len(verdicts[i].records) > 0 || slices.ContainsFunc(entries, func(e entry) bool { return e.visible(x.committed) }) {
 			return fmt.Errorf("the fetch waits %v, and real partition %d has records for it", x.took, p.partition)
 		}
@@ -158,17 +169,22 @@ func (r *run) checkFilteredWait(x *exchange, verdicts []verdict) error {
 	return nil
 }
 
-// judgeFiltered accepts a response that is right for the present log, or for one that the daemon may still take for it.
-func (r *run) judgeFiltered(x *exchange, i int, d delivery) error {
+// judgeFiltered accepts a response that is right for the present log, or for one that the daemon may still take for it, and
+// returns the leader epoch of that log.
+func (r *run) judgeFiltered(x *exchange, i int, d delivery) (basis int32, err error) {
 	p, code := x.partitions[i], x.responses[i].code
 	h := r.logs[p.partition]
-	if retriable(code) { // the gateway has the broker serve the partition
-		if p.epoch < 0 && r.disturbed.Before(x.sent) {
-			return fmt.Errorf("error %d", code)
-		}
-		return nil
+	basis, compare := h.epoch, r.compareFiltered
+	if x.lanes != nil {
+		compare = r.compareLane
 	}
-	allowed, err := r.compareFiltered(x, i, d, h.ledger)
+	if retriable(code) { // for a worker, the gateway has the broker serve the partition
+		if p.epoch < 0 && x.sent.Sub(r.disturbed) > r.recovery {
+			return basis, fmt.Errorf("error %d", code)
+		}
+		return basis, nil
+	}
+	allowed, err := compare(x, i, d, h.ledger)
 	for _, past := range slices.Backward(h.past) {
 		if err == nil || x.sent.Sub(past.until) > mostLate || p.epoch > past.epoch {
 			break
@@ -182,22 +198,19 @@ func (r *run) judgeFiltered(x *exchange, i int, d delivery) error {
 		if past.until.After(x.sent) {
 			why = allowConcurrent
 		}
-		if late, pastErr := r.compareFiltered(x, i, d, l); pastErr == nil {
+		if late, pastErr := compare(x, i, d, l); pastErr == nil {
 			allowed, err = late, nil
+			basis = l.epoch
 			r.tally.allow(why)
 		}
 	}
 	r.tally.allow(allowed...)
-	return err
+	return basis, err
 }
 
 // compareFiltered returns how a response differs from a log, or the allowances that it needs.
 func (r *run) compareFiltered(x *exchange, i int, d delivery, l *ledger) ([]allowance, error) {
 	p, resp := x.partitions[i], &x.responses[i]
-	told := resp.high
-	if x.committed {
-		told = resp.stable
-	}
 	switch {
 	case resp.code == codeOutOfRange && (p.offset < l.start || p.offset > l.end || !x.changed.IsZero() && p.offset > x.ends[i]):
 		return nil, nil
@@ -207,17 +220,32 @@ func (r *run) compareFiltered(x *exchange, i int, d delivery, l *ledger) ([]allo
 		return []allowance{allowNothingYet}, nil
 	case p.epoch >= 0 && p.epoch != l.epoch:
 		return nil, fmt.Errorf("a fetch under epoch %d is answered, and the leader's epoch is %d", p.epoch, l.epoch)
-	case p.offset > l.end, d.next > max(l.limit(x.committed), p.offset), d.batches > 0 && d.next <= p.offset, resp.high > l.end:
-		return nil, fmt.Errorf("position %d, high watermark %d; the log has %d and %d", d.next, resp.high, l.end, l.limit(true))
-	case resp.high >= 0 && d.next >= told && told < min(x.ends[i], l.limit(x.committed)):
-		return nil, fmt.Errorf("the worker is told the end at %d, which is not the end that Kafka had when the request came", told)
 	case d.marked:
 		return nil, errors.New("a worker gets a batch without records")
 	case len(d.records) > 0 && d.records[0].offset < l.start:
 		return nil, fmt.Errorf("the record at offset %d is deleted", d.records[0].offset)
 	}
+	if err := checkRangeEnd(x, i, d, l); err != nil {
+		return nil, err
+	}
 	// Deleted records count too: a worker passes the log start without an error only if it misses none.
 	return r.compareRecords(x, d, l, l.inRanges(x.ranges, p.offset, d.next))
+}
+
+// checkRangeEnd checks the position and the end that a response gives a worker or a lane.
+func checkRangeEnd(x *exchange, i int, d delivery, l *ledger) error {
+	p, resp := x.partitions[i], &x.responses[i]
+	told := resp.high
+	if x.committed {
+		told = resp.stable
+	}
+	switch {
+	case p.offset > l.end, d.next > max(l.limit(x.committed), p.offset), d.batches > 0 && d.next <= p.offset, resp.high > l.end:
+		return fmt.Errorf("position %d, high watermark %d; the log has %d and %d", d.next, resp.high, l.end, l.limit(true))
+	case resp.high >= 0 && d.next >= told && told < min(x.ends[i], l.limit(x.committed)):
+		return fmt.Errorf("the client is told the end at %d, which is not the end that Kafka had when the request came", told)
+	}
+	return nil
 }
 
 // inRanges returns the entries of some key ranges from one offset up to, but not including, another.
