@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // leaderRequestTimeout bounds a request to the leaders of lanes. Clients repeat theirs after NOT_LEADER_OR_FOLLOWER.
@@ -26,7 +28,7 @@ func needsLeader(code int16) bool {
 func (u *upstream) requestAtLeaders(req kmsg.Request) kmsg.Response {
 	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.dir.metadata.Patience(leaderRequestTimeout))
 	defer cancel()
-	if resp, _ := u.srv.dir.metadata.Client().Request(ctx, req); resp != nil { // an error concerns some of the leaders
+	if resp, _ := u.srv.dir.metadata.ClientFor(kafka.ForClients).Request(ctx, req); resp != nil { // an error concerns some of the leaders
 		return resp
 	}
 	return req.ResponseKind()

@@ -62,6 +62,7 @@ func (p *process) followMigration(im *nodes.Image) {
 func (p *process) newBridge(registry *registry) *migrate.Bridge {
 	return migrate.New(migrate.Config{
 		Directory: p.directory,
+		Watch:     p.watch,
 		Clock:     coordinator.SystemClock{},
 		Adopts:    func() bool { return p.cfg.Migration.Adopt || p.migration.othersAdopt.Load() },
 		Mirrors:   func() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() },

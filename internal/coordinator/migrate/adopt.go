@@ -14,12 +14,14 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // Config configures adoption and the mirror. All fields are required.
 type Config struct {
 	Directory *kafka.Directory
+	Watch     *watch.Watch
 	Clock     coordinator.Clock
 	// Adopts and Mirrors report whether each is enabled now. Adopts is called for many requests and must be cheap.
 	Adopts, Mirrors func() bool

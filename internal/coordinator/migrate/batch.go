@@ -7,9 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 const (
@@ -84,15 +87,19 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 			continue
 		}
 		partitions = max(partitions, v.RealPartitions()) // the view or the broker may be behind
-		asks, starts := make([]kafka.OffsetRequest, partitions), make([]int64, partitions)
-		for i := range asks {
-			asks[i] = kafka.OffsetRequest{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+		logs, starts := make([]fetch.Log, partitions), make([]int64, partitions)
+		for i := range logs {
+			logs[i] = fetch.Log{Topic: v.Topic, TopicID: v.TopicID, Partition: int32(i)}
 		}
-		for i, start := range d.ListOffsets(ctx, asks) {
-			if start.Err != nil {
-				return fmt.Errorf("cannot read the log start offset of %s-%d: %w", v.Topic, i, start.Err)
+		var err error
+		m.cfg.Watch.BoundsOf(ctx, logs, watch.Need{Since: m.cfg.Clock.Now(), Start: true}, func(i int, b watch.Bounds) {
+			starts[i] = b.Start
+			if b.Code != 0 {
+				err = fmt.Errorf("cannot read the log start offset of %s-%d: %w", v.Topic, i, kerr.ErrorForCode(b.Code))
 			}
-			starts[i] = start.Offset
+		})
+		if err != nil {
+			return err
 		}
 		j.want.Fold(v, starts)
 	}

@@ -133,19 +133,6 @@ func (m *model) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 	return a
 }
 
-func (m *model) Bounds(_ context.Context, q BoundsRequest) FetchResponse {
-	settle()
-	m.mu.Lock()
-	defer travel(max(roundTrip, m.probeTakes))
-	defer m.mu.Unlock()
-	m.probes++
-	a := m.answer()
-	if !q.LogStart {
-		a.LogStart = -1
-	}
-	return a
-}
-
 func (m *model) ListBounds(_ context.Context, _ int32, requests []watch.Request) (out []watch.Response) {
 	settle()
 	m.mu.Lock()
@@ -173,10 +160,10 @@ func (m *model) LeaderEpoch(fetch.Log) int32 {
 	return m.knownEpoch
 }
 
-func (m *model) EpochEnd(_ context.Context, _ fetch.Log, batchEpoch int32) EpochEnd {
+func (m *model) EpochEnd(_ context.Context, _ fetch.Log, batchEpoch int32) watch.EpochEnd {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return EpochEnd{Epoch: m.epoch, BatchEpoch: batchEpoch, End: max(m.start, slices.Min(append(slices.Clone(m.epochs[batchEpoch+1:]), m.end)))}
+	return watch.EpochEnd{Epoch: m.epoch, BatchEpoch: batchEpoch, End: max(m.start, slices.Min(append(slices.Clone(m.epochs[batchEpoch+1:]), m.end)))}
 }
 
 // rig is a daemon's cache before a model, with a view of factor 4.

@@ -6,21 +6,16 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
-	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 // Source reads the logs of real partitions from their leaders. Methods with a context return when it ends, or soon after.
 type Source interface {
 	// Fetch reads from one partition, and waits at its end.
 	Fetch(ctx context.Context, q FetchRequest) FetchResponse
-	// Bounds returns the bounds of a log, by requests that are sent after the call. The response has no records.
-	Bounds(ctx context.Context, q BoundsRequest) FetchResponse
 	// LeaderEpoch returns the newest leader epoch that is known, -1 if none is. It does not block.
 	LeaderEpoch(log fetch.Log) int32
 	// MayCompact is false only if the topic's cleanup.policy was recently seen to lack compaction. It does not block.
 	MayCompact(log fetch.Log) bool
-	// EpochEnd returns where the batches of a leader epoch end in the present log (OffsetForLeaderEpoch).
-	EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) EpochEnd
 }
 
 // FetchRequest requests records of one partition.
@@ -30,12 +25,6 @@ type FetchRequest struct {
 	Committed bool          // up to the last stable offset, with a list of aborted transactions
 	MaxBytes  int32         // as brokers take it: the first batch comes whole
 	Wait      time.Duration // how long the broker may wait for a first byte; 0: Offset is known to be below the end of the log
-}
-
-// BoundsRequest requests the high watermark of a log. The other bounds are -1 in the response unless they are requested too.
-type BoundsRequest struct {
-	fetch.Log
-	LastStable, LogStart bool
 }
 
 // FetchResponse is a broker's response for one partition.
@@ -54,6 +43,3 @@ type FetchResponse struct {
 	// Follower says that another replica than the leader has responded, whose bounds may lag.
 	Follower bool
 }
-
-// EpochEnd is the end of a leader epoch in a log.
-type EpochEnd = watch.EpochEnd

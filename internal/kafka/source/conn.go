@@ -85,6 +85,7 @@ type requestPool struct {
 	mu     sync.Mutex
 	idle   []idleConn // oldest first
 	closed bool
+	expiry *time.Timer // closes the last connections; nil: there was none yet
 }
 
 type idleConn struct {
@@ -116,6 +117,10 @@ func (p *requestPool) take(broker int32) *conn {
 func (p *requestPool) give(broker int32, c *conn) {
 	p.mu.Lock()
 	p.idle = append(p.idle, idleConn{c, broker, time.Now()})
+	if p.expiry == nil {
+		p.expiry = time.AfterFunc(idleTimeout, p.closeExpired)
+	}
+	p.expiry.Reset(idleTimeout)
 	p.mu.Unlock()
 	p.closeExpired()
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
@@ -76,7 +75,6 @@ func TestRecordsComeFromTheOwnRack(t *testing.T) {
 		require.True(t, backlog.Follower && tail.Follower && r.fetch(0, 2, time.Second).Follower)
 		require.Equal(t, Stats{SameRackBytes: uint64(len(backlog.Records) + len(tail.Records))}, r.source.Stats())
 
-		require.False(t, r.source.Bounds(t.Context(), cache.BoundsRequest{Log: r.log(0)}).Follower)
 		require.False(t, r.source.FetchFromLeader(t.Context(), r.request(0, 0, 0)).Follower)
 	})
 }

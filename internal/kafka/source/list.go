@@ -10,12 +10,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // slowResponse is the response time from which each kind of bound gets a connection of its own.
 const slowResponse = 100 * time.Millisecond
+
+// metadataWait bounds how long a request for bounds waits for Metadata: a silent broker must not hold up the partitions of the others.
+const metadataWait = 100 * time.Millisecond
+
+// LeaderEpoch implements [cache.Source].
+func (s *Source) LeaderEpoch(log fetch.Log) int32 {
+	replicas, _ := s.dir.Replicas(log)
+	return replicas.Epoch
+}
+
+// metadataDue reports whether a topic's metadata needs a refresh. The leaders' responses do not suffice: a leader may be deposed without
+// knowing, and ListOffsets names no topic id.
+func (s *Source) metadataDue(topic string) bool { return !s.dir.FreshName(topic, cache.MaxStale/4) }
 
 // Leader implements [watch.Kafka].
 func (s *Source) Leader(log fetch.Log) (broker, epoch int32) {

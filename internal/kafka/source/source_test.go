@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
@@ -29,13 +29,14 @@ func TestConnectionsDoNotGrowWithPartitions(t *testing.T) {
 			return nil, nil, false
 		})
 		r.produce(100, upTo(partitions)...)
+		logs := r.newWatch()
 		var readers sync.WaitGroup
 		for p := range int32(partitions) {
 			for reader := range 4 { // two factors at both isolation levels
 				readers.Go(func() {
 					q := r.request(p, 0, 0)
 					q.Committed, q.MaxBytes = reader%2 == 1, 16<<10
-					bounds := r.source.Bounds(t.Context(), cache.BoundsRequest{Log: q.Log, LastStable: q.Committed, LogStart: true})
+					bounds := logs.Bounds(t.Context(), q.Log, watch.Need{Stable: q.Committed, Start: true})
 					assert.EqualValues(t, 1, bounds.High)
 					r.follow(q, 2)
 				})
@@ -55,8 +56,8 @@ func TestConnectionsDoNotGrowWithPartitions(t *testing.T) {
 		r.produce(100, upTo(partitions)...)
 		readers.Wait()
 		_, peak, dials := r.connections()
-		require.LessOrEqual(t, peak, 8)
-		require.LessOrEqual(t, dials, 8)
+		require.LessOrEqual(t, peak, 9)
+		require.LessOrEqual(t, dials, 9)
 
 		bubble.Advance(linger + longWait + time.Millisecond)
 		r.takeFetches()

@@ -85,7 +85,7 @@ var allowed = map[string][]string{
 	"internal/view/streams":             {"internal/fetch", "internal/kafka/groupinfo", "internal/streams/topology", "internal/view"},
 	"internal/view/registry":            {"internal/view", "internal/replicated", "raftstore"},
 	"internal/replicated":               {"raftstore"},
-	"internal/coordinator/migrate":      {"group/image", "internal/coordinator", "internal/kafka", "internal/view", "internal/coordinator/resolver"},
+	"internal/coordinator/migrate":      {"group/image", "internal/coordinator", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/view"},
 	"internal/cluster":                  {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":            {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/summary", "internal/lane", "internal/view", "internal/view/registry", "raftstore", "internal/lane/laneconfig"},
 	"internal/cluster/relay":            {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},

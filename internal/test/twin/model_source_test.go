@@ -187,21 +187,7 @@ func (s *modelSource) read(ctx context.Context, q cache.FetchRequest) (a cache.F
 	return a, next
 }
 
-func (s *modelSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.FetchResponse) {
-	a.Code = s.atLeader(ctx, q.Partition, -1-int64(isolation(q.LastStable)), 0, func(l *modelLog) bool {
-		a.Epoch, a.High, a.LastStable, a.LogStart = l.epoch, l.end, -1, -1
-		if q.LastStable {
-			a.LastStable = l.stable()
-		}
-		if q.LogStart {
-			a.LogStart = l.start
-		}
-		return true
-	})
-	return a
-}
-
-func (s *modelSource) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) (e cache.EpochEnd) {
+func (s *modelSource) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) (e watch.EpochEnd) {
 	e.Code = s.atLeader(ctx, log.Partition, -3, 0, func(l *modelLog) bool {
 		end := l.epochEnd(batchEpoch)
 		e.Epoch, e.BatchEpoch, e.End = l.epoch, end.epoch, end.offset
