@@ -29,9 +29,22 @@ type FetchStats struct {
 func (s *Server) FetchStats() FetchStats { return FetchStats(s.fetch.Stats()) }
 
 // Inspects implements wire.Peeker, for Fetch requests.
-func (u *upstream) Inspects(h wire.Header, body []byte) bool { return serve.Concerns(h, body) }
+func (u *upstream) Inspects(h wire.Header, body []byte) bool {
+	if serve.Concerns(h, body) {
+		return true
+	}
+	u.noteFetch(h, body)
+	return false
+}
+
+func (u *upstream) noteFetch(h wire.Header, body []byte) {
+	if u.fetchNotes != nil {
+		u.fetchNotes.Note(h.ClientID, u.host, h.Version, body, time.Now())
+	}
+}
 
 func (u *upstream) inspectFetch(h wire.Header, body []byte) (wire.Verdict, error) {
+	u.noteFetch(h, body)
 	return u.fetch.Fetch(h, body)
 }
 

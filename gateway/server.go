@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
@@ -61,6 +62,8 @@ type Config struct {
 	LaneSwitch LaneSwitch
 	// Truncations withholds lanes after an unclean election. It must be set if both Cache and Lanes are.
 	Truncations *truncation.Guard
+	// Readers notes how clients fetch. May be nil.
+	Readers *readers.Registry
 	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.
 	Transactions TransactionGate
 	// Metrics may be nil.
@@ -321,6 +324,10 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	up := newUpstream(s, broker)
 	up.socket, up.accepting = accepted, stop
 	defer up.fetch.Close()
+	if s.cfg.Readers != nil {
+		up.fetchNotes = s.cfg.Readers.Open()
+		defer up.fetchNotes.Close()
+	}
 	if user != "" {
 		up.setCertUser(user)
 	}

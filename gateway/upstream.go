@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -71,6 +72,8 @@ type upstream struct {
 	fetch   *serve.Conn
 	produce produceConn
 
+	fetchNotes *readers.Conn // may be nil
+
 	accepting        context.Context // ends when the server stops accepting
 	socket           net.Conn        // the client's, below TLS
 	needsOtherDaemon atomic.Bool     // see noteNoCoordinator
@@ -114,7 +117,7 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		return wire.Look, nil
 	}
 	if h.Key == keyFetch {
-		return u.fetch.Route(h), nil
+		return u.fetch.Route(), nil
 	}
 	if h.Key == keyTxnOffsetCommit && h.Version > newestTxnCommit(u.srv.dir.transactionLevel()) {
 		return 0, fmt.Errorf("api key %d is not served in version %d at this transaction.version", h.Key, h.Version)

@@ -114,10 +114,23 @@ func (c *Conn) peek(h Header) error {
 	if err != nil {
 		return unfinished(err)
 	}
-	if _, body, err := SplitRequest(h, b[sizeLen:size]); err == nil && c.peeker.Inspects(h, body) {
+	clientID, body, err := SplitRequest(h, b[sizeLen:size])
+	if err != nil {
+		return c.forward(h)
+	}
+	h.ClientID = c.clientID(clientID)
+	if c.peeker.Inspects(h, body) {
 		return c.inspect(h)
 	}
 	return c.forward(h)
+}
+
+// clientID converts a request's client id, without an allocation if it is that of the request before.
+func (c *Conn) clientID(id []byte) string {
+	if string(id) != c.client {
+		c.client = string(id)
+	}
+	return c.client
 }
 
 // refuseRawSASL rejects SaslHandshake v0, after which tokens follow without framing (KIP-43) and could not be told from requests.
@@ -224,10 +237,7 @@ func (c *Conn) inspect(h Header) error {
 	if err != nil {
 		return fmt.Errorf("api key %d: %w", h.Key, err)
 	}
-	if string(clientID) != c.client {
-		c.client = string(clientID)
-	}
-	h.ClientID = c.client
+	h.ClientID = c.clientID(clientID)
 	v, err := c.up.Look(h, body)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ func (p *process) newAdvancer() *coordinator.Advancer {
 		Read:           func(read func(*image.State)) { p.loop.Load().ReadImage(read) },
 		Ready:          func() bool { return p.leads.Load() && p.allSupport(featureOrigins) },
 		Propose:        func(records []*image.OffsetRest) { p.loop.Load().Advance(records) },
-		ReadsCommitted: func(string, string) bool { return false },
+		ReadsCommitted: p.readsCommitted,
 		MayCompact:     p.source.MayCompact,
 		LeaderEpoch: func(log fetch.Log) int32 {
 			_, epoch := p.source.Leader(log)

@@ -20,6 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
@@ -83,6 +84,8 @@ type process struct {
 	source           *source.Source
 	watch            *watch.Watch
 	cache            *cache.Cache
+	fetches          readers.Registry // of this daemon's clients
+	readers          *readers.Tracker
 	lag              *lag.Monitor
 	truncations      *truncation.Guard
 	cursors          *cursor.Loop
@@ -169,6 +172,7 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.openCache(registry); err != nil {
 		return err
 	}
+	p.openReaders()
 	p.openLag()
 	registry.MustRegister(lagCollector{p.lastLag, p.cfg.LagMaxGauges})
 	p.registerCuts(registry)
@@ -191,6 +195,7 @@ func (p *process) start(ctx context.Context) error {
 		p.workers.Go(p.watchSilent)
 	}
 	p.workers.Go(func() { p.lag.Run(p.ctx) })
+	p.workers.Go(p.followReaders)
 	p.followRangeGroups()
 	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })

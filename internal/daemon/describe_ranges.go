@@ -28,7 +28,7 @@ func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup
 			p.LogEnd = end // newer than the state machine's value
 		}
 		s.Partitions[i] = partitionJSON(p)
-		if n := readers(s.Partitions[i].Workers); n > 0 {
+		if n := countReaders(s.Partitions[i].Workers); n > 0 {
 			reads += n
 			partitions++
 		}
@@ -39,8 +39,8 @@ func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup
 	return s
 }
 
-// readers counts the members that hold a range of a partition. Each reads the partition once, for all its workers.
-func readers(workers []httpapi.WorkerOffset) int {
+// countReaders counts the members that hold a range of a partition. Each reads the partition once, for all its workers.
+func countReaders(workers []httpapi.WorkerOffset) int {
 	members := make(map[string]struct{}, len(workers))
 	for i := range workers {
 		members[workers[i].MemberID] = struct{}{}

@@ -131,6 +131,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 			LeaderHints:     p.cfg.LeaderHints,
 		},
 		Cache:        p.cache,
+		Readers:      &p.fetches,
 		Truncations:  p.truncations,
 		Views:        p.views,
 		Lanes:        p.loop.Load(),

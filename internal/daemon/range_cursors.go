@@ -36,9 +36,14 @@ func logOfGroup(p *event.GroupPartition) fetch.Log {
 func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 	backlogs, deliver := c.p.loop.Load().Backlogs()
 	queries := make([]cursor.Query, len(backlogs))
+	committed := make(map[[2]string]bool) // by group and topic
 	for i := range backlogs {
 		b := &backlogs[i]
-		queries[i] = queryOf(b, false)
+		key := [2]string{b.Group, b.Topic}
+		if _, known := committed[key]; !known && len(b.Ranges) > 0 {
+			committed[key] = c.p.readsCommitted(b.Group, b.Topic)
+		}
+		queries[i] = queryOf(b, len(b.Ranges) > 0 && committed[key])
 	}
 	return queries, func(indexes []int, results []cursor.Result) {
 		found := make([]event.Backlog, 0, len(indexes))

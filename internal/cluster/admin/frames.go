@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -34,6 +35,7 @@ const (
 	opSummaries = "summaries" // new summaries of the logs behind views, for the leader
 	opViews     = "views"     // a change of the views; releases without views refuse it as unknown
 
+	opReaders   = "readers"   // how clients fetch at the receiver
 	opRefusals  = "refusals"  // the batches that the receiver's fetch cache has refused
 	opAddresses = "addresses" // the receiver's ports
 	opSurvey    = "survey"    // the receiver's part in the lanes of a topic
@@ -53,6 +55,8 @@ type request struct {
 	// Searches and ViewOffsets are the cursors of a search.
 	Searches    []fetch.Search `json:"searches,omitempty"`
 	ViewOffsets []ViewOffset   `json:"places,omitempty"`
+	// Readers asks how clients fetch.
+	Readers []readers.Query `json:"readers,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
 	// Survey is a survey of lanes.
@@ -88,6 +92,7 @@ type response struct {
 	Members  *Members            `json:"members,omitempty"`
 	Report   *nodes.Report       `json:"said,omitempty"`
 	Next     []fetch.NextRecord  `json:"seen,omitempty"`
+	Readers  []readers.Report    `json:"readers,omitempty"`
 	Refusals []cache.Refusal     `json:"refusals,omitempty"`
 	Surveyed *Surveyed           `json:"surveyed,omitempty"`
 

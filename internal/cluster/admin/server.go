@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -47,6 +48,8 @@ type Server struct {
 	Search func(searches []fetch.Search, offsets []ViewOffset) []fetch.NextRecord
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
 	Summaries cache.Replicate
+	// Readers returns how clients fetch at the node, in the order of the queries. May be nil.
+	Readers func([]readers.Query) []readers.Report
 	// Refusals returns the batches that the node's fetch cache has refused. May be nil.
 	Refusals func() []cache.Refusal
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
@@ -115,6 +118,9 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	}
 	if req.Op == opSurvey && s.Survey != nil {
 		return s.survey(ctx, req)
+	}
+	if req.Op == opReaders && s.Readers != nil {
+		return &response{Readers: s.Readers(req.Readers)}
 	}
 	if req.Op == opSearch {
 		return &response{Next: s.Search(req.Searches, req.ViewOffsets)}

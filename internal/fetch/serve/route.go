@@ -19,19 +19,19 @@ const (
 )
 
 // Route decides on a Fetch request while there is no view and no lane table.
-func (c *Conn) Route(h wire.Header) wire.Route {
-	switch {
-	case c.session != nil || c.filter != nil:
+func (c *Conn) Route() wire.Route {
+	if c.session != nil || c.filter != nil {
 		return wire.Look
-	case h.Version >= versionFetchSessions:
-		return wire.Peek
 	}
-	return wire.Forward
+	return wire.Peek
 }
 
 // Concerns reports whether a request for which [Conn.Route] has returned wire.Peek must go to [Conn.Fetch]: it may have a filter, or has a
 // session id of the daemon's.
 func Concerns(h wire.Header, body []byte) bool {
+	if h.Version < versionFetchSessions {
+		return false
+	}
 	return bytes.Contains(body, []byte(krframe.MetadataPrefix)) || reservedSessionID(h.Version, body) != nil
 }
 

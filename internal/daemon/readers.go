@@ -1,0 +1,157 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// readersTimeout is how long a frozen daemon holds up a survey of readers.
+const readersTimeout = time.Second
+
+func (p *process) openReaders() {
+	p.readers = readers.NewTracker(readers.Config{
+		Ask: p.askReaders, Now: time.Now,
+		TopicID: func(topic string) ([16]byte, bool) {
+			id, _, ok := p.directory.LookupName(topic)
+			return id, ok
+		},
+	})
+}
+
+// readsCommitted reports whether all members of a group are known to fetch a topic or view read_committed. It waits for no peer, but
+// for a turn of the loop, which must therefore not call it.
+func (p *process) readsCommitted(group, topic string) bool {
+	if !p.readers.ReadsCommitted(group, topic) {
+		return false
+	}
+	// A member may have joined since the last survey.
+	return p.readGroups(p.ctx, func(*image.Group) {}, group) == nil && p.readers.ReadsCommitted(group, topic)
+}
+
+// followReaders surveys the topics that readsCommitted is asked for, until the daemon stops.
+func (p *process) followReaders() {
+	for await.Sleep(p.ctx, readers.Interval) {
+		if questions := p.readers.Wanted(); len(questions) > 0 && p.readGroups(p.ctx, func(*image.Group) {}) == nil {
+			p.readers.Survey(p.ctx, questions)
+		}
+	}
+}
+
+// readGroups is the loop's ReadGroups, and shows the groups to the tracker of readers too.
+func (p *process) readGroups(ctx context.Context, read func(*image.Group), names ...string) error {
+	loop, began := p.loop.Load(), time.Now()
+	err := loop.ReadGroups(ctx, func(im *image.Group) {
+		p.readers.Update(im.Name, readers.Version{Sequence: im.Sequence, Time: im.StateTime}, func() []readers.Member {
+			tables, _ := loop.LaneTables()
+			return membersOf(im, tables, p.cfg.Group.ReadCommitted)
+		})
+		read(im)
+	}, names...)
+	if err == nil && len(names) == 0 {
+		p.readers.Sweep(began)
+	}
+	return err
+}
+
+// askReaders is the Ask of a [readers.Config].
+func (p *process) askReaders(ctx context.Context, queries []readers.Query) [][]readers.Report {
+	ctx, cancel := context.WithTimeout(ctx, readersTimeout)
+	defer cancel()
+	var others []uint64
+	if p.cfg.clustered() {
+		im, members := p.membership()
+		others = surveyTargets(p.cfg.NodeID, im, members)
+	}
+	all := make([][]readers.Report, 1+len(others))
+	var requests sync.WaitGroup
+	for i, id := range others {
+		requests.Go(func() { all[1+i] = p.clientOf(id).Readers(ctx, queries) })
+	}
+	all[0] = readers.InBatches(queries, p.ownReaders)
+	requests.Wait()
+	return all
+}
+
+func (p *process) ownReaders(queries []readers.Query) []readers.Report {
+	return p.fetches.Report(queries, time.Now())
+}
+
+// membersOf returns the members of a group of any kind, with the numbers that they fetch.
+func membersOf(im *image.Group, tables *lane.Tables, workersCommitted bool) []readers.Member {
+	if !image.Consumes(im.ProtocolType) {
+		return nil
+	}
+	members := make([]readers.Member, len(im.Members))
+	for i := range im.Members {
+		m := &im.Members[i]
+		members[i] = readers.Member{
+			ID: m.MemberID, Client: readers.ClientOf(m.Client.ID, m.Client.Host), Assigned: make(map[string][]readers.Assigned),
+			Committed: workersCommitted && im.IsRange() && !im.Ranges.Members[i].Plain,
+		}
+		for _, set := range wholePartitions(im, i) {
+			for _, partition := range set.Partitions {
+				members[i].Assigned[set.Topic] = append(members[i].Assigned[set.Topic], readers.Assigned{Partition: partition, Number: partition})
+			}
+		}
+	}
+	if im.IsRange() {
+		addRanges(members, im, tables)
+	}
+	return members
+}
+
+// wholePartitions returns the assignment of a member; none in a range group.
+func wholePartitions(im *image.Group, member int) (sets []consumerproto.PartitionSet) {
+	switch {
+	case im.IsConsumer():
+		return im.Consumers.Members[member].Held().Sets()
+	case im.IsStreams():
+		active := im.Streams.Members[member].ActiveTasks()
+		for topic, subtopologies := range im.Streams.Topology.Readers() {
+			set := consumerproto.PartitionSet{Topic: topic}
+			for _, task := range active {
+				if slices.Contains(subtopologies, task.Subtopology) {
+					set.Partitions = append(set.Partitions, task.Partition)
+				}
+			}
+			sets = append(sets, set)
+		}
+		return sets
+	}
+	sets, _ = consumerproto.ReadAssignment(im.Members[member].Assignment) // its member cannot read a malformed one either
+	return sets
+}
+
+// addRanges adds the key ranges and lanes of a range group to its members.
+func addRanges(members []readers.Member, im *image.Group, tables *lane.Tables) {
+	numbers := make(map[image.TopicID]map[lane.Lane]int32)
+	for _, p := range im.Ranges.Partitions {
+		if table := tables.ByID(p.ID); table != nil && numbers[p.ID] == nil {
+			numbers[p.ID] = make(map[lane.Lane]int32, len(table.Lanes))
+			for i, l := range table.Lanes {
+				numbers[p.ID][l] = table.First + int32(i)
+			}
+		}
+		for piece := range p.Cut() {
+			number, isLane := numbers[p.ID][lane.Lane{Partition: p.Partition, Range: piece}]
+			for _, owner := range p.Owners.In(piece) {
+				a := readers.Assigned{Partition: p.Partition, Number: p.Partition}
+				if isLane && im.Ranges.IsPlain(owner.Worker) {
+					a.Number = number
+				}
+				if holder, held := im.Ranges.Holders[owner.Worker]; held {
+					assigned := members[holder.Member].Assigned
+					assigned[p.Topic] = append(assigned[p.Topic], a)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package readers
+
+import (
+	"sync"
+	"time"
+)
+
+// maxTopicName is Kafka's limit.
+const maxTopicName = 249
+
+// Conn notes the fetches of one connection. One goroutine calls its methods.
+type Conn struct {
+	registry *Registry
+	clientID string // of the last request
+	client   Client // 0: there was none
+	key      []byte // scratch
+	topics   map[string]*topicFetch
+	notes    int64 // its share of the registry's
+
+	mu sync.Mutex // also guards the partitions of its topics
+	// session counts the full requests. An incremental one also fetches the partitions that were named since the last of them (KIP-227).
+	session   uint64
+	sessionID int32 // 0: no incremental request has followed
+	last      time.Time
+}
+
+// topicFetch is a topic that one client id fetches with one isolation level on one connection.
+type topicFetch struct {
+	conn       *Conn
+	partitions map[int32]*partitionFetch
+}
+
+type partitionFetch struct {
+	lowest, last int64 // fetch offsets
+	began, named time.Time
+	session      uint64 // in which it was last named; 0: it has left that one
+}
+
+// Open returns the notes of a new connection. The caller closes them.
+func (r *Registry) Open() *Conn { return &Conn{registry: r, session: 1} }
+
+// Close forgets the connection.
+func (c *Conn) Close() {
+	for key, t := range c.topics {
+		c.registry.remove(key, t)
+	}
+	c.registry.notes.Add(-c.notes)
+	c.topics, c.notes = nil, 0
+}
+
+// Note takes the body of a Fetch request, as far as it is well-formed. It allocates only for partitions that are new on the connection.
+func (c *Conn) Note(clientID, host string, version int16, body []byte, now time.Time) {
+	req := newRequest(version, body)
+	if !req.Ok() {
+		return
+	}
+	if c.client == 0 || clientID != c.clientID {
+		c.clientID, c.client = clientID, ClientOf(clientID, host)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if req.sessionID == 0 || c.sessionID != 0 && c.sessionID != req.sessionID { // a very large full request passes unseen
+		c.session++
+	}
+	c.sessionID, c.last = req.sessionID, now
+	c.noteFetched(&req)
+	if req.sessionID != 0 {
+		c.noteForgotten(&req)
+	}
+}
+
+func (c *Conn) noteFetched(req *request) {
+	for topics := req.length(); topics > 0 && req.Ok(); topics-- {
+		t := c.nextTopic(req)
+		for partitions := req.length(); partitions > 0 && req.Ok(); partitions-- {
+			if number, offset := req.partition(); t != nil && req.Ok() && offset >= 0 {
+				t.note(number, offset)
+			}
+		}
+		req.skipTags()
+	}
+}
+
+func (c *Conn) noteForgotten(req *request) {
+	for topics := req.length(); topics > 0 && req.Ok(); topics-- {
+		t := c.nextTopic(req)
+		for partitions := req.length(); partitions > 0 && req.Ok(); partitions-- {
+			if number := req.Int32(); t != nil && t.partitions[number] != nil {
+				t.partitions[number].session = 0
+			}
+		}
+		req.skipTags()
+	}
+}
+
+// nextTopic reads a topic's name or id, and returns its notes; nil if it gets none.
+func (c *Conn) nextTopic(req *request) *topicFetch {
+	topic, byID := req.topic()
+	if !req.Ok() || len(topic) > maxTopicName {
+		return nil
+	}
+	c.key = appendKey(c.key[:0], c.client, req.committed, byID, topic)
+	if t := c.topics[string(c.key)]; t != nil || !c.reserve(topicNotes) {
+		return t
+	}
+	if c.topics == nil {
+		c.topics = make(map[string]*topicFetch)
+	}
+	key, t := string(c.key), &topicFetch{conn: c, partitions: make(map[int32]*partitionFetch)}
+	c.topics[key] = t
+	c.registry.add(key, t)
+	return t
+}
+
+func (c *Conn) reserve(notes int64) bool {
+	if c.notes+notes > maxConnNotes || c.registry.notes.Load()+notes > maxNotes {
+		return false
+	}
+	c.notes += notes
+	c.registry.notes.Add(notes)
+	return true
+}
+
+func (t *topicFetch) note(number int32, offset int64) {
+	c, p := t.conn, t.partitions[number]
+	if p == nil {
+		if !c.reserve(1) {
+			return
+		}
+		p = &partitionFetch{lowest: offset, began: c.last}
+		t.partitions[number] = p
+	}
+	p.lowest, p.last = min(p.lowest, offset), offset
+	p.named, p.session = c.last, c.session
+}
+
+func (t *topicFetch) appendFetches(fetches []Fetch, numbers []int32, now time.Time) []Fetch {
+	t.conn.mu.Lock()
+	defer t.conn.mu.Unlock()
+	for _, number := range numbers {
+		p := t.partitions[number]
+		if p == nil {
+			continue
+		}
+		fetched := p.named
+		if p.session == t.conn.session {
+			fetched = t.conn.last
+		}
+		fetches = append(fetches, Fetch{Number: number, Lowest: p.lowest, Last: p.last, Age: now.Sub(p.began), Idle: now.Sub(fetched)})
+	}
+	return fetches
+}
