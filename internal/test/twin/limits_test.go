@@ -7,6 +7,7 @@ import (
 )
 
 // checkLimits checks that only the first batch of a response exceeds a limit (KIP-74). End markers of other partitions may precede it.
+// Lanes take turns, so any of them may be the first.
 func checkLimits(x *exchange, verdicts []verdict) error {
 	size, batches, first := 0, 0, true
 	for i, p := range x.partitions {
@@ -14,7 +15,10 @@ func checkLimits(x *exchange, verdicts []verdict) error {
 		if own > int(p.maxBytes) && (!first || v.batches > 1) {
 			return fmt.Errorf("partition %d has %d bytes, of at most %d", p.partition, own, p.maxBytes)
 		}
-		size, batches, first = size+own, batches+v.batches, first && (v.batches == 0 || v.batches == 1 && (v.marked || v.progress))
+		size += own
+		batches += v.batches
+		noData := v.batches == 0 || v.batches == 1 && (v.marked || v.progress)
+		first = first && (noData || x.lanes != nil && own <= int(p.maxBytes))
 	}
 	if size > int(x.maxBytes) && batches > 1 {
 		return fmt.Errorf("the response has %d bytes in %d batches, of at most %d", size, batches, x.maxBytes)

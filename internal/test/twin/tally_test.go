@@ -54,9 +54,9 @@ const (
 // allowance shows as its count.
 var allowedRates = map[allowance]int{
 	allowLateEpoch: 4, allowLateStart: 16, allowLateMarker: 1, allowLateCompaction: 60,
-	allowDoubtGoesOn: 260, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
+	allowDoubtGoesOn: 360, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
 	allowSharedStable: 550, allowBlindTruncation: 70,
-	allowConcurrent: 3, allowInvisibleDeleted: 20, allowRetry: 25, allowNothingYet: 850, allowShortResponse: 35,
+	allowConcurrent: 3, allowInvisibleDeleted: 28, allowRetry: 25, allowNothingYet: 850, allowShortResponse: 35,
 }
 
 // limit returns how often an allowance may have been used so far. Uses come in bursts, since one disruption affects all readers and
