@@ -83,6 +83,8 @@ func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int
 		{{"plain", 0, 0}, {"plain", 1, 0}},
 		{{"orders", 100, 0}, {"orders", 101, 0}},
 		{{v.Name, v.Virtual(0, v.RuleOf(0).Bucket(key, 0)), 0}, {v.Name, v.Virtual(1, 0), 0}},
+		{{"orders", 100, 0}, {"plain", 1, 0}},
+		{{"plain", 0, 0}, {"orders", 101, 0}},
 	}
 	late, records := make([]time.Duration, len(consumers)), make([]int, len(consumers))
 	var running sync.WaitGroup
@@ -95,11 +97,14 @@ func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int
 		produce()
 	}
 	running.Wait()
-	t.Logf("partitions, lanes, view: %v records, %v late", records, late)
+	t.Logf("partitions, lanes, view, a lane beside a partition and the reverse: %v records, %v late", records, late)
 	require.NotZero(t, records[0])
 	for i := 1; i < len(consumers); i++ {
 		assert.GreaterOrEqual(t, records[i], records[0]*8/10)
-		assert.LessOrEqual(t, late[i], 3*late[0])
+		assert.LessOrEqual(t, late[i], late[0]+2*delay, "a record waits for the request for the end that is in flight, and for the next")
+		if delay < 2*time.Second {
+			assert.LessOrEqual(t, late[i], 3*late[0])
+		}
 	}
 }
 
@@ -130,4 +135,22 @@ func TestTenIdleReadersCostKafkaAsMuchAsOne(t *testing.T) {
 		t.Logf("fetch.max.wait.ms %v: %d ListOffsets requests for one reader, %d for ten", wait, one, ten)
 		assert.LessOrEqual(t, ten, one+one/10)
 	}
+}
+
+// Before KIP-1018, max_wait_ms is also the timeout of a read from the remote store.
+func TestAPartitionBesideALaneIsReadFromTieredStorage(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const remoteMillis = 100
+		s, lanes := newHalvedStand(t, 1, 1)
+		s.writeKeys("other", 0, "a")
+		s.writeKeys("orders", 0, lanes.key(100))
+		s.cluster.ControlKey(int16(kmsg.Fetch), func(msg kmsg.Request) (kmsg.Response, error, bool) {
+			s.cluster.KeepControl()
+			req := msg.(*kmsg.FetchRequest)
+			return req.ResponseKind(), nil, len(req.Topics) > 0 && req.Topics[0].Topic == "other" && req.MaxWaitMillis < remoteMillis
+		})
+		for _, number := range []int32{100, 101} {
+			require.NotEmpty(t, s.fetcher().fetch(at{"orders", number, 0}, at{"other", 0, 0})["other-0"].RecordBatches)
+		}
+	})
 }

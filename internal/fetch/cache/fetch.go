@@ -46,8 +46,9 @@ type Fetch struct {
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
 	size       int
-	quiet      bool      // no log had grown lately when the fetch arrived
-	waiting    bool      // the response is not due, so that idle parts need no bounds yet
+	quiet      bool // no log had grown lately when the fetch arrived
+	waiting    bool // the response is not due, so that idle parts need no bounds yet
+	hurried    bool
 	hadAll     bool      // the results once had records, and the logs no more
 	heldUntil  time.Time // how long the response waits at most for bounds that the last results lacked
 	readBudget int64     // bytes of the cache for the reads of further parts
@@ -70,6 +71,15 @@ func (f *Fetch) logOf(p *Part) *logCache {
 	k.lanes = p.Lane != nil
 	return f.cache.log(k)
 }
+
+// Start begins the requests to Kafka that the parts need, and sets [Fetch.Size] to that of the cached records. It leaves no results.
+func (f *Fetch) Start() {
+	f.takeAll(time.Now(), limits{f.MaxBytes, true, f.MaxLaneRecords})
+	f.putBack()
+}
+
+// Hurry says that the response has records from elsewhere, which must not wait long for a part.
+func (f *Fetch) Hurry() { f.hurried = true }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
 // the response is due. It waits beyond the deadline, while records or bounds that Kafka has already are being read: for a second or two
@@ -139,6 +149,8 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 		if due = !marked.After(deadline); due {
 			until = marked
 		}
+	case !s.records && s.backlog && f.hurried:
+		until = f.arrived.Add(recordsWait)
 	case !s.records && s.backlog:
 		until = deadline.Add(readWait + s.slack)
 	}
@@ -183,7 +195,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	}
 	s.verifying = !verifying.IsZero()
 	f.heldUntil = verifying.Add(verifyWait + s.slack)
-	if s.records {
+	if s.records || f.hurried {
 		f.heldUntil = verifying.Add(recordsWait)
 	}
 	for i := range f.Parts { // markers come second, so that they keep no first batch out

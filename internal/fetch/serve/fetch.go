@@ -132,28 +132,33 @@ func (f *cachedFetch) await(ctx context.Context, deadline time.Time) (diverted b
 		f.fromCache.Await(ctx, deadline)
 		return f.divertFailed(), nil
 	}
-	turn := mixedWait
+	// The first turn does not wait for new records, and runs beside the cache's own requests to Kafka.
+	turn, wait := mixedWait, time.Duration(0)
 	if len(f.parts) == 0 {
-		turn = time.Until(deadline)
+		turn = max(time.Until(deadline), 0)
+		wait = turn
 	}
-	for turnEnd := time.Now(); ; {
-		due, wait := f.fromCache.Await(ctx, turnEnd), time.Duration(0) // it waits if the broker has responded early
-		if f.divertFailed() {
-			return true, nil
-		}
-		if !due {
-			wait = max(min(turn, time.Until(deadline)), 0)
-		}
-		turnEnd = time.Now().Add(wait)
+	f.fromCache.Start()
+	for ; ; wait = max(min(turn, time.Until(deadline)), 0) {
+		turnEnd := time.Now().Add(wait)
 		if err := f.fetchFromBroker(wait); err != nil {
 			return false, err
 		}
 		size, final := recordBytes(f.fromBroker)
-		if due || final || size+f.fromCache.Size() >= int(f.req.MinBytes) && size > 0 || !time.Now().Before(deadline) || ctx.Err() != nil {
+		enough := func() bool { return final || size > 0 && size+f.fromCache.Size() >= int(f.req.MinBytes) }
+		if enough() {
+			turnEnd = time.Now()
+			f.fromCache.Hurry()
+		}
+		due := f.fromCache.Await(ctx, turnEnd) // it waits if the broker has responded early
+		if f.divertFailed() {
+			return true, nil
+		}
+		if due || enough() || !time.Now().Before(deadline) || ctx.Err() != nil {
 			f.fit(size)
 			return false, nil //nolint:nilerr // A client that is still connected gets the partial result.
 		}
-		if size > 0 {
+		if size > 0 && wait > 0 {
 			turn *= 2 // each turn transfers these records again
 		}
 	}
@@ -184,8 +189,8 @@ func (f *cachedFetch) fetchFromBroker(wait time.Duration) (err error) {
 	}
 	req.MaxWaitMillis = int32((wait + time.Millisecond - 1).Milliseconds())
 	req.MinBytes = max(1, req.MinBytes-size)
-	if wait == 0 {
-		req.MinBytes = 0
+	if wait == 0 { // before KIP-1018, max_wait_ms is also the timeout of a read from tiered storage
+		req.MinBytes, req.MaxWaitMillis = 0, f.req.MaxWaitMillis
 	}
 	req.MaxBytes = max(1, req.MaxBytes-size)
 	f.fromBroker, err = f.conn.client.FetchFromBroker(f.clientID, &req)
