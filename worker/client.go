@@ -157,10 +157,14 @@ func requestAPIVersions(ctx context.Context, cl *kgo.Client) (*kmsg.ApiVersionsR
 	return req.RequestWith(ctx, cl)
 }
 
+// backoff returns the pause after a failed attempt, of which the first is 1.
+func backoff(attempt int) time.Duration {
+	return min(100*time.Millisecond<<min(attempt-1, 10), 2*time.Second)
+}
+
 // pause backs off before the next attempt. It returns false if ctx has ended.
 func pause(ctx context.Context, attempt int) bool {
-	d := min(100*time.Millisecond<<min(attempt-1, 10), 2*time.Second)
-	t := time.NewTimer(d)
+	t := time.NewTimer(backoff(attempt))
 	defer t.Stop()
 	select {
 	case <-ctx.Done():

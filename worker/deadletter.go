@@ -46,7 +46,11 @@ func (d *deadLetters) write(ctx context.Context, r *kgo.Record, i Info, cause er
 	if d.exact {
 		return engine.ProduceDeadLetter(ctx, letter)
 	}
-	return d.cl.ProduceSync(ctx, letter).FirstErr()
+	err := d.cl.ProduceSync(ctx, letter).FirstErr()
+	if isStaleTopicID(err) {
+		d.cl.PurgeTopicsFromClient(d.topic)
+	}
+	return err
 }
 
 // truncate truncates text to at most the given number of bytes, at a character boundary.

@@ -3,16 +3,14 @@ package worker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
@@ -35,7 +33,7 @@ func (f *fetcher) options() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(one),
-		kgo.Rack(f.rack), kgo.SeedBrokers(f.c.seeds()...), kgo.WithHooks(f.empty),
+		kgo.Rack(f.rack), kgo.SeedBrokers(f.c.seeds()...), kgo.WithHooks(f.empty), kgo.KeepRetryableFetchErrors(),
 	}
 }
 
@@ -57,18 +55,27 @@ type fetcher struct {
 	cl      *kgo.Client // nil until there is something to read
 	signal  chan struct{}
 	at      map[scheduler.Part]*fetchState
+	pauses  pauses
 
-	empty  *emptyBatchTracker
-	tailAt time.Time // no probe for empty batches before this time: the last one failed
+	empty   *emptyBatchTracker
+	tailAt  time.Time // no probe for empty batches before this time: the last one failed
+	probing bool      // a probe is in flight
+
+	lookups sync.WaitGroup
+	mu      sync.Mutex
+	results []func() // of finished lookups; guarded by mu
 }
 
 // fetchState is the fetch state of one partition.
 type fetchState struct {
-	gen         uint64
+	gen         uint64        // of the scan; 0: the client must seek again
 	waiting     []*kgo.Record // fetched, but not yet accepted by the scheduler
-	paused      bool
-	held        time.Time // when it began to wait for the catch-up scan
-	lastRecords time.Time // when records last arrived
+	held        time.Time     // when it began to wait for the catch-up scan
+	lastRecords time.Time     // when records last arrived
+
+	refused  error            // why the position is not in the log; if set, no further record is taken under this gen
+	loss     *kgo.ErrDataLoss // refused, if it is of that type
+	locating bool             // the lookup that follows a refusal has begun
 }
 
 func (f *fetcher) connect() error {
@@ -88,8 +95,10 @@ func (f *fetcher) run(ctx context.Context) {
 		if f.cl != nil {
 			f.cl.Close()
 		}
+		f.lookups.Wait()
 	}()
 	for ctx.Err() == nil {
+		f.takeResults()
 		scans := slices.DeleteFunc(f.e.Scans(f.catchUp, f.filter), func(s engine.Scan) bool { return !f.serves(s.Part) })
 		if f.cl == nil {
 			if len(scans) == 0 {
@@ -101,12 +110,51 @@ func (f *fetcher) run(ctx context.Context) {
 				return
 			}
 		}
-		if f.syncPartitions(scans) { // Waiting records were accepted, so the scans may have moved.
+		moved := f.syncPartitions(scans)
+		wait := f.pauses.apply(f.cl, f.stopped())
+		if moved { // Waiting records were accepted, so the scans are out of date.
 			continue
 		}
+		if slices.ContainsFunc(scans, func(s engine.Scan) bool { return s.Blocked }) {
+			wait = min(wait, scheduler.BlockTimeout) // The blocking slot may be parked by then.
+		}
+		f.relocate(ctx, scans)
 		f.passEmpty(ctx, scans)
-		f.poll(ctx, slices.ContainsFunc(scans, func(s engine.Scan) bool { return s.Blocked }))
+		f.poll(ctx, wait)
 	}
+}
+
+// background runs a lookup beside the fetcher, so that a slow broker delays no other partition and needs no timeout beyond the client's.
+// The function that it returns runs on the fetcher's goroutine.
+func (f *fetcher) background(lookUp func() func()) {
+	f.lookups.Go(func() {
+		result := lookUp()
+		f.mu.Lock()
+		f.results = append(f.results, result)
+		f.mu.Unlock()
+		f.e.WakeFetchers()
+	})
+}
+
+func (f *fetcher) takeResults() {
+	f.mu.Lock()
+	results := f.results
+	f.results = nil
+	f.mu.Unlock()
+	for _, result := range results {
+		result()
+	}
+}
+
+// stopped returns the partitions that cannot take further records.
+func (f *fetcher) stopped() map[scheduler.Part]bool {
+	out := map[scheduler.Part]bool{}
+	for k, p := range f.at {
+		if len(p.waiting) > 0 || p.refused != nil {
+			out[k] = true
+		}
+	}
+	return out
 }
 
 // await waits for the signal, or until ctx ends.
@@ -117,12 +165,11 @@ func (f *fetcher) await(ctx context.Context) {
 	}
 }
 
-// syncPartitions assigns, seeks and pauses the client's partitions to match the scans, and offers them the waiting records. It reports whether
+// syncPartitions assigns and seeks the client's partitions to match the scans, and offers them the waiting records. It reports whether
 // any scan accepted records.
 func (f *fetcher) syncPartitions(scans []engine.Scan) bool {
 	add := map[string]map[int32]kgo.Offset{}
 	remove := map[string][]int32{}
-	pause, resume := map[string][]int32{}, map[string][]int32{}
 	on := make(map[scheduler.Part]bool, len(scans))
 	moved := false
 	for _, s := range scans {
@@ -131,9 +178,6 @@ func (f *fetcher) syncPartitions(scans []engine.Scan) bool {
 		if p == nil || p.gen != s.Gen {
 			if p != nil {
 				remove[s.Part.Topic] = append(remove[s.Part.Topic], s.Part.Partition)
-				if p.paused {
-					resume[s.Part.Topic] = append(resume[s.Part.Topic], s.Part.Partition)
-				}
 			}
 			if add[s.Part.Topic] == nil {
 				add[s.Part.Topic] = map[int32]kgo.Offset{}
@@ -146,32 +190,15 @@ func (f *fetcher) syncPartitions(scans []engine.Scan) bool {
 		if len(p.waiting) > 0 && !f.awaitsCatchUp(s, p) {
 			moved = f.offer(s.Part, p, p.waiting) || moved
 		}
-		if waits := len(p.waiting) > 0; waits != p.paused {
-			p.paused = waits
-			to := resume
-			if waits {
-				to = pause
-			}
-			to[s.Part.Topic] = append(to[s.Part.Topic], s.Part.Partition)
-		}
 	}
-	for k, p := range f.at {
+	for k := range f.at {
 		if !on[k] {
 			remove[k.Topic] = append(remove[k.Topic], k.Partition)
-			if p.paused {
-				resume[k.Topic] = append(resume[k.Topic], k.Partition)
-			}
 			delete(f.at, k)
 		}
 	}
 	if len(remove) > 0 {
 		f.cl.RemoveConsumePartitions(remove)
-	}
-	if len(pause) > 0 {
-		f.cl.PauseFetchPartitions(pause)
-	}
-	if len(resume) > 0 {
-		f.cl.ResumeFetchPartitions(resume)
 	}
 	if len(add) > 0 {
 		f.cl.AddConsumePartitions(add)
@@ -209,12 +236,8 @@ func (f *fetcher) offer(k scheduler.Part, p *fetchState, recs []*kgo.Record) boo
 	return n > 0
 }
 
-// poll waits for records or the signal. It waits only briefly if a scan is blocked, as the blocking slot may be parked by then.
-func (f *fetcher) poll(ctx context.Context, blocked bool) {
-	wait := time.Second
-	if blocked {
-		wait = scheduler.BlockTimeout
-	}
+// poll waits for records or the signal, for at most wait.
+func (f *fetcher) poll(ctx context.Context, wait time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	watched := make(chan struct{})
 	go func() {
@@ -225,62 +248,66 @@ func (f *fetcher) poll(ctx context.Context, blocked bool) {
 	fetches := f.cl.PollRecords(ctx, 0)
 	cancel()
 	<-watched
-	fetches.EachPartition(func(tp kgo.FetchTopicPartition) {
-		k := scheduler.Part{Topic: tp.Topic, Partition: tp.Partition}
-		p := f.at[k]
-		if p == nil {
-			return
-		}
-		if len(tp.Records) > 0 {
-			p.lastRecords = time.Now()
-			if len(p.waiting) > 0 {
-				p.waiting = append(p.waiting, tp.Records...)
-			} else {
-				f.offer(k, p, tp.Records)
+	var unknown []string
+	for _, fetch := range fetches {
+		for _, t := range fetch.Topics {
+			for i := range t.Partitions {
+				part := &t.Partitions[i]
+				f.take(scheduler.Part{Topic: t.Topic, Partition: part.Partition}, t.TopicID, part)
+				if isStaleTopicID(part.Err) && !slices.Contains(unknown, t.Topic) {
+					unknown = append(unknown, t.Topic)
+				}
 			}
 		}
-		if tp.Err != nil {
-			f.failed(ctx, k, p, tp.Err)
+	}
+	f.purge(unknown)
+}
+
+// isStaleTopicID reports whether an error may mean that the topic was recreated. A client never adopts the new id by itself.
+func isStaleTopicID(err error) bool {
+	return errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.InconsistentTopicID)
+}
+
+// purge makes the client look the topics up again.
+func (f *fetcher) purge(topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+	f.cl.PurgeTopicsFromClient(topics...)
+	for k, p := range f.at {
+		if slices.Contains(topics, k.Topic) {
+			p.gen = 0
 		}
-	})
+	}
 }
 
-// failed handles a fetch error of one partition.
-func (f *fetcher) failed(ctx context.Context, k scheduler.Part, p *fetchState, err error) {
-	if loss := (*kgo.ErrDataLoss)(nil); errors.As(err, &loss) {
-		f.log.Error("the log was truncated; rewinding to the truncation point", "topic", k.Topic, "partition", k.Partition, "from", loss.ConsumedTo, "to", loss.ResetTo)
-		f.e.Truncated(k, keyrange.Position{Offset: loss.ResetTo, LeaderEpoch: loss.ResetToEpoch})
+// take handles the records and the error of one partition of a fetch.
+func (f *fetcher) take(k scheduler.Part, topicID [16]byte, part *kgo.FetchPartition) {
+	p := f.at[k]
+	if p == nil || p.refused != nil {
 		return
 	}
-	if !errors.Is(err, kerr.OffsetOutOfRange) {
-		f.log.Warn("cannot fetch a partition", "topic", k.Topic, "partition", k.Partition, "error", err)
-		return
+	outOfRange := errors.Is(part.Err, kerr.OffsetOutOfRange)
+	if exists := len(part.Records) > 0 || outOfRange; exists || part.Err != nil {
+		f.e.Identify(k, f.catchUp, p.gen, topicID, exists)
 	}
-	start, end, err := f.bounds(ctx, k)
-	if err != nil {
-		f.log.Warn("cannot list the log start and end offsets", "topic", k.Topic, "partition", k.Partition, "error", err)
+	if len(part.Records) > 0 {
+		f.pauses.succeed(k)
+		p.lastRecords = time.Now()
+		if len(p.waiting) > 0 {
+			p.waiting = append(p.waiting, part.Records...)
+		} else {
+			f.offer(k, p, part.Records)
+		}
 	}
-	f.e.OutOfRange(k, f.catchUp, p.gen, start, end)
-	delete(f.at, k) // The next round assigns it again.
-	f.cl.RemoveConsumePartitions(map[string][]int32{k.Topic: {k.Partition}})
-}
-
-func (f *fetcher) bounds(ctx context.Context, k scheduler.Part) (start, end int64, err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-	defer cancel()
-	adm := kadm.NewClient(f.cl)
-	starts, err := adm.ListStartOffsets(ctx, k.Topic)
-	if err != nil {
-		return -1, -1, err
+	loss, lost := errors.AsType[*kgo.ErrDataLoss](part.Err)
+	switch {
+	case lost:
+		p.refused, p.loss = loss, loss
+		p.waiting = nil
+	case outOfRange:
+		p.refused = part.Err
+	case part.Err != nil:
+		f.pauses.fail(f.log, k, part.Err)
 	}
-	ends, err := adm.ListEndOffsets(ctx, k.Topic)
-	if err != nil {
-		return -1, -1, err
-	}
-	a, okA := starts.Lookup(k.Topic, k.Partition)
-	b, okB := ends.Lookup(k.Topic, k.Partition)
-	if !okA || !okB {
-		return -1, -1, fmt.Errorf("partition %d is missing from the ListOffsets response", k.Partition)
-	}
-	return a.Offset, b.Offset, errors.Join(a.Err, b.Err)
 }

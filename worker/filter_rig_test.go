@@ -20,9 +20,12 @@ type filteringScript struct {
 	logs     map[int32][]loggedRecord
 	appended chan struct{} // closed and replaced when a log changes
 	racks    map[int32]string
-	rackLog  []string // all distinct racks, in the order of their first use
-	served   int      // records, without markers
-	stalled  bool     // fetches return nothing
+	rackLog  []string     // all distinct racks, in the order of their first use
+	served   int          // records, without markers
+	stalled  bool         // fetches return nothing
+	failure  int16        // the error code of partition 0
+	failed   []time.Time  // when it was returned
+	onList   func() int16 // returns the error code of a ListOffsets request
 }
 
 // loggedRecord is a batch of one record, or an empty batch if it has no key.
@@ -54,7 +57,34 @@ func newFilteringScript(t *testing.T, partitions int32) *filteringScript {
 		s.cluster.KeepControl()
 		return s.epochEnds(r.(*kmsg.OffsetForLeaderEpochRequest)), nil, true
 	})
+	s.cluster.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		s.cluster.KeepControl()
+		return s.listOffsets(r.(*kmsg.ListOffsetsRequest)), nil, true
+	})
 	return s
+}
+
+func (s *filteringScript) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	for _, topic := range req.Topics {
+		t := kmsg.NewListOffsetsResponseTopic()
+		t.Topic = topic.Topic
+		for _, part := range topic.Partitions {
+			p := kmsg.NewListOffsetsResponseTopicPartition()
+			p.Partition, p.Offset = part.Partition, 0
+			if s.onList != nil {
+				p.ErrorCode = s.onList()
+			}
+			if part.Timestamp == -1 {
+				p.Offset = int64(len(s.logs[part.Partition]))
+			}
+			t.Partitions = append(t.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	return resp
 }
 
 // change runs f under the lock, and wakes waiting fetches.
@@ -99,6 +129,9 @@ func (s *filteringScript) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchRespons
 			p.Partition, p.HighWatermark, p.LastStableOffset, p.LogStartOffset = part.Partition, end, end, 0
 			switch {
 			case s.stalled:
+			case s.failure != 0 && part.Partition == 0:
+				p.ErrorCode, appended = s.failure, nil
+				s.failed = append(s.failed, time.Now())
 			case part.FetchOffset > end:
 				p.ErrorCode = kerr.OffsetOutOfRange.Code
 			case part.FetchOffset < end:

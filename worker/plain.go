@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -25,6 +26,10 @@ type plain struct {
 	log *slog.Logger
 	cl  *kgo.Client
 
+	// These belong to the goroutine that fetches.
+	pauses pauses
+	stale  string // a topic whose id Kafka no longer knows, so that cl must be replaced
+
 	mu    sync.Mutex
 	held  map[scheduler.Part]*plainPart
 	lease keyrange.Lease
@@ -34,7 +39,6 @@ type plainPart struct {
 	lease   keyrange.Lease
 	drains  bool
 	waiting []*kgo.Record
-	paused  bool
 }
 
 func (c *Client) runPlain(ctx context.Context, base *kgo.Client) error {
@@ -44,23 +48,46 @@ func (c *Client) runPlain(ctx context.Context, base *kgo.Client) error {
 	c.mu.Lock()
 	c.member.plain = true
 	c.mu.Unlock()
-	c.setProblem(ErrNotJoined)
-	cl, err := c.newClient(p.options()...)
-	if err != nil {
-		p.e.Close(closedContext())
-		return err
+	for {
+		c.setProblem(ErrNotJoined)
+		p.mu.Lock() // The client's callbacks take it before they use p.cl.
+		cl, err := c.newClient(p.options()...)
+		p.cl = cl
+		p.mu.Unlock()
+		if err != nil {
+			p.e.Close(closedContext())
+			return err
+		}
+		p.consume(ctx)
+		if ctx.Err() != nil {
+			return p.shutDown()
+		}
+		p.closeStale()
 	}
-	p.cl = cl
-	fetching := make(chan struct{})
-	fetch, stop := context.WithCancel(ctx)
-	go func() {
-		defer close(fetching)
-		p.fetch(fetch)
-	}()
+}
+
+// consume fetches and commits until ctx ends or a topic is stale.
+func (p *plain) consume(ctx context.Context) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var fetching sync.WaitGroup
+	fetching.Go(func() {
+		p.fetch(ctx)
+		stop()
+	})
 	p.serve(ctx)
-	stop()
-	<-fetching
-	return p.shutDown()
+	fetching.Wait()
+}
+
+// closeStale closes the client, which drains and commits all topics but the stale one: its offsets would count for its successor.
+func (p *plain) closeStale() {
+	p.log.Warn("the topic was deleted or recreated; rejoining", "topic", p.stale)
+	p.mu.Lock()
+	maps.DeleteFunc(p.held, func(k scheduler.Part, _ *plainPart) bool { return k.Topic == p.stale })
+	p.apply()
+	p.mu.Unlock()
+	p.cl.Close()
+	p.pauses, p.stale = pauses{}, ""
 }
 
 func (p *plain) options() []kgo.Opt {
@@ -81,6 +108,7 @@ func (p *plain) options() []kgo.Opt {
 		kgo.SessionTimeout(cfg.SessionTimeout), kgo.RebalanceTimeout(cfg.RebalanceTimeout), kgo.HeartbeatInterval(cfg.HeartbeatInterval),
 		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(min(1<<20, maxBytes)),
 		kgo.OnPartitionsAssigned(p.assigned), kgo.OnPartitionsRevoked(p.revoked), kgo.OnPartitionsLost(p.lost), kgo.WithHooks(p),
+		kgo.KeepRetryableFetchErrors(),
 	}
 	if cfg.InstanceID != "" {
 		opts = append(opts, kgo.InstanceID(cfg.InstanceID))
@@ -174,13 +202,13 @@ func (p *plain) apply() {
 	p.e.Apply(grants)
 }
 
-// fetch reads until ctx ends.
+// fetch reads until ctx ends or a topic is stale.
 func (p *plain) fetch(ctx context.Context) {
 	wake, stop := p.e.Watch(false)
 	defer stop()
-	for ctx.Err() == nil {
-		p.feed()
-		poll, cancel := context.WithCancel(ctx)
+	for ctx.Err() == nil && p.stale == "" {
+		wait := p.feed()
+		poll, cancel := context.WithTimeout(ctx, wait)
 		watched := make(chan struct{})
 		go func() {
 			defer close(watched)
@@ -197,8 +225,8 @@ func (p *plain) fetch(ctx context.Context) {
 	}
 }
 
-// feed offers waiting records to the scheduler.
-func (p *plain) feed() {
+// feed offers waiting records to the scheduler, and pauses the partitions that have more. It returns the time until the next call is due.
+func (p *plain) feed() time.Duration {
 	for _, s := range p.e.Scans(false, nil) {
 		p.mu.Lock()
 		h := p.held[s.Part]
@@ -207,6 +235,15 @@ func (p *plain) feed() {
 			p.offer(s, h, h.waiting)
 		}
 	}
+	full := map[scheduler.Part]bool{}
+	p.mu.Lock()
+	for k, h := range p.held {
+		if len(h.waiting) > 0 {
+			full[k] = true
+		}
+	}
+	p.mu.Unlock()
+	return p.pauses.apply(p.cl, full)
 }
 
 func (p *plain) offer(s engine.Scan, h *plainPart, recs []*kgo.Record) {
@@ -214,28 +251,33 @@ func (p *plain) offer(s engine.Scan, h *plainPart, recs []*kgo.Record) {
 	if h.waiting = recs[n:]; !ok {
 		h.waiting = nil
 	}
-	of := map[string][]int32{s.Part.Topic: {s.Part.Partition}}
-	switch waits := len(h.waiting) > 0; {
-	case waits && !h.paused:
-		p.cl.PauseFetchPartitions(of)
-	case !waits && h.paused:
-		p.cl.ResumeFetchPartitions(of)
-	}
-	h.paused = len(h.waiting) > 0
 }
 
 func (p *plain) take(tp kgo.FetchTopicPartition) {
 	k := scheduler.Part{Topic: tp.Topic, Partition: tp.Partition}
-	if loss := (*kgo.ErrDataLoss)(nil); errors.As(tp.Err, &loss) {
-		p.e.Truncated(k, keyrange.Position{Offset: loss.ResetTo, LeaderEpoch: loss.ResetToEpoch})
+	if errors.Is(tp.Err, context.Canceled) || errors.Is(tp.Err, context.DeadlineExceeded) {
+		return
 	}
-	if tp.Err != nil && !errors.Is(tp.Err, context.Canceled) {
-		p.log.Warn("cannot fetch a partition", "topic", tp.Topic, "partition", tp.Partition, "error", tp.Err)
+	if len(tp.Records) > 0 {
+		p.pauses.succeed(k)
+	}
+	if tp.Err != nil {
+		persistent := p.pauses.fail(p.log, k, tp.Err)
+		if persistent && isStaleTopicID(tp.Err) {
+			p.stale = k.Topic
+		}
 	}
 	p.mu.Lock()
 	h := p.held[k]
 	p.mu.Unlock()
-	if h == nil || len(tp.Records) == 0 {
+	if h == nil {
+		return
+	}
+	if loss, lost := errors.AsType[*kgo.ErrDataLoss](tp.Err); lost {
+		h.waiting = slices.DeleteFunc(h.waiting, func(r *kgo.Record) bool { return r.Offset >= loss.ResetTo })
+		p.e.Truncated(k, keyrange.Position{Offset: loss.ResetTo, LeaderEpoch: loss.ResetToEpoch})
+	}
+	if len(tp.Records) == 0 {
 		return
 	}
 	if len(h.waiting) > 0 {

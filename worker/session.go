@@ -135,10 +135,22 @@ func withGrace(ctx context.Context, crashed <-chan struct{}) (context.Context, c
 	return out, cancel
 }
 
+// maxQuickJoins is how many joins may follow one another without a pause. A commit that is refused after each join would otherwise spin.
+const maxQuickJoins = 5
+
 // joinAndServe runs until ctx ends. Its requests use the longer-lived context requests.
 func (s *session) joinAndServe(ctx, requests context.Context) error {
-	failures := 0
+	failures, quick := 0, 0
+	var last time.Time
 	for ctx.Err() == nil {
+		quick++
+		if time.Since(last) >= backoff(1) {
+			quick = 0
+		}
+		if quick >= maxQuickJoins && !pause(ctx, 1) {
+			break
+		}
+		last = time.Now()
 		err := s.join(requests)
 		joined := err == nil
 		if joined {
@@ -193,6 +205,8 @@ func (s *session) serve(ctx, requests context.Context) error {
 				// Commit first, so that the start offsets of the next assignment include this progress.
 				err = moreSevere(err, s.commit(requests, true))
 			}
+		case <-s.e.Dropped:
+			err = moreSevere(errRejoin, s.commit(requests, true))
 		case <-tick.C:
 			err = s.commit(requests, true)
 		case <-s.e.Settled:

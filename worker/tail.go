@@ -19,10 +19,9 @@ import (
 // end of the readable log.
 
 const (
-	tailPause   = 500 * time.Millisecond // without a record, before the log is probed
-	tailRetry   = 5 * time.Second        // after a failed probe
-	tailTimeout = time.Second
-	tailBytes   = 1 << 20 // per response
+	tailPause = 500 * time.Millisecond // without a record, before the log is probed
+	tailRetry = 5 * time.Second        // after a failed probe
+	tailBytes = 1 << 20                // per response
 )
 
 // emptyBatchTracker is the set of partitions in which an empty batch was read.
@@ -58,28 +57,40 @@ func (e *emptyBatchTracker) take(k scheduler.Part) bool {
 	return ok
 }
 
-// passEmpty moves the scans that have come to a tail of empty batches to its end.
+// passEmpty moves the scans that have come to a tail of empty batches to its end, one at a time.
 func (f *fetcher) passEmpty(ctx context.Context, scans []engine.Scan) {
 	now := time.Now()
-	if now.Before(f.tailAt) {
+	if f.probing || now.Before(f.tailAt) {
 		return
 	}
 	for _, s := range scans {
 		p := f.at[s.Part]
-		if p == nil || p.gen != s.Gen || s.Blocked || len(p.waiting) > 0 || now.Sub(p.lastRecords) < tailPause || !f.empty.take(s.Part) {
+		if p.refused != nil || s.Blocked || len(p.waiting) > 0 || now.Sub(p.lastRecords) < tailPause || !f.empty.take(s.Part) {
 			continue
 		}
-		to, more, err := f.recordAfter(ctx, s.Part, s.Pos)
-		if err != nil {
-			f.log.Debug("cannot find the next record after empty batches", "topic", s.Part.Topic, "partition", s.Part.Partition, "error", err)
-			f.empty.add(s.Part)
-			f.tailAt = now.Add(tailRetry)
-			return
-		}
-		if more { // The scan gets these records, and may come to a tail after them.
-			f.empty.add(s.Part)
-			p.lastRecords = now
-		}
+		f.probing = true
+		f.background(func() func() {
+			to, more, err := f.recordAfter(ctx, s.Part, s.Pos)
+			return func() { f.probed(s, p, to, more, err) }
+		})
+		return
+	}
+}
+
+// probed takes the result of recordAfter.
+func (f *fetcher) probed(s engine.Scan, p *fetchState, to int64, more bool, err error) {
+	f.probing = false
+	if err != nil {
+		f.log.Debug("cannot find the next record after empty batches", "topic", s.Part.Topic, "partition", s.Part.Partition, "error", err)
+		f.empty.add(s.Part)
+		f.tailAt = time.Now().Add(tailRetry)
+		return
+	}
+	if more { // The scan gets these records, and may come to a tail after them.
+		f.empty.add(s.Part)
+		p.lastRecords = time.Now()
+	}
+	if p.refused == nil {
 		f.e.Pass(s.Part, f.catchUp, s.Gen, f.filter, to)
 	}
 }
@@ -87,8 +98,6 @@ func (f *fetcher) passEmpty(ctx context.Context, scans []engine.Scan) {
 // recordAfter returns the offset of the first record from an offset on, or, if there is none that can be read, where the
 // readable log ends: under read_committed that is before the first open transaction.
 func (f *fetcher) recordAfter(ctx context.Context, k scheduler.Part, from int64) (to int64, more bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
-	defer cancel()
 	leader, topic, err := f.leader(ctx, k)
 	if err != nil {
 		return from, false, err

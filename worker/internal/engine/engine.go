@@ -52,6 +52,8 @@ type Engine struct {
 
 	// Settled is signalled when a range may be releasable or a batch is full.
 	Settled chan struct{}
+	// Dropped is signalled when ranges were dropped without the coordinator's knowledge, so that the member must rejoin.
+	Dropped chan struct{}
 
 	mu       sync.Mutex
 	sched    *scheduler.Scheduler
@@ -72,7 +74,7 @@ func New(cfg Config) *Engine {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Engine{
 		cfg: cfg, startedAt: time.Now(), ctx: ctx, cancel: cancel, sched: scheduler.New(cfg.Limits), timers: map[*scheduler.Task]*time.Timer{},
-		Settled: make(chan struct{}, 1),
+		Settled: make(chan struct{}, 1), Dropped: make(chan struct{}, 1),
 	}
 	for _, w := range cfg.Workers {
 		e.sched.AddWorker(w.ID, w.Concurrency)

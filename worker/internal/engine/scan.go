@@ -153,24 +153,43 @@ func (e *Engine) Truncated(k scheduler.Part, to keyrange.Position) {
 	}
 }
 
-// OutOfRange handles OFFSET_OUT_OF_RANGE for a scan, given the log start and end offsets (-1: unknown). Below the start the records
-// were deleted, and the scan skips them. Beyond the end the log was truncated, and the partition rewinds to the end.
-func (e *Engine) OutOfRange(k scheduler.Part, catchUp bool, gen uint64, start, end int64) {
+// Relocate continues a scan whose fetch offset, from, was refused. If to is higher, the records in between were deleted, and the scan skips
+// them. If it is lower, the log was truncated, and the whole partition rewinds.
+func (e *Engine) Relocate(k scheduler.Part, catchUp bool, gen uint64, from int64, to keyrange.Position) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	p, s := e.scanFor(k, catchUp, gen, nil)
 	if s == nil {
 		return
 	}
-	log := e.cfg.Log.With("topic", k.Topic, "partition", k.Partition, "offset", s.Pos)
+	log := e.cfg.Log.With("topic", k.Topic, "partition", k.Partition)
 	switch {
-	case start > s.Pos:
-		log.Error("records were deleted before they were consumed; skipping to the log start offset", "start", start)
-		e.sched.Pass(p, s, start)
-	case end >= 0 && end < s.Pos:
-		log.Error("the log was truncated below the fetch offset; rewinding to the log end offset", "end", end)
-		e.changed(scheduler.Changes{Tasks: e.sched.Truncated(p, keyrange.Position{Offset: end, LeaderEpoch: keyrange.NoLeaderEpoch})})
+	case to.Offset > from:
+		log.Error("records were deleted before they were consumed; skipping to the log start offset", "offset", s.Pos, "start", to.Offset)
+		e.sched.Pass(p, s, to.Offset)
+	case to.Offset < from:
+		log.Error("the log was truncated; rewinding to the truncation point", "from", from, "to", to.Offset)
+		e.changed(scheduler.Changes{Tasks: e.sched.Truncated(p, to)})
+	case s.Pos == from:
+		s.Epoch = to.LeaderEpoch // The former one would be refused again.
 	}
 	e.sched.Reseek(s)
 	e.wakeAll()
+}
+
+// Identify notes the topic id of a scan's fetch (zero: none), and whether Kafka has that topic. Positions hold only for the first id. If
+// another one exists, the partition's ranges are dropped and Dropped is signalled.
+func (e *Engine) Identify(k scheduler.Part, catchUp bool, gen uint64, id [16]byte, exists bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	p, s := e.scanFor(k, catchUp, gen, nil)
+	switch {
+	case s == nil || id == [16]byte{}:
+	case p.TopicID == [16]byte{}:
+		p.TopicID = id
+	case p.TopicID != id && exists:
+		e.cfg.Log.Warn("the topic was recreated; dropping its ranges", "topic", k.Topic, "partition", k.Partition)
+		e.changed(e.sched.Lose(e.now(), p))
+		signal(e.Dropped)
+	}
 }

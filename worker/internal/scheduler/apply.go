@@ -222,6 +222,14 @@ func (sc *Scheduler) forget(p *Partition) {
 // LoseAll drops all ranges: the member is fenced, or has fenced itself.
 func (sc *Scheduler) LoseAll(now time.Duration) Changes { return sc.Apply(now, nil) }
 
+// Lose drops all ranges of a partition.
+func (sc *Scheduler) Lose(now time.Duration, p *Partition) Changes {
+	var c Changes
+	sc.applyPart(now, p, nil, &c)
+	sc.forget(p)
+	return c
+}
+
 // remove ends a held range without queues.
 func (sc *Scheduler) remove(p *Partition, hr *heldRange) {
 	p.held = slices.DeleteFunc(p.held, func(o *heldRange) bool { return o == hr })

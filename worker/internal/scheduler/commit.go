@@ -15,6 +15,8 @@ type Commit struct {
 	Part   Part
 	Ranges []keyrange.CommitRange // ascending, not overlapping
 	Loads  []keyrange.SlotLoad    // the loads of the busiest slots
+
+	truncations int // the partition's, when the commit was made
 }
 
 // CommitOptions select the content of a commit.
@@ -40,7 +42,7 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 	}
 	var out []Commit
 	for _, p := range sc.parts {
-		c := Commit{Part: p.Part}
+		c := Commit{Part: p.Part, truncations: p.truncations}
 		if o.Release {
 			for _, hr := range slices.Clone(p.held) {
 				for _, r := range p.releasable(hr, now) {
@@ -190,7 +192,9 @@ func (sc *Scheduler) Acked(c *Commit, answers []Answer) Changes {
 		sc.acked(p, r, answers[i], &out)
 		taken = taken && answers[i] == AnswerTaken
 	}
-	if taken {
+	if c.truncations != p.truncations { // The commit has positions of the lost log, which the next one must take back.
+		p.acked.LowerTo(&p.claimed)
+	} else if taken {
 		p.reset = false
 	}
 	p.mergeHeld()
@@ -264,6 +268,7 @@ func (sc *Scheduler) Unknown(c *Commit) {
 // returns the running handlers of the lost records.
 func (sc *Scheduler) Truncated(p *Partition, to keyrange.Position) []*Task {
 	var gone []*Task
+	p.truncations++
 	p.discard(keyrange.Whole(), to.Offset)
 	for slot, q := range p.queues {
 		first, _ := slices.BinarySearchFunc(q.entries, to.Offset, func(e entry, o int64) int { return cmp.Compare(e.rec.Offset, o) })

@@ -38,3 +38,17 @@ func TestProgressThatAResetTookBackIsCommittedAgain(t *testing.T) {
 	commit(time.Hour)
 	require.EqualValues(t, 10, stored.At(0).Offset)
 }
+
+func TestATruncationDuringACommitIsCommitted(t *testing.T) {
+	b, _, p, _ := held(t, "slow")
+	options := CommitOptions{MaxSteps: 8}
+	b.Offer(p, &p.Main, []*kgo.Record{{Offset: 19, Key: []byte("slow")}}, 0)
+	inFlight := b.Commits(time.Minute, options)[0]
+	b.Truncated(p, keyrange.Position{Offset: 10})
+	b.Acked(&inFlight, make([]Answer, len(inFlight.Ranges)))
+
+	commits := b.Commits(time.Minute, options)
+	require.Len(t, commits, 1)
+	require.True(t, commits[0].Ranges[0].Reset)
+	require.EqualValues(t, 10, commits[0].Ranges[0].Position.Offset)
+}

@@ -84,15 +84,17 @@ func (sc *Scheduler) Workers() []*Worker { return sc.workers }
 // Partition is a partition of which ranges are held.
 type Partition struct {
 	Part
-	Main    Scan // reads ahead
-	CatchUp Scan // refetches for the slots that Main has left behind
-	Waits   bool // as of the last Steer, a scan is blocked or a slot is behind Main
+	Main    Scan     // reads ahead
+	CatchUp Scan     // refetches for the slots that Main has left behind
+	Waits   bool     // as of the last Steer, a scan is blocked or a slot is behind Main
+	TopicID [16]byte // of the log that the positions are in; zero: not known yet
 
 	held            []*heldRange      // ascending, not overlapping
 	taken           keyrange.Frontier // slot → the offset up to which records were enqueued
 	claimed         keyrange.Frontier // slot → the highest position that this member has sent in a commit, or was granted
 	acked           keyrange.Frontier // slot → the position that the coordinator has acknowledged
 	reset           bool              // the log was truncated: the next commit may lower positions
+	truncations     int               // only grows
 	queues          map[uint32]*slotQueue
 	outputs         []output      // the output of processed records that no commit has passed yet
 	loadsReportedAt time.Duration // when loads were last reported

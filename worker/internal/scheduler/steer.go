@@ -38,9 +38,23 @@ func (sc *Scheduler) Steer(p *Partition, now time.Duration) {
 		})
 		if !p.Main.On || p.Main.Pos != at {
 			sc.put(&p.Main, at, now)
+			p.Main.Epoch = p.epochAt(at) // The log may have been truncated since that position was committed.
 		}
 	}
 	sc.steerCatchUp(p, now)
+}
+
+// epochAt returns the highest leader epoch of the held slots that are at an offset.
+func (p *Partition) epochAt(offset int64) int32 {
+	var epoch int32 = keyrange.NoLeaderEpoch
+	for _, hr := range p.held {
+		for _, t := range p.taken.In(hr.slots) {
+			if t.Offset == offset {
+				epoch = max(epoch, t.LeaderEpoch)
+			}
+		}
+	}
+	return epoch
 }
 
 func (sc *Scheduler) steerCatchUp(p *Partition, now time.Duration) {
