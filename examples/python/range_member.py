@@ -17,7 +17,7 @@ import time
 from typing import Any, Optional
 from urllib.parse import quote
 
-NOT_NOW = (3, 5, 6, 7, 14, 15, 16)  # error codes: a broker or a coordinator is not there, or not yet
+NOT_NOW = (3, 5, 6, 7, 9, 14, 15, 16, 56, 74, 75, 78)  # error codes: a broker or a coordinator is not there, or not yet
 OFFSET_OUT_OF_RANGE, ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, REBALANCE_IN_PROGRESS = 1, 22, 25, 27
 
 # Slots that a worker has processed up to one offset. It gives them back at the offset until: 0 is at once, math.inf never.
@@ -181,6 +181,7 @@ class Member:
         self.bootstrap, *self.others = [tuple(address.rsplit(":", 1)) for address in args.bootstrap.split(",")]
         self.id, self.identity, self.applied, self.held = "", b"", 0, {}  # held: {partition: [Range…]}
         self.joined, self.stopping, self.next_beat, self.alive_until = False, False, 0.0, 0.0
+        self.rewound = set()  # partitions whose next commit has RESET
 
     def ask(self, address, key, version, body):
         """Sends a request, on one connection to each address, and returns a reader of the answer."""
@@ -221,21 +222,25 @@ class Member:
         r = self.ask_group(14, 2, self.identity + array([]))
         r.read("ih"), [(r.text(), r.take(4 * r.read("i"))) for _ in range(r.read("i"))]  # what the frame says better
         self.applied, isolation, assigned = read_assignment(r.take(r.read("i")))
+        self.rewound.clear()
         self.read_committed = type(self).read_committed or isolation == 1
         self.held, self.joined, self.next_beat = {partition: ranges for (_, partition), ranges in assigned.items()}, True, 0.0
 
     def commit(self):
         """Commits all that is held, and gives back what is finished, or everything if the member stops. Tells whether all was taken."""
         rows = [struct.pack(">iqi", partition, -1, -1) + text(commit_metadata([
-            (r.lo, r.hi, r.lease, self.stopping or r.offset >= r.until, r.offset, r.leader_epoch) for r in ranges]))
-            for partition, ranges in self.held.items()]
+            (r.lo, r.hi, r.lease, (self.stopping or r.offset >= r.until) | 2 * (partition in self.rewound), r.offset, r.leader_epoch)
+            for r in ranges])) for partition, ranges in self.held.items()]
         r = self.ask(self.coordinator, 8, 6, text(self.args.group) + self.identity + array([text(self.args.topic) + array(rows)]))
         r.read("ii"), r.text()  # throttle time, one topic
         codes = dict(r.read("ih") for _ in range(r.read("i")))
         for partition, code in codes.items():
             if code == 0:
+                self.rewound.discard(partition)
                 self.held[partition] = [r for r in self.held[partition] if not self.stopping and r.offset < r.until]
             self.joined = self.joined and code == 0  # the next Assignment says what holds
+        if any(codes.values()):
+            time.sleep(0.1)  # the commit after the join may be refused too
         return not any(codes.values())
 
     def leaders_of(self, topic: str) -> dict[int, tuple[str, int]]:
@@ -247,10 +252,59 @@ class Member:
             leaders[number] = brokers.get(leader, ("", 0))
         return leaders
 
+    def list_offset(self, partition: int, timestamp: int) -> tuple[int, int]:
+        """Returns the log start (timestamp -2) or the log end (-1), and its leader epoch."""
+        row = array([text(self.args.topic) + array([struct.pack(">iiq", partition, -1, timestamp)])])
+        r = self.ask(self.leaders[partition], 2, 4, struct.pack(">ib", -1, 0) + row)
+        r.read("ii"), r.text(), r.read("ii")  # throttle time, one topic, one partition
+        code, _, offset, epoch = r.read("hqqi")
+        self.judge(code)
+        return offset, epoch
+
+    def end_of(self, partition: int, epoch: int) -> int:
+        """Returns the offset at which a leader epoch ends, or -1 if the leader does not know."""
+        row = array([text(self.args.topic) + array([struct.pack(">iii", partition, -1, epoch)])])
+        r = self.ask(self.leaders[partition], 23, 2, row)
+        r.read("ii"), r.text(), r.read("i")  # throttle time, one topic, one partition
+        code, _, _, end = r.read("hiiq")
+        self.judge(code)
+        return int(end)
+
+    def rewind(self, partition: int, offset: int) -> None:
+        """Goes back to the offset below which a truncated log is unchanged."""
+        for r in self.held[partition]:
+            if r.offset > offset:
+                r.offset, r.leader_epoch = offset, -1
+                self.rewound.add(partition)
+
+    def relocate(self, partition: int, offset: int) -> int:
+        """Returns where to go on after OFFSET_OUT_OF_RANGE. That is never the log end: new records may lie below it."""
+        start, _ = self.list_offset(partition, -2)
+        if start > offset:  # records were deleted that nobody has processed
+            return start
+        _, leader_epoch = self.list_offset(partition, -1)
+        trusted = min([leader_epoch - 1] + [r.leader_epoch for r in self.held[partition] if r.leader_epoch >= 0])
+        unchanged = min(offset, max(start, self.end_of(partition, trusted))) if trusted >= 0 else start
+        self.rewind(partition, unchanged)
+        if unchanged == offset:
+            raise ConnectionError("offset %d is out of range" % offset)
+        return unchanged
+
+    def validate(self, partition: int, epoch: int) -> bool:
+        """Checks the positions from before a leader epoch, since a truncated log may have regrown. Tells whether all hold."""
+        for former, offset in sorted({(r.leader_epoch, r.offset) for r in self.held[partition] if 0 <= r.leader_epoch < epoch}):
+            end = self.end_of(partition, former)
+            if 0 <= end < offset:
+                self.rewind(partition, end)
+                return False
+        return True
+
     def read_on(self, partition, offset):
         """Reads a partition from an offset on."""
         if partition not in self.leaders:
             self.leaders = self.leaders_of(self.args.topic)
+        if partition not in self.leaders:
+            raise ConnectionError("partition %d has no leader" % partition)
         # Ranges are granted only between two fetches, so a response never advances a range that its filter did not name.
         rack = filter_rack(self.args.topic, partition, [(r.lo, r.hi) for r in self.held[partition]]) if self.can_filter else ""
         row = array([text(self.args.topic) + array([struct.pack(">iiqqi", partition, -1, offset, -1, 1 << 16)])])
@@ -259,13 +313,11 @@ class Member:
         self.judge(r.read("ihi")[1])  # between the throttle time and the session id
         r.read("i"), r.text(), r.read("ii")  # one topic, one partition
         code, aborted, size = r.read("hqqq")[0], [r.read("qq") for _ in range(r.read("i"))], r.read("ii")[1]
-        if code == OFFSET_OUT_OF_RANGE:  # records were deleted that nobody has processed: go on where the log begins
-            row = array([text(self.args.topic) + array([struct.pack(">iq", partition, -2)])])
-            r = self.ask(self.leaders[partition], 2, 1, struct.pack(">i", -1) + row)
-            r.read("i"), r.text()
-            return [], r.read("iihqq")[4], -1
+        if code == OFFSET_OUT_OF_RANGE:
+            return [], self.relocate(partition, offset), -1
         self.judge(code)
-        return read_batches(r.take(max(0, size)), offset, aborted)
+        records, end, last_epoch = read_batches(r.take(max(0, size)), offset, aborted)
+        return (records, end, last_epoch) if self.validate(partition, last_epoch) else ([], 0, -1)
 
     def handle(self, partition: int, offset: int, key: Optional[bytes], held: Any) -> None:
         """Processes a record of the Range held."""
@@ -276,6 +328,8 @@ class Member:
     def process(self, partition, ranges):
         """Reads a partition on from where the first of its ranges is, and processes records for half a second at most."""
         records, end, last_epoch = self.read_on(partition, min(r.offset for r in ranges))
+        if records and not self.tend():  # before the half second begins, which a slow commit would use up
+            return
         pause = time.monotonic() + 0.5
         for offset, epoch, key in records:
             slot = slot_of(key, offset)
@@ -319,9 +373,9 @@ class Member:
                     self.join()
                 if self.tend() and not any(self.held.values()):
                     time.sleep(0.05)
-                for partition, ranges in list(self.held.items()):
-                    if ranges and self.joined:
-                        self.process(partition, ranges)
+                for partition in list(self.held):
+                    if self.held[partition] and self.joined:
+                        self.process(partition, self.held[partition])
             except OSError as e:
                 print("again: %s" % e, file=sys.stderr)
                 self.streams, self.coordinator, self.leaders = {}, None, {}

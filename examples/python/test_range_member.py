@@ -183,6 +183,61 @@ class Member(unittest.TestCase):
             self.assertEqual((1, 11), (key, version))
             self.assertTrue(body.endswith(range_member.array([]) + range_member.text(rack)))
 
+    def serve(self, epochs: list[int], start: int = 0, list_code: int = 0) -> list[int]:
+        """Lets the member fetch twice from a log with one record for each of the leader epochs, and returns the processed offsets."""
+        def ask(_address: object, key: int, _version: int, body: bytes) -> range_member.Reader:
+            head = struct.pack(">ii", 0, 1) + range_member.text("t") + struct.pack(">i", 1)
+            if key == 2:
+                offset = start if body.endswith(struct.pack(">q", -2)) else len(epochs)
+                return range_member.Reader(head + struct.pack(">ihqqi", 0, list_code, -1, offset, epochs[-1]))
+            if key == 23:
+                epoch, = struct.unpack(">i", body[-4:])
+                return range_member.Reader(head + struct.pack(">hiiq", 0, 0, epoch, sum(e <= epoch for e in epochs)))
+            offset, = struct.unpack(">q", body[-26:-18])
+            data = b"".join(batch(o, [b"a"], epoch=epochs[o]) for o in range(offset, len(epochs)))
+            partition = struct.pack(">ihqqqii", 0, not start <= offset <= len(epochs), -1, -1, -1, -1, -1)
+            return range_member.Reader(bytes(6) + head + partition + range_member.text(data, "i"))
+
+        self.member.ask, self.member.leaders = ask, {0: ("localhost", 1)}
+        with contextlib.redirect_stdout(io.StringIO()) as out:
+            for _ in range(2):
+                self.member.process(0, self.member.held[0])
+        return [int(line.split()[2]) for line in out.getvalue().splitlines()]
+
+    def test_a_changed_log_is_read_from_where_it_differs(self) -> None:
+        for name, epochs, start, first in [
+            ("clean election", [0, 1, 1, 1, 1, 2], 0, 5), ("unclean election", [0, 1, 2, 3], 0, 2), ("regrown", [0, 1] + [2] * 6, 0, 2),
+            ("shrunken", [0, 1, 1], 0, 1), ("recreated", [0, 0], 0, 0), ("retention", [1] * 9, 7, 7),
+        ]:
+            with self.subTest(name):
+                self.member.held = {0: [Range(0, TOP, "w", 10, math.inf, 5, 1)]}
+                self.assertEqual(list(range(first, len(epochs))), self.serve(epochs, start))
+                for flags in 2 * (first < 5), 0:  # RESET, once
+                    self.assertEqual(range_member.commit_metadata([(0, TOP, 10, flags, len(epochs), epochs[-1])]), self.commit())
+
+    def test_a_failed_lookup_is_retried(self) -> None:
+        self.hold((0, TOP, math.inf, 5))
+        for code in 6, 78:
+            with self.assertRaises(ConnectionError):
+                self.serve([0], list_code=code)
+
+    def test_a_deleted_topic_is_retried(self) -> None:
+        self.member.leaders_of = lambda topic: {}
+        with self.assertRaises(ConnectionError):
+            self.member.read_on(0, 0)
+
+    def test_a_refused_commit_is_followed_by_a_pause(self) -> None:
+        self.hold((0, TOP, math.inf, 5))
+        with mock.patch("time.sleep") as sleep:
+            self.commit(code=14)
+        sleep.assert_called_once()
+
+    def test_a_slow_commit_does_not_discard_a_fetch(self) -> None:
+        self.hold((0, TOP, math.inf, 0))
+        self.member.next_beat, self.member.ask_group, self.member.commit = 0.0, mock.Mock(), mock.Mock()
+        with mock.patch("time.monotonic", lambda: 1.2 * self.member.commit.call_count):
+            self.assertEqual([0, 1, 2], self.process(batch(0, [b"a"] * 3)))
+
     def test_until_is_reached_and_not_passed(self):
         self.hold((0, TOP, 3, 0))
         self.assertEqual([0, 1, 2], self.process(batch(0, [b"a"] * 6)))
