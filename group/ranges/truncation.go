@@ -81,8 +81,8 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 	}
 }
 
-// forWorkers reports whether a partition goes to workers only. Their protocol requires valid leader epochs, and they validate an
-// inherited one as any consumer would (KIP-320).
+// forWorkers reports whether a partition goes to workers only. Their protocol requires valid leader epochs, and an inherited
+// one is validated for them, as a consumer would do by itself (KIP-320).
 func (g *Group) forWorkers(key partKey, pi *image.PartitionImage) bool {
 	pieces := g.target.of(key)
 	return hasTarget(pieces) && !g.Image.Ranges.PlainHolds(pi) &&
@@ -203,11 +203,14 @@ func (g *Group) logVerified(key partKey, pi *image.PartitionImage) bool {
 }
 
 // awaitsJudgement reports whether a worker's SyncGroup waits for a verdict on a log, and asks for it. A worker skips the records below
-// the steps of an uneven frontier, and its first commit would hide that these were of a lost log.
+// the frontier, and its first commit would hide that the frontier was of a lost log.
 func (g *Group) awaitsJudgement(mb *member) (waits bool) {
 	for i, key := range g.target.parts {
 		pi := g.partitionOf(key)
-		if pi == nil || pi.Frontier.Len() == 1 || g.Now >= mb.syncAt+syncTimeout {
+		if pi == nil || g.Now >= mb.syncAt+syncTimeout {
+			continue
+		}
+		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset == 0 {
 			continue
 		}
 		if l := g.logs[key]; l != nil && (l.judged && g.Now-l.foundAt <= maxLogStartAge || l.failedAt > mb.syncAt) {
