@@ -169,6 +169,9 @@ func (c *composer) syncLanes(by map[keyrange.Worker]*syncState, key partKey, pi 
 			if st == nil {
 				return
 			}
+			if n, ok := c.g.numberOf(key, r); ok && owns(mb.listedNumbers, partKey{key.topic, key.id, n}) {
+				return // the number is that of a deleted topic's lane, whose position the member would keep
+			}
 			c.grant(st, key, r, w)
 			if len(c.r.Changes) == before || !mb.plain {
 				return

@@ -46,8 +46,9 @@ type member struct {
 
 	// forfeited has the deleted topics that a cooperative plain member may still read. It is granted nothing of their names: a client
 	// that finds the same partition in its next assignment keeps its position, and would skip the start of the new topic.
-	forfeited map[string]image.TopicID
-	listed    map[heldKey][]event.HeldRange // in its last join
+	forfeited     map[string]image.TopicID
+	listed        map[heldKey][]event.HeldRange // in its last join
+	listedNumbers []image.PartitionSet          // likewise, of a cooperative classic member
 
 	sees    map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
 	noLanes string                  // why a plain member gets no lanes

@@ -2,6 +2,7 @@ package ranges
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -75,14 +76,18 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 	}
 }
 
-// noteListed remembers the ranges that a member has listed in its join. It gets none of them anew until it has joined without them.
+// noteListed remembers the ranges or lanes that a member has listed in its join. It gets none of them anew until it has joined without them.
 func (g *Group) noteListed(in *joining) {
 	mb := g.ByID[in.id]
 	if mb == nil {
 		return
 	}
-	mb.listed = nil
+	mb.listed, mb.listedNumbers = nil, nil
 	if in.Range == nil {
+		for i := 0; !in.consumer && in.Subscription.Cooperative && i < len(in.Subscription.Owned); i++ {
+			set := &in.Subscription.Owned[i]
+			mb.listedNumbers = append(mb.listedNumbers, image.PartitionSet{Topic: strings.Clone(set.Topic), Partitions: slices.Clone(set.Partitions)})
+		}
 		return
 	}
 	mb.listed = make(map[heldKey][]event.HeldRange)

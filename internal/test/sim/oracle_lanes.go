@@ -97,6 +97,8 @@ func (l *laneWorld) checkTable(was, now *lane.Table) {
 	case len(now.Holds) > len(was.Holds):
 		w.stats.add(LanesHeld)
 	}
+	was = was.Successor()
+	was.Resize(now.Partitions) // growth stores the rounded count that clients were shown
 	for _, v := range slices.Concat(was.Viewers, now.Viewers) {
 		// A producer that began while a survey was on its way cannot be known.
 		if since, ok := l.producers[v.Client]; ok && w.now > since+10*time.Second && now.CountOf(v.Client) > was.CountOf(v.Client) {

@@ -43,12 +43,13 @@ func TestLanes(t *testing.T) {
 
 func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 	for name, seed := range map[string]uint64{
-		"a split after a merge by force":       14278190344327520055,
-		"a pause defers a hang":                5901060392905390196,
-		"a joined partition follows late":      14288844362299961427,
-		"a joined partition has a stale epoch": 9303240594752032234,
-		"records wait beyond a hold":           14198356047016680993,
-		"a lane is revoked before it is taken": 8058172451948379992,
+		"a split after a merge by force":          14278190344327520055,
+		"a pause defers a hang":                   5901060392905390196,
+		"a joined partition follows late":         14288844362299961427,
+		"a joined partition has a stale epoch":    9303240594752032234,
+		"records wait beyond a hold":              14198356047016680993,
+		"a lane is revoked before it is taken":    8058172451948379992,
+		"a topic is recreated within a heartbeat": 542967987434716173,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := WalkLanes(seed)
