@@ -13,7 +13,7 @@ const imagesPerTurn = 256
 
 // ReadGroups calls read, on the loop, with the replicated state of the named groups that exist, or of all groups if none is named. read must
 // be quick and keep no reference to the state. It may still run after an error was returned, which is [ErrNotLeading] on a follower.
-func (l *Loop) ReadGroups(ctx context.Context, read func(*image.Group), names ...string) error {
+func (l *Loop) ReadGroups(ctx context.Context, read func(*image.State, *image.Group), names ...string) error {
 	if len(names) == 0 {
 		err := l.whileLeading(ctx, func(st *image.State) {
 			for _, im := range st.Groups() {
@@ -28,7 +28,7 @@ func (l *Loop) ReadGroups(ctx context.Context, read func(*image.Group), names ..
 		err := l.whileLeading(ctx, func(st *image.State) {
 			for _, name := range some {
 				if im := st.Group(name); im != nil {
-					read(im)
+					read(st, im)
 				}
 			}
 		})

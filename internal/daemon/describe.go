@@ -4,22 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/lag"
 )
 
-// logEndTimeout bounds how long a group's description waits for log end offsets. Without them it shows no lag.
-const logEndTimeout = 3 * time.Second
+// describeTimeout bounds all waits for Kafka in a group's description, so that a request of 10 s still gets the rest of it.
+const describeTimeout = 9 * time.Second
 
 // EachGroup implements httpapi.Source.
 func (p *process) EachGroup(ctx context.Context, visit func(httpapi.GroupSummary)) error {
@@ -47,14 +45,12 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	if err != nil || !ok {
 		return httpapi.Group{}, false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
-	var measured lag.GroupLag
-	var measuring sync.WaitGroup
-	measuring.Go(func() { measured = p.measure(ctx, &d) })
-	g := groupJSON(&d, p.logEnds(ctx, &d))
-	p.addUncommitted(ctx, &g)
-	measuring.Wait()
+	topics := topicsOf(&d)
+	measured := p.measure(ctx, &d, topics)
+	g := groupJSON(&d, logEndsOf(&measured))
+	addUncommitted(&g, &measured, topics)
 	addRecordLag(&g, &measured, p.lastLag().History(name))
 	return g, true, nil
 }
@@ -154,37 +150,23 @@ func assignmentJSON(d *coordinator.Description, member int) (out []httpapi.Topic
 }
 
 // logEnds are high watermarks by partition, keyed by [endOf]. Those that Kafka did not return are missing.
-type logEnds map[kafka.OffsetRequest]int64
+type logEnds map[fetch.Log]int64
 
-// endOf is the request for the log end offset of a partition. It has the topic id, because the topic may have been recreated.
-func endOf(topic string, id image.TopicID, partition int32) kafka.OffsetRequest {
-	return kafka.OffsetRequest{Topic: topic, ID: id, Partition: partition, At: kafka.AtLatest}
+// endOf names a real or virtual partition. It has the topic id, because the topic may have been recreated; zero: the present one.
+func endOf(topic string, id image.TopicID, partition int32) fetch.Log {
+	return fetch.Log{Topic: topic, TopicID: id, Partition: partition}
 }
 
-// logEnds fetches the log end offsets of the partitions in which the group has offsets. Those that take longer than logEndTimeout are
-// missing.
-func (p *process) logEnds(ctx context.Context, d *coordinator.Description) logEnds {
+// logEndsOf returns the log ends of a measurement, so that the lag in offsets and that in records are of the same moment.
+func logEndsOf(measured *lag.GroupLag) logEnds {
 	ends := make(logEnds)
-	for _, t := range d.Offsets {
-		for _, o := range t.Partitions {
-			ends[endOf(t.Topic, t.ID, o.Partition)] = 0
+	for _, t := range measured.Topics {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.End >= 0 {
+				ends[endOf(t.Name, t.ID, p.Partition)] = p.End
+				ends[endOf(t.Name, image.TopicID{}, p.Partition)] = p.End
+			}
 		}
-	}
-	if d.Shared != nil {
-		for i := range d.Shared.Partitions {
-			o := &d.Shared.Partitions[i]
-			ends[endOf(o.Topic, o.ID, o.Partition)] = 0
-		}
-	}
-	requests := slices.Collect(maps.Keys(ends))
-	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
-	defer cancel()
-	for i, end := range p.directory.ListOffsets(ctx, requests) {
-		if end.Err != nil || end.Offset < 0 {
-			delete(ends, requests[i])
-			continue
-		}
-		ends[requests[i]] = end.Offset
 	}
 	return ends
 }

@@ -9,13 +9,19 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
+// lookupTimeout bounds each lookup for a key, at a fast broker.
+const lookupTimeout = 3 * time.Second
+
 // Key implements httpapi.Source.
 func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, error) {
+	ctx, stop := context.WithTimeout(ctx, describeTimeout)
+	defer stop()
 	d, ok, err := p.describe(ctx, q.Group)
 	switch {
 	case err != nil:
@@ -23,6 +29,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	case !ok:
 		return httpapi.Key{}, fmt.Errorf("%w group %s", httpapi.ErrNotFound, q.Group)
 	}
+	began := time.Now()
 	id, partitions, err := p.topic(ctx, q.Topic)
 	if err != nil {
 		return httpapi.Key{}, err
@@ -47,17 +54,17 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	} else {
 		findOwner(&k, &d)
 	}
-	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.directory.Patience(lookupTimeout))
 	defer cancel()
-	if end := p.directory.ListOffsets(ctx, []kafka.OffsetRequest{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
-		k.LogEnd, k.Lag = known(end.Offset), offsetLag(end.Offset, k.Frontier)
+	if b := p.watch.Bounds(ctx, p.directory.RealLog(endOf(q.Topic, id, k.Partition)), watch.Need{Since: began}); b.Code == 0 {
+		k.LogEnd, k.Lag = known(b.High), offsetLag(b.High, k.Frontier)
 	}
 	return k, nil
 }
 
 // topic returns the id and the partition count of a topic, refreshed from Kafka if possible.
 func (p *process) topic(ctx context.Context, name string) (id image.TopicID, partitions int32, err error) {
-	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.directory.Patience(lookupTimeout))
 	defer cancel()
 	refreshErr := p.directory.RefreshTopics(ctx, []string{name}, nil)
 	id, partitions, ok := p.directory.LookupName(name)

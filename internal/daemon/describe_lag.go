@@ -2,17 +2,45 @@ package daemon
 
 import (
 	"context"
+	"math"
+	"slices"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lag"
 )
 
-// measure returns the lag of a described group now, divided at the bounds of its key ranges.
-func (p *process) measure(ctx context.Context, d *coordinator.Description) lag.GroupLag {
+// growthWait is how long a description waits to learn of new partitions. A later response serves the next one.
+const growthWait = time.Second
+
+// topicsOf returns the topics that a group has offsets or assignments of, by name.
+func topicsOf(d *coordinator.Description) (topics []string) {
+	for i := range d.Members {
+		for _, t := range assignmentJSON(d, i) {
+			topics = append(topics, t.Topic)
+		}
+	}
+	for _, t := range d.Offsets {
+		if len(t.Partitions) > 0 {
+			topics = append(topics, t.Topic)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// measure returns the lag of a described group now, divided at the bounds of its key ranges, with all partitions of some topics.
+func (p *process) measure(ctx context.Context, d *coordinator.Description, topics []string) lag.GroupLag {
 	groups, err := p.progress(ctx, d.Group)
 	if len(groups) == 0 {
 		return lag.GroupLag{Amount: lag.Amount{Err: err}}
+	}
+	refresh, cancel := context.WithTimeout(ctx, growthWait)
+	defer cancel()
+	_ = p.directory.RefreshTopics(refresh, topics, nil) // the meter reports a topic that it cannot look up
+	for _, topic := range topics {
+		groups[0].Include(topic)
 	}
 	for i := 0; d.Shared != nil && i < len(d.Shared.Partitions); i++ {
 		described := &d.Shared.Partitions[i]
@@ -21,6 +49,35 @@ func (p *process) measure(ctx context.Context, d *coordinator.Description) lag.G
 		}
 	}
 	return p.lag.Meter.Measure(ctx, groups[0])
+}
+
+// addUncommitted adds the partitions of some topics that have no offset to a group, and to its lag in offsets.
+func addUncommitted(g *httpapi.Group, measured *lag.GroupLag, topics []string) {
+	type partition struct {
+		topic  string
+		number int32
+	}
+	committed := make(map[partition]bool, len(g.Offsets))
+	for i := range g.Offsets {
+		committed[partition{g.Offsets[i].Topic, g.Offsets[i].Partition}] = true
+	}
+	g.LagPartial = g.LagPartial || measured.Err != nil
+	for _, topic := range topics {
+		t := measured.Topic(topic)
+		for i := 0; t != nil && i < len(t.Partitions); i++ {
+			p := &t.Partitions[i]
+			if committed[partition{topic, p.Partition}] {
+				continue
+			}
+			u := httpapi.Uncommitted{Topic: topic, Partition: p.Partition, LogEnd: known(p.End), Lag: offsetLag(p.End, p.From)}
+			if u.Lag != nil {
+				g.Lag += *u.Lag
+			} else {
+				g.LagPartial = true
+			}
+			g.Uncommitted = append(g.Uncommitted, u)
+		}
+	}
 }
 
 // addRecordLag adds the lag in records and seconds to a group and all its parts.
@@ -37,9 +94,10 @@ func addRecordLag(g *httpapi.Group, measured *lag.GroupLag, history []lag.Point)
 	}
 	fill := func(into *httpapi.RecordLag, topic string, partition int32) *lag.PartitionLag {
 		p := measured.Topic(topic).Partition(partition)
-		if p != nil {
-			*into = lagJSON(&p.Amount, measured.Time)
+		if p == nil || p.Unread {
+			return nil
 		}
+		*into = lagJSON(&p.Amount, measured.Time)
 		return p
 	}
 	for i := range g.Offsets {
@@ -63,6 +121,9 @@ func addRangeLag(shared *httpapi.RangePartition, p *lag.PartitionLag, measured *
 		r := &shared.Ranges[i]
 		amount := p.Slots(r.Lo, r.Hi)
 		r.RecordLag = lagJSON(&amount, measured.Time)
+		if r.LagSeconds != nil { // the balancer's figure is of an earlier round, whose record may be processed by now
+			r.DelayMs = min(r.DelayMs, int64(math.Round(1000**r.LagSeconds)))
+		}
 		amount.Add(byWorker[worker{r.MemberID, r.Worker}])
 		byWorker[worker{r.MemberID, r.Worker}] = amount
 	}

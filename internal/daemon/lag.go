@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lag"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 const minLagInterval = 100 * time.Millisecond
@@ -28,22 +29,31 @@ func (c *Config) validateLag() error {
 // openLag makes the monitor of lag, before the loop exists. HTTP handlers may therefore use it once they find the loop.
 func (p *process) openLag() {
 	p.lag = &lag.Monitor{
-		Meter: lag.NewMeter(p.directory, p.source), Interval: p.cfg.LagInterval,
-		Groups: func(ctx context.Context) ([]lag.Group, error) { return p.progress(ctx) },
+		Meter:    lag.NewMeter(lag.Config{Directory: p.directory, Source: p.source, Watch: p.watch, Known: p.cursors.Known, Readers: p.readers.Survey}),
+		Interval: p.cfg.LagInterval,
+		Groups:   func(ctx context.Context) ([]lag.Group, error) { return p.progress(ctx) },
 	}
 }
 
 // progress returns the progress of the named groups that exist, or of all. Only the leader has it.
 func (p *process) progress(ctx context.Context, names ...string) ([]lag.Group, error) {
-	loop := p.loop.Load()
-	if loop == nil {
+	if p.loop.Load() == nil {
 		return nil, fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
 	var groups []lag.Group
-	if err := loop.ReadGroups(ctx, func(im *image.Group) { groups = append(groups, lag.GroupOf(im)) }, names...); err != nil {
+	read := func(st *image.State, im *image.Group) {
+		groups = append(groups, lag.GroupOf(im, im.Ranges != nil && p.lanesOn(st, im.Name)))
+	}
+	if err := p.readGroups(ctx, read, names...); err != nil {
 		return nil, unavailable(err)
 	}
 	return groups, nil
+}
+
+// lanesOn reports whether a group has lanes switched on, by its own mode or by a daemon's expression.
+func (p *process) lanesOn(st *image.State, group string) bool {
+	mode := st.LaneMode(group)
+	return mode.Enabled() || mode == lane.Default && p.laneGroups.match(group)
 }
 
 // lastLag returns the last measurement of all groups. It is empty unless this daemon leads.

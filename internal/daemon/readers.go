@@ -33,27 +33,28 @@ func (p *process) readsCommitted(group, topic string) bool {
 		return false
 	}
 	// A member may have joined since the last survey.
-	return p.readGroups(p.ctx, func(*image.Group) {}, group) == nil && p.readers.ReadsCommitted(group, topic)
+	return p.readGroups(p.ctx, nil, group) == nil && p.readers.ReadsCommitted(group, topic)
 }
 
 // followReaders surveys the topics that readsCommitted is asked for, until the daemon stops.
 func (p *process) followReaders() {
 	for await.Sleep(p.ctx, readers.Interval) {
-		if questions := p.readers.Wanted(); len(questions) > 0 && p.readGroups(p.ctx, func(*image.Group) {}) == nil {
+		if questions := p.readers.Wanted(); len(questions) > 0 && p.readGroups(p.ctx, nil) == nil {
 			p.readers.Survey(p.ctx, questions)
 		}
 	}
 }
 
-// readGroups is the loop's ReadGroups, and shows the groups to the tracker of readers too.
-func (p *process) readGroups(ctx context.Context, read func(*image.Group), names ...string) error {
+// readGroups is the loop's ReadGroups, and shows the groups to the tracker of readers too. read may be nil.
+func (p *process) readGroups(ctx context.Context, read func(*image.State, *image.Group), names ...string) error {
 	loop, began := p.loop.Load(), time.Now()
-	err := loop.ReadGroups(ctx, func(im *image.Group) {
+	err := loop.ReadGroups(ctx, func(st *image.State, im *image.Group) {
 		p.readers.Update(im.Name, readers.Version{Sequence: im.Sequence, Time: im.StateTime}, func() []readers.Member {
-			tables, _ := loop.LaneTables()
-			return membersOf(im, tables, p.cfg.Group.ReadCommitted)
+			return membersOf(st, im, p.cfg.Group.ReadCommitted)
 		})
-		read(im)
+		if read != nil {
+			read(st, im)
+		}
 	}, names...)
 	if err == nil && len(names) == 0 {
 		p.readers.Sweep(began)
@@ -85,7 +86,7 @@ func (p *process) ownReaders(queries []readers.Query) []readers.Report {
 }
 
 // membersOf returns the members of a group of any kind, with the numbers that they fetch.
-func membersOf(im *image.Group, tables *lane.Tables, workersCommitted bool) []readers.Member {
+func membersOf(st *image.State, im *image.Group, workersCommitted bool) []readers.Member {
 	if !image.Consumes(im.ProtocolType) {
 		return nil
 	}
@@ -103,7 +104,7 @@ func membersOf(im *image.Group, tables *lane.Tables, workersCommitted bool) []re
 		}
 	}
 	if im.IsRange() {
-		addRanges(members, im, tables)
+		addRanges(members, st, im)
 	}
 	return members
 }
@@ -131,10 +132,10 @@ func wholePartitions(im *image.Group, member int) (sets []consumerproto.Partitio
 }
 
 // addRanges adds the key ranges and lanes of a range group to its members.
-func addRanges(members []readers.Member, im *image.Group, tables *lane.Tables) {
+func addRanges(members []readers.Member, st *image.State, im *image.Group) {
 	numbers := make(map[image.TopicID]map[lane.Lane]int32)
 	for _, p := range im.Ranges.Partitions {
-		if table := tables.ByID(p.ID); table != nil && numbers[p.ID] == nil {
+		if table := st.LaneTable(p.Topic); table != nil && table.ID == p.ID && numbers[p.ID] == nil {
 			numbers[p.ID] = make(map[lane.Lane]int32, len(table.Lanes))
 			for i, l := range table.Lanes {
 				numbers[p.ID][l] = table.First + int32(i)

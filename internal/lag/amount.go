@@ -90,6 +90,7 @@ func (g *GroupLag) Topic(name string) *TopicLag {
 type TopicLag struct {
 	Amount
 	Name       string
+	ID         [16]byte       // of the present topic or view of the name
 	Partitions []PartitionLag // ascending; a Monitor does not keep them
 }
 
@@ -105,14 +106,21 @@ func (t *TopicLag) Partition(partition int32) *PartitionLag {
 type PartitionLag struct {
 	Amount
 	Partition int32
-	parts     []part
+	// Unread says that the group is not known to read the partition, so that it has only offsets and no amount; see [Group.Include].
+	Unread bool
+	// End is the log end offset. From is the lowest offset from which the lag counts; in a view, that of the next record.
+	// -1: not known.
+	End, From int64
+
+	parts []part
+	log   *logWork
 }
 
 // Slots returns the lag of the slots from lo to hi, inclusive. Both must be bounds that [Group.Cut] was given.
 func (p *PartitionLag) Slots(lo, hi uint32) (sum Amount) {
 	sum.Err = p.Err
 	for i := range p.parts {
-		if s := p.parts[i].selection; lo <= s.lo && s.hi <= hi {
+		if s := p.parts[i].Slots; lo <= s.Lo && s.Hi <= hi {
 			sum.Add(p.parts[i].amount)
 		}
 	}

@@ -18,7 +18,7 @@ func BenchmarkManyGroupsInOneLog(b *testing.B) {
 			for i := range groups {
 				groups[i] = readerAt("view", int64(i)*49).group()
 			}
-			meter := NewMeter(m, m)
+			meter := m.meter(b)
 			for range 4 {
 				meter.measure(b.Context(), groups[:400], new(budget))
 			}

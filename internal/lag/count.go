@@ -36,11 +36,13 @@ type bounds struct{ start, stable, end int64 }
 
 // part is the records of a log that a group has processed up to one offset.
 type part struct {
-	selection
-	from int64
-	// unattended says that the group has no members. refused says that its offset lies beyond the log, so that from is 0 in its place.
-	unattended, refused bool
-	amount              Amount // the result
+	filter
+	from    int64 // -1: there is no commit, and [measurement.place] has not run yet
+	guessed bool  // the group's offset lies beyond the log, and from stands in for it
+
+	// The results:
+	amount Amount
+	next   int64 // the offset of the first unprocessed record, or the log end; -1: not known
 }
 
 // wanted is a read that would improve a result.
@@ -59,9 +61,10 @@ type gap struct {
 type counter struct {
 	log *logState
 	bounds
-	now time.Time
+	clock logClock
+	now   time.Time
 
-	tallies     map[selection]tally
+	tallies     map[filter]tally
 	firstSample int               // the index of the first sample that was counted
 	priorities  map[int64]float64 // of the wanted reads, by offset
 
@@ -71,14 +74,14 @@ type counter struct {
 	suspended []int64 // where searches have reached maxSearchReads
 }
 
-// tally has the number of a selection's records in each sample, plus 1; 0: not counted yet. Groups share it.
+// tally has the number of a filter's records in each sample, plus 1; 0: not counted yet. Groups share it.
 type tally []int32
 
 // count sets the amounts of the parts of groups, and returns the reads that would improve them, the most wanted first.
-func (l *logState) count(groups [][]*part, b bounds, now time.Time) (reads []wanted) {
+func (l *logState) count(groups [][]*part, b bounds, clock logClock, now time.Time) (reads []wanted) {
 	c := counter{
-		log: l, bounds: b, now: now, firstSample: len(l.samples),
-		tallies: make(map[selection]tally), priorities: make(map[int64]float64), gaps: make([]gap, len(l.samples)+1),
+		log: l, bounds: b, clock: clock, now: now, firstSample: len(l.samples),
+		tallies: make(map[filter]tally), priorities: make(map[int64]float64), gaps: make([]gap, len(l.samples)+1),
 	}
 	for _, parts := range groups {
 		c.countGroup(parts)
@@ -124,12 +127,17 @@ func (c *counter) countGroup(parts []*part) {
 
 func (c *counter) amount(p *part) (a Amount) {
 	from := max(p.from, c.start)
-	if from >= c.end { // classic members may commit beyond the end
+	if from >= c.end {
+		p.next = c.end
 		return a
 	}
-	oldest := c.log.findOldest(searchKey{p.selection, from}, nil, c.now)
+	oldest := c.log.findOldest(searchKey{p.filter, from}, nil, c.now)
 	at, found := oldest.next, oldest.found && oldest.next < c.end
 	c.lowest = min(c.lowest, at)
+	p.next = -1
+	if found || at >= c.stable {
+		p.next = min(at, c.end)
+	}
 	switch {
 	case found:
 		a.records, at = 1, at+1
@@ -139,7 +147,7 @@ func (c *counter) amount(p *part) (a Amount) {
 	default:
 		c.suspended = append(c.suspended, at)
 	}
-	sampled := c.addStable(&a, p.selection, at, found || at > from)
+	sampled := c.addStable(&a, p.filter, at, found || at > from)
 	if open := c.end - max(at, c.stable); open > 0 { // whether these count is decided when the first open transaction ends
 		a.records, a.Estimated = a.records+float64(open)*p.share(), true
 	}
@@ -149,28 +157,28 @@ func (c *counter) amount(p *part) (a Amount) {
 	case found && oldest.timestamp > 0:
 		a.Add(c.date(oldest.next, time.UnixMilli(oldest.timestamp)))
 	default:
-		a.Add(Amount{Estimated: true, oldest: c.log.appendTime(oldest.next, c.now)})
+		a.Add(Amount{Estimated: true, oldest: c.clock.appendTime(oldest.next)})
 		if sampled != nil {
-			if r := sampled.oldest(p.selection, at); r.timestamp > 0 {
+			if r := sampled.oldest(p.filter, at); r.timestamp > 0 {
 				a.Add(c.date(r.offset, time.UnixMilli(r.timestamp)))
 			}
 		}
 	}
-	a.Estimated = a.Estimated || p.refused
+	a.Estimated = a.Estimated || p.guessed
 	return a
 }
 
 // date returns the time of a record. A timestamp in the future would keep its age at 0 however long it waits.
 func (c *counter) date(offset int64, timestamp time.Time) Amount {
-	if seen, ok := c.log.firstSeen(offset); ok && timestamp.Sub(seen) > maxClockSkew {
-		return Amount{Estimated: true, oldest: cmp.Or(c.log.appendTime(offset, c.now), seen)}
+	if seen, ok := c.clock.watch.Arrival(c.clock.log, offset); ok && timestamp.Sub(seen) > maxClockSkew {
+		return Amount{Estimated: true, oldest: cmp.Or(c.clock.appendTime(offset), seen)}
 	}
 	return Amount{oldest: timestamp}
 }
 
 // addStable adds the selected records from an offset up to the last stable one, and returns the first sample that has any. searched says
 // that the log was read up to that offset.
-func (c *counter) addStable(a *Amount, sel selection, at int64, searched bool) (first *sample) {
+func (c *counter) addStable(a *Amount, sel filter, at int64, searched bool) (first *sample) {
 	samples, i := c.log.samples, c.log.after(at)
 	if i > 0 {
 		samples[i-1].used = c.now
@@ -218,7 +226,7 @@ func (c *counter) addStable(a *Amount, sel selection, at int64, searched bool) (
 	return first
 }
 
-func (c *counter) tally(sel selection) tally {
+func (c *counter) tally(sel filter) tally {
 	t, ok := c.tallies[sel]
 	if !ok && len(c.log.samples) > 0 {
 		if t = make(tally, len(c.log.samples)); len(c.tallies) < maxTallies {

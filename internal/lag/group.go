@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Group is the progress of a group, as a [Meter] takes it.
@@ -20,11 +21,13 @@ type Group struct {
 // Topic is the progress of a group in a topic or view.
 type Topic struct {
 	Name string
-	// Whole says that the group reads all partitions. Those without a position count from the log start.
+	// Whole says that the group reads all partitions. Those without a position count from where their owners began to fetch,
+	// or else from the log start.
 	Whole     bool
 	Positions []Position
 
-	cuts map[int32][]uint32 // by partition; see [Group.Cut]
+	cuts     map[int32][]uint32 // by partition; see [Group.Cut]
+	included bool               // see [Group.Include]
 }
 
 // Position is the progress of a group in a partition.
@@ -40,15 +43,15 @@ type Step struct {
 	Offset int64
 }
 
-// GroupOf copies a group's progress from its replicated state.
-func GroupOf(im *image.Group) Group {
+// GroupOf copies a group's progress from its replicated state. lanesOn says that the next member of an empty group would resume its lanes.
+func GroupOf(im *image.Group, lanesOn bool) Group {
 	g := Group{Name: im.Name, Members: len(im.Members)}
 	active := im.StateTime
 	for _, offsets := range im.Topics {
 		t := g.topic(offsets.Topic.Name)
 		offsets.Each(func(partition int32, o image.Offset) {
 			active = max(active, o.CommitTime)
-			t.Positions = append(t.Positions, Position{offsets.ID, partition, stepsOf(im, offsets, partition, o.Offset)})
+			t.Positions = append(t.Positions, Position{offsets.ID, partition, stepsOf(im, offsets, partition, o.Offset, lanesOn)})
 		})
 	}
 	g.Active = time.UnixMilli(active)
@@ -62,8 +65,16 @@ func GroupOf(im *image.Group) Group {
 	return g
 }
 
-func stepsOf(im *image.Group, offsets *image.Offsets, partition int32, committed int64) (steps []Step) {
+func stepsOf(im *image.Group, offsets *image.Offsets, partition int32, committed int64, lanesOn bool) (steps []Step) {
 	frontier := im.ActiveFrontier(offsets.Topic.Name, offsets.ID, partition)
+	if frontier == nil && len(im.Members) == 0 && im.Ranges != nil {
+		// The next workers or lanes go on from the frontier that the last ones have left.
+		if p := im.Ranges.Partition(offsets.Topic.Name, offsets.ID, partition); p != nil && (p.Lanes == nil || lanesOn) {
+			if low, _ := p.Frontier.Low(keyrange.Whole()); low.Offset == committed {
+				frontier = &p.Frontier
+			}
+		}
+	}
 	if frontier == nil {
 		return []Step{{0, committed}}
 	}
@@ -81,6 +92,9 @@ func (g *Group) topic(name string) *Topic {
 	}
 	return &g.Topics[i]
 }
+
+// Include lists all partitions of a topic in the result, also those that the group is not known to read.
+func (g *Group) Include(topic string) { g.topic(topic).included = true }
 
 // Cut divides a partition before a slot, so that [PartitionLag.Slots] can tell the slots before it from the others.
 func (g *Group) Cut(topic string, partition int32, slot uint32) {

@@ -20,5 +20,5 @@ func TestAGroupThatOnlyCommitsIsActive(t *testing.T) {
 	}
 	require.Equal(t, Group{
 		Name: "flink", Active: time.UnixMilli(5000), Topics: []Topic{{Name: topicName, Positions: []Position{{topicID, 1, []Step{{0, 7}}}}}},
-	}, GroupOf(st.Group("flink")))
+	}, GroupOf(st.Group("flink"), false))
 }

@@ -10,25 +10,25 @@ import (
 const (
 	maxSamples       = 128  // of one log
 	maxSampleRecords = 4096 // less when memory is short; see [Meter.sweep]
-	maxMarks         = 32   // of one log
 	// compactedMaxAge is when a sample of a compacted log is read again.
 	compactedMaxAge = time.Minute
 )
 
 // logState is all that a meter knows of a real partition.
 type logState struct {
-	epoch     int32     // of the leader under which the samples and searches were read
-	compacted bool      // it may be
-	samples   []*sample // ascending and disjoint
-	searches  map[searchKey]*search
-	marks     []mark // ascending
+	generation uint64    // of the log from which the samples and searches were read; see [watch.Bounds]
+	silent     bool      // its bounds were unknown in the last measurement
+	compacted  bool      // it may be
+	samples    []*sample // ascending and disjoint
+	searches   map[searchKey]*search
 
 	bytesPerOffset float64 // in the last response; 0: there was none
 	lastRead, used time.Time
 	retryAt        time.Time // after a read that failed
 }
 
-// search is the search for the oldest selected record from an offset on. It outlives the samples that it has passed.
+// search finds the timestamp of the oldest selected record from an offset on, which the cursor loop does not know. It outlives the
+// samples that it has passed.
 type search struct {
 	next      int64 // there is no such record before it
 	found     bool  // there is one at next
@@ -39,12 +39,12 @@ type search struct {
 }
 
 type searchKey struct {
-	selection
+	filter
 	from int64
 }
 
 // advance continues a search through a sample, if that has its next offset.
-func (f *search) advance(sel selection, s *sample) {
+func (f *search) advance(sel filter, s *sample) {
 	if f.found || f.next < s.first || f.next >= s.next {
 		return
 	}
@@ -73,12 +73,12 @@ func (l *logState) findOldest(key searchKey, fresh *sample, now time.Time) searc
 	}
 	f.used, f.found = now, f.found && !l.outdated(f.read, now)
 	if before := f.next; fresh != nil {
-		if f.advance(key.selection, fresh); !f.found && f.next > before {
+		if f.advance(key.filter, fresh); !f.found && f.next > before {
 			f.reads++
 		}
 	}
 	for i := l.after(f.next); !f.found && i < len(l.samples) && l.samples[i].first <= f.next; i++ {
-		f.advance(key.selection, l.samples[i])
+		f.advance(key.filter, l.samples[i])
 	}
 	if f.found || f.next > key.from {
 		if l.searches == nil {
@@ -111,6 +111,7 @@ func (l *logState) store(s *sample, limit int) {
 	if i > 0 && l.samples[i-1].next == s.first && len(l.samples[i-1].records)+len(s.records) <= limit {
 		before := l.samples[i-1]
 		before.next, before.records, before.sorted, before.used = s.next, slices.Concat(before.records, s.records), nil, s.used
+		before.hasAborted = before.hasAborted || s.hasAborted
 		return
 	}
 	if l.samples = slices.Insert(l.samples, i, s); len(l.samples) > maxSamples {
@@ -134,64 +135,4 @@ func (l *logState) dropClosest() {
 func (l *logState) forgetUnused(before time.Time) {
 	l.samples = slices.DeleteFunc(l.samples, func(s *sample) bool { return s.used.Before(before) })
 	maps.DeleteFunc(l.searches, func(_ searchKey, f *search) bool { return f.used.Before(before) })
-}
-
-// mark is a log end offset with the first and last time, in Unix milliseconds, at which it was seen. Marks date records that are not read.
-type mark struct{ end, first, last int64 }
-
-// observe notes the leader epoch and the end of the log.
-func (l *logState) observe(epoch int32, end int64, now time.Time) {
-	if epoch != l.epoch { // the new leader may have truncated the log
-		l.epoch, l.samples, l.searches = epoch, nil, nil
-		l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.end > end })
-	}
-	ms, n := now.UnixMilli(), len(l.marks)
-	switch {
-	case n == 0 || end > l.marks[n-1].end:
-		l.marks = append(l.marks, mark{end, ms, ms})
-	case end == l.marks[n-1].end:
-		l.marks[n-1].last = ms
-	}
-	if len(l.marks) <= maxMarks {
-		return
-	}
-	// Marks thin out with age, so that the error is a similar part of any age.
-	loss := func(i int) float64 {
-		return float64(l.marks[i+1].first-l.marks[i-1].last) / float64(max(1, ms-l.marks[i+1].first))
-	}
-	least := 1
-	for i := 2; i < len(l.marks)-1; i++ {
-		if loss(i) < loss(least) {
-			least = i
-		}
-	}
-	l.marks = slices.Delete(l.marks, least, least+1)
-}
-
-// markAfter returns the index of the first mark whose log has an offset.
-func (l *logState) markAfter(offset int64) int {
-	return sort.Search(len(l.marks), func(i int) bool { return l.marks[i].end > offset })
-}
-
-// firstSeen returns the first time at which an offset is known to have been in the log.
-func (l *logState) firstSeen(offset int64) (time.Time, bool) {
-	if i := l.markAfter(offset); i < len(l.marks) {
-		return time.UnixMilli(l.marks[i].first), true
-	}
-	return time.Time{}, false
-}
-
-// appendTime estimates when an offset was written. For one that was there at the first mark it returns the time of that, or the zero time
-// if that is now.
-func (l *logState) appendTime(offset int64, now time.Time) time.Time {
-	i := l.markAfter(offset)
-	switch {
-	case i == len(l.marks) || i == 0 && l.marks[0].first >= now.UnixMilli():
-		return time.Time{}
-	case i == 0:
-		return time.UnixMilli(l.marks[0].first)
-	}
-	before, after := l.marks[i-1], l.marks[i]
-	part := float64(offset+1-before.end) / float64(after.end-before.end)
-	return time.UnixMilli(before.last + int64(part*float64(after.first-before.last)))
 }

@@ -15,39 +15,48 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
-	// offsetsTimeout bounds each of the three steps before records are read: metadata, log ends, and the other bounds.
-	offsetsTimeout = 2 * time.Second
-	// maxRecords bounds the records of all samples. Each takes 24 bytes, and 8 more for each way in which it is selected.
+	// maxRecords bounds the records of all samples. Each takes 32 bytes, and 8 more for each way in which it is selected.
 	maxRecords = 512 << 10
 	// sampleOverhead is the memory of a sample without records, in records.
 	sampleOverhead = 16
 )
 
-// Directory is the part of [kafka.Directory] that a [Meter] uses.
+// Directory is the part of kafka.Directory that a [Meter] uses.
 type Directory interface {
 	LookupName(name string) (id [16]byte, partitions int32, ok bool)
 	RefreshTopics(ctx context.Context, names []string, ids [][16]byte) error
 	Views() *view.Image
 	ViewState(v *view.View) error
-	ListOffsets(ctx context.Context, requests []kafka.OffsetRequest) []kafka.OffsetResponse
+	Patience(base time.Duration) time.Duration
 }
 
 // Source is the part of [cache.Source] that a [Meter] uses.
 type Source interface {
 	Fetch(ctx context.Context, q cache.FetchRequest) cache.FetchResponse
-	LeaderEpoch(log fetch.Log) int32
 	MayCompact(log fetch.Log) bool
+}
+
+// Config has the dependencies of a [Meter].
+type Config struct {
+	Directory Directory
+	Source    Source
+	Watch     *watch.Watch
+	// Known is that of the cursor loop: the next records that the daemon knows without a read, one for each cursor.
+	Known func([]fetch.Search) []fetch.NextRecord
+	// Readers is [readers.Tracker.Survey].
+	Readers func(context.Context, []readers.Question) []readers.Answer
 }
 
 // Meter measures lag. It is safe for concurrent use. A [Monitor] must run beside it, to free its memory.
 type Meter struct {
-	directory Directory
-	source    Source
+	Config
 
 	mu          sync.Mutex
 	logs        map[fetch.Log]*logState
@@ -58,14 +67,14 @@ type Meter struct {
 }
 
 // NewMeter returns a meter that knows no log yet.
-func NewMeter(directory Directory, source Source) *Meter {
+func NewMeter(cfg Config) *Meter {
 	return &Meter{
-		directory: directory, source: source,
-		logs: make(map[fetch.Log]*logState), deniedUntil: make(map[string]time.Time), sampleLimit: maxSampleRecords,
+		Config: cfg, logs: make(map[fetch.Log]*logState), deniedUntil: make(map[string]time.Time), sampleLimit: maxSampleRecords,
 	}
 }
 
-// Measure returns the lag of a group now. It returns within 8 s or when ctx ends, with estimates or errors for what it could not read.
+// Measure returns the lag of a group now. It waits longer for slow brokers, but not beyond the end of ctx. Logs that it could not
+// read have estimates or errors.
 func (m *Meter) Measure(ctx context.Context, g Group) GroupLag {
 	return m.measure(ctx, []Group{g}, &m.requests)[0]
 }
@@ -74,6 +83,7 @@ func (m *Meter) Measure(ctx context.Context, g Group) GroupLag {
 type measurement struct {
 	*Meter
 	budget *budget
+	began  time.Time
 	now    time.Time // when the log ends were known
 	byLog  map[fetch.Log]*logWork
 }
@@ -82,15 +92,18 @@ type measurement struct {
 type logWork struct {
 	fetch.Log
 	bounds
-	err    error     // why the bounds are unknown
-	groups [][]*part // the parts of each group
-	last   *GroupLag // whose parts are the last of groups
-	state  *logState
-	wanted []wanted
+	epoch      int32 // of the leader
+	generation uint64
+	clock      logClock
+	err        error     // why the bounds are unknown
+	groups     [][]*part // the parts of each group
+	last       *GroupLag // whose parts are the last of groups
+	state      *logState
+	wanted     []wanted
 }
 
 func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupLag {
-	s := measurement{Meter: m, budget: b, byLog: make(map[fetch.Log]*logWork)}
+	s := measurement{Meter: m, budget: b, began: time.Now(), byLog: make(map[fetch.Log]*logWork)}
 	metadataErrs := s.refreshMissing(ctx, groups)
 	all := make([]GroupLag, len(groups))
 	for i := range groups {
@@ -102,7 +115,20 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 			}
 		}
 	}
-	s.read(ctx, s.findBounds(ctx))
+	logs := slices.Collect(maps.Values(s.byLog))
+	// A round spares idle logs two requests. A caller who waits is spared a round trip.
+	s.findBounds(ctx, logs, !s.isRound())
+	s.place(ctx, all)
+	logs = slices.DeleteFunc(logs, (*logWork).done)
+	if s.isRound() {
+		s.findBounds(ctx, logs, true)
+		logs = slices.DeleteFunc(logs, (*logWork).done)
+	}
+	s.now = time.Now()
+	for _, w := range logs {
+		s.skipKnown(w)
+	}
+	s.read(ctx, logs)
 	for i := range all {
 		all[i].Time = s.now
 		all[i].sum()
@@ -114,15 +140,35 @@ func (g *GroupLag) sum() {
 	for i := range g.Topics {
 		t := &g.Topics[i]
 		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			for k := range p.parts {
-				p.Add(p.parts[k].amount)
-			}
-			t.Add(p.Amount)
+			t.Partitions[j].sum()
+			t.Add(t.Partitions[j].Amount)
 		}
 		g.Add(t.Amount)
 	}
 }
+
+func (p *PartitionLag) sum() {
+	w := p.log
+	p.Err = w.err
+	p.End, p.From = w.end, w.end
+	if len(p.parts) == 0 {
+		p.From = w.start
+	}
+	for i := range p.parts {
+		part := &p.parts[i]
+		p.Add(part.amount)
+		if part.Rule.Factor > 0 && part.from < w.end {
+			p.From = min(p.From, part.next)
+		} else {
+			p.From = min(p.From, max(part.from, w.start))
+		}
+	}
+	if p.Unread {
+		p.Amount = Amount{}
+	}
+}
+
+func (s *measurement) isRound() bool { return s.budget == &s.rounds }
 
 // refreshMissing requests the metadata of topics that are not cached, and returns the errors by topic. The directory refreshes the others
 // by itself.
@@ -130,20 +176,20 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 	missing := make(map[string]error)
 	for i := range groups {
 		for _, t := range groups[i].Topics {
-			if _, _, ok := s.directory.LookupName(t.Name); !ok {
+			if _, _, ok := s.Directory.LookupName(t.Name); !ok {
 				missing[t.Name] = nil
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Directory.Patience(requestTimeout))
 	defer cancel()
 	names := slices.Collect(maps.Keys(missing))
-	errs := slices.Repeat([]error{s.directory.RefreshTopics(ctx, names, nil)}, len(names))
+	errs := slices.Repeat([]error{s.Directory.RefreshTopics(ctx, names, nil)}, len(names))
 	if len(names) > 1 && errors.Is(errs[0], kerr.TopicAuthorizationFailed) {
 		// The error does not say which topic is denied, and those that merely do not exist must not make their groups' lag unknown.
 		var lookups sync.WaitGroup
 		for i := range names { // all at once, so that they share requests
-			lookups.Go(func() { errs[i] = s.directory.RefreshTopics(ctx, names[i:i+1], nil) })
+			lookups.Go(func() { errs[i] = s.Directory.RefreshTopics(ctx, names[i:i+1], nil) })
 		}
 		lookups.Wait()
 	}
@@ -156,12 +202,12 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 // addTopic divides a group's topic into parts, and adds them to their logs.
 func (s *measurement) addTopic(g *GroupLag, t *Topic, metadataErr error) TopicLag {
 	out := TopicLag{Name: t.Name}
-	id, partitions, ok := s.directory.LookupName(t.Name)
-	v := s.directory.Views().Named(t.Name)
+	id, partitions, ok := s.Directory.LookupName(t.Name)
+	v := s.Directory.Views().Named(t.Name)
 	switch {
 	case v != nil:
 		id, partitions = v.ID, v.Size()
-		if err := s.directory.ViewState(v); err != nil {
+		if err := s.Directory.ViewState(v); err != nil {
 			out.Err = fmt.Errorf("the view %s is stopped: %w", t.Name, err)
 			return out
 		}
@@ -174,25 +220,28 @@ func (s *measurement) addTopic(g *GroupLag, t *Topic, metadataErr error) TopicLa
 		out.Err = fmt.Errorf("the topic %s is unknown to Kafka", t.Name)
 		return out
 	}
+	out.ID = id
 	steps := t.stepsByPartition(id, partitions)
 	for _, partition := range slices.Sorted(maps.Keys(steps)) {
-		p, log := PartitionLag{Partition: partition}, fetch.Log{Topic: t.Name, TopicID: id, Partition: partition}
+		b := fetch.Bucket{Log: fetch.Log{Topic: t.Name, TopicID: id, Partition: partition}}
 		switch {
 		case v == nil && ok:
-			p.parts = partsOf(steps[partition], t.cuts[partition], selection{})
 		case v != nil && v.Has(partition):
-			b := v.Bucket(partition)
-			log, p.parts = b.Log, partsOf(steps[partition], t.cuts[partition], selection{rule: b.Rule, bucket: b.Index})
+			b = v.Bucket(partition)
 		default:
 			continue
 		}
-		s.addParts(g, log, p.parts)
+		p := PartitionLag{Partition: partition, Unread: steps[partition] == nil && !t.Whole}
+		if !p.Unread || v != nil {
+			p.parts = partsOf(steps[partition], t.cuts[partition], b.Selector())
+		}
+		p.log = s.addParts(g, b.Log, p.parts)
 		out.Partitions = append(out.Partitions, p)
 	}
 	return out
 }
 
-// stepsByPartition returns the progress in the partitions of the present topic of the name.
+// stepsByPartition returns the progress in the partitions of the present topic of the name; nil for those without a position.
 func (t *Topic) stepsByPartition(id [16]byte, partitions int32) map[int32][]Step {
 	steps := make(map[int32][]Step, len(t.Positions))
 	for _, p := range t.Positions {
@@ -200,16 +249,19 @@ func (t *Topic) stepsByPartition(id [16]byte, partitions int32) map[int32][]Step
 			steps[p.Partition] = p.Steps
 		}
 	}
-	for partition := int32(0); t.Whole && partition < partitions; partition++ {
-		if steps[partition] == nil {
-			steps[partition] = []Step{{0, -1}}
+	for partition := int32(0); (t.Whole || t.included) && partition < partitions; partition++ {
+		if _, ok := steps[partition]; !ok {
+			steps[partition] = nil
 		}
 	}
 	return steps
 }
 
 // partsOf divides the records of a real partition, or of one bucket of it, at the steps and the cuts.
-func partsOf(steps []Step, cuts []uint32, of selection) []part {
+func partsOf(steps []Step, cuts []uint32, of fetch.Selector) []part {
+	if steps == nil {
+		steps = []Step{{0, -1}}
+	}
 	if len(cuts) > 0 {
 		steps = slices.Clone(steps)
 	}
@@ -220,107 +272,28 @@ func partsOf(steps []Step, cuts []uint32, of selection) []part {
 	}
 	parts := make([]part, len(steps))
 	for i, step := range steps {
-		parts[i] = part{selection: selection{of.rule, of.bucket, step.Lo, math.MaxUint32}, from: max(0, step.Offset)}
+		of.Slots = keyrange.Range{Lo: step.Lo, Hi: math.MaxUint32}
+		parts[i] = part{filter: filter{Selector: of}, from: step.Offset}
 		if i > 0 {
-			parts[i-1].hi = step.Lo - 1
+			parts[i-1].Slots.Hi = step.Lo - 1
 		}
 	}
 	return parts
 }
 
-func (s *measurement) addParts(g *GroupLag, log fetch.Log, parts []part) {
+func (s *measurement) addParts(g *GroupLag, log fetch.Log, parts []part) *logWork {
 	w := s.byLog[log]
 	if w == nil {
-		w = &logWork{Log: log}
+		w = &logWork{Log: log, clock: logClock{s.Watch, log, s.began}}
 		s.byLog[log] = w
 	}
 	if w.last != g {
 		w.last, w.groups = g, append(w.groups, nil)
 	}
 	for i := range parts {
-		parts[i].unattended = g.Members == 0
 		w.groups[len(w.groups)-1] = append(w.groups[len(w.groups)-1], &parts[i])
 	}
-}
-
-// findBounds requests the bounds of all logs at once, and returns the logs in which some group is behind the end.
-func (s *measurement) findBounds(ctx context.Context) (behind []*logWork) {
-	logs := slices.Collect(maps.Values(s.byLog))
-	ends := s.listOffsets(ctx, logs, kafka.OffsetRequest{At: kafka.AtLatest})
-	s.now = time.Now()
-	for i, w := range logs {
-		w.end = ends[i].Offset
-		if s.observe(w); w.err == nil && w.checkOffsets() {
-			behind = append(behind, w)
-		}
-	}
-	others := s.listOffsets(ctx, behind, kafka.OffsetRequest{At: kafka.AtEarliest}, kafka.OffsetRequest{At: kafka.AtLatest, Committed: true})
-	for i, w := range behind {
-		w.start, w.stable = others[2*i].Offset, min(others[2*i+1].Offset, w.end)
-	}
-	return slices.DeleteFunc(behind, func(w *logWork) bool { return w.err != nil })
-}
-
-// checkOffsets reports whether some group is behind the end of the log.
-//
-// An offset beyond the end is left from a log that was truncated, restored or recreated. Members read on from their own positions. Without
-// any, the next one will get OFFSET_OUT_OF_RANGE, so the partition counts like one without an offset.
-func (w *logWork) checkOffsets() (behind bool) {
-	for _, parts := range w.groups {
-		for _, p := range parts {
-			if p.refused = p.unattended && p.from > w.end; p.refused {
-				p.from = 0
-			}
-			behind = behind || p.from < w.end
-		}
-	}
-	return behind
-}
-
-// listOffsets sends each kind of request for each log. A failure makes the lag in its log unknown.
-func (s *measurement) listOffsets(ctx context.Context, logs []*logWork, kinds ...kafka.OffsetRequest) []kafka.OffsetResponse {
-	requests := make([]kafka.OffsetRequest, 0, len(logs)*len(kinds))
-	for _, w := range logs {
-		for _, q := range kinds {
-			q.Topic, q.ID, q.Partition = w.Topic, w.TopicID, w.Partition
-			requests = append(requests, q)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
-	defer cancel()
-	responses := s.directory.ListOffsets(ctx, requests)
-	for i, r := range responses {
-		if w := logs[i/len(kinds)]; r.Err != nil && w.err == nil {
-			w.fail(r.Err)
-		}
-	}
-	return responses
-}
-
-func (w *logWork) fail(err error) {
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("its leader did not respond in time")
-	}
-	w.err = fmt.Errorf("cannot list the offsets of partition %d of %s: %w", w.Partition, w.Topic, err)
-	for _, parts := range w.groups {
-		for _, p := range parts {
-			p.amount.Err = w.err
-		}
-	}
-}
-
-// observe notes the end of a log. If that is unknown it keeps the log's marks, so that ages do not start again after an outage.
-func (s *measurement) observe(w *logWork) {
-	epoch := s.source.LeaderEpoch(w.Log)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if w.state = s.logs[w.Log]; w.state == nil {
-		w.state = new(logState)
-		s.logs[w.Log] = w.state
-	}
-	if w.state.used = s.now; w.err == nil {
-		w.state.observe(epoch, w.end, s.now)
-	}
+	return w
 }
 
 // sweep forgets all that was last used before a time, and shortens or drops samples until they fit into memory.
@@ -337,7 +310,7 @@ func (m *Meter) sweep(before time.Time) {
 			m.sampleLimit /= 2
 			continue
 		}
-		// Shorter samples would save little, and say nothing. Searches and marks stay, since the ages come from them.
+		// Shorter samples would save little, and say nothing. Searches stay, since the ages come from them.
 		drop := false
 		for _, l := range m.logs {
 			l.samples = slices.DeleteFunc(l.samples, func(*sample) bool { drop = !drop; return drop })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 )
 
 // forKinds runs a test for each kind of reader, with a model and a meter of its own.
@@ -20,7 +21,7 @@ func forKinds(t *testing.T, test func(t *testing.T, kind string, m *model, meter
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newModel()
-				test(t, kind, m, NewMeter(m, m))
+				test(t, kind, m, m.meter(t))
 			})
 		})
 	}
@@ -117,7 +118,7 @@ func TestALargeBacklogIsSampled(t *testing.T) {
 					one.offsets[one.share(modelRecord{key: oneKey(0)})] = 0
 					for _, r := range []reader{all, one} {
 						m.fetches = 0
-						got := NewMeter(m, m).Measure(t.Context(), r.group())
+						got := m.meter(t).Measure(t.Context(), r.group())
 						require.InEpsilon(t, m.truth(r), got.Records(), 0.1, "%v", r)
 						require.True(t, got.Estimated)
 						require.LessOrEqual(t, m.fetches, burstReads)
@@ -138,11 +139,11 @@ func TestAFewRecordsBehindManyOfOtherKeys(t *testing.T) {
 			m.valueBytes = 100
 			m.write(100_000, 500, oneKey)
 			r.offsets[r.share(modelRecord{key: oneKey(0)})] = m.end
-			atRest := NewMeter(m, m).Measure(t.Context(), r.group())
+			atRest := m.meter(t).Measure(t.Context(), r.group())
 			require.Zero(t, atRest.Records())
 			requireAge(t, atRest, 0)
 			m.write(100, 10, evenKeys)
-			got := NewMeter(m, m).Measure(t.Context(), r.group())
+			got := m.meter(t).Measure(t.Context(), r.group())
 			require.InEpsilon(t, 100, got.Records(), 0.1)
 		})
 	}
@@ -160,6 +161,39 @@ func TestMarkersAndAbortedRecordsAreNoLag(t *testing.T) {
 		m.transaction(5, true)
 		requireCounted(t, meter.Measure(t.Context(), atRest), 5, 0)
 	})
+}
+
+func TestAbortedRecordsCountForReadUncommitted(t *testing.T) {
+	forKinds(t, func(t *testing.T, kind string, m *model, meter *Meter) {
+		g := readerAt(kind, 0).group()
+		m.transaction(30, false)
+		time.Sleep(time.Minute)
+		m.transaction(5, true)
+		requireCounted(t, meter.Measure(t.Context(), g), 5, 0)
+		m.answer.Uncommitted = true
+		requireCounted(t, meter.Measure(t.Context(), g), 35, time.Minute)
+		require.Equal(t, 1, m.fetches, "both levels share a sample")
+	})
+}
+
+func TestAPartitionWithoutACommitCountsFromItsOwnersStart(t *testing.T) {
+	forKinds(t, func(t *testing.T, kind string, m *model, meter *Meter) {
+		m.write(100, 10, evenKeys)
+		m.answer.Positions = map[int32]readers.Position{0: {Began: 93, Last: 100}}
+		requireCounted(t, meter.Measure(t.Context(), readerAt(kind, -1).group()), 7, 0)
+	})
+}
+
+func TestOffsetsThatTheCursorLoopHasSearchedAreNotRead(t *testing.T) {
+	m, r := newModel(), reader{kind: "ranges"}
+	m.write(1000, 100, oneKey)
+	r.offsets[r.share(modelRecord{key: oneKey(0)})] = m.end
+	m.emptyUntil = m.end
+	requireCounted(t, m.meter(t).Measure(t.Context(), r.group()), 0, 0)
+	require.Zero(t, m.fetches)
+	m.epoch++
+	requireCounted(t, m.meter(t).Measure(t.Context(), r.group()), 0, 0)
+	require.NotZero(t, m.fetches, "the result is of a former leader")
 }
 
 // A transaction that hangs holds up read_committed consumers, which is lag.
@@ -248,13 +282,13 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		cause func(*model)
 		want  string
 	}{
-		"no leader":      {"ranges", func(m *model) { m.listErr = failure }, "cannot list the offsets of partition 0 of orders: connection refused"},
+		"no leader":      {"ranges", func(m *model) { m.listErr = failure }, "cannot list the offsets of partition 0 of orders: it has no leader that responds"},
 		"no metadata":    {"topic", func(m *model) { m.missing, m.metadataErr = true, failure }, "cannot look up the topic orders: connection refused"},
 		"no topic":       {"topic", func(m *model) { m.missing = true }, "the topic orders is unknown to Kafka"},
 		"a stopped view": {"view", func(m *model) { m.viewErr = failure }, "the view orders.x8 is stopped: connection refused"},
 	} {
 		m := newModel()
-		meter, g := NewMeter(m, m), readerAt(c.kind, 0).group()
+		meter, g := m.meter(t), readerAt(c.kind, 0).group()
 		requireCounted(t, meter.Measure(t.Context(), g), 0, 0)
 		c.cause(m)
 		got := meter.Measure(t.Context(), g)
@@ -269,7 +303,7 @@ func TestPartitionsWithoutAnOffset(t *testing.T) {
 		m := newModel()
 		m.write(100, 10, evenKeys)
 		m.partitions, m.start = 3, 20
-		meter := NewMeter(m, m)
+		meter := m.meter(t)
 		g := Group{Topics: []Topic{
 			{Name: "not created yet", Whole: true},
 			{Name: topicName, Positions: []Position{{topicID, 0, []Step{{0, 90}}}, {[16]byte{9}, 1, []Step{{0, 99}}}}},
@@ -290,7 +324,7 @@ func TestCutDividesThePartition(t *testing.T) {
 	g.Cut("another", 0, 5)
 	first := readerAt("ranges", m.end)
 	first.offsets[0] = 0
-	got := NewMeter(m, m).Measure(t.Context(), g)
+	got := m.meter(t).Measure(t.Context(), g)
 	require.EqualValues(t, 1000, got.Records())
 	slots := got.Topic(topicName).Partition(0).Slots(0, slotsPerRange-1)
 	require.Equal(t, m.truth(first), slots.Records())
@@ -305,7 +339,7 @@ func TestRequestsDoNotGrowWithGroups(t *testing.T) {
 		for i := range groups {
 			groups[i] = Group{Name: fmt.Sprint(i), Topics: []Topic{{Name: topicName, Positions: []Position{{topicID, int32(i % 200), []Step{{0, 10}}}}}}}
 		}
-		meter, uncounted := NewMeter(m, m), 0
+		meter, uncounted := m.meter(t), 0
 		for round := range 4 {
 			m.lists, m.fetches, uncounted = 0, 0, 0
 			for _, g := range meter.measure(t.Context(), groups, &meter.rounds) {
@@ -324,7 +358,7 @@ func TestLargeBatchesSpendTheBudget(t *testing.T) {
 		m := newModel()
 		m.partitions, m.valueBytes = 500, 1<<20
 		m.write(1, 1, evenKeys)
-		meter := NewMeter(m, m)
+		meter := m.meter(t)
 		for range 10 {
 			meter.Measure(t.Context(), Group{Topics: []Topic{{Name: topicName, Whole: true}}})
 			time.Sleep(time.Second)
@@ -334,7 +368,7 @@ func TestLargeBatchesSpendTheBudget(t *testing.T) {
 }
 
 func TestSweepBoundsMemory(t *testing.T) {
-	meter, now, records := NewMeter(nil, nil), time.Now(), make([]record, maxSampleRecords)
+	meter, now, records := NewMeter(Config{}), time.Now(), make([]record, maxSampleRecords)
 	for i := range records {
 		records[i].offset = int64(i)
 	}
@@ -349,17 +383,4 @@ func TestSweepBoundsMemory(t *testing.T) {
 	}
 	meter.sweep(now.Add(time.Second))
 	require.Empty(t, meter.logs)
-}
-
-func TestMarksDateOffsetsOfAnyAge(t *testing.T) {
-	var l logState
-	began, now := time.Unix(1e9, 0), time.Time{}
-	for i := range int64(2000) { // the rate changes all the time
-		now = began.Add(time.Duration(i) * 5 * time.Second)
-		l.observe(0, i*i, now)
-	}
-	require.Len(t, l.marks, maxMarks)
-	for _, i := range []int64{100, 1000, 1900, 1995} {
-		require.InEpsilon(t, (1999-i)*5, now.Sub(l.appendTime(i*i-1, now)).Seconds(), 0.1)
-	}
 }

@@ -8,14 +8,18 @@ import (
 	"math"
 	"sort"
 	"sync"
+	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -41,6 +45,12 @@ type model struct {
 	missing                       bool // the topic
 	metadataErr, listErr, viewErr error
 	fetchCode                     int16
+	delay                         time.Duration // of each response
+	measured                      bool          // the delay is known as a response time
+	dead                          bool          // the broker of partition 1 does not respond
+
+	answer     readers.Answer // for each group
+	emptyUntil int64          // the cursor loop knows that no cursor has a record below it
 
 	mu                    sync.Mutex
 	lists, fetches, bytes int
@@ -176,7 +186,6 @@ func (m *model) LookupName(name string) ([16]byte, int32, bool) {
 
 func (m *model) RefreshTopics(context.Context, []string, [][16]byte) error { return m.metadataErr }
 func (m *model) ViewState(*view.View) error                                { return m.viewErr }
-func (m *model) LeaderEpoch(fetch.Log) int32                               { return m.epoch }
 func (m *model) MayCompact(fetch.Log) bool                                 { return m.compacted }
 
 func (m *model) Views() *view.Image {
@@ -190,25 +199,84 @@ func (m *model) lastStable() int64 {
 	return m.end
 }
 
-func (m *model) ListOffsets(_ context.Context, requests []kafka.OffsetRequest) []kafka.OffsetResponse {
+func (m *model) meter(t testing.TB) *Meter {
+	w := watch.New(modelBrokers{model: m})
+	t.Cleanup(w.Close)
+	return NewMeter(Config{
+		Directory: m, Source: m, Watch: w,
+		Known: func(searches []fetch.Search) (all []fetch.NextRecord) {
+			for _, c := range searches[0].Cursors {
+				all = append(all, fetch.NextRecord{Offset: max(c.From, m.emptyUntil)})
+			}
+			return all
+		},
+		Readers: func(_ context.Context, questions []readers.Question) (answers []readers.Answer) {
+			for _, q := range questions {
+				a := readers.Answer{Uncommitted: m.answer.Uncommitted, Positions: map[int32]readers.Position{}}
+				for _, p := range q.Partitions {
+					a.Positions[p] = m.answer.Positions[0]
+				}
+				answers = append(answers, a)
+			}
+			return answers
+		},
+	})
+}
+
+func (m *model) Patience(base time.Duration) time.Duration {
+	return base + 4*modelBrokers{model: m}.ResponseTime(fetch.Log{})
+}
+
+// modelBrokers has the part of a watch.Kafka that bounds need.
+type modelBrokers struct {
+	watch.Kafka
+	*model
+}
+
+func (modelBrokers) Refresh(context.Context, []string) {}
+
+func (m modelBrokers) ResponseTime(fetch.Log) time.Duration {
+	if m.measured {
+		return m.delay
+	}
+	return 0
+}
+
+func (m modelBrokers) Leader(log fetch.Log) (broker, epoch int32) {
+	if m.dead && log.Partition == 1 {
+		return 1, m.epoch
+	}
+	return 0, m.epoch
+}
+
+func (m modelBrokers) ListBounds(ctx context.Context, broker int32, requests []watch.Request) []watch.Response {
+	if broker == 1 {
+		<-ctx.Done()
+	}
+	time.Sleep(m.delay)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.lists += min(1, len(requests))
-	out := make([]kafka.OffsetResponse, len(requests))
+	m.lists++
+	out := make([]watch.Response, len(requests))
 	for i, q := range requests {
-		switch out[i].Err = m.listErr; {
-		case q.At == kafka.AtEarliest:
-			out[i].Offset = m.start
-		case q.Committed:
-			out[i].Offset = m.lastStable()
-		default:
-			out[i].Offset = m.end
+		out[i] = watch.Response{Epoch: m.epoch, Start: -1, Stable: -1, High: m.end}
+		if q.Start {
+			out[i].Start = m.start
+		}
+		if q.Stable {
+			out[i].Stable = m.lastStable()
+		}
+		if m.listErr != nil {
+			out[i].Code = kerr.NotLeaderForPartition.Code
 		}
 	}
 	return out
 }
 
-func (m *model) Fetch(_ context.Context, q cache.FetchRequest) cache.FetchResponse {
+func (m *model) Fetch(ctx context.Context, q cache.FetchRequest) cache.FetchResponse {
+	if m.delay > 0 && !await.Sleep(ctx, m.delay) {
+		return cache.FetchResponse{Code: kerr.NotLeaderForPartition.Code}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fetches++

@@ -123,7 +123,7 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 		}
 	}
 	pause = m.Interval * time.Duration(1+partitions/partitionsPerInterval)
-	r.expires = now.Add(pause + maxDelay)
+	r.expires = now.Add(pause + m.Meter.Directory.Patience(maxDelay))
 	m.last.Store(r)
 	return pause
 }

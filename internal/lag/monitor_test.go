@@ -15,7 +15,7 @@ const interval = 5 * time.Second
 
 // startMonitor runs a monitor, and returns a function that lets rounds pass. The test may change the model between its calls.
 func startMonitor(t *testing.T, m *model, groups func(context.Context) ([]Group, error)) (*Monitor, func(rounds int)) {
-	monitor := &Monitor{Meter: NewMeter(m, m), Interval: interval}
+	monitor := &Monitor{Meter: m.meter(t), Interval: interval}
 	var turn sync.Mutex // orders the test's changes before the next round, for the race detector
 	monitor.Groups = func(ctx context.Context) ([]Group, error) {
 		turn.Lock()

@@ -14,7 +14,7 @@ import (
 
 const (
 	readBytes = 128 << 10 // of one read; the first batch comes whole
-	// readTimeout bounds all reads of a measurement. The next measurement goes on from their results.
+	// readTimeout is how long a measurement begins reads, and waits for those of fast brokers. The next measurement goes on from their results.
 	readTimeout = 2 * time.Second
 	// Reads are sent in waves, since each result decides where to read next.
 	waveReads       = 16
@@ -60,10 +60,10 @@ func (s *measurement) read(ctx context.Context, logs []*logWork) {
 	for _, w := range logs {
 		s.count(w)
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Directory.Patience(readTimeout))
 	defer cancel()
 	var batches split.Splitter
-	for ctx.Err() == nil {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < readTimeout; {
 		logs = slices.DeleteFunc(logs, func(w *logWork) bool { return len(w.wanted) == 0 })
 		wave := s.nextWave(logs)
 		if len(wave) == 0 {
@@ -73,7 +73,7 @@ func (s *measurement) read(ctx context.Context, logs []*logWork) {
 		for i := range wave { // all at once, so that the source can batch them
 			r := &wave[i]
 			fetches.Go(func() {
-				r.response = s.source.Fetch(ctx, cache.FetchRequest{Log: r.Log, Offset: r.offset, Committed: true, MaxBytes: readBytes})
+				r.response = s.Source.Fetch(ctx, cache.FetchRequest{Log: r.Log, Offset: r.offset, Committed: true, MaxBytes: readBytes})
 			})
 		}
 		fetches.Wait()
@@ -92,8 +92,8 @@ func (s *measurement) count(w *logWork) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Asking for the policy may cost a request, so a log without samples does not.
-	w.state.compacted = len(w.state.samples)+len(w.state.searches) > 0 && s.source.MayCompact(w.Log)
-	w.wanted = w.state.count(w.groups, w.bounds, s.now)
+	w.state.compacted = len(w.state.samples)+len(w.state.searches) > 0 && s.Source.MayCompact(w.Log)
+	w.wanted = w.state.count(w.groups, w.bounds, w.clock, s.now)
 }
 
 // nextWave takes the next reads out of the budget. Logs take turns, and the reads of one log are adjacent in the result.
@@ -130,7 +130,7 @@ func (s *measurement) nextWave(logs []*logWork) (wave []logRead) {
 func (w *logWork) turn(now time.Time) time.Time {
 	const headStart = 10 * time.Minute
 	if first := w.wanted[0]; first.priority == priorityOldest {
-		if written := w.state.appendTime(first.offset, now); now.Sub(written) > lateAge {
+		if written := w.clock.appendTime(first.offset); now.Sub(written) > lateAge {
 			return w.state.lastRead.Add(-headStart)
 		}
 	}
@@ -160,7 +160,7 @@ func (s *measurement) store(r *logRead, fresh *sample) {
 	switch {
 	case r.response.Code == kerr.TopicAuthorizationFailed.Code:
 		s.deniedUntil[r.Topic] = now.Add(longBackoff)
-	case r.response.Code != 0 || r.response.Epoch != l.epoch || size == 0:
+	case r.response.Code != 0 || r.response.Epoch != r.epoch || r.generation != l.generation || size == 0:
 		l.retryAt = now.Add(shortBackoff)
 	case fresh.next == fresh.first:
 		l.retryAt = now.Add(longBackoff)
@@ -169,7 +169,7 @@ func (s *measurement) store(r *logRead, fresh *sample) {
 		for _, parts := range r.groups { // before the sample is shortened
 			for _, p := range parts {
 				if from := max(p.from, r.start); from < r.end {
-					l.findOldest(searchKey{p.selection, from}, fresh, s.now)
+					l.findOldest(searchKey{p.filter, from}, fresh, s.now)
 				}
 			}
 		}

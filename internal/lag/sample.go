@@ -18,19 +18,18 @@ const (
 	maxBatchBytes     = 32 << 20 // uncompressed
 )
 
-// selection is a part of a log's records: those with the slots from lo to hi, in one bucket of a rule. The zero rule has one bucket.
-type selection struct {
-	rule   fetch.Rule
-	bucket int32
-	lo, hi uint32
+// filter is a selector with the isolation level of its reader.
+type filter struct {
+	fetch.Selector
+	uncommitted bool // aborted records count
 }
-
-var allRecords = selection{hi: math.MaxUint32}
 
 // share returns the part of the records that are selected if keys are even.
-func (s selection) share() float64 {
-	return (float64(s.hi-s.lo) + 1) / (math.MaxUint32 + 1) / float64(max(1, s.rule.Factor))
+func (f filter) share() float64 {
+	return (float64(f.Slots.Hi-f.Slots.Lo) + 1) / (math.MaxUint32 + 1) / float64(max(1, f.Rule.Factor))
 }
+
+func (f filter) allKeys() bool { return f.Selector == fetch.Slots(keyrange.Whole()) }
 
 // An entry is a record's bucket, slot and index in its sample, in this order of significance.
 const (
@@ -42,34 +41,43 @@ func entry(bucket int32, slot uint32, index int) uint64 {
 	return uint64(bucket)<<(32+indexBits) | uint64(slot)<<indexBits | uint64(index)
 }
 
-// record is a committed record, without its key and value.
+// record is a record without its key and value.
 type record struct {
 	offset    int64
 	timestamp int64 // Unix milliseconds; negative: none
 	slot      uint32
 	keyHash   int32 // see [fetch.KeyHash]
+	aborted   bool
 }
 
-// sample has all committed records of the offsets from first up to, but not including, next.
+// sample has all records of the offsets from first up to, but not including, next.
 type sample struct {
 	first, next int64
 	records     []record
 	read, used  time.Time
-	// sorted has, for each rule in use, an entry for each record.
-	sorted map[fetch.Rule][]uint64
+	hasAborted  bool               // false: no record is aborted
+	sorted      map[order][]uint64 // an entry for each record that counts
 }
 
-// decode returns the records of a response from an offset on. The sample is empty if the first batch cannot be decoded.
+// order is the part of a filter that decides on the entries of a sample.
+type order struct {
+	rule        fetch.Rule
+	withAborted bool
+}
+
+// decode returns the records of a read_committed response from an offset on, also the aborted ones, so that groups of both isolation
+// levels share a read. The sample is empty if the first batch cannot be decoded.
 func decode(batches *split.Splitter, resp *cache.FetchResponse, offset int64, now time.Time) *sample {
 	s := &sample{first: offset, next: offset, read: now, used: now}
-	batches.Begin(split.Input{Records: resp.Records, Aborted: resp.Aborted, LogStart: offset, MaxBatch: maxBatchBytes})
+	batches.Begin(split.Input{Records: resp.Records, Aborted: resp.Aborted, KeepAborted: true, LogStart: offset, MaxBatch: maxBatchBytes})
 	defer batches.Begin(split.Input{})
 	for len(s.records) < maxDecodedRecords {
 		chunk, err := batches.Next()
-		batches.EachRecord(func(key []byte, offset, timestamp int64) {
-			s.records = append(s.records, record{offset, timestamp, keyrange.Slot(key, offset), fetch.KeyHash(key)})
+		batches.EachRecord(func(r split.Record) {
+			s.records = append(s.records, record{r.Offset, r.Timestamp, keyrange.Slot(r.Key, r.Offset), fetch.KeyHash(r.Key), r.Aborted})
 		})
 		s.next = max(s.next, chunk.Next)
+		s.hasAborted = s.hasAborted || chunk.Aborted >= 0
 		if err != nil || chunk.First == chunk.Next {
 			break
 		}
@@ -77,41 +85,48 @@ func decode(batches *split.Splitter, resp *cache.FetchResponse, offset int64, no
 	return s
 }
 
+// allPass reports whether a filter is known to have all records.
+func (s *sample) allPass(f filter) bool { return f.allKeys() && (f.uncommitted || !s.hasAborted) }
+
 // search returns the index of the first record at or after an offset.
 func (s *sample) search(offset int64) int {
 	return sort.Search(len(s.records), func(i int) bool { return s.records[i].offset >= offset })
 }
 
-// selected returns the entries of sorted that a selection has.
-func (s *sample) selected(sel selection) []uint64 {
-	entries, ok := s.sorted[sel.rule]
+// selected returns the entries of sorted that a filter has.
+func (s *sample) selected(sel filter) []uint64 {
+	key := order{sel.Rule, sel.uncommitted && s.hasAborted}
+	entries, ok := s.sorted[key]
 	if !ok {
-		entries = make([]uint64, len(s.records))
+		entries = make([]uint64, 0, len(s.records))
 		for i, r := range s.records {
-			bucket := int32(0)
-			if sel.rule.Factor > 0 {
-				bucket = sel.rule.BucketOfHash(r.keyHash, r.offset)
+			if r.aborted && !key.withAborted {
+				continue
 			}
-			entries[i] = entry(bucket, r.slot, i)
+			bucket := int32(0)
+			if sel.Rule.Factor > 0 {
+				bucket = sel.Rule.BucketOfHash(r.keyHash, r.offset)
+			}
+			entries = append(entries, entry(bucket, r.slot, i))
 		}
 		slices.Sort(entries)
 		if s.sorted == nil {
-			s.sorted = make(map[fetch.Rule][]uint64)
+			s.sorted = make(map[order][]uint64)
 		}
-		s.sorted[sel.rule] = entries
+		s.sorted[key] = entries
 	}
-	from, _ := slices.BinarySearch(entries, entry(sel.bucket, sel.lo, 0))
-	to, _ := slices.BinarySearch(entries, entry(sel.bucket, sel.hi, indexMask))
+	from, _ := slices.BinarySearch(entries, entry(sel.Bucket, sel.Slots.Lo, 0))
+	to, _ := slices.BinarySearch(entries, entry(sel.Bucket, sel.Slots.Hi, indexMask))
 	return entries[from:to]
 }
 
 // count returns the number of selected records at the offsets from from up to, but not including, to.
-func (s *sample) count(sel selection, from, to int64) (n int) {
+func (s *sample) count(sel filter, from, to int64) (n int) {
 	lo, hi := 0, len(s.records)
 	if from > s.first || to < s.next {
 		lo, hi = s.search(from), s.search(to)
 	}
-	if sel == allRecords || hi <= lo {
+	if s.allPass(sel) || hi <= lo {
 		return max(0, hi-lo)
 	}
 	entries := s.selected(sel)
@@ -127,10 +142,10 @@ func (s *sample) count(sel selection, from, to int64) (n int) {
 }
 
 // oldest returns the first selected record at or after an offset, or nil.
-func (s *sample) oldest(sel selection, from int64) *record {
+func (s *sample) oldest(sel filter, from int64) *record {
 	lo := s.search(from)
 	first := lo
-	if sel != allRecords {
+	if !s.allPass(sel) {
 		first = len(s.records)
 		for _, e := range s.selected(sel) {
 			if i := int(e & indexMask); i >= lo {

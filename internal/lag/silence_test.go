@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 )
 
 // The tests of this file are about records that wait while an alert or an autoscaler would not see them.
@@ -57,8 +58,52 @@ func TestAnOffsetBeyondTheEnd(t *testing.T) {
 		require.EqualValues(t, 70, got.Records())
 		require.True(t, got.Estimated)
 
-		g.Members = 1 // it reads on from its own position
+		g.Members = 1
+		for fetchOffset, want := range map[int64]int64{-1: 70, 5000: 70, 90: 10, 100: 0} {
+			m.answer.Positions = map[int32]readers.Position{0: {Last: fetchOffset}}
+			got = meter.Measure(t.Context(), g)
+			require.Equal(t, want, got.Records(), "with a member at %d", fetchOffset)
+		}
+	})
+}
+
+func TestALogThatHasShrunkIsReadAgain(t *testing.T) {
+	forKinds(t, func(t *testing.T, kind string, m *model, meter *Meter) {
+		g := readerAt(kind, 0).group()
+		m.transaction(99, false)
 		requireCounted(t, meter.Measure(t.Context(), g), 0, 0)
+		m.batches, m.end = nil, 0
+		m.write(50, 10, evenKeys)
+		requireCounted(t, meter.Measure(t.Context(), g), 50, 0)
+	})
+}
+
+func TestASlowBrokerLeavesAutoscalersTheirLag(t *testing.T) {
+	for _, delay := range []time.Duration{1200 * time.Millisecond, 3 * time.Second} {
+		forKinds(t, func(t *testing.T, kind string, m *model, meter *Meter) {
+			m.write(100, 10, evenKeys)
+			m.delay = delay
+			g := readerAt(kind, 0).group()
+			got := meter.measure(t.Context(), []Group{g}, &meter.rounds)[0]
+			require.NoError(t, got.Err)
+			require.EqualValues(t, 100, got.Records())
+			m.measured = true
+			requireCounted(t, m.meter(t).Measure(t.Context(), g), 100, time.Since(m.batches[0].records[0].time)-delay)
+		})
+	}
+}
+
+func TestADeadBrokerLeavesOtherPartitionsTheirLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel()
+		m.partitions, m.dead = 2, true
+		m.write(100, 10, evenKeys)
+		meter, groups := m.meter(t), []Group{readerAt("topic", 0).group(), {Topics: []Topic{{Name: topicName, Whole: true}}}}
+		for _, age := range []time.Duration{roundTimeout, roundTimeout + silentTimeout} {
+			all := meter.measure(t.Context(), groups, &meter.rounds)
+			requireCounted(t, all[0], 100, age)
+			require.ErrorIs(t, all[1].Err, errNoLeader)
+		}
 	})
 }
 
@@ -72,7 +117,7 @@ func TestOneRecordAmongManyOfOtherKeysIsFound(t *testing.T) {
 			m.write(9000, 100, oneKey)
 			r.offsets[r.share(modelRecord{key: oneKey(0)})] = m.end
 			require.EqualValues(t, 1, m.truth(r))
-			meter := NewMeter(m, m)
+			meter := m.meter(t)
 			var got GroupLag
 			for range 6 {
 				time.Sleep(interval)
@@ -92,7 +137,7 @@ func TestKeyRangesWithoutACommitHaveLag(t *testing.T) {
 	for _, positions := range [][]Position{nil, {{[16]byte{9}, 0, []Step{{0, 1000}}}}} {
 		g := Group{Topics: []Topic{{Name: topicName, Whole: true, Positions: positions}}}
 		g.Cut(topicName, 0, slotsPerRange)
-		got := NewMeter(m, m).Measure(t.Context(), g)
+		got := m.meter(t).Measure(t.Context(), g)
 		slots := got.Topic(topicName).Partition(0).Slots(0, slotsPerRange-1)
 		require.Equal(t, m.truth(first), slots.Records())
 	}
@@ -111,7 +156,8 @@ func (denying) RefreshTopics(_ context.Context, names []string, _ [][16]byte) er
 func TestADeniedTopicLeavesOtherGroupsTheirLag(t *testing.T) {
 	m := newModel()
 	m.write(100, 10, evenKeys)
-	meter, other := NewMeter(denying{m}, m), readerAt("topic", 0).group()
+	meter, other := m.meter(t), readerAt("topic", 0).group()
+	meter.Directory = denying{m}
 	other.Topics = append(other.Topics, Topic{Name: "retries, not created yet", Whole: true})
 	all := meter.measure(t.Context(), []Group{{Topics: []Topic{{Name: "secret", Whole: true}}}, other}, &meter.rounds)
 	require.ErrorIs(t, all[0].Err, kerr.TopicAuthorizationFailed)
@@ -139,7 +185,7 @@ func TestTheAgeOutlastsALackOfMemory(t *testing.T) {
 		m := newModel()
 		m.write(100, 10, evenKeys)
 		time.Sleep(time.Hour)
-		meter, g := NewMeter(m, m), readerAt("topic", 0).group()
+		meter, g := m.meter(t), readerAt("topic", 0).group()
 		meter.Measure(t.Context(), g)
 		now, records := time.Now(), make([]record, sampleOverhead)
 		for p := range int32(2000) { // each with a large backlog

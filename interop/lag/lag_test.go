@@ -45,6 +45,11 @@ func startFleet(t *testing.T) *fleet {
 		}
 		f.groups = append(f.groups, g)
 	}
+	f.awaitAllBusy()
+	return f
+}
+
+func (f *fleet) awaitAllBusy() {
 	f.Await("each member has had records", func(c *assert.CollectT) {
 		f.add(200, cycle(200))
 		for _, g := range f.groups {
@@ -53,7 +58,6 @@ func startFleet(t *testing.T) *fleet {
 			})
 		}
 	})
-	return f
 }
 
 func (f *fleet) add(n int, key func() []byte) {

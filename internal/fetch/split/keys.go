@@ -36,9 +36,16 @@ func (s *Splitter) visitKeys(b batch, visit func(key []byte, offset, timestamp i
 	return nil
 }
 
-// EachRecord calls visit for each record of the chunk that [Splitter.Next] has decoded, with the timestamp that a consumer would see, in
-// Unix milliseconds. The key is nil for a null key, and valid only during the call.
-func (s *Splitter) EachRecord(visit func(key []byte, offset, timestamp int64)) {
+// Record is a record without its value and headers.
+type Record struct {
+	Key       []byte // nil: null
+	Offset    int64
+	Timestamp int64 // as a consumer would see it, in Unix milliseconds
+	Aborted   bool  // see [Input.KeepAborted]
+}
+
+// EachRecord calls visit for each record of the chunk that [Splitter.Next] has decoded. The key is valid only during the call.
+func (s *Splitter) EachRecord(visit func(Record)) {
 	for i := range s.entries {
 		e := &s.entries[i]
 		in, timestamp := &s.sources[e.source], e.timestamp
@@ -46,6 +53,6 @@ func (s *Splitter) EachRecord(visit func(key []byte, offset, timestamp int64)) {
 			timestamp = in.header.maxTime
 		}
 		r, _ := next(in.records[e.start:e.end]) // it was decoded before
-		visit(r.key, e.offset, timestamp)
+		visit(Record{r.key, e.offset, timestamp, in.aborted})
 	}
 }

@@ -24,6 +24,8 @@ type Input struct {
 	Records []byte
 	// Aborted is the response's list for read_committed, in any order. The records of these transactions are left out.
 	Aborted []Aborted
+	// KeepAborted decodes these records all the same. Only [Splitter.EachRecord] tells them from the others.
+	KeepAborted bool
 	// LogStart leaves out the records below it: Kafka sends the batch whole in which the log starts.
 	LogStart int64
 	Rule     fetch.Rule
@@ -80,12 +82,14 @@ type openBatch struct {
 	records []byte // uncompressed, and not yet decoded
 	left    int32  // their number
 	last    int64  // offset of the record before them
+	aborted bool
 }
 
 // source is the part of a batch that lies in the chunk.
 type source struct {
 	header  header
 	records []byte
+	aborted bool
 }
 
 // entry is a record of the chunk.
@@ -171,6 +175,8 @@ func (s *Splitter) openNext() (bool, error) {
 	open := openBatch{batch: b, header: b.header(), last: b.base()}
 	if skipped && !b.has(control) {
 		c.Aborted = b.last()
+		open.aborted = true
+		skipped = !s.in.KeepAborted
 	}
 	if !skipped && b.count() > 0 {
 		if open.records, err = s.decompress(b, empty); errors.Is(err, errNoSpace) {
@@ -223,7 +229,7 @@ func (s *Splitter) decode() error {
 		return errors.New("there is more behind its last record")
 	}
 	if size > 0 {
-		s.sources = append(s.sources, source{o.header, o.records[:at]})
+		s.sources = append(s.sources, source{o.header, o.records[:at], o.aborted})
 	}
 	c.Plain, c.Epoch = c.Plain+size, o.header.epoch
 	if c.Partial {

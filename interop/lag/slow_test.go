@@ -1,0 +1,24 @@
+package lag
+
+import (
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+func TestLagBesideASlowBroker(t *testing.T) {
+	proxy := testbed.StartProxy(t)
+	kafka := testbed.StartKafka(t, realkafka.Options{Listeners: []realkafka.Listener{proxy.Listener}})
+	r := startRig(t, testbed.Options{Kafka: kafka, Via: proxy.Listener.Advertised})
+	commit(t, r.DaemonAdmin(), "g", r.Topic, 0)
+	for _, delay := range []time.Duration{1200 * time.Millisecond, 3 * time.Second} {
+		proxy.SetDelay(delay)
+		r.write(r.Direct, 100, cycle(100))
+		r.awaitPolled(r.End, "g")
+		r.awaitLag("g", r.End, false)
+	}
+	proxy.SetDelay(0)
+}
