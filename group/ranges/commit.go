@@ -131,10 +131,24 @@ func (g *Group) commitKey(t *image.OffsetTopic, partition int32) partKey {
 	return partKey{t.Name, g.Durable.PresentID(t.Name, t.ID), partition}
 }
 
+// resolveReset replaces the negative offset of one partition or lane of a commit; see [Group.resetOffset].
+func (g *Group) resolveReset(c *event.Commit, t *image.OffsetTopic, p *image.OffsetPartition, at int) {
+	entry := &keyrange.CommitRange{Range: keyrange.Whole()}
+	if at < len(c.Ranges) && c.Ranges[at].Lane {
+		entry = &c.Ranges[at].Entries[0]
+	}
+	p.Offset = g.resetOffset(g.commitKey(t, p.Partition), entry.Range, p.Offset)
+	entry.Position.Offset = p.Offset
+}
+
 // rangePartition fills in p, one partition of a commit, or returns the error code that rejects it; why explains an invalid frame.
 func (g *Group) rangePartition(mb *member, c *event.Commit, t *image.OffsetTopic, from *image.OffsetPartition, at int, p *image.RangePartition) (code image.Code, why string) {
 	if at < len(c.Ends) {
 		p.End = c.Ends[at]
+	}
+	if from.Offset < 0 && g.lanes != nil && mb.plain {
+		g.resolveReset(c, t, from, at)
+		p.End = image.EndUnknown
 	}
 	if p.End == image.EndUnknown && g.lanes != nil && mb.plain {
 		p.End = max(from.Offset, 0) // as in a classic group, a slow broker does not fail a commit: its records would come again

@@ -113,6 +113,22 @@ func (g *Group) passesDeleted(l *logState, r keyrange.Range, offset int64) bool 
 	return known && r != keyrange.Whole() && d.offset == offset && g.Now >= d.passesAt
 }
 
+// resetOffset returns the offset that a consumer's negative commit stands for. Kafka stores it, and the client then applies its reset
+// policy. A frontier has no such value, and -1 does not tell the policy, so it moves an offset no further than into the log.
+func (g *Group) resetOffset(key partKey, r keyrange.Range, committed int64) int64 {
+	pi := g.partitionOf(key)
+	if pi == nil || committed != event.AskEarliest && g.Image.Uncommitted(pi) {
+		return committed
+	}
+	g.wantLookup(key) // the client knows newer bounds, and resets again until the leader has them
+	l := g.logOf(key)
+	if committed == event.AskEarliest {
+		return max(l.start, 0)
+	}
+	low, _ := pi.Frontier.Low(r)
+	return max(l.start, low.Offset)
+}
+
 func (g *Group) raise(key partKey, r keyrange.Range, to int64) {
 	ch := changeOf(image.ChangeRaise, key, r, 0, 0)
 	ch.Position = keyrange.Position{Offset: to, LeaderEpoch: keyrange.NoLeaderEpoch}

@@ -67,3 +67,26 @@ func TestALaneThatMayHaveBeenQuietGoesOnAtTheLogStart(t *testing.T) {
 	low, _ := w.part(0).Frontier.Low(keyrange.Whole())
 	require.Less(t, low.Offset, logStart+10)
 }
+
+// kafkajs answers OFFSET_OUT_OF_RANGE by a commit of -2 or -1, and stops for good if that is refused.
+func TestAResetByANegativeCommitGoesOnAtTheLogStart(t *testing.T) {
+	w, logStart := overtaken(t, 2, false)
+	for i, c := range w.consumers {
+		for number := range c.positions {
+			c.commitOffsets(map[int32]int64{number: int64(-1 - i)})
+			l, _ := w.table().Lane(number)
+			require.GreaterOrEqual(t, w.committed(number), logStart)
+			require.LessOrEqual(t, w.committed(number), w.next(l.Range, logStart))
+		}
+	}
+
+	w = splitWorld(t, 2)
+	w.keep(1)
+	w.run(30 * time.Second)
+	w.requireWhole()
+	c, before := w.consumers[0], w.committed(0)
+	c.commitOffsets(map[int32]int64{0: -1})
+	require.Equal(t, before, w.committed(0), "no record is skipped")
+	c.commitOffsets(map[int32]int64{0: -2})
+	require.Zero(t, w.committed(0))
+}
