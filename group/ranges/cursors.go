@@ -28,6 +28,7 @@ func (g *Group) ListBacklogs() {
 			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition},
 			AskedAt:        g.Now, CheckRead: w != nil,
 		}
+		l.offered = true
 		g.addEvidence(&b, pi, l)
 		if w != nil && (b.Split || !g.Image.Uncommitted(pi)) {
 			b.Ranges = g.cursorsOf(pi)

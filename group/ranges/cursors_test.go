@@ -94,3 +94,21 @@ func TestAnEmptyPartitionStaysWholeBesideAnOlderDaemon(t *testing.T) {
 	w.run(10 * time.Second)
 	require.Equal(t, 2, w.working())
 }
+
+func TestAWorkerWaitsForTheFirstVerdictOfASlowBroker(t *testing.T) {
+	w := newRangeWorld(t, rangeConfig(), 1)
+	a, b := w.worker("a"), w.worker("b")
+	a.rejoin()
+	a.mustCommit(0, a.entries(0, 500, false, all))
+	a.leave()
+	w.lookupTime = 5 * time.Second
+	b.join()
+	s := b.syncEvent()
+	w.do(s)
+	w.pass(4 * time.Second)
+	b.take(s.Req)
+	require.Zero(t, b.slots(0))
+	w.pass(8 * time.Second)
+	w.settle(b)
+	require.Equal(t, allSlots, b.slots(0))
+}

@@ -18,6 +18,7 @@ type logState struct {
 	requestedAt     time.Duration
 	requestInFlight bool // a ListOffsets request for start is in flight
 
+	offered          bool          // a round has taken a lookup
 	wanted           bool          // the group waits for a lookup, and has asked for a round
 	askedAt, foundAt time.Duration // of the last lookup that succeeded
 	failedAt         time.Duration

@@ -252,6 +252,9 @@ func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyran
 	if _, reads := st.mb.forfeited[key.topic]; reads {
 		return
 	}
+	if l := c.g.logs[key]; !st.mb.plain && l != nil && l.wanted && l.offered && !l.judged && c.g.Now < l.validFrom+lookupTimeout {
+		return // the first verdict is late: the broker is slow, or an election is under way
+	}
 	if listsAny(st.mb.listed[heldKey{key.topic, key.partition}], key, r) {
 		return // it would take the grant for a renewed lease, and go on beyond a lowered frontier
 	}
