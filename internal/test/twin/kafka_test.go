@@ -56,6 +56,7 @@ func TestKafka(t *testing.T) {
 		pauses: []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 1100 * time.Millisecond},
 		idle:   11 * time.Second, replication: 10 * time.Second, recovery: 30 * time.Second,
 	}}
+	r.tally.rates[allowLaneGoesOn] *= 4 // twice the model's lanes, and no reader has a group whose lanes the log start could pass
 	defer func() { t.Logf("seed %d: %v", *seedFlag, r.tally) }()
 	r.play(generate(*seedFlag, *disruptionsFlag, 80))
 	r.tally.checkAllowances(t)

@@ -63,7 +63,7 @@ var allowedRates = map[allowance]int{
 // partitions, and that matters in a short run.
 func (t *tally) limit(a allowance) int {
 	const burstOperations, burstUses = 3000, 40
-	return allowedRates[a]*(t.total()+burstOperations)/1000 + burstUses
+	return t.rates[a]*(t.total()+burstOperations)/1000 + burstUses
 }
 
 // checkAllowances fails the test for each allowance that was used too often.
@@ -107,9 +107,12 @@ type tally struct {
 	operations map[kind]int
 	seen       map[event]int
 	allowed    map[allowance]int
+	rates      map[allowance]int // see allowedRates
 }
 
-func newTally() *tally { return &tally{map[kind]int{}, map[event]int{}, map[allowance]int{}} }
+func newTally() *tally {
+	return &tally{map[kind]int{}, map[event]int{}, map[allowance]int{}, maps.Clone(allowedRates)}
+}
 
 func (t *tally) allow(allowed ...allowance) {
 	for _, a := range allowed {
