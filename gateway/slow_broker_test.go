@@ -25,7 +25,7 @@ func (f *fetcher) follow(from, until time.Time, wait time.Duration, isolation in
 		f.epoch = -1
 		req := f.request(partitions...)
 		req.MaxWaitMillis, req.IsolationLevel = int32(wait.Milliseconds()), isolation
-		assert.NoError(f.t, f.nc.SetDeadline(time.Now().Add(30*time.Second)))
+		require.NoError(f.t, f.nc.SetDeadline(time.Now().Add(30*time.Second)))
 		for _, topic := range f.do(req).Topics {
 			for _, p := range topic.Partitions {
 				a := &partitions[0]
