@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/worker"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -79,7 +80,7 @@ func (c *cell) size() int {
 	return 2
 }
 
-// join starts the members, unless they run.
+// join starts the members, unless they run. The first is alone for a moment, and may be given the whole partition.
 func (c *cell) join() {
 	if c.stop != nil {
 		return
@@ -90,11 +91,12 @@ func (c *cell) join() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	for range c.size() {
+	for i := range c.size() {
 		c.started++
 		member := fmt.Sprint(c.group, "-", c.started)
 		log := slog.New(slog.NewTextHandler(&c.log, nil)).With("member", c.started)
 		running.Go(func() {
+			lab.Pause(ctx, time.Duration(i)*2*heartbeat)
 			err := run(ctx, member, log)
 			for errors.Is(err, kerr.UnknownTopicID) { // franz-go refuses a recreated topic until the application restarts
 				err = run(ctx, member, log)
