@@ -1,16 +1,15 @@
 package gateway
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -86,49 +85,12 @@ func transactionRefusal(t *lane.Table, clientID string, number int32) *refusal {
 		"the topic's lanes because it has the client.id %q of a consumer; %s", number, t.Topic, clientID[:min(len(clientID), 255)], collisionCure)
 }
 
-// The layout of a record batch. The older message formats have their length and their magic byte at the same offsets.
-const (
-	batchLengthAt     = 8
-	batchMagicAt      = 16
-	batchCRCAt        = 17
-	batchAttributesAt = 21 // the CRC covers the bytes from here on
-	batchProducerAt   = 43
-	batchHeaderLen    = 61
-
-	batchMagic         = 2
-	batchTransactional = 1 << 4 // among the attributes
-)
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // renumberProducer gives the batches of a lane number a producer id of their own, in place. Each number has its own sequence numbers, so
 // under one id a broker would take a batch for a retry of another number's, acknowledge it and drop it. The id depends only on the
 // producer's id and the number, so that a retry is recognised through any daemon. It returns false for a transactional batch, whose
 // producer id must be the one that the transaction coordinator knows.
 func renumberProducer(records []byte, number int32) bool {
-	for len(records) > batchMagicAt {
-		size := batchLengthAt + 4 + int64(binary.BigEndian.Uint32(records[batchLengthAt:]))
-		if size <= batchMagicAt || size > int64(len(records)) {
-			break // brokers store nothing from here on
-		}
-		batch := records[:size]
-		records = records[size:]
-		if batch[batchMagicAt] != batchMagic || len(batch) < batchHeaderLen {
-			continue
-		}
-		if binary.BigEndian.Uint16(batch[batchAttributesAt:])&batchTransactional != 0 {
-			return false
-		}
-		id := int64(binary.BigEndian.Uint64(batch[batchProducerAt:]))
-		if id < 0 {
-			continue
-		}
-		// A wrong CRC stays wrong, so that the broker still rejects a damaged batch.
-		damage := binary.BigEndian.Uint32(batch[batchCRCAt:]) ^ crc32.Checksum(batch[batchAttributesAt:], castagnoli)
-		binary.BigEndian.PutUint64(batch[batchProducerAt:], uint64(laneProducerID(id, number)))
-		binary.BigEndian.PutUint32(batch[batchCRCAt:], damage^crc32.Checksum(batch[batchAttributesAt:], castagnoli))
-	}
-	return true
+	return split.ReplaceProducers(records, func(id int64) int64 { return laneProducerID(id, number) })
 }
 
 // laneProducerID is stored in Kafka's logs and must never change. Kafka counts producer ids up from 0, so none reaches bit 44.

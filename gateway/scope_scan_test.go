@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -99,7 +100,7 @@ func FuzzAnyMetadataTopic(f *testing.F) {
 
 // FuzzRenumberProducer: no byte changes but those of producer ids and CRCs, and a CRC is right afterwards only if it was before.
 func FuzzRenumberProducer(f *testing.F) {
-	batch := (&kmsg.RecordBatch{Length: batchHeaderLen - 12 + 3, Magic: 2, ProducerID: 5, Records: []byte("abc")}).AppendTo(nil)
+	batch := (&kmsg.RecordBatch{Length: split.HeaderBytes - 12 + 3, Magic: 2, ProducerID: 5, Records: []byte("abc")}).AppendTo(nil)
 	f.Add(batch, uint16(100))
 	f.Add(slices.Concat(batch, batch, batch[:20]), uint16(1))
 	f.Fuzz(func(t *testing.T, records []byte, number uint16) {
@@ -108,9 +109,9 @@ func FuzzRenumberProducer(f *testing.F) {
 			return
 		}
 		var before, after kmsg.RecordBatch
-		if before.ReadFrom(records) == nil && after.ReadFrom(changed) == nil && before.Magic == 2 && before.ProducerID >= 0 && before.Length >= batchHeaderLen-12 {
+		if before.ReadFrom(records) == nil && after.ReadFrom(changed) == nil && before.Magic == 2 && before.ProducerID >= 0 && before.Length >= split.HeaderBytes-12 {
 			damage := func(b *kmsg.RecordBatch, raw []byte) uint32 {
-				return uint32(b.CRC) ^ crc32.Checksum(raw[batchAttributesAt:12+b.Length], castagnoli)
+				return uint32(b.CRC) ^ crc32.Checksum(raw[21:12+b.Length], crc32.MakeTable(crc32.Castagnoli))
 			}
 			require.Equal(t, damage(&before, records), damage(&after, changed))
 			before.ProducerID, before.CRC = laneProducerID(before.ProducerID, int32(number)), after.CRC

@@ -86,7 +86,7 @@ func (p *process) findPartition(ctx context.Context, k *httpapi.Key, key []byte,
 		k.NotFound = "the group does not read the topic"
 		return
 	}
-	places, err := p.keys.Find(ctx, time.Now(), p.source, k.Topic, key, committed)
+	places, err := p.keys.Find(ctx, time.Now(), p.source, p.watch, k.Topic, key, committed)
 	if err != nil {
 		k.NotFound = err.Error()
 		return

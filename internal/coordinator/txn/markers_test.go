@@ -12,18 +12,25 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
+const (
+	batchSummedAt = 21 // the checksum covers the rest
+	controlBit    = 1 << 5
+)
+
 func batchOf(offset int64, attributes int16, count int32, records []byte) []byte {
 	const header = 49
 	b := kmsg.RecordBatch{
-		FirstOffset: offset, Length: int32(header + len(records)), Magic: batchMagic, Attributes: attributes, LastOffsetDelta: max(count, 1) - 1,
+		FirstOffset: offset, Length: int32(header + len(records)), Magic: 2, Attributes: attributes, LastOffsetDelta: max(count, 1) - 1,
 		ProducerID: 7, ProducerEpoch: 3, NumRecords: count, Records: records,
 	}
 	raw := b.AppendTo(nil)
-	binary.BigEndian.PutUint32(raw[batchSummedAt-4:], crc32.Checksum(raw[batchSummedAt:], castagnoli))
+	binary.BigEndian.PutUint32(raw[batchSummedAt-4:], crc32.Checksum(raw[batchSummedAt:], crc32.MakeTable(crc32.Castagnoli)))
 	return raw
 }
 
-func controlRecord(kind byte) []byte { return (&kmsg.Record{Key: []byte{0, 0, 0, kind}}).AppendTo(nil) }
+func controlRecord(kind byte) []byte {
+	return (&kmsg.Record{Length: 10, Key: []byte{0, 0, 0, kind}}).AppendTo(nil)
+}
 
 func TestParseMarkers(t *testing.T) {
 	marker := func(offset int64, kind byte) []byte { return batchOf(offset, controlBit, 1, controlRecord(kind)) }

@@ -1,19 +1,14 @@
 package cache
 
 import (
-	"encoding/binary"
-	"hash/crc32"
-
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 const (
-	// headerBytes is the size of a record batch without records.
-	headerBytes    = 61
+	headerBytes    = split.HeaderBytes
 	maxMarkerBytes = headerBytes + 17 // with commitRecord
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Marker is a kind of batch without data, and no transaction marker. A client that reads one goes on behind it, although it got no record from there: so it comes to the end
 // of a log whose last records are another partition's.
@@ -43,35 +38,16 @@ var progressRecord = []byte{20, 0, 0, 0, 8, 0, 0, krframe.ControlTypeProgress >>
 
 // Append appends the marker of an offset, whose batch in the log was written under leaderEpoch.
 func (m Marker) Append(dst []byte, offset int64, leaderEpoch int32) []byte {
-	if m == NoMarker {
-		return dst
+	switch m {
+	case EmptyBatch:
+		return split.AppendBatch(dst, offset, leaderEpoch, 0, nil)
+	case EmptyControlBatch:
+		return split.AppendBatch(dst, offset, leaderEpoch, split.Control, nil)
+	case CommitBatch:
+		return split.AppendBatch(dst, offset, leaderEpoch, split.Transactional|split.Control, commitRecord)
+	case progressBatch:
+		return split.AppendBatch(dst, offset, leaderEpoch, split.Control, progressRecord)
+	case NoMarker:
 	}
-	const transactional, control = 0x10, 0x20
-	start := len(dst)
-	dst = append(dst, make([]byte, headerBytes)...)
-	if m == CommitBatch {
-		dst = append(dst, commitRecord...)
-	}
-	if m == progressBatch {
-		dst = append(dst, progressRecord...)
-	}
-	b := dst[start:]
-	binary.BigEndian.PutUint64(b, uint64(offset))
-	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12)) // the length that follows
-	binary.BigEndian.PutUint32(b[12:], uint32(leaderEpoch))
-	b[16] = 2 // magic; the last offset's delta is 0
-	if m == EmptyControlBatch {
-		b[22] = control // of the attributes
-	}
-	if m == CommitBatch {
-		b[22], b[60] = transactional|control, 1 // and the number of records
-	}
-	if m == progressBatch {
-		b[22], b[60] = control, 1
-	}
-	for i := 27; i < 57; i++ {
-		b[i] = 0xff // both timestamps, producer id, epoch and first sequence are -1
-	}
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], castagnoli))
 	return dst
 }

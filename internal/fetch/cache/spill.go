@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 const (
 	// SpillFile is the one file that a [Spill] has in its directory.
 	SpillFile = "records.spill"

@@ -32,8 +32,8 @@ func (a *aborted) skips(b batch) (bool, error) {
 		a.open[a.list[a.next].ProducerID] = struct{}{}
 	}
 	if b.has(control) {
-		aborts, err := isAbort(b)
-		if aborts {
+		kind, err := controlType(b)
+		if kind == controlAbort {
 			delete(a.open, b.producer())
 		}
 		return true, err
@@ -45,17 +45,17 @@ func (a *aborted) skips(b batch) (bool, error) {
 	return skip, nil
 }
 
-// isAbort reports whether a control batch ends an aborted transaction. One that lost its record to compaction does not.
-func isAbort(b batch) (bool, error) {
+// controlType returns the type of a control batch's record; -1 if compaction has removed it.
+func controlType(b batch) (int, error) {
 	if b.count() == 0 {
-		return false, nil
+		return -1, nil
 	}
 	r, err := next(b[headerSize:])
 	if err != nil {
-		return false, err
+		return -1, err
 	}
 	if len(r.key) < 4 { // version and type
-		return false, errRecord
+		return -1, errRecord
 	}
-	return binary.BigEndian.Uint16(r.key[2:]) == 0, nil
+	return int(binary.BigEndian.Uint16(r.key[2:])), nil
 }

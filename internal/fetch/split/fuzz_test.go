@@ -35,9 +35,7 @@ func FuzzSplit(f *testing.F) {
 			checksummed(rest[:length])
 			rest = rest[length:]
 		}
-		for rest := set; len(rest) > 0; {
-			rest, _, _ = s.EachKey(rest, func([]byte, int64, int64) {})
-		}
+		_, _ = EachTxnMarker(set, ExtentOf(set).First, func(TxnMarker) {})
 		in := Input{Records: set, Aborted: []Aborted{{ProducerID: 1, FirstOffset: 12}}, MaxBatch: ScratchBytes}
 		s.Begin(in)
 		_, _ = s.Next()

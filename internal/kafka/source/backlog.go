@@ -10,6 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 // backlogConnections lets a broker prepare one response while the daemon receives another.
@@ -86,7 +87,7 @@ func (b *backlog) next() (req *kmsg.FetchRequest, reads []*backlogRead) {
 		if req == nil {
 			req = newFetchRequest(r.committed)
 			req.MinBytes, req.MaxWaitMillis = 0, int32(remoteWait.Milliseconds())
-		} else if limit < batchHeader || limit > room {
+		} else if limit < split.HeaderBytes || limit > room {
 			return false
 		}
 		addPartition(req, r.Log, r.offset, r.epoch, limit)
@@ -135,8 +136,8 @@ func (b *backlog) complete(reads []*backlogRead, resp *kmsg.FetchResponse) {
 
 // deliver completes a read, unless it lacks a batch that the first place of a request would have got.
 func (b *backlog) deliver(r *backlogRead, resp cache.FetchResponse, first bool) bool {
-	if found := scanBatches(resp.Records); found.lastSize > 0 {
-		resp.Next = found.next
+	if found := split.ExtentOf(resp.Records); found.LastSize > 0 {
+		resp.Next = found.Next
 		b.broker.source.sizes.note(r.Log, r.offset, found)
 	} else if !first && resp.Code == 0 && (len(resp.Records) > 0 || r.offset < logEnd(&resp, r.committed)) {
 		return false

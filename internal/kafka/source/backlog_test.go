@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
@@ -25,8 +26,8 @@ func newCuttingLog(batches int, size func() int) *cuttingLog {
 	for offset := range batches {
 		b := make([]byte, size())
 		binary.BigEndian.PutUint64(b, uint64(offset))
-		binary.BigEndian.PutUint32(b[8:], uint32(len(b)-batchPrefix))
-		b[magicAt] = 2
+		binary.BigEndian.PutUint32(b[8:], uint32(len(b)-split.PrefixBytes))
+		b[16] = 2 // magic
 		l.data = append(l.data, b...)
 		l.starts = append(l.starts, len(l.data))
 	}
@@ -60,7 +61,7 @@ func TestBacklogsShareRequestsAndAreReadOnce(t *testing.T) {
 		perRequest          int // batches, at least
 	}{
 		{"single batches", 1000, 10, func() int { return 1000 + random.IntN(50) }, 1, 100},
-		{"single batches of any size", 100, 40, func() int { return batchHeader << random.IntN(8) }, 1, 10},
+		{"single batches of any size", 100, 40, func() int { return split.HeaderBytes << random.IntN(8) }, 1, 10},
 		{"batches beyond the limit", 100, 10, func() int { return 4000 }, 1000, 1},
 		{"several batches", 1000, 20, func() int { return 500 }, 2600, 100},
 		{"large batches", 6, 2, func() int { return 3 << 20 }, 4 << 20, 1},
@@ -80,11 +81,11 @@ func TestBacklogsShareRequestsAndAreReadOnce(t *testing.T) {
 						q := r.request(p, 0, 0)
 						for q.MaxBytes = tc.maxBytes; q.Offset < int64(tc.batches); {
 							resp := r.source.Fetch(t.Context(), q)
-							found := scanBatches(resp.Records)
-							if !assert.Greater(t, found.next, q.Offset, "a whole batch") {
+							found := split.ExtentOf(resp.Records)
+							if !assert.Greater(t, found.Next, q.Offset, "a whole batch") {
 								return
 							}
-							q.Offset = found.next
+							q.Offset = found.Next
 						}
 					})
 				}
@@ -101,12 +102,12 @@ func TestBacklogsShareRequestsAndAreReadOnce(t *testing.T) {
 func FuzzScanBatches(f *testing.F) {
 	f.Add(newCuttingLog(3, func() int { return 70 }).data[:200])
 	f.Fuzz(func(t *testing.T, records []byte) {
-		found := scanBatches(records)
-		require.LessOrEqual(t, found.lastSize, int64(len(records)))
+		found := split.ExtentOf(records)
+		require.LessOrEqual(t, found.LastSize, int64(len(records)))
 		var sizes batchSizes
 		var at position
 		sizes.note(at.Log, 0, found)
-		limit := sizes.limit(at.Log, found.next, 1)
+		limit := sizes.limit(at.Log, found.Next, 1)
 		require.True(t, limit >= 1 && limit <= maxResponseBytes)
 	})
 }

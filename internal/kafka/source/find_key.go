@@ -18,7 +18,9 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -63,10 +65,10 @@ type keyResult struct {
 }
 
 // Find returns one record with the key for each partition of a known topic or view in which it found the key, the newest first. If it
-// found none, the error says why. It reads backwards from the log end offsets, for at most 3 s and 64 MiB, and at the offsets in
-// committed (by partition), where a stuck key would be.
-func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
-	bounded, cancel := context.WithTimeout(ctx, searchTime)
+// found none, the error says why. It reads backwards from the log end offsets, for at most 64 MiB and 3 s (longer at slow brokers),
+// and at the offsets in committed (by partition), where a stuck key would be.
+func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs *watch.Watch, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
+	bounded, cancel := context.WithTimeout(ctx, from.dir.Patience(searchTime))
 	defer cancel()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,7 +83,7 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, topic
 	if s.view = d.Views().Named(topic); s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
 	}
-	s.run(bounded, d, committed)
+	s.run(bounded, logs, committed)
 	r := keyResult{at: now}
 	r.places = slices.SortedFunc(maps.Values(s.found), func(a, b KeyPlace) int {
 		return cmp.Or(cmp.Compare(b.timestamp, a.timestamp), cmp.Compare(a.Partition, b.Partition))
@@ -110,25 +112,27 @@ type keySearch struct {
 	err   error              // the first reason why records were left out
 }
 
-func (s *keySearch) run(ctx context.Context, d *kafka.Directory, committed map[int32]int64) {
+func (s *keySearch) run(ctx context.Context, w *watch.Watch, committed map[int32]int64) {
 	order := likelyFirst(s.key, s.view.RealPartitions())
-	starts, ends := s.offsets(ctx, d, kafka.AtEarliest), s.offsets(ctx, d, kafka.AtLatest)
+	logs, bounds := make([]fetch.Log, len(order)), make([]watch.Bounds, len(order))
+	for p := range logs {
+		logs[p] = fetch.Log{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: int32(p)}
+	}
+	w.BoundsOf(ctx, logs, watch.Need{Since: time.Now(), Start: true}, func(p int, b watch.Bounds) { bounds[p] = b })
 	for window := int64(searchWindow); len(order) > 0 && len(s.found) == 0; window *= 4 {
 		var unfinished []int32
 		for _, p := range order {
-			start, end := starts[p].Offset, ends[p].Offset
+			if err := kerr.ErrorForCode(bounds[p].Code); err != nil {
+				s.err = cmp.Or(s.err, fmt.Errorf("cannot read partition %d of %s: %w", p, s.view.Topic, err))
+				continue
+			}
+			start, end := bounds[p].Start, bounds[p].High
 			from := max(start, end-window)
-			err := cmp.Or(starts[p].Err, ends[p].Err)
-			if err == nil {
-				err = s.scan(ctx, p, from, end)
-			}
+			err := s.search(ctx, logs[p], from, end)
 			if at, ok := committed[s.view.Place(p, s.key, 0)]; ok && err == nil && window == searchWindow {
-				err = s.scan(ctx, p, max(at, start), min(at+window, from))
+				err = s.search(ctx, logs[p], max(at, start), min(at+window, from))
 			}
-			if err != nil && !errors.Is(err, errSearchLimit) {
-				err = fmt.Errorf("cannot read partition %d of %s: %w", p, s.view.Topic, err)
-			}
-			ends[p].Offset, s.err = from, cmp.Or(s.err, err)
+			bounds[p].High, s.err = from, cmp.Or(s.err, err)
 			if err == nil && from > start {
 				unfinished = append(unfinished, p)
 			}
@@ -137,40 +141,41 @@ func (s *keySearch) run(ctx context.Context, d *kafka.Directory, committed map[i
 	}
 }
 
-func (s *keySearch) offsets(ctx context.Context, d *kafka.Directory, at int64) []kafka.OffsetResponse {
-	requests := make([]kafka.OffsetRequest, s.view.RealPartitions())
-	for p := range s.view.RealPartitions() {
-		requests[p] = kafka.OffsetRequest{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
+// fetch is a [scan.Fetch]. Its errors are final: the source has retried, and the other partitions need the time.
+func (s *keySearch) fetch(ctx context.Context, q scan.Request) (scan.Response, error) {
+	if s.read >= searchBytes || ctx.Err() != nil {
+		return scan.Response{}, scan.Final(errSearchLimit)
 	}
-	return d.ListOffsets(ctx, requests)
+	r := s.source.FetchFromLeader(ctx, cache.FetchRequest{Log: q.Log, Offset: q.Offset, MaxBytes: searchFetch})
+	if r.Code != 0 {
+		return scan.Response{}, scan.Final(kerr.ErrorForCode(r.Code))
+	}
+	s.read += len(r.Records)
+	return scan.Response{Batches: r.Records}, nil
 }
 
-// scan searches the batches of a real partition that hold the offsets in [from, end).
-func (s *keySearch) scan(ctx context.Context, partition int32, from, end int64) error {
-	visit := func(key []byte, offset, timestamp int64) {
-		if key != nil && bytes.Equal(key, s.key) && offset >= s.found[partition].Offset {
-			s.found[partition] = KeyPlace{s.view.Place(partition, key, offset), offset, timestamp}
+// search looks for the key at the offsets in [from, end) of a real partition.
+func (s *keySearch) search(ctx context.Context, log fetch.Log, from, end int64) error {
+	visit := func(r split.Record) {
+		if r.Key != nil && bytes.Equal(r.Key, s.key) && r.Offset >= s.found[log.Partition].Offset {
+			s.found[log.Partition] = KeyPlace{s.view.Place(log.Partition, r.Key, r.Offset), r.Offset, r.Timestamp}
 		}
 	}
-	for from < end {
-		if s.read >= searchBytes || ctx.Err() != nil {
+	for page, err := range scan.Fetch(s.fetch).Scan(ctx, log, from, end, scan.ReadUncommitted) {
+		if errors.Is(err, errSearchLimit) || ctx.Err() != nil {
 			return errSearchLimit
 		}
-		a := s.source.FetchFromLeader(ctx, cache.FetchRequest{Log: fetch.Log{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: partition}, Offset: from, MaxBytes: searchFetch})
-		if a.Code != 0 && ctx.Err() == nil {
-			return kerr.ErrorForCode(a.Code)
+		if err != nil {
+			return err
 		}
-		s.read += len(a.Records)
-		before := from
-		for set := a.Records; len(set) > 0 && from < end && ctx.Err() == nil; {
-			rest, after, err := s.batches.EachKey(set, visit)
+		s.batches.Begin(split.Input{Records: page.Batches})
+		for more := true; more && ctx.Err() == nil; {
+			chunk, err := s.batches.Next()
+			s.batches.EachRecord(visit)
 			if err != nil {
-				return err
+				return fmt.Errorf("cannot read partition %d of %s: %w", log.Partition, log.Topic, err)
 			}
-			set, from = rest, max(from, after)
-		}
-		if from == before && ctx.Err() == nil {
-			break // compaction has removed the rest
+			more = chunk.First < chunk.Next && chunk.Next < page.Next
 		}
 	}
 	return nil

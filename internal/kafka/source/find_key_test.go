@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -36,27 +37,29 @@ func TestKeySearchSparesKafka(t *testing.T) {
 			return resp, nil, denied.Load()
 		})
 
+		logs := watch.New(rig.source)
+		defer logs.Close()
 		var f KeyFinder
 		var now time.Time
-		places, err := f.Find(ctx, now, rig.source, topic, []byte("stuck"), map[int32]int64{1: 5})
+		places, err := f.Find(ctx, now, rig.source, logs, topic, []byte("stuck"), map[int32]int64{1: 5})
 		require.NoError(t, err)
 		require.EqualValues(t, 5, places[0].Offset)
 		require.EqualValues(t, 2, fetches.Swap(0), "at the log end and at the committed offset")
 
 		for _, reads := range []bool{true, false, true} {
 			now = now.Add(searchKept * 2 / 3)
-			_, err = f.Find(ctx, now, rig.source, topic, []byte{}, nil)
+			_, err = f.Find(ctx, now, rig.source, logs, topic, []byte{}, nil)
 			require.Error(t, err, "a null key is not the empty key")
 			require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is repeated only after searchKept")
 		}
 
 		id, _, _ := d.LookupName(topic)
 		spent := keySearch{view: &view.View{Topic: topic, TopicID: id, Partitions: 2, Factor: 1}, key: []byte("stuck"), read: searchBytes}
-		spent.run(ctx, d, nil)
+		spent.run(ctx, logs, nil)
 		require.ErrorIs(t, spent.err, errSearchLimit)
 
 		denied.Store(true)
-		_, err = f.Find(ctx, now, rig.source, topic, []byte("other"), nil)
+		_, err = f.Find(ctx, now, rig.source, logs, topic, []byte("other"), nil)
 		require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 // The pollers of a tail.
@@ -195,8 +196,8 @@ func (t *tail) applyPartitions(l *poller, resp *kmsg.FetchResponse, now time.Tim
 			if e.latest = nil; r.Code == 0 {
 				e.latest = r.withoutRecords()
 			}
-			found := scanBatches(r.Records)
-			if r.Next = found.next; r.Code == 0 && found.lastSize == 0 {
+			found := split.ExtentOf(r.Records)
+			if r.Next = found.Next; r.Code == 0 && found.LastSize == 0 {
 				continue
 			}
 			progress, e.cursor, c.inFlight[l.kind] = true, nil, false

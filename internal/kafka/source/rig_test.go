@@ -16,6 +16,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
@@ -227,7 +228,7 @@ func (r *rig) follow(q cache.FetchRequest, end int64) (bytes int) {
 			if first := firstOffset(resp.Records); first != q.Offset {
 				r.t.Errorf("partition %d: got offset %d for %d", q.Partition, first, q.Offset)
 			}
-			q.Offset, bytes = scanBatches(resp.Records).next, bytes+len(resp.Records)
+			q.Offset, bytes = split.ExtentOf(resp.Records).Next, bytes+len(resp.Records)
 		}
 		if q.Wait = 5 * time.Second; q.Offset < logEnd(&resp, q.Committed) {
 			q.Wait = 0
@@ -246,7 +247,7 @@ func requireRecords(t *testing.T, resp cache.FetchResponse, from, to int64) {
 	t.Helper()
 	require.Zero(t, resp.Code)
 	require.NotEmpty(t, resp.Records)
-	require.Equal(t, [2]int64{from, to}, [2]int64{firstOffset(resp.Records), scanBatches(resp.Records).next})
+	require.Equal(t, [2]int64{from, to}, [2]int64{firstOffset(resp.Records), split.ExtentOf(resp.Records).Next})
 }
 
 func (r *rig) fetchedBytes() int {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 const (
@@ -234,11 +235,11 @@ func (t *tail) deliver(p *partition, c *cursor, r *polled) {
 // advance replaces a cursor whose records were delivered with a cursor at the next offset, if that offset is the end of the log.
 func (t *tail) advance(p *partition, c *cursor, r *polled) {
 	t.remove(p, c)
-	found, sizes := scanBatches(r.Records), &t.broker.source.sizes
+	found, sizes := split.ExtentOf(r.Records), &t.broker.source.sizes
 	sizes.note(p.Log, c.offset, found)
-	if found.next > c.offset && found.next >= logEnd(&r.FetchResponse, t.committed) && p.cursorAt(found.next, c.epoch) == nil {
+	if found.Next > c.offset && found.Next >= logEnd(&r.FetchResponse, t.committed) && p.cursorAt(found.Next, c.epoch) == nil {
 		p.cursors = append(p.cursors, &cursor{
-			offset: found.next, epoch: c.epoch, maxBytes: c.maxBytes, limit: sizes.limit(p.Log, found.next, c.maxBytes),
+			offset: found.Next, epoch: c.epoch, maxBytes: c.maxBytes, limit: sizes.limit(p.Log, found.Next, c.maxBytes),
 			expiresAt: time.Now().Add(linger), latest: r.withoutRecords(),
 		})
 	}

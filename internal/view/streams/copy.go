@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 )
 
 // mark is the metadata of the only offset that the new id has while its state is copied. A later move that finds it may replace the copy.
@@ -79,7 +81,7 @@ func (p *Plan) unchanged(ctx context.Context, client *kgo.Client) error {
 	}
 	for i := range p.Topics {
 		t := &p.Topics[i]
-		ends, err := listOffsets(ctx, admin.ListEndOffsets, t.Name, t.before())
+		ends, err := scan.Offsets(ctx, admin.ListEndOffsets, t.Name, t.before())
 		if err != nil {
 			return fmt.Errorf("cannot read the end of %s: %w", t.Name, err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -345,7 +346,7 @@ func TestACompactedCopyPasses(t *testing.T) {
 	logs, err := extents(t.Context(), w.client, "new-counts"+changelog, 2)
 	require.NoError(t, err)
 	left := int64(0)
-	require.NoError(t, scan(t.Context(), w.client, "new-counts"+changelog, 0, logs[0], readCommitted, func(*kgo.Record) error { left++; return nil }))
+	require.NoError(t, eachRecord(t.Context(), w.client, "new-counts"+changelog, 0, logs[0], scan.ReadCommitted, func(*kgo.Record) error { left++; return nil }))
 	require.Less(t, left, logs[0].end)
 }
 

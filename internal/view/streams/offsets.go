@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -152,7 +153,7 @@ func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 		if !a.grown {
 			e.end = min(e.end, a.readUpTo(from, p))
 		}
-		if err := scan(ctx, client, to.Topic, p, e, readUncommitted, a.visit); err != nil {
+		if err := eachRecord(ctx, client, to.Topic, p, e, scan.ReadUncommitted, a.visit); err != nil {
 			return err
 		}
 	}

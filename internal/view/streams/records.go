@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 )
 
 const (
@@ -77,7 +78,7 @@ func (c *copier) write(ctx context.Context, client *kgo.Client) error {
 	}
 	var err error
 	for p := int32(0); p < c.before() && err == nil; p++ {
-		err = scan(ctx, client, c.Name, p, c.extents[p], readCommitted, func(r *kgo.Record) error { return c.produce(ctx, r, done) })
+		err = eachRecord(ctx, client, c.Name, p, c.extents[p], scan.ReadCommitted, func(r *kgo.Record) error { return c.produce(ctx, r, done) })
 	}
 	if err == nil {
 		err = c.producer.Flush(ctx)

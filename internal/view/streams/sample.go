@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -50,7 +51,7 @@ func (m *Move) takeSample(ctx context.Context, client *kgo.Client, v *view.View)
 		offsets, bytes := sampleOffsets/int64(len(logs)), sampleBytes/len(logs)
 		// Without transactions, the state may be ahead of the committed offset.
 		end := min(logs[p].end, max(m.readUpTo(v, p), logs[p].start)+offsets/8)
-		err := scan(ctx, client, v.Topic, p, extent{max(logs[p].start, end-offsets), end}, readUncommitted, func(r *kgo.Record) error {
+		err := eachRecord(ctx, client, v.Topic, p, extent{max(logs[p].start, end-offsets), end}, scan.ReadUncommitted, func(r *kgo.Record) error {
 			timestamp := r.Timestamp.UnixMilli()
 			s.times[timestamp] = struct{}{}
 			if r.Key != nil {

@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 )
 
 // A survey is the result of reading all of an internal topic.
@@ -59,7 +61,7 @@ func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sampl
 		s.fits[kind] = &fit{keys: map[uint64]struct{}{}}
 	}
 	for p := range t.before() {
-		err := scan(ctx, client, t.Name, p, t.extents[p], readCommitted, func(r *kgo.Record) error {
+		err := eachRecord(ctx, client, t.Name, p, t.extents[p], scan.ReadCommitted, func(r *kgo.Record) error {
 			s.add(r, samples)
 			return nil
 		})

@@ -6,6 +6,8 @@ import (
 	"hash/maphash"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 )
 
 // blockRecords is how many records share a checksum.
@@ -71,7 +73,7 @@ func (t *Topic) verify(ctx context.Context, client *kgo.Client, ledgers []ledger
 			return fmt.Errorf("%d records were written to partition %d of %s, but its log reaches from offset %d to %d", written.records, p, t.Copy, logs[p].start, logs[p].end)
 		}
 		read := make([]block, len(written.blocks))
-		err := scan(ctx, client, t.Copy, p, logs[p], readCommitted, func(r *kgo.Record) error {
+		err := eachRecord(ctx, client, t.Copy, p, logs[p], scan.ReadCommitted, func(r *kgo.Record) error {
 			if partition, ok := t.place(r); !ok || r.Key != nil && partition != p {
 				return fmt.Errorf("the record at offset %d of partition %d of %s is not in its key's partition", r.Offset, p, t.Copy)
 			}
