@@ -2,15 +2,12 @@ package daemon
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
-	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // readersTimeout is how long a frozen daemon holds up a survey of readers.
@@ -87,72 +84,17 @@ func (p *process) ownReaders(queries []readers.Query) []readers.Report {
 
 // membersOf returns the members of a group of any kind, with the numbers that they fetch.
 func membersOf(st *image.State, im *image.Group, workersCommitted bool) []readers.Member {
-	if !image.Consumes(im.ProtocolType) {
-		return nil
-	}
 	members := make([]readers.Member, len(im.Members))
 	for i := range im.Members {
 		m := &im.Members[i]
 		members[i] = readers.Member{
 			ID: m.MemberID, Client: readers.ClientOf(m.Client.ID, m.Client.Host), Assigned: make(map[string][]readers.Assigned),
-			Committed: workersCommitted && im.IsRange() && !im.Ranges.Members[i].Plain,
-		}
-		for _, set := range wholePartitions(im, i) {
-			for _, partition := range set.Partitions {
-				members[i].Assigned[set.Topic] = append(members[i].Assigned[set.Topic], readers.Assigned{Partition: partition, Number: partition})
-			}
+			Committed: workersCommitted && im.IsWorker(i),
 		}
 	}
-	if im.IsRange() {
-		addRanges(members, st, im)
-	}
+	st.EachHeld(im, func(member int, topic string, partition, number int32) {
+		assigned := members[member].Assigned
+		assigned[topic] = append(assigned[topic], readers.Assigned{Partition: partition, Number: number})
+	})
 	return members
-}
-
-// wholePartitions returns the assignment of a member; none in a range group.
-func wholePartitions(im *image.Group, member int) (sets []consumerproto.PartitionSet) {
-	switch {
-	case im.IsConsumer():
-		return im.Consumers.Members[member].Held().Sets()
-	case im.IsStreams():
-		active := im.Streams.Members[member].ActiveTasks()
-		for topic, subtopologies := range im.Streams.Topology.Readers() {
-			set := consumerproto.PartitionSet{Topic: topic}
-			for _, task := range active {
-				if slices.Contains(subtopologies, task.Subtopology) {
-					set.Partitions = append(set.Partitions, task.Partition)
-				}
-			}
-			sets = append(sets, set)
-		}
-		return sets
-	}
-	sets, _ = consumerproto.ReadAssignment(im.Members[member].Assignment) // its member cannot read a malformed one either
-	return sets
-}
-
-// addRanges adds the key ranges and lanes of a range group to its members.
-func addRanges(members []readers.Member, st *image.State, im *image.Group) {
-	numbers := make(map[image.TopicID]map[lane.Lane]int32)
-	for _, p := range im.Ranges.Partitions {
-		if table := st.LaneTable(p.Topic); table != nil && table.ID == p.ID && numbers[p.ID] == nil {
-			numbers[p.ID] = make(map[lane.Lane]int32, len(table.Lanes))
-			for i, l := range table.Lanes {
-				numbers[p.ID][l] = table.First + int32(i)
-			}
-		}
-		for piece := range p.Cut() {
-			number, isLane := numbers[p.ID][lane.Lane{Partition: p.Partition, Range: piece}]
-			for _, owner := range p.Owners.In(piece) {
-				a := readers.Assigned{Partition: p.Partition, Number: p.Partition}
-				if isLane && im.Ranges.IsPlain(owner.Worker) {
-					a.Number = number
-				}
-				if holder, held := im.Ranges.Holders[owner.Worker]; held {
-					assigned := members[holder.Member].Assigned
-					assigned[p.Topic] = append(assigned[p.Topic], a)
-				}
-			}
-		}
-	}
 }

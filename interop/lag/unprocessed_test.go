@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-// The members share a client id, and never commit. Those of the topic start while there is no view, so that their fetches pass through.
+// The members never commit. That of the topic starts while there is no view, so that its fetches pass through.
 func TestLagOfAGroupThatStartsAtLatest(t *testing.T) {
 	r := &rig{Bed: testbed.Start(t, testbed.Options{Daemons: 3, Topic: testbed.Topic{Partitions: 2}, Args: []string{"--lag-interval=500ms"}})}
 	r.write(r.Producer(kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), 10_000, cycle(1000))
