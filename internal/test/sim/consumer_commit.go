@@ -139,7 +139,7 @@ func (m *consumer) committed(r *event.CommitResult, due []*numbered, offsets []i
 			h.refusable = l.lately(l.classicAt)
 			continue
 		}
-		if h.told = offsets[i]; slices.Contains(m.held, h) && m.w.oracle.excused(m.process) == "" {
+		if h.told = offsets[i]; slices.Contains(m.held, h) && m.w.oracle.excused(m.process) == "" && !h.mayBeGivenUp() {
 			h.stored = offsets[i]
 		}
 	}

@@ -116,6 +116,12 @@ func (h *numbered) outOfStep() bool {
 	return w.oracle.excused(h.of.process) != "" || h.topic.gone || h.topic.young(w.now)
 }
 
+// mayBeGivenUp tells whether a revoked number may have been free before. A delayed join gives up the numbers that its member has got
+// since, and the member learns of that only from its next assignment.
+func (h *numbered) mayBeGivenUp() bool {
+	return h.revoked && h.of.explainedAt > 0 && h.of.w.lanes.lately(h.of.explainedAt)
+}
+
 // checkMeanings judges that all numbers that are held mean what they meant.
 func (l *laneWorld) checkMeanings() {
 	for _, m := range l.w.consumers() {
@@ -154,8 +160,7 @@ func (l *laneWorld) checkAssigned(h *numbered) {
 	}
 	for _, other := range w.judgedConsumers() {
 		for _, o := range other.held {
-			// A delayed join gives up what its member has got since. The member learns of that from this very assignment.
-			learns := other == m && o.revoked && m.explainedAt > 0 && l.lately(m.explainedAt)
+			learns := other == m && o.mayBeGivenUp()
 			if o.means.overlaps(h.means) && !o.outOfStep() && !learns {
 				w.fail("two owners: %s is assigned %s as number %d while %s holds %s as number %d", m, h.means, h.number, other, o.means, o.number)
 			}
