@@ -24,16 +24,19 @@ const (
 	maxLanePositions = 64
 )
 
-// Deletion is a fetch of a lane below the log start, where the cache does not know the deleted records.
+// Deletion is a fetch of a lane below the log start, where the cache does not know the deleted records. Daemons exchange it as JSON.
 type Deletion struct {
-	fetch.Search // with the one cursor
-	Client       Client
-	Epoch        int32 // of the leader
-	LogStart     int64
+	fetch.Search        // with the one cursor
+	Client       Client `json:"client"`
+	Epoch        int32  `json:"epoch"` // of the leader
+	LogStart     int64  `json:"log_start"`
 }
 
 // Client identifies the sender of a fetch.
-type Client struct{ ID, Host string }
+type Client struct {
+	ID   string `json:"id"`
+	Host string `json:"host"`
+}
 
 type deletionKey struct {
 	client Client
@@ -119,8 +122,11 @@ type unread struct {
 // noteUnread notes where a result leaves its reader.
 func (l *logCache) noteUnread(reader uint64, p *Part, now time.Time) {
 	state, u := l.lane(p.Ranges[0]), unread{offset: p.reached.offset}
+	if p.HasRecords() { // a client without markers stays after its last record
+		state.empty.add(stretch{p.after, p.reached})
+	}
 	if s := l.buckets[0].find(u.offset, l.readAfter(now)); s != nil {
-		u = u.in(s, p.Ranges[0])
+		u = l.seekUnread(u, s, p.Ranges[0])
 	}
 	if state.unread == nil {
 		state.unread = make(map[uint64]unread)
@@ -135,17 +141,21 @@ func (l *logCache) noteUnread(reader uint64, p *Part, now time.Time) {
 func (l *logCache) findUnread(s *segment) {
 	for slots, state := range l.lanes {
 		for reader, u := range state.unread {
-			state.unread[reader] = u.in(s, slots)
+			state.unread[reader] = l.seekUnread(u, s, slots)
 		}
 	}
 }
 
-func (u unread) in(s *segment, slots keyrange.Range) unread {
-	if u.found {
+// seekUnread goes on with the search for an unread record in a segment. It notes the offsets that it passes, whose deletion is no loss.
+func (l *logCache) seekUnread(u unread, s *segment, slots keyrange.Range) unread {
+	if u.found || u.offset >= s.next {
 		return u
 	}
-	if offset, _, found := s.index.Next(slots, u.offset); found {
-		return unread{offset, true}
+	from := max(u.offset, s.first)
+	at, found := s.nextRecord(slots, position{from, -1})
+	l.lane(slots).empty.add(stretch{from, at})
+	if found {
+		return unread{at.offset, true}
 	}
 	return u
 }

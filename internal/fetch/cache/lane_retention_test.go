@@ -55,3 +55,38 @@ func TestUnknownDeletionsAreJudgedForEachClient(t *testing.T) {
 		require.EqualValues(r.t, 3, r.next(Effort{}, 3, fetch.Slots(laneOf(1)))[0].Offset, "a reader that went on proves nothing")
 	})
 }
+
+// The group commits seldom, so by its offsets the log start has passed every lane.
+func TestALaneThatWasSentAllItsRecordsHasLostNone(t *testing.T) {
+	for name, meanwhile := range map[string]int64{"after its last record": 0, "while it processes them": 3} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 0, func(r *rig) {
+				r.cache.cfg.LaneLost = func(context.Context, *Deletion) bool { return true }
+				r.writeLanes(1, 1, 2)
+				r.fetchLanes(NoMarker, r.lanePart(1, 0), r.lanePart(2, 0))
+				for i := range meanwhile {
+					r.writeLanes(1, 2)
+					r.fetchLanes(NoMarker, r.lanePart(2, 2+i))
+				}
+				r.trim(2 + meanwhile)
+				r.writeLanes(1, 1)
+				time.Sleep(2 * MaxStale)
+				got := r.fetchLanes(NoMarker, r.lanePart(1, 1))[0]
+				require.Zero(r.t, got.Code)
+				require.Equal(r.t, []int64{2 + meanwhile}, got.offsets)
+			})
+		})
+	}
+}
+
+func TestALaneIsNotTakenForQuietWhereNobodyHasRead(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.writeLanes(1, 1, 2)
+		r.fetchLanes(NoMarker, r.lanePart(1, 0))
+		time.Sleep(MaxAge / 2) // no read waits at the end any more
+		r.writeLanes(1, 1)
+		r.writeLanes(2, 2)
+		r.fetchLanes(NoMarker, r.lanePart(2, 4))
+		require.Equal(r.t, []int64{2}, r.fetchLanes(NoMarker, r.lanePart(1, 1))[0].offsets)
+	})
+}
