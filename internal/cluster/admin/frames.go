@@ -52,6 +52,8 @@ type request struct {
 	Views *registry.Change `json:"views,omitempty"`
 	// LaneSwitch is the lane mode of a group.
 	LaneSwitch *laneSwitch `json:"lane_switch,omitempty"`
+	// Deletion is a fetch of a lane below the log start.
+	Deletion *cache.Deletion `json:"deletion,omitempty"`
 	// Searches and ViewOffsets are the cursors of a search.
 	Searches    []fetch.Search `json:"searches,omitempty"`
 	ViewOffsets []ViewOffset   `json:"places,omitempty"`
@@ -94,6 +96,7 @@ type response struct {
 	Next     []fetch.NextRecord  `json:"seen,omitempty"`
 	Readers  []readers.Report    `json:"readers,omitempty"`
 	Refusals []cache.Refusal     `json:"refusals,omitempty"`
+	Passed   bool                `json:"lanes_passed,omitempty"`
 	Surveyed *Surveyed           `json:"surveyed,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`

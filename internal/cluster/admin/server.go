@@ -44,6 +44,8 @@ type Server struct {
 	Views func(ctx context.Context, c registry.Change) error
 	// SetLanes stores the lane mode of a group, on the leader. An error that wraps one of package laneconfig is final.
 	SetLanes func(ctx context.Context, group string, mode lane.Mode) error
+	// Passed reports, on the leader, whether the log start has passed every lane of a client's group. The deletion has one cursor.
+	Passed func(d *cache.Deletion) (bool, error)
 	// Search returns the next records that the node knows without a read, in the order of all cursors and then of the offsets.
 	Search func(searches []fetch.Search, offsets []ViewOffset) []fetch.NextRecord
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
@@ -150,7 +152,7 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 			return &response{Code: codeRefused, Error: "an announcement without a node"}
 		}
 		return s.toLeader(ctx, store, req)
-	case opSummaries, opLaneSwitch:
+	case opSummaries, opLaneSwitch, opLanesPassed:
 		return s.toLeader(ctx, store, req)
 	case opViews:
 		if req.Views == nil {
@@ -217,6 +219,8 @@ func (s *Server) serveAsLeader(ctx context.Context, store *raftstore.Store, req 
 		return outcome(s.mergeSummaries(ctx, req.Summaries))
 	case opLaneSwitch:
 		return s.switchLanes(ctx, req.LaneSwitch)
+	case opLanesPassed:
+		return s.lanesPassed(ctx, store, req.Deletion)
 	case opMembers:
 		return &response{Members: s.members(ctx, store)}
 	case opAdd:
