@@ -27,6 +27,15 @@ type plainGroup struct {
 	handle      func(ctx context.Context, member int, r *kgo.Record) error
 	read        reading
 
+	// These may be changed before the first member is added.
+	options []kgo.Opt                                  // override the defaults
+	run     func(member int, client *kgo.Client) error // polls until life ends
+	calm    time.Duration                              // see settle
+	spare   int                                        // members that may stay without a partition
+	paused  bool                                       // members begin with their topic paused
+
+	clients []*kgo.Client
+
 	life    context.Context // of the members
 	end     context.CancelCauseFunc
 	running sync.WaitGroup
@@ -37,7 +46,8 @@ type plainGroup struct {
 }
 
 func newPlainGroup(ctx context.Context, addr, topic string, handle func(context.Context, int, *kgo.Record) error) *plainGroup {
-	g := &plainGroup{addr: addr, topic: topic, handle: handle}
+	g := &plainGroup{addr: addr, topic: topic, handle: handle, calm: calm}
+	g.run = g.consume
 	g.life, g.end = context.WithCancelCause(ctx)
 	return g
 }
@@ -53,21 +63,29 @@ func (g *plainGroup) add(n int) error {
 			return func(_ context.Context, _ *kgo.Client, numbers map[string][]int32) {
 				g.mu.Lock()
 				defer g.mu.Unlock()
-				if n := len(numbers[g.topic]); n > 0 {
-					g.holds[member] += sign * n
-					g.changed = time.Now()
+				for _, ofTopic := range numbers {
+					if n := len(ofTopic); n > 0 {
+						g.holds[member] += sign * n
+						g.changed = time.Now()
+					}
 				}
 			}
 		}
-		client, err := kgo.NewClient(kgo.SeedBrokers(g.addr), kgo.ConsumerGroup(g.topic), kgo.ConsumeTopics(g.topic),
+		client, err := kgo.NewClient(append([]kgo.Opt{
+			kgo.SeedBrokers(g.addr), kgo.ConsumerGroup(g.topic), kgo.ConsumeTopics(g.topic),
 			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(&g.read),
-			kgo.OnPartitionsAssigned(count(1)), kgo.OnPartitionsRevoked(count(-1)), kgo.OnPartitionsLost(count(-1)))
+			kgo.OnPartitionsAssigned(count(1)), kgo.OnPartitionsRevoked(count(-1)), kgo.OnPartitionsLost(count(-1)),
+		}, g.options...)...)
 		if err != nil {
 			return err
 		}
+		if g.paused {
+			client.PauseFetchTopics(g.topic)
+		}
+		g.clients = append(g.clients, client)
 		g.running.Go(func() {
 			defer client.CloseAllowingRebalance()
-			g.end(g.consume(member, client))
+			g.end(g.run(member, client))
 		})
 	}
 	return nil
@@ -90,6 +108,13 @@ func (g *plainGroup) consume(member int, client *kgo.Client) error {
 	}
 }
 
+// resume lets paused members fetch.
+func (g *plainGroup) resume() {
+	for _, client := range g.clients {
+		client.ResumeFetchTopics(g.topic)
+	}
+}
+
 // settle waits until every member has a partition or a lane, and no assignment has changed for the time calm.
 func (g *plainGroup) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
@@ -97,12 +122,14 @@ func (g *plainGroup) settle(ctx context.Context) error {
 	for {
 		g.mu.Lock()
 		holds, since := fmt.Sprint(g.holds), time.Since(g.changed)
-		all := true
+		idle := 0
 		for _, n := range g.holds {
-			all = all && n > 0
+			if n == 0 {
+				idle++
+			}
 		}
 		g.mu.Unlock()
-		if all && since >= calm {
+		if idle <= g.spare && since >= g.calm {
 			return nil
 		}
 		if err := errors.Join(context.Cause(g.life), pause(ctx)); err != nil {

@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"sync"
 	"time"
 
@@ -16,18 +13,18 @@ import (
 // viewConnections counts the connections on which the daemon fetches from the broker, on a backlog and then at the end of the logs.
 func viewConnections(ctx context.Context, e *env) error {
 	var count fetchConnections
-	p, err := newWrappingPump(e.pumpAt, e.pumped, func(c net.Conn) net.Conn { return &watchedConn{Conn: c, count: &count} })
+	if _, err := e.filled(ctx, thousandPartitions); err != nil {
+		return err
+	}
+	p, err := e.watchBroker(count.watch)
 	if err != nil {
 		return err
 	}
 	defer p.close()
-	if _, err := e.filled(ctx, thousandPartitions); err != nil {
-		return err
-	}
 	direct := e.kafka
 	e.kafka = e.pumpAt
 	defer func() { e.kafka = direct }()
-	_, err = e.runPass(ctx, pass{thousandPartitions, viewFactor, nil, func(ctx context.Context, addr string, b workload) error {
+	_, err = e.runPass(ctx, pass{shape: thousandPartitions, factor: viewFactor, read: func(ctx context.Context, addr string, b workload) error {
 		readers, err := openReaders(addr, b)
 		if err != nil {
 			return err
@@ -64,45 +61,15 @@ func (f *fetchConnections) add(n int) (peak int) {
 	return f.peak
 }
 
-// watchedConn looks at the header of each request that is read from it.
-type watchedConn struct {
-	net.Conn
-	count   *fetchConnections
-	unread  []byte
-	fetches bool
-}
-
-func (c *watchedConn) Read(p []byte) (n int, err error) {
-	if len(c.unread) == 0 {
-		if c.unread, err = readRequest(c.Conn); err != nil {
-			if c.fetches {
-				c.count.add(-1)
-			}
-			return 0, err
-		}
-		const keyAt, clientIDAt = 4, 14
-		key, clientID := binary.BigEndian.Uint16(c.unread[keyAt:]), c.unread[clientIDAt:min(len(c.unread), clientIDAt+len(consumerClientID))]
-		if !c.fetches && kmsg.Key(key) == kmsg.Fetch && string(clientID) != consumerClientID {
-			c.fetches = true
-			c.count.add(1)
+func (f *fetchConnections) watch() func(request) {
+	fetches := false
+	return func(r request) {
+		switch {
+		case r == nil && fetches:
+			f.add(-1)
+		case r != nil && !fetches && r.key() == kmsg.Fetch && r.ofDaemon():
+			fetches = true
+			f.add(1)
 		}
 	}
-	n = copy(p, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
-}
-
-// readRequest returns a request with its length.
-func readRequest(r io.Reader) ([]byte, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint32(length[:])
-	if n < 10 || n > 100<<20 {
-		return nil, fmt.Errorf("a request has %d bytes", n)
-	}
-	frame := append(length[:], make([]byte, n)...)
-	_, err := io.ReadFull(r, frame[len(length):])
-	return frame, err
 }

@@ -125,6 +125,8 @@ type pass struct {
 	args   []string // of the daemon
 	// read consumes the backlog; nil: each share by its own consumer, at full speed.
 	read func(ctx context.Context, addr string, b workload) error
+	// group has a consumer group read instead, from the moment when it has settled.
+	group bool
 }
 
 type passResult struct {
@@ -156,7 +158,12 @@ func (e *env) runPass(ctx context.Context, p pass) (r passResult, err error) {
 	if p.read == nil {
 		p.read = readAtFullSpeed
 	}
-	if r.usage, err = d.measure(ctx, func() error { return p.read(ctx, d.Bootstrap, b) }); err != nil {
+	if p.group {
+		r.usage, err = d.measureFastGroup(ctx, b)
+	} else {
+		r.usage, err = d.measure(ctx, func() error { return p.read(ctx, d.Bootstrap, b) })
+	}
+	if err != nil {
 		return r, err
 	}
 	r.peak, err = d.peakResident()

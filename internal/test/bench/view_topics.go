@@ -34,6 +34,8 @@ type topicShape struct {
 	codec      string // a key of codecs, or "none"
 	ratio      int    // of compression
 	batchKB    int    // uncompressed
+	// numbers spreads random digits over each value. That costs a codec much more time than one run of random bytes.
+	numbers bool
 }
 
 func (s topicShape) String() string {
@@ -143,7 +145,8 @@ func receiveProduced(conn *load.Conn, req *kmsg.ProduceRequest, n int) error {
 type batchMaker struct {
 	compressor    kgo.Compressor // nil: none
 	random        *rand.ChaCha8
-	noise         int // random bytes at the start of each value
+	noise         int  // random bytes at the start of each value
+	numbers       bool // they become digits, in fields all over the value
 	value         []byte
 	key, one, all []byte
 	compressed    bytes.Buffer
@@ -153,7 +156,7 @@ const valueText = "order customer amount currency street city status pending shi
 
 // newBatchMaker finds the number of random bytes with which a batch has the shape's ratio.
 func newBatchMaker(s topicShape, perBatch int) (m *batchMaker, err error) {
-	m = &batchMaker{random: rand.NewChaCha8([32]byte{})}
+	m = &batchMaker{random: rand.NewChaCha8([32]byte{}), numbers: s.numbers}
 	if codec, ok := codecs[s.codec]; ok {
 		if m.compressor, err = kgo.DefaultCompressor(codec); err != nil {
 			return nil, err
@@ -170,7 +173,7 @@ func newBatchMaker(s topicShape, perBatch int) (m *batchMaker, err error) {
 func (m *batchMaker) batch(offset, records int) []byte {
 	m.all = m.all[:0]
 	for i := range records {
-		_, _ = m.random.Read(m.value[:m.noise])
+		m.nextValue()
 		m.key = appendKey(m.key[:0], offset+i)
 		m.one = appendRecordBody(m.one[:0], i, m.key, m.value)
 		m.all = append(binary.AppendVarint(m.all, int64(len(m.one))), m.one...)
@@ -181,6 +184,21 @@ func (m *batchMaker) batch(offset, records int) []byte {
 	m.compressed.Reset()
 	payload, codec := m.compressor.Compress(&m.compressed, m.all)
 	return encodeBatch(payload, records, codec)
+}
+
+func (m *batchMaker) nextValue() {
+	if !m.numbers {
+		_, _ = m.random.Read(m.value[:m.noise])
+		return
+	}
+	const fields = 20
+	for f := range fields {
+		digits := m.value[f*recordBytes/fields:][:(m.noise+f)/fields]
+		_, _ = m.random.Read(digits)
+		for i, b := range digits {
+			digits[i] = '0' + b%10
+		}
+	}
 }
 
 // appendRecordBody appends a record without its length.

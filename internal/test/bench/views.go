@@ -29,7 +29,7 @@ func smallTopic(codec string, ratio int) topicShape {
 func viewRead(ctx context.Context, e *env) error {
 	cache := defaultCache / e.shrink
 	for _, shape := range []topicShape{hundredPartitions, thousandPartitions} {
-		r, err := e.runPass(ctx, pass{shape, viewFactor, []string{cacheFlag(cache)}, readPaced(e.shrunk(16*time.Second), 1)})
+		r, err := e.runPass(ctx, pass{shape: shape, factor: viewFactor, args: []string{cacheFlag(cache)}, read: readPaced(e.shrunk(16*time.Second), 1)})
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func viewSpeeds(ctx context.Context, e *env) error {
 			}
 			what, args = what+", with spill files", append(args, "--view-spill-dir="+dir)
 		}
-		r, err := e.runPass(ctx, pass{shape, c.factor, args, readPaced(e.shrunk(20*time.Second), 10)})
+		r, err := e.runPass(ctx, pass{shape: shape, factor: c.factor, args: args, read: readPaced(e.shrunk(20*time.Second), 10)})
 		if err != nil {
 			return err
 		}
@@ -160,20 +160,26 @@ func viewRate(ctx context.Context, e *env) error {
 	alone := func(ctx context.Context, addr string, b workload) error {
 		return readAtFullSpeed(ctx, addr, b.merged())
 	}
-	sides := []struct {
-		what  string
-		pass  pass
-		basis int     // the side that it is compared with
-		goal  float64 // 0: it is a basis
-	}{
+	return e.compareRates(ctx, []rateSide{
 		{"", pass{shape: eightPartitions}, 0, 0},
 		{"view, eight consumers, records/s", pass{shape: onePartition, factor: viewFactor}, 0, 0.75},
 		{"… with " + uncompressedViews, pass{shape: onePartition, factor: viewFactor, args: []string{uncompressedViews}}, 0, 0.9},
 		{"", pass{shape: eightPartitions, read: alone}, 0, 0},
 		{"view, one consumer, records/s", pass{shape: onePartition, factor: viewFactor, read: alone}, 3, 0.5},
-	}
-	for _, shape := range []topicShape{onePartition, eightPartitions} {
-		if _, err := e.filled(ctx, shape); err != nil {
+	})
+}
+
+type rateSide struct {
+	what  string
+	pass  pass
+	basis int     // the side that it is compared with
+	goal  float64 // 0: it is a basis
+}
+
+// compareRates runs the passes of all sides in turns, and adds a row for each that has a goal.
+func (e *env) compareRates(ctx context.Context, sides []rateSide) error {
+	for _, s := range sides {
+		if _, err := e.filled(ctx, s.pass.shape); err != nil {
 			return err
 		}
 	}
