@@ -12,7 +12,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
 )
 
 // codec is how the records of a batch are compressed, as its attributes say it.
@@ -120,7 +119,7 @@ func (d *decoder) gunzip(dst, src []byte) ([]byte, error) {
 type compressor struct {
 	gzip    *gzip.Writer
 	gzipOut bytes.Buffer
-	lz4     *lz4.CompressorCCompat
+	lz4     *lz4Encoder
 	zstd    *zstd.Encoder
 }
 
@@ -135,7 +134,7 @@ func (c *compressor) compress(dst, records []byte, with codec) (out []byte, smal
 		out = slices.Grow(dst, s2.MaxEncodedLen(len(records)))
 		out = out[:len(dst)+len(s2.EncodeSnappy(out[len(dst):cap(out)], records))]
 	case codecLZ4:
-		out, err = c.appendLZ4(dst, records)
+		out = c.appendLZ4(dst, records)
 	case codecZstd:
 		out, err = c.appendZstd(dst, records)
 	case codecNone:

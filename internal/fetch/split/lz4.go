@@ -11,7 +11,7 @@ import (
 )
 
 // An LZ4 frame is read and written here, and not by the library, because its reader copies all data once more and keeps buffers of the
-// frame's block size, which may be 4 MiB for a batch of 16 KiB. Only the blocks are the library's.
+// frame's block size, which may be 4 MiB for a batch of 16 KiB. The library only decodes the blocks.
 
 // Flags of a frame: the first byte after the magic number.
 const (
@@ -30,10 +30,6 @@ const (
 	lz4Window       = 64 << 10
 	lz4BlockSize    = 64 << 10
 )
-
-// lz4Acceleration is the step of the search for a match. At 4 a block is up to 5 % larger than with the library's default, which merging
-// makes up for, and takes a third to four fifths of the time. Larger steps lose more bytes than time.
-const lz4Acceleration = 4
 
 // lz4Header begins the frames that are written here: independent blocks of 64 KiB without checksums, as Java producers write them. The
 // last byte is the checksum of the two before.
@@ -111,25 +107,19 @@ func unlz4(dst, src []byte) ([]byte, error) {
 }
 
 // appendLZ4 appends the records to dst as a frame.
-func (c *compressor) appendLZ4(dst, records []byte) ([]byte, error) {
+func (c *compressor) appendLZ4(dst, records []byte) []byte {
 	if c.lz4 == nil {
-		c.lz4 = &lz4.CompressorCCompat{Acceleration: lz4Acceleration}
+		c.lz4 = new(lz4Encoder)
 	}
 	dst = append(dst, lz4Header...)
 	for block := range slices.Chunk(records, lz4BlockSize) {
 		at := len(dst)
-		dst = slices.Grow(dst, 4+len(block))
-		// The buffer is no larger than the block, so the compressor gives up on a block that does not shrink.
-		n, err := c.lz4.CompressBlock(block, dst[at+4:at+4+len(block)])
-		if err != nil {
-			return dst, err
-		}
-		if n > 0 && n < len(block) {
-			dst = dst[:at+4+n]
+		dst = c.lz4.appendBlock(append(dst, 0, 0, 0, 0), block)
+		if n := len(dst) - at - 4; n < len(block) {
 			binary.LittleEndian.PutUint32(dst[at:], uint32(n))
 			continue
 		}
-		dst = append(binary.LittleEndian.AppendUint32(dst, uint32(len(block))|lz4Uncompressed), block...)
+		dst = append(binary.LittleEndian.AppendUint32(dst[:at], uint32(len(block))|lz4Uncompressed), block...)
 	}
-	return append(dst, 0, 0, 0, 0), nil
+	return append(dst, 0, 0, 0, 0)
 }
