@@ -53,6 +53,8 @@ type Encoder struct {
 	mark       int    // out from here on is in no piece yet
 	packed     []byte // the compressed records of one batch
 	joined     []byte // a record that lay in two pieces
+	picked     []int  // see Index.pick
+	touched    byte   // see Index.touch
 
 	// Of the open batch:
 	header header

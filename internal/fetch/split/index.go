@@ -117,11 +117,10 @@ func has(ranges []keyrange.Range, slot uint32) bool {
 // Add encodes a selection that was made with the same ranges, none of which is empty. The pieces have the bytes that came with the
 // index, cut anywhere; they are only read. Successive selections of one log are merged.
 func (e *Encoder) Add(x *Index, s Selection, ranges []keyrange.Range, pieces [][]byte) {
+	e.picked = x.pick(e.picked, s, ranges)
+	e.touched += x.touch(e.picked, pieces)
 	batches, skipped := x.batches, 0 // bytes before pieces[0]
-	for i := s.from; i < s.to; i++ {
-		if !has(ranges, x.records[i].slot) {
-			continue
-		}
+	for _, i := range e.picked {
 		for batches[0].end <= i {
 			batches = batches[1:]
 		}
@@ -134,6 +133,36 @@ func (e *Encoder) Add(x *Index, s Selection, ranges []keyrange.Range, pieces [][
 		h := &batches[0].header
 		e.add(h, h.base+r.delta, h.baseTime+r.timeDelta, raw, r.body)
 	}
+}
+
+// pick returns the indexes of a selection's records, in the memory of a former result.
+func (x *Index) pick(picked []int, s Selection, ranges []keyrange.Range) []int {
+	picked = picked[:0]
+	for i := s.from; i < s.to; i++ {
+		if has(ranges, x.records[i].slot) {
+			picked = append(picked, i)
+		}
+	}
+	return picked
+}
+
+// touch brings the start of each picked record into the processor's cache. They lie scattered, so each is a miss; here the misses overlap,
+// while between the encoding of two records they would not. The result only keeps the compiler from dropping the loads.
+func (x *Index) touch(picked []int, pieces [][]byte) (sum byte) {
+	const cacheLine, mostBytes = 64, 1 << 10
+	skipped := 0
+	for _, i := range picked {
+		start := int(x.start(i))
+		for skipped+len(pieces[0]) <= start {
+			skipped, pieces = skipped+len(pieces[0]), pieces[1:]
+		}
+		record := pieces[0][start-skipped:]
+		record = record[:min(len(record), int(x.records[i].end)-start, mostBytes)]
+		for at := 0; at < len(record); at += cacheLine {
+			sum += record[at]
+		}
+	}
+	return sum
 }
 
 // contiguous returns size bytes of pieces, from an index of the first. A large record gets memory of its own, as flushLarge needs it.
