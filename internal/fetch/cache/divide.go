@@ -3,6 +3,8 @@ package cache
 import (
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
@@ -27,11 +29,13 @@ type bucketSegment struct {
 func (l *logCache) divide(r *read, resp *FetchResponse) {
 	c, offset := l.cache, r.request.Offset
 	s := <-c.splitters
+	if r.request.Wait == 0 {
+		l.recycle()
+	}
 	large := largeBuffer{cache: c}
 	defer func() {
-		s.Begin(split.Input{})
 		large.release()
-		c.splitters <- s
+		c.putSplitter(s)
 	}()
 	in := split.Input{
 		Records: resp.Records, Aborted: resp.Aborted, LogStart: max(resp.LogStart, r.logStart), Rule: l.key.Rule, Borrow: large.borrow,
@@ -51,7 +55,7 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 		if decoded.Next > next {
 			// Compaction may have left nothing between two batches.
 			ch := &chunk{first: max(min(decoded.First, next), in.LogStart), next: decoded.Next, epoch: decoded.Epoch, aborted: decoded.Aborted}
-			r.sizes.cached += l.encode(s, ch, r)
+			r.sizes.cached += l.encode(s, ch, r, decoded.Plain)
 			r.chunks, next = append(r.chunks, ch), ch.next
 		}
 		if bad, ok := errors.AsType[*split.Error](err); ok {
@@ -79,31 +83,74 @@ func codeOf(err error) int16 {
 	return codeCorruptMessage
 }
 
-// encode makes the segments of the splitter's present chunk, and returns the bytes of the cache that they take.
-func (l *logCache) encode(s *split.Splitter, ch *chunk, r *read) (cached int64) {
-	var pieces [][]byte
-	var index *split.Index
+func (c *Cache) putSplitter(s *split.Splitter) {
+	s.Begin(split.Input{})
+	c.splitters <- s
+}
+
+// encode makes the segments of the splitter's present chunk, which has plain bytes of records, and returns the bytes of the cache that
+// they take.
+func (l *logCache) encode(s *split.Splitter, ch *chunk, r *read, plain int) (cached int64) {
+	c := l.cache
 	if !l.key.indexed() {
 		ch.runs = s.AppendRuns(nil)
-	} else if pieces, index = s.Index(); index != nil {
+		ch.segments = l.needed(ch, r)
+		c.sideBySide(s, len(ch.segments), plain/encoderBytes, func(with *split.Splitter, i int) {
+			to := ch.segments[i]
+			out := with.BucketOf(s, to.bucket, to.first, c.encoding(l.key.uncompressed))
+			to.batches = slices.Clone(out.Batches)
+			c.fill(to.segment, out.Pieces)
+		})
+	} else if pieces, index := s.Index(); index != nil {
 		ch.runs = []split.Run{{First: index.First(), Last: ch.next - 1}}
+		ch.segments = l.needed(ch, r)
+		for _, to := range ch.segments {
+			to.index = index
+			c.fill(to.segment, pieces)
+		}
 	}
-	ch.segments = slices.DeleteFunc(l.needed(ch, r), func(to bucketSegment) bool {
-		if to.index = index; index == nil {
-			out := s.Bucket(to.bucket, to.first, l.cache.encoding(l.key.uncompressed))
-			pieces, to.batches = out.Pieces, slices.Clone(out.Batches)
-		}
-		for _, piece := range pieces {
-			to.size += len(piece)
-		}
-		if to.size == 0 {
-			return true
-		}
-		to.memory = l.cache.store(pieces, to.size, to.overhead())
+	ch.segments = slices.DeleteFunc(ch.segments, func(to bucketSegment) bool { return to.size == 0 })
+	for _, to := range ch.segments {
 		cached += regionBytes(to.size) + to.overhead()
-		return false
-	})
+	}
 	return cached
+}
+
+// fill copies the records of a new segment into the arena, if it has any.
+func (c *Cache) fill(s *segment, pieces [][]byte) {
+	for _, piece := range pieces {
+		s.size += len(piece)
+	}
+	if s.size > 0 {
+		s.memory = c.store(pieces, s.size, s.overhead())
+	}
+}
+
+// encoderBytes is the least bytes of records that are worth waking a processor for.
+const encoderBytes = 128 << 10
+
+// sideBySide runs jobs with the caller's splitter and those that are idle, up to so many in all. It waits for no splitter, so a single busy
+// log gets all processors, and many get one each.
+func (c *Cache) sideBySide(own *split.Splitter, jobs, splitters int, run func(with *split.Splitter, job int)) {
+	var taken atomic.Int64
+	work := func(with *split.Splitter) {
+		for job := int(taken.Add(1)); job <= jobs; job = int(taken.Add(1)) {
+			run(with, job-1)
+		}
+	}
+	var others sync.WaitGroup
+	for range min(jobs, splitters) - 1 {
+		select {
+		case s := <-c.splitters:
+			others.Go(func() {
+				defer c.putSplitter(s)
+				work(s)
+			})
+		default:
+		}
+	}
+	work(own)
+	others.Wait()
 }
 
 // needed returns an empty segment for each bucket that has records in a chunk which are worth encoding: they are not cached yet, and a

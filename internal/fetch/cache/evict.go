@@ -67,6 +67,37 @@ func (l *logCache) tidy(now time.Time) (removed bool) {
 	return l.removed
 }
 
+// Fast readers of a backlog would fill the whole cache with segments that they have passed, and pay a page fault for each page of it.
+const (
+	// keptBehind is the part of the cache that a log keeps behind such readers, for those that are about to join them.
+	keptBehind = 32
+	// recycleWithin is how soon after it was read a segment must be that far behind. Slower readers leave theirs to other groups.
+	recycleWithin = time.Second
+)
+
+// recycle frees the segments that fast readers have left behind, so that the next read reuses their pages. The lock is not held.
+func (l *logCache) recycle() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.sizes.batches == 0 {
+		return
+	}
+	kept, now := int64(float64(l.cache.cfg.CacheBytes/keptBehind)/l.sizes.perOffset()), time.Now()
+	for i := range l.buckets {
+		b, readers := &l.buckets[i], l.readers[i].list
+		if len(readers) == 0 {
+			continue
+		}
+		slowest := slices.MinFunc(readers, func(a, b reader) int { return cmp.Compare(a.fetched, b.fetched) })
+		end := b.search(slowest.fetched - kept)
+		start := end
+		for ; start > 0 && now.Sub(b.segments[start-1].read) < recycleWithin; start-- {
+			l.cache.discard(b.segments[start-1])
+		}
+		b.segments = slices.Delete(b.segments, start, end)
+	}
+}
+
 // store copies records into the arena, and reserves overhead bytes beside them.
 func (c *Cache) store(pieces [][]byte, size int, overhead int64) *region {
 	c.reserve(regionBytes(size) + overhead)

@@ -63,6 +63,7 @@ func TestALargeBufferTakesThePlaceOfSegments(t *testing.T) {
 	run(t, limit, func(r *rig) {
 		r.valueBytes = 100_000
 		r.produce(30, 0)
+		r.request(Request{Parts: []Part{r.part(0, 0)}, Reader: 1}, maxWait) // the segments are kept for this reader
 		r.drain(0, 0)
 		require.Greater(r.t, r.cache.Stats().Held, int64(limit/2))
 		b := largeBuffer{cache: r.cache}

@@ -59,10 +59,15 @@ func (s *Splitter) AppendRuns(runs []Run) []Run {
 
 // Bucket encodes the chunk's records of one bucket, from an offset on. The result is valid until the next call of a method.
 func (s *Splitter) Bucket(bucket int32, from int64, how Encoding) Output {
+	return s.BucketOf(s, bucket, from, how)
+}
+
+// BucketOf is Bucket for the chunk of another splitter. Several splitters may encode different buckets of one chunk at once.
+func (s *Splitter) BucketOf(owner *Splitter, bucket int32, from int64, how Encoding) Output {
 	s.encoder.Reset(how)
-	for _, i := range s.of(bucket) {
-		if e := &s.entries[i]; e.offset >= from {
-			in := &s.sources[e.source]
+	for _, i := range owner.of(bucket) {
+		if e := &owner.entries[i]; e.offset >= from {
+			in := &owner.sources[e.source]
 			s.encoder.add(&in.header, e.offset, e.timestamp, in.records[e.start:e.end], int(e.body))
 		}
 	}

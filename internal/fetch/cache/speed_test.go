@@ -1,0 +1,85 @@
+package cache
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+)
+
+func TestOnlyFastReadersReuseThePagesBehindThem(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		pause         time.Duration
+		lagging, kept bool
+	}{{name: "fast"}, {name: "slow", pause: time.Second, kept: true}, {name: "another reader lags", lagging: true, kept: true}} {
+		run(t, 8<<20, func(r *rig) {
+			r.cache.cfg.ReadBytes, r.valueBytes = 64<<10, 30_000
+			r.produce(80, 0)
+			read := func(reader uint64, offset int64) int64 {
+				p := r.part(0, offset)
+				p.MaxBytes = 64 << 10
+				return r.request(Request{Parts: []Part{p}, Reader: reader}, maxWait)[0].next
+			}
+			if tt.lagging {
+				read(2, 0)
+			}
+			for offset := int64(0); offset < 80; time.Sleep(tt.pause) {
+				offset = read(1, offset)
+			}
+			stats := r.cache.Stats()
+			require.Less(r.t, stats.Read, r.size()*11/10, tt.name)
+			if tt.kept {
+				require.Greater(r.t, stats.Held, int64(r.size()), tt.name)
+			} else {
+				require.Less(r.t, stats.Held, int64(r.size()/3), tt.name)
+			}
+		})
+	}
+}
+
+func TestIdleSplittersShareTheBucketsOfAChunk(t *testing.T) {
+	for _, tt := range []struct{ idle, worth, want int }{{0, 4, 1}, {2, 4, 3}, {7, 4, 4}, {7, 0, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &Cache{splitters: make(chan *split.Splitter, tt.idle)}
+			for range tt.idle {
+				c.splitters <- new(split.Splitter)
+			}
+			var busy sync.Map
+			var runs [12]atomic.Int32
+			began := time.Now()
+			c.sideBySide(new(split.Splitter), len(runs), tt.worth, func(with *split.Splitter, job int) {
+				_, shared := busy.Swap(with, true)
+				assert.False(t, shared)
+				runs[job].Add(1)
+				time.Sleep(time.Second)
+				busy.Delete(with)
+			})
+			require.Equal(t, time.Duration(len(runs)/tt.want)*time.Second, time.Since(began))
+			require.Len(t, c.splitters, tt.idle)
+			for job := range runs {
+				require.EqualValues(t, 1, runs[job].Load())
+			}
+		})
+	}
+}
+
+func TestBucketsThatAreEncodedSideBySideAreWhole(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.valueBytes = encoderBytes / 8
+		r.produce(30, 0, 1, 2, 3)
+		for bucket := range int32(4) {
+			offsets, _ := r.drain(bucket, 0)
+			require.Len(r.t, offsets, 30)
+			for i, offset := range offsets {
+				require.EqualValues(r.t, 4*i+int(bucket), offset)
+			}
+		}
+	})
+}
