@@ -106,6 +106,7 @@ func (l *logCache) sendProbe(t *task, now time.Time) {
 func (l *logCache) endProbe(t *task, code int16) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.events.Add(1)
 	defer t.wake()
 	switch {
 	case l.probe != t:

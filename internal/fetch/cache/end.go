@@ -50,6 +50,19 @@ func (l *logCache) rests(f *Fetch, p *Part) bool {
 	return at.offset == l.bounds.end
 }
 
+// rest is the state of a resting part at its last take. A fetch of many idle partitions is woken by each of them, and must not take all
+// of them again each time.
+type rest struct {
+	tail   *read // with which the part waits for a record; nil: it does not rest
+	at     position
+	events uint64 // of its log
+}
+
+// stillRests reports whether the last result of a part holds. That has neither records nor a marker.
+func (f *Fetch) stillRests(p *Part) bool {
+	return p.rest.tail != nil && p.Code == 0 && (f.waiting || !p.postponed) && p.rest.events == p.log.events.Load()
+}
+
 // awaitEnd empties a result that has reached an end which is too old, and has the end requested. Not even the records stay: an application
 // that compares the last one with the high watermark would stop there.
 func (l *logCache) awaitEnd(f *Fetch, p *Part, resting bool, now time.Time) {

@@ -173,13 +173,12 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
 	var verifying time.Time
 	for p := range f.inTurn {
-		p.clear()
 		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0, total.laneRecords}
 		if p.Ranges != nil {
 			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)
 		}
-		for p.reads() && !p.log.take(f, p, limit, now) {
-			p.log = f.logOf(p)
+		if !f.stillRests(p) {
+			f.take(p, limit, now)
 		}
 		f.size, total.laneRecords = f.size+p.Size, total.laneRecords-p.LaneRecords
 		s.failed, s.records, s.backlog = s.failed || p.Code != 0, s.records || p.Size > 0, s.backlog || p.backlog
@@ -189,9 +188,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 		}
 		s.deferred, verifying = s.deferred || p.deferred, later(verifying, p.verifying)
 		s.postponed = s.postponed || p.postponed
-		if p.backlog || !p.verifying.IsZero() {
-			s.slack = max(s.slack, min(p.log.patience(0), maxSlack))
-		}
+		s.slack = max(s.slack, p.slack)
 	}
 	s.verifying = !verifying.IsZero()
 	f.heldUntil = verifying.Add(verifyWait + s.slack)
@@ -217,6 +214,16 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 		}
 	}
 	return s
+}
+
+func (f *Fetch) take(p *Part, limit limits, now time.Time) {
+	p.clear()
+	for p.reads() && !p.log.take(f, p, limit, now) {
+		p.log = f.logOf(p)
+	}
+	if p.backlog || !p.verifying.IsZero() {
+		p.slack = min(p.log.patience(0), maxSlack)
+	}
 }
 
 // Size returns the bytes of records in all results.

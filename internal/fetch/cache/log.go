@@ -2,6 +2,7 @@ package cache
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
@@ -45,6 +46,8 @@ func (k *key) filtered() bool { return k.indexed() && !k.lanes }
 type logCache struct {
 	cache *Cache
 	key   key
+	// events counts the reads and requests for bounds that have ended, and the resets. It is raised with mu held.
+	events atomic.Uint64
 
 	mu         sync.Mutex
 	readers    []readers // by bucket
@@ -81,6 +84,7 @@ func newLogCache(c *Cache, k key, now time.Time) *logCache {
 
 // reset forgets the log. Requests in flight are disowned, and their waiters begin anew.
 func (l *logCache) reset() {
+	l.events.Add(1)
 	l.drop(func(*segment) bool { return true })
 	for _, r := range l.reads {
 		r.wake()

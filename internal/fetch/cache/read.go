@@ -146,6 +146,7 @@ func (l *logCache) complete(r *read) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	offset, before, now := r.request.Offset, l.bounds, time.Now()
+	l.events.Add(1)
 	defer r.wake()
 	current := l.reads[offset] == r
 	if current {

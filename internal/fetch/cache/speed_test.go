@@ -83,3 +83,25 @@ func TestBucketsThatAreEncodedSideBySideAreWhole(t *testing.T) {
 		}
 	})
 }
+
+func TestAnIdlePartIsNotTakenAgainForTheEventsOfOtherLogs(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.view.Partitions = 2
+		parts := []Part{r.part(r.view.Virtual(0, 0), 0), r.part(r.view.Virtual(1, 0), 0)}
+		for _, p := range parts { // their reads at the end of the log time out at different times
+			r.request(Request{Parts: []Part{p}}, quietAfter+100*time.Millisecond)
+		}
+		began, got := time.Now(), make(chan []response, 1)
+		second := r.cache.log(keyOf(parts[1].Bucket, false, 0))
+		go func() { got <- r.request(Request{Parts: parts}, time.Minute) }()
+		time.Sleep(quietAfter)
+		second.mu.Lock()
+		assert.Equal(r.t, began, second.used)
+		second.mu.Unlock()
+
+		r.produce(1, 0)
+		results := <-got
+		require.Contains(r.t, [][]int64{results[0].offsets, results[1].offsets}, []int64{0})
+		require.Less(r.t, results[0].took, quietAfter+10*roundTrip)
+	})
+}

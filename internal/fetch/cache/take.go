@@ -37,6 +37,7 @@ type Part struct {
 
 	log   *logCache
 	since time.Time // see logCache.arrival
+	rest  rest
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
 	behind, ended bool
 	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its stretches for that.
@@ -69,6 +70,7 @@ type Result struct {
 	deferred bool
 	// verifying is when the request was sent without which the result lacks bounds; zero: there is none.
 	verifying time.Time
+	slack     time.Duration     // that a slow leader adds to the wait
 	postponed bool              // the result lacks bounds, which are not requested before the response is due
 	pinned    []*segment        // in which the records lie
 	selected  []split.Selection // by pinned, until they are encoded
@@ -95,6 +97,12 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.since = l.arrival(f, p)
 	}
 	resting := l.rests(f, p)
+	if resting && p.rest.tail != nil && p.rest.tail == l.reads[l.bounds.end] && p.rest.tail.code == 0 {
+		p.reached = p.rest.at
+		l.addBounds(f, p, resting, now)
+		return true
+	}
+	p.rest = rest{}
 	if !resting && !l.verified(now) {
 		p.Code = p.verify(l.requestBounds(now), f.signal)
 		return true
@@ -125,6 +133,16 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.Code = code
 		return true
 	}
+	l.addBounds(f, p, resting, now)
+	return true
+}
+
+// addBounds completes a result, or empties one that has reached an end which is too old.
+func (l *logCache) addBounds(f *Fetch, p *Part, resting bool, now time.Time) {
+	b := l.bounds
+	if resting && p.Size == 0 && p.reached.offset == b.end && !p.withheld(b) {
+		p.rest = rest{tail: l.reads[b.end], at: p.reached, events: l.events.Load()}
+	}
 	fresh := !b.requested.Before(p.since) || plant.StaleEnd
 	if resting && p.since.Sub(b.verified) >= MaxStale/2 {
 		fresh = false
@@ -134,10 +152,9 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 	}
 	if !fresh && p.reached.offset >= b.end {
 		l.awaitEnd(f, p, resting, now)
-		return true
+		return
 	}
 	p.High, p.LastStable, p.LogStart = b.high, b.lastStable, b.logStart
-	return true
 }
 
 // clear empties a result that has no pins.

@@ -37,6 +37,7 @@ type cachedFetch struct {
 	lanes      lanePlan
 	parts      []cache.Part
 	cached     []cachedPartition // by part
+	laneStore  []cachedLane      // only spares allocations: after it has grown, parts point into the former array
 	fromCache  *cache.Fetch
 	direct     []kmsg.FetchRequestTopic // for the broker
 	fromBroker *kmsg.FetchResponse      // nil if direct is empty
@@ -233,9 +234,13 @@ func (f *cachedFetch) release() {
 	}
 	clear(f.parts)
 	clear(f.cached)
+	clear(f.laneStore)
 	clear(f.topics)
 	clear(f.failed)
 	clear(f.pieces)
-	*f = cachedFetch{parts: f.parts[:0], cached: f.cached[:0], topics: f.topics, failed: f.failed, pieces: f.pieces[:0], buffer: f.buffer}
+	*f = cachedFetch{
+		parts: f.parts[:0], cached: f.cached[:0], laneStore: f.laneStore[:0],
+		topics: f.topics, failed: f.failed, pieces: f.pieces[:0], buffer: f.buffer,
+	}
 	cachedFetches.Put(f)
 }

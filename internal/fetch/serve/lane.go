@@ -67,7 +67,8 @@ func (f *cachedFetch) lanePart(part *cache.Part, target *Target, denied int16) *
 	default:
 		// The client knows no leader epoch. With the daemon's, the cache refuses to serve a log that planLanes has not checked.
 		replicas, _ := f.cfg.Metadata.Replicas(target.Log)
-		l := &cachedLane{ranges: [...]keyrange.Range{target.slots}}
+		f.laneStore = append(f.laneStore, cachedLane{ranges: [...]keyrange.Range{target.slots}})
+		l := &f.laneStore[len(f.laneStore)-1]
 		l.Client = cache.Client(f.conn.client.Sender(f.clientID))
 		part.Bucket = target.Bucket
 		part.Ranges, part.Lane = l.ranges[:], &l.Lane
@@ -116,6 +117,14 @@ func (f *cachedFetch) planLanes() {
 
 // admitLanes decides which lanes may get records: those whose positions no truncation has made void.
 func (f *cachedFetch) admitLanes() {
+	all := true
+	for p, l := range f.eachLane {
+		l.admitted = f.admits(p, p.Offset)
+		all = all && l.admitted
+	}
+	if all {
+		return
+	}
 	guard := f.cfg.Truncations
 	for _, patience := range [...]time.Duration{0, withheldWait} { // the checks of all logs run at once
 		var last fetch.Log
