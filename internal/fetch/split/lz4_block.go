@@ -8,7 +8,8 @@ import (
 
 // Compression is most of the cost of a view or a lane. The usual LZ4 encoder takes every match of four bytes, and numbers in text have many
 // of those by chance. This one looks for six bytes, at every fourth position, and extends a match in both directions. On JSON and log lines
-// it takes half the time for as few bytes (BenchmarkLZ4), and the consumer has fewer sequences to decode.
+// it takes 0.4 to 0.9 of the time for about as few bytes (BenchmarkLZ4), and the consumer has fewer sequences to decode. Prose gains
+// nothing.
 
 const (
 	lz4TableBits = 13

@@ -23,6 +23,9 @@ func lz4Samples() map[string][]byte {
 		"numbers": func(b []byte) []byte {
 			return fmt.Appendf(b, "%s=%d ", vocabulary[random.IntN(len(vocabulary))], random.IntN(10_000))
 		},
+		"fields": func(b []byte) []byte {
+			return fmt.Appendf(b, `{"customer_id":%d,"order_number":%d}`, random.IntN(1e8), random.IntN(1e8))
+		},
 		"rare words": func(b []byte) []byte { return fmt.Appendf(b, "%x ", random.Uint32N(1000)*2654435761>>8) },
 	} {
 		var b []byte
