@@ -71,16 +71,17 @@ func idlePartitions(ctx context.Context, e *env) (err error) {
 	}
 	var cores [2]spread
 	for range e.rounds(3) {
-		var used [2]usage
-		used[0], err = daemons[0].measure(ctx, func() (err error) {
-			used[1], err = daemons[1].measure(ctx, func() error { lab.Pause(ctx, e.seconds(20)); return ctx.Err() })
-			return err
-		})
+		before, err := cpuOf(daemons)
 		if err != nil {
 			return err
 		}
-		for i, u := range used {
-			cores[i] = append(cores[i], u.cpu.Seconds()/u.took.Seconds())
+		lab.Pause(ctx, e.seconds(20))
+		after, err := cpuOf(daemons)
+		if err != nil {
+			return err
+		}
+		for i := range cores {
+			cores[i] = append(cores[i], float64(after[i]-before[i])/float64(e.seconds(20)))
 		}
 	}
 	lanes, err := daemons[0].server.Metric(ctx, "coordinatord_lanes")
@@ -96,6 +97,15 @@ func idlePartitions(ctx context.Context, e *env) (err error) {
 		fmt.Sprintf("%.4f (no lanes)", cores[1].median()), ratio.String(), "<= 3 x", verdictIf(ratio.median() <= 3),
 	})
 	return e.compareCommits(ctx, daemons)
+}
+
+func cpuOf(daemons [2]*viewDaemon) (used [2]time.Duration, err error) {
+	for i, d := range daemons {
+		if used[i], err = d.CPU(); err != nil {
+			break
+		}
+	}
+	return used, err
 }
 
 // compareCommits sends single commits to two daemons in turns.
