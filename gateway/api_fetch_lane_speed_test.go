@@ -2,11 +2,16 @@ package gateway_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway"
 )
 
 func TestFastReadersOfLanesWaitForNoTimer(t *testing.T) {
@@ -42,6 +47,47 @@ func TestFastReadersOfLanesWaitForNoTimer(t *testing.T) {
 			}
 			wg.Wait()
 			require.Zero(t, time.Since(began))
+		})
+	}
+}
+
+func TestTheLimitsOfALaneCountCompressedBytes(t *testing.T) {
+	const limit, records, valueBytes = 32 << 10, 2000, 1000
+	for _, ofPartition := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			s, lanes := newHalvedStand(t, 1, 1)
+			random := rand.NewChaCha8([32]byte{})
+			var all []*kgo.Record
+			for i := range records {
+				value, noise := make([]byte, valueBytes), valueBytes/3
+				if i >= records*9/10 { // these shrink less than expected
+					noise = valueBytes
+				}
+				random.Read(value[:noise])
+				all = append(all, &kgo.Record{Topic: "orders", Key: []byte(lanes.key(100)), Value: value})
+			}
+			cl := gateway.NewClient(t, kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
+			defer cl.Close()
+			require.NoError(t, cl.ProduceSync(t.Context(), all...).FirstErr())
+
+			f, fetches, sent := s.fetcher(), 0, 0
+			f.ask(1, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kgo", ClientSoftwareVersion: "1"})
+			for next := int64(0); next < records; fetches++ {
+				req := f.request(at{"orders", 100, next})
+				if ofPartition {
+					req.Topics[0].Partitions[0].PartitionMaxBytes = limit
+				} else {
+					req.MaxBytes = limit
+				}
+				p := f.do(req).Topics[0].Partitions[0]
+				require.LessOrEqual(t, len(p.RecordBatches), limit)
+				sent += len(p.RecordBatches)
+				for _, offset := range recordOffsets(t, p) {
+					require.Equal(t, next, offset)
+					next++
+				}
+			}
+			require.Greater(t, sent/fetches, limit*2/3)
 		})
 	}
 }

@@ -49,6 +49,7 @@ type Fetch struct {
 	quiet      bool // no log had grown lately when the fetch arrived
 	waiting    bool // the response is not due, so that idle parts need no bounds yet
 	hurried    bool
+	overshot   bool      // records have shrunk less than expected
 	hadAll     bool      // the results once had records, and the logs no more
 	heldUntil  time.Time // how long the response waits at most for bounds that the last results lacked
 	readBudget int64     // bytes of the cache for the reads of further parts
@@ -66,6 +67,10 @@ func (c *Cache) Begin(req Request) *Fetch {
 	return f
 }
 
+func (f *Fetch) limits() limits {
+	return limits{bytes: f.MaxBytes, first: true, laneRecords: f.MaxLaneRecords, compressed: f.Uncompressed == 0 && !f.overshot}
+}
+
 func (f *Fetch) logOf(p *Part) *logCache {
 	k := keyOf(p.Bucket, f.Committed, f.Uncompressed)
 	k.lanes = p.Lane != nil
@@ -74,7 +79,7 @@ func (f *Fetch) logOf(p *Part) *logCache {
 
 // Start begins the requests to Kafka that the parts need, and sets [Fetch.Size] to that of the cached records. It leaves no results.
 func (f *Fetch) Start() {
-	f.takeAll(time.Now(), limits{f.MaxBytes, true, f.MaxLaneRecords})
+	f.takeAll(time.Now(), f.limits())
 	f.putBack()
 }
 
@@ -90,7 +95,7 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 	for {
 		now := time.Now()
 		f.waiting = f.waiting && now.Before(deadline)
-		s := f.takeAll(now, limits{f.MaxBytes, true, f.MaxLaneRecords})
+		s := f.takeAll(now, f.limits())
 		until, due := f.waitUntil(&s, deadline, now)
 		if s.postponed && due {
 			f.waiting = false
@@ -100,8 +105,11 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 			if s.verifying && !now.Before(f.heldUntil) {
 				f.carryOver()
 			}
-			f.encodeSelections()
-			return due
+			if f.encodeSelections() || f.overshot {
+				return due
+			}
+			f.overshot = true
+			continue
 		}
 		if s.deferred {
 			until = later(f.heldUntil, now) // at once if the bounds have arrived
@@ -173,7 +181,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
 	var verifying time.Time
 	for p := range f.inTurn {
-		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0, total.laneRecords}
+		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0, total.laneRecords, total.compressed}
 		if p.Ranges != nil {
 			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)
 		}

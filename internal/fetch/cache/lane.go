@@ -25,7 +25,9 @@ type Lane struct {
 
 // laneState is what is known of one lane in the log of a leader epoch.
 type laneState struct {
-	empty     stretches
+	empty stretches
+	// shrinks is the factor by which the next selection may be expected to shrink when it is encoded; below 1: not known.
+	shrinks   float64
 	unread    map[uint64]unread // by reader
 	deletions map[deletionKey]*deletion
 }
@@ -60,7 +62,10 @@ func (l *logCache) skipEmpty(s *laneState, at position) position {
 // collectLane is [logCache.collect] for a lane.
 func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	state, records := l.lane(p.Ranges[0]), min(p.Lane.MaxRecords, limit.laneRecords)
-	from := p.reached.offset
+	from, shrinks := p.reached.offset, 1.0
+	if limit.compressed {
+		shrinks = max(state.shrinks, 1)
+	}
 	for p.reached.offset < p.Lane.End {
 		s := l.buckets[0].find(p.reached.offset, l.readAfter(now))
 		if s == nil || s.memory == nil {
@@ -68,8 +73,8 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 		}
 		s.used = l.cache.clock.Add(1)
 		window := split.Window{From: p.reached.offset, Before: p.Lane.End, Records: records - p.LaneRecords}
-		selection := s.index.SelectWithin(p.Ranges, window, limit.bytes-p.Size, limit.first && p.Size == 0)
-		p.addSelection(s, selection)
+		selection := s.index.SelectWithin(p.Ranges, window, int(float64(limit.bytes-p.Size)*shrinks), limit.first && p.Size == 0)
+		p.addSelection(s, selection, int(math.Ceil(float64(selection.Size)/shrinks)))
 		if p.LaneRecords += selection.Records; !selection.Whole {
 			p.full, p.Cut = true, p.LaneRecords == records
 			break

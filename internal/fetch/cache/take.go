@@ -74,6 +74,7 @@ type Result struct {
 	postponed bool              // the result lacks bounds, which are not requested before the response is due
 	pinned    []*segment        // in which the records lie
 	selected  []split.Selection // by pinned, until they are encoded
+	expected  int               // the part of Size that stands for selected
 	encoded   *region           // has the selected records
 }
 
@@ -82,6 +83,7 @@ type limits struct {
 	bytes       int
 	first       bool // the first batch may be larger
 	laneRecords int
+	compressed  bool // lanes may count on their records to shrink as they did last time
 }
 
 // take fills in the result of a part from the cache. It does not wait: missing records and bounds are requested in the background, and the
