@@ -44,7 +44,8 @@ type row struct {
 // An entry is a record that was written.
 type entry struct {
 	*kgo.Record
-	fate fate
+	fate     fate
+	replaces bool // it is among the first records after a truncation
 }
 
 // A fate says whether groups must get a record.
@@ -134,6 +135,16 @@ func (r *row) sendRecords(producer *kgo.Client, records []*kgo.Record) []*entry 
 	}
 	r.Produce(producer, records)
 	return slices.Clone(r.written[first:])
+}
+
+// replace writes the first records after a truncation, which must have left the log end at an offset.
+func (r *row) replace(from int64, rounds int) {
+	r.T.Helper()
+	entries := r.send(r.Direct, spread, rounds)
+	require.Equal(r.T, from, entries[0].Offset, "the log was not truncated")
+	for _, e := range entries {
+		e.replaces = true
+	}
 }
 
 // begin brings all groups to rest, with the partition shared among their members.
@@ -324,7 +335,7 @@ func (r *row) counts(calls []call) map[int]int {
 }
 
 // judge asks the oracle. Kafka reuses offsets after a truncation, so the oracle's offsets count the records that the group had to get, in
-// the order of writing. A group may repeat only records that its control repeats.
+// the order of writing. A group may repeat the records that its control repeats.
 func (r *row) judge(c *cell) *oracle.Verdict {
 	calls := c.processed()
 	own := r.counts(calls)
@@ -337,9 +348,12 @@ func (r *row) judge(c *cell) *oracle.Verdict {
 			indexes = append(indexes, i)
 		}
 	}
-	evidence := oracle.Evidence{Keys: map[int32][]*string{0: keys}, Explain: func(_, again *oracle.HandlerCall) oracle.Cause {
+	evidence := oracle.Evidence{Keys: map[int32][]*string{0: keys}, Explain: func(before, again *oracle.HandlerCall) oracle.Cause {
 		if control[indexes[again.Offset]] > 1 {
 			return "as on Kafka"
+		}
+		if r.written[indexes[again.Offset]].replaces && again.Lease > before.Lease {
+			return "truncation" // the worker rewound by itself, and its range was revoked before it could commit
 		}
 		return oracle.Unexplained
 	}}
