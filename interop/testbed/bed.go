@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
 const (
@@ -38,6 +39,8 @@ type Bed struct {
 	Direct  *kgo.Client // of Kafka itself; it produces to Topic
 	Topic   string
 	End     int64 // behind the last record that Produce has written
+
+	user string // see Options.User
 }
 
 // Options describes a bed; the zero value is valid.
@@ -49,6 +52,7 @@ type Options struct {
 	Daemons  int       // more than one are a cluster
 	Args     []string  // of each daemon
 	Racks    []string  // a cluster with one daemon in each
+	User     string    // the daemons, commands and the bed's clients log in as this user; see [Login]
 }
 
 // Topic describes a topic; the zero value is one partition with a replica on each broker.
@@ -61,7 +65,7 @@ type Topic struct {
 // Start creates a topic and starts daemons.
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
-	b := &Bed{T: t, Kafka: o.Kafka, Topic: fmt.Sprint("t", topics.Add(1))}
+	b := &Bed{T: t, Kafka: o.Kafka, Topic: fmt.Sprint("t", topics.Add(1)), user: o.User}
 	if b.Kafka == nil {
 		var err error
 		b.Kafka, err = sharedKafka()
@@ -86,7 +90,7 @@ func (b *Bed) startDaemons(o Options) {
 	t.Helper()
 	daemons := lab.Options{
 		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: 1,
-		Args: append(slices.Clone(o.Args), lab.NoInitialDelay), Stopped: true,
+		Args: slices.Concat(o.Args, b.loginFlags(), []string{lab.NoInitialDelay}), Stopped: true,
 	}
 	if n := max(o.Daemons, len(o.Racks)); n > 1 {
 		daemons.Mode, daemons.Nodes = lab.Replicated, n
@@ -103,6 +107,21 @@ func (b *Bed) startDaemons(o Options) {
 	}
 }
 
+// Login makes a client log in by PLAIN, with the user's name as the password. Without a user it does nothing.
+func Login(user string) kgo.Opt {
+	if user == "" {
+		return kgo.SASL()
+	}
+	return kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism())
+}
+
+func (b *Bed) loginFlags() []string {
+	if b.user == "" {
+		return nil
+	}
+	return []string{"--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=" + b.user, "--kafka-sasl-password=" + b.user}
+}
+
 // NewClient returns a client that ends with the test.
 func NewClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
@@ -115,7 +134,7 @@ func NewClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {
 // Producer returns a client of Kafka itself that produces to the topic. It bootstraps from broker 1, which no test stops for good.
 func (b *Bed) Producer(options ...kgo.Opt) *kgo.Client {
 	b.T.Helper()
-	return NewClient(b.T, b.Kafka.Broker(1).Addr, append([]kgo.Opt{kgo.DefaultProduceTopic(b.Topic), kgo.UnknownTopicRetries(-1)}, options...)...)
+	return NewClient(b.T, b.Kafka.Broker(1).Addr, append([]kgo.Opt{kgo.DefaultProduceTopic(b.Topic), kgo.UnknownTopicRetries(-1), Login(b.user)}, options...)...)
 }
 
 // Admin returns an admin client of Kafka itself.
@@ -127,7 +146,7 @@ func (b *Bed) Admin() *kadm.Client {
 
 // DaemonAdmin returns a new admin client of the daemons.
 func (b *Bed) DaemonAdmin() *kadm.Client {
-	return kadm.NewClient(NewClient(b.T, b.Daemons.Bootstrap()))
+	return kadm.NewClient(NewClient(b.T, b.Daemons.Bootstrap(), Login(b.user)))
 }
 
 // Await repeats a condition until it holds, and fails the test after [Patience].
@@ -168,7 +187,7 @@ func (b *Bed) AwaitPartitions(admin *kadm.Client, topic string, n int) {
 // Command runs a command of the daemon's binary against the daemons. A failure is reported to t.
 func (b *Bed) Command(t require.TestingT, args ...string) {
 	b.T.Helper()
-	out, err := exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, []string{"--bootstrap", b.Daemons.Bootstrap()})...).CombinedOutput()
+	out, err := exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, b.loginFlags(), []string{"--bootstrap", b.Daemons.Bootstrap()})...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }
 
