@@ -124,7 +124,7 @@ interop-lanes: ## kafka: every plain client on lanes, from 1 to 8 members and ba
 interop-worker: ## kafka: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch; Python's types
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
-	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py
+	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py interop/habits/testdata
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestExactlyOnceOnKafka$(if $(filter quick,$(INTEROP)),/(joins|Python))' ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestFilteredFetchOnKafka' ./worker
 	$(if $(filter quick,$(INTEROP)),,$(MAKE) worker-releases)
@@ -150,6 +150,11 @@ interop-share: ## kafka: share groups and their tools through three daemons besi
 interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change, beside a plain consumer; real clients on such lanes (INTEROP=quick: four rows; ROWS=TestTable/./regrown; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 45m ./lanelogs -daemon '$(abspath $(DAEMON))' \
 		-run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(LOGS_QUICK)))'
+
+.PHONY: interop-habits
+interop-habits: ## kafka: application habits on plain Kafka and on lanes; docs/testing.md lists the rows that fail (INTEROP=quick: 11 rows; ROWS=regexp; DAEMON: another binary)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./habits \
+		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))'
 
 .PHONY: interop-lag
 interop-lag: ## kafka: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
