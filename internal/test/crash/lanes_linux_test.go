@@ -56,7 +56,7 @@ func TestOutdatedCommitsOfAFollowerDoNotPutALaneOutOfRange(t *testing.T) {
 		for i := range 64 {
 			records = append(records, &kgo.Record{Topic: topic, Key: fmt.Append(nil, i%keys)})
 		}
-		assert.NoError(t, direct.ProduceSync(t.Context(), records...).FirstErr())
+		require.NoError(t, direct.ProduceSync(t.Context(), records...).FirstErr())
 		return records[len(records)-1].Offset + 1
 	}
 	awaitCommit := func(end int64) int64 {
@@ -82,7 +82,7 @@ func TestOutdatedCommitsOfAFollowerDoNotPutALaneOutOfRange(t *testing.T) {
 				fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 					if slices.ContainsFunc(p.Records, func(r *kgo.Record) bool { return string(r.Key) == "0" }) {
 						busy.Store(p.Partition)
-					} else if busy.Load() > 0 && busy.Load() != p.Partition {
+					} else if len(p.Records) > 0 && busy.Load() > 0 && busy.Load() != p.Partition {
 						quiet.Store(p.Partition)
 					}
 				})
@@ -90,9 +90,9 @@ func TestOutdatedCommitsOfAFollowerDoNotPutALaneOutOfRange(t *testing.T) {
 			}
 		}()
 	}
-	eventually(t, "the partition is split", func(ct *assert.CollectT) {
+	lab.Await(t, func(a *lab.Attempt) {
 		write(64)
-		require.Positive(ct, quiet.Load())
+		require.Positive(a, quiet.Load())
 	})
 	position, follower := awaitCommit(write(64)), c.Others(serving)[0]
 	require.NoError(t, c.CatchUp(t.Context(), follower))
