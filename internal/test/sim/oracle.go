@@ -71,6 +71,8 @@ type partView struct {
 	w     *world
 	image *image.PartitionImage // nil: it has no frontier
 
+	revoked []revocation
+
 	// Kept in worlds with transactions.
 	offset      int64 // that plain clients see
 	committedAt int   // the place in the log of the last commit of the whole partition that counts
@@ -152,7 +154,7 @@ func (o *oracle) mayHold(h *handler) {
 		return
 	}
 	switch h.orphan = o.excused(h.p); {
-	case h.p.robbed[h.key]:
+	case h.p.robbed[h.key], slices.ContainsFunc(h.key.part.view.revoked, h.runsUnder):
 		h.orphan = "stolen"
 	case h.p.plain && h.key.part.topic.young(o.w.now):
 		h.orphan = "the topic was created anew"

@@ -154,6 +154,30 @@ func lowers(u *image.RangeUpdate, p *partition) bool {
 	})
 }
 
+// revocation is a range that a truncation has taken from a member. Until that hears of it, it also starts records without a key that are
+// written later, and that [process.robbed] cannot name.
+type revocation struct {
+	member string
+	slots  keyrange.Range
+	lease  keyrange.Lease
+}
+
+func (h *handler) runsUnder(r revocation) bool {
+	return h.p.id == r.member && r.slots.Has(h.key.slot) && h.lease <= r.lease
+}
+
+func (j *judgement) noteRevocations(p *partition) {
+	u, ok := j.rec.(*image.RangeUpdate)
+	if !ok || !lowers(u, p) {
+		return
+	}
+	for _, c := range u.Changes {
+		if who := j.holders[c.Worker]; c.Kind == image.ChangeFree && c.Topic == p.topic.name && c.Partition == p.number && !who.plain {
+			p.view.revoked = append(p.view.revoked, revocation{who.member, c.Range, c.Lease})
+		}
+	}
+}
+
 // freed tells whether an update takes a slot from a worker.
 func freed(u *image.RangeUpdate, p *partition, slot uint32, w keyrange.Worker) bool {
 	for i := range u.Changes {

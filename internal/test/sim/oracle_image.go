@@ -178,6 +178,7 @@ func (j *judgement) partition(p *partition) {
 	} else {
 		j.bounds(p, pi)
 	}
+	j.noteRevocations(p)
 	lowered := false
 	for _, k := range p.keys {
 		lowered = j.key(p, k) || lowered
