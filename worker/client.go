@@ -111,7 +111,7 @@ func (c *Client) Run(ctx context.Context) error {
 func (c *Client) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), 9) // Version 10 has topic ids instead of names.
-	all := append([]kgo.Opt{}, c.cfg.Options...)
+	all := append([]kgo.Opt{kgo.FetchMaxWait(fetchWait)}, c.cfg.Options...)
 	m := new(metadataRefresher)
 	all = append(all, kgo.SeedBrokers(c.cfg.Brokers...), kgo.MaxVersions(versions), kgo.WithHooks(m))
 	cl, err := kgo.NewClient(append(all, opts...)...)

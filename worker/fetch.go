@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// fetchWait is the fetch.max.wait.ms of the fetchers. A partition that is added or resumed waits for the fetch in flight.
+// fetchWait is the default fetch.max.wait.ms. A partition that is added or resumed waits for the fetch in flight.
 const fetchWait = 250 * time.Millisecond
 
 // options are those of a client that reads partitions from given offsets.
@@ -32,7 +32,7 @@ func (f *fetcher) options() []kgo.Opt {
 	}
 	return []kgo.Opt{
 		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(one),
+		kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(one),
 		kgo.Rack(f.rack), kgo.SeedBrokers(f.c.seeds()...), kgo.WithHooks(f.empty), kgo.KeepRetryableFetchErrors(),
 	}
 }

@@ -106,7 +106,7 @@ func (p *plain) options() []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.ConsumerGroup(cfg.Group), kgo.ConsumeTopics(cfg.Topics...), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(begin),
 		kgo.SessionTimeout(cfg.SessionTimeout), kgo.RebalanceTimeout(cfg.RebalanceTimeout), kgo.HeartbeatInterval(cfg.HeartbeatInterval),
-		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(min(1<<20, maxBytes)),
+		kgo.KeepControlRecords(), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(min(1<<20, maxBytes)),
 		kgo.OnPartitionsAssigned(p.assigned), kgo.OnPartitionsRevoked(p.revoked), kgo.OnPartitionsLost(p.lost), kgo.WithHooks(p),
 		kgo.KeepRetryableFetchErrors(),
 	}
