@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -44,10 +45,35 @@ func (g *Group) deleted(p image.Grant) bool {
 	return p.ID != (image.TopicID{}) && (!t.Exists() || t.ID != p.ID)
 }
 
+// revokesDeletedTopic reports whether a member's report has a topic id that neither its partitions nor the image have. A range group
+// forgets a deleted topic at once, and may then be converted. The client takes up its new partitions only after that revocation, so their
+// absence from the report is no release.
+func (g *Group) revokesDeletedTopic(m *image.ConsumerMember, owned kind.Owned) bool {
+	if len(owned) == 0 {
+		return false
+	}
+	unknown := maps.Clone(owned)
+	known := map[image.TopicID]bool{{}: true}
+	isKnown := func(p image.Grant, _ struct{}) bool { return known[p.ID] }
+	for _, p := range m.Held() {
+		known[p.ID] = true
+	}
+	maps.DeleteFunc(unknown, isKnown)
+	if len(unknown) == 0 {
+		return false
+	}
+	g.Durable.Topics(func(_ string, id image.TopicID, _ int32) { known[id] = true })
+	maps.DeleteFunc(unknown, isKnown)
+	return len(unknown) > 0
+}
+
 // reconcile moves a member one step towards its target. It first revokes the partitions that it loses, in its old epoch. Only then does it
 // enter the target's epoch and get the target's free partitions.
 func (g *Group) reconcile(mb *member, owned kind.Owned) image.ConsumerMember {
 	m, targetEpoch := mb.state, g.TargetEpoch
+	if g.revokesDeletedTopic(&m, owned) {
+		owned = nil
+	}
 	mayHave := func(p image.Grant) bool {
 		// A client cannot resolve the id of a deleted topic. If it has never reported that id, it has nothing to revoke, and sends no
 		// report.

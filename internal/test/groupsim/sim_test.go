@@ -30,3 +30,8 @@ func TestAnEpisodeIsTheSameEachTime(t *testing.T) {
 func TestAHolderOfARecreatedTopicIsToldAfterAnElection(t *testing.T) {
 	require.NoError(t, Consumers.Play(1015192, new(Stats), new(strings.Builder)))
 }
+
+// In this episode a range group becomes a consumer group while a member still revokes a deleted topic, and has a new partition to take up.
+func TestAReportWithADeletedTopicReleasesNoPartition(t *testing.T) {
+	require.NoError(t, Consumers.Play(3001647, new(Stats), new(strings.Builder)))
+}
