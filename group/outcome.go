@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -33,7 +35,11 @@ func (m *Machine) failed(token event.Token, code image.Code) {
 func (m *Machine) unblock(busy *kind.Group, respond func()) {
 	busy.Busy = false
 	m.enter(busy.Name)
+	later := len(busy.Queue)
 	respond()
+	if len(busy.Queue) > later { // the record's own requests came first, and wait again
+		busy.Queue = slices.Concat(busy.Queue[later:], busy.Queue[:later])
+	}
 	if g := m.loaded[busy.Name]; g != nil {
 		queue, overdue := g.Queue, g.Overdue
 		g.Queue, g.Overdue = nil, nil

@@ -56,9 +56,10 @@ type client struct {
 
 	turn         int // cancels what was scheduled or awaited before
 	waiting      bool
-	failures     int  // heartbeats in a row without an answer
-	unanswered   int  // requests that the leader has parked
-	downgraded   bool // the group has become classic since the client last sent a join
+	failures     int       // heartbeats in a row without an answer
+	unanswered   int       // requests that the leader has parked
+	downgraded   bool      // the group has become classic since the client last sent a join
+	reported     []holding // in its last report of owned partitions
 	stopped      bool
 	stalledUntil time.Duration
 	excused      bool // it has overrun a timeout or was removed, so it may be a zombie

@@ -27,6 +27,7 @@ func (c *consumerClient) heartbeat() {
 		h.Topics, h.Regex, h.Assignor = c.names, new(c.regex), c.assignor
 	}
 	if full || c.ackDue {
+		c.reported = slices.Clone(c.held)
 		h.Owned = []event.TopicPartitions{}
 		for _, p := range c.held {
 			h.Owned = append(h.Owned, event.TopicPartitions{Topic: p.topic, ID: p.id, Partitions: []int32{p.partition}})

@@ -62,7 +62,7 @@ func (w *world) checkRefusal(c *client, code image.Code) {
 	case code == image.UnreleasedInstanceID && c.mayCollide:
 	case code == image.FencedMemberEpoch && c.failures > 1:
 		// KIP-848 makes up for one lost answer.
-	case code == image.FencedMemberEpoch && c.failures > 0 && slices.ContainsFunc(c.held, w.deleted):
+	case code == image.FencedMemberEpoch && c.failures > 0 && slices.ContainsFunc(c.reported, w.deleted):
 		// A range group forgets a deleted topic at once, so the client seems to own a foreign partition.
 	case code == image.IllegalGeneration && c.downgraded:
 		// As in Kafka, a classic group stores one generation for all members.

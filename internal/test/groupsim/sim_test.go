@@ -35,3 +35,8 @@ func TestAHolderOfARecreatedTopicIsToldAfterAnElection(t *testing.T) {
 func TestAReportWithADeletedTopicReleasesNoPartition(t *testing.T) {
 	require.NoError(t, Consumers.Play(3001647, new(Stats), new(strings.Builder)))
 }
+
+// In this episode a join waits for a record that turns out stale, while its retry is queued.
+func TestTheFirstJoinOfAStaticMemberDoesNotFenceItsRetry(t *testing.T) {
+	require.NoError(t, Consumers.Play(3004879, new(Stats), new(strings.Builder)))
+}
