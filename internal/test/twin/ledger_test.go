@@ -218,3 +218,6 @@ func (h *history) surviving(offset int64, epoch int32) int64 {
 	}
 	return offset
 }
+
+// added reports whether growth has added a virtual partition.
+func (l *layout) added(partition int32) bool { return partition >= l.reals[0].of*l.factor }

@@ -58,6 +58,10 @@ func (r *run) auditOffsets(rd *reader, partitions []int32) {
 		}
 		advanced := ok && (c.commit == nil || got.offset > c.commit.offset)
 		if h := r.logOf(c.partition); advanced && partitions != nil && h.firstVisible(c.partition, max(got.offset, h.start), got.offset+1, rd.committed) != nil {
+			if c.commit == nil && r.layout.added(c.partition) && got.offset <= h.start {
+				r.tally.allow(allowAddedAtStart)
+				continue
+			}
 			r.differs("%v: partition %d is advanced to the record at %d, which a client that resumes after its offset skips", rd, c.partition, got.offset)
 		}
 	}

@@ -24,6 +24,8 @@ const (
 	allowLateStart allowance = "served from below the log start, at most a second late"
 	// A reader of the twin is at its end then, and waits as long.
 	allowLateMarker allowance = "at the former end of a quiet log, a marker comes only after fetch.max.wait.ms"
+	// No offset lies before the first record. Without one, as on Kafka, a reader with auto.offset.reset=latest would skip it and more.
+	allowAddedAtStart allowance = "an added partition is committed at the log start; a client that resumes after its offset skips a record there"
 	// Chunks of the cache live for a minute.
 	allowLateCompaction allowance = "records that compaction erased at most a minute ago"
 
@@ -53,7 +55,7 @@ const (
 // allowedRates bounds the uses of each allowance in 1,000 operations, at about twice the mean of the model. A fault that hides behind an
 // allowance shows as its count.
 var allowedRates = map[allowance]int{
-	allowLateEpoch: 4, allowLateStart: 16, allowLateMarker: 1, allowLateCompaction: 60,
+	allowLateEpoch: 4, allowLateStart: 16, allowLateMarker: 1, allowAddedAtStart: 10, allowLateCompaction: 60,
 	allowDoubtGoesOn: 360, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
 	allowSharedStable: 550, allowBlindTruncation: 70,
 	allowConcurrent: 3, allowInvisibleDeleted: 28, allowRetry: 25, allowNothingYet: 850, allowShortResponse: 35,
