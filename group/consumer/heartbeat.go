@@ -76,7 +76,8 @@ func (g *Group) joinOrRenew(h *event.ConsumerHeartbeat, mb *member) {
 		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex, Interval: g.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch)),
 	}
 	changed := g.Changes() != changes
-	if mb.Resend || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.state.Assigned) {
+	converted := before.Previous == image.AnyEpoch // a range group may have freed a deleted topic, and a former leader not have said so
+	if mb.Resend || converted || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.state.Assigned) {
 		result.Assignment, mb.Resend = kind.ByTopicID(mb.state.Assigned), false
 	}
 	about := &mb.EpochMember

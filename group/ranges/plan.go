@@ -31,14 +31,14 @@ func (p *plan) of(key partKey) []assignment.Piece {
 // RebalancePause, so a burst of joins moves a slot a bounded number of times.
 func (g *Group) plan() {
 	if g.topics != g.Durable.TopicChanges() {
-		if topics := g.knownTopics(); !slices.Equal(topics, g.targetTopics) {
-			g.targetTopics = topics
+		if !slices.Equal(g.knownTopics(), g.targetTopics) {
 			g.structure++
 		}
 		g.topics = g.Durable.TopicChanges()
 	}
 	if g.target == nil || g.planned != g.structure {
 		g.planned = g.structure
+		g.targetTopics = g.knownTopics()
 		g.updateLaneState()
 		in, p := g.planInput()
 		p.pieces = g.divide(in)

@@ -40,3 +40,11 @@ func TestAReportWithADeletedTopicReleasesNoPartition(t *testing.T) {
 func TestTheFirstJoinOfAStaticMemberDoesNotFenceItsRetry(t *testing.T) {
 	require.NoError(t, Consumers.Play(3004879, new(Stats), new(strings.Builder)))
 }
+
+// In the first episode a range group subscribes to a topic that is then deleted. In the second it is converted right after a deletion, and
+// an election follows.
+func TestNoMemberKeepsADeletedTopic(t *testing.T) {
+	for _, episode := range []uint64{8000650, 9006025} {
+		require.NoError(t, Consumers.Play(episode, new(Stats), new(strings.Builder)))
+	}
+}
