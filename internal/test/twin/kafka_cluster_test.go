@@ -190,7 +190,28 @@ func (c *realCluster) write(topic string, partition int32, send func(endpoint) (
 	})
 }
 
+// nextSequence asks the leader. After a truncation it rebuilds its producers' state, without the batches that were deleted or compacted.
+func (c *realCluster) nextSequence(topic string, partition int32, producer int64) (sequence int32) {
+	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{partition}}}}
+	c.write(topic, partition, func(to endpoint) (int16, error) {
+		resp, err := ask[*kmsg.DescribeProducersResponse](c.wire, to, req)
+		if err != nil {
+			return 0, err
+		}
+		for _, p := range resp.Topics[0].Partitions[0].ActiveProducers {
+			if p.ProducerID == producer {
+				sequence = p.LastSequence + 1
+			}
+		}
+		return resp.Topics[0].Partitions[0].ErrorCode, nil
+	})
+	return sequence
+}
+
 func (c *realCluster) produce(topic string, partition int32, b batch) (base int64) {
+	if b.producer >= 0 {
+		b.sequence = c.nextSequence(topic, partition, b.producer)
+	}
 	req := &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: int32(requestTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.encode()}},
 	}}}
