@@ -35,6 +35,17 @@ func viewMemory(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
+	// Behind fast readers alone the cache reuses its pages, and never fills.
+	stalled, err := openReaders(d.Bootstrap, b)
+	if err != nil {
+		return err
+	}
+	defer stalled.close()
+	for _, r := range stalled {
+		if err := r.readUpTo(ctx, 1); err != nil {
+			return err
+		}
+	}
 	if err := readAtFullSpeed(ctx, d.Bootstrap, b); err != nil {
 		return err
 	}
