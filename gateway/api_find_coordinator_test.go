@@ -116,3 +116,12 @@ func TestClientsForgetALostAddress(t *testing.T) {
 	require.Equal(t, []int16{0, 0, 0}, lookUp(2, true, 0, 1000, 2000), "every address leads somewhere")
 	require.Equal(t, []int16{0, 0, 0}, lookUp(4, false, 0, 1000, 2000), "librdkafka does not ask so")
 }
+
+// Kafka 3.7 has version 4, and closes the connection at a newer lookup of a transaction's coordinator.
+func TestFindCoordinatorIsOfferedAsFarAsTheBrokerHasIt(t *testing.T) {
+	d := idleDirectory(t, testPorts)
+	for broker, want := range map[int16]int16{4: 4, 6: 6, 9: 6} {
+		fromBroker := &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.FindCoordinator), MaxVersion: broker}}}
+		require.Contains(t, d.clientVersions(3, fromBroker).ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(kmsg.FindCoordinator), MaxVersion: want})
+	}
+}

@@ -122,6 +122,9 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 		if isConsumerKey(own.Key) && !consumerProtocol || isStreamsKey(own.Key) && !streamsProtocol {
 			continue
 		}
+		if own.Key == int16(kmsg.FindCoordinator) {
+			own.Max = d.newestLookup(own.Max, fromBroker)
+		}
 		if own.Key == keyTxnOffsetCommit {
 			if own.Max = newestTxnCommit(transactionVersion); own.Max < 0 {
 				continue
@@ -142,6 +145,19 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 		}
 	}
 	return resp
+}
+
+// newestLookup returns the newest version of FindCoordinator, up to the daemon's own, that all brokers have. A lookup of a transaction's
+// coordinator is forwarded as it is, and may go to any of them.
+func (d *Directory) newestLookup(own int16, fromBroker *kmsg.ApiVersionsResponse) int16 {
+	for _, resp := range append(slices.Clip(d.metadata.AllVersions()), fromBroker) {
+		for _, k := range resp.ApiKeys {
+			if k.ApiKey == int16(kmsg.FindCoordinator) {
+				own = min(own, k.MaxVersion)
+			}
+		}
+	}
+	return own
 }
 
 // apiVersions responds from the cache. The request is forwarded only while the cache is empty.
