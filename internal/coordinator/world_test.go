@@ -69,8 +69,21 @@ func newWorld(t testing.TB, edit ...func(*Config)) *world {
 	w.loop = New(cfg)
 	w.log = &modelLog{loop: w.loop}
 	w.loop.Attach(w.log)
+	w.loop.OnBacklogsDue(func() { go w.judgeLogs() })
 	t.Cleanup(w.loop.Close)
 	return w
+}
+
+// judgeLogs stands in for the cursor loop, without which a worker's grant would wait. No log is truncated.
+func (w *world) judgeLogs() {
+	lookups, deliver := w.loop.Backlogs()
+	w.kafka.set(func() {
+		for i := range lookups {
+			lookups[i].End.Offset = w.kafka.ends[lookups[i].Partition]
+			lookups[i].End.LeaderEpoch = -1
+		}
+	})
+	deliver(lookups)
 }
 
 func (w *world) lead() *world {
