@@ -189,8 +189,9 @@ func (s *side) readLog(topic string) (records []*kgo.Record) {
 
 // An outage is the failure of a service that the applications depend on. A file shows it to those in other processes.
 func (s *side) outageFile() string { return filepath.Join(s.dir, "outage") }
-func (s *side) beginOutage()       { require.NoError(s.T, os.WriteFile(s.outageFile(), nil, 0o600)) }
-func (s *side) endOutage()         { require.NoError(s.T, os.Remove(s.outageFile())) }
+
+func (s *side) beginOutage() { require.NoError(s.T, os.WriteFile(s.outageFile(), nil, 0o600)) }
+func (s *side) endOutage()   { require.NoError(s.T, os.Remove(s.outageFile())) }
 
 func (s *side) inOutage() bool {
 	_, err := os.Stat(s.outageFile())
