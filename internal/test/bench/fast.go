@@ -51,7 +51,8 @@ func (d *viewDaemon) measureFastGroup(ctx context.Context, b workload) (_ usage,
 	finish := sync.OnceFunc(func() { close(done) })
 	g := newPlainGroup(ctx, d.Bootstrap, b.topic, nil)
 	g.options = []kgo.Opt{kgo.HeartbeatInterval(500 * time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadUncommitted())}
-	g.paused, g.calm = true, 2*time.Second
+	g.paused = true
+	g.calm = 6 * time.Second // a member fetches a new lane after its next Metadata request, and franz-go leaves 5 s between two
 	g.run = func(_ int, client *kgo.Client) error {
 		for {
 			fetches := client.PollFetches(g.life)
