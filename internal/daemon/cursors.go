@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"sync"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/fetch"
@@ -25,15 +24,8 @@ func (p *process) openCursors() {
 func (p *process) searchPeers(ctx context.Context, searches []fetch.Search) [][]fetch.NextRecord {
 	ctx, cancel := context.WithTimeout(ctx, peerSearchTimeout)
 	defer cancel()
-	im, members := p.membership()
-	others := surveyTargets(p.cfg.NodeID, im, members)
-	all := make([][]fetch.NextRecord, len(others))
-	var requests sync.WaitGroup
-	for i, id := range others {
-		requests.Go(func() { all[i] = p.clientOf(id).Search(ctx, searches) })
-	}
-	requests.Wait()
-	return all
+	responses := queryPeers(p, func(id uint64) []fetch.NextRecord { return p.clientOf(id).Search(ctx, searches) })
+	return responses()
 }
 
 // searchForPeer is the Search of an [admin.Server].

@@ -72,24 +72,33 @@ func clientsThatFit(clients []lane.Client) int {
 func (p *process) surveyAll(ctx context.Context, s *admin.Survey) []admin.Surveyed {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
+	responses := queryPeers(p, func(id uint64) admin.Surveyed {
+		r, err := p.clientOf(id).Survey(ctx, s)
+		if err != nil {
+			p.log.Debug("a daemon did not respond to a survey of lanes", zap.Uint64("node", id), zap.String("topic", s.Topic), zap.Error(err))
+		}
+		return r
+	})
+	own := p.survey(ctx, s)
+	return append([]admin.Surveyed{own}, responses()...)
+}
+
+// queryPeers runs a query for each of the [surveyTargets] at once; a single node has none. responses waits for all results.
+func queryPeers[R any](p *process, query func(id uint64) R) (responses func() []R) {
 	var others []uint64
 	if p.cfg.clustered() {
 		im, members := p.membership()
 		others = surveyTargets(p.cfg.NodeID, im, members)
 	}
-	all := make([]admin.Surveyed, 1+len(others))
+	all := make([]R, len(others))
 	var requests sync.WaitGroup
 	for i, id := range others {
-		requests.Go(func() {
-			var err error
-			if all[1+i], err = p.clientOf(id).Survey(ctx, s); err != nil {
-				p.log.Debug("a daemon did not respond to a survey of lanes", zap.Uint64("node", id), zap.String("topic", s.Topic), zap.Error(err))
-			}
-		})
+		requests.Go(func() { all[i] = query(id) })
 	}
-	all[0] = p.survey(ctx, s)
-	requests.Wait()
-	return all
+	return func() []R {
+		requests.Wait()
+		return all
+	}
 }
 
 // surveyTargets returns the other members, except those that are known to be down: each would delay every survey.

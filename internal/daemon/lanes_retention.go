@@ -18,10 +18,8 @@ const lanesPassedTimeout = 5 * time.Second
 func (p *process) laneLost(ctx context.Context, d *cache.Deletion) bool {
 	searches := []fetch.Search{d.Search}
 	known := p.cursors.Known(searches)
-	if p.cfg.clustered() {
-		for _, next := range p.searchPeers(ctx, searches) {
-			known = append(known, next...)
-		}
+	for _, next := range p.searchPeers(ctx, searches) {
+		known = append(known, next...)
 	}
 	for _, next := range known {
 		if next.Epoch == d.Epoch && (next.Found || next.Offset >= d.LogStart) {

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -63,19 +62,9 @@ func (p *process) readGroups(ctx context.Context, read func(*image.State, *image
 func (p *process) askReaders(ctx context.Context, queries []readers.Query) [][]readers.Report {
 	ctx, cancel := context.WithTimeout(ctx, readersTimeout)
 	defer cancel()
-	var others []uint64
-	if p.cfg.clustered() {
-		im, members := p.membership()
-		others = surveyTargets(p.cfg.NodeID, im, members)
-	}
-	all := make([][]readers.Report, 1+len(others))
-	var requests sync.WaitGroup
-	for i, id := range others {
-		requests.Go(func() { all[1+i] = p.clientOf(id).Readers(ctx, queries) })
-	}
-	all[0] = readers.InBatches(queries, p.ownReaders)
-	requests.Wait()
-	return all
+	responses := queryPeers(p, func(id uint64) []readers.Report { return p.clientOf(id).Readers(ctx, queries) })
+	own := readers.InBatches(queries, p.ownReaders)
+	return append([][]readers.Report{own}, responses()...)
 }
 
 func (p *process) ownReaders(queries []readers.Query) []readers.Report {
