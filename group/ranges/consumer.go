@@ -209,7 +209,7 @@ func (g *Group) original(req event.ReqID, as event.Event) event.Event {
 
 // becomeConsumerGroup proposes the conversion if the last range member has left and a consumer-protocol member stays.
 func (g *Group) becomeConsumerGroup() bool {
-	if slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.plain }) ||
+	if g.hasRangeMember() ||
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.profile != nil }) ||
 		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.timedOut) > 0 || g.Now < g.retryAt {
 		return false

@@ -259,7 +259,7 @@ func (g *Group) updateLaneState() {
 		}
 	}
 	g.lanes.mode, g.lanes.stays = mode, false
-	if slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.plain }) {
+	if g.hasRangeMember() {
 		return
 	}
 	// Plain members start a partition without a commit by their own policy, unless the group sees it being added.
@@ -285,4 +285,8 @@ func (g *Group) DescribeLanes(d *event.LaneDescription) {
 			}
 		}
 	}
+}
+
+func (g *Group) hasRangeMember() bool {
+	return slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.plain })
 }

@@ -56,14 +56,7 @@ func (g *Group) showsLoss(key partKey, logStart int64) bool {
 }
 
 // onlyConsumers reports whether the group has lanes, and no worker.
-func (g *Group) onlyConsumers() bool {
-	for _, mb := range g.Members {
-		if !mb.plain {
-			return false
-		}
-	}
-	return g.lanes != nil
-}
+func (g *Group) onlyConsumers() bool { return g.lanes != nil && !g.hasRangeMember() }
 
 // passLanes takes the lanes below the log start a step further, by the last lookup. Like an advance, it stops short of a lane's next
 // record; see [Group.advanceLanes].
