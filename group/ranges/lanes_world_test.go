@@ -61,7 +61,7 @@ func newLaneWorld(t *testing.T) *laneWorld {
 	cfg := rangeConfig()
 	cfg.Lanes.Ready = func() bool { return true }
 	w := &laneWorld{rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
-	cfg.Lanes.SplitsEmpty = func() bool { return !w.mixed }
+	cfg.Lanes.Upgraded = func() bool { return !w.mixed }
 	w.rangeWorld = newRangeWorld(t, cfg, 1)
 	w.logOf("t", 0)[1] = 0
 	w.search = w.findBacklog

@@ -43,9 +43,10 @@ const (
 	featureLanes feature = "feature.lanes"
 	// featureStreams: the requests and records of streams groups (KIP-1071).
 	featureStreams feature = "feature.streams-protocol"
-	// featureOrigins: the records that store, with an advanced offset, the commit that it replaces, and those that split a
-	// partition without a commit.
+	// featureOrigins: the records that store, with an advanced offset, the commit that it replaces.
 	featureOrigins feature = "feature.advance-origins"
+	// featureLanes2: the records of lanes that v0.3.0 lacks (docs/format.md).
+	featureLanes2 feature = "feature.lanes.2"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -58,7 +59,7 @@ func featureTransactions(level int16) feature {
 func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
-		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins,
+		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins, featureLanes2,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

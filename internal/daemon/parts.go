@@ -28,7 +28,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
-	groups.Lanes.SplitsEmpty = func() bool { return p.allSupport(featureOrigins) }
+	groups.Lanes.Upgraded = func() bool { return p.allSupport(featureLanes2) }
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
 	groups.Streams.Layout = p.viewLayout

@@ -65,9 +65,12 @@ type LaneConfig struct {
 	Ready   func() bool             // whether every daemon knows the records of lanes; nil: no group gets lanes
 	Groups  func(group string) bool // group.lanes.groups: the groups that have lanes unless their own mode says otherwise; nil: none
 	AnyHost bool                    // group.lanes.scope=client-id: a member's client id is shown lanes from any host
-	// SplitsEmpty reports whether every daemon knows [image.ChangeSplitEmpty]; nil: they do.
-	SplitsEmpty func() bool
+	// Upgraded reports whether every daemon knows the records of lanes that v0.3.0 lacks; nil: they do.
+	Upgraded func() bool
 }
+
+// AllUpgraded is the result of [LaneConfig.Upgraded].
+func (c *LaneConfig) AllUpgraded() bool { return c.Upgraded == nil || c.Upgraded() }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
 const NewMemberJoinTimeout = 5 * time.Minute
