@@ -19,40 +19,6 @@ type laneKind interface {
 	DescribeLanes(d *event.LaneDescription)
 }
 
-// setLanes stores the lane mode of a group.
-func (m *Machine) setLanes(s *event.SetLanes) {
-	req, name, mode := s.Req, strings.Clone(s.Group), s.Mode
-	group, cfg := m.reign.NewGroup(name), &m.reign.Config
-	refusal := event.SetLanesResult{Code: image.InvalidConfig}
-	switch why := unfitForLanes(&group); {
-	case name == "":
-		refusal = event.SetLanesResult{Code: image.InvalidGroupID, Message: "the group id is empty"}
-	case mode > lane.Off:
-		refusal.Message = "the lane mode is not known"
-	case cfg.Lanes.Ready == nil || cfg.Assign == nil:
-		refusal.Message = "this coordinator has no lanes"
-	case !cfg.Lanes.Ready():
-		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "lanes need a release that knows them on every daemon"}
-	case mode.Enabled() && why != "":
-		refusal.Message = "group " + name + " cannot have lanes: " + why
-	}
-	if refusal.Message != "" {
-		m.reign.Reply(req, refusal)
-		return
-	}
-	m.reign.Parked++
-	respond := func(code image.Code) {
-		m.reign.Parked--
-		m.reign.Reply(req, event.SetLanesResult{Code: code})
-	}
-	m.reign.Propose(&image.LaneSwitch{Group: name, Mode: mode}, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(image.Outcome) {
-		delete(m.reign.Repeated, name)
-		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Reason: mode.String()})
-		respond(image.None)
-		m.lanesChanged(name)
-	}})
-}
-
 // lanesChanged lets a group act on a new mode, table or survey.
 func (m *Machine) lanesChanged(name string) {
 	g := m.enter(name)
@@ -154,6 +120,8 @@ func (m *Machine) listLanes(l event.ListLanes) {
 // describeLanes returns nil for a group that has neither a mode, nor lanes by the setting, nor a split partition.
 func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	d := event.LaneDescription{Group: name, Mode: m.reign.LaneMode(name), BySetting: m.image.LaneMode(name) == lane.Default, Repeated: m.reign.Repeated[name]}
+	d.Options = m.reign.LaneOptions(name)
+	d.NoMergeByDefault = m.reign.NoMergeByDefault(name)
 	if im := m.image.Group(name); im != nil {
 		d.Members = len(im.Members)
 		for i := 0; im.Ranges != nil && i < len(im.Ranges.Partitions); i++ {
@@ -162,7 +130,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 			}
 		}
 	}
-	if d.BySetting && !d.Mode.Enabled() && d.Split == 0 {
+	if d.BySetting && !d.Mode.Enabled() && d.Split == 0 && d.Options.IsZero() {
 		return nil
 	}
 	if g := m.loaded[name]; g != nil {

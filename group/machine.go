@@ -25,6 +25,8 @@ type Machine struct {
 	sweep     kind.Deadline
 	sweeps    []string // groups that the current sweep has yet to check
 	unchecked int      // steps since the invariants were last checked, under their build tag
+
+	switching map[string]*image.LaneSwitch // the last switch in flight, by group
 }
 
 // New returns a machine with an empty image. It is not the leader until Lead.

@@ -40,7 +40,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *LaneTable:
 		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
 	case *LaneSwitch:
-		return append(codec.AppendString(append(dst, codec.Format, codec.KindLaneSwitch), r.Group), byte(r.Mode))
+		return appendLaneSwitch(dst, r)
 	case *GroupImage:
 		if r.hasAdvances() {
 			return appendAdvancedImage(append(dst, codec.Format, codec.KindAdvance, formImage), r)
@@ -152,6 +152,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:
 		rec = readLaneSwitch(&r)
+	case codec.KindLaneOptions:
+		rec = readLaneOptions(&r)
 	case codec.KindOffsetRest, codec.KindOffsetSet:
 		rec = readOffsetRest(&r, kind)
 	case codec.KindAdvance:

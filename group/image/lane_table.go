@@ -13,21 +13,14 @@ import (
 // under that id. The state keeps the table, which must not be changed afterwards.
 type LaneTable struct{ *lane.Table }
 
-// LaneSwitch stores the lane mode of a group. The mode outlives the group, as a group config does.
-type LaneSwitch struct {
-	Group string
-	Mode  lane.Mode // Default removes it
-}
-
-func (*LaneTable) record()  {}
-func (*LaneSwitch) record() {}
+func (*LaneTable) record() {}
 
 // laneState is the part of [State] that lanes add beside the groups.
 type laneState struct {
-	tables  map[string]*lane.Table // by topic
-	modes   map[string]lane.Mode   // by group
-	dirty   []Key
-	changes uint64
+	tables   map[string]*lane.Table // by topic
+	switches map[string]lane.Switch // by group
+	dirty    []Key
+	changes  uint64
 }
 
 // LaneTable returns the lane table of a topic, or nil. It has the id that [State.Topic] has.
@@ -40,25 +33,6 @@ func (st *State) LaneTables() []*lane.Table {
 
 // LaneChanges grows whenever a lane table is stored or removed.
 func (st *State) LaneChanges() uint64 { return st.lanes.changes }
-
-// LaneMode returns the mode that is stored for a group.
-func (st *State) LaneMode(group string) lane.Mode { return st.lanes.modes[group] }
-
-// SwitchedGroups returns a new list of the groups that have a stored lane mode, by name.
-func (st *State) SwitchedGroups() []string { return slices.Sorted(maps.Keys(st.lanes.modes)) }
-
-func (st *State) applyLaneSwitch(r *LaneSwitch) {
-	name := strings.Clone(r.Group)
-	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneSwitch, name})
-	if r.Mode == lane.Default {
-		delete(st.lanes.modes, name)
-		return
-	}
-	if st.lanes.modes == nil {
-		st.lanes.modes = make(map[string]lane.Mode)
-	}
-	st.lanes.modes[name] = r.Mode
-}
 
 func (st *State) applyLaneTable(r *LaneTable) Outcome {
 	topic, old := st.topics[r.Topic], st.lanes.tables[r.Topic]
@@ -112,8 +86,8 @@ func (st *State) laneRecord(key Key) Record {
 	if t := st.lanes.tables[key.Name]; key.Kind == KindLaneTable && t != nil {
 		return &LaneTable{t}
 	}
-	if mode := st.lanes.modes[key.Name]; key.Kind == KindLaneSwitch && mode != lane.Default {
-		return &LaneSwitch{Group: key.Name, Mode: mode}
+	if s, ok := st.lanes.switches[key.Name]; key.Kind == KindLaneSwitch && ok {
+		return NewLaneSwitch(key.Name, s)
 	}
 	return nil
 }

@@ -42,6 +42,8 @@ const (
 	KindStreamsImage  = 29 // a GroupImage of such a group
 
 	KindAdvance = 30 // as KindOffsetSet, with the origin of each advance; or a GroupImage that has such origins
+
+	KindLaneOptions = 33 // as KindLaneSwitch, with options
 )
 
 // ErrFormat means that a record was written by a newer release.

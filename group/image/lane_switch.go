@@ -1,0 +1,87 @@
+package image
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// LaneSwitch stores the lane mode of a group, and its options. They outlive the group, as group configs do.
+type LaneSwitch struct {
+	Group   string
+	Mode    lane.Mode     // Default without an option removes the switch
+	Options *lane.Options `json:",omitempty"` // nil: those of [lane.ModeOnly], in the format of v0.3.0
+}
+
+func (*LaneSwitch) record() {}
+
+// NewLaneSwitch returns the record of a switch, in the oldest format that can hold it.
+func NewLaneSwitch(group string, s lane.Switch) *LaneSwitch {
+	r := &LaneSwitch{Group: group, Mode: s.Mode}
+	if !s.IsModeOnly(group) {
+		r.Options = &s.Options
+	}
+	return r
+}
+
+// Switch returns the switch that the record stores.
+func (r *LaneSwitch) Switch() lane.Switch {
+	if r.Options == nil {
+		return lane.ModeOnly(r.Group, r.Mode)
+	}
+	return lane.Switch{Mode: r.Mode, Options: *r.Options}
+}
+
+// LaneSwitch returns the switch that is stored for a group, or the zero value.
+func (st *State) LaneSwitch(group string) lane.Switch { return st.lanes.switches[group] }
+
+// LaneMode returns the mode that is stored for a group.
+func (st *State) LaneMode(group string) lane.Mode { return st.lanes.switches[group].Mode }
+
+// SwitchedGroups returns a new list of the groups that have a stored switch, by name.
+func (st *State) SwitchedGroups() []string { return slices.Sorted(maps.Keys(st.lanes.switches)) }
+
+func (st *State) applyLaneSwitch(r *LaneSwitch) {
+	name, s := strings.Clone(r.Group), r.Switch()
+	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneSwitch, name})
+	if s.Mode == lane.Default && s.IsZero() {
+		delete(st.lanes.switches, name)
+		return
+	}
+	if st.lanes.switches == nil {
+		st.lanes.switches = make(map[string]lane.Switch)
+	}
+	st.lanes.switches[name] = s
+}
+
+func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
+	kind := byte(codec.KindLaneOptions)
+	if r.Options == nil {
+		kind = codec.KindLaneSwitch
+	}
+	dst = append(codec.AppendString(append(dst, codec.Format, kind), r.Group), byte(r.Mode))
+	if o := r.Options; o != nil {
+		dst = appendFlag(appendFlag(dst, o.Force), o.Merge)
+		dst = binary.AppendUvarint(dst, uint64(len(o.DeadLetterTopics)))
+		for _, topic := range o.DeadLetterTopics {
+			dst = codec.AppendString(dst, topic)
+		}
+	}
+	return dst
+}
+
+func readLaneOptions(r *reader) *LaneSwitch {
+	s := readLaneSwitch(r)
+	s.Options = &lane.Options{Force: r.flag(), Merge: r.flag()}
+	for range r.Count(2) {
+		s.Options.DeadLetterTopics = append(s.Options.DeadLetterTopics, r.Name())
+	}
+	if s.Options.Validate() != nil {
+		r.Fail(codec.ErrRange)
+	}
+	return s
+}

@@ -1,0 +1,75 @@
+package group
+
+import (
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// setLanes stores the lane mode of a group, and its options.
+func (m *Machine) setLanes(s *event.SetLanes) {
+	req, name := s.Req, strings.Clone(s.Group)
+	record, refusal := m.laneSwitchRecord(name, s)
+	if record == nil {
+		m.reign.Reply(req, refusal)
+		return
+	}
+	if m.switching == nil {
+		m.switching = make(map[string]*image.LaneSwitch)
+	}
+	m.switching[name] = record
+	m.reign.Parked++
+	respond := func(code image.Code) {
+		if m.switching[name] == record {
+			delete(m.switching, name)
+		}
+		m.reign.Parked--
+		m.reign.Reply(req, event.SetLanesResult{Code: code})
+	}
+	m.reign.Propose(record, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(image.Outcome) {
+		delete(m.reign.Repeated, name)
+		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Reason: record.Mode.String()})
+		respond(image.None)
+		m.lanesChanged(name)
+	}})
+}
+
+// laneSwitchRecord returns the record that a request asks for, or nil and the refusal.
+func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneSwitch, event.SetLanesResult) {
+	update := lane.Update{Switch: lane.Switch{Mode: s.Mode}, Keep: s.Keep}
+	if s.Options != nil {
+		update.Options = *s.Options
+	}
+	current := m.image.LaneSwitch(name)
+	if proposed := m.switching[name]; proposed != nil {
+		current = proposed.Switch()
+	}
+	next := update.Apply(current)
+	oldMode, fitsOldFormat := next.AsMode(name)
+	group, cfg := m.reign.NewGroup(name), &m.reign.Config
+	refusal := event.SetLanesResult{Code: image.InvalidConfig}
+	switch why, invalid := unfitForLanes(&group), next.Validate(); {
+	case name == "":
+		refusal = event.SetLanesResult{Code: image.InvalidGroupID, Message: "the group id is empty"}
+	case next.Mode > lane.Off:
+		refusal.Message = "the lane mode is not known"
+	case invalid != nil:
+		refusal.Message = invalid.Error()
+	case cfg.Lanes.Ready == nil || cfg.Assign == nil:
+		refusal.Message = "this coordinator has no lanes"
+	case !cfg.Lanes.Ready():
+		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "lanes need a release that knows them on every daemon"}
+	case next.Mode.Enabled() && why != "":
+		refusal.Message = why
+	case cfg.Lanes.AllUpgraded() || !current.IsModeOnly(name): // stored options show that all daemons know them
+		return image.NewLaneSwitch(name, next), event.SetLanesResult{}
+	case fitsOldFormat:
+		return &image.LaneSwitch{Group: name, Mode: oldMode}, event.SetLanesResult{}
+	default:
+		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "the options of lanes need a release after v0.3.0 on every daemon"}
+	}
+	return nil, refusal
+}

@@ -1,0 +1,110 @@
+package lane
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/codec/topicname"
+)
+
+// MaxDeadLetterTopics bounds [Options.DeadLetterTopics].
+const MaxDeadLetterTopics = 64
+
+// Options are an operator's choices for a group's lanes, beside the mode.
+type Options struct {
+	// Force splits partitions in spite of findings, other than a missing permission.
+	Force bool `json:"force,omitempty"`
+	// Merge lets the mode On merge a group for which [MergesByDefault] is false.
+	Merge bool `json:"merge,omitempty"`
+	// DeadLetterTopics get records that are addressed to the partition number of a lane. They are sorted and distinct, and shared
+	// between copies.
+	DeadLetterTopics []string `json:"dead_letter_topics,omitempty"`
+}
+
+// IsZero reports whether no option is set.
+func (o Options) IsZero() bool { return !o.Force && !o.Merge && len(o.DeadLetterTopics) == 0 }
+
+// Validate returns an error unless the dead-letter topics are legal names, sorted, distinct, and at most [MaxDeadLetterTopics].
+func (o Options) Validate() error {
+	if len(o.DeadLetterTopics) > MaxDeadLetterTopics {
+		return fmt.Errorf("a group can have at most %d dead-letter topics", MaxDeadLetterTopics)
+	}
+	for i, topic := range o.DeadLetterTopics {
+		switch {
+		case !topicname.Legal(topic):
+			return fmt.Errorf("%.250q is not a legal topic name", topic)
+		case i > 0 && o.DeadLetterTopics[i-1] >= topic:
+			return errors.New("the dead-letter topics must be sorted and distinct")
+		}
+	}
+	return nil
+}
+
+// MergesByDefault is false for the groups of Kafka Connect. Many sinks resume at an offset that they have stored for the partition
+// number, so a merge would replay everything since the split.
+func MergesByDefault(group string) bool { return !strings.HasPrefix(group, "connect-") }
+
+// Switch is all that operators have set for a group's lanes. The zero value is that of a group for which they have set nothing.
+type Switch struct {
+	Mode Mode `json:"mode"`
+	Options
+}
+
+// ModeOnly returns the meaning of a mode that is stored without options, as v0.3.0 stores it: there, On merges every group.
+func ModeOnly(group string, mode Mode) Switch {
+	return Switch{Mode: mode, Options: Options{Merge: mode == On && !MergesByDefault(group)}}
+}
+
+// IsModeOnly reports whether [ModeOnly] restores the switch from its mode.
+func (s Switch) IsModeOnly(group string) bool {
+	return !s.Force && len(s.DeadLetterTopics) == 0 && s.Merge == ModeOnly(group, s.Mode).Merge
+}
+
+// AsMode returns the mode with which v0.3.0 splits and merges as the switch asks. ok is false if the switch has other options.
+func (s Switch) AsMode(group string) (mode Mode, ok bool) {
+	if s.Mode == On && !s.Merge && !MergesByDefault(group) {
+		s.Mode = NoMerge
+	}
+	return s.Mode, !s.Force && len(s.DeadLetterTopics) == 0
+}
+
+// Fields is a set of the fields of a [Switch]. Its values are sent between daemons.
+type Fields uint8
+
+// The fields.
+const (
+	FieldMode Fields = 1 << iota
+	FieldForce
+	FieldMerge
+	FieldDeadLetterTopics
+
+	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics
+)
+
+// Update replaces the fields of a group's switch, except those in Keep.
+type Update struct {
+	Switch
+	Keep Fields `json:"keep,omitempty"`
+}
+
+// Apply returns the switch after the update. It shares no memory with the update.
+func (u Update) Apply(s Switch) Switch {
+	if u.Keep&FieldMode == 0 {
+		s.Mode = u.Mode
+	}
+	if u.Keep&FieldForce == 0 {
+		s.Force = u.Force
+	}
+	if u.Keep&FieldMerge == 0 {
+		s.Merge = u.Merge
+	}
+	if u.Keep&FieldDeadLetterTopics == 0 {
+		s.DeadLetterTopics = slices.Clone(u.DeadLetterTopics)
+		for i, topic := range s.DeadLetterTopics {
+			s.DeadLetterTopics[i] = strings.Clone(topic)
+		}
+	}
+	return s
+}
