@@ -61,6 +61,8 @@ const (
 
 	LanesSwitched   NoticeKind = "lane mode set"
 	LanesWithheld   NoticeKind = "lanes withheld"
+	LanesFellBack   NoticeKind = "lanes taken back"
+	LanesWarning    NoticeKind = "lanes may harm the application"
 	LanesSplit      NoticeKind = "partition split into lanes"
 	LanesMerged     NoticeKind = "lanes merged"
 	LanesNotMerged  NoticeKind = "lanes not merged"
