@@ -92,6 +92,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 
 	fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { return pflag.NormalizedName(flagName(name)) })
 	fs.StringVar(&c.LaneGroups, daemon.LaneGroupsFlag, c.LaneGroups, "regular expression for the whole names of groups that have lanes unless lanes disable says otherwise; also named "+laneGroupsKey)
+	fs.BoolVar(&c.LanePacing, "lanes-pacing", c.LanePacing, "size the responses for lanes by the time that a consumer takes for them, so that slow keys are isolated sooner")
 	for _, s := range setting.Group(&c.Group) {
 		fs.Var(s.Value, s.Key, s.Usage)
 	}

@@ -51,6 +51,7 @@ type Config struct {
 	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 checks with Kafka each time
 
 	Group                 group.Config
+	LanePacing            bool          // --lanes-pacing
 	LaneGroups            string        // --lanes-groups: a regular expression for whole group names; empty: none
 	ConnectionsMaxIdle    time.Duration // connections.max.idle.ms
 	SocketRequestMaxBytes int32         // socket.request.max.bytes
@@ -139,6 +140,7 @@ func DefaultConfig() Config {
 		Group:                 group.DefaultConfig(),
 		ConnectionsMaxIdle:    10 * time.Minute,
 		SocketRequestMaxBytes: 100 << 20,
+		LanePacing:            true,
 		ViewCacheBytes:        256 << 20,
 		ViewCompression:       compressionProducer,
 		ViewSpillBytes:        10 << 30,

@@ -135,6 +135,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Truncations:  p.truncations,
 		Views:        p.views,
 		Lanes:        p.loop.Load(),
+		UnpacedLanes: !p.cfg.LanePacing,
 		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
 		Metrics:      newGatewayMetrics(registry),

@@ -2,6 +2,9 @@
 //
 // A member gives a lane back only between two polls, and a poll grows with the backlog. With responses of about a second's work, a lane
 // with a slow key can be halved and moved within seconds.
+//
+// Small responses starve an application whose time goes to the poll or the batch, as that of a bulk insert does. A trial measures this
+// overhead, and responses then grow until it is a small part of their time.
 package pace
 
 import (
@@ -11,7 +14,7 @@ import (
 
 // Bounds on the records of one response.
 const (
-	MinRecords   = 8
+	minRecords   = 8
 	firstRecords = 16
 	maxRecords   = 1 << 24
 )
@@ -21,11 +24,21 @@ const (
 	slow = time.Second
 	// instant is the time for one response below which the next may be four times as large, if all recent ones were as fast.
 	instant = 100 * time.Millisecond
-	// maxOverhead bounds the time that is attributed to a poll as such, rather than to its records.
-	maxOverhead = 5 * time.Second
 	// samples is the number of responses that count as recent.
 	samples = 8
+	// overheadShare is the multiple of its overhead that a response may take.
+	overheadShare = 8
+	// minOverhead is the overhead that responses of the time slow make up for.
+	minOverhead = slow / overheadShare
+	// overheadLife is the number of cut responses after which the overhead is measured again: large responses do not show that it has gone.
+	overheadLife = 32
 )
+
+// Limit bounds the records of a response. Both fields are positive.
+type Limit struct{ Total, PerLane int }
+
+// Unlimited returns the limit of a connection that is not paced.
+func Unlimited() Limit { return Limit{Total: maxRecords, PerLane: maxRecords} }
 
 // Pace is the limit on the records of the responses on one connection. The zero value is that of a new connection. It is for one
 // goroutine.
@@ -37,67 +50,86 @@ type Pace struct {
 	records int // 0: it had none, or has been measured
 	cut     bool
 
-	before int   // records of the response that was measured last
-	recent times // of the last responses
-	least  times // of the last ones that were too small to be shrunk
-}
+	// before has the records of the response that was measured last. A client that prefetches spends its time on that one.
+	before int
+	recent []time.Duration // the times of the last responses, oldest first
 
-// times are the times that responses took to consume, oldest first.
-type times []time.Duration
-
-func (t *times) add(d time.Duration) {
-	if len(*t) == samples {
-		*t = slices.Delete(*t, 0, 1)
-	}
-	*t = append(*t, d)
-}
-
-func (t *times) upperQuartile() time.Duration {
-	if len(*t) == 0 {
-		return 0
-	}
-	var sorted [samples]time.Duration
-	n := copy(sorted[:], *t)
-	slices.Sort(sorted[:n])
-	return sorted[n*3/4]
+	trial        trial
+	overhead     time.Duration // of a response, whatever its size; 0, or at least minOverhead
+	overheadLeft int           // cut responses until it is forgotten
 }
 
 // Sent notes a response with so many records. cut says that the limit has kept further ones out.
 func (p *Pace) Sent(records int, cut bool, now time.Time) {
-	p.sent, p.records, p.cut = now, records, cut
+	p.sent = now
+	p.records = records
+	p.cut = cut
 }
 
-// Limit returns the most records for the response to a fetch that has arrived just now.
-func (p *Pace) Limit(now time.Time) int {
+// Limit returns the limit for the response to a fetch that has arrived just now, which so many lanes share; at least 1.
+func (p *Pace) Limit(now time.Time, lanes int) Limit {
 	if p.limit == 0 {
 		p.limit = firstRecords
 	}
-	if p.records == 0 {
-		return p.limit
+	if p.records > 0 {
+		p.measure(now.Sub(p.sent))
+		p.before, p.records = p.records, 0
 	}
-	took := now.Sub(p.sent)
-	p.recent.add(took)
-	if took < p.least.upperQuartile()/4 {
-		p.least = p.least[:0] // they were slow for their records, then
+	if p.overhead > 0 { // it may be paid for each lane of a response, so the lanes take turns
+		return Limit{Total: p.limit, PerLane: p.limit}
 	}
-	if max(p.records, p.before) <= firstRecords {
-		p.least.add(took)
+	factor := p.trial.factor()
+	return Limit{Total: factor * p.limit, PerLane: factor * max(minRecords, (p.limit+lanes-1)/lanes)}
+}
+
+// measure takes the time from the last response to the next fetch.
+func (p *Pace) measure(took time.Duration) {
+	if len(p.recent) == samples {
+		p.recent = slices.Delete(p.recent, 0, 1)
 	}
-	// An application may spend seconds on each poll, however small, as one does that flushes to a database. Smaller responses would
-	// only starve it, so that overhead is tolerated.
-	overhead := min(p.least.upperQuartile(), maxOverhead)
-	switch tolerated := max(slow, overhead+overhead/2); {
+	p.recent = append(p.recent, took)
+	if p.trial.running() {
+		p.overhead = p.trial.measure(p.records, took)
+		if p.overhead > 0 {
+			p.overheadLeft = overheadLife
+			p.limit = min(trialFactor*trialFactor*p.limit, maxRecords)
+		}
+		return
+	}
+	p.ageOverhead(took)
+	limit := min(max(p.resized(took), minRecords), maxRecords)
+	if p.overhead == 0 {
+		steady := p.cut && limit == p.limit && 4*p.before <= 5*p.records
+		p.trial.consider(steady, p.records, p.recent)
+	}
+	p.limit = limit
+}
+
+func (p *Pace) ageOverhead(took time.Duration) {
+	if p.cut {
+		p.overheadLeft--
+	}
+	p.overhead = min(p.overhead, took)
+	if p.overhead < minOverhead || p.overheadLeft <= 0 {
+		p.overhead = 0
+	}
+}
+
+// resized returns the limit that follows a response.
+func (p *Pace) resized(took time.Duration) int {
+	tolerated := max(slow, overheadShare*p.overhead)
+	switch {
 	case took > tolerated:
-		// A client that prefetches has worked on the response before the last.
 		fitting := float64(max(p.records, p.before)) * float64(tolerated) / float64(took)
-		p.limit = max(MinRecords, min(p.limit, int(fitting/2)))
+		return min(p.limit, int(fitting/2))
 	case !p.cut: // the response says nothing about a larger one
+	case took < p.overhead+p.overhead/4:
+		return overheadShare * p.limit
 	case slices.Max(p.recent) < instant:
-		p.limit = min(4*p.limit, maxRecords)
+		return 4 * p.limit
 	case p.records > 3*p.before/2: // a client that prefetches has yet to show its time for this size
-	case took < slow/2, took < overhead+overhead/4, len(p.recent) == samples && took < slices.Min(p.recent)*5/4: // or is it all overhead?
-		p.limit = min(2*p.limit, maxRecords)
+	case took < tolerated/2:
+		return 2 * p.limit
 	}
-	p.before, p.records = p.records, 0
 	return p.limit
 }
