@@ -90,7 +90,7 @@ func (u fetchClient) User() string {
 
 func (u fetchClient) Format(version int16) (cache.Marker, split.Codecs) {
 	traits := u.traits.Load()
-	return traits.marker, traits.lacks(version)
+	return traits.markerFor(version), traits.lacks(version)
 }
 
 func (u fetchClient) FetchFromBroker(clientID string, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {

@@ -28,6 +28,9 @@ type clientTraits struct {
 	retriesDeleteGroups bool
 }
 
+// kafkaGoFetch is the highest Fetch version of kafka-go's consumer.
+const kafkaGoFetch = 10
+
 var librdkafka = &clientTraits{marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true}
 
 // knownClients is keyed by the client software name of ApiVersions (KIP-511).
@@ -69,9 +72,16 @@ func traitsOf(req *kmsg.ApiVersionsRequest) *clientTraits {
 	return unknownClient
 }
 
+// markerFor returns the marker for a Fetch response of a version.
+func (c *clientTraits) markerFor(fetchVersion int16) cache.Marker {
+	if c.maybeKafkaGo && fetchVersion > kafkaGoFetch { // aiokafka, which names itself only from 0.15 on
+		return cache.CommitBatch
+	}
+	return c.marker
+}
+
 // lacks returns the codecs that the client may be unable to decompress in a Fetch response of a version.
 func (c *clientTraits) lacks(fetchVersion int16) split.Codecs {
-	const kafkaGoFetch = 10
 	switch {
 	case !c.allCodecs && (!c.maybeKafkaGo || fetchVersion != kafkaGoFetch):
 		return split.Snappy | split.LZ4 | split.Zstd

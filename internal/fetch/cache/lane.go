@@ -140,6 +140,14 @@ func orderOf(parts []Part) []int {
 // HasRecords reports whether the result has more than a marker.
 func (p *Part) HasRecords() bool { return p.after > p.Offset }
 
+// EndAtLastRecord gives a lane's result the bounds of a log that ends with it, if it has the lane's last record and no marker. Applications
+// compare a record's offset with the high watermark to learn that they have caught up.
+func (p *Part) EndAtLastRecord() {
+	if p.HasRecords() && !p.marked && p.reached.offset >= p.High {
+		p.High, p.LastStable = min(p.High, p.after), min(p.LastStable, p.after)
+	}
+}
+
 // Reached returns the offset that the result takes its reader to at most.
 func (p *Part) Reached() int64 {
 	if p.marked {
