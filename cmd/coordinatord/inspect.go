@@ -385,7 +385,9 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("LaneSwitch group=%q mode=%s", r.Group, r.Mode)
 	case *image.LaneTable:
 		return fmt.Sprintf("LaneTable topic=%q id=%x sequence=%d first=%d lanes=%d scope=%d holds=%d",
-			r.Topic, r.ID, r.Sequence, r.First, len(r.Lanes), len(r.Viewers), len(r.Holds))
+			r.Topic, r.ID, r.Sequence, r.First, len(r.Lanes)+len(r.Numbered), len(r.Viewers), len(r.Holds))
+	case *image.LaneDiff:
+		return laneDiffText(r)
 	case *image.RangeUpdate:
 		return rangeUpdateText(r)
 	case *image.RangeCommit:

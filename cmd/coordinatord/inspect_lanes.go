@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // inspectLaneMode is the lane mode that is stored for a group, which need not exist.
@@ -27,6 +28,7 @@ type inspectLane struct {
 	Partition int32  `json:"partition"`
 	Lo        uint32 `json:"lo"`
 	Hi        uint32 `json:"hi"`
+	Fixed     bool   `json:"fixed"` // the number means the same in every data directory
 }
 
 type inspectViewer struct {
@@ -49,14 +51,19 @@ func (out *inspection) readLanes(st *image.State, group string) {
 		table := inspectLaneTable{
 			Topic: t.Topic, TopicID: fmt.Sprintf("%x", t.ID), Sequence: t.Sequence, First: t.First, Lanes: []inspectLane{}, Scope: []inspectViewer{},
 		}
-		for i, l := range t.Lanes {
-			table.Lanes = append(table.Lanes, inspectLane{t.First + int32(i), l.Partition, l.Range.Lo, l.Range.Hi})
+		for n, l := range t.All() {
+			table.Lanes = append(table.Lanes, inspectLane{n, l.Partition, l.Range.Lo, l.Range.Hi, n >= t.Next() && !lane.InPool(n)})
 		}
 		for _, v := range t.Viewers {
 			table.Scope = append(table.Scope, inspectViewer{v.ID, v.Host, v.Count})
 		}
 		out.LaneTables = append(out.LaneTables, table)
 	}
+}
+
+func laneDiffText(r *image.LaneDiff) string {
+	return fmt.Sprintf("LaneDiff topic=%q id=%x sequence=%d first=%d moved=%d lanes=%d shown=%d hidden=%d released=%d holds=%d",
+		r.Topic, r.ID, r.Sequence, r.First, len(r.Moved), len(r.Numbered), len(r.Shown), len(r.Hidden), len(r.Released), len(r.Holds))
 }
 
 func (a *app) printInspectedLanes(out *inspection) error {

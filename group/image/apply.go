@@ -34,7 +34,9 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyTopicDrop(r)
 		st.dropOutdatedLaneTable(r.Name)
 	case *LaneTable:
-		o = st.applyLaneTable(r)
+		o = st.applyLaneTable(r.Table)
+	case *LaneDiff:
+		o = st.applyLaneDiff(r.Diff)
 	case *LaneSwitch:
 		st.applyLaneSwitch(r)
 	case *ViewUpdate:

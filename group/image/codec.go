@@ -37,7 +37,12 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *TopicDrop:
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
 		return append(dst, r.ID[:]...)
+	case *LaneDiff:
+		return appendLaneDiff(append(dst, codec.Format, codec.KindLaneDiff), r.Diff)
 	case *LaneTable:
+		if r.Extended() {
+			return appendExtendedTable(append(dst, codec.Format, codec.KindLaneTableExtended), r.Table)
+		}
 		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
 	case *LaneSwitch:
 		return appendLaneSwitch(dst, r)
@@ -148,6 +153,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readConsumerUpdate(&r)
 	case codec.KindStreamsUpdate:
 		rec = withCopy(&r, readStreamsUpdate)
+	case codec.KindLaneDiff:
+		rec = &LaneDiff{readLaneDiff(&r)}
+	case codec.KindLaneTableExtended:
+		rec = readExtendedTable(&r)
 	case codec.KindLaneTable:
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:

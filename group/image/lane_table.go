@@ -13,6 +13,11 @@ import (
 // under that id. The state keeps the table, which must not be changed afterwards.
 type LaneTable struct{ *lane.Table }
 
+// LaneDiff has the effect of the [LaneTable] that it leads to. It is also stale if that table is not valid.
+type LaneDiff struct{ *lane.Diff }
+
+func (*LaneDiff) record() {}
+
 func (*LaneTable) record() {}
 
 // laneState is the part of [State] that lanes add beside the groups.
@@ -34,16 +39,34 @@ func (st *State) LaneTables() []*lane.Table {
 // LaneChanges grows whenever a lane table is stored or removed.
 func (st *State) LaneChanges() uint64 { return st.lanes.changes }
 
-func (st *State) applyLaneTable(r *LaneTable) Outcome {
-	topic, old := st.topics[r.Topic], st.lanes.tables[r.Topic]
-	if topic == nil || !topic.Known || topic.ID != r.ID ||
-		old != nil && (r.Sequence != old.Sequence+1 || (r.First != old.First || r.Retired) && st.LanesHeld(r.Topic)) {
+func (st *State) applyLaneDiff(d *lane.Diff) Outcome {
+	old := st.lanes.tables[d.Topic]
+	next := old.With(d)
+	if old == nil && d.Sequence != 1 || !next.Valid() {
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
+	return st.applyLaneTable(next)
+}
+
+// mayReplace reports whether a table is the successor of another, and takes no number from a member.
+func (st *State) mayReplace(old, next *lane.Table) bool {
+	if next.Sequence != old.Sequence+1 || (next.First != old.First || next.Retired) && st.LanesHeld(next.Topic) {
+		return false
+	}
+	return !slices.ContainsFunc(next.Moved, func(group string) bool {
+		return !slices.Contains(old.Moved, group) && st.Group(group).HoldsLanes(next.Topic)
+	})
+}
+
+func (st *State) applyLaneTable(next *lane.Table) Outcome {
+	topic, old := st.topics[next.Topic], st.lanes.tables[next.Topic]
+	if topic == nil || !topic.Known || topic.ID != next.ID || old != nil && !st.mayReplace(old, next) {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	if st.lanes.tables == nil {
 		st.lanes.tables = make(map[string]*lane.Table)
 	}
-	st.lanes.tables[topic.Name] = r.Table
+	st.lanes.tables[topic.Name] = next
 	st.laneTableChanged(topic.Name)
 	return Outcome{}
 }
@@ -61,13 +84,40 @@ func (st *State) dropOutdatedLaneTable(name string) {
 	}
 }
 
-// LanesHeld reports whether a member of any group holds a lane of a topic. Its cost grows with the number of groups.
+// LanesHeld reports whether a member of any group holds a lane of a topic. Groups that have moved to the numbers of the grown topic do not
+// count. Its cost grows with the number of groups.
 func (st *State) LanesHeld(topic string) bool {
-	return !plant.NumberReused && slices.ContainsFunc(st.order, func(im *Group) bool {
-		return im.IsRange() && slices.ContainsFunc(im.Ranges.Partitions, func(p *PartitionImage) bool {
-			return p.Lanes != nil && p.Topic == topic && im.Ranges.PlainHolds(p)
-		})
+	table := st.lanes.tables[topic]
+	return slices.ContainsFunc(st.order, func(im *Group) bool {
+		return im.HoldsLanes(topic) && (table == nil || !slices.Contains(table.Moved, im.Name))
 	})
+}
+
+// HoldsLanes reports whether a member of a group, which may be nil, holds a lane of a topic.
+func (im *Group) HoldsLanes(topic string) bool {
+	return !plant.NumberReused && im != nil && im.IsRange() && slices.ContainsFunc(im.Ranges.Partitions, func(p *PartitionImage) bool {
+		return p.Lanes != nil && p.Topic == topic && im.Ranges.PlainHolds(p)
+	})
+}
+
+// StopsOthers reports whether a hold would stop a lane that a member of another group holds. Its cost grows with the number of groups.
+func (st *State) StopsOthers(topic string, id TopicID, h *lane.Hold) bool {
+	for _, im := range st.order {
+		if !im.IsRange() || im.Name == h.Group {
+			continue
+		}
+		p := im.Ranges.Partition(topic, id, h.Partition)
+		if p == nil || p.Lanes == nil {
+			continue
+		}
+		for r := range p.Cut() {
+			w := p.SoleOwner(r).Worker
+			if im.Ranges.IsPlain(w) && h.Stops(lane.Client(im.Members[im.Ranges.Holders[w].Member].Client), lane.Lane{Partition: h.Partition, Range: r}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // laneKeys lists the keys of all lane tables and modes, in their order.

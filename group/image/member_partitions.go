@@ -51,10 +51,7 @@ func (st *State) eachHeldRange(im *Group, visit func(member int, topic string, p
 	numbers := make(map[TopicID]map[lane.Lane]int32)
 	for _, p := range im.Ranges.Partitions {
 		if table := st.LaneTable(p.Topic); table != nil && table.ID == p.ID && numbers[p.ID] == nil {
-			numbers[p.ID] = make(map[lane.Lane]int32, len(table.Lanes))
-			for i, l := range table.Lanes {
-				numbers[p.ID][l] = table.First + int32(i)
-			}
+			numbers[p.ID] = table.Numbers(im.Name)
 		}
 		for piece := range p.Cut() {
 			for _, owner := range p.Owners.In(piece) {

@@ -1,7 +1,6 @@
 package image
 
 import (
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -22,7 +21,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 	}
 	switch c.Kind {
 	case ChangeGrant:
-		if _, isLane := lane.Depth(c.Range); isLane && im.Ranges.IsPlain(c.Worker) && p.FreeIn(c.Range) {
+		if im.Ranges.IsPlain(c.Worker) && st.mayCut(p, c.Range) && p.FreeIn(c.Range) {
 			if c.Range != keyrange.Whole() && im.Uncommitted(p) && p.Lanes == nil {
 				return false
 			}

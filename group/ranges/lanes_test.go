@@ -293,7 +293,7 @@ func TestLanesAreReleasedBeforeGrowthReachesTheirNumbers(t *testing.T) {
 	require.EqualValues(t, 1, w.Leader.Image().Topic("t").Partitions)
 	w.run(15 * time.Second)
 	require.EqualValues(t, 101, w.Leader.Image().Topic("t").Partitions)
-	require.EqualValues(t, 404, w.table().First)
+	require.EqualValues(t, 2000, w.table().First)
 	require.Zero(t, w.committed(100), "a new partition begins at offset 0")
 	require.Zero(t, w.finish())
 }

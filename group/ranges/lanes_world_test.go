@@ -163,7 +163,7 @@ func (c *plainConsumer) join() {
 	c.count = w.table().Shown(lane.Client(c.client), w.Leader.Image().Topic("t").Partitions)
 	w.do(event.Join{
 		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
-		RebalanceTimeout: time.Minute, ProtocolType: "consumer", FreshID: "id", Subscription: &event.Subscription{Topics: []string{"t"}},
+		RebalanceTimeout: time.Minute, ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: []string{"t"}},
 		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, "t")}},
 	})
 }
@@ -267,7 +267,7 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 		end := int64(len(w.keys))
 		if !isLane {
 			l = lane.Lane{Partition: n, Range: keyrange.Whole()}
-		} else if at, held := w.table().HeldAt(lane.Client(c.client), 0, w.Now.UnixMilli()); held {
+		} else if at, held := w.table().HeldAt(lane.Client(c.client), l, w.Now.UnixMilli()); held {
 			end = min(end, at)
 		}
 		if at := w.next(l.Range, position); l.Partition == 0 && at < end && (offset < 0 || at < offset) {

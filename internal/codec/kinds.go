@@ -43,7 +43,9 @@ const (
 
 	KindAdvance = 30 // as KindOffsetSet, with the origin of each advance; or a GroupImage that has such origins
 
-	KindLaneOptions = 33 // as KindLaneSwitch, with options
+	KindLaneDiff          = 31 // changes a lane table, or creates one
+	KindLaneTableExtended = 32 // a lane table that KindLaneTable cannot hold
+	KindLaneOptions       = 33 // as KindLaneSwitch, with options
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -34,7 +34,7 @@ func TestCountsAreMultiplesOfTheRealOne(t *testing.T) {
 
 func TestASuccessorLeavesItsTableAlone(t *testing.T) {
 	low, high := Halves(keyrange.Whole())
-	table := &Table{First: 100, Lanes: append(make([]Lane, 0, 4), Lane{0, low}), Viewers: []Viewer{{Client{ID: "a"}, 128}}}
+	table := &Table{First: 100, Lanes: append(make([]Lane, 0, 4), Lane{0, low}), Viewers: []Viewer{{Client: Client{ID: "a"}, Count: 128}}}
 	one, two := table.Successor(), table.Successor()
 	one.Lanes, two.Lanes = append(one.Lanes, Lane{0, high}), append(two.Lanes, Lane{1, high})
 	one.Show(Client{ID: "a"}, 192)
@@ -51,7 +51,7 @@ func TestTheLowestHoldOfAClientCountsUntilItEnds(t *testing.T) {
 	a, b := Client{"a", "/h"}, Client{"b", "/h"}
 	table := &Table{Holds: []Hold{{Offset: 9, Until: 200, Clients: []Client{a}}, {Offset: 5, Until: 100, Clients: []Client{{ID: "a"}}}}}
 	for now, want := range map[int64]int64{99: 5, 100: 9} {
-		offset, held := table.HeldAt(a, 0, now)
+		offset, held := table.HeldAt(a, Lane{}, now)
 		require.True(t, held)
 		require.Equal(t, want, offset)
 	}
@@ -60,7 +60,7 @@ func TestTheLowestHoldOfAClientCountsUntilItEnds(t *testing.T) {
 		partition int32
 		now       int64
 	}{{a, 0, 200}, {a, 1, 0}, {b, 0, 0}} {
-		_, held := table.HeldAt(miss.c, miss.partition, miss.now)
+		_, held := table.HeldAt(miss.c, Lane{Partition: miss.partition}, miss.now)
 		require.False(t, held, "%+v", miss)
 	}
 }

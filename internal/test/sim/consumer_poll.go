@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -152,7 +153,7 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	p, limit := served.part, served.part.end()
 	h.crossEpochs()
 	if served.isLane() {
-		if held, ok := m.daemon.tables.ByID(h.topic.id).HeldAt(m.client, p.number, w.time().UnixMilli()); ok {
+		if held, ok := m.daemon.tables.ByID(h.topic.id).HeldAt(m.client, lane.Lane{Partition: p.number, Range: served.slots}, w.time().UnixMilli()); ok {
 			limit = min(limit, held)
 		}
 	}

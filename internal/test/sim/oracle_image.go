@@ -332,6 +332,8 @@ func recordText(r image.Record) string {
 		return fmt.Sprintf("a range commit of %q: %+v", r.Guard.MemberID, r.Topics)
 	case *image.OffsetCommit:
 		return fmt.Sprintf("a commit of %q: %+v", r.Guard.MemberID, r.Topics)
+	case *image.LaneDiff:
+		return fmt.Sprintf("a change of a table: %+v", *r.Diff)
 	case *image.LaneTable:
 		return fmt.Sprintf("a table: %+v", *r.Table)
 	case *image.LaneSwitch:

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -84,11 +85,21 @@ func (l *laneWorld) onlyOutsiders() bool {
 // checkTable judges a table against the one that it replaces, which may be nil.
 func (l *laneWorld) checkTable(was, now *lane.Table) {
 	w := l.w
-	switch {
-	case was == nil || was == now:
+	if was == nil || was == now {
 		return
-	case was.First == now.First && (len(now.Lanes) < len(was.Lanes) || !slices.Equal(was.Lanes, now.Lanes[:len(was.Lanes)])):
-		w.fail("meaning: table %d of %s changes lanes %v to %v", now.Sequence, now.Topic, was.Lanes, now.Lanes)
+	}
+	meanings := maps.Collect(now.All())
+	for n, meant := range was.All() {
+		if n >= now.First && meanings[n] != meant {
+			w.fail("meaning: table %d of %s changes number %d from %v to %v", now.Sequence, now.Topic, n, meant, meanings[n])
+		}
+	}
+	for _, e := range now.Numbered {
+		if fixed, _ := lane.Fixed(e.Lane, e.Number); fixed != e.Number && !lane.InPool(e.Number) {
+			w.fail("meaning: table %d of %s gives %v the fixed number %d of another lane", now.Sequence, now.Topic, e.Lane, e.Number)
+		}
+	}
+	switch {
 	case was.First != now.First && now.First < was.Next():
 		w.fail("meaning: table %d of %s uses the numbers from %d again", now.Sequence, now.Topic, now.First)
 	case was.First != now.First:
