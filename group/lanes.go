@@ -17,6 +17,7 @@ type laneKind interface {
 	ListBacklogs()
 	BacklogsFound(results []event.Backlog)
 	DescribeLanes(d *event.LaneDescription)
+	LaneResumed(topic string, id image.TopicID, l lane.Lane)
 }
 
 // lanesChanged lets a group act on a new mode, table or survey.
@@ -137,8 +138,11 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 		if r, ok := g.Kind.(laneKind); ok {
 			r.DescribeLanes(&d)
 		} else if g.lanesRefused != "" && d.Mode.Enabled() {
-			d.Notes = []string{g.lanesRefused}
+			d.Add(lane.Finding{Kind: lane.Withheld, Cause: lane.CauseAssignor, Text: g.lanesRefused})
 		}
+	}
+	if d.Mode.Enabled() {
+		m.addStoredFindings(&d)
 	}
 	return &d
 }
@@ -155,6 +159,9 @@ func (m *Machine) fetchLanes(im *image.Group, topics []event.FetchedTopic, requi
 			l, ok := table.Lane(p.Partition)
 			if !ok {
 				continue
+			}
+			if r := m.laneKindOf(im.Name); r != nil {
+				r.LaneResumed(table.Topic, table.ID, l)
 			}
 			*p = event.FetchedPartition{Partition: p.Partition, Offset: laneOffset(im, table, l), LeaderEpoch: keyrange.NoLeaderEpoch}
 			if requireStable && im.Undecided(t.Topic, l.Partition, l.Range) {

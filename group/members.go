@@ -82,6 +82,7 @@ func (m *Machine) leave(l event.Leave) {
 // commit handles an OffsetCommit (key 8).
 func (m *Machine) commit(c *event.Commit) {
 	if g := m.enter(c.Group); g != nil {
+		g.MeterCommit(c)
 		g.Kind.Commit(c)
 		return
 	}

@@ -14,6 +14,7 @@ func (m *Machine) txnCommit(c *event.TxnCommit) {
 	case c.Txn.TransactionalID == "":
 		m.reign.Reply(c.Req, kind.CommitResult(image.InvalidRequest))
 	case g != nil:
+		g.MeterCommit(&c.Commit)
 		g.Kind.TxnCommit(c)
 	default:
 		m.reign.StageWithoutMembers(m.image.Group(c.Group), c)

@@ -19,10 +19,13 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyCommit(r)
 	case *OffsetDelete:
 		o = st.applyOffsetDelete(r)
+		st.trimLaneGuard(r.Group)
 	case *GroupMeta:
 		o = st.applyMeta(r)
+		st.trimLaneGuard(r.Group)
 	case *GroupDelete:
 		o = st.applyGroupDelete(r)
+		st.trimLaneGuard(r.Group)
 	case *Link:
 		o = st.applyLink(r)
 	case *OffsetAdopt:
@@ -39,14 +42,19 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyLaneDiff(r.Diff)
 	case *LaneSwitch:
 		st.applyLaneSwitch(r)
+		st.trimLaneGuard(r.Group)
+	case *LaneGuard:
+		st.applyLaneGuard(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
 	case *ViewGrowth:
 		st.applyViewGrowth(r)
 	case *RangeUpdate:
 		o = st.applyRangeUpdate(index, r)
+		st.trimLaneGuard(r.Group)
 	case *ConsumerUpdate:
 		o = st.applyConsumerUpdate(r)
+		st.trimLaneGuard(r.Group)
 	case *StreamsUpdate:
 		o = st.applyStreamsUpdate(r)
 	case *RangeCommit:

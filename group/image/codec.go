@@ -44,6 +44,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 			return appendExtendedTable(append(dst, codec.Format, codec.KindLaneTableExtended), r.Table)
 		}
 		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
+	case *LaneGuard:
+		return appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuard), r)
 	case *LaneSwitch:
 		return appendLaneSwitch(dst, r)
 	case *GroupImage:
@@ -161,6 +163,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:
 		rec = readLaneSwitch(&r)
+	case codec.KindLaneGuard:
+		rec = readLaneGuard(&r)
 	case codec.KindLaneOptions:
 		rec = readLaneOptions(&r)
 	case codec.KindOffsetRest, codec.KindOffsetSet:
@@ -215,7 +219,7 @@ func DecodeKey(b []byte) (Key, error) {
 		return Key{}, fmt.Errorf("cannot decode a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
-	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch:
+	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneGuard:
 		return Key{Kind: k, Name: string(b[1:])}, nil
 	default:
 		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])

@@ -2,10 +2,12 @@ package image
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -29,6 +31,16 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		"split_image": &split,
 		"shared_update_split_empty": &RangeUpdate{Group: "billing", Sequence: 302, Changes: []RangeChange{
 			{Kind: ChangeSplitEmpty, Topic: "orders", ID: id, Partition: 1, Range: half, Until: -1, Position: first.Lanes.Verified},
+		}},
+		"lane_guard": &LaneGuard{Group: "billing", Memory: guard.Memory{
+			State: guard.BackedOff, FallBacks: 1, Pace: guard.Pace{Commits: true, Interval: 5 * time.Second},
+			Kept: []guard.Kept{{Until: 1764442800123, Finding: lane.Finding{
+				Kind: lane.FellBack, Cause: lane.CauseUnfetched, Topic: "orders", Member: "billing-1", Restraint: lane.NoSplit, Text: "not fetched",
+			}}},
+			Merges: []guard.Merge{{Topic: "orders", ID: id, Partition: 2, Offset: 1200}},
+		}},
+		"shared_update_commit_start": &RangeUpdate{Group: "billing", Sequence: 303, Changes: []RangeChange{
+			{Kind: ChangeCommitStart, Topic: "orders", ID: id, Partition: 1, Until: -1},
 		}},
 		"shared_update_lanes": &RangeUpdate{Group: "billing", Sequence: 301, Changes: []RangeChange{
 			{Kind: ChangeOpenUncommitted, Topic: "orders", ID: id, Partition: 1, Until: -1},

@@ -145,6 +145,8 @@ func newOfKind(kind string) Record {
 		return new(RangeCommit)
 	case "LaneTable":
 		return new(LaneTable)
+	case "LaneGuard":
+		return new(LaneGuard)
 	case "LaneSwitch":
 		return new(LaneSwitch)
 	case "OffsetRest":
@@ -211,7 +213,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 24, "a golden record of each kind")
+	require.Len(t, seen, 25, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

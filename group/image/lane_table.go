@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -22,8 +23,9 @@ func (*LaneTable) record() {}
 
 // laneState is the part of [State] that lanes add beside the groups.
 type laneState struct {
-	tables   map[string]*lane.Table // by topic
-	switches map[string]lane.Switch // by group
+	tables   map[string]*lane.Table   // by topic
+	switches map[string]lane.Switch   // by group
+	guards   map[string]*guard.Memory // by group
 	dirty    []Key
 	changes  uint64
 }
@@ -120,7 +122,7 @@ func (st *State) StopsOthers(topic string, id TopicID, h *lane.Hold) bool {
 	return false
 }
 
-// laneKeys lists the keys of all lane tables and modes, in their order.
+// laneKeys lists the keys of all lane tables, modes and guards, in their order.
 func (st *State) laneKeys() (keys []Key) {
 	for _, t := range st.LaneTables() {
 		keys = append(keys, Key{KindLaneTable, t.Topic})
@@ -128,13 +130,19 @@ func (st *State) laneKeys() (keys []Key) {
 	for _, name := range st.SwitchedGroups() {
 		keys = append(keys, Key{KindLaneSwitch, name})
 	}
+	for _, name := range slices.Sorted(maps.Keys(st.lanes.guards)) {
+		keys = append(keys, Key{KindLaneGuard, name})
+	}
 	return keys
 }
 
-// laneRecord returns the record that rebuilds a lane table or mode; nil if it is gone.
+// laneRecord returns the record that rebuilds a lane table, mode or guard; nil if it is gone.
 func (st *State) laneRecord(key Key) Record {
 	if t := st.lanes.tables[key.Name]; key.Kind == KindLaneTable && t != nil {
 		return &LaneTable{t}
+	}
+	if m := st.lanes.guards[key.Name]; key.Kind == KindLaneGuard && m != nil {
+		return &LaneGuard{Group: key.Name, Memory: m.Clone()}
 	}
 	if s, ok := st.lanes.switches[key.Name]; key.Kind == KindLaneSwitch && ok {
 		return NewLaneSwitch(key.Name, s)

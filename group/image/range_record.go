@@ -46,6 +46,9 @@ const (
 	ChangeSplitEmpty      // a free partition without a commit, whose log was empty at Position, gets the lane Range and stays without a commit
 )
 
+// ChangeCommitStart commits the offset at which [ChangeSplitEmpty] has split a partition, if it is still without a commit.
+const ChangeCommitStart ChangeKind = 20
+
 // RangeChange is one change of a partition. Changes of a record take effect in their order.
 type RangeChange struct {
 	Kind      ChangeKind

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -34,6 +35,7 @@ type merge struct {
 	holdUntil  int64             // Unix milliseconds
 	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
 	revoking   bool
+	revokedAt  time.Duration // when the revocation after a hold began
 	released   bool
 	releasedAt time.Duration
 	decided    bool
@@ -137,7 +139,8 @@ func (w *watch) endSoon(now time.Duration) int64 {
 func (g *Group) continueMerge(m *merge, col *column) {
 	if !m.revoking {
 		late := g.Now >= m.since+2*holdMost+m.slack
-		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) || late && col.mustMerge != ""
+		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != ""
+		m.revokedAt = g.Now
 		if late && !m.revoking {
 			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
 		}
@@ -164,10 +167,29 @@ func (g *Group) continueMerge(m *merge, col *column) {
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
 	case known:
+		if m.holds != nil && slices.ContainsFunc(col.class.members, func(mb *member) bool { return mb.committedAt < m.revokedAt }) {
+			g.lanes.revocationRepeats = true
+		}
 		g.giveUpMerge(m, "some lanes are ahead of unprocessed records of others")
 	default:
 		g.giveUpMerge(m, "the backlog of the lanes could not be looked up")
 	}
+}
+
+// mayRevoke reports whether a revocation would repeat nothing, as far as is known. Members that do not commit then must have committed all
+// records below the holds, or each attempt would cost them a commit interval.
+func (g *Group) mayRevoke(m *merge) bool {
+	if !g.lanes.revocationRepeats {
+		return true
+	}
+	for _, key := range sortedKeys(m.holds) {
+		for r := range g.partitionOf(key).Cut() {
+			if b := g.lanes.watchOf(key).backlogs[r]; !b.atEnd && b.Next.Offset < m.holds[key] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // heldLongEnough reports whether the members have had the time to process all records below the holds.
@@ -227,8 +249,13 @@ func (g *Group) completeMerge(m *merge, col *column) {
 			continue
 		}
 		repeated := int64(0)
-		if pi := g.partitionOf(key); !g.Image.Uncommitted(pi) {
+		switch pi, fallsBack := g.partitionOf(key), g.lanes.guard.State == guard.FallingBack; {
+		case !g.Image.Uncommitted(pi) && fallsBack: // only the daemon has moved the lanes apart
+			g.levelLanes(key, pi)
+		case !g.Image.Uncommitted(pi):
 			repeated = g.levelLanes(key, pi)
+		case fallsBack && g.Config.Lanes.AllUpgraded(): // a reset to the log end would skip the backlog that the lanes have caused
+			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
 		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 		if !m.decided {

@@ -54,6 +54,7 @@ type plainConsumer struct {
 	beatAt     time.Time
 	busyUntil  time.Time
 	silent     bool // it never commits
+	conduct
 }
 
 func newLaneWorld(t *testing.T) *laneWorld {
@@ -187,7 +188,10 @@ func (c *plainConsumer) step() {
 		}
 		w.do(s)
 	case event.SyncResult:
-		c.assigned(r)
+		if !c.loadsState(r) {
+			c.assigned(r)
+			c.resume()
+		}
 	case nil:
 		if c.waitsFor == 0 && !w.Now.Before(c.busyUntil) {
 			c.poll()
@@ -232,7 +236,7 @@ func (w *laneWorld) fetched(number int32) event.FetchedPartition {
 // poll commits the last poll, obeys the coordinator, and processes up to 50 records, or up to one of the slow key.
 func (c *plainConsumer) poll() {
 	w := c.w
-	c.commit()
+	c.commitAtPoll()
 	if !w.Now.Before(c.beatAt) {
 		req := w.Request("beat")
 		c.beatAt = w.Now.Add(time.Second)
@@ -270,7 +274,7 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 		} else if at, held := w.table().HeldAt(lane.Client(c.client), l, w.Now.UnixMilli()); held {
 			end = min(end, at)
 		}
-		if at := w.next(l.Range, position); l.Partition == 0 && at < end && (offset < 0 || at < offset) {
+		if at := w.next(l.Range, position); c.fetches(n) && l.Partition == 0 && at < end && (offset < 0 || at < offset) {
 			number, offset = n, at
 		}
 	}

@@ -50,8 +50,9 @@ type member struct {
 	listed        map[heldKey][]event.HeldRange // in its last join
 	listedNumbers []image.PartitionSet          // likewise, of a cooperative classic member
 
-	sees    map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
-	noLanes string                  // why a plain member gets no lanes
+	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
+	noLanes      string                  // why a plain member gets no lanes
+	fetchedLanes bool                    // this leader has seen it fetch a lane
 	pace
 
 	syncAt       time.Duration // when its last sync came

@@ -46,6 +46,7 @@ const (
 	KindLaneDiff          = 31 // changes a lane table, or creates one
 	KindLaneTableExtended = 32 // a lane table that KindLaneTable cannot hold
 	KindLaneOptions       = 33 // as KindLaneSwitch, with options
+	KindLaneGuard         = 34 // the standing of a group's lanes, and its findings
 )
 
 // ErrFormat means that a record was written by a newer release.

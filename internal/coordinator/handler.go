@@ -124,6 +124,10 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 		if key != (image.Key{Kind: image.KindLaneTable, Name: r.Topic}) {
 			return fmt.Errorf("coordinator: the key %q holds the lane table of %q", key.Name, r.Topic)
 		}
+	case *image.LaneGuard:
+		if key != (image.Key{Kind: image.KindLaneGuard, Name: r.Group}) {
+			return fmt.Errorf("coordinator: the key %q holds the lane guard of %q", key.Name, r.Group)
+		}
 	case *image.LaneSwitch:
 		if key != (image.Key{Kind: image.KindLaneSwitch, Name: r.Group}) {
 			return fmt.Errorf("coordinator: the key %q holds the lane mode of %q", key.Name, r.Group)

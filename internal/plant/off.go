@@ -34,10 +34,11 @@ const (
 
 // Faults of lanes, which `make sim-selftest` must find.
 const (
-	ChildBeforeParent = false // takes a lane for released as soon as it is to be halved, and grants its halves
-	LateLaneCommit    = false // accepts a lane's commit above the offset at which the log was truncated
-	MergeAboveLowest  = false // merges lanes at their highest offset, although one has records below it
-	NumberReused      = false // gives the numbers of lanes to new partitions while members hold them
+	ChildBeforeParent  = false // takes a lane for released as soon as it is to be halved, and grants its halves
+	LateLaneCommit     = false // accepts a lane's commit above the offset at which the log was truncated
+	FallBackPastCommit = false // takes lanes back although committed records come again
+	MergeAboveLowest   = false // merges lanes at their highest offset, although one has records below it
+	NumberReused       = false // gives the numbers of lanes to new partitions while members hold them
 )
 
 // Faults of consumer groups, which `make sim-selftest` must find.

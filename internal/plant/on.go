@@ -25,10 +25,11 @@ var (
 	PlainUndone   = named("plain_undone")
 	StagedLost    = named("staged_lost")
 
-	ChildBeforeParent = named("child_before_parent")
-	LateLaneCommit    = named("late_lane_commit")
-	MergeAboveLowest  = named("merge_above_lowest")
-	NumberReused      = named("number_reused")
+	ChildBeforeParent  = named("child_before_parent")
+	LateLaneCommit     = named("late_lane_commit")
+	FallBackPastCommit = named("fall_back_past_commit")
+	MergeAboveLowest   = named("merge_above_lowest")
+	NumberReused       = named("number_reused")
 
 	GrowthUnseen = named("growth_unseen")
 	NullReleases = named("null_releases")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
 
 // Group is the part of a group's volatile state that survives a change of kind. It exists on the leader while the group is loaded, that is,
@@ -26,6 +27,22 @@ type Group struct {
 	Overdue []*Deadline // deadlines that wait for it
 
 	Tickets map[string]*Ticket // the pending members, by member id
+
+	Commits guard.CommitMeter // of every kind of group, since lanes may be switched on and split at once
+}
+
+// MeterCommit takes a commit for [Group.Commits].
+func (g *Group) MeterCommit(c *event.Commit) {
+	if !g.Commits.Follows(c.MemberID, c.Generation, g.Now) {
+		return
+	}
+	sum := int64(0)
+	for i := range c.Topics {
+		for j := range c.Topics[i].Partitions {
+			sum += c.Topics[i].Partitions[j].Offset
+		}
+	}
+	g.Commits.Add(c.MemberID, c.Generation, sum, g.Now)
 }
 
 // Queued is a request that waits until its group is no longer busy. One of its functions is called, once.

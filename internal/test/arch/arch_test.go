@@ -22,12 +22,12 @@ var allowed = map[string][]string{
 	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams", "internal/lane", "internal/plant", "internal/streams/tasks", "keyrange"},
 	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/plant"},
 	"group/event":                       {"group/image", "internal/lane", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
-	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
+	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
 	"group/internal/build":              {},
 	"group/internal/grouptest":          {"group", "group/event", "group/image"},
-	"group/internal/kind":               {"assignment", "group/event", "group/image", "internal/lane", "internal/plant", "keyrange"},
+	"group/internal/kind":               {"assignment", "group/event", "group/image", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"group/consumer":                    {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
-	"group/ranges":                      {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/plant", "keyrange"},
+	"group/ranges":                      {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/await":                    {},
 	"internal/codec":                    {},
 	"internal/codec/consumerproto":      {},
@@ -72,6 +72,7 @@ var allowed = map[string][]string{
 	"internal/fetch/serve":              {"internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/kafka", "internal/lane", "internal/view", "keyrange", "wire", "wire/krframe"},
 	"internal/fetch/session":            {},
 	"internal/lane":                     {"keyrange"},
+	"internal/lane/guard":               {"internal/lane", "internal/plant"},
 	"internal/lane/laneconfig":          {"internal/lane"},
 	"internal/streams/tasks":            {"internal/plant"},
 	"internal/streams/topology":         {"internal/codec/topicname", "internal/streams/tasks"},
@@ -123,7 +124,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams",
 	"internal/streams/tasks", "internal/streams/topology", "internal/codec/topicname",
-	"internal/lane", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/lane", "internal/lane/guard", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.

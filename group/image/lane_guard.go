@@ -1,0 +1,100 @@
+package image
+
+import (
+	"encoding/binary"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+)
+
+// LaneGuard replaces the memory of a group's guard. It lasts until the group is deleted or its lanes are switched off.
+type LaneGuard struct {
+	Group  string
+	Memory guard.Memory
+}
+
+func (*LaneGuard) record() {}
+
+// LaneGuard returns a copy of the memory that is stored for a group, or the zero value.
+func (st *State) LaneGuard(group string) guard.Memory {
+	if m := st.lanes.guards[group]; m != nil {
+		return m.Clone()
+	}
+	return guard.Memory{}
+}
+
+func (st *State) applyLaneGuard(r *LaneGuard) {
+	if st.lanes.guards == nil {
+		st.lanes.guards = make(map[string]*guard.Memory)
+	}
+	name, m := strings.Clone(r.Group), r.Memory.Clone()
+	st.lanes.guards[name] = &m
+	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneGuard, name})
+	st.trimLaneGuard(name)
+}
+
+// trimLaneGuard drops the parts of a memory that have ended, after a record that may have changed the group's members or its switch.
+func (st *State) trimLaneGuard(group string) {
+	m := st.lanes.guards[group]
+	if m == nil {
+		return
+	}
+	im := st.groups[group]
+	if im != nil && len(im.Members) == 0 {
+		m.Emptied()
+	}
+	gone := im == nil || st.LaneMode(group) == lane.Off || m.IsZero()
+	if gone {
+		delete(st.lanes.guards, group)
+	}
+	if m.TakeChanged() || gone {
+		st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneGuard, strings.Clone(group)})
+	}
+}
+
+const (
+	minKeptBytes  = 7  // five strings, restraint, until
+	minMergeBytes = 19 // topic, id, partition, offset
+)
+
+func appendLaneGuard(dst []byte, r *LaneGuard) []byte {
+	m := &r.Memory
+	dst = append(codec.AppendString(dst, r.Group), byte(m.State), m.FallBacks)
+	dst = codec.AppendVarint(appendFlag(appendFlag(dst, m.Pace.Commits), m.Pace.StoodStill), m.Pace.Interval.Milliseconds())
+	dst = binary.AppendUvarint(dst, uint64(len(m.Kept)))
+	for _, k := range m.Kept {
+		for _, s := range [...]string{string(k.Kind), string(k.Cause), k.Topic, k.Member, k.Text} {
+			dst = codec.AppendString(dst, s)
+		}
+		dst = codec.AppendVarint(append(dst, byte(k.Restraint)), k.Until)
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(m.Merges)))
+	for _, merge := range m.Merges {
+		dst = append(codec.AppendString(dst, merge.Topic), merge.ID[:]...)
+		dst = codec.AppendVarint(codec.AppendVarint(dst, int64(merge.Partition)), merge.Offset)
+	}
+	return dst
+}
+
+func readLaneGuard(r *reader) *LaneGuard {
+	g := &LaneGuard{Group: r.Name(), Memory: guard.Memory{State: guard.State(r.Byte()), FallBacks: r.Byte()}}
+	m := &g.Memory
+	m.Pace = guard.Pace{Commits: r.flag(), StoodStill: r.flag(), Interval: time.Duration(r.Int32()) * time.Millisecond}
+	for range r.Count(minKeptBytes) {
+		f := lane.Finding{
+			Kind: lane.FindingKind(r.Name()), Cause: lane.Cause(r.Name()), Topic: r.Name(), Member: r.Name(), Text: r.Name(),
+			Restraint: lane.Restraint(r.Byte()),
+		}
+		m.Kept = append(m.Kept, guard.Kept{Finding: f, Until: r.Varint()})
+	}
+	for range r.Count(minMergeBytes) {
+		m.Merges = append(m.Merges, guard.Merge{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint()})
+	}
+	if !m.Valid() {
+		r.Fail(codec.ErrRange)
+	}
+	return g
+}

@@ -1,0 +1,285 @@
+package ranges
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// This file gathers the facts by which package guard judges a split group, and replicates its memory.
+
+// fetchPause is the longest time without a fetch in which a member still counts as fetching.
+const fetchPause = 15 * time.Second
+
+// guardState is the leader's part of a group's guard.
+type guardState struct {
+	guard    guard.Memory // runs ahead of the image
+	unstored bool         // the image may never get the present memory
+	splits   map[partKey]*split
+	merged   map[partKey]*merged
+	backlog  bool          // a watched partition had an unprocessed record when the group was last seen whole
+	movingAt time.Duration // when a lane last made progress, or no member was fetching beyond an unprocessed record
+}
+
+// split is the conduct of the members in one split partition.
+type split struct {
+	// committed bounds the records that members have committed. The frontier is no such bound, since the daemon advances it too.
+	committed int64
+	first     *keyrange.Range // the first lane that a commit has moved forward; nil: none
+	resumed   map[keyrange.Range]resumption
+}
+
+// resumption is the first OffsetFetch for a lane under a lease.
+type resumption struct {
+	lease keyrange.Lease
+	at    time.Duration
+}
+
+// loadGuard begins with the stored memory, whose findings are logged already.
+func (g *Group) loadGuard() {
+	l := g.lanes
+	l.guardState = guardState{guard: g.Durable.LaneGuard(g.Name), splits: make(map[partKey]*split), merged: make(map[partKey]*merged), movingAt: g.Now}
+	for _, k := range l.guard.Kept {
+		l.findings = append(l.findings, g.effective(k.Finding))
+	}
+	for _, m := range l.guard.Merges {
+		l.merged[partKey{m.Topic, m.ID, m.Partition}] = &merged{offset: m.Offset}
+	}
+	for _, pi := range g.Image.Ranges.Partitions {
+		if pi.Lanes != nil && (l.guard.State == guard.OnTrial || l.guard.State == guard.FallingBack) {
+			g.splitOf(pi).committed = pi.Frontier.LowWatermark().Offset
+		}
+	}
+}
+
+// storeGuard makes the group plan again if the memory has changed, and proposes it.
+func (g *Group) storeGuard() {
+	l := g.lanes
+	if l.guard.TakeChanged() {
+		l.unstored = true
+		g.structure++
+	}
+	if l.unstored && g.Config.Lanes.AllUpgraded() {
+		l.unstored = false
+		g.Propose(&image.LaneGuard{Group: g.Name, Memory: l.guard.Clone()}, &kind.Waiter{Failed: func(image.Code) { l.unstored = true }})
+	}
+}
+
+// reconcileGuard takes the guard a step further.
+func (g *Group) reconcileGuard() {
+	l := g.lanes
+	if !l.mode.Enabled() {
+		return
+	}
+	if hasControlGroup(g.Group) != slices.ContainsFunc(l.findings, func(f lane.Finding) bool { return f.Cause == lane.CauseElection }) {
+		g.structure++
+	}
+	g.followMerges()
+	facts := g.guardFacts()
+	if state := l.guard.State; facts.Lanes > 0 && (state == guard.Whole || state == guard.BackedOff) {
+		l.guard.Begin(g.Commits.Pace(g.Now, l.backlog))
+	}
+	l.guard.Step(&facts)
+	g.storeGuard()
+}
+
+// splitOf returns the state of a split partition, and creates it if needed.
+func (g *Group) splitOf(pi *image.PartitionImage) *split {
+	l := g.lanes
+	s := l.splits[keyOf(pi)]
+	if s == nil {
+		bound, _ := pi.Frontier.High(keyrange.Whole())
+		s = &split{committed: bound.Offset, resumed: make(map[keyrange.Range]resumption)}
+		l.splits[keyOf(pi)] = s
+	}
+	return s
+}
+
+// noteCommit takes a member's commit before it is proposed, so that the guard's record precedes it in the log.
+func (g *Group) noteCommit(mb *member, r *image.RangeCommit) {
+	if g.lanes == nil || !mb.plain || !g.lanes.mode.Enabled() {
+		return
+	}
+	for _, t := range r.Topics {
+		id := g.Durable.PresentID(t.Name, t.ID)
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			key := partKey{t.Name, id, p.Partition}
+			if p.Form == image.CommitPlain {
+				g.noteWholeCommit(mb, key, p.Position.Offset)
+			} else if pi := g.partitionOf(key); pi != nil && pi.Lanes != nil && len(p.Entries) > 0 {
+				g.noteLaneCommit(mb, pi, &p.Entries[0])
+			}
+		}
+	}
+	g.storeGuard()
+}
+
+// noteLaneCommit counts a commit that moves a held lane forward. A tracker of contiguous offsets moves one lane at most: the one that has
+// the first record after the split.
+func (g *Group) noteLaneCommit(mb *member, pi *image.PartitionImage, e *keyrange.CommitRange) {
+	low, _ := pi.Frontier.Low(e.Range)
+	if e.Position.Offset <= low.Offset || pi.LaneAt(e.Range.Lo) != e.Range || g.workers[pi.SoleOwner(e.Range).Worker] != mb {
+		return
+	}
+	if w := g.watchAt(keyOf(pi)); w != nil && e.Position == w.advanced[e.Range].to {
+		return // an old commit, raised to an advance that is in flight
+	}
+	s := g.splitOf(pi)
+	if s.first == nil {
+		s.first = new(e.Range)
+	}
+	s.committed = max(s.committed, e.Position.Offset)
+	g.lanes.movingAt = g.Now
+	g.lanes.guard.Progressed(s.first.Overlap(e.Range).Empty())
+}
+
+// LaneResumed notes that the offset of a lane was fetched. Clients do that after the application's handler of the assignment has returned.
+func (g *Group) LaneResumed(topic string, id image.TopicID, l lane.Lane) {
+	if g.lanes == nil || !g.active || !g.Image.IsRange() {
+		return
+	}
+	pi := g.partitionOf(partKey{topic, id, l.Partition})
+	if pi == nil || pi.LaneAt(l.Range.Lo) != l.Range {
+		return
+	}
+	if s, lease := g.splitOf(pi), pi.SoleOwner(l.Range).Lease; s.resumed[l.Range].lease != lease {
+		s.resumed[l.Range] = resumption{lease, g.Now}
+	}
+}
+
+// heldLane is a lane of a plain member, with its last lookup.
+type heldLane struct {
+	*event.RangeBacklog
+	pi    *image.PartitionImage
+	owner *member
+}
+
+func (h heldLane) isFetched() bool { return h.Reading.Fetched && h.Reading.Idle < fetchPause }
+
+func (g *Group) guardFacts() guard.Facts {
+	l := g.lanes
+	f := guard.Facts{Wall: g.Wall, Known: true, NoMerge: g.whyNoFallBack()}
+	var held []heldLane
+	backlog := false
+	for _, pi := range g.Image.Ranges.Partitions {
+		switch w := l.watches[keyOf(pi)]; {
+		case w == nil || g.outdated(pi):
+		case pi.Lanes == nil:
+			backlog = backlog || w.backlogs[keyrange.Whole()].Pending
+		default:
+			held = g.appendHeld(held, &f, pi, w)
+		}
+	}
+	if f.Lanes == 0 {
+		l.backlog = backlog
+	}
+	ahead := false
+	for _, h := range held {
+		h.owner.fetchedLanes = h.owner.fetchedLanes || h.Reading.Fetched
+		f.Fetched = f.Fetched || h.owner.fetchedLanes
+		ahead = ahead || h.Pending && h.isFetched() && h.Reading.Last > h.Next.Offset
+	}
+	if !ahead {
+		l.movingAt = g.Now
+	}
+	f.Uncommitted = g.Now - l.movingAt
+	f.Unfetched = g.unfetched(held)
+	return f
+}
+
+// appendHeld adds the lanes of a split partition to the facts, and appends those that plain members hold.
+func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionImage, w *watch) []heldLane {
+	s := g.splitOf(pi)
+	maps.DeleteFunc(s.resumed, func(r keyrange.Range, _ resumption) bool { return pi.LaneAt(r.Lo) != r })
+	f.Lanes = max(f.Lanes, len(pi.Lanes.Starts))
+	if col := g.lanes.columns[keyOf(pi)]; col == nil || col.class.hasWorkers {
+		high, _ := pi.Frontier.High(keyrange.Whole())
+		s.committed = high.Offset
+	}
+	for r := range pi.Cut() {
+		b, ok := w.backlogs[r]
+		if !ok || g.isOld(&b) || g.lanes.merges[keyOf(pi)] != nil {
+			f.Known = false
+			continue
+		}
+		if low, _ := pi.Frontier.Low(r); max(low.Offset, b.Next.Offset) < s.committed {
+			if b.Pending || g.lanes.guard.State == guard.Trusted {
+				f.Repeats = true
+			} else {
+				f.Known = false // the search has yet to get that far
+			}
+		}
+		if mb := g.workers[pi.SoleOwner(r).Worker]; mb != nil && mb.plain && b.askedAt >= mb.syncedAt {
+			held = append(held, heldLane{&b.RangeBacklog, pi, mb})
+		}
+	}
+	return held
+}
+
+// unfetched returns one lane for each member that has left any unfetched for guard.MinPatience.
+func (g *Group) unfetched(held []heldLane) (out []guard.Unfetched) {
+	for _, h := range held {
+		idle := g.unfetchedFor(h)
+		if idle < guard.MinPatience || slices.ContainsFunc(out, func(u guard.Unfetched) bool { return u.Member == h.owner.ID }) {
+			continue
+		}
+		taker, fetchesOthers := false, false
+		for _, other := range held {
+			taker = taker || other.isFetched() && other.owner != h.owner && other.owner.noLanes == "" && other.pi.Topic == h.pi.Topic
+			fetchesOthers = fetchesOthers || other.isFetched() && other.owner == h.owner && other.pi == h.pi
+		}
+		number, _ := g.numberOf(keyOf(h.pi), h.Range)
+		out = append(out, guard.Unfetched{
+			Topic: h.pi.Topic, Member: h.owner.ID, For: idle,
+			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + partText(keyOf(h.pi)),
+			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
+			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*guard.MinPatience),
+		})
+	}
+	return out
+}
+
+// unfetchedFor returns how long a lane has had a backlog and no fetch at all. A member that has not asked for its offset may be loading
+// state, for which Kafka allows it the rebalance timeout.
+func (g *Group) unfetchedFor(h heldLane) time.Duration {
+	if !h.Pending || h.Reading.Fetched {
+		return 0
+	}
+	idle := min(h.Reading.Idle, h.Age)
+	if r := g.splitOf(h.pi).resumed[h.Range]; r.lease == h.pi.SoleOwner(h.Range).Lease {
+		return min(idle, g.Now-r.at)
+	}
+	if h.Reading.Idle < h.owner.Rebalance {
+		return 0
+	}
+	return idle
+}
+
+// whyNoFallBack returns the reason why the guard may not merge the group's lanes; "" if it may.
+func (g *Group) whyNoFallBack() string {
+	l := g.lanes
+	switch byName := g.NoMergeByDefault(g.Name); {
+	case g.LaneOptions(g.Name).Force:
+		return "the group has --force"
+	case l.mode == lane.NoMerge && !byName:
+		return "the group has --no-merge"
+	case byName && l.guard.State == guard.Trusted:
+		return "the group merges only with --merge"
+	case slices.ContainsFunc(l.findings, func(f lane.Finding) bool { return f.Restraint.Has(lane.StaySplit) }):
+		return "another finding forbids a merge"
+	}
+	return ""
+}
+
+func clientText(mb *member) string {
+	return "client id " + strconv.Quote(mb.Client.ID) + " on host " + mb.Client.Host
+}

@@ -1,0 +1,108 @@
+package ranges
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A merge returns a number for which the application may still have state from before the split: a stored offset, or a pause. So the
+// partition stays watched until its owner has gone on from the offset of the merge.
+
+const (
+	// mergedPatience is how long a merged partition may have a backlog and no fetch.
+	mergedPatience = 20 * time.Second
+	// mergedWatch is how long after its grant a partition that is fetched, or committed, stays watched for a rewind.
+	mergedWatch = 30 * time.Second
+)
+
+// merged is the leader's state of a [guard.Merge].
+type merged struct {
+	offset  int64
+	lower   int64 // the owner's last commit below offset; 0: none
+	stalled bool
+}
+
+// noteMerged begins to follow a partition that has become whole.
+func (g *Group) noteMerged(key partKey) {
+	l, pi := g.lanes, g.partitionOf(key)
+	if pi == nil || g.Image.Uncommitted(pi) || l.merged[key] != nil {
+		return
+	}
+	offset := pi.Frontier.LowWatermark().Offset
+	l.merged[key] = &merged{offset: offset}
+	l.guard.Merged(guard.Merge{Topic: key.topic, ID: key.id, Partition: key.partition, Offset: offset})
+}
+
+func (g *Group) followMerges() {
+	l := g.lanes
+	for _, key := range sortedKeys(l.splits) {
+		if !g.hasLanes(key) {
+			delete(l.splits, key)
+			g.noteMerged(key)
+		}
+	}
+	for _, key := range sortedKeys(l.merged) {
+		if !g.followMerge(key, l.merged[key]) {
+			delete(l.merged, key)
+		}
+	}
+	l.guard.DropMerges(func(m guard.Merge) bool { return l.merged[partKey{m.Topic, m.ID, m.Partition}] == nil })
+}
+
+// followMerge judges the owner's fetches, and reports whether the partition has to stay watched.
+func (g *Group) followMerge(key partKey, m *merged) bool {
+	pi := g.partitionOf(key)
+	if pi == nil || pi.Lanes != nil || g.lanes.columns[key] == nil || g.logOf(key).truncation != nil {
+		return false
+	}
+	owner := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]
+	b, ok := g.lanes.watchOf(key).backlogs[keyrange.Whole()]
+	if owner == nil || !ok || g.isOld(&b) {
+		return true
+	}
+	r := b.Reading
+	if m.stalled && r.Fetched {
+		g.lanes.guard.Pardon()
+	}
+	switch {
+	case r.FirstKnown && r.First < m.offset-1: // a client may fetch its last processed record again
+		g.keepRewind(key, m, "fetched from offset "+strconv.FormatInt(r.First, 10))
+		return false
+	case b.From > m.offset && (r.FirstKnown || g.Now-r.GrantedAt >= mergedWatch):
+		return false
+	case r.Fetched:
+		return b.Pending || g.Now-r.GrantedAt < mergedWatch
+	case b.Pending && min(r.Idle, b.Age) >= mergedPatience:
+		m.stalled = true
+		g.keep(lane.Finding{
+			Kind: lane.Warning, Cause: lane.CauseMergedStall, Topic: key.topic,
+			Text: clientText(owner) + " did not fetch " + partText(key) + " in " + mergedPatience.String() + " after its merge, despite a backlog from offset " +
+				strconv.FormatInt(b.Next.Offset, 10) + "; it may have paused that partition before the split: resume it, or restart the member",
+		})
+	}
+	return true
+}
+
+// noteWholeCommit looks for a replay. Its commits rise below the offset of the merge, while a stale one is always the same.
+func (g *Group) noteWholeCommit(mb *member, key partKey, offset int64) {
+	m := g.lanes.merged[key]
+	if m == nil || offset <= 0 || offset >= m.offset-1 || !g.holdsWhole(mb, key) {
+		return
+	}
+	if 0 < m.lower && m.lower < offset {
+		g.keepRewind(key, m, "committed offset "+strconv.FormatInt(offset, 10))
+	}
+	m.lower = offset
+}
+
+func (g *Group) keepRewind(key partKey, m *merged, evidence string) {
+	g.lanes.guard.Keep(lane.Finding{
+		Kind: lane.Warning, Cause: lane.CauseRewind, Restraint: lane.StaySplit,
+		Text: "the group rewound after a merge: " + partText(key) + " was merged at offset " + strconv.FormatInt(m.offset, 10) + ", and its member " + evidence +
+			"; it seems to store its own offsets, so its lanes no longer merge, until they are disabled and enabled again",
+	}, guard.WhileEnabled)
+}

@@ -1,0 +1,122 @@
+package guard
+
+import (
+	"math"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// Memory is the replicated state of a group's guard. The zero value is that of a group without a history.
+type Memory struct {
+	State     State
+	FallBacks uint8   // since the group was last trusted; at most 3
+	Pace      Pace    // before the last split
+	Kept      []Kept  // at most MaxKept, beside those about the whole group
+	Merges    []Merge // at most MaxMerges
+
+	changed bool
+}
+
+// The bounds of a [Memory].
+const (
+	MaxKept   = 100
+	MaxMerges = 256
+)
+
+// Kept is a finding that outlasts its evidence.
+type Kept struct {
+	lane.Finding
+	Until int64 // Unix milliseconds, WhileMembers or WhileEnabled
+}
+
+// The lifetimes of a [Kept] finding that are no time. None outlasts the group, or its lanes being switched off.
+const (
+	WhileMembers int64 = 0
+	WhileEnabled int64 = math.MaxInt64
+)
+
+// Ended reports whether the finding's time has passed at wall, in Unix milliseconds.
+func (k *Kept) Ended(wall int64) bool { return k.Until != WhileMembers && wall >= k.Until }
+
+func (k *Kept) isFallBack() bool { return k.Restraint.Has(lane.MergeNow) && k.Until != WhileMembers }
+
+// Merge is a partition that was merged, and whose owner has yet to be seen going on from there.
+type Merge struct {
+	Topic     string
+	ID        [16]byte
+	Partition int32
+	Offset    int64 // the committed offset after the merge
+}
+
+// Keep adds a finding unless it is there, in which case only its restraint is added. Beyond MaxKept, only one about the whole
+// group is added.
+func (m *Memory) Keep(f lane.Finding, until int64) {
+	switch i := slices.IndexFunc(m.Kept, func(k Kept) bool { return k.Same(&f) }); {
+	case i >= 0 && !m.Kept[i].Restraint.Has(f.Restraint):
+		m.Kept[i].Restraint |= f.Restraint
+		m.changed = true
+	case i < 0 && (len(m.Kept) < MaxKept || f.Topic == "" && f.Member == ""):
+		m.Kept = append(m.Kept, Kept{f, until})
+		m.changed = true
+	}
+}
+
+// Drop removes the findings that match.
+func (m *Memory) Drop(match func(*Kept) bool) {
+	for i := len(m.Kept) - 1; i >= 0; i-- {
+		if match(&m.Kept[i]) {
+			m.Kept = slices.Delete(m.Kept, i, i+1)
+			m.changed = true
+		}
+	}
+}
+
+func (m *Memory) dropFallBack() { m.Drop((*Kept).isFallBack) }
+
+func (m *Memory) hasFallBack() bool {
+	return slices.ContainsFunc(m.Kept, func(k Kept) bool { return k.isFallBack() })
+}
+
+// Merged adds a merge, unless there are MaxMerges.
+func (m *Memory) Merged(merge Merge) {
+	if len(m.Merges) < MaxMerges {
+		m.Merges = append(m.Merges, merge)
+		m.changed = true
+	}
+}
+
+// DropMerges removes the merges that match.
+func (m *Memory) DropMerges(match func(Merge) bool) {
+	before := len(m.Merges)
+	m.Merges = slices.DeleteFunc(m.Merges, match)
+	m.changed = m.changed || len(m.Merges) < before
+}
+
+// Emptied forgets the parts that end with the group's last member. Merges are among them: an operator may now reset the offsets.
+func (m *Memory) Emptied() {
+	m.Drop(func(k *Kept) bool { return k.Until == WhileMembers || k.Member != "" })
+	m.DropMerges(func(Merge) bool { return true })
+}
+
+// TakeChanged reports whether a method has changed the memory since the last call.
+func (m *Memory) TakeChanged() bool {
+	changed := m.changed
+	m.changed = false
+	return changed
+}
+
+// IsZero reports whether there is nothing to store.
+func (m *Memory) IsZero() bool {
+	return m.State == Whole && m.FallBacks == 0 && len(m.Kept)+len(m.Merges) == 0
+}
+
+// Valid reports whether decoded values are within their bounds.
+func (m *Memory) Valid() bool {
+	return m.State <= BackedOff && m.FallBacks <= maxFallBacks && m.Pace.Interval >= 0 && m.Pace.Interval <= maxPatience && len(m.Merges) <= MaxMerges
+}
+
+// Clone returns a copy that shares no slice.
+func (m *Memory) Clone() Memory {
+	return Memory{State: m.State, FallBacks: m.FallBacks, Pace: m.Pace, Kept: slices.Clone(m.Kept), Merges: slices.Clone(m.Merges)}
+}
