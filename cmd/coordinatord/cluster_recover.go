@@ -1,7 +1,10 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -72,6 +75,9 @@ func (a *app) recover(f *recoverFlags) error {
 		found.NodeID, found.Term, found.Index, printable(found.Members), vote); err != nil {
 		return err
 	}
+	if _, err := fmt.Fprint(a.stdout, laneNumberWarning(f.dir)); err != nil {
+		return err
+	}
 	if !f.acceptLoss {
 		_, err := fmt.Fprintln(a.stdout, "nothing was changed; to recover, add --voters and --accept-data-loss")
 		return err
@@ -82,4 +88,27 @@ NEVER USE THE OTHER OLD DIRECTORIES AGAIN: their daemons could form a second clu
 Start this node, then new ones with empty directories and --join.
 `, (&peersValue{&f.voters}).String())
 	return err
+}
+
+// laneNumberWarning is printed for every directory: lanes may have been switched on after a backup was taken.
+func laneNumberWarning(dir string) string {
+	var text strings.Builder
+	text.WriteString(`If groups have had lanes: a lane number that this directory lacks may go to another lane if it ends in 75 to 99, or is from v0.3.0.
+Applications must drop the offsets that they store under such numbers, or they skip records. Restart clients that consume and produce one topic.
+`)
+	var stored inspection
+	r, err := raftstore.OpenReader(dir)
+	if err == nil {
+		err = errors.Join(stored.readState(r, &inspectFlags{}), r.Close())
+	}
+	if err != nil {
+		fmt.Fprintf(&text, "cannot list the lane numbers: %v\n", err)
+	}
+	for i := range stored.LaneTables {
+		t := &stored.LaneTables[i]
+		if n := len(slices.DeleteFunc(t.Lanes, func(l inspectLane) bool { return l.Fixed })); n > 0 {
+			fmt.Fprintf(&text, "topic %s has %d lane numbers that are not fixed, and may have had more; inspect lists those that stay valid\n", printable(t.Topic), n)
+		}
+	}
+	return text.String()
 }
