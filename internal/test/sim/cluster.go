@@ -66,7 +66,7 @@ func newCluster(w *world) *cluster {
 		w: w, dice: newDice(w.ep.Seed, 2), leader: 0, loading: none, stale: none,
 		parked: make(map[event.ReqID]*request), told: make(map[image.TopicID]int),
 	}
-	cfg := w.ep.Setting.config()
+	cfg := w.config()
 	for i := range c.nodes {
 		c.nodes[i] = &node{m: group.New(cfg), copied: make(map[image.Key][]byte)}
 	}

@@ -21,6 +21,7 @@ type LaneSetting struct {
 	Traits     Trait
 	Latest     bool          // auto.offset.reset
 	Lag        time.Duration // mean time after which a daemon has applied a table
+	UpgradedAt time.Duration // until then a daemon runs v0.3.0
 
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset

@@ -79,7 +79,7 @@ func (c *cluster) restart() {
 		return strings.Compare(a.Name, b.Name)
 	})
 	was := n.m.Hash()
-	n.m = group.New(c.w.ep.Setting.config())
+	n.m = group.New(c.w.config())
 	for _, key := range keys {
 		rec, err := image.DecodeRecord(n.copied[key])
 		if err != nil {

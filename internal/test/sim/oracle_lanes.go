@@ -20,6 +20,7 @@ func (l *laneWorld) rebalanced(what string) { l.movedAt, l.moved = l.w.now, what
 // applied judges a record, after [oracle.applied]. active says whether the group was a range group before it.
 func (l *laneWorld) applied(rec image.Record, active bool) {
 	w := l.w
+	l.checkFormat(rec)
 	l.publish()
 	if !active || !w.oracle.active {
 		l.classicAt = w.now
@@ -80,6 +81,16 @@ func (l *laneWorld) onlyOutsiders() bool {
 		_, produces := l.producers[lane.Client(m.Client)]
 		return !produces
 	})
+}
+
+// checkFormat judges that a daemon of v0.3.0 gets no record at which it would exit.
+func (l *laneWorld) checkFormat(rec image.Record) {
+	const lastKnown = 29
+	if w := l.w; w.now < w.ep.Setting.Lanes.UpgradedAt {
+		if kind := image.AppendRecord(nil, rec)[1]; kind > lastKnown {
+			w.fail("format: a record of kind %d comes before the upgrade", kind)
+		}
+	}
 }
 
 // checkTable judges a table against the one that it replaces, which may be nil.

@@ -233,8 +233,9 @@ func position(offset int64, epoch int32) keyrange.Position {
 	return keyrange.Position{Offset: offset, LeaderEpoch: epoch}
 }
 
-// config is the machine's configuration in this setting.
-func (s *Setting) config() group.Config {
+// config is the machine's configuration in this world.
+func (w *world) config() group.Config {
+	s := &w.ep.Setting
 	cfg := group.DefaultConfig()
 	cfg.MinSessionTimeout = 100 * time.Millisecond
 	cfg.InitialRebalanceDelay = 50 * time.Millisecond
@@ -246,6 +247,7 @@ func (s *Setting) config() group.Config {
 	if s.Lanes.On {
 		cfg.Consumer.SessionTimeout = s.Session
 		cfg.Lanes = group.LaneConfig{Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}
+		cfg.Lanes.Upgraded = func() bool { return w.now >= s.Lanes.UpgradedAt }
 	}
 	return cfg
 }
