@@ -256,6 +256,23 @@ func TestAHoldStopsTheLanesOfItsClients(t *testing.T) {
 	})
 }
 
+func TestALaneOfOneSlotIsServedAndHeldByItself(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, lanes := newHalvedStand(t, 1, 1)
+		s.writeMany("orders", 0, 3, lanes.key(100), lanes.key(101))
+		slot := keyrange.Slot([]byte(lanes.key(100)), 0)
+		one, above := keyrange.Range{Lo: slot, Hi: slot}, keyrange.Range{Lo: slot + 1, Hi: 1<<32 - 1}
+		lanes.change(func(t *lane.Table) {
+			t.Add([]lane.Numbered{{Number: 175, Lane: lane.Lane{Range: one}}, {Number: 176, Lane: lane.Lane{Range: above}}})
+			t.Holds = []lane.Hold{{Ranges: []keyrange.Range{one}, Offset: 3, Until: time.Now().Add(time.Minute).UnixMilli(), Clients: []lane.Client{{ID: "load"}}}}
+		})
+		f := s.fetcher()
+		for number, want := range map[int32][]int64{100: {0, 2, 4}, 150: nil, 175: {0, 2}, 176: {1, 3, 5}} {
+			require.Equal(t, want, f.offsetsAt(number, 0), "number %d", number)
+		}
+	})
+}
+
 func TestLanesAreWithheldAfterATruncation(t *testing.T) {
 	for end, withheld := range map[int64]bool{2: true, 4: false} {
 		inBubble(t, func(t *testing.T) {

@@ -20,7 +20,24 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 	first.Lanes = &LaneImage{Starts: []uint32{0, 1 << 30, 1 << 31}, Verified: keyrange.Position{Offset: 1200, LeaderEpoch: 4}}
 	shared.Partitions = append([]*PartitionImage{&first}, shared.Partitions[1:]...)
 	split.Shared = &shared
+	odd, oddShared, oddFirst := split, shared, first
+	oddFirst.Lanes = &LaneImage{Starts: []uint32{0, 77, 78, 1 << 31}, Verified: first.Lanes.Verified}
+	oddShared.Partitions = append([]*PartitionImage{&oddFirst}, shared.Partitions[1:]...)
+	odd.Shared = &oddShared
+	slot := keyrange.Range{Lo: 77, Hi: 77}
+	diff := &lane.Diff{
+		Topic: "orders", ID: id, Sequence: 301, Partitions: 3, First: 100, NextFirst: 2000, Retired: true, Moved: []string{"billing"},
+		Numbered: []lane.Numbered{{Number: 2001, Lane: lane.Lane{Range: half}}, {Number: 2075, Lane: lane.Lane{Partition: 2, Range: slot}}},
+		Shown:    []lane.Viewer{{Client: member, Count: 2112, Reach: 1}}, Hidden: []lane.Client{{ID: "any"}}, Released: []string{"billing"},
+		Holds: []lane.Hold{{
+			Group: "billing", Partition: 2, Ranges: []keyrange.Range{slot, half}, Offset: 1300, Until: 1764442800123, Clients: []lane.Client{member},
+		}},
+	}
+	serial := &lane.Table{First: 100, Lanes: []lane.Lane{{Range: deepest}}}
 	return map[string]Record{
+		"lane_diff":             &LaneDiff{diff},
+		"lane_table_extended":   &LaneTable{serial.With(diff)},
+		"split_image_intervals": &odd,
 		"lane_table": &LaneTable{&lane.Table{
 			Topic: "orders", ID: id, Sequence: 300, Partitions: 3, First: 100,
 			Lanes:   []lane.Lane{{Partition: 2, Range: half}, {Range: deepest}},

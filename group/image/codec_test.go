@@ -143,6 +143,8 @@ func newOfKind(kind string) Record {
 		return new(RangeUpdate)
 	case "RangeCommit":
 		return new(RangeCommit)
+	case "LaneDiff":
+		return new(LaneDiff)
 	case "LaneTable":
 		return new(LaneTable)
 	case "LaneGuard":

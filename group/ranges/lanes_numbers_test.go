@@ -2,6 +2,7 @@ package ranges_test
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -156,4 +157,98 @@ func TestAnEmptyGroupLeavesNoHold(t *testing.T) {
 	w.keep(0)
 	w.run(time.Second + laneStep)
 	require.Empty(t, w.table().Holds)
+}
+
+func TestAnEmptyPoolDoesNotEndSplitting(t *testing.T) {
+	w := newLaneWorld(t)
+	full := &lane.Table{Topic: "t", ID: w.id, Sequence: 1, Partitions: 1, First: 100}
+	full.Add([]lane.Numbered{{Number: 20_099}})
+	require.True(t, full.Numbering(w.group, false).Exhausted())
+	w.Land(event.Proposal{Record: &image.LaneTable{Table: full}})
+	w.add(4)
+	w.run(20 * time.Second)
+	require.EqualValues(t, 128, w.consumers[0].count, "nor does it raise the count")
+	w.add(7)
+	w.run(15 * time.Second)
+	require.Equal(t, 11, w.working(), w.notes())
+	require.Zero(t, w.finish())
+}
+
+func TestOrdinarySplittingLeavesThePoolAlone(t *testing.T) {
+	w := newLaneWorld(t)
+	w.growEmpty(70)
+	w.add(81)
+	for i := 0; i < 30 && w.working() < 81; i++ {
+		w.run(time.Second)
+	}
+	require.Equal(t, 81, w.working(), w.notes())
+	for n := range w.table().All() {
+		require.False(t, lane.InPool(n), n)
+	}
+}
+
+func TestTablesKeepTheOldFormatUntilTheLastDaemonIsUpgraded(t *testing.T) {
+	w := newLaneWorld(t)
+	w.mixed = true
+	w.add(2)
+	w.run(15 * time.Second)
+	w.keep(1)
+	for range 150 {
+		w.run(laneStep)
+		require.False(t, w.table().Extended())
+	}
+	w.requireWhole()
+	serial := w.table().Lanes
+	require.Len(t, serial, 2)
+
+	w.mixed = false
+	w.add(3)
+	w.run(15 * time.Second)
+	w.mixed = true // a new daemon has yet to announce itself
+	w.add(4)
+	w.run(15 * time.Second)
+	require.Equal(t, 8, w.working())
+	require.Equal(t, serial, w.table().Lanes)
+	require.Zero(t, w.finish())
+}
+
+func TestATopicGrowsOverTheNewNumbersToo(t *testing.T) {
+	w := splitWorld(t, 2)
+	w.setMode(lane.NoMerge)
+	w.topic("t", 1, 101)
+	for i := 0; w.table().NextFirst == 0; i++ {
+		require.Less(t, i, 100, "the group does not move")
+		w.run(laneStep)
+	}
+	w.topic("t", 1, 2500)
+	for i := 0; w.table().Real(2500) == 1; i++ {
+		require.Less(t, i, 300, "the new partitions stay hidden")
+		w.run(laneStep)
+	}
+	require.EqualValues(t, 10_000, w.table().First)
+	for n := range w.table().All() {
+		require.GreaterOrEqual(t, n, w.table().First)
+	}
+}
+
+func TestACountDoesNotFallWhileItsClientReadsMetadata(t *testing.T) {
+	w := splitWorld(t, 2)
+	idle, gone := lane.Client(w.consumers[0].client), lane.Client(w.consumers[1].client)
+	queue := w.OnLookups
+	w.OnLookups = func(l event.LaneLookups) {
+		for i := range l.Surveys {
+			if s := &l.Surveys[i]; slices.Contains(s.Clients, idle) && w.Now.Minute()%10 < 5 {
+				s.ShownLately = []lane.Client{idle}
+			}
+		}
+		queue(l)
+	}
+	w.rate = 0
+	w.keep(0)
+	w.run(40 * time.Minute)
+	require.EqualValues(t, 128, w.table().CountOf(idle))
+	require.Zero(t, w.table().CountOf(gone))
+	w.OnLookups = queue
+	w.run(16 * time.Minute)
+	require.Zero(t, w.table().CountOf(idle))
 }

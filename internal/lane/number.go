@@ -17,7 +17,9 @@ import (
 const (
 	// MaxNumbers bounds the partition numbers of a topic with lanes, real partitions included. librdkafka accepts 100,000.
 	MaxNumbers = 60_000
-	// MaxSerialNumbers is that bound while lanes are numbered serially, for a daemon of v0.3.0.
+	// MaxPartitions is the size of the largest topic whose quarters all have fixed numbers.
+	MaxPartitions = 4096
+	// MaxSerialNumbers is [MaxNumbers] while lanes are numbered serially, for a daemon of v0.3.0.
 	MaxSerialNumbers = 10_000
 
 	fixedPerHundred = 75
@@ -41,8 +43,8 @@ func FirstFor(partitions int32) int32 {
 			return base
 		}
 	}
-	if last := bases[len(bases)-1]; partitions <= last/2 {
-		return last
+	if partitions <= MaxPartitions {
+		return bases[len(bases)-1]
 	}
 	return max(wanted, MaxNumbers)
 }
