@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // clientTraits are the properties of a client library that the gateway adapts to. ADR 22 explains the traits that affect failover.
@@ -17,6 +18,10 @@ type clientTraits struct {
 	allCodecs bool
 	// maybeKafkaGo: the client has sent ApiVersions v0, as kafka-go and aiokafka do. Only kafka-go continues with Fetch v10.
 	maybeKafkaGo bool
+	// refresh is when a consumer learns of further partitions.
+	refresh lane.Refresh
+	// refreshesAsLeader: only as its group's leader does it read Metadata before it hands an assignment to the application.
+	refreshesAsLeader bool
 	// aliases: the client may keep a coordinator's old address while the broker id stays the same, so it is given aliases.
 	aliases bool
 	// standbyAliases: the client is slow to leave the only broker that it knows. Java keeps dialling that broker instead of the bootstrap
@@ -31,15 +36,15 @@ type clientTraits struct {
 // kafkaGoFetch is the highest Fetch version of kafka-go's consumer.
 const kafkaGoFetch = 10
 
-var librdkafka = &clientTraits{marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true}
+var librdkafka = &clientTraits{marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true, refresh: lane.RefreshOnDemand, refreshesAsLeader: true}
 
 // knownClients is keyed by the client software name of ApiVersions (KIP-511).
 var knownClients = map[string]*clientTraits{
-	"apache-kafka-java": {marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesDeleteGroups: true},
-	"kgo":               {marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesDeleteGroups: true},
-	"sarama":            {marker: cache.EmptyBatch, allCodecs: true},
-	"kafka-python":      {marker: cache.EmptyBatch},
-	"aiokafka":          {marker: cache.CommitBatch},
+	"apache-kafka-java": {marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshOnDemand},
+	"kgo":               {marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshThrottled},
+	"sarama":            {marker: cache.EmptyBatch, allCodecs: true, refresh: lane.RefreshOnDemand},
+	"kafka-python":      {marker: cache.EmptyBatch, refresh: lane.RefreshOnDemand},
+	"aiokafka":          {marker: cache.CommitBatch, refresh: lane.RefreshOnDemand},
 	"rskafka":           {marker: cache.NoMarker, aliases: true, lookupsBehindFetches: true}, // its consumer advances by records only
 	kafka.SoftwareName:  {marker: cache.EmptyBatch, allCodecs: true},
 
@@ -51,13 +56,13 @@ var knownClients = map[string]*clientTraits{
 }
 
 // unknownClient is for every other name. Applications can rename most libraries, so it may be librdkafka or franz-go.
-var unknownClient = &clientTraits{marker: cache.CommitBatch, aliases: true, lookupsBehindFetches: true}
+var unknownClient = &clientTraits{marker: cache.CommitBatch, aliases: true, lookupsBehindFetches: true, refreshesAsLeader: true}
 
 // Clients without a name, or without an ApiVersions request on the connection: kafkajs sends one on its first connection only. They get
 // no marker, because kafka-go takes an empty batch for the start of the log, and hands control records to its application.
 var (
 	unnamedClient   = &clientTraits{marker: cache.NoMarker}
-	unnamedClientV0 = &clientTraits{marker: cache.NoMarker, maybeKafkaGo: true}
+	unnamedClientV0 = &clientTraits{marker: cache.NoMarker, maybeKafkaGo: true, refresh: lane.RefreshOnDemand}
 )
 
 func traitsOf(req *kmsg.ApiVersionsRequest) *clientTraits {

@@ -33,6 +33,10 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	if err != nil || p.Resp != nil {
 		return p, err
 	}
+	u.noteLibrary(req)
+	if msg, ok := req.Msg.(*kmsg.JoinGroupRequest); ok {
+		return u.leadAlone(msg, p), nil
+	}
 	if msg, ok := req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 		return u.resolveRegex(req, msg)
 	}

@@ -3,13 +3,14 @@ package ranges
 import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // What the tests that go through the whole machine see of the inside.
 
 const (
-	CoordinatorID = coordinatorID
+	CoordinatorID = lane.CoordinatorID
 	HotAfter      = hotAfter
 	HotLasts      = hotLasts
 	SyncTimeout   = syncTimeout

@@ -94,10 +94,6 @@ func (g *Group) Proceed() {
 	g.rearm()
 }
 
-// coordinatorID is reported as the group leader of a range group, in which the coordinator assigns. No client mistakes itself for the
-// leader: it is no member's id, and does not begin with an instance id and a dash.
-const coordinatorID = "(coordinator)"
-
 // Timeouts and intervals of a range group that are not configurable.
 const (
 	syncTimeout      = 3 * time.Second  // how long to delay a SyncGroup whose assignment would be empty only because start offsets are not known yet
@@ -127,6 +123,9 @@ func (g *Group) rearm() {
 	}
 	if g.lanes != nil {
 		due = min(due, g.lanes.tickAt)
+		if g.lanes.replanAt > g.Now {
+			due = min(due, g.lanes.replanAt)
+		}
 	}
 	due = min(due, g.nextStart(), g.nextBackoffEnd(), g.nextHandover(), g.nextDrain())
 	for _, mb := range g.Members {

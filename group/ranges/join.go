@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // joining is a JoinGroup to a range group that waits for the next RangeUpdate, or for the one in flight.
@@ -264,6 +265,6 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 	g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
 	protocolType, protocol := consumerproto.Type, mb.protocol
 	g.answerJoining(in, event.JoinResult{
-		Generation: in.generation, ProtocolType: &protocolType, ProtocolName: &protocol, Leader: coordinatorID, MemberID: mb.ID,
+		Generation: in.generation, ProtocolType: &protocolType, ProtocolName: &protocol, Leader: lane.CoordinatorID, MemberID: mb.ID,
 	})
 }

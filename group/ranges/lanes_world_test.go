@@ -31,6 +31,7 @@ type laneWorld struct {
 	arrived       []time.Time
 	processed     []int // how often, by offset
 	consumers     []*plainConsumer
+	refresh       lane.Refresh
 	producers     []lane.Client
 	lossKnown     bool // lookups know the deleted records
 	denied        bool
@@ -51,6 +52,7 @@ type plainConsumer struct {
 	waitsFor   event.ReqID
 	count      int32 // of partitions: it reads Metadata only before a join
 	positions  map[int32]int64
+	readAt     time.Time
 	beatAt     time.Time
 	busyUntil  time.Time
 	silent     bool // it never commits
@@ -61,7 +63,7 @@ func newLaneWorld(t *testing.T) *laneWorld {
 	t.Helper()
 	cfg := rangeConfig()
 	cfg.Lanes.Ready = func() bool { return true }
-	w := &laneWorld{rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
+	w := &laneWorld{refresh: lane.RefreshOnDemand, rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
 	cfg.Lanes.Upgraded = func() bool { return !w.mixed }
 	w.rangeWorld = newRangeWorld(t, cfg, 1)
 	w.logOf("t", 0)[1] = 0
@@ -94,6 +96,7 @@ func (w *laneWorld) lookUp() {
 		w.surveys = nil
 		for i := range l.Surveys {
 			l.Surveys[i].Producers = w.producers
+			l.Surveys[i].Refreshes = slices.Repeat([]lane.Refresh{w.refresh}, len(l.Surveys[i].Clients))
 		}
 		w.Step(&l)
 	}
@@ -161,7 +164,7 @@ func (c *plainConsumer) join() {
 	w := c.w
 	w.joins++
 	c.positions, c.waitsFor = nil, w.Request("join")
-	c.count = w.table().Shown(lane.Client(c.client), w.Leader.Image().Topic("t").Partitions)
+	c.readMetadata()
 	w.do(event.Join{
 		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
 		RebalanceTimeout: time.Minute, ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: []string{"t"}},

@@ -55,6 +55,7 @@ type member struct {
 	fetchedLanes bool                    // this leader has seen it fetch a lane
 	pace
 
+	addedAt      time.Duration // when this leader first had it in the range group
 	syncAt       time.Duration // when its last sync came
 	syncedAt     time.Duration // when its last sync was answered
 	rebalanceEnd kind.Deadline // the deadline for its JoinGroup or SyncGroup
@@ -119,7 +120,7 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 
 // addMember adds a member of the image, with a full session.
 func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member {
-	mb := new(member)
+	mb := &member{addedAt: g.Now}
 	mb.Load(mi)
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
 	mb.rebalanceEnd = g.NewDeadline(func() { g.memberLimit(mb) })

@@ -43,7 +43,7 @@ var allowed = map[string][]string{
 	"worker/internal/exactlyonce":       {"worker"},
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
-	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
+	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
 	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
 	"internal/httpapi":                  {"internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":             {},

@@ -1,0 +1,74 @@
+package gateway
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/wire"
+	"github.com/coordinatord/coordinatord/wire/krframe"
+)
+
+type tableOfOrders struct{ noLanes }
+
+func (tableOfOrders) LaneTables() (*lane.Tables, <-chan struct{}) {
+	return lane.NewTables([]*lane.Table{{Topic: "orders"}}), nil
+}
+
+func connectionOf(s *Server, software string) *upstream {
+	u := &upstream{srv: s, host: "/h"}
+	u.traits.Store(traitsOf(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software}))
+	return u
+}
+
+func TestAClientRefreshesAsItsSlowestMember(t *testing.T) {
+	s := &Server{since: time.Now(), libraries: newRecentSet(libraryMemory, maxLibraryKeys)}
+	for _, step := range []struct {
+		software string
+		msg      kmsg.Request
+		want     lane.Refresh
+	}{
+		{"a-tool", new(kmsg.OffsetFetchRequest), lane.RefreshUnknown},
+		{"librdkafka", new(kmsg.JoinGroupRequest), lane.RefreshOnDemand},
+		{"kgo", new(kmsg.ConsumerGroupHeartbeatRequest), lane.RefreshThrottled},
+		{"", new(kmsg.HeartbeatRequest), lane.RefreshOnExpiry},
+		{"sarama", new(kmsg.HeartbeatRequest), lane.RefreshOnExpiry},
+	} {
+		connectionOf(s, step.software).noteLibrary(&wire.Request{Msg: step.msg, ClientID: "app"})
+		require.Equal(t, step.want, s.RefreshOf(lane.Client{ID: "app", Host: "/h"}), step.software)
+		require.Equal(t, step.want, s.RefreshOf(lane.Client{ID: "app"}), step.software)
+	}
+	require.Equal(t, lane.RefreshUnknown, s.RefreshOf(lane.Client{ID: "app", Host: "/other"}))
+}
+
+func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
+	s := &Server{}
+	s.cfg.Lanes = tableOfOrders{}
+	for _, c := range []struct {
+		software, protocol, topic, leader string
+		leads                             bool
+	}{
+		{"librdkafka", "range", "orders", lane.CoordinatorID, true},
+		{"renamed", "range", "orders", lane.CoordinatorID, true},
+		{"kgo", "range", "orders", lane.CoordinatorID, false},
+		{"renamed", krframe.ProtocolName, "orders", lane.CoordinatorID, false},
+		{"librdkafka", "range", "other", lane.CoordinatorID, false},
+		{"librdkafka", "range", "orders", "a classic leader", false},
+	} {
+		subscription := (&kmsg.ConsumerMemberMetadata{Topics: []string{c.topic}}).AppendTo(nil)
+		req := &kmsg.JoinGroupRequest{Protocols: []kmsg.JoinGroupRequestProtocol{{Name: c.protocol, Metadata: subscription}}}
+		want := kmsg.JoinGroupResponse{MemberID: "m", LeaderID: c.leader, Protocol: &c.protocol}
+		got := want
+		if p := connectionOf(s, c.software).leadAlone(req, wire.Permission{}); p.Finish != nil {
+			_, err := p.Finish(&got)
+			require.NoError(t, err)
+		}
+		if c.leads {
+			want.LeaderID, want.Members = "m", []kmsg.JoinGroupResponseMember{{MemberID: "m", ProtocolMetadata: subscription}}
+		}
+		require.Equal(t, want, got, c)
+	}
+}

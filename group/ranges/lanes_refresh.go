@@ -1,0 +1,127 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A member gets a number only once its client can have it in its Metadata. For some libraries that takes seconds after the count has risen.
+// The column's pieces raise the count meanwhile, and the target keeps the present cut, so that the records go on.
+
+// staleUntil returns the time until which a member's cached Metadata may lack a number that all daemons show it; 0 if that has passed.
+func (mb *member) staleUntil(t *kind.TopicLanes, number int32) time.Duration {
+	count, until := t.Usable(lane.Client(mb.Client), mb.addedAt)
+	if number < max(count, mb.sees[t.Spread.ID]) {
+		return 0
+	}
+	return until
+}
+
+// replanBy makes the group compute its target again at a time, at the latest.
+func (l *laneState) replanBy(at time.Duration) {
+	if l.replanAt == 0 || at < l.replanAt {
+		l.replanAt = at
+	}
+}
+
+// awaitsRefresh reports whether a piece of a column has a number that its owner cannot use yet.
+func (g *Group) awaitsRefresh(col *column) bool {
+	var last time.Duration
+	for i := 0; len(col.pieces) > 1 && i < len(col.keys); i++ {
+		t := g.Tables.Of(col.keys[i].topic)
+		for _, p := range col.pieces {
+			mb := g.workers[p.Owner]
+			if mb == nil || !mb.plain {
+				continue
+			}
+			if number, spread := g.spreadNumber(t, mb, col.keys[i], p.Range); spread {
+				last = max(last, mb.staleUntil(t, number))
+			}
+		}
+	}
+	if last > 0 {
+		g.lanes.replanBy(last)
+	}
+	return last > 0
+}
+
+// interimPieces returns the present cut of a partition with an owner for each piece, if possible the present one; nil if a piece has none.
+func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Piece) {
+	pi := g.partitionOf(key)
+	if pi == nil || col.class.hasWorkers { // ranges of workers are no pieces of the cut
+		return nil
+	}
+	for r := range pi.Cut() {
+		candidates := []keyrange.Worker{pi.SoleOwner(r).Worker}
+		eachTarget(g.target.of(key), r, func(_ keyrange.Range, w keyrange.Worker) { candidates = append(candidates, w) })
+		for _, p := range col.pieces {
+			if p.Range.Has(r.Lo) {
+				candidates = append(candidates, p.Owner)
+			}
+		}
+		for _, m := range col.class.pool {
+			candidates = append(candidates, m.Worker)
+		}
+		i := slices.IndexFunc(candidates, func(w keyrange.Worker) bool { return g.canHold(col.class, w, key, r) })
+		if i < 0 {
+			return nil
+		}
+		pieces = append(pieces, assignment.Piece{Range: r, Worker: candidates[i]})
+	}
+	return pieces
+}
+
+// canHold reports whether a member of a class can be given a piece without a wait.
+func (g *Group) canHold(c *class, w keyrange.Worker, key partKey, r keyrange.Range) bool {
+	i := slices.IndexFunc(c.pool, func(m lane.Member) bool { return m.Worker == w })
+	if i < 0 || r == keyrange.Whole() {
+		return i >= 0
+	}
+	t, mb := g.Tables.Of(key.topic), g.workers[w]
+	number, spread := g.spreadNumber(t, mb, key, r)
+	return !c.pool[i].WholeOnly && spread && mb.staleUntil(t, number) == 0
+}
+
+// noteRefresh records the numbers that a classic member knows once it has obeyed the demand to rejoin that it is being sent. Some clients read
+// Metadata only before they join, and wait in silence for a partition that it lacked.
+func (g *Group) noteRefresh(mb *member) {
+	if g.lanes == nil || !mb.plain {
+		return
+	}
+	for _, name := range mb.topics {
+		if table := g.Durable.LaneTable(name); table != nil {
+			count, _ := g.Tables.Of(name).Usable(lane.Client(mb.Client), mb.addedAt)
+			mb.see(table.ID, count)
+		}
+	}
+}
+
+func (mb *member) see(id image.TopicID, count int32) {
+	if count > mb.sees[id] {
+		if mb.sees == nil {
+			mb.sees = make(map[image.TopicID]int32)
+		}
+		mb.sees[id] = count
+	}
+}
+
+// assumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it.
+func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
+	if !sm.Plain || len(sm.Workers) == 0 || g.Durable.LaneChanges() == 0 {
+		return
+	}
+	for _, pi := range g.Image.Ranges.Partitions {
+		for range pi.Owners.HeldBy(sm.Workers[0].Number) {
+			if table := g.Durable.LaneTable(pi.Topic); table != nil && pi.Lanes != nil {
+				mb.see(table.ID, table.CountOf(lane.Client(mb.Client)))
+			}
+			break
+		}
+	}
+}
