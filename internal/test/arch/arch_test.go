@@ -112,7 +112,7 @@ var allowed = map[string][]string{
 	"internal/dev/demo":                 {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker", "internal/dev", "internal/dev/fakekafka", "internal/lane", "internal/lane/laneconfig"},
 	"internal/test/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/codec/consumerproto", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
 	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
-	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/lane", "internal/plant", "keyrange"},
+	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":         {"internal/test/sim"},
 	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/streams", "raftstore", "wire/krframe"},
 }

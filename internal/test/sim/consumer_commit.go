@@ -35,7 +35,7 @@ func (m *consumer) due() (due []*numbered) {
 		m.repeat = m.w.now + repeatCommits
 	}
 	for _, h := range m.held {
-		if h.next < 0 || h.topic.gone {
+		if h.next < 0 || h.topic.gone || h.unfetched() || h.uncommitted() {
 			continue
 		}
 		ends := m.w.silent && m.idle() && (!h.means.isLane() || h.overtaken()) // no next record will move the offset
@@ -52,7 +52,7 @@ func (m *consumer) due() (due []*numbered) {
 	for _, h := range slices.Concat(m.held, m.former) {
 		// An application whose number has changed its meaning must start anew: no coordinator can tell its commit from a right one.
 		stale := h.topic.gone || resolve(m.w.lanes.tables, h.topic, h.number) != h.means
-		if h.done.Offset >= 0 && !stale && (h.revoked || m.has(TraitMap)) && !slices.ContainsFunc(due, h.sameNumber) {
+		if h.done.Offset >= 0 && !stale && !h.uncommitted() && (h.revoked || m.has(TraitMap)) && !slices.ContainsFunc(due, h.sameNumber) {
 			due = append(due, h)
 		}
 	}

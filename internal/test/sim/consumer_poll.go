@@ -19,6 +19,8 @@ type consumer struct {
 	maxPoll int
 	daemon  *daemon
 
+	noFetches bool // see [LaneSetting.NoFetches]
+
 	known      map[*topic]int32 // the highest partition count that Metadata has shown
 	refreshing bool
 	assigned   bool    // it has had an assignment
@@ -46,6 +48,8 @@ type numbered struct {
 	done      keyrange.Position // to be committed; offset -1: nothing
 	told      int64             // the last commit that was answered without an error
 	stored    int64             // likewise, while the member was sure to hold the number
+	takenAt   time.Duration
+	fetched   bool
 	revoked   bool
 	inherited bool          // from the static member that its consumer has replaced, under another client id perhaps
 	withheld  time.Duration // until then the daemon serves nothing, after a truncation
@@ -139,9 +143,10 @@ func (m *consumer) handleNext() {
 // fetch returns at most so many records, and the position after the response. ok is false if there is no response.
 func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	m, w := h.of, h.of.w
-	if h.next < 0 || h.revoked || h.topic.gone || !m.knows(h) {
+	if h.next < 0 || h.revoked || h.topic.gone || !m.knows(h) || h.unfetched() {
 		return nil, 0, false
 	}
+	h.fetched = true
 	served := resolve(m.daemon.tables, h.topic, h.number)
 	if _, ok := m.daemon.tables.ByID(h.topic.id).Served(h.number, m.daemon.partitions(h.topic)); served.isLane() && !ok {
 		served = meaning{}
@@ -262,6 +267,7 @@ func (m *consumer) take(assigned []image.PartitionSet) bool {
 				continue
 			}
 			h := &numbered{of: m, topic: t, number: n, means: resolve(m.w.lanes.tables, t, n), next: -1, done: position(-1, -1), told: -1}
+			h.takenAt = m.w.now
 			h.inherited = m.instance != nil && !m.assigned
 			m.w.lanes.checkAssigned(h)
 			m.held = append(m.held, h)

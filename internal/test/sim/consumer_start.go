@@ -67,6 +67,7 @@ func (l *laneWorld) seatConsumer(seat int, seed uint64, traits Trait) {
 	if m.has(TraitStatic) {
 		p.instance = new(fmt.Sprintf("i%d", seat))
 	}
+	m.noFetches = d.chance(s.NoFetches)
 	w.twins(p)
 	w.enlist(p)
 	p.start()

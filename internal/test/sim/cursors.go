@@ -107,6 +107,7 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 	}
 	for i := range b.Ranges {
 		c.search(p, &b.Ranges[i])
+		b.Ranges[i].Reading = w.lanes.reading(b.Group, meaning{p, b.Ranges[i].Range})
 	}
 	return image.None
 }

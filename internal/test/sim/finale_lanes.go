@@ -16,6 +16,10 @@ const quiet = 15 * time.Second
 
 // finale plays the two acts, and then calls last.
 func (l *laneWorld) finale(last func()) {
+	if l.stalls() {
+		l.cure(func() { l.finale(last) })
+		return
+	}
 	w := l.w
 	w.unhang()
 	for _, p := range w.live {
@@ -178,6 +182,9 @@ func (l *laneWorld) shrink() {
 }
 
 func (l *laneWorld) unmerged() string {
+	if l.hasWarning(lane.CauseRewind) && slices.ContainsFunc(l.w.ep.Ops, func(o Op) bool { return o.Kind == OpRewind }) {
+		return "" // a seek just after a merge looks like stored offsets
+	}
 	// Lanes are level only by chance unless their members commit before they give them up, and commit no old offset of a map.
 	if l.mode() == lane.NoMerge || l.w.ep.Setting.Lanes.LastProcessed ||
 		slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate | TraitMap) }) {

@@ -26,6 +26,9 @@ type LaneSetting struct {
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
 	LastProcessed bool // they commit the offset of their last record, and resume after the committed one
+
+	NoFetches int  // of a thousand consumers, those that never fetch a lane, as behind source NAT
+	NoCommits bool // no consumer commits a lane, as in a sink that elects by partition
 }
 
 // neighbourName is the second group. It shares the tables with the first. The two are alike, so the oracle judges the first only.
@@ -41,6 +44,7 @@ type laneWorld struct {
 	producers map[lane.Client]time.Duration // since when each produces to all topics
 	modes     map[string]lane.Mode          // that the operator wants, by group
 	switching int                           // SetLanes requests without a final response
+	cured     bool                          // NoFetches and NoCommits have ended
 	slow      *key
 	halved    bool // a member was late, and may have been left with less than its share
 

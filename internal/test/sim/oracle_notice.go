@@ -5,7 +5,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 )
 
-// noticed counts what the machine says of itself; nothing is judged by it.
+// noticed counts what the machine says of itself; only a fall-back is judged by it.
 func (o *oracle) noticed(n event.Notice) {
 	if o.w.trace != nil {
 		o.w.trace("notice %s member=%s count=%d %s", n.Kind, n.Member, n.Count, n.Reason)
@@ -26,6 +26,8 @@ func (o *oracle) noticed(n event.Notice) {
 	case event.LanesHalved:
 		o.w.lanes.halved = o.w.lanes.halved || n.Group == groupName
 		o.w.stats.add(LateMemberRelieved)
+	case event.LanesFellBack:
+		o.w.lanes.fellBack(n)
 	default:
 	}
 }

@@ -79,6 +79,7 @@ const (
 	// The kinds of worlds with lanes.
 	PartitionSplit
 	PartitionMerged
+	FellBack
 	LaneHalved
 	LaneGranted
 	LaneAdvanced
@@ -115,7 +116,7 @@ var eventNames = [events]string{
 	"transaction committed", "transaction aborted", "transaction timed out", "marker skipped", "marker repeated",
 	"broker deposed", "gateway died in EndTxn", "staged offset overtaken", "record published in a transaction",
 	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached", "explained repeat",
-	"partition split", "partition merged", "lane halved", "lane granted", "quiet lane advanced", "lanes held for a merge",
+	"partition split", "partition merged", "lanes taken back", "lane halved", "lane granted", "quiet lane advanced", "lanes held for a merge",
 	"split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady",

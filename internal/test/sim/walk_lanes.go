@@ -91,11 +91,14 @@ func twoGroups(d dice, s *Setting) {
 // startLanes returns the dice of an episode of lanes and the world that they choose.
 func startLanes(seed uint64) (dice, *profile) {
 	d := dice{rand.New(rand.NewPCG(seed, 0x1a9e5))}
+	if newDice(seed, 11).chance(80) { // by dice of its own, so that the seeds of episodes that have failed keep their worlds
+		return d, &stallsProfile
+	}
 	return d, &laneProfiles[d.below(len(laneProfiles))]
 }
 
 // LaneProfiles returns the names of the worlds of lanes.
-func LaneProfiles() []string { return names(laneProfiles) }
+func LaneProfiles() []string { return append(names(laneProfiles), stallsProfile.name) }
 
 // WalkLanes makes the episode of lanes of a seed.
 func WalkLanes(seed uint64) *Episode {
