@@ -263,6 +263,11 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		}
 	}
 	m.decided = true
+	if col.mustMerge != "" { // the late lanes are gone, and a confined member would keep all of the partition or none at the next split
+		for _, mb := range col.class.members {
+			mb.pace = pace{committedAt: mb.committedAt}
+		}
+	}
 }
 
 // levelLanes brings each lane as near to the highest offset as its records allow, and returns the distance that remains. Unless all get
@@ -286,6 +291,9 @@ func (g *Group) levelLanes(key partKey, pi *image.PartitionImage) (spread int64)
 	for _, b := range lanes {
 		to := b.Next
 		to.Offset = max(b.From, to.Offset-1)
+		if g.lanes.guard.State == guard.FallingBack { // the offset before its next record may be a committed record of another lane
+			to.Offset = max(to.Offset, min(b.Next.Offset, g.splitOf(pi).committed))
+		}
 		if level || to.Offset >= high.Offset || plant.MergeAboveLowest {
 			to = high
 		}
