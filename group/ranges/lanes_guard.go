@@ -34,6 +34,7 @@ type split struct {
 	// committed bounds the records that members have committed. The frontier is no such bound, since the daemon advances it too.
 	committed int64
 	first     *keyrange.Range // the first lane that a commit has moved forward; nil: none
+	inherited bool            // it was split before this leader followed it, so first says nothing of the past
 	resumed   map[keyrange.Range]resumption
 }
 
@@ -54,8 +55,13 @@ func (g *Group) loadGuard() {
 		l.merged[partKey{m.Topic, m.ID, m.Partition}] = &merged{offset: m.Offset}
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
-		if pi.Lanes != nil && (l.guard.State == guard.OnTrial || l.guard.State == guard.FallingBack) {
-			g.splitOf(pi).committed = pi.Frontier.LowWatermark().Offset
+		if pi.Lanes == nil {
+			continue
+		}
+		s := g.splitOf(pi)
+		s.inherited = true
+		if l.guard.State == guard.OnTrial || l.guard.State == guard.FallingBack {
+			s.committed = pi.Frontier.LowWatermark().Offset
 		}
 	}
 }
@@ -165,6 +171,18 @@ type heldLane struct {
 
 func (h heldLane) isFetched() bool { return h.Reading.Fetched && h.Reading.Idle < fetchPause }
 
+// isAhead reports whether the member goes on fetching beyond unprocessed records. One record and a transaction marker are no evidence:
+// some clients commit the offset of their last record.
+func (h heldLane) isAhead() bool {
+	return h.Pending && h.isFetched() && h.Reading.Last > h.Next.Offset+2
+}
+
+// isUnproven reports whether the split of a partition may have stopped the group. An election may depend on the one that was split last.
+func (g *Group) isUnproven(pi *image.PartitionImage) bool {
+	s := g.splitOf(pi)
+	return g.lanes.guard.State == guard.OnTrial || s.first == nil && !s.inherited
+}
+
 func (g *Group) guardFacts() guard.Facts {
 	l := g.lanes
 	f := guard.Facts{Wall: g.Wall, Known: true, NoMerge: g.whyNoFallBack()}
@@ -186,7 +204,7 @@ func (g *Group) guardFacts() guard.Facts {
 	for _, h := range held {
 		h.owner.fetchedLanes = h.owner.fetchedLanes || h.Reading.Fetched
 		f.Fetched = f.Fetched || h.owner.fetchedLanes
-		ahead = ahead || h.Pending && h.isFetched() && h.Reading.Last > h.Next.Offset
+		ahead = ahead || h.isAhead() && g.isUnproven(h.pi)
 	}
 	if !ahead {
 		l.movingAt = g.Now

@@ -168,6 +168,12 @@ func TestGuardLeavesSoundGroupsAlone(t *testing.T) {
 			w.app.elects = true
 			w.Failover(true)
 		}},
+		"commits its last record, and the topic is quiet": {application{}, func(w *guardWorld) {
+			w.lastProcessed = true
+			w.begin()
+			w.rate = 0
+			w.split()
+		}},
 		"a slow key": {application{}, func(w *guardWorld) {
 			w.slowKey = 3
 			w.split()

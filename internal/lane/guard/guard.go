@@ -49,7 +49,8 @@ type Facts struct {
 	// NoMerge is the reason why the lanes must not be merged; "": they may.
 	NoMerge string
 
-	// Uncommitted is how long members have fetched beyond unprocessed records without a commit that made progress.
+	// Uncommitted is how long members have fetched beyond unprocessed records without a commit that made progress in any lane. Once the
+	// group is trusted, only records count whose partition has had no such commit since its split.
 	Uncommitted time.Duration
 	Unfetched   []Unfetched
 	// Fetched says that a present member has fetched a lane at some time.
@@ -127,7 +128,7 @@ func (m *Memory) judge(f *Facts) {
 			m.judgeUnfetched(f, u)
 		}
 	}
-	if m.State != OnTrial || f.Uncommitted < m.commitPatience(f.Lanes) {
+	if m.State == FallingBack || f.Uncommitted < m.commitPatience(f.Lanes) {
 		return
 	}
 	s := stall{

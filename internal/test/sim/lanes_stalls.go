@@ -71,7 +71,9 @@ func (l *laneWorld) hasWarning(cause lane.Cause) bool {
 func (l *laneWorld) stalledLane() string {
 	memory := l.w.cluster.observer.Image().LaneGuard(groupName)
 	pace := memory.Pace
-	mayOnlyWarn := l.mode() == lane.NoMerge || l.w.ep.Setting.Lanes.NoFetches%1000 != 0
+	s := &l.w.ep.Setting.Lanes
+	// Before the upgrade a trial is not stored, so the next leader or member cannot tell an advance from a commit.
+	mayOnlyWarn := l.mode() == lane.NoMerge || s.NoFetches%1000 != 0 || s.UpgradedAt > 0
 	if pace.StoodStill || mayOnlyWarn && (l.hasWarning(lane.CauseUnfetched) || l.hasWarning(lane.CauseUncommitted)) {
 		return ""
 	}
