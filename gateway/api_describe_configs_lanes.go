@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -34,35 +35,40 @@ func (u *upstream) laneLister(timeout time.Duration) laneLister {
 // describesLanes reports whether a resource requests only configs of lanes, so that the daemon serves it.
 func (u *upstream) describesLanes(r *kmsg.DescribeConfigsRequestResource) bool {
 	other := func(name string) bool {
-		return name != laneconfig.Mode && name != laneconfig.Status && name != laneconfig.List
+		return !isLaneConfig(name) && name != laneconfig.Check && name != laneconfig.Status && name != laneconfig.List
 	}
 	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
 		len(r.ConfigNames) > 0 && !slices.ContainsFunc(r.ConfigNames, other)
 }
 
-// includesLaneMode reports whether the lane mode belongs among Kafka's configs of a resource.
+// includesLaneMode reports whether the lane mode, or an option, belongs among Kafka's configs of a resource.
 func (u *upstream) includesLaneMode(r kmsg.DescribeConfigsRequestResource) bool {
 	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
-		(len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, laneconfig.Mode))
+		(len(r.ConfigNames) == 0 || slices.ContainsFunc(r.ConfigNames, isLaneConfig))
 }
 
-// addLaneModes adds the modes that are set for groups to Kafka's response.
+// addLaneModes adds the modes and options that are set for groups to Kafka's response.
 func (u *upstream) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) {
-	wanted := map[string]bool{}
+	wanted := map[string][]string{}
 	for _, r := range req.Resources {
 		if u.includesLaneMode(r) {
-			wanted[r.ResourceName] = true
+			wanted[r.ResourceName] = r.ConfigNames
+			if len(r.ConfigNames) == 0 {
+				wanted[r.ResourceName] = laneconfig.Writable
+			}
 		}
 	}
 	list := u.laneLister(laneModeTimeout)
 	for i := range resp.Resources {
 		r := &resp.Resources[i]
-		if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || r.ErrorCode != codeNone || !wanted[r.ResourceName] {
+		if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || r.ErrorCode != codeNone || wanted[r.ResourceName] == nil {
 			continue
 		}
 		if all, err := list(); err == nil {
-			if g := all.Find(r.ResourceName); !g.BySetting {
-				r.Configs = append(r.Configs, laneConfigs(g, laneconfig.Mode).Configs...)
+			for _, c := range laneConfigs(all.Find(r.ResourceName), wanted[r.ResourceName]...).Configs {
+				if c.Source == kmsg.ConfigSourceGroupConfig {
+					r.Configs = append(r.Configs, c)
+				}
 			}
 		}
 	}
@@ -79,7 +85,11 @@ func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequest
 			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: refused.code, ErrorMessage: &refused.text,
 		}}, nil
 	case r.ResourceName != "":
-		return []kmsg.DescribeConfigsResponseResource{laneConfigs(groups[0], r.ConfigNames...)}, nil
+		described := laneConfigs(groups[0], r.ConfigNames...)
+		if slices.Contains(r.ConfigNames, laneconfig.Check) {
+			u.addLaneCheck(&described)
+		}
+		return []kmsg.DescribeConfigsResponseResource{described}, nil
 	}
 	all := []kmsg.DescribeConfigsResponseResource{{
 		ResourceType: r.ResourceType,
@@ -89,6 +99,25 @@ func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequest
 		all = append(all, laneConfigs(g, laneconfig.Status))
 	}
 	return all, nil
+}
+
+// addLaneCheck adds [laneconfig.Check] to a group that the client may describe, unless the leader's release has no checks.
+func (u *upstream) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
+	admin, ok := u.srv.cfg.LaneSwitch.(LaneAdmin)
+	if !ok {
+		return
+	}
+	ctx, closed := u.untilClosed()
+	defer closed()
+	ctx, cancel := context.WithTimeout(ctx, laneSwitchTimeout)
+	defer cancel()
+	switch report, err := admin.CheckLanes(ctx, r.ResourceName); {
+	case err == nil:
+		r.Configs = append(r.Configs, jsonConfig(laneconfig.Check, report))
+	case !errors.Is(err, laneconfig.ErrBehind):
+		r.ErrorCode = kerr.RequestTimedOut.Code
+		r.ErrorMessage = new(err.Error())
+	}
 }
 
 // requestedLanes returns the group that a resource names or, for [laneconfig.List], all that the client may describe.
@@ -161,19 +190,26 @@ func (u *upstream) describableGroups(clientID string, groups []laneconfig.Group)
 // laneConfigs returns the named configs of a group.
 func laneConfigs(g laneconfig.Group, names ...string) kmsg.DescribeConfigsResponseResource {
 	r := kmsg.DescribeConfigsResponseResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Group}
-	add := func(name, value string, source kmsg.ConfigSource) {
-		if slices.Contains(names, name) {
-			c := kmsg.NewDescribeConfigsResponseResourceConfig()
-			c.Name, c.Value, c.ConfigType, c.Source, c.ReadOnly = name, &value, kmsg.ConfigTypeString, source, name != laneconfig.Mode
-			r.Configs = append(r.Configs, c)
+	for _, name := range laneconfig.Writable {
+		if !slices.Contains(names, name) {
+			continue
 		}
+		value, set := g.Config(name)
+		c := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, ConfigType: kmsg.ConfigTypeString, Source: kmsg.ConfigSourceDefaultConfig}
+		if set {
+			c.Source = kmsg.ConfigSourceGroupConfig
+		}
+		r.Configs = append(r.Configs, c)
 	}
-	source := kmsg.ConfigSourceGroupConfig
-	if g.BySetting {
-		source = kmsg.ConfigSourceDefaultConfig
+	if slices.Contains(names, laneconfig.Status) {
+		r.Configs = append(r.Configs, jsonConfig(laneconfig.Status, g))
 	}
-	status, _ := json.Marshal(g) // strings and numbers always encode
-	add(laneconfig.Mode, g.Mode, source)
-	add(laneconfig.Status, string(status), kmsg.ConfigSourceDefaultConfig)
 	return r
+}
+
+func jsonConfig(name string, value any) kmsg.DescribeConfigsResponseResourceConfig {
+	text, _ := json.Marshal(value) // strings and numbers always encode
+	return kmsg.DescribeConfigsResponseResourceConfig{
+		Name: name, Value: new(string(text)), ReadOnly: true, ConfigType: kmsg.ConfigTypeString, Source: kmsg.ConfigSourceDefaultConfig,
+	}
 }

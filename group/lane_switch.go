@@ -73,3 +73,19 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 	}
 	return nil, refusal
 }
+
+func (m *Machine) checkLanes(c event.CheckLanes) {
+	d := m.describeLanes(c.Group)
+	if d == nil {
+		d = &event.LaneDescription{Group: c.Group, Mode: lane.Off, BySetting: true}
+	}
+	group := m.reign.NewGroup(c.Group)
+	if group.Image != nil {
+		d.Members = len(group.Image.Members)
+	}
+	if why := unfitForLanes(&group); why != "" {
+		d.Add(lane.Finding{Kind: lane.Withheld, Cause: lane.CauseAssignor, Text: why})
+	}
+	m.addStoredFindings(d)
+	m.reign.Reply(c.Req, event.CheckLanesResult{Exists: group.Image != nil, Lanes: *d})
+}

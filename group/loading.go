@@ -62,6 +62,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, r)
 	case event.Replicate:
 		m.reign.Reply(ev.Req, kind.CommitResult(code))
+	case event.CheckLanes:
+		m.reign.Reply(ev.Req, event.CheckLanesResult{Code: code})
 	case event.SetLanes:
 		m.reign.Reply(ev.Req, event.SetLanesResult{Code: code})
 	case event.ListLanes:

@@ -143,6 +143,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.txnsEnded(ev.Decisions)
 	case event.Rest:
 		m.advanceOffsets(&ev)
+	case event.CheckLanes:
+		m.checkLanes(ev)
 	case event.SetLanes:
 		m.setLanes(&ev)
 	case event.ListLanes:

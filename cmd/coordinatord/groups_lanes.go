@@ -22,7 +22,7 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 	if l.Repeated > 0 {
 		state += fmt.Sprintf("; merges have repeated up to %s", plural(int(l.Repeated), "record"))
 	}
-	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, noteLines(l.Notes)); err != nil || g.Shared == nil {
+	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, noteLines(l)); err != nil || g.Shared == nil {
 		return err
 	}
 	if t := laneTable(g.Shared); len(t.rows) > 0 {

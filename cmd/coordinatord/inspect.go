@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -384,7 +385,7 @@ func recordText(rec image.Record) string {
 	case *image.LaneGuard:
 		return fmt.Sprintf("LaneGuard group=%q state=%s findings=%d merges=%d", r.Group, r.Memory.State, len(r.Memory.Kept), len(r.Memory.Merges))
 	case *image.LaneSwitch:
-		return fmt.Sprintf("LaneSwitch group=%q mode=%s", r.Group, r.Mode)
+		return strings.TrimSpace(fmt.Sprintf("LaneSwitch group=%q mode=%s %s", r.Group, r.Mode, optionWords(r.Switch().Options)))
 	case *image.LaneTable:
 		return fmt.Sprintf("LaneTable topic=%q id=%x sequence=%d first=%d lanes=%d scope=%d holds=%d",
 			r.Topic, r.ID, r.Sequence, r.First, len(r.Lanes)+len(r.Numbered), len(r.Viewers), len(r.Holds))

@@ -11,6 +11,7 @@ import (
 type inspectLaneMode struct {
 	Group string `json:"group"`
 	Mode  string `json:"mode"`
+	lane.Options
 }
 
 // inspectLaneTable is the lane table of a topic.
@@ -41,7 +42,7 @@ type inspectViewer struct {
 func (out *inspection) readLanes(st *image.State, group string) {
 	for _, name := range st.SwitchedGroups() {
 		if group == "" || group == name {
-			out.LaneModes = append(out.LaneModes, inspectLaneMode{name, st.LaneMode(name).String()})
+			out.LaneModes = append(out.LaneModes, inspectLaneMode{name, st.LaneMode(name).String(), st.LaneSwitch(name).Options})
 		}
 	}
 	if group != "" {
@@ -67,9 +68,9 @@ func laneDiffText(r *image.LaneDiff) string {
 }
 
 func (a *app) printInspectedLanes(out *inspection) error {
-	modes := table{heading: []string{"GROUP", "LANE-MODE"}}
+	modes := table{heading: []string{"GROUP", "LANE-MODE", "OPTIONS"}}
 	for _, m := range out.LaneModes {
-		modes.add(m.Group, m.Mode)
+		modes.add(m.Group, m.Mode, optionWords(m.Options))
 	}
 	tables := table{heading: []string{"TOPIC", "ID", "SEQUENCE", "FIRST-LANE", "LANES", "CLIENTS-IN-SCOPE"}}
 	for i := range out.LaneTables {

@@ -34,15 +34,16 @@ func (c *laneClient) request(ctx context.Context, req kmsg.Request) (resp kmsg.R
 	return nil, c.flags.explain(err)
 }
 
-// set stores the mode of a group, and returns its state afterwards.
-func (c *laneClient) set(ctx context.Context, group string, mode lane.Mode) (laneconfig.Group, error) {
+// set updates the switch of a group, and returns its state afterwards.
+func (c *laneClient) set(ctx context.Context, group string, update lane.Update) (laneconfig.Group, error) {
 	// Kafka itself might store an unknown config. A missing permission is left to the change, which names the one that is needed.
-	if _, err := c.status(ctx, group); err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) {
+	before, err := c.status(ctx, group)
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return laneconfig.Group{}, err
 	}
+	configs := changedConfigs(&before, update)
 	msg, err := c.request(ctx, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: laneconfig.Mode, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(mode.String())}},
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, Configs: configs,
 	}}})
 	if err != nil {
 		return laneconfig.Group{}, err
@@ -51,6 +52,8 @@ func (c *laneClient) set(ctx context.Context, group string, mode lane.Mode) (lan
 	switch {
 	case len(results) != 1:
 		return laneconfig.Group{}, errors.New("the daemon's response omits the group")
+	case results[0].ErrorCode == kerr.InvalidRequest.Code && len(configs) > 1:
+		return laneconfig.Group{}, errors.New("the daemon's release does not know the options of lanes: upgrade every daemon first")
 	case results[0].ErrorCode != 0:
 		return laneconfig.Group{}, configError{results[0].ErrorCode, results[0].ErrorMessage}
 	}
@@ -59,6 +62,57 @@ func (c *laneClient) set(ctx context.Context, group string, mode lane.Mode) (lan
 		return g, fmt.Errorf("the mode is stored, but the group's state cannot be read: %w", err)
 	}
 	return g, nil
+}
+
+// changedConfigs returns the mode, and only the options that change: a daemon of v0.3.0 refuses the others.
+func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+	after := laneconfig.Group{Mode: update.Mode.String(), Options: update.Apply(lane.Switch{Options: before.Options}).Options}
+	for _, name := range laneconfig.Writable {
+		old, _ := before.Config(name)
+		if value, _ := after.Config(name); value != old || name == laneconfig.Mode {
+			configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+		}
+	}
+	return configs
+}
+
+var errNoCheck = errors.New("the server at --bootstrap is Kafka itself, or it or its leader runs a release without lanes check")
+
+func (c *laneClient) check(ctx context.Context, group string) (report laneReport, err error) {
+	msg, err := c.request(ctx, describeGroupConfig(group, laneconfig.Check))
+	if err != nil {
+		return report, err
+	}
+	for _, r := range msg.(*kmsg.DescribeConfigsResponse).Resources {
+		if r.ErrorCode != 0 && r.ErrorCode != kerr.InvalidRequest.Code {
+			return report, configError{r.ErrorCode, r.ErrorMessage}
+		}
+		if len(r.Configs) != 1 || r.Configs[0].Name != laneconfig.Check || r.Configs[0].Value == nil {
+			continue
+		}
+		if err := json.Unmarshal([]byte(*r.Configs[0].Value), &report.Report); err != nil {
+			return report, fmt.Errorf("cannot parse %s: %w", laneconfig.Check, err)
+		}
+		report.IsTopic = !report.Exists && c.isTopic(ctx, group)
+		return report, nil
+	}
+	return report, errNoCheck
+}
+
+// isTopic asks with the user's own rights, and creates no topic. It is false after any error.
+func (c *laneClient) isTopic(ctx context.Context, name string) bool {
+	msg, err := c.request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+	if err != nil {
+		return false
+	}
+	topics := msg.(*kmsg.MetadataResponse).Topics
+	return len(topics) == 1 && topics[0].ErrorCode == 0
+}
+
+func describeGroupConfig(group, config string) *kmsg.DescribeConfigsRequest {
+	return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{config}},
+	}}
 }
 
 func (c *laneClient) status(ctx context.Context, group string) (laneconfig.Group, error) {
@@ -75,9 +129,7 @@ func (c *laneClient) list(ctx context.Context) (laneconfig.Groups, error) {
 
 func (c *laneClient) describe(ctx context.Context, group, config string) (laneconfig.Groups, error) {
 	list := laneconfig.Groups{Groups: []laneconfig.Group{}}
-	msg, err := c.request(ctx, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{config}},
-	}})
+	msg, err := c.request(ctx, describeGroupConfig(group, config))
 	if err != nil {
 		return list, err
 	}

@@ -42,6 +42,8 @@ func TestLanesUsageErrors(t *testing.T) {
 		"GROUP must be":        {"enable", ""},
 		"bytes of UTF-8":       {"enable", "\xff"},
 		"1 to 32767 bytes":     {"disable", strings.Repeat("g", 32768)},
+		"mutually exclusive":   {"enable", "g", "--merge", "--no-merge"},
+		"legal topic name":     {"enable", "g", "--dead-letter-topic", "a b"},
 		"--no-merge":           {"disable", "g", "--no-merge"},
 	} {
 		r := runCommand(t, nil, append([]string{"lanes"}, args...)...)
@@ -55,7 +57,8 @@ func TestLanesSwitch(t *testing.T) {
 	d := startDev(t, "--topics", "orders:1", "--lanes-groups", "auto-.*")
 	require.JSONEq(t, `{"groups":[]}`, d.run("lanes", "list", "--output", "json").stdout)
 
-	require.Equal(t, result{stdout: "Lanes are on for new: consumers beyond its partitions get work.\n" + laneEffects + "\n"}, d.run("lanes", "enable", "new"))
+	require.Equal(t, result{stdout: "Lanes are on for new: consumers beyond its partitions get work.\n" +
+		"The group new does not exist yet; groups list shows those that do.\n" + laneEffects + "\n" + unseenLines(laneconfig.Unseen)}, d.run("lanes", "enable", "new"))
 	r := d.run("lanes", "enable", "a\x1bb", "--no-merge", "--output", "json")
 	require.JSONEq(t, `{"group":"a\u001bb","mode":"no-merge","by_setting":false,"members":0,"split_partitions":0,"lanes":0,"repeated":0}`, r.stdout, r.stderr)
 	require.Contains(t, r.stderr, laneEffects)
@@ -72,7 +75,7 @@ func TestLanesSwitch(t *testing.T) {
 	require.Regexp(t, `cannot enable lanes for streams: .*view`, r.stderr)
 	require.NotContains(t, d.run("lanes", "list").stdout, "streams")
 
-	for _, args := range [][]string{{"list"}, {"enable", "g"}} {
+	for _, args := range [][]string{{"list"}, {"check", "g"}, {"enable", "g"}} {
 		r = runCommand(t, nil, append([]string{"lanes", "--bootstrap", upstreamOf(d)}, args...)...)
 		require.Equal(t, exitFailed, r.code)
 		require.Contains(t, r.stderr, "is Kafka itself")
@@ -133,6 +136,13 @@ func TestLanesAsGroupConfig(t *testing.T) {
 	})
 	require.Len(t, getJSON[laneconfig.Groups](d, "/v1/lanes").Groups, 1)
 
+	alter(false, resource("connect-s", on, set(laneconfig.Force, "true")))
+	alter(false, resource("connect-s", set(laneconfig.DeadLetterTopics, "b,a")))
+	require.Equal(t, map[string]string{laneconfig.Mode: "on", laneconfig.Force: "true", laneconfig.DeadLetterTopics: "a,b"}, own("connect-s"))
+	for _, name := range laneconfig.Writable {
+		alter(false, resource("connect-s", change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete}))
+	}
+
 	require.Equal(t, map[string]error{"g": nil}, alter(false, resource("g", change{Name: laneconfig.Mode, Op: kmsg.IncrementalAlterConfigOpDelete})))
 	require.Empty(t, getJSON[laneconfig.Groups](d, "/v1/lanes").Groups)
 }
@@ -162,7 +172,7 @@ func TestLanesThroughAnyNode(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	c.start(1, 2, 3)
 	follower := c.node(others(c.leader(1, 2, 3))[0])
-	follower.awaitOutput("lanes enable g", "^Lanes are on")
+	follower.awaitOutput("lanes enable g --force", "^Lanes are on", "does not exist", "^options: --force")
 	for _, d := range c.nodes {
 		d.awaitOutput("lanes list", "^g +on ")
 		var list laneconfig.Groups

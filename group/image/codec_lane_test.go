@@ -44,8 +44,9 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 			Viewers: []lane.Viewer{{Client: lane.Client{ID: "any"}, Count: 192}, {Client: member, Count: 128}},
 			Holds:   []lane.Hold{{Group: "billing", Partition: 2, Offset: 1200, Until: 1764442800123, Clients: []lane.Client{member}}},
 		}},
-		"lane_switch": &LaneSwitch{Group: "billing", Mode: lane.NoMerge},
-		"split_image": &split,
+		"lane_switch":         &LaneSwitch{Group: "billing", Mode: lane.NoMerge},
+		"lane_switch_options": &LaneSwitch{Group: "billing", Mode: lane.On, Options: &lane.Options{Force: true, DeadLetterTopics: []string{"failed", "retry"}}},
+		"split_image":         &split,
 		"shared_update_split_empty": &RangeUpdate{Group: "billing", Sequence: 302, Changes: []RangeChange{
 			{Kind: ChangeSplitEmpty, Topic: "orders", ID: id, Partition: 1, Range: half, Until: -1, Position: first.Lanes.Verified},
 		}},

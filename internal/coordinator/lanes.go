@@ -113,11 +113,14 @@ func (l *Loop) Backlogs() (lookups []event.Backlog, deliver func([]event.Backlog
 	}
 }
 
-// SetLanes stores the lane mode of a group, which need not exist. The result has InvalidConfig, and a message for the operator, if the
+// SetLanes updates the lane switch of a group, which need not exist. The result has InvalidConfig, and a message for the operator, if the
 // group cannot have lanes. After an error, or another code, the mode may still be stored.
-func (l *Loop) SetLanes(ctx context.Context, group string, mode lane.Mode) (event.SetLanesResult, error) {
+func (l *Loop) SetLanes(ctx context.Context, group string, u lane.Update) (event.SetLanesResult, error) {
 	out := new(event.SetLanesResult)
-	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.SetLanes{Req: id, Group: group, Mode: mode} }, func(res event.Result) image.Code {
+	request := func(id event.ReqID) event.Event {
+		return event.SetLanes{Req: id, Group: group, Mode: u.Mode, Options: &u.Options, Keep: u.Keep}
+	}
+	code, err := l.query(ctx, request, func(res event.Result) image.Code {
 		*out = res.(event.SetLanesResult)
 		return out.Code
 	})
@@ -144,4 +147,20 @@ func (l *Loop) ListLanes(ctx context.Context) ([]event.LaneDescription, error) {
 		return nil, err
 	}
 	return out.Groups, nil
+}
+
+// CheckLanes returns the state machine's findings about a group, which need not have lanes, or exist.
+func (l *Loop) CheckLanes(ctx context.Context, group string) (*event.CheckLanesResult, error) {
+	out := new(event.CheckLanesResult)
+	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.CheckLanes{Req: id, Group: group} }, func(res event.Result) image.Code {
+		*out = res.(event.CheckLanesResult)
+		return out.Code
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case code != image.None:
+		return nil, ErrNotLeading
+	}
+	return out, nil
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -17,59 +18,89 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// laneSwitch implements gateway.LaneSwitch on any node.
+// laneSwitch implements gateway.LaneAdmin on any node.
 type laneSwitch struct{ p *process }
+
+var _ gateway.LaneAdmin = laneSwitch{}
 
 // SetLanes implements gateway.LaneSwitch.
 func (s laneSwitch) SetLanes(ctx context.Context, group string, mode lane.Mode) error {
-	if !s.p.cfg.clustered() {
-		return s.p.storeLaneMode(ctx, group, mode)
-	}
-	if err := s.p.allKnowLanes(); err != nil { // an older leader could not name the nodes
-		return err
-	}
-	return s.p.admin.SwitchLanes(ctx, group, mode)
+	return s.UpdateLanes(ctx, group, lane.SetMode(mode))
 }
 
-// ListLanes implements gateway.LaneSwitch. It reaches the leader as the HTTP API does, whose responses may exceed the peer port's limit
-// for admin messages.
+// UpdateLanes implements gateway.LaneAdmin.
+func (s laneSwitch) UpdateLanes(ctx context.Context, group string, update lane.Update) error {
+	if !s.p.cfg.clustered() {
+		return s.p.storeLaneSwitch(ctx, group, update)
+	}
+	if err := s.p.allKnow(group, update); err != nil { // an older leader could not name the nodes, and would ignore the options
+		return err
+	}
+	return s.p.admin.SwitchLanes(ctx, group, update)
+}
+
+// ListLanes implements gateway.LaneSwitch.
 func (s laneSwitch) ListLanes(ctx context.Context) (laneconfig.Groups, error) {
 	list, err := s.p.Lanes(ctx)
-	if !errors.Is(err, httpapi.ErrUnavailable) || !s.p.cfg.clustered() {
-		return list, err
+	if errors.Is(err, httpapi.ErrUnavailable) && s.p.cfg.clustered() {
+		err = s.askLeader(ctx, httpapi.LanesPath, &list)
 	}
-	status, body, err := s.p.forwardHTTP(ctx, httpapi.LanesPath)
-	switch {
-	case err != nil:
-		return list, fmt.Errorf("cannot reach the leader: %w", err)
-	case status == http.StatusNotFound: // a leader without lanes
+	if errors.Is(err, laneconfig.ErrBehind) { // a leader without lanes
 		return list, nil
-	case status != http.StatusOK:
-		var problem httpapi.Problem
-		_ = json.Unmarshal(body, &problem) // the status suffices
-		return list, fmt.Errorf("the leader responded with status %d: %s", status, problem.Error)
 	}
-	err = json.Unmarshal(body, &list)
 	return list, err
 }
 
-func (p *process) allKnowLanes() error {
+// CheckLanes implements gateway.LaneAdmin.
+func (s laneSwitch) CheckLanes(ctx context.Context, group string) (laneconfig.Report, error) {
+	report, err := s.p.CheckLanes(ctx, group)
+	if errors.Is(err, httpapi.ErrUnavailable) && s.p.cfg.clustered() {
+		err = s.askLeader(ctx, httpapi.GroupPath(group)+"/lanes", &report)
+	}
+	return report, err
+}
+
+// askLeader reaches the leader as the HTTP API does, whose responses may exceed the peer port's limit for admin messages. It returns
+// laneconfig.ErrBehind if the leader does not know the path.
+func (s laneSwitch) askLeader(ctx context.Context, path string, response any) error {
+	status, body, err := s.p.forwardHTTP(ctx, path)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot reach the leader: %w", err)
+	case status == http.StatusNotFound:
+		return laneconfig.ErrBehind
+	case status != http.StatusOK:
+		var problem httpapi.Problem
+		_ = json.Unmarshal(body, &problem) // the status suffices
+		return fmt.Errorf("the leader responded with status %d: %s", status, problem.Error)
+	}
+	return json.Unmarshal(body, response)
+}
+
+// allKnow returns an error that names the daemons whose release could not store an update.
+func (p *process) allKnow(group string, update lane.Update) error {
 	if behind := p.membersWithout(featureLanes); behind != nil {
 		return fmt.Errorf("%w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(behind, " and "))
+	}
+	if _, ok := update.AsMode(group); ok && update.Keep&lane.FieldMode == 0 {
+		return nil
+	}
+	if behind := p.membersWithout(featureLanes2); behind != nil {
+		return fmt.Errorf("the options of %w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(behind, " and "))
 	}
 	return nil
 }
 
-// storeLaneMode sets the mode of a group, on the leader.
-func (p *process) storeLaneMode(ctx context.Context, group string, mode lane.Mode) error {
-	if err := p.allKnowLanes(); err != nil {
+// storeLaneSwitch updates the switch of a group, on the leader.
+func (p *process) storeLaneSwitch(ctx context.Context, group string, update lane.Update) error {
+	if err := p.allKnow(group, update); err != nil {
 		return err
 	}
 	loop := p.loop.Load()
 	if loop == nil {
 		return raftstore.ErrNotLeader
 	}
-	result, err := loop.SetLanes(ctx, group, mode)
+	result, err := loop.SetLanes(ctx, group, update)
 	switch {
 	case errors.Is(err, coordinator.ErrNotLeading), errors.Is(err, coordinator.ErrClosed):
 		return raftstore.ErrNotLeader
@@ -103,8 +134,12 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 	if d == nil {
 		return nil
 	}
-	return &laneconfig.Group{
+	g := &laneconfig.Group{
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
-		Repeated: d.Repeated, Notes: d.Notes,
+		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault,
 	}
+	for _, f := range d.Findings {
+		g.Findings = append(g.Findings, laneconfig.Finding{Kind: f.Kind, Cause: f.Cause, Topic: f.Topic, Member: f.Member, Text: f.Text})
+	}
+	return g
 }

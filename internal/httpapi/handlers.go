@@ -73,6 +73,17 @@ func (h *handlers) lanes(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusOK, list)
 }
 
+func (h *handlers) checkLanes(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	report, err := h.src.CheckLanes(ctx, r.PathValue("group"))
+	if err != nil {
+		h.fail(w, r, err)
+		return
+	}
+	write(w, http.StatusOK, report)
+}
+
 func (h *handlers) group(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()

@@ -48,6 +48,10 @@ func (s *fakeSource) Group(_ context.Context, name string) (Group, bool, error) 
 	return Group{Group: name, State: "Empty"}, true, s.err
 }
 
+func (s *fakeSource) CheckLanes(_ context.Context, group string) (laneconfig.Report, error) {
+	return laneconfig.Report{Group: laneconfig.Group{Group: group}}, s.err
+}
+
 func (s *fakeSource) Lanes(context.Context) (laneconfig.Groups, error) {
 	return laneconfig.Groups{Groups: []laneconfig.Group{{Group: "g", Mode: "on"}}}, s.err
 }

@@ -89,6 +89,9 @@ type Update struct {
 	Keep Fields `json:"keep,omitempty"`
 }
 
+// SetMode returns the update that changes only the mode.
+func SetMode(mode Mode) Update { return Update{Switch: Switch{Mode: mode}, Keep: OptionFields} }
+
 // Apply returns the switch after the update. It shares no memory with the update.
 func (u Update) Apply(s Switch) Switch {
 	if u.Keep&FieldMode == 0 {

@@ -57,6 +57,19 @@ func laneCommands(t *testing.T, node *lab.Node) {
 	require.Equal(t, map[string]string{own: "on"}, modes("describer"))
 	require.Empty(t, modes("nobody"))
 
+	for _, topic := range []string{orders, "t-not-yet"} {
+		out, err := lanes("configurer", "enable", own, "--dead-letter-topic", topic)
+		require.Error(t, err)
+		require.Contains(t, out, "the user needs the operation ALTER_CONFIGS on the topic "+topic)
+		allowedTo(super, "enable", own, "--dead-letter-topic", topic)
+	}
+	allowedTo("configurer", "enable", own, "--force")
+	allowedTo("configurer", "enable", own, "--dead-letter-topic", "")
+	out, _ := lanes("reader", "check", own)
+	require.Contains(t, out, "the user needs the operation DESCRIBE_CONFIGS on the group")
+	out, _ = lanes("configurer", "check", own)
+	require.Contains(t, out, "Lanes are on")
+
 	allowedTo("configurer", "disable", own)
 	allowedTo(super, "disable", other)
 	require.Equal(t, map[string]string{own: "off", other: "off"}, modes(super))

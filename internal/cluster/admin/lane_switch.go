@@ -15,20 +15,22 @@ const opLaneSwitch = "lane-switch"
 
 // laneSwitch is the content of an opLaneSwitch request.
 type laneSwitch struct {
-	Group string    `json:"group"`
-	Mode  lane.Mode `json:"mode"`
+	Group  string       `json:"group"`
+	Mode   lane.Mode    `json:"mode"` // for v0.3.0, which neither reads nor sends Update
+	Update *lane.Update `json:"update,omitempty"`
 }
 
 // laneSwitchCodes are the error codes of opLaneSwitch, in addition to the common codes.
 var laneSwitchCodes = map[string]error{"invalid": laneconfig.ErrRefused, "behind": laneconfig.ErrBehind}
 
-// SwitchLanes has the leader store the lane mode of a group; it returns the errors of [Server.SetLanes]. It retries across elections.
-func (s *Server) SwitchLanes(ctx context.Context, group string, mode lane.Mode) error {
+// SwitchLanes has the leader update the lane switch of a group; it returns the errors of [Server.SetLanes]. It retries across elections.
+func (s *Server) SwitchLanes(ctx context.Context, group string, update lane.Update) error {
 	store := s.store.Load()
 	if store == nil {
 		return ErrStarting
 	}
-	r := s.toLeader(ctx, store, &request{Op: opLaneSwitch, LaneSwitch: &laneSwitch{group, mode}})
+	mode, _ := update.AsMode(group)
+	r := s.toLeader(ctx, store, &request{Op: opLaneSwitch, LaneSwitch: &laneSwitch{group, mode, &update}})
 	if is, ok := laneSwitchCodes[r.Code]; ok {
 		return &responseError{r.Error, is}
 	}
@@ -42,7 +44,11 @@ func (s *Server) switchLanes(ctx context.Context, req *laneSwitch) *response {
 	if req == nil || req.Mode > lane.Off {
 		return outcome(errFrame)
 	}
-	err := s.SetLanes(ctx, req.Group, req.Mode)
+	update := lane.SetMode(req.Mode)
+	if req.Update != nil {
+		update = *req.Update
+	}
+	err := s.SetLanes(ctx, req.Group, update)
 	for code, is := range laneSwitchCodes {
 		if errors.Is(err, is) {
 			return &response{Code: code, Error: raftstore.Sentence(err).Error()}

@@ -42,8 +42,8 @@ type Server struct {
 	Register func(ctx context.Context, n nodes.Node) error
 	// Views changes the views, on the leader.
 	Views func(ctx context.Context, c registry.Change) error
-	// SetLanes stores the lane mode of a group, on the leader. An error that wraps one of package laneconfig is final.
-	SetLanes func(ctx context.Context, group string, mode lane.Mode) error
+	// SetLanes updates the lane switch of a group, on the leader. An error that wraps one of package laneconfig is final.
+	SetLanes func(ctx context.Context, group string, update lane.Update) error
 	// Passed reports, on the leader, whether the log start has passed every lane of a client's group. The deletion has one cursor.
 	Passed func(d *cache.Deletion) (bool, error)
 	// Search returns the next records that the node knows without a read, in the order of all cursors and then of the offsets.

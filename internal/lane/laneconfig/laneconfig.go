@@ -12,6 +12,12 @@ import (
 const (
 	// Mode is a group's own mode: on, no-merge or off.
 	Mode = "coordinatord.lanes"
+	// Force and Merge, true or false, and DeadLetterTopics, a list with commas, are the fields of [lane.Options].
+	Force            = "coordinatord.lanes.force"
+	Merge            = "coordinatord.lanes.merge"
+	DeadLetterTopics = "coordinatord.lanes.dead.letter.topics"
+	// Check is a [Report] in JSON. It is read-only, and returned only if it is requested by name.
+	Check = "coordinatord.lanes.check"
 	// Status is a [Group] in JSON. It is read-only, and returned only if it is requested by name.
 	Status = "coordinatord.lanes.status"
 	// List, requested for the group with the empty name, is the number of groups with lanes that the client may describe. A
@@ -25,16 +31,6 @@ var (
 	ErrBehind  = errors.New("lanes need every daemon of the cluster to know them")
 )
 
-// ParseMode parses a value of [Mode].
-func ParseMode(text string) (mode lane.Mode, ok bool) {
-	for _, mode := range []lane.Mode{lane.On, lane.NoMerge, lane.Off} {
-		if text == mode.String() {
-			return mode, true
-		}
-	}
-	return lane.Default, false
-}
-
 // Group is the state of a group's lanes, as the commands and the HTTP API show it.
 type Group struct {
 	Group     string `json:"group"`
@@ -45,8 +41,12 @@ type Group struct {
 	Lanes     int    `json:"lanes"` // of the split partitions
 	// Repeated bounds the records that come again because lanes were merged at their lowest offset. It counts offsets since the mode was
 	// last set, or since the last election.
-	Repeated int64    `json:"repeated"`
-	Notes    []string `json:"notes,omitempty"` // why partitions are not split, or not further, each with its cure
+	Repeated int64     `json:"repeated"`
+	Notes    []string  `json:"notes,omitempty"` // why partitions are not split, or not further, each with its cure
+	Findings []Finding `json:"findings,omitempty"`
+
+	lane.Options
+	NoMergeByDefault bool `json:"no_merge_by_default,omitempty"` // Mode is no-merge because of the group's name
 }
 
 // Groups lists the groups that have a mode of their own, lanes by the setting, or a split partition.

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// laneReport is the output of lanes check.
+type laneReport struct {
+	laneconfig.Report
+	IsTopic bool `json:"is_topic"` // the group does not exist, and the user can see a topic of its name
+}
+
+func (a *app) lanesCheckCommand() *cobra.Command {
+	var c clientFlags
+	cmd := &cobra.Command{
+		Use:   "check GROUP",
+		Short: "Show whether a running group is fit for lanes",
+		Long: `Prints what the daemon has seen of a running group that speaks against lanes,
+whether they are on or not, and the habits that it cannot see. It changes
+nothing. The exit code is 0 with any findings, and 1 if there is no such group.`,
+		Args: oneLaneGroup,
+		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
+			r, err := client.check(ctx, args[0])
+			if err != nil {
+				return fmt.Errorf("cannot check %s: %w", printable(args[0]), err)
+			}
+			if c.output == formatJSON {
+				err = a.printJSON(r)
+			} else {
+				_, err = fmt.Fprint(a.stdout, r.text())
+			}
+			if err == nil && !r.Exists {
+				return errReported
+			}
+			return err
+		}),
+	}
+	c.kafkaFlags(cmd)
+	return cmd
+}
+
+func (r *laneReport) text() string {
+	verdict := r.absence()
+	switch {
+	case verdict != "" || len(r.Notes) > 0:
+	case r.Members == 0:
+		verdict = "The daemon can check only a running group: start a consumer first.\n"
+	default:
+		verdict = "The daemon has seen nothing that speaks against lanes.\n"
+	}
+	return fmt.Sprintf("Lanes are %s for %s (%s).\n%s%s%s",
+		modeWords(&r.Group), printable(r.Group.Group), plural(r.Members, "member"), verdict, noteLines(&r.Group), unseenLines(r.Unseen))
+}
+
+// absence returns a line if the name is likely a mistake, or the consumers do not use the daemon.
+func (r *laneReport) absence() string {
+	name := printable(r.Group.Group)
+	switch {
+	case r.OnKafka:
+		return "The group " + name + " runs on Kafka itself. For lanes, its consumers need the daemon in bootstrap.servers; see groups import --help.\n"
+	case r.IsTopic:
+		return "The group " + name + " does not exist: that is the name of a topic. Lanes are switched by the consumers' group.id; see groups list.\n"
+	case !r.Exists:
+		return "The group " + name + " does not exist yet; groups list shows those that do.\n"
+	}
+	return ""
+}
+
+func (r *laneReport) limited() bool {
+	return slices.ContainsFunc(r.Findings, func(f laneconfig.Finding) bool { return f.Kind != lane.Warning })
+}
+
+func unseenLines(habits []string) string {
+	var b strings.Builder
+	b.WriteString("The daemon cannot see these beforehand, so check the application for them:\n")
+	for _, habit := range habits {
+		b.WriteString("  - " + printable(habit) + "\n")
+	}
+	return b.String()
+}
+
+// labelledNotes returns a group's notes. Those of findings begin with their kind.
+func labelledNotes(g *laneconfig.Group) []string {
+	notes := slices.Clone(g.Notes)
+	for _, f := range g.Findings {
+		if i := slices.Index(notes, f.Text); i >= 0 {
+			notes[i] = strings.ReplaceAll(string(f.Kind), "_", " ") + ": " + f.Text
+		}
+	}
+	return notes
+}
+
+// noteLines returns the lines for a group's options and notes.
+func noteLines(g *laneconfig.Group) string {
+	var b strings.Builder
+	if !g.IsZero() {
+		b.WriteString(prefixed("options: ", optionWords(g.Options)) + "\n")
+	}
+	if g.NoMergeByDefault {
+		b.WriteString("Groups of Kafka Connect merge only with --merge: a sink that stores its offsets would replay everything since the split.\n")
+	}
+	for _, note := range labelledNotes(g) {
+		b.WriteString(prefixed("note: ", note) + "\n")
+	}
+	return b.String()
+}
+
+// optionWords returns options as the flags of lanes enable.
+func optionWords(o lane.Options) string {
+	var words []string
+	if o.Force {
+		words = append(words, "--force")
+	}
+	if o.Merge {
+		words = append(words, "--merge")
+	}
+	for _, topic := range o.DeadLetterTopics {
+		words = append(words, "--dead-letter-topic="+topic)
+	}
+	return strings.Join(words, " ")
+}

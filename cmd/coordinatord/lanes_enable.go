@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+type enableFlags struct {
+	force, merge, noMerge bool
+	deadLetterTopics      []string // nil: the stored ones stay
+}
+
+func (a *app) lanesEnableCommand() *cobra.Command {
+	var c clientFlags
+	var f enableFlags
+	cmd := &cobra.Command{
+		Use:   "enable GROUP",
+		Short: "Switch lanes on for a group, running or not",
+		Long: `Switches lanes on for a group, which need not exist yet, and prints the findings
+of lanes check. The user needs Kafka's ALTER_CONFIGS on the group (with brokers
+before Kafka 4.0, DELETE) and on each dead-letter topic.
+
+Each call sets --force, --merge and --no-merge anew. The dead-letter topics stay
+unless the call names some; --dead-letter-topic '' removes all.
+
+` + laneEffects,
+		Args: oneLaneGroup,
+		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
+			update, err := f.update()
+			if err != nil {
+				return err
+			}
+			g, err := client.set(ctx, args[0], update)
+			if err != nil {
+				return fmt.Errorf("cannot enable lanes for %s: %w", printable(args[0]), err)
+			}
+			report, err := client.check(ctx, args[0])
+			if err != nil {
+				if !errors.Is(err, errNoCheck) {
+					a.warnf("lanes are on, but the group could not be checked: %v", err)
+				}
+				report = laneReport{Report: laneconfig.Report{Group: g, Exists: true}}
+			}
+			return a.printEnabled(&report, c.output)
+		}),
+	}
+	fs := cmd.Flags()
+	fs.BoolVar(&f.noMerge, "no-merge", false, "keep partitions split when consumers leave")
+	fs.BoolVar(&f.merge, "merge", false, "merge lanes in a group connect-*, whose sink must resume from its commits; other groups merge anyway")
+	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except a missing permission")
+	fs.StringArrayVar(&f.deadLetterTopics, "dead-letter-topic", nil,
+		"a `topic` to which the application writes with a record's partition number; can be repeated; Spring's default names need no flag")
+	for _, name := range []string{"no-merge", "merge", "force", "dead-letter-topic"} {
+		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
+	}
+	c.kafkaFlags(cmd)
+	return cmd
+}
+
+// update returns the change that the flags ask for, or a usage error.
+func (f *enableFlags) update() (lane.Update, error) {
+	if f.merge && f.noMerge {
+		return lane.Update{}, usagef("--merge and --no-merge are mutually exclusive")
+	}
+	topics, err := laneconfig.ParseTopics(strings.Join(f.deadLetterTopics, ","))
+	if err != nil {
+		return lane.Update{}, usagef("--dead-letter-topic: %w", err)
+	}
+	u := lane.Update{Switch: lane.Switch{Mode: lane.On, Options: lane.Options{Force: f.force, Merge: f.merge, DeadLetterTopics: topics}}}
+	if f.noMerge {
+		u.Mode = lane.NoMerge
+	}
+	if f.deadLetterTopics == nil {
+		u.Keep = lane.FieldDeadLetterTopics
+	}
+	return u, nil
+}
+
+// printEnabled keeps the JSON to the fields of /v1/lanes, and then prints the advice to standard error.
+func (a *app) printEnabled(r *laneReport, output format) error {
+	advice := laneEffects + "\n" + unseenLines(laneconfig.Unseen)
+	if output == formatJSON {
+		_, _ = fmt.Fprint(a.stderr, r.absence(), advice)
+		return a.printJSON(r.Group)
+	}
+	effect := ": consumers beyond its partitions get work"
+	if r.limited() {
+		effect = ", but limited for the reasons below"
+	}
+	_, err := fmt.Fprintf(a.stdout, "Lanes are %s for %s%s.\n%s%s%s",
+		modeWords(&r.Group), printable(r.Group.Group), effect, r.absence(), noteLines(&r.Group), advice)
+	return err
+}

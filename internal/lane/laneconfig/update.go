@@ -1,0 +1,108 @@
+package laneconfig
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// Writable are the configs that operators can set.
+var Writable = []string{Mode, Force, Merge, DeadLetterTopics}
+
+// NoChange returns an update that keeps every field.
+func NoChange() lane.Update { return lane.Update{Keep: lane.FieldMode | lane.OptionFields} }
+
+// Set adds the change of a [Writable] config to an update. A nil value deletes the config. After an error the update is not valid.
+func Set(u *lane.Update, name string, value *string) (err error) {
+	var field lane.Fields
+	switch name {
+	case Mode:
+		field = lane.FieldMode
+		u.Mode, err = parseMode(value)
+	case Force:
+		field = lane.FieldForce
+		u.Force, err = parseBool(value)
+	case Merge:
+		field = lane.FieldMerge
+		u.Merge, err = parseBool(value)
+	case DeadLetterTopics:
+		field = lane.FieldDeadLetterTopics
+		u.DeadLetterTopics, err = parseTopics(value)
+	default:
+		return fmt.Errorf("%.250q is no config of lanes that can be set", name)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: %w", name, err)
+	case u.Keep&field == 0:
+		return fmt.Errorf("%s is named twice", name)
+	}
+	u.Keep &^= field
+	return nil
+}
+
+func parseMode(value *string) (lane.Mode, error) {
+	if value == nil {
+		return lane.Default, nil
+	}
+	for _, mode := range []lane.Mode{lane.On, lane.NoMerge, lane.Off} {
+		if *value == mode.String() {
+			return mode, nil
+		}
+	}
+	return lane.Default, errors.New("must be on, no-merge or off")
+}
+
+func parseBool(value *string) (bool, error) {
+	switch {
+	case value == nil || strings.EqualFold(*value, "false"):
+		return false, nil
+	case strings.EqualFold(*value, "true"):
+		return true, nil
+	}
+	return false, errors.New("must be true or false")
+}
+
+func parseTopics(value *string) ([]string, error) {
+	if value == nil {
+		return nil, nil
+	}
+	return ParseTopics(*value)
+}
+
+// ParseTopics parses a value of [DeadLetterTopics], and returns the names sorted and distinct. The empty text has none.
+func ParseTopics(text string) ([]string, error) {
+	if text == "" {
+		return nil, nil
+	}
+	var topics []string
+	for topic := range strings.SplitSeq(text, ",") {
+		topic = strings.TrimSpace(topic)
+		if i, found := slices.BinarySearch(topics, topic); !found {
+			topics = slices.Insert(topics, i, topic)
+		}
+		if len(topics) > lane.MaxDeadLetterTopics {
+			break
+		}
+	}
+	return topics, lane.Options{DeadLetterTopics: topics}.Validate()
+}
+
+// Config returns the value of a [Writable] config, and whether an operator has set it.
+func (g *Group) Config(name string) (value string, set bool) {
+	switch name {
+	case Force:
+		return fmt.Sprint(g.Force), g.Force
+	case Merge:
+		return fmt.Sprint(g.Merge), g.Merge
+	case DeadLetterTopics:
+		return strings.Join(g.DeadLetterTopics, ","), len(g.DeadLetterTopics) > 0
+	}
+	if g.NoMergeByDefault { // tools compare the value with the one that they have set
+		return lane.On.String(), !g.BySetting
+	}
+	return g.Mode, !g.BySetting
+}
