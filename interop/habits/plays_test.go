@@ -268,10 +268,15 @@ func growthDuringLongPoll(g *group) {
 }
 
 // stuckMerge hangs a member in the revocation of a merge. A neighbour with its client id must keep up with one that has another.
-func stuckMerge(g *group) {
+func stuckMerge(g *group) { stuckMergeOf(g, 4) }
+
+// stuckMergeOfHalves merges the very lanes that the neighbours read.
+func stuckMergeOfHalves(g *group) { stuckMergeOf(g, 2) }
+
+func stuckMergeOf(g *group, lanes int) {
 	g.begin()
 	same, other := g.addNeighbour("same"), g.addNeighbour("other", kgo.ClientID("other"))
-	g.scaleOut(4)
+	g.scaleOut(lanes)
 	g.scaleOut(2)
 	same.awaitWork("")
 	other.awaitWork("")

@@ -108,6 +108,7 @@ var bystanders = []row{
 	{name: "neighbour without lanes", short: true, app: librdkafka("plain"), play: plainNeighbour, partitions: 3},
 	{name: "neighbour during growth", app: hangsInPoll, play: growthDuringLongPoll},
 	{name: "neighbour during a merge", app: hangsInRevocation(), play: stuckMerge},
+	{name: "neighbour during a merge of its lanes", app: hangsInRevocation(), play: stuckMergeOfHalves},
 	{name: "neighbour without READ", app: franz(), play: strangers, bed: securedKafka},
 }
 
