@@ -33,6 +33,9 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	if err != nil || p.Resp != nil {
 		return p, err
 	}
+	if err := u.checkMemberAccess(req.Msg); err != nil {
+		return p, err
+	}
 	u.noteLibrary(req)
 	if msg, ok := req.Msg.(*kmsg.JoinGroupRequest); ok {
 		return u.leadAlone(msg, p), nil

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -15,6 +16,8 @@ import (
 type laneKind interface {
 	LanesChanged()
 	ListBacklogs()
+	Interest() observe.Interest
+	Inspected(accessChanged bool)
 	BacklogsFound(results []event.Backlog)
 	DescribeLanes(d *event.LaneDescription)
 	LaneResumed(topic string, id image.TopicID, l lane.Lane)
@@ -74,6 +77,9 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 	for i := range results.Surveys {
 		m.reign.Tables.Surveyed(&results.Surveys[i])
 	}
+	for i := range results.Inspections {
+		m.takeInspection(&results.Inspections[i])
+	}
 	slices.SortStableFunc(results.Backlogs, func(a, b event.Backlog) int { return strings.Compare(a.Group, b.Group) })
 	for rest := results.Backlogs; len(rest) > 0; {
 		n := 1
@@ -92,6 +98,7 @@ func (m *Machine) listBacklogs() {
 		if r, ok := g.Kind.(laneKind); ok {
 			r.ListBacklogs()
 		}
+		m.listInspection(g)
 	}
 }
 

@@ -34,6 +34,7 @@ func (m *Machine) failed(token event.Token, code image.Code) {
 // recreated.
 func (m *Machine) unblock(busy *kind.Group, respond func()) {
 	busy.Busy = false
+	m.followGrants(busy)
 	m.enter(busy.Name)
 	later := len(busy.Queue)
 	respond()

@@ -46,8 +46,8 @@ type fetchedByID struct {
 	partitions []int32
 }
 
-func newOffsetFetch(msg *kmsg.OffsetFetchRequest) *offsetFetch {
-	f := &offsetFetch{version: msg.Version, msg: msg, ev: event.Fetch{RequireStable: msg.RequireStable}}
+func newOffsetFetch(msg *kmsg.OffsetFetchRequest, client image.Client) *offsetFetch {
+	f := &offsetFetch{version: msg.Version, msg: msg, ev: event.Fetch{RequireStable: msg.RequireStable, ClientID: clone(&client.ID)}}
 	if msg.Version < offsetFetchBatched {
 		g := event.FetchGroup{Group: strings.Clone(msg.Group), MemberEpoch: -1, All: msg.Topics == nil}
 		for _, t := range msg.Topics {

@@ -55,7 +55,7 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 	case *kmsg.StreamsGroupDescribeRequest:
 		return newStreamsDescribe(m), nil
 	case *kmsg.OffsetFetchRequest:
-		return newOffsetFetch(m), nil
+		return newOffsetFetch(m, client), nil
 	case *kmsg.JoinGroupRequest:
 		return newJoinGroup(m, client, freshID()), nil
 	case *kmsg.SyncGroupRequest:

@@ -116,6 +116,7 @@ type Fetch struct {
 	Req           ReqID
 	RequireStable bool // refuse offsets that an open transaction may still change (KIP-447)
 	Groups        []FetchGroup
+	ClientID      *string // nil: the daemon itself asks
 }
 
 // DeleteOffsets is an OffsetDelete request (key 47) reduced to partitions that exist; it may have none.

@@ -68,7 +68,7 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 	for i := range results {
 		news = g.takeResult(&results[i]) || news
 	}
-	if news {
+	if g.reviewFacts() || news {
 		g.version++
 		g.Proceed()
 	}
@@ -104,6 +104,7 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	}
 	if w != nil {
 		news = g.takeBacklogs(pi, w, b) || news
+		news = g.takeRefusal(w, b) || news
 		news = g.takeClaim(pi, w, b) || news
 	}
 	if !g.Image.Uncommitted(pi) {

@@ -18,6 +18,7 @@ import (
 func (g *Group) collectFindings() {
 	l := g.lanes
 	l.former, l.findings = l.findings, nil
+	g.findObserved() // it may add to the kept findings
 	g.findKept()
 	if l.mode.Enabled() && hasControlGroup(g.Group) {
 		g.find(electionFinding(g.Name))

@@ -38,6 +38,8 @@ type Config struct {
 
 	// Lanes serves the lookups of lanes. It is required if Group.Lanes.Ready is set.
 	Lanes LaneSource
+	// Inspector is needed if the machine's lanes are configured to inspect members.
+	Inspector Inspector
 	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
 	Adopter Adopter
 	// Advancer verifies the advanced offsets of views for OffsetFetch; nil: there are no views.

@@ -95,13 +95,17 @@ func (l *Loop) OnBacklogsDue(wake func()) {
 }
 
 // Backlogs returns the lookups of range groups that are due, none on a follower. deliver takes any of them with their results; it may be
-// called several times, and does not block.
+// called several times, and does not block. Backlogs also begins the inspections that are due.
 func (l *Loop) Backlogs() (lookups []event.Backlog, deliver func([]event.Backlog)) {
 	var term uint64
 	if l.leading.Load() {
 		_ = l.call(func(now time.Time) { // after Close nothing is due
 			term = l.core.term
-			lookups = l.core.m.Step(now, event.ListBacklogs{}).Lanes.Backlogs
+			due := l.core.m.Step(now, event.ListBacklogs{}).Lanes
+			lookups = due.Backlogs
+			if len(due.Inspections) > 0 {
+				l.done.Go(func() { l.inspect(l.ctx, term, now, due.Inspections) })
+			}
 		})
 	}
 	return lookups, func(results []event.Backlog) {

@@ -3,10 +3,12 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -19,13 +21,25 @@ func (p *process) CheckLanes(ctx context.Context, group string) (laneconfig.Repo
 	if loop == nil {
 		return laneconfig.Report{}, fmt.Errorf("the group is %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
+	findings, unseen, err := p.inspectGroup(ctx, group)
+	if err != nil {
+		return laneconfig.Report{}, unavailable(err)
+	}
 	checked, err := loop.CheckLanes(ctx, group)
 	if err != nil {
 		return laneconfig.Report{}, unavailable(err)
 	}
 	d := &checked.Lanes
+	for _, f := range findings {
+		if d.Options.Force {
+			f = f.Forced()
+		}
+		if !slices.ContainsFunc(d.Findings, func(have lane.Finding) bool { return have.Cause == f.Cause && have.Topic == f.Topic }) {
+			d.Add(f)
+		}
+	}
 	return laneconfig.Report{
-		Group: *lanesJSON(d), Exists: checked.Exists, OnKafka: d.Members == 0 && p.runsOnKafka(ctx, group), Unseen: laneconfig.Unseen,
+		Group: *lanesJSON(d), Exists: checked.Exists, OnKafka: d.Members == 0 && p.runsOnKafka(ctx, group), Unseen: slices.Concat(unseen, laneconfig.Unseen),
 	}, nil
 }
 

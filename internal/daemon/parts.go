@@ -28,6 +28,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
+	groups.Lanes.Inspects = true
 	groups.Lanes.Upgraded = func() bool { return p.allSupport(featureLanes2) }
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
@@ -40,10 +41,12 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Topics:  resolver.Source{Directory: p.directory},
 		Offsets: resolver.Source{Directory: p.directory, Watch: p.watch},
 		Lanes:   laneSource{p},
-		Logger:  p.log.Named("groups"),
-		Metrics: coordinator.NewMetrics(registry),
-		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
-		Fatal:   p.die,
+
+		Inspector: laneSource{p},
+		Logger:    p.log.Named("groups"),
+		Metrics:   coordinator.NewMetrics(registry),
+		Owner:     func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
+		Fatal:     p.die,
 
 		Advancer:           advancer,
 		Transactions:       p.txns,

@@ -96,7 +96,7 @@ func fillBacklog(b *event.Backlog, r *cursor.Result, committed bool) {
 		to := &b.Ranges[i]
 		to.Next = keyrange.Position{Offset: next.Offset, LeaderEpoch: next.BatchEpoch}
 		to.Pending, to.ManyKeys = next.Found, next.ManyKeys
-		to.Lost = next.Lost
+		to.Lost, to.Refused = next.Lost, next.Refused
 		if !next.Arrived.IsZero() {
 			to.Age = time.Since(next.Arrived)
 		}

@@ -13,6 +13,7 @@ import (
 const readersTimeout = time.Second
 
 func (p *process) openReaders() {
+	p.fetches.CoverFrom(time.Now())
 	p.readers = readers.NewTracker(readers.Config{
 		Ask: p.askReaders, Now: time.Now,
 		TopicID: func(topic string) ([16]byte, bool) {

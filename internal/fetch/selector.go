@@ -38,6 +38,8 @@ type NextRecord struct {
 	Lost bool `json:"lost,omitempty"`
 	// ManyKeys says that the first records of a key range from Offset on have more than one slot.
 	ManyKeys bool `json:"many_keys,omitempty"`
+	// Refused says why the batch at Offset cannot be divided, if this very search has tried to read it.
+	Refused string `json:"-"`
 }
 
 // Unknown returns the [NextRecord] of an offset of which nothing is known.

@@ -67,6 +67,8 @@ type LaneConfig struct {
 	AnyHost bool                    // group.lanes.scope=client-id: a member's client id is shown lanes from any host
 	// Upgraded reports whether every daemon knows the records of lanes that v0.3.0 lacks; nil: they do.
 	Upgraded func() bool
+	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.
+	Inspects bool
 }
 
 // AllUpgraded is the result of [LaneConfig.Upgraded].

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/observe"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
 
@@ -27,6 +28,8 @@ type Group struct {
 	Overdue []*Deadline // deadlines that wait for it
 
 	Tickets map[string]*Ticket // the pending members, by member id
+
+	Seen observe.Group // empty unless [LaneConfig.Inspects]
 
 	Commits guard.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }

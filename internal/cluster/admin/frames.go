@@ -36,6 +36,7 @@ const (
 	opViews     = "views"     // a change of the views; releases without views refuse it as unknown
 
 	opReaders   = "readers"   // how clients fetch at the receiver
+	opInquiry   = "inquiry"   // how single members fetch at the receiver, and whether they may
 	opRefusals  = "refusals"  // the batches that the receiver's fetch cache has refused
 	opAddresses = "addresses" // the receiver's ports
 	opSurvey    = "survey"    // the receiver's part in the lanes of a topic
@@ -59,6 +60,8 @@ type request struct {
 	ViewOffsets []ViewOffset   `json:"places,omitempty"`
 	// Readers asks how clients fetch.
 	Readers []readers.Query `json:"readers,omitempty"`
+	// Inquiry asks about single members.
+	Inquiry *readers.Inquiry `json:"inquiry,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
 	// Survey is a survey of lanes.
@@ -95,6 +98,7 @@ type response struct {
 	Report   *nodes.Report       `json:"said,omitempty"`
 	Next     []fetch.NextRecord  `json:"seen,omitempty"`
 	Readers  []readers.Report    `json:"readers,omitempty"`
+	Reply    *readers.Reply      `json:"reply,omitempty"`
 	Refusals []cache.Refusal     `json:"refusals,omitempty"`
 	Passed   bool                `json:"lanes_passed,omitempty"`
 	Surveyed *Surveyed           `json:"surveyed,omitempty"`

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 )
@@ -15,4 +16,20 @@ func (c *Client) Readers(ctx context.Context, queries []readers.Query) []readers
 		}
 		return r.Readers
 	})
+}
+
+// Inquire returns the node's reply to an inquiry; nil after an error, and from a node before v0.4.0.
+func (c *Client) Inquire(ctx context.Context, in *readers.Inquiry) *readers.Reply {
+	sent := time.Now()
+	reply := in.InParts(func(part *readers.Inquiry) *readers.Reply {
+		r, err := c.call(ctx, &request{Op: opInquiry, Inquiry: part})
+		if err != nil {
+			return nil
+		}
+		return r.Reply
+	})
+	if reply != nil {
+		reply.Sent, reply.Received = sent, time.Now()
+	}
+	return reply
 }

@@ -52,6 +52,8 @@ type Server struct {
 	Summaries cache.Replicate
 	// Readers returns how clients fetch at the node, in the order of the queries. May be nil.
 	Readers func([]readers.Query) []readers.Report
+	// Inquire answers questions about single members. May be nil.
+	Inquire func(*readers.Inquiry) *readers.Reply
 	// Refusals returns the batches that the node's fetch cache has refused. May be nil.
 	Refusals func() []cache.Refusal
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
@@ -123,6 +125,9 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	}
 	if req.Op == opReaders && s.Readers != nil {
 		return &response{Readers: s.Readers(req.Readers)}
+	}
+	if req.Op == opInquiry && s.Inquire != nil && req.Inquiry != nil {
+		return &response{Reply: s.Inquire(req.Inquiry)}
 	}
 	if req.Op == opSearch {
 		return &response{Next: s.Search(req.Searches, req.ViewOffsets)}

@@ -62,6 +62,7 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 			c.refuse(&l.key, bad) // if records came before it, the next read meets it first
 			if r.chunks == nil {
 				r.failure, r.repeatAfter = codeOf(bad), refusedFor
+				r.refused = bad.Err.Error()
 				return
 			}
 		}

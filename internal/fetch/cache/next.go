@@ -142,6 +142,7 @@ func (r *reading) step(signal chan struct{}) (waits bool, code int16) {
 			return false, codeTopicDenied
 		}
 		if r.awaited != nil && r.awaited.code != 0 { // a damaged batch stops only the cursors before it
+			r.open[len(r.open)-1].next.Refused = r.awaited.refused
 			r.open = r.open[:len(r.open)-1]
 		}
 		r.awaited = r.nextTask(now)

@@ -74,6 +74,9 @@ func (c *Cache) refuse(k *key, err *split.Error) {
 		return // no reader stops
 	}
 	c.broken.Add(1)
+	if k.lanes && errors.Is(err, split.ErrOldFormat) {
+		return // the coordinator keeps the partition whole, and says so once
+	}
 	if !known || before.err.CRC != err.CRC {
 		c.cfg.Log.Error("cannot divide a record batch among the partitions of a view or among lanes; their consumers stop at this offset",
 			zap.String("topic", k.Topic), zap.Int32("partition", k.Partition), zap.Int64("offset", err.Base), zap.Error(err))

@@ -21,6 +21,7 @@ type task struct {
 	leaderless bool
 	// repeatAfter replaces failedFor. The task's own goroutine sets it, before it fails.
 	repeatAfter time.Duration
+	refused     string // why its first batch cannot be divided; set like repeatAfter
 }
 
 // start runs a new task in the background. After Close the task has failed at once.

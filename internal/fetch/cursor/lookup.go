@@ -153,6 +153,7 @@ func (r *lookup) result(ctx context.Context, w *logWork, q *Query) Result {
 		next.NextRecord = w.standing(k.From)
 		if s := w.searches[k]; s != nil {
 			next.NextRecord = s.next
+			next.Refused = s.refused
 		}
 		if next.Offset >= w.bounds.High {
 			continue

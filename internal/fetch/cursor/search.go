@@ -31,8 +31,9 @@ type search struct {
 	searchKey
 	next    fetch.NextRecord // of the log's leader epoch
 	mayRead bool
-	learned bool // next says more than the loop's memory
-	served  bool // another daemon reads this part of the log, and will know more in the next round
+	refused string // apart from next, which is remembered: compaction may replace the batch
+	learned bool   // next says more than the loop's memory
+	served  bool   // another daemon reads this part of the log, and will know more in the next round
 }
 
 // improve takes a result for the offset that the search has reached, and reports whether it said more.
@@ -123,6 +124,7 @@ func (r *lookup) searchLocally(w *logWork) []openSearch {
 func (r *lookup) searchCache(ctx context.Context, o openSearch, effort cache.Effort) (code int16) {
 	next, code := r.cfg.Next(ctx, o.Search, effort)
 	for i, s := range o.searches {
+		s.refused, next[i].Refused = next[i].Refused, ""
 		s.improve(next[i])
 	}
 	return code

@@ -22,24 +22,28 @@ type Conn struct {
 	session   uint64
 	sessionID int32 // 0: no incremental request has followed
 	last      time.Time
+	missed    bool // a request or a part of one was not noted
 }
 
 // topicFetch is a topic that one client id fetches with one isolation level on one connection.
 type topicFetch struct {
 	conn       *Conn
 	partitions map[int32]*partitionFetch
+	client     Client
+	version    int16 // of the first request
+	historyKey string
 }
 
 type partitionFetch struct {
-	lowest, last int64 // fetch offsets
-	began, named time.Time
-	session      uint64 // in which it was last named; 0: it has left that one
+	first, resumed, lowest, last int64 // fetch offsets; see [Run]
+	began, resumedAt, named      time.Time
+	session                      uint64 // in which it was last named; 0: it has left that one
 }
 
 // Open returns the notes of a new connection. The caller closes them.
 func (r *Registry) Open() *Conn { return &Conn{registry: r, session: 1} }
 
-// Close forgets the connection.
+// Close forgets the connection, except for its part in the [history].
 func (c *Conn) Close() {
 	for key, t := range c.topics {
 		c.registry.remove(key, t)
@@ -59,7 +63,10 @@ func (c *Conn) Note(clientID, host string, version int16, body []byte, now time.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if req.sessionID == 0 || c.sessionID != 0 && c.sessionID != req.sessionID { // a very large full request passes unseen
+	// A very large full request passes unseen.
+	unseen := req.sessionID != 0 && c.sessionID != 0 && c.sessionID != req.sessionID
+	c.missed = c.missed || unseen || req.sessionID != 0 && c.last.IsZero()
+	if req.sessionID == 0 || unseen {
 		c.session++
 	}
 	c.sessionID, c.last = req.sessionID, now
@@ -107,6 +114,8 @@ func (c *Conn) nextTopic(req *request) *topicFetch {
 		c.topics = make(map[string]*topicFetch)
 	}
 	key, t := string(c.key), &topicFetch{conn: c, partitions: make(map[int32]*partitionFetch)}
+	t.client, t.version = c.client, req.version
+	t.historyKey = historyKey(ClientOf(c.clientID, ""), byID, topic)
 	c.topics[key] = t
 	c.registry.add(key, t)
 	return t
@@ -114,6 +123,8 @@ func (c *Conn) nextTopic(req *request) *topicFetch {
 
 func (c *Conn) reserve(notes int64) bool {
 	if c.notes+notes > maxConnNotes || c.registry.notes.Load()+notes > maxNotes {
+		c.missed = true
+		c.registry.CoverFrom(c.last)
 		return false
 	}
 	c.notes += notes
@@ -127,8 +138,11 @@ func (t *topicFetch) note(number int32, offset int64) {
 		if !c.reserve(1) {
 			return
 		}
-		p = &partitionFetch{lowest: offset, began: c.last}
+		p = &partitionFetch{first: offset, lowest: offset, began: c.last}
 		t.partitions[number] = p
+	}
+	if offset < p.last || p.session != c.session && c.last.Sub(p.named) >= resumeAfter {
+		p.resumed, p.resumedAt = offset, c.last
 	}
 	p.lowest, p.last = min(p.lowest, offset), offset
 	p.named, p.session = c.last, c.session
@@ -142,11 +156,14 @@ func (t *topicFetch) appendFetches(fetches []Fetch, numbers []int32, now time.Ti
 		if p == nil {
 			continue
 		}
-		fetched := p.named
-		if p.session == t.conn.session {
-			fetched = t.conn.last
-		}
-		fetches = append(fetches, Fetch{Number: number, Lowest: p.lowest, Last: p.last, Age: now.Sub(p.began), Idle: now.Sub(fetched)})
+		fetches = append(fetches, Fetch{Number: number, Lowest: p.lowest, Last: p.last, Age: now.Sub(p.began), Idle: now.Sub(t.lastFetch(p))})
 	}
 	return fetches
+}
+
+func (t *topicFetch) lastFetch(p *partitionFetch) time.Time {
+	if p.session == t.conn.session {
+		return t.conn.last
+	}
+	return p.named
 }

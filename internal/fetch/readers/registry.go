@@ -1,4 +1,5 @@
-// Package readers finds out how the members of a group fetch: with which isolation level, and from which offsets.
+// Package readers finds out how the members of a group fetch: with which isolation level and version, from which offsets, and whether
+// they may.
 //
 // Fetch names no group. So each gateway notes requests by client id and host in a [Registry], and the leader's [Tracker] matches the
 // notes of all daemons with the members' assignments. Nothing is stored: after a restart, clients fetch again.
@@ -13,7 +14,7 @@ import (
 )
 
 const (
-	// A registry and each of its connections hold at most so many notes, of about 100 bytes each. Further fetches stay unknown.
+	// A registry and each of its connections hold at most so many notes, of about 150 bytes each. Further fetches stay unknown.
 	maxNotes     = 512 << 10
 	maxConnNotes = 32 << 10
 	// topicNotes is the memory of a topic on a connection, in notes.
@@ -65,10 +66,16 @@ type Fetch struct {
 
 // Registry has the notes of one gateway. The zero value is empty. It is safe for concurrent use.
 type Registry struct {
-	notes atomic.Int64
+	notes  atomic.Int64
+	access accessNotes
 
 	mu     sync.Mutex                          // never taken before a connection's
 	topics map[string]map[*topicFetch]struct{} // by appendKey
+
+	histories map[string]*history // by historyKey
+	kept      int                 // their size, in notes
+	expired   time.Time           // when old ones were last removed
+	covered   time.Time           // see CoverFrom
 }
 
 // appendKey encodes a client, an isolation level, and a topic's name or id, for lookups that allocate nothing.
@@ -93,11 +100,13 @@ func (r *Registry) add(key string, t *topicFetch) {
 		r.topics[key] = make(map[*topicFetch]struct{})
 	}
 	r.topics[key][t] = struct{}{}
+	r.openHistory(t)
 }
 
 func (r *Registry) remove(key string, t *topicFetch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.closeHistory(t)
 	delete(r.topics[key], t)
 	if len(r.topics[key]) == 0 {
 		delete(r.topics, key)

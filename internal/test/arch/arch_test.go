@@ -19,15 +19,16 @@ const module = "github.com/coordinatord/coordinatord"
 var allowed = map[string][]string{
 	"keyrange":                          {},
 	"assignment":                        {"keyrange"},
-	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams", "internal/lane", "internal/plant", "internal/streams/tasks", "keyrange"},
+	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams", "internal/lane", "internal/plant", "internal/streams/tasks", "keyrange"},
 	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/plant"},
 	"group/event":                       {"group/image", "internal/lane", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
 	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
 	"group/internal/build":              {},
 	"group/internal/grouptest":          {"group", "group/event", "group/image"},
-	"group/internal/kind":               {"assignment", "group/event", "group/image", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
+	"group/internal/kind":               {"assignment", "group/event", "group/image", "group/internal/observe", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
+	"group/internal/observe":            {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "keyrange"},
 	"group/consumer":                    {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
-	"group/ranges":                      {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
+	"group/ranges":                      {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/await":                    {},
 	"internal/codec":                    {},
 	"internal/codec/consumerproto":      {},
@@ -122,7 +123,7 @@ const everywhere = "internal/plant"
 
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
-	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams",
+	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/tasks", "internal/streams/topology", "internal/codec/topicname",
 	"internal/lane", "internal/lane/guard", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }

@@ -1,0 +1,45 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
+)
+
+// ClientsHaveOwnACLs reports whether Kafka may deny a client a topic that the daemon can read. It may wait for Kafka.
+func (s *Server) ClientsHaveOwnACLs() bool {
+	return s.cfg.SASL && !s.anonymous.noAuthorizer(s.clock())
+}
+
+// checkMemberAccess finds out whether the member that sends a request has READ on the topics that the leader has asked about. To join a
+// group takes no permission on a topic, but lanes change the topic for other clients.
+func (u *upstream) checkMemberAccess(msg kmsg.Request) error {
+	notes := u.srv.cfg.Readers
+	if notes == nil || !notes.ChecksAccess() || u.loggedOut() {
+		return nil
+	}
+	var group, member string
+	switch r := msg.(type) {
+	case *kmsg.JoinGroupRequest:
+		group, member = r.Group, r.MemberID
+	case *kmsg.SyncGroupRequest:
+		group, member = r.Group, r.MemberID
+	case *kmsg.HeartbeatRequest:
+		group, member = r.Group, r.MemberID
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		group, member = r.Group, r.MemberID
+	}
+	if member == "" {
+		return nil
+	}
+	topics := notes.AccessDue(group, member, time.Now())
+	verdicts, err := u.verdicts(acl.Topic, acl.Read, topics)
+	for i, v := range verdicts {
+		if v == acl.Allowed || v == acl.Denied {
+			notes.NoteAccess(group, member, topics[i], v == acl.Allowed, time.Now())
+		}
+	}
+	return err
+}

@@ -1,0 +1,67 @@
+package group
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/observe"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// followGrants shows a change of the image to the group's observer.
+func (m *Machine) followGrants(g *kind.Group) {
+	if m.reign.Config.Lanes.Inspects {
+		g.Seen.Changed(m.image, g.Image, m.LanesOn(g.Name), m.reign.Now)
+	}
+}
+
+// noteTold shows the response to a client's OffsetFetch to the group's observer.
+func (m *Machine) noteTold(f *event.Fetch, r *event.FetchedGroup) {
+	if g := m.loaded[r.Group]; g != nil && f.ClientID != nil && m.reign.Config.Lanes.Inspects {
+		g.Seen.Told(m.image, g.Image, *f.ClientID, r.Topics, m.reign.Now)
+	}
+}
+
+// listInspection adds the inspection of a group with lanes switched on, if it is due. Its members are inspected before they need lanes,
+// so that the split need not wait.
+func (m *Machine) listInspection(g *loadedGroup) {
+	interest := observe.Unsplit
+	if r, ok := g.Kind.(laneKind); ok {
+		interest = r.Interest()
+	}
+	if m.inspects(g) && g.Seen.Due(interest, m.reign.Now) && m.LanesOn(g.Name) {
+		m.reign.Effects.Lanes.Inspections = append(m.reign.Effects.Lanes.Inspections, g.Seen.Inspect(m.image, g.Image, m.reign.Now))
+	}
+}
+
+func (m *Machine) inspects(g *loadedGroup) bool {
+	return m.reign.Config.Lanes.Inspects && g != nil && g.Image != nil && len(g.Image.Members) > 0
+}
+
+func (m *Machine) takeInspection(in *event.Inspection) {
+	if g := m.enter(in.Group); m.inspects(g) {
+		accessChanged := g.Seen.Take(in, m.reign.Now)
+		if r, ok := g.Kind.(laneKind); ok {
+			r.Inspected(accessChanged)
+		}
+	}
+}
+
+// Inspect returns the inspection of a group of any kind, with or without lanes, for [event.LanesLookedUp]. There is none on a follower,
+// and for a group without members.
+func (m *Machine) Inspect(now time.Time, group string) []event.Inspection {
+	if g := m.loaded[group]; m.inspects(g) {
+		m.reign.Now = max(m.reign.Now, now.Sub(m.leadingSince))
+		return []event.Inspection{g.Seen.Inspect(m.image, g.Image, m.reign.Now)}
+	}
+	return nil
+}
+
+// Observed returns the reasons against lanes that the inspections of a group have found, and the facts that they lack.
+func (m *Machine) Observed(group string) (findings []lane.Finding, unseen []string) {
+	if g := m.loaded[group]; m.inspects(g) {
+		return g.Seen.Findings(), g.Seen.Unseen()
+	}
+	return nil, nil
+}

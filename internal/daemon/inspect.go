@@ -1,0 +1,207 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+const (
+	// inspectTimeout bounds the reads of logs for an inspection.
+	inspectTimeout = 3 * time.Second
+	// heartbeatWait is how long an operator's check waits for the members' next heartbeats, at which their permissions are checked.
+	heartbeatWait = 6 * time.Second
+	checkPause    = 250 * time.Millisecond
+	// maxFormatChecks bounds the partitions that an operator's check reads.
+	maxFormatChecks = 64
+	formatTimeout   = 1500 * time.Millisecond
+)
+
+// Inspect implements coordinator.Inspector.
+func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.Inspection) {
+	p := l.p
+	// A daemon of v0.3.0 checks no permissions, and its members must keep their lanes.
+	server := p.server.Load()
+	unguarded := !p.allSupport(featureLanes2) || server != nil && !server.ClientsHaveOwnACLs()
+	replies := p.inquire(ctx, p.inquiryOf(all, unguarded, time.Since(asked)+readersTimeout))
+	if p.readGroups(ctx, nil) != nil {
+		replies = []*readers.Reply{nil}
+	}
+	someGone := false
+	if p.cfg.clustered() {
+		_, members := p.membership()
+		someGone = len(replies) < len(members)
+	}
+	var holdings []*event.Holding
+	topics := 0
+	for i := range all {
+		in := &all[i]
+		in.Unguarded, in.Complete = unguarded, !slices.Contains(replies, nil)
+		for j := range in.Holdings {
+			holdings = append(holdings, &in.Holdings[j])
+		}
+		for j := 0; j < len(in.Access) && !unguarded; j++ {
+			fillAccess(&in.Access[j], replies, topics)
+			topics++
+		}
+	}
+	for i, h := range holdings {
+		r := p.readers.Attribute(readers.Grant{
+			Client: readers.ClientOf(h.Client.ID, h.Client.Host), Topic: h.Topic, Number: h.Number, At: asked.Add(-h.Age), Low: h.Low.Offset, High: h.High,
+		}, replies, i)
+		// A daemon that is gone serves no fetch now, but may have served the first one.
+		h.Reading = event.Reading{GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && !someGone}
+		h.Own, h.Version = r.Own, r.Version
+	}
+	p.fillGaps(ctx, holdings)
+}
+
+// inquiryOf returns the questions of some inspections, in their order. delay bounds the time until a daemon gets them.
+func (p *process) inquiryOf(all []event.Inspection, unguarded bool, delay time.Duration) *readers.Inquiry {
+	q := new(readers.Inquiry)
+	for i := range all {
+		in := &all[i]
+		for j := range in.Holdings {
+			h := &in.Holdings[j]
+			if h.ID == [16]byte{} { // the image lacks the topics of a classic group until it commits
+				h.ID, _, _ = p.directory.LookupName(h.Topic)
+			}
+			q.Traces = append(q.Traces, readers.TraceQuery{ClientID: readers.ClientOf(h.Client.ID, ""), Topic: h.Topic, ID: h.ID, Number: h.Number, Within: h.Age + delay})
+		}
+		for j := 0; j < len(in.Access) && !unguarded; j++ {
+			q.Access = append(q.Access, readers.AccessQuery{Group: in.Group, Topic: in.Access[j].Topic})
+		}
+	}
+	return q
+}
+
+// inquire returns the reply of each daemon that is not known to be down; nil for one that does not respond or know the request.
+func (p *process) inquire(ctx context.Context, q *readers.Inquiry) []*readers.Reply {
+	ctx, cancel := context.WithTimeout(ctx, readersTimeout)
+	defer cancel()
+	responses := queryPeers(p, func(id uint64) *readers.Reply { return p.clientOf(id).Inquire(ctx, q) })
+	own := p.ownReply(q)
+	return append(responses(), own)
+}
+
+func (p *process) ownReply(q *readers.Inquiry) *readers.Reply {
+	if p.server.Load() == nil {
+		p.fetches.CoverFrom(time.Now()) // the peer port opens first
+	}
+	return p.fetches.Reply(q, time.Now())
+}
+
+func fillAccess(t *event.TopicAccess, replies []*readers.Reply, index int) {
+	t.Allowed = make(map[string]bool)
+	for _, id := range t.Members {
+		key := readers.MemberKey(id)
+		for _, r := range replies {
+			if r == nil {
+				continue
+			}
+			if allowed, known := r.Access[index][key]; known {
+				t.Allowed[id] = t.Allowed[id] || allowed
+			}
+		}
+	}
+}
+
+func searchOf(h *event.Holding, from int64) cursor.Query {
+	return cursor.Query{
+		Log:     fetch.Log{Topic: h.Topic, TopicID: h.ID, Partition: h.Partition},
+		Cursors: []fetch.Cursor{{Selector: fetch.Slots(h.Range), From: from}},
+	}
+}
+
+// fillGaps searches the offsets between each committed offset and an unexpected first fetch.
+func (p *process) fillGaps(ctx context.Context, holdings []*event.Holding) {
+	var queries []cursor.Query
+	var strays []*event.Holding
+	for _, h := range holdings {
+		if from, to := h.GapOffsets(); from < to {
+			q := searchOf(h, from)
+			q.Committed = true
+			if h.Low.LeaderEpoch >= 0 {
+				q.Evidence, q.Seen = []keyrange.Position{h.Low}, time.Now()
+			}
+			queries, strays = append(queries, q), append(strays, h)
+		}
+	}
+	if queries == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.watch.Patience(queries[0].Log, inspectTimeout))
+	defer cancel()
+	for i, r := range p.cursors.LookUp(ctx, queries) {
+		strays[i].Gap = gapOf(strays[i], &r)
+	}
+}
+
+func gapOf(h *event.Holding, r *cursor.Result) event.Gap {
+	from, to := h.GapOffsets()
+	switch {
+	case r.Code != 0:
+		return event.GapUnknown
+	case h.Low.Offset < r.Bounds.Start, h.Low.Offset > r.Bounds.High, len(r.Verdicts) > 0 && r.Verdicts[0].Truncated:
+		return event.GapHarmless
+	case r.Next[0].Offset >= to:
+		return event.GapHarmless
+	case r.Next[0].Found, from < r.Bounds.Start:
+		return event.GapRecords
+	}
+	return event.GapUnknown
+}
+
+// inspectGroup returns, on the leader, the reasons against lanes for a group of any kind, and the facts that could not be seen.
+func (p *process) inspectGroup(ctx context.Context, group string) (findings []lane.Finding, unseen []string, err error) {
+	until := time.Now().Add(heartbeatWait)
+	if deadline, ok := ctx.Deadline(); ok && deadline.Add(-formatTimeout-2*checkPause).Before(until) {
+		until = deadline.Add(-formatTimeout - 2*checkPause)
+	}
+	for {
+		o, err := p.loop.Load().InspectGroup(ctx, group)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !o.Unguarded && slices.ContainsFunc(o.Access, func(t event.TopicAccess) bool { return len(t.Allowed) < len(t.Members) }) {
+			if time.Now().Before(until) && await.Sleep(ctx, checkPause) {
+				continue
+			}
+			o.Unseen = append(o.Unseen, "whether all members have READ on their topics: some have sent no heartbeat during the check; repeat it")
+		}
+		formats, complete := p.checkFormats(ctx, o.Holdings)
+		if !complete {
+			o.Unseen = append(o.Unseen, "the message format of all partitions: some were not read")
+		}
+		return append(o.Findings, formats...), o.Unseen, nil
+	}
+}
+
+// checkFormats reads the next batch of whole partitions.
+func (p *process) checkFormats(ctx context.Context, holdings []event.Holding) (findings []lane.Finding, complete bool) {
+	var queries []cursor.Query
+	for i := range holdings {
+		if h := &holdings[i]; h.Range == keyrange.Whole() && h.Committed >= 0 {
+			queries = append(queries, searchOf(h, h.Committed))
+		}
+	}
+	complete = len(queries) <= maxFormatChecks
+	ctx, cancel := context.WithTimeout(ctx, formatTimeout)
+	defer cancel()
+	for i, r := range p.cursors.LookUp(ctx, queries[:min(len(queries), maxFormatChecks)]) {
+		if r.Code != 0 {
+			complete = false
+		} else if next := r.Next[0]; next.Refused != "" {
+			findings = append(findings, lane.Indivisible(queries[i].Log.Topic, queries[i].Log.Partition, next.Offset, next.Refused))
+		}
+	}
+	return findings, complete
+}

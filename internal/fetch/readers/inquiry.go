@@ -1,0 +1,151 @@
+package readers
+
+import (
+	"slices"
+	"time"
+)
+
+// Inquiry has the leader's questions about single members. Daemons exchange it as JSON.
+type Inquiry struct {
+	Traces []TraceQuery  `json:"traces,omitempty"`
+	Access []AccessQuery `json:"access,omitempty"`
+}
+
+// Reply answers an [Inquiry], in its order. Daemons exchange it as JSON.
+type Reply struct {
+	Traces []Trace  `json:"traces,omitempty"`
+	Access []Access `json:"access,omitempty"`
+
+	// The reply was made between these times of the leader.
+	Sent, Received time.Time `json:"-"`
+}
+
+// Reply answers an inquiry.
+func (r *Registry) Reply(in *Inquiry, now time.Time) *Reply {
+	out := &Reply{Sent: now, Received: now}
+	for i := range in.Traces {
+		out.Traces = append(out.Traces, r.trace(&in.Traces[i], now))
+	}
+	for _, q := range in.Access {
+		out.Access = append(out.Access, r.access.ask(q, now))
+	}
+	return out
+}
+
+// InParts answers an inquiry by calls of ask that each fit into a message between daemons. It returns nil if one of them does.
+func (in *Inquiry) InParts(ask func(*Inquiry) *Reply) *Reply {
+	const maxTraces, maxAccess = 200, 5
+	var parts []Inquiry
+	for traces := range slices.Chunk(in.Traces, maxTraces) {
+		parts = append(parts, Inquiry{Traces: traces})
+	}
+	for access := range slices.Chunk(in.Access, maxAccess) {
+		parts = append(parts, Inquiry{Access: access})
+	}
+	all := new(Reply)
+	for _, part := range parts {
+		r := ask(&part)
+		if r == nil || len(r.Traces) != len(part.Traces) || len(r.Access) != len(part.Access) {
+			return nil
+		}
+		all.Traces = append(all.Traces, r.Traces...)
+		all.Access = append(all.Access, r.Access...)
+	}
+	return all
+}
+
+// Grant is a number that a member was given.
+type Grant struct {
+	Client Client
+	Topic  string
+	Number int32
+	At     time.Time
+	// A first fetch from Low to High, inclusive, is as expected.
+	Low, High int64
+}
+
+// Reading is the part of the replies that can belong to a [Grant].
+type Reading struct {
+	// Idle is how long the member has certainly not fetched, since the grant at most.
+	Idle time.Duration
+	// Fetched says that it may have, last at the offset Last.
+	Fetched bool
+	Last    int64
+	// Own says that an open connection of its own is among the readers. Version is then the highest that it can have used.
+	Own     bool
+	Version int16
+	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, else the lowest.
+	First      int64
+	FirstKnown bool
+}
+
+// Attribute finds a member's fetches in the traces of one index. A nil reply stands for a daemon that has not responded. All groups must
+// have been updated since the replies: their members may have the same client id.
+func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a := attribution{Grant: g, Reading: Reading{Idle: t.cfg.Now().Sub(g.At)}}
+	for _, reply := range replies {
+		if reply == nil {
+			a.Idle, a.doubt = 0, true
+			continue
+		}
+		trace := &reply.Traces[index]
+		a.Idle = min(a.Idle, trace.Covered, reply.Sent.Sub(g.At))
+		a.doubt = a.doubt || trace.Covered < reply.Received.Sub(g.At)
+		for _, run := range trace.Runs {
+			// Behind source NAT a member fetches from other hosts than it has joined from.
+			if run.Client == g.Client || t.holders[holderKey{run.Client, g.Topic, g.Number}] == 0 {
+				a.add(&run, reply)
+			}
+		}
+	}
+	a.Idle = max(a.Idle, 0)
+	a.Own = a.open >= max(1, t.holders[holderKey{g.Client, g.Topic, g.Number}])
+	a.FirstKnown = a.Own && a.prompt && !a.doubt
+	if a.FirstKnown {
+		a.First = slices.Min(a.firsts)
+		if i := slices.IndexFunc(a.firsts, func(offset int64) bool { return g.Low <= offset && offset <= g.High }); i >= 0 {
+			a.First = a.firsts[i]
+		}
+	}
+	return a.Reading
+}
+
+type attribution struct {
+	Grant
+	Reading
+	open    int // connections of the member's client
+	lastAge time.Duration
+	firsts  []int64
+	prompt  bool // one of firsts came so soon after the grant that no history has expired in between
+	doubt   bool // the member's first fetch may be missing from firsts
+}
+
+func (a *attribution) add(run *Run, reply *Reply) {
+	maybeSince, surelySince := reply.Received.Sub(a.At), reply.Sent.Sub(a.At)
+	if run.Last.Age > maybeSince {
+		return
+	}
+	a.Idle = min(a.Idle, run.Last.Age)
+	if !a.Fetched || run.Last.Age < a.lastAge {
+		a.Last, a.lastAge = run.Last.Offset, run.Last.Age
+	}
+	a.Fetched = true
+	a.Version = max(a.Version, run.Version)
+	if run.Client == a.Client && !run.Closed {
+		a.open++
+	}
+	var first Mark
+	switch {
+	case run.First.Age <= surelySince, run.First.Age <= maybeSince && run.First.Offset >= a.Low:
+		first = run.First
+	case run.Resumed.Age <= surelySince && run.Resumed.Offset < a.Low: // at a higher offset it may be a retry
+		first = run.Resumed
+	default:
+		a.doubt = true
+		return
+	}
+	a.firsts = append(a.firsts, first.Offset)
+	a.prompt = a.prompt || maybeSince-first.Age < historyLinger
+}
