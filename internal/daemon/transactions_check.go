@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
@@ -19,6 +20,7 @@ import (
 const (
 	startProbeTimeout = 15 * time.Second
 	checkProbeTimeout = 10 * time.Second
+	checkProbeRounds  = 4 // of checkProbeTimeout, while Kafka says that it is loading them
 )
 
 var errOldKafka = errors.New("the brokers lack DescribeTransactions, which came with Kafka 3.0")
@@ -63,13 +65,7 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 	brokers := txn.NewBrokers(directory, from)
 	defer brokers.Close()
 	probe := func(success string, try func(context.Context) error) {
-		ctx, cancel := context.WithTimeout(ctx, checkProbeTimeout)
-		defer cancel()
-		finding := gateway.Finding{OK: true, Text: success}
-		if err := try(ctx); err != nil {
-			finding = gateway.Finding{Text: fmt.Sprintf("Transactional offset commits will fail: %v.", err)}
-		}
-		findings = append(findings, finding)
+		findings = append(findings, probeFinding(ctx, success, try))
 	}
 	probe("The daemon can read the transaction markers in "+txn.OffsetsTopic+".", func(ctx context.Context) error {
 		return txn.ProbeMarkers(ctx, brokers)
@@ -78,4 +74,28 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 		return txn.ProbeProducer(ctx, brokers, id, group, int16(cfg.TransactionVersion))
 	})
 	return findings
+}
+
+// probeFinding runs a probe, which retries until its context ends. On a Kafka that has had no transaction, the probe itself causes the
+// creation of an internal topic with many partitions.
+func probeFinding(ctx context.Context, success string, try func(context.Context) error) gateway.Finding {
+	for round := 1; ; round++ {
+		limited, cancel := context.WithTimeout(ctx, checkProbeTimeout)
+		err := try(limited)
+		cancel()
+		switch {
+		case err == nil:
+			return gateway.Finding{OK: true, Text: success}
+		case !isLoading(err):
+			return gateway.Finding{Text: fmt.Sprintf("Transactional offset commits will fail: %v.", err)}
+		case round == checkProbeRounds || ctx.Err() != nil:
+			return gateway.Finding{Text: fmt.Sprintf("Transactions could not be checked while Kafka loads an internal topic; try again: %v", err)}
+		}
+	}
+}
+
+// isLoading leaves out COORDINATOR_NOT_AVAILABLE, which lasts if Kafka has too few brokers for the topic.
+func isLoading(err error) bool {
+	return errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorLoadInProgress) ||
+		errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.LeaderNotAvailable)
 }
