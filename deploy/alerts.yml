@@ -152,6 +152,19 @@ groups:
         annotations:
           summary: Kafka has deleted records that a group with lanes or workers had not processed. The leader's log names the group.
 
+      - alert: CoordinatordLanesFellBack
+        expr: max by (job, cause) (coordinatord_lane_findings{kind="fell_back"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A group stalled on lanes ({{ $labels.cause }}) and has returned to whole partitions. See coordinatord lanes list.
+
+      - alert: CoordinatordLanesWarning
+        expr: max by (job, cause) (coordinatord_lane_findings{kind="warning"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A group with lanes may stall, skip or repeat records ({{ $labels.cause }}). See coordinatord lanes list.
+
       - alert: CoordinatordLogLinesDropped
         expr: increase(coordinatord_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}

@@ -3,11 +3,13 @@ package daemon
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -17,6 +19,7 @@ func laneGauges(reg prometheus.Registerer, listLanes func(context.Context) (lane
 	limited := promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 		Name: "coordinatord_lane_groups_limited", Help: "Groups whose partitions are not split, not further, or not merged, for a reason that lanes list names.",
 	})
+	setFindings := findingGauges(reg)
 	return func(ctx context.Context) {
 		list, err := listLanes(ctx)
 		if err != nil && !errors.Is(err, coordinator.ErrNotLeading) {
@@ -29,5 +32,39 @@ func laneGauges(reg prometheus.Registerer, listLanes func(context.Context) (lane
 		}
 		lanes.Set(float64(inAll))
 		limited.Set(float64(withNotes))
+		setFindings(list.Groups)
+	}
+}
+
+// findingGauges registers the gauges of findings, and returns the function that sets them. A series returns to 0, and is never removed.
+func findingGauges(reg prometheus.Registerer) (set func([]laneconfig.Group)) {
+	type labels struct {
+		kind  lane.FindingKind
+		cause lane.Cause
+	}
+	gauges := promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
+		Name: "coordinatord_lane_findings", Help: "Groups whose lanes are withheld, have fallen back or have a warning, by cause.",
+	}, []string{"kind", "cause"})
+	gauges.WithLabelValues(string(lane.FellBack), string(lane.CauseUnfetched)) // so that a healthy daemon has the metric
+	var mu sync.Mutex
+	counts := map[labels]int{}
+	return func(groups []laneconfig.Group) {
+		mu.Lock()
+		defer mu.Unlock()
+		for l := range counts {
+			counts[l] = 0
+		}
+		for i := range groups {
+			counted := map[labels]bool{}
+			for _, f := range groups[i].Findings {
+				if l := (labels{f.Kind, f.Cause}); !counted[l] {
+					counted[l] = true
+					counts[l]++
+				}
+			}
+		}
+		for l, n := range counts {
+			gauges.WithLabelValues(string(l.kind), string(l.cause)).Set(float64(n))
+		}
 	}
 }

@@ -36,6 +36,8 @@ var sick = map[string]string{
 	"CoordinatordViewStopped":          `coordinatord_views_stopped{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordViewBatchRefused":     `coordinatord_view_refused_batches{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordViewWarning":          `coordinatord_views_warned{job="coordinatord",instance="a"} 1x400`,
+	"CoordinatordLanesFellBack":        `coordinatord_lane_findings{job="coordinatord",instance="a",kind="fell_back",cause="unfetched"} 1x400`,
+	"CoordinatordLanesWarning":         `coordinatord_lane_findings{job="coordinatord",instance="a",kind="warning",cause="rewind"} 1x400`,
 	"CoordinatordLogLinesDropped":      `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":      `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,
 	"CoordinatordRecordsDeletedUnread": `coordinatord_lane_losses_total{job="coordinatord",instance="a"} 0+1x400`,
