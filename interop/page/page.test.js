@@ -263,6 +263,8 @@ describe("the page", () => {
     await sees(".tiles", /Lanes\d+in \d partition/);
     await sees("[aria-label=Lanes] .owner", /^1\d\d/);
     for (const n of [1, 2, 3]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
+    const member = await page.locator("tr", { hasText: /shipping-1.*orders: / }).textContent();
+    assert.equal(member?.match(/shipping-1-/g)?.length, 1, "a member's id is shown once");
     await find("customer-7");
     await sees(".answer", /Ownershipping-\d.*Lane1\d\d/);
     await page.locator("summary", { hasText: "lanes" }).first().press("Enter");

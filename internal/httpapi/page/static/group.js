@@ -21,7 +21,7 @@ export function groupScreen() {
     heading(name(param("name")), data && stateBadge(data.state), kindBadge(data)),
     ...loaded(resource, (group) => [
       summary(group),
-      ...(group.lanes?.notes ?? []).map((note) => notice("warn", "Lanes:", name(note))),
+      ...laneNotices(group),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
       lagCard(group, time),
       whoisCard(topicsOf(group)),
@@ -59,6 +59,14 @@ function summary(group) {
   ]);
 }
 
+/** @param {Group} group */
+function laneNotices({ lanes }) {
+  return (lanes?.notes ?? []).map((note) => {
+    const kind = lanes?.findings?.find((finding) => finding.text === note)?.kind;
+    return notice(kind && kind !== "withheld" ? "bad" : "warn", "Lanes:", name(kind ? `${kind.replace("_", " ")}: ${note}` : note));
+  });
+}
+
 /** @param {Group} group @param {number} now */
 function membersCard(group, now) {
   const workers = Map.groupBy(group.shared?.workers ?? [], (worker) => worker.member_id);
@@ -69,13 +77,15 @@ function membersCard(group, now) {
     const numbers = (lanes.get(m.member_id) ?? []).filter((range) => range.topic === topic).map((range) => range.lane ?? 0);
     return numbers.length > 0 && ` (${numbers.length === 1 ? "lane" : "lanes"} ${runs(numbers)})`;
   }
+  /** A member without named workers owns its ranges itself, so its id has their color. @param {Member} m */
+  const memberID = (m) => (workers.get(m.member_id)?.some((w) => !w.worker) ? ownerChip(m) : name(m.member_id));
   /** @param {Member} m */
   const text = (m) => [m.member_id, m.client_id, m.instance_id, m.host, workers.get(m.member_id)?.map((w) => w.worker)].join(" ");
   return card("Members", filterField("members"), paged("members", group.members, text, (page) => table(page, (m) => m.member_id, [
     ["Member", (m) => [
       name(m.client_id), " ", m.member_id === group.leader && badge("plain", "leader"),
       m.consumer?.protocol === "classic" && badge("plain", "classic"),
-      h("p.muted.clamp", {}, name(m.member_id)),
+      h("p.muted.clamp", {}, memberID(m)),
       m.instance_id && h("p.muted", {}, "instance ", name(m.instance_id)),
       m.consumer?.regex && h("p.muted.clamp", {}, "regex ", name(m.consumer.regex)),
     ], "wide"],
@@ -85,7 +95,7 @@ function membersCard(group, now) {
       ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []), lanesOf(m, held.topic))),
       m.assignment.length === 0 && name(m.reason ?? "none"),
       pendingTarget(m),
-      h("p.chips", {}, workers.get(m.member_id)?.map(ownerChip)),
+      h("p.chips", {}, workers.get(m.member_id)?.filter((w) => w.worker).map(ownerChip)),
     ], "wide"],
   ])));
 }

@@ -70,7 +70,7 @@ function groupTable(page) {
   return table(rows, (row) => row.group, [
     ["Group", (row) => h("a.clamp", { href: groupLink(row.group) }, name(row.group)), "wide"],
     ["State", (row) => stateBadge(row.state)],
-    ["Type", (row) => (row.detail?.lanes ? badge("info", "lanes") : row.shared || row.detail?.shared ? badge("info", "range") : row.type)],
+    ["Type", (row) => (row.detail?.lanes ? badge(row.detail.lanes.findings ? "warn" : "info", "lanes") : row.shared || row.detail?.shared ? badge("info", "range") : row.type)],
     ["Members", ({ detail }) => [detail?.members.some((m) => m.silent) && badge("warn", "silent"), " ", number(detail?.members.length)], "num"],
     ["Lag", (row) => [row.stuck && badge("bad", "stuck"), " ", ...lagCell(row.detail ?? row)], "num"],
     ["Topics", ({ detail }) => detail && topicList(topicsOf(detail)), "wide"],
