@@ -17,6 +17,7 @@ func nextSteps(program, bootstrap string, cfg *daemon.Config, kafka *fakekafka.C
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nNext, in another terminal:\n  produce:  echo hello | kcat -b %s -P -t %s\n", bootstrap, topic)
 	fmt.Fprintf(&b, "  consume:  kcat -b %s -X auto.offset.reset=earliest -G g1 %s\n", bootstrap, topic)
+	fmt.Fprintf(&b, "  lanes:    %s lanes enable g1 --bootstrap %s  # more consumers than partitions get work\n", program, bootstrap)
 	if cfg.HTTP != "" {
 		fmt.Fprintf(&b, "  look:     %s groups describe g1 --daemon %s\n", program, bootstrap)
 	}

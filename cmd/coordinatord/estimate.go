@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 	"github.com/coordinatord/coordinatord/internal/estimate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -66,7 +67,8 @@ topic, joins no group, and writes nothing. The output shows keys.`,
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	fs.Int64Var(&limits.Records, "sample-records", 500_000, "how many records to read, over all partitions")
-	fs.Int64Var(&limits.Bytes, "sample-bytes", 256<<20, "how many bytes to read at most, but at least one batch of each partition")
+	limits.Bytes = 256 << 20
+	fs.Var(setting.Bytes(&limits.Bytes), "sample-bytes", "how many bytes to read at most, but at least one batch of each partition")
 	fs.Var(&hostsValue{&c.bootstrap}, c.bootstrapFlag, "the Kafka cluster: host:port,... (required)")
 	c.security.registerSecurity(cmd)
 	fs.DurationVar(&c.timeout, "timeout", 2*time.Minute, "time limit for reading the sample")

@@ -84,11 +84,11 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
 	fs.Int32Var(&c.TransactionVersion, "transaction-version", c.TransactionVersion, "highest transaction.version offered to clients, 1 or 2; 0 turns transactional offset commits off")
-	fs.Int64Var(&c.ViewCacheBytes, "view-cache-bytes", c.ViewCacheBytes, "size of the record cache for views")
+	fs.Var(setting.Bytes(&c.ViewCacheBytes), "view-cache-bytes", "size of the record cache for views")
 	fs.StringVar(&c.ViewCompression, "view-compression", c.ViewCompression, "codec of the batches that views and filtered fetches send: producer (the codec that they have in Kafka), or none, which saves processor time and sends more bytes")
 	fs.StringVar(&c.ViewSpillDir, "view-spill-dir", "", "directory for records that slower readers of views still need and that do not fit into --view-cache-bytes; empty: they are read from Kafka again")
-	fs.Int64Var(&c.ViewSpillBytes, "view-spill-bytes", c.ViewSpillBytes, "size limit of --view-spill-dir")
-	fs.Int32Var(&c.SocketRequestMaxBytes, "socket.request.max.bytes", c.SocketRequestMaxBytes, "largest request in bytes")
+	fs.Var(setting.Bytes(&c.ViewSpillBytes), "view-spill-bytes", "size limit of --view-spill-dir")
+	fs.Var(setting.Bytes(&c.SocketRequestMaxBytes), "socket.request.max.bytes", "largest request in bytes")
 
 	fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { return pflag.NormalizedName(flagName(name)) })
 	fs.StringVar(&c.LaneGroups, daemon.LaneGroupsFlag, c.LaneGroups, "regular expression for the whole names of groups that have lanes unless lanes disable says otherwise; also named "+laneGroupsKey)

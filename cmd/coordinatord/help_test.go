@@ -54,6 +54,9 @@ func TestNearMissesAreNamed(t *testing.T) {
 		"serve --brokers b":                "--kafka-brokers",
 		"serve --GROUP_MAX_SIZE=1":         "--group.max.size",
 		"groups list --bootstrap-server b": "--bootstrap",
+		"lanes describe g":                 "groups describe or lanes check or lanes list",
+		"lanes status --group g":           "groups describe or lanes check or lanes list",
+		"views show v":                     "views describe",
 		"frobnicate":                       "",
 		"serve --frobnicate":               "",
 
@@ -76,6 +79,8 @@ func TestDevSaysWhatToTypeNext(t *testing.T) {
 	consumeGroup(t, d.Bootstrap, d.logged(`consume: .* -G (\S+) flights`), "flights", 1)
 	r := runCommand(t, nil, strings.Fields(d.logged(`(?s:serving.*)look: +\S+ (.*)\n`))...)
 	require.Contains(t, r.stdout, "flights", r.stderr)
+	r = runCommand(t, nil, strings.Fields(d.logged(`  lanes: +\S+ (.*) #`))...)
+	require.Contains(t, r.stdout, "Lanes are on", r.stderr)
 	require.Equal(t, d.HTTP, d.logged(`browse: +http://(.*)/`))
 	require.Equal(t, "BOOTSTRAP="+d.Bootstrap+"\n", d.stdout())
 }

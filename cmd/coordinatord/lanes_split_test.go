@@ -135,6 +135,6 @@ func TestOffsetsOfASplitGroup(t *testing.T) {
 	r = runCommand(t, nil, "cluster", "recover", "--data-dir", dir, "--voters", "1@127.0.0.1:1", "--accept-data-loss")
 	require.Equal(t, exitOK, r.code, r.stderr)
 	r = runCommand(t, nil, "inspect", "--data-dir", dir)
-	require.Regexp(t, `(?m)^g +no-merge$`, r.stdout, r.stderr)
+	require.Regexp(t, `(?m)^g +no-merge +-$`, r.stdout, r.stderr)
 	require.Regexp(t, `(?m)^orders +\w{32} +\d+ +100 +[1-9]\d* +\d+$`, r.stdout)
 }

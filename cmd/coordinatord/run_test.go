@@ -181,7 +181,7 @@ func TestUsageErrors(t *testing.T) {
 		"whois two keys":            {[]string{"whois", "--group", "g", "--topic", "t", "--key", "k", "--key-hex", "00"}, nil, []string{"--key", "--key-hex"}},
 		"whois bad key":             {[]string{"whois", "--group", "g", "--topic", "t", "--key-hex", "0"}, nil, []string{"--key-hex"}},
 		"whois bad partition":       {[]string{"whois", "--group", "g", "--topic", "t", "--key", "k", "--partition", "-2"}, nil, []string{"--partition"}},
-		"whois more":                {[]string{"whois", "more"}, nil, []string{`"more"`}},
+		"whois more":                {[]string{"whois", "g", "more"}, nil, []string{`"more"`}},
 		"inspect nothing":           {[]string{"inspect"}, nil, []string{"--data-dir"}},
 		"inspect both":              {[]string{"inspect", "--data-dir", "d", "--entries", "--group", "g"}, nil, []string{"--entries", "--group"}},
 		"output":                    {[]string{"groups", "list", "--output", "xml"}, nil, []string{"--output"}},

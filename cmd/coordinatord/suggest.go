@@ -45,12 +45,26 @@ func didYouMean(prefix string, names []string) string {
 	return "; did you mean " + prefix + strings.Join(names[:min(len(names), maxSuggestions)], " or "+prefix) + "?"
 }
 
+// describers are the commands that show the state of a subject, for which users also try the words of describeWords.
+var (
+	describers = map[string][]string{
+		"lanes":   {"groups describe", "lanes check", "lanes list"},
+		"groups":  {"groups describe"},
+		"views":   {"views describe"},
+		"cluster": {"cluster members"},
+	}
+	describeWords = []string{"describe", "status", "show", "get", "info"}
+)
+
 // noSuchCommand is the argument check of a command that only has subcommands.
 func noSuchCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	var children, deeper []string
+	if slices.Contains(describeWords, args[0]) {
+		deeper = slices.Clone(describers[cmd.Name()])
+	}
 	for _, child := range cmd.Commands() {
 		if child.IsAvailableCommand() {
 			children = append(children, child.Name())

@@ -43,7 +43,7 @@ func Group(g *group.Config) []Setting {
 			"maximum number of members in a group",
 		},
 		{
-			"offset.metadata.max.bytes", count(&g.OffsetMetadataMaxBytes, 0, unbounded),
+			"offset.metadata.max.bytes", Bytes(&g.OffsetMetadataMaxBytes),
 			"maximum size of a committed offset's metadata",
 		},
 		{
