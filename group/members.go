@@ -32,7 +32,7 @@ func (m *Machine) join(j event.Join) {
 		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
 		return
 	}
-	if g.resumesLanes(&j) || !g.Kind.Join(&j) {
+	if g.needsLanes(&j) || !g.Kind.Join(&j) {
 		g.convertFor(&j)
 	}
 	m.unloadIfIdle(g)

@@ -65,7 +65,8 @@ type Group struct {
 	canOpen     bool                // a partition can get its frontier
 	retryAt     time.Duration       // the earliest time for such a record after one has failed
 
-	lanes *laneState // nil: plain members hold whole partitions only
+	lanes       *laneState    // nil: plain members hold whole partitions only
+	promptUntil time.Duration // see [Group.promptCommits]
 
 	timer kind.Deadline
 }

@@ -252,6 +252,9 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 		return
 	}
 	if !in.wasMember {
+		if in.InstanceID == nil { // Kafka does not rebalance for a static member that restarts
+			g.promptUntil = g.Now + promptWithin
+		}
 		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
 	mb.joined, mb.rejoinDemanded, mb.gaveUp = !in.consumer, false, had

@@ -125,3 +125,25 @@ func TestLanesWithoutACommitAreNeitherSplitNorMerged(t *testing.T) {
 		w.finish()
 	}
 }
+
+func TestCompactionOfTheCommittedRecordsMakesNoClientSkipTheNext(t *testing.T) {
+	w := splitWorld(t, 3)
+	w.lastProcessed = true
+	w.run(2 * time.Second)
+	w.rate = 0
+	w.run(2 * time.Minute)
+	w.compactedTo = int64(len(w.keys))
+	w.silence(true)
+	w.run(20 * time.Second)
+	w.add(3)
+	w.silence(true)
+	w.run(20 * time.Second)
+	for _, c := range w.consumers {
+		c.join()
+	}
+	w.rate = 5
+	w.run(time.Second)
+	w.rate = 0
+	w.run(5 * time.Second)
+	require.Equal(t, -1, slices.Index(w.processed, 0), "the first lost offset")
+}

@@ -35,12 +35,15 @@ type laneWorld struct {
 	producers     []lane.Client
 	lossKnown     bool // lookups know the deleted records
 	denied        bool
-	slowKey       int   // takes two seconds; -1: none
-	end           int64 // the log end offset that comes with a commit
-	lastProcessed bool  // the consumers commit the offset of their last record, and resume after the committed one
-	commitEpoch   int32 // the leader epoch of all commits
-	validates     bool  // the consumers validate a fetched offset by its leader epoch
-	mixed         bool  // a daemon cannot split a partition without a commit
+	batchTime     time.Duration // that a poll with any records takes
+	compactedTo   int64         // no record is left below
+	endedKey      int           // its records get the next key instead; 0: none
+	slowKey       int           // takes two seconds; -1: none
+	end           int64         // the log end offset that comes with a commit
+	lastProcessed bool          // the consumers commit the offset of their last record, and resume after the committed one
+	commitEpoch   int32         // the leader epoch of all commits
+	validates     bool          // the consumers validate a fetched offset by its leader epoch
+	mixed         bool          // a daemon cannot split a partition without a commit
 	joins         int
 }
 
@@ -52,6 +55,8 @@ type plainConsumer struct {
 	waitsFor   event.ReqID
 	count      int32 // of partitions: it reads Metadata only before a join
 	positions  map[int32]int64
+	mustJoin   bool
+	handled    int
 	readAt     time.Time
 	beatAt     time.Time
 	busyUntil  time.Time
@@ -84,6 +89,7 @@ func slotOf(key int) uint32 { return uint32(key) * 2654435761 }
 
 // next returns the offset of a range's first record from an offset on, or the log end offset.
 func (w *laneWorld) next(r keyrange.Range, from int64) int64 {
+	from = max(from, w.compactedTo)
 	for from < int64(len(w.keys)) && !r.Has(slotOf(w.keys[from])) {
 		from++
 	}
@@ -119,6 +125,9 @@ func (w *laneWorld) findBacklog(b *event.Backlog) {
 		if r.Pending {
 			r.Age = max(0, w.Now.Sub(w.arrived[r.Next.Offset].Truncate(time.Second).Add(time.Second))) + w.lookupTime
 		}
+		if at := w.next(r.Range, r.From+1); r.WantsAgeAfter && at < end {
+			r.AgeAfter = max(0, w.Now.Sub(w.arrived[at].Truncate(time.Second).Add(time.Second))) + w.lookupTime
+		}
 		for at := r.Next.Offset; at < end && !r.ManyKeys; at = w.next(r.Range, at+1) {
 			r.ManyKeys = w.keys[at] != w.keys[r.Next.Offset]
 		}
@@ -130,6 +139,9 @@ func (w *laneWorld) run(d time.Duration) {
 	for end := w.Now.Add(d); w.Now.Before(end); {
 		for range w.rate {
 			w.keys, w.arrived, w.processed = append(w.keys, len(w.keys)%laneKeys), append(w.arrived, w.Now), append(w.processed, 0)
+			if key := &w.keys[len(w.keys)-1]; *key == w.endedKey && *key > 0 {
+				*key++
+			}
 		}
 		w.logOf("t", 0)[1] = int64(len(w.keys))
 		for _, c := range w.consumers {
@@ -163,6 +175,7 @@ func (w *laneWorld) keep(n int) {
 func (c *plainConsumer) join() {
 	w := c.w
 	w.joins++
+	c.mustJoin = false
 	c.positions, c.waitsFor = nil, w.Request("join")
 	c.readMetadata()
 	w.do(event.Join{
@@ -198,6 +211,8 @@ func (c *plainConsumer) step() {
 	case nil:
 		if c.waitsFor == 0 && !w.Now.Before(c.busyUntil) {
 			c.poll()
+		} else if c.waitsFor == 0 && w.batchTime > 0 {
+			c.beat() // in the background
 		}
 	}
 }
@@ -240,13 +255,12 @@ func (w *laneWorld) fetched(number int32) event.FetchedPartition {
 func (c *plainConsumer) poll() {
 	w := c.w
 	c.commitAtPoll()
-	if !w.Now.Before(c.beatAt) {
-		req := w.Request("beat")
-		c.beatAt = w.Now.Add(time.Second)
-		if w.do(event.Heartbeat{Req: req, Group: w.group, MemberID: c.id, Generation: c.generation}); w.replies[req] != (event.HeartbeatResult{}) {
-			c.join()
-			return
-		}
+	if w.batchTime == 0 || w.Now.After(c.busyUntil) {
+		c.beat()
+	}
+	if c.mustJoin {
+		c.join()
+		return
 	}
 	for range 50 {
 		number, offset := c.oldest()
@@ -255,13 +269,24 @@ func (c *plainConsumer) poll() {
 		}
 		c.positions[number] = offset + 1
 		w.processed[offset]++
-		if offset >= laneKeys {
+		c.handled++
+		c.busyUntil = w.Now.Add(w.batchTime)
+		if offset >= laneKeys && w.keys[offset] == w.keys[offset-laneKeys] {
 			require.NotZero(w.T, w.processed[offset-laneKeys], "offset %d overtook the one before it of its key", offset)
 		}
 		if w.keys[offset] == w.slowKey {
 			c.busyUntil = w.Now.Add(2 * time.Second)
 			return
 		}
+	}
+}
+
+func (c *plainConsumer) beat() {
+	if w := c.w; !w.Now.Before(c.beatAt) {
+		req := w.Request("beat")
+		c.beatAt = w.Now.Add(time.Second)
+		w.do(event.Heartbeat{Req: req, Group: w.group, MemberID: c.id, Generation: c.generation})
+		c.mustJoin = w.replies[req] != (event.HeartbeatResult{})
 	}
 }
 
@@ -285,7 +310,7 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 }
 
 func (c *plainConsumer) commit() {
-	if !c.silent && len(c.positions) > 0 {
+	if !c.silent && len(c.positions) > 0 && (c.w.batchTime == 0 || c.handled > 0) {
 		c.commitOffsets(c.positions)
 	}
 }

@@ -76,6 +76,11 @@ func queryOf(b *event.Backlog, committed bool) cursor.Query {
 	for i := range b.Ranges {
 		q.Cursors[i] = fetch.Cursor{Selector: fetch.Slots(b.Ranges[i].Range), From: b.Ranges[i].From}
 	}
+	for i := range b.Ranges {
+		if b.Ranges[i].WantsAgeAfter {
+			q.Cursors = append(q.Cursors, fetch.Cursor{Selector: q.Cursors[i].Selector, From: q.Cursors[i].From + 1})
+		}
+	}
 	for e := range b.Judged {
 		q.Evidence = append(q.Evidence, e.Position)
 	}
@@ -92,13 +97,20 @@ func fillBacklog(b *event.Backlog, r *cursor.Result, committed bool) {
 	if committed {
 		b.Limit = r.Bounds.Stable
 	}
-	for i, next := range r.Next {
+	after := r.Next[len(b.Ranges):]
+	for i, next := range r.Next[:len(b.Ranges)] {
 		to := &b.Ranges[i]
 		to.Next = keyrange.Position{Offset: next.Offset, LeaderEpoch: next.BatchEpoch}
 		to.Pending, to.ManyKeys = next.Found, next.ManyKeys
 		to.Lost, to.Refused = next.Lost, next.Refused
 		if !next.Arrived.IsZero() {
 			to.Age = time.Since(next.Arrived)
+		}
+		if to.WantsAgeAfter {
+			if !after[0].Arrived.IsZero() {
+				to.AgeAfter = time.Since(after[0].Arrived)
+			}
+			after = after[1:]
 		}
 	}
 	verdicts := r.Verdicts

@@ -114,6 +114,11 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 
 // search finds the next record of a range. It knows the deleted records, as the cache does of a lane that it has followed.
 func (c *cursorLoop) search(p *partition, r *event.RangeBacklog) {
+	if r.WantsAgeAfter {
+		after := event.RangeBacklog{Range: r.Range, From: r.From + 1}
+		c.search(p, &after)
+		r.AgeAfter = after.Age
+	}
 	next, bound := r.From, p.end()
 	if c.w.faults() && c.dice.chance(50) {
 		bound = min(bound, next+int64(c.dice.below(4)))

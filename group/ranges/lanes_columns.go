@@ -1,0 +1,278 @@
+package ranges
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Any topic of a subscription may be the only busy one, so each is divided among all members by itself. Topics of one size are joined, which
+// does the same. The assignor range promises that; under the others a partition is joined only while it costs no member its work.
+
+// newClass lays out the columns of a cohort, with their present pieces.
+func (g *Group) newClass(co *cohort, p *plan) *class {
+	c := &class{cohort: co, wantsLanes: co.crowded && g.lanes.mode.Enabled()}
+	for _, i := range co.subscribers {
+		c.members, c.hasWorkers = append(c.members, g.Members[i]), c.hasWorkers || !g.Members[i].plain
+	}
+	c.unsure = g.awaitsFirstLookups(c)
+	type place struct{ size, partition int32 }
+	var places []place
+	joined := make(map[place][]partKey)
+	for _, t := range co.topics {
+		for n := range t.Partitions {
+			key, at := partKey{t.Name, t.ID, n}, place{t.Partitions, n}
+			if _, planned := p.index[key]; !planned {
+				continue
+			}
+			if joined[at] == nil {
+				places = append(places, at)
+			}
+			joined[at] = append(joined[at], key)
+		}
+	}
+	for _, at := range places {
+		col := column{class: c, size: int(at.size), crowded: c.wantsLanes && co.owners > int(at.size)}
+		if co.joins {
+			g.addPromised(col, joined[at])
+		} else {
+			g.addUnpromised(col, joined[at])
+		}
+	}
+	g.prepareFirstSplit(c)
+	slices.Sort(c.laneTopics)
+	c.laneTopics = slices.Compact(c.laneTopics)
+	return c
+}
+
+// firstLookupsWithin bounds the time for which a topic without a result holds the others back.
+const firstLookupsWithin = 5 * time.Second
+
+// awaitsFirstLookups reports whether a new leader has yet to learn which of the topics of a class can be split.
+func (g *Group) awaitsFirstLookups(c *class) bool {
+	l := g.lanes
+	if !c.wantsLanes || len(c.topics) < 2 || g.Now >= l.since+firstLookupsWithin {
+		return false
+	}
+	for _, t := range c.topics {
+		denied, known := l.denied[topicKey{t.Name, t.ID}]
+		for n := int32(0); known && !denied && g.Config.Lanes.Inspects && n < t.Partitions; n++ {
+			key := partKey{t.Name, t.ID, n}
+			known = g.hasLanes(key) || g.watchAt(key) != nil && g.watchAt(key).looked
+		}
+		if !known {
+			l.replanBy(l.since + firstLookupsWithin)
+			return true
+		}
+	}
+	return false
+}
+
+// addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already.
+func (g *Group) addPromised(like column, keys []partKey) {
+	split := slices.ContainsFunc(keys, g.hasLanes)
+	g.addJoined(like, keys, func(key partKey) bool { return !split || g.hasLanes(key) || g.splittable(like.class, key) })
+}
+
+// addUnpromised joins those of some partitions that can be split, if their lanes can suffice for all members.
+func (g *Group) addUnpromised(like column, keys []partKey) {
+	c := like.class
+	lanes := min(g.Config.MaxOwners, g.maxLanes())
+	anyCommitted := slices.ContainsFunc(keys, g.hasCommit)
+	if !anyCommitted && g.awaitsCommit(keys) {
+		lanes = len(g.piecesOf(keys, true))
+	}
+	follows := func(key partKey) bool { return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) }
+	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) {
+		g.addJoined(like, keys, follows)
+		return
+	}
+	anyFollows := like.crowded && slices.ContainsFunc(keys, follows)
+	for _, key := range keys {
+		like.detached = anyFollows && !follows(key)
+		g.addColumn(like, key)
+	}
+}
+
+// addJoined adds one column for the partitions that follow, of which there must be one, and a detached one for each other.
+func (g *Group) addJoined(like column, keys []partKey, follows func(partKey) bool) {
+	var joined []partKey
+	detached := like
+	detached.detached = true
+	for _, key := range keys {
+		if follows(key) {
+			joined = append(joined, key)
+		} else {
+			g.addColumn(detached, key)
+		}
+	}
+	g.addColumn(like, joined...)
+}
+
+func (g *Group) addColumn(col column, keys ...partKey) {
+	c := col.class
+	col.keys, col.awaitsCommit = keys, g.awaitsCommit(keys)
+	col.splittable = col.crowded && !col.awaitsCommit
+	for _, key := range keys {
+		col.splittable = col.crowded && g.splittable(c, key) && col.splittable // each notes its reason
+	}
+	laned := col.splittable || slices.ContainsFunc(keys, g.hasLanes)
+	col.pieces = g.piecesOf(keys, laned)
+	for i := 0; laned && i < len(keys); i++ {
+		c.laneTopics = append(c.laneTopics, keys[i].topic)
+	}
+	c.columns = append(c.columns, &col)
+}
+
+func (g *Group) hasCommit(key partKey) bool {
+	_, ok := g.Image.Committed(key.topic, key.id, key.partition)
+	return ok
+}
+
+// awaitsCommit reports whether a column was split without a commit, and still has none. Its members would apply their reset policy to each
+// new number.
+func (g *Group) awaitsCommit(keys []partKey) bool {
+	anyCommitted := slices.ContainsFunc(keys, g.hasCommit)
+	return slices.ContainsFunc(keys, func(key partKey) bool { return g.lacksCommit(key, anyCommitted) })
+}
+
+// lacksCommit is awaitsCommit for one partition. While it is empty, it follows a joined one that has a commit, which it would otherwise hold
+// back for good.
+func (g *Group) lacksCommit(key partKey, joinedCommitted bool) bool {
+	w := g.watchAt(key)
+	return g.hasLanes(key) && !g.hasCommit(key) && (!joinedCommitted || w == nil || !w.empty)
+}
+
+// separate replaces joined columns by one for each partition, unless they are promised: all of them, or those that are whole.
+func (g *Group) separate(c *class, all bool) {
+	if c.joins {
+		return
+	}
+	columns, laneTopics := c.columns, c.laneTopics
+	c.columns = nil
+	for _, col := range columns {
+		if len(col.keys) == 1 || !all && len(col.pieces) > 1 {
+			c.columns = append(c.columns, col)
+			continue
+		}
+		for _, key := range col.keys {
+			g.addColumn(*col, key)
+		}
+	}
+	c.laneTopics = laneTopics
+}
+
+// divisions groups the columns whose pieces are weighed against one another. Workers have shares of all topics together. So have the members
+// if some are outside the scope, since each of those needs a whole partition of any topic.
+func (g *Group) divisions(c *class, outsiders bool) [][]*column {
+	type division struct {
+		size  int
+		topic string
+	}
+	return groupBy(c.columns, func(col *column) division {
+		switch {
+		case c.hasWorkers, outsiders && (col.splittable || len(col.pieces) > 1):
+			return division{}
+		case col.detached:
+			return division{topic: col.keys[0].topic}
+		}
+		return division{size: col.size}
+	})
+}
+
+// groupBy returns the columns with equal keys, in the order of the first of each.
+func groupBy[K comparable](columns []*column, keyOf func(*column) K) (groups [][]*column) {
+	index := make(map[K]int)
+	for _, col := range columns {
+		key := keyOf(col)
+		if _, ok := index[key]; !ok {
+			index[key] = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[index[key]] = append(groups[index[key]], col)
+	}
+	return groups
+}
+
+// poolOf returns the members that share some columns. If there are too few places, they go to the owners, and then to idle members.
+func (g *Group) poolOf(c *class, columns []*column) []lane.Member {
+	places := len(columns) * max(1, g.Config.MaxOwners)
+	if len(c.pool) <= places || len(columns) == len(c.columns) {
+		return c.pool
+	}
+	rank := make(map[keyrange.Worker]int)
+	eachOwner(c.columns, func(w keyrange.Worker) { rank[w] = 1 })
+	eachOwner(columns, func(w keyrange.Worker) { rank[w] = -1 })
+	pool := slices.Clone(c.pool)
+	slices.SortStableFunc(pool, func(a, b lane.Member) int { return cmp.Compare(rank[a.Worker], rank[b.Worker]) })
+	var placed []lane.Member
+	for _, m := range pool {
+		if places > 0 || m.WholeOnly {
+			placed = append(placed, m)
+			places -= btoi(!m.WholeOnly)
+		}
+	}
+	return placed
+}
+
+func eachOwner(columns []*column, f func(keyrange.Worker)) {
+	for _, col := range columns {
+		for _, p := range col.pieces {
+			f(p.Owner)
+		}
+	}
+}
+
+// spreadWholes gives owners to the columns of all classes that no division has. Topics without any commit are likely to be quiet, and come
+// last. A confined member keeps its columns and gets no others.
+func (g *Group) spreadWholes() {
+	loads := make(map[keyrange.Worker]int)
+	var columns []*column
+	for _, c := range g.lanes.classes {
+		for _, col := range c.columns {
+			if mb := g.workers[col.pieces[0].Owner]; col.divided || mb != nil && (c.unsure || c.confines(mb)) && slices.Contains(c.members, mb) {
+				eachOwner([]*column{col}, func(w keyrange.Worker) { loads[w] = 1 })
+			} else {
+				columns = append(columns, col)
+			}
+		}
+	}
+	var committed, uncommitted [][]*column
+	for _, topic := range groupBy(columns, func(col *column) string { return col.keys[0].topic }) {
+		if slices.ContainsFunc(topic, func(col *column) bool { return slices.ContainsFunc(col.keys, g.hasCommit) }) {
+			committed = append(committed, topic)
+		} else {
+			uncommitted = append(uncommitted, topic)
+		}
+	}
+	spreadTopics(committed, loads)
+	spreadTopics(uncommitted, loads)
+}
+
+func (c *class) confines(mb *member) bool {
+	return mb.confined && c.wantsLanes && len(c.laneTopics) > 0
+}
+
+func spreadTopics(topics [][]*column, loads map[keyrange.Worker]int) {
+	wholes := make([]lane.Wholes, len(topics))
+	for i, columns := range topics {
+		t, c := &wholes[i], columns[0].class
+		t.Load = len(columns[0].keys)
+		eachOwner(columns, func(w keyrange.Worker) { t.Owners = append(t.Owners, w) })
+		anyFree := slices.ContainsFunc(c.members, func(mb *member) bool { return !c.confines(mb) })
+		for _, mb := range c.members {
+			if !anyFree || !c.confines(mb) {
+				t.Members = append(t.Members, mb.workers[0].Number)
+			}
+		}
+	}
+	lane.Spread(wholes, loads)
+	for i, columns := range topics {
+		for k, col := range columns {
+			col.pieces[0].Owner = wholes[i].Owners[k]
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A partition with records is split only after a commit. A consumer that commits at its next poll has by then taken another batch, for which
+// the revocation would wait too. So an eager owner is told to rejoin at once, and commits as it does. A group that never commits repeats records
+// then, so it is told only when a member has just joined, for which Kafka would revoke the partition as well.
+
+const (
+	// promptWithin is for how long after a join owners are told to rejoin. It covers the waits for facts and for cached Metadata.
+	promptWithin = 15 * time.Second
+	// commitPatience is how long a missing first commit is not worth a warning: the default of max.poll.interval.ms.
+	commitPatience = 5 * time.Minute
+)
+
+// awaitFirstCommit notes that only a commit is missing for the split of a partition.
+func (g *Group) awaitFirstCommit(c *class, key partKey, w *watch) {
+	l, text := g.lanes, partText(key)+" stays whole until the group has committed an offset of it"
+	c.uncommitted = append(c.uncommitted, key)
+	if g.Now >= w.since+commitPatience {
+		l.note(text)
+		return
+	}
+	l.replanBy(w.since + commitPatience)
+	if len(l.waits) < maxNotes && !slices.Contains(l.waits, text) {
+		l.waits = append(l.waits, text)
+	}
+}
+
+// prepareFirstSplit has the members of a class shown the lanes while no partition can be split for want of a commit.
+func (g *Group) prepareFirstSplit(c *class) {
+	c.prepares = len(c.laneTopics) == 0 && !c.hasWorkers
+	for i := 0; c.prepares && i < len(c.uncommitted); i++ {
+		c.laneTopics = append(c.laneTopics, c.uncommitted[i].topic)
+	}
+}
+
+// targetExpired reports whether a wait has ended on which the target depends. A first commit cannot wait for the next lookup: its member
+// would get the partition back whole.
+func (g *Group) targetExpired() bool {
+	l := g.lanes
+	return l != nil && (l.replanAt > 0 && g.Now >= l.replanAt ||
+		slices.ContainsFunc(l.classes, func(c *class) bool { return slices.ContainsFunc(c.uncommitted, g.hasCommit) }))
+}
+
+// promptCommits tells the eager owners of partitions without a commit to rejoin, once the lanes could be granted.
+func (g *Group) promptCommits() {
+	for _, c := range g.lanes.classes {
+		if g.Now >= g.promptUntil || !c.prepares || c.undecided || c.laneHolders() < 2 || !g.allKnowLanes(c) {
+			continue
+		}
+		for _, key := range c.uncommitted {
+			pi := g.partitionOf(key)
+			if pi == nil {
+				continue
+			}
+			mb := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]
+			if mb != nil && !mb.cooperative && !mb.joined && !mb.parked() && mb.syncedAt <= g.promptUntil-promptWithin {
+				mb.mustRevoke = true
+			}
+		}
+	}
+}
+
+// promptsAtConversion reports whether a group has just rebalanced, or is one that commits. A rejoin of the latter shows where it begins a
+// quiet topic.
+func (g *Group) promptsAtConversion() bool {
+	cohorts, _ := cohortsOf(g.Durable, plainSubscribers(g.Image))
+	return g.Wall-g.Image.StateTime < promptWithin.Milliseconds() || slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.hasOffsets(g.Image) })
+}
+
+func (c *cohort) hasOffsets(im *image.Group) bool {
+	return slices.ContainsFunc(c.topics, func(t *image.Topic) bool { return im.HighestPartition(t.Name, t.ID) >= 0 })
+}
+
+func (g *Group) allKnowLanes(c *class) bool {
+	for _, name := range c.laneTopics {
+		for _, mb := range c.admitted {
+			if count, _ := g.Tables.Of(name).Usable(lane.Client(mb.Client), mb.addedAt); count == 0 && mb.noLanes == "" {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// SplitsAtJoin reports whether a stable classic group without a commit is to be converted for a new member that makes it need lanes. A classic
+// rebalance would wait for the owners' polls, and then give them another.
+func SplitsAtJoin(g *kind.Group, j *event.Join) bool {
+	im := g.Image
+	if g.Busy || im == nil || im.IsRange() || im.IsConsumer() || g.State != kind.StateStable || !g.LaneMode(g.Name).Enabled() ||
+		j.InstanceID != nil || im.MemberIndex(j.MemberID) >= 0 || len(im.Members) >= g.Config.MaxSize || Unfit(g) != "" ||
+		!slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return p.Name == im.Protocol }) {
+		return false
+	}
+	subscribers := plainSubscribers(im)
+	if len(subscribers) == 0 || !slices.Equal(subscribers[0].topics, slices.Sorted(slices.Values(j.Subscription.Topics))) {
+		return false
+	}
+	cohorts, _ := cohortsOf(g.Durable, append(subscribers, subscribers[0]))
+	if !slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded && !c.hasOffsets(im) }) {
+		return false
+	}
+	trial := New(g) // a conversion that fails would refuse the join
+	why, _ := trial.composeBegin(trial.newComposer(), nil)
+	return why == ""
+}
+
+// nothingToRead reports whether a partition without a commit has no record for the group, although its log has older ones: it was split at
+// the log end, or its owner began there. The second counts only where it would keep a joined partition with a commit whole.
+func (g *Group) nothingToRead(pi *image.PartitionImage, w *watch, end int64) bool {
+	if pi.Lanes != nil {
+		return pi.Frontier.LowWatermark().Offset == end
+	}
+	col := g.lanes.columns[keyOf(pi)]
+	if col == nil || !col.class.joins || !col.detached && !slices.ContainsFunc(col.keys, g.hasCommit) {
+		return false
+	}
+	if r := g.Seen.Reading(pi, keyrange.Whole()); r.FirstKnown {
+		w.beganAt = r.First
+	}
+	return w.beganAt == end
+}

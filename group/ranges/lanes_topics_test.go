@@ -1,0 +1,213 @@
+package ranges_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/grouptest"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// The states of a topic in a topicsWorld.
+const (
+	topicCommitted = "committed"
+	topicQuiet     = "quiet" // it has old records, and no commit
+	topicWithheld  = "withheld"
+)
+
+type subscribedTopic struct {
+	Name, State string
+	Partitions  int32
+}
+
+// topicsWorld has eager members of several topics, which follow the coordinator and process nothing.
+type topicsWorld struct {
+	*laneWorld
+	assignor string
+	topics   []subscribedTopic
+	members  []*plainConsumer
+}
+
+func newTopicsWorld(t *testing.T, assignor string, topics []subscribedTopic) *topicsWorld {
+	t.Helper()
+	w := &topicsWorld{laneWorld: newLaneWorld(t), assignor: assignor, topics: topics}
+	for i, topic := range topics {
+		id := image.TopicID{9, byte(i)}
+		w.do(event.TopicSeen{Name: topic.Name, ID: id, Partitions: topic.Partitions})
+		offsets := image.OffsetTopic{Name: topic.Name, ID: id}
+		for p := range topic.Partitions {
+			w.logOf(topic.Name, p)[1] = 10
+			offsets.Partitions = append(offsets.Partitions, image.OffsetPartition{Partition: p, Offset: 10, LeaderEpoch: -1})
+		}
+		if topic.State != topicQuiet {
+			w.do(&event.Commit{Req: w.Request("commit"), Version: 8, Group: w.group, Generation: -1, Retention: -1, Topics: []image.OffsetTopic{offsets}})
+		}
+	}
+	w.search = func(b *event.Backlog) {
+		if b.CheckRead && slices.ContainsFunc(topics, func(t subscribedTopic) bool { return t.Name == b.Topic && t.State == topicWithheld }) {
+			b.Code = image.TopicAuthorizationFailed
+		}
+		for i := range b.Ranges {
+			b.Ranges[i].Next = keyrange.Position{Offset: 10, LeaderEpoch: -1}
+		}
+	}
+	return w
+}
+
+// resize starts or stops members, and lets the group settle.
+func (w *topicsWorld) resize(n int) {
+	for len(w.members) < n {
+		c := &plainConsumer{client: image.Client{ID: fmt.Sprint("c", len(w.members)), Host: "/h"}}
+		w.members = append(w.members, c)
+		w.rejoin(c)
+	}
+	for _, c := range w.members[n:] {
+		w.do(event.Leave{Req: w.Request("leave"), Group: w.group, Members: []event.LeaveMember{{MemberID: c.id}}})
+	}
+	w.members = w.members[:n]
+	for range 30 {
+		for _, c := range w.members {
+			w.follow(c)
+			w.lookUp()
+		}
+		w.pass(time.Second / 2)
+		w.lookUp()
+	}
+}
+
+func (w *topicsWorld) rejoin(c *plainConsumer) {
+	var names []string
+	for _, t := range w.topics {
+		names = append(names, t.Name)
+	}
+	w.joins++
+	c.waitsFor = w.Request("join")
+	w.do(event.Join{
+		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
+		ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: names},
+		Protocols: []image.Protocol{{Name: w.assignor, Metadata: grouptest.Subscription(0, names...)}},
+	})
+}
+
+// follow sends a member's next request. A classic leader assigns nothing.
+func (w *topicsWorld) follow(c *plainConsumer) {
+	switch r := w.replies[c.waitsFor].(type) {
+	case nil:
+	case event.JoinResult:
+		c.id, c.generation = r.MemberID, r.Generation
+		c.waitsFor = w.Request("sync")
+		w.do(event.Sync{
+			Req: c.waitsFor, Group: w.group, MemberID: c.id, Generation: c.generation,
+			Assignments: []image.Assignment{{MemberID: c.id, Bytes: consumerproto.EncodeAssignment(nil)}},
+		})
+	default:
+		req := w.Request("beat")
+		w.do(event.Heartbeat{Req: req, Group: w.group, MemberID: c.id, Generation: c.generation})
+		if w.replies[req] != (event.HeartbeatResult{}) {
+			w.rejoin(c)
+		}
+	}
+}
+
+// owners returns the owner of each lane or whole partition of a topic.
+func (w *topicsWorld) owners(topic string) map[lane.Lane]keyrange.Worker {
+	owners := make(map[lane.Lane]keyrange.Worker)
+	for _, pi := range w.image().Ranges.Partitions {
+		for r := range pi.Cut() {
+			if pi.Topic == topic {
+				owners[lane.Lane{Partition: pi.Partition, Range: r}] = pi.SoleOwner(r).Worker
+			}
+		}
+	}
+	return owners
+}
+
+// holders counts the members that hold any part of some topics.
+func (w *topicsWorld) holders(topics ...string) int {
+	var all []keyrange.Worker
+	for _, topic := range topics {
+		all = slices.AppendSeq(all, maps.Values(w.owners(topic)))
+	}
+	slices.Sort(all)
+	return len(slices.Compact(all))
+}
+
+func TestAQuietTopicDoesNotKeepBusyOnesWhole(t *testing.T) {
+	for _, quiet := range []subscribedTopic{{"q", topicQuiet, 1}, {"q", topicQuiet, 12}, {"q", topicCommitted, 3}, {"q", topicWithheld, 1}} {
+		w := newTopicsWorld(t, "roundrobin", []subscribedTopic{{"a", topicCommitted, 1}, {"b", topicCommitted, 1}, quiet})
+		w.resize(3)
+		w.resize(6)
+		require.True(t, w.image().IsRange(), quiet)
+		require.Equal(t, 6, w.holders("a"), quiet)
+		require.Equal(t, w.owners("a"), w.owners("b"), quiet)
+	}
+}
+
+func TestNoFewerMembersWorkThanUnderKafkasAssignors(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		var topics []subscribedTopic
+		for i := range rapid.IntRange(1, 4).Draw(r, "topics") {
+			state := rapid.SampledFrom([]string{topicCommitted, topicQuiet, topicWithheld}).Draw(r, "state")
+			topics = append(topics, subscribedTopic{fmt.Sprint("t", i), state, rapid.Int32Range(1, 3).Draw(r, "partitions")})
+		}
+		w := newTopicsWorld(t, rapid.SampledFrom([]string{"range", "roundrobin", "sticky"}).Draw(r, "assignor"), topics)
+		for i := range rapid.SampledFrom([]int{0, 0, 0, 1, 2, 7}).Draw(r, "members outside the scope") {
+			w.producers = append(w.producers, lane.Client{ID: fmt.Sprint("c", i), Host: "/h"})
+		}
+		for range 3 {
+			w.resize(rapid.IntRange(1, 7).Draw(r, "members"))
+			w.requireWork(r)
+		}
+		joins := w.joins
+		w.Failover(true)
+		w.resize(len(w.members))
+		if w.producers == nil {
+			require.Equal(r, joins, w.joins, "an election moves nothing")
+		}
+	})
+}
+
+// requireWork compares the members at work with the most that the group's assignor could employ.
+func (w *topicsWorld) requireWork(t require.TestingT) {
+	members, onKafka := len(w.members), 0
+	if !w.image().IsRange() {
+		require.False(t, slices.ContainsFunc(w.topics, func(t subscribedTopic) bool { return int(t.Partitions) < members }), "no lanes")
+		return
+	}
+	var busy []string
+	for _, topic := range w.topics {
+		require.NotContains(t, slices.Collect(maps.Values(w.owners(topic.Name))), keyrange.Worker(0), topic.Name)
+		splits := topic.State == topicCommitted
+		for _, other := range w.topics {
+			if w.assignor == "range" && other.Partitions == topic.Partitions {
+				require.Equal(t, w.owners(topic.Name), w.owners(other.Name), "joined topics")
+				splits = splits && other.State == topicCommitted
+			}
+		}
+		if w.producers == nil && splits {
+			require.Equal(t, members, w.holders(topic.Name), topic.Name)
+		} else if w.producers == nil {
+			require.Equal(t, min(members, int(topic.Partitions)), w.holders(topic.Name), topic.Name)
+		}
+		if topic.State == topicQuiet {
+			continue
+		}
+		busy = append(busy, topic.Name)
+		if w.assignor == "range" {
+			onKafka = max(onKafka, int(topic.Partitions))
+		} else {
+			onKafka += int(topic.Partitions)
+		}
+	}
+	require.GreaterOrEqual(t, w.holders(busy...), min(members, onKafka), w.picture())
+}
