@@ -187,6 +187,9 @@ func (g *group) awaitWork(reason string) {
 		want, notes := len(g.members), g.notes(a)
 		if !g.hasLanes || matches(reason, notes) {
 			want = min(want, int(g.row.partitions)*len(g.busy))
+			if g.row.joinsTopics {
+				want = min(want, int(g.row.partitions))
+			}
 		}
 		if working < want {
 			a.Errorf("%d of %d work; notes: %q", working, want, notes)

@@ -2,6 +2,7 @@ package habits
 
 import (
 	"os"
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -46,6 +47,26 @@ func quietTopic(g *group) {
 	g.Produce(g.Direct, []*kgo.Record{{Topic: g.Topic + "-quiet", Key: []byte("old")}})
 	g.begin()
 	g.scaleOut(6)
+	g.scaleIn()
+}
+
+// joinsInFirstPoll adds members while the first is in its first poll, which an outage prolongs. No second poll may come before the split.
+func joinsInFirstPoll(g *group) {
+	const maxPollRecords = 500
+	g.write(3 * maxPollRecords)
+	g.startFeed()
+	g.beginOutage()
+	g.resize(1)
+	g.awaitWork("")
+	g.resize(3)
+	g.awaitMembers()
+	g.pass(5)
+	g.endOutage()
+	g.scaleOut(3)
+	if g.onLanes {
+		whole := slices.DeleteFunc(slices.Clone(g.history()), func(c call) bool { return c.number != 0 })
+		require.LessOrEqual(g.T, len(whole), maxPollRecords, "records of the whole partition")
+	}
 	g.scaleIn()
 }
 

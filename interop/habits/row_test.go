@@ -44,6 +44,7 @@ type row struct {
 	enable      []string                         // options of `lanes enable`
 	enablesLate bool                             // play switches lanes on
 	fromLatest  bool                             // the application skips the records from before its start
+	joinsTopics bool                             // its assignor gives one member the same partition of all topics
 	bed         func(*testing.T) testbed.Options // for a Kafka other than the shared one
 	prepare     func(*testbed.Bed, []*side)      // runs once the topics exist
 

@@ -64,6 +64,8 @@ var consumerHabits = []row{
 	{name: "pays for each batch", app: kafkajs("batch"), play: largeBacklog, uncommitted: 5 * onePoll},
 	{name: "resets by a negative commit", short: true, app: kafkajs("plain"), play: retentionWhileStopped, uncommitted: onePoll},
 	{name: "also reads a quiet topic", short: true, app: librdkafka("three-topics"), play: quietTopic, fromLatest: true},
+	{name: "joins a quiet topic", app: librdkafka("three-joined-topics"), play: quietTopic, fromLatest: true, joinsTopics: true},
+	{name: "has a long first poll", app: script("kafka-python", "slow_poll.py", "slow"), play: joinsInFirstPoll},
 	{name: "pauses its assignment", app: librdkafka("pause"), play: pauseAcrossSplit},
 	{name: "is ready at the log end", short: true, app: script("aiokafka", "ready.py", "ready"), play: readiness, uncommitted: onePoll},
 	{name: "commits the last processed offset", app: commitsLastProcessed, play: oneByOne, staysSplit: true},

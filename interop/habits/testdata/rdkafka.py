@@ -65,6 +65,10 @@ class ThreeTopics(Plain):
     topics = [topic, topic + "-busy", topic + "-quiet"]
 
 
+class ThreeJoinedTopics(ThreeTopics):
+    settings = {"auto.offset.reset": "latest", "partition.assignment.strategy": "range"}
+
+
 class Pause(Plain):
     """Pauses its assignment during an outage, and resumes the assignment that it has afterwards."""
 
@@ -198,6 +202,7 @@ def produce() -> None:
 CONSUMERS: dict[str, type[Plain]] = {
     "plain": Plain,
     "three-topics": ThreeTopics,
+    "three-joined-topics": ThreeJoinedTopics,
     "pause": Pause,
     "requeue": Requeue,
     "sink": Sink,
