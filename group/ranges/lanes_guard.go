@@ -1,6 +1,7 @@
 package ranges
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -27,6 +28,8 @@ type guardState struct {
 	merged   map[partKey]*merged
 	backlog  bool          // a watched partition had an unprocessed record when the group was last seen whole
 	movingAt time.Duration // when a lane last made progress, or no member was fetching beyond an unprocessed record
+	// The first and the last commit since the last progress that left a lane where it was, although its member had fetched beyond. 0: none.
+	stuckFrom, stuckAt time.Duration
 }
 
 // split is the conduct of the members in one split partition.
@@ -132,20 +135,26 @@ func (g *Group) noteCommit(mb *member, r *image.RangeCommit) {
 // noteLaneCommit counts a commit that moves a held lane forward. A tracker of contiguous offsets moves one lane at most: the one that has
 // the first record after the split.
 func (g *Group) noteLaneCommit(mb *member, pi *image.PartitionImage, e *keyrange.CommitRange) {
-	low, _ := pi.Frontier.Low(e.Range)
-	if e.Position.Offset <= low.Offset || pi.LaneAt(e.Range.Lo) != e.Range || g.workers[pi.SoleOwner(e.Range).Worker] != mb {
+	if pi.LaneAt(e.Range.Lo) != e.Range || g.workers[pi.SoleOwner(e.Range).Worker] != mb {
 		return
 	}
-	if w := g.watchAt(keyOf(pi)); w != nil && e.Position == w.advanced[e.Range].to {
-		return // an old commit, raised to an advance that is in flight
+	l, w := g.lanes, g.lanes.watchOf(keyOf(pi))
+	low, _ := pi.Frontier.Low(e.Range)
+	if e.Position.Offset <= low.Offset || e.Position == w.advanced[e.Range].to { // an old commit is raised to an advance in flight
+		if b := w.backlogs[e.Range]; (heldLane{RangeBacklog: &b.RangeBacklog}).isAhead() {
+			l.stuckFrom = cmp.Or(l.stuckFrom, g.Now)
+			l.stuckAt = g.Now
+		}
+		return
 	}
+	l.stuckFrom, l.stuckAt = 0, 0
 	s := g.splitOf(pi)
 	if s.first == nil {
 		s.first = new(e.Range)
 	}
 	s.committed = max(s.committed, e.Position.Offset)
-	g.lanes.movingAt = g.Now
-	g.lanes.guard.Progressed(s.first.Overlap(e.Range).Empty())
+	l.movingAt = g.Now
+	l.guard.Progressed(s.first.Overlap(e.Range).Empty())
 }
 
 // LaneResumed notes that the offset of a lane was fetched. Clients do that after the application's handler of the assignment has returned.
@@ -199,6 +208,7 @@ func (g *Group) guardFacts() guard.Facts {
 	}
 	if f.Lanes == 0 {
 		l.backlog = backlog
+		l.stuckFrom, l.stuckAt = 0, 0
 	}
 	ahead := false
 	for _, h := range held {
@@ -210,6 +220,7 @@ func (g *Group) guardFacts() guard.Facts {
 		l.movingAt = g.Now
 	}
 	f.Uncommitted = g.Now - l.movingAt
+	f.Recommitted = l.stuckAt - l.stuckFrom
 	f.Unfetched = g.unfetched(held)
 	return f
 }

@@ -34,13 +34,18 @@ func TestGuardFallsBackIfNoLaneIsCommitted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newGuardWorld(t, test.group, test.app)
 			w.split()
+			var early []string
+			if test.app.contiguous {
+				early = []string{"warning gaps"}
+			}
+			w.requireFindings(early...)
 			test.event(w)
 			w.run(50 * time.Second)
 			w.requireWhole()
 			w.Failover(true)
 			w.finish()
 			w.requireWhole()
-			w.requireFindings("fell_back uncommitted")
+			w.requireFindings(append(early, "fell_back uncommitted")...)
 			require.Equal(t, 1, w.noticed(event.LanesFellBack))
 
 			saved := make(grouptest.Copy)
@@ -276,13 +281,13 @@ func TestGuardStopsMergingAfterARewind(t *testing.T) {
 			w.Failover(true)
 			w.setMode(lane.On)
 			w.requireFindings("warning rewind")
-			w.app.store = map[int32]int64{}
 			w.rate = 1
-			w.split()
+			w.start(4, w.app)
+			w.run(20 * time.Second)
 			w.finish()
 			w.keep(1)
 			require.Equal(t, repeats, w.finish())
-			require.NotNil(t, w.part(0).Lanes)
+			require.Equal(t, 1, w.noticed(event.LanesMerged))
 
 			w.setMode(lane.Off)
 			w.run(5 * time.Second)

@@ -99,10 +99,12 @@ func (g *Group) noteWholeCommit(mb *member, key partKey, offset int64) {
 	m.lower = offset
 }
 
+// keepRewind also stops splits: the numbers of the merged lanes would return, each with a stale offset.
 func (g *Group) keepRewind(key partKey, m *merged, evidence string) {
 	g.lanes.guard.Keep(lane.Finding{
-		Kind: lane.Warning, Cause: lane.CauseRewind, Restraint: lane.StaySplit,
+		Kind: lane.Warning, Cause: lane.CauseRewind, Restraint: lane.KeepCut,
 		Text: "the group rewound after a merge: " + partText(key) + " was merged at offset " + strconv.FormatInt(m.offset, 10) + ", and its member " + evidence +
-			"; it seems to store its own offsets, so its lanes no longer merge, until they are disabled and enabled again",
+			"; it seems to store its own offsets, so nothing is merged or split any more; delete its stored offsets of merged lanes, " +
+			"then disable lanes and enable them with --no-merge",
 	}, guard.WhileEnabled)
 }

@@ -43,6 +43,7 @@ const (
 	CauseElection    Cause = "election"     // the members elect a leader by partition number
 	CauseUnfetched   Cause = "unfetched"    // a lane is not fetched
 	CauseUncommitted Cause = "uncommitted"  // no lane is committed
+	CauseGaps        Cause = "gaps"         // commits stop at the first gap of each lane
 	CauseMergedStall Cause = "merged_stall" // a merged partition is not fetched
 	CauseRewind      Cause = "rewind"       // the group went back after a merge
 )

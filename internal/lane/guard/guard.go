@@ -34,6 +34,8 @@ const (
 	// LongPatience applies if the group's pace is not known, or it stood still before the split.
 	LongPatience = 10 * time.Minute
 	maxPatience  = 2 * time.Hour
+	// recommitTime suffices for a warning, which is due before the next rebalance. A slow first record looks the same, and disproves it.
+	recommitTime = 2 * time.Second
 
 	// FirstBackoff is how long lanes are withheld after a fall-back. Each further one has four times the back-off, and twice the patience.
 	FirstBackoff = 15 * time.Minute
@@ -52,6 +54,8 @@ type Facts struct {
 	// Uncommitted is how long members have fetched beyond unprocessed records without a commit that made progress in any lane. Once the
 	// group is trusted, only records count whose partition has had no such commit since its split.
 	Uncommitted time.Duration
+	// Recommitted is how long such members have gone on committing the same offsets.
+	Recommitted time.Duration
 	Unfetched   []Unfetched
 	// Fetched says that a present member has fetched a lane at some time.
 	Fetched bool
@@ -76,6 +80,7 @@ func (m *Memory) Begin(pace Pace) {
 func (m *Memory) Progressed(gaps bool) {
 	if m.State == OnTrial && gaps || m.State == FallingBack && !plant.FallBackPastCommit {
 		m.dropFallBack()
+		m.Drop(func(k *Kept) bool { return k.Cause == lane.CauseGaps })
 		m.FallBacks = 0
 		m.enter(Trusted)
 	}
@@ -127,6 +132,13 @@ func (m *Memory) judge(f *Facts) {
 		if u := &f.Unfetched[i]; u.For >= m.fetchPatience() && m.State != FallingBack {
 			m.judgeUnfetched(f, u)
 		}
+	}
+	if m.State == OnTrial && f.Recommitted >= max(recommitTime, 2*m.Pace.Interval) {
+		m.Keep(lane.Finding{
+			Kind: lane.Warning, Cause: lane.CauseGaps,
+			Text: "the members fetch further records, but commit the same offsets since the split; if the application commits across no gap, " +
+				"each rebalance repeats all records since then: disable its lanes",
+		}, WhileMembers)
 	}
 	if m.State == FallingBack || f.Uncommitted < m.commitPatience(f.Lanes) {
 		return
