@@ -79,6 +79,14 @@ func AppendRecord(dst []byte, rec Record) []byte {
 
 // appendImage appends a group without its advances, as the oldest kind that can hold it.
 func appendImage(dst []byte, r *GroupImage) []byte {
+	if r.hasLaneCommits() {
+		return appendLaneCommits(appendBareImage(append(dst, codec.Format, codec.KindLaneCommitImage), r), r)
+	}
+	return appendBareImage(dst, r)
+}
+
+// appendBareImage is appendImage without the verbatim commits of lanes.
+func appendBareImage(dst []byte, r *GroupImage) []byte {
 	if r.Streams != nil {
 		return appendStreamsImage(append(dst, codec.Format, codec.KindStreamsImage), r)
 	}
@@ -204,6 +212,8 @@ func readImage(r *reader, kind byte) *GroupImage {
 		return withCopy(r, readStreamsImage)
 	case codec.KindSplitImage:
 		return readSplitImage(r)
+	case codec.KindLaneCommitImage:
+		return readLaneCommitImage(r)
 	}
 	return nil
 }

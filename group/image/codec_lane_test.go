@@ -34,7 +34,25 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		}},
 	}
 	serial := &lane.Table{First: 100, Lanes: []lane.Lane{{Range: deepest}}}
+	noted, notedShared, notedFirst := split, shared, first
+	notedFirst.Commits = []LaneCommit{
+		{Range: half, Offset: 1100, Metadata: "done: 1103", Frontier: 1102},
+		{Range: keyrange.Range{Hi: 1<<30 - 1}, Offset: 1200, Metadata: "node-1", Constant: true, Frontier: 1200},
+	}
+	notedShared.Partitions = append([]*PartitionImage{&notedFirst}, shared.Partitions[1:]...)
+	noted.Shared = &notedShared
+	noted.Staged = []Staged{{Txn: Txn{TransactionalID: "tx"}, Partitions: []StagedPartition{
+		{Topic: "orders", ID: id, Ranges: []StagedRange{{Range: half}}, Rewinds: true},
+	}}}
 	return map[string]Record{
+		"lane_commit_image": &noted,
+		"shared_commit_verbatim": &RangeCommit{Group: "billing", MaxSteps: 64, Topics: []RangeTopic{{Name: "orders", ID: id, Partitions: []RangePartition{
+			{Position: keyrange.Position{Offset: -2, LeaderEpoch: -1}, Verbatim: true},
+			{
+				Partition: 2, Form: CommitFine, Entries: []keyrange.CommitRange{{Range: half, Lease: 7, Position: first.Lanes.Verified}},
+				Position: keyrange.Position{Offset: 1100, LeaderEpoch: -1}, Metadata: "done: 1103", End: 1200, Verbatim: true,
+			},
+		}}}},
 		"lane_diff":             &LaneDiff{diff},
 		"lane_table_extended":   &LaneTable{serial.With(diff)},
 		"split_image_intervals": &odd,

@@ -13,6 +13,7 @@ const (
 	flagEndKnown = 4 // the log end offset follows, as a delta to the last offset
 	flagMetadata = 8
 	flagApplied  = 16 // in the plain form: the member's applied lease follows
+	flagVerbatim = 32 // in the fine form the position follows the entries
 )
 
 // The flag bits of a range of the fine form.
@@ -77,6 +78,9 @@ func appendRangePartition(dst []byte, p *RangePartition, slots *rangeCoder) []by
 	if p.Form == CommitPlain && p.Applied != 0 {
 		flags |= flagApplied
 	}
+	if p.Verbatim {
+		flags |= flagVerbatim
+	}
 	dst = append(dst, flags)
 	var places positions
 	switch p.Form {
@@ -84,6 +88,9 @@ func appendRangePartition(dst []byte, p *RangePartition, slots *rangeCoder) []by
 		dst = binary.AppendUvarint(dst, uint64(len(p.Entries)))
 		for i := range p.Entries {
 			dst = appendEntry(dst, &p.Entries[i], slots, &places)
+		}
+		if p.Verbatim {
+			dst = places.append(dst, p.Position)
 		}
 	case CommitCoarse:
 		dst = codec.AppendString(dst, p.Worker)
@@ -168,7 +175,8 @@ func readRangeCommit(r *reader) *RangeCommit {
 func readRangePartition(r *reader, p *RangePartition, slots *rangeCoder) {
 	flags := r.Byte()
 	p.Form = CommitForm(flags & formMask)
-	if flags&^(formMask|flagEndKnown|flagMetadata|flagApplied) != 0 || flags&flagApplied != 0 && p.Form != CommitPlain {
+	p.Verbatim = flags&flagVerbatim != 0
+	if flags&^(formMask|flagEndKnown|flagMetadata|flagApplied|flagVerbatim) != 0 || flags&flagApplied != 0 && p.Form != CommitPlain {
 		r.Fail(codec.ErrRange)
 	}
 	var places positions
@@ -179,6 +187,9 @@ func readRangePartition(r *reader, p *RangePartition, slots *rangeCoder) {
 		}
 		for i := range p.Entries {
 			readEntry(r, &p.Entries[i], slots, &places)
+		}
+		if p.Verbatim {
+			p.Position = places.read(r)
 		}
 	case CommitCoarse:
 		p.Worker = r.Name()

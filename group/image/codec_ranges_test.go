@@ -131,7 +131,7 @@ func toJSON(rec Record) any {
 	for _, p := range g.Shared.Partitions {
 		j := jsonPartition{Frontier: hex.EncodeToString(p.Frontier.Append(nil)), Owners: hex.EncodeToString(p.Owners.Append(nil))}
 		j.Topic, j.ID, j.Partition, j.Drains, j.LowSince, j.PlainAt = p.Topic, p.ID, p.Partition, p.Drains, p.LowSince, p.PlainAt
-		j.Lanes = p.Lanes
+		j.Lanes, j.Commits = p.Lanes, p.Commits
 		out.Shared.Partitions = append(out.Shared.Partitions, j)
 	}
 	return out

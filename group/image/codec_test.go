@@ -215,7 +215,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 25, "a golden record of each kind")
+	require.Len(t, seen, 26, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

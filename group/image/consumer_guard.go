@@ -111,13 +111,16 @@ func (r *RangeCommit) partitions() []OffsetTopic {
 	return topics
 }
 
-// GuardFetch checks the member that an OffsetFetch names. Only consumer groups and streams groups check it; the group may be nil.
+// GuardFetch checks the member that an OffsetFetch names. Classic groups do not check it; the group may be nil.
 func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
-	if !im.HasMemberEpochs() || memberID == nil && epoch < 0 {
+	if memberID == nil && epoch < 0 || !im.HasMemberEpochs() && !im.hasConvertedConsumer() {
 		return None
 	}
 	if memberID == nil {
 		return UnknownServerError // as Kafka answers
+	}
+	if im.IsRange() {
+		return im.Ranges.guardFetch(*memberID, epoch)
 	}
 	if m := im.StreamsMember(*memberID); m != nil {
 		if m.Away || m.Epoch != epoch {
@@ -130,6 +133,22 @@ func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
 		return UnknownMemberID
 	case m.Away || m.Epoch != epoch:
 		return m.stale()
+	}
+	return None
+}
+
+// hasConvertedConsumer reports whether a group, which may be nil, is a range group with a member of the consumer protocol.
+func (im *Group) hasConvertedConsumer() bool {
+	return im.IsRange() && slices.ContainsFunc(im.Members, func(m MemberImage) bool { return ProfileOf(m.Protocols) != nil })
+}
+
+func (s *Ranges) guardFetch(memberID string, epoch int32) Code {
+	i := s.im.MemberIndex(memberID)
+	if i < 0 {
+		return UnknownMemberID
+	}
+	if p := ProfileOf(s.im.Members[i].Protocols); p != nil && (p.Away || epoch != s.Members[i].Generation) {
+		return StaleMemberEpoch
 	}
 	return None
 }

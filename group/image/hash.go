@@ -54,6 +54,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.Shared != nil {
 		h.ranges(r.Shared)
 	}
+	if r.hasLaneCommits() {
+		h.bytes(appendLaneCommits(nil, r))
+	}
 	if r.Consumers != nil {
 		h.bytes(appendConsumers(nil, r.Consumers))
 	}

@@ -41,6 +41,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 	case ChangeCarve:
 		return p.carve(c, lease)
 	case ChangeLower:
+		p.dropCommits(func(lc LaneCommit) bool { return lc.Frontier > c.Position.Offset && !lc.Range.Overlap(c.Range).Empty() })
 		im.lowerStaged(p, keyrange.Whole(), c.Position)
 		if p.Frontier.Lower(c.Range, c.Position) && (!im.Uncommitted(p) || p.Frontier.Len() > 1) {
 			st.storeLowWatermark(im, p, now, "")

@@ -95,6 +95,9 @@ type RangePartition struct {
 	Position  keyrange.Position      // plain and coarse
 	Metadata  string                 // plain
 	End       int64                  // the known log end offset; EndUnknown refuses offsets above the frontier
+	// Verbatim has a plain member's Position and Metadata stored as Kafka stores them. In the fine form they are those of its one lane. In
+	// the plain form the member need not hold the partition, and the offset is not checked.
+	Verbatim bool
 }
 
 // RangeTopic is one topic of a RangeCommit.
@@ -136,6 +139,7 @@ type PartitionImage struct {
 	LowSince  int64              // Unix milliseconds when the low watermark last moved
 	PlainAt   int64              // the last commit of the plain member that holds it; -1: none yet
 	Lanes     *LaneImage         // nil: the partition is not split
+	Commits   []LaneCommit       // of lanes with metadata or a negative offset; not overlapping
 }
 
 // RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions whose frontier has several steps,

@@ -36,6 +36,7 @@ func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 		}
 		if from.Lanes != nil && from.Lanes.valid() {
 			p.Lanes = &LaneImage{Starts: slices.Clone(from.Lanes.Starts), Verified: from.Lanes.Verified}
+			p.Commits = cloneCommits(from.Commits)
 		}
 		if s.active {
 			s.restoreOwners(p, from)

@@ -39,7 +39,13 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 				return Outcome{Code: code}
 			}
 			if p.Form == CommitPlain || len(p.Entries) > 0 {
-				staged.Partitions = append(staged.Partitions, stagedPartition(name, id, p))
+				s := stagedPartition(name, id, p)
+				if p.Verbatim && p.Form == CommitFine && len(p.Entries) == 1 && mb.Plain {
+					low, _ := im.Ranges.Partition(name, id, p.Partition).Frontier.Low(p.Entries[0].Range)
+					s.Rewinds = s.Offset < low.Offset
+					s.Offset = p.Position.Offset
+				}
+				staged.Partitions = append(staged.Partitions, s)
 			}
 		}
 	}
@@ -69,6 +75,9 @@ func (im *Group) guardStage(c *RangeCommit) (*RangeMember, Code) {
 // checkStage tries a commit on a copy of the partition, which may be nil. Progress in a transaction has to be exact: a range member
 // names each range with its lease, and no steps may be merged.
 func (im *Group) checkStage(p *PartitionImage, mb *RangeMember, c *RangePartition, maxSteps int) Code {
+	if c.Verbatim && c.Form == CommitPlain && mb.Plain && (p == nil || p.Lanes == nil && p.Owners.Len() == 0) {
+		return None
+	}
 	if p == nil {
 		return IllegalGeneration
 	}
@@ -193,7 +202,13 @@ func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime
 	st.openFrontier(im, from.Topic, id, from.Partition, low, commitTime)
 	p := im.Ranges.Partition(from.Topic, id, from.Partition)
 	for _, r := range from.Ranges {
+		if from.Rewinds {
+			p.Frontier.Reset(r.Range, r.Position)
+		}
 		p.Frontier.Raise(r.Range, r.Position)
+		if low, _ := p.Frontier.Low(r.Range); p.Lanes != nil && low.Offset == r.Position.Offset {
+			im.storeLaneCommit(p, r.Range, from.Offset, from.Metadata)
+		}
 	}
 	st.storeLowWatermark(im, p, commitTime, "")
 	if !im.IsRange() && p.Frontier.Len() == 1 && p.Lanes == nil {

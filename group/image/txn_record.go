@@ -71,6 +71,8 @@ type StagedPartition struct {
 	Ranges []StagedRange
 	// Overtaken is set if a commit that was received later has already taken effect. That one wins, as in Kafka.
 	Overtaken bool
+	// Rewinds says that Ranges has one lane, which was staged below its committed offset.
+	Rewinds bool
 }
 
 // StagedRange is the position of a key range. It has no lease: the lease was checked when the range was staged.

@@ -241,6 +241,9 @@ func (im *Group) lowerStaged(of *PartitionImage, r keyrange.Range, to keyrange.P
 		}
 		if concerned && p.Offset > to.Offset {
 			p.Offset, p.LeaderEpoch = to.Offset, to.LeaderEpoch
+			if len(p.Ranges) > 0 {
+				p.Metadata = "" // that of a lane stands for its offset only
+			}
 		}
 	}
 }

@@ -47,6 +47,8 @@ const (
 	KindLaneTableExtended = 32 // a lane table that KindLaneTable cannot hold
 	KindLaneOptions       = 33 // as KindLaneSwitch, with options
 	KindLaneGuard         = 34 // the standing of a group's lanes, and its findings
+
+	KindLaneCommitImage = 35 // a GroupImage with verbatim commits of lanes
 )
 
 // ErrFormat means that a record was written by a newer release.
