@@ -154,7 +154,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	return &d
 }
 
-// fetchLanes fills in the offsets of lane numbers: the lowest of each lane's slots, without a leader epoch.
+// fetchLanes fills in the commits of lane numbers, without a leader epoch.
 func (m *Machine) fetchLanes(im *image.Group, topics []event.FetchedTopic, requireStable bool) {
 	for _, t := range topics {
 		table := m.image.LaneTable(t.Topic)
@@ -170,23 +170,25 @@ func (m *Machine) fetchLanes(im *image.Group, topics []event.FetchedTopic, requi
 			if r := m.laneKindOf(im.Name); r != nil {
 				r.LaneResumed(table.Topic, table.ID, l)
 			}
-			*p = event.FetchedPartition{Partition: p.Partition, Offset: laneOffset(im, table, l), LeaderEpoch: keyrange.NoLeaderEpoch}
+			c := laneCommit(im, table, l)
+			*p = event.FetchedPartition{Partition: p.Partition, Offset: c.Offset, Metadata: c.Metadata, LeaderEpoch: keyrange.NoLeaderEpoch}
 			if requireStable && im.Undecided(t.Topic, l.Partition, l.Range) {
 				p.Offset, p.Code = -1, image.UnstableOffsetCommit
+				p.Metadata = ""
 			}
 		}
 	}
 }
 
-func laneOffset(im *image.Group, table *lane.Table, l lane.Lane) int64 {
+func laneCommit(im *image.Group, table *lane.Table, l lane.Lane) image.LaneCommit {
 	low, ok := im.Committed(table.Topic, table.ID, l.Partition)
 	if !ok {
-		return -1
+		return image.LaneCommit{Offset: -1}
 	}
 	if im.Ranges != nil {
 		if pi := im.Ranges.Partition(table.Topic, table.ID, l.Partition); pi != nil {
-			low, _ = pi.Frontier.Low(l.Range)
+			return pi.LaneCommit(l.Range)
 		}
 	}
-	return low.Offset
+	return image.LaneCommit{Offset: low.Offset}
 }

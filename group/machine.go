@@ -26,7 +26,8 @@ type Machine struct {
 	sweeps    []string // groups that the current sweep has yet to check
 	unchecked int      // steps since the invariants were last checked, under their build tag
 
-	switching map[string]*image.LaneSwitch // the last switch in flight, by group
+	switching  map[string]*image.LaneSwitch // the last switch in flight, by group
+	describers []describer                  // the newest last
 }
 
 // New returns a machine with an empty image. It is not the leader until Lead.
@@ -52,6 +53,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	}
 	m.leading, m.leadingSince, m.reign.Now, m.reign.Wall = true, now, 0, now.UnixMilli()
 	m.reign.Timers.Arm(&m.sweep, m.reign.Config.RetentionCheckInterval)
+	m.describers = nil
 	m.reign.Tables.Lead(&m.reign)
 	m.reign.Repeated = make(map[string]int64)
 	for _, im := range m.image.Groups() {
@@ -118,6 +120,7 @@ func (m *Machine) dispatch(ev event.Event) {
 	case event.DeleteOffsets:
 		m.deleteOffsets(&ev)
 	case event.Describe:
+		m.noteDescriber(&ev)
 		m.reign.Reply(ev.Req, m.describe(ev.Groups, ev.Version))
 	case event.DescribeConsumers:
 		m.describeType(ev.Req, ev.Groups, "consumer", func(g *event.DescribedGroup) bool { return g.Consumer != nil })

@@ -32,7 +32,7 @@ func (m *Machine) join(j event.Join) {
 		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
 		return
 	}
-	if g.needsLanes(&j) || !g.Kind.Join(&j) {
+	if g.needsLanes(&j) && !m.admitsTool(g, &j) || !g.Kind.Join(&j) {
 		g.convertFor(&j)
 	}
 	m.unloadIfIdle(g)
@@ -83,7 +83,9 @@ func (m *Machine) leave(l event.Leave) {
 func (m *Machine) commit(c *event.Commit) {
 	if g := m.enter(c.Group); g != nil {
 		g.MeterCommit(c)
-		g.Kind.Commit(c)
+		if !g.commitForTool(c) {
+			g.Kind.Commit(c)
+		}
 		return
 	}
 	m.reign.CommitWithoutMembers(m.image.Group(c.Group), c)

@@ -12,6 +12,7 @@ package protocol
 
 import (
 	"math"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,11 +37,12 @@ type describeGroups struct {
 	ev         event.Describe
 }
 
-func newDescribeGroups(msg *kmsg.DescribeGroupsRequest) *describeGroups {
+func newDescribeGroups(msg *kmsg.DescribeGroupsRequest, client image.Client) *describeGroups {
+	client.ID = strings.Clone(client.ID)
 	return &describeGroups{
 		version:    msg.Version,
 		operations: msg.Version >= describeGroupsOps && msg.IncludeAuthorizedOperations,
-		ev:         event.Describe{Version: msg.Version, Groups: cloneAll(msg.Groups)},
+		ev:         event.Describe{Version: msg.Version, Groups: cloneAll(msg.Groups), Client: client},
 	}
 }
 

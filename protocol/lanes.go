@@ -15,11 +15,12 @@ func realPartition(table *lane.Table, number int32) int32 {
 	return number
 }
 
-// exists reports whether a commit may name a number: a real partition that clients are shown or, in a range group, a lane.
+// exists reports whether a commit may name a number: a real partition that clients are shown, or a lane. A group without lanes
+// refuses that itself, after it has fenced a former member.
 func (c *offsetCommit) exists(topic Topic, number int32) bool {
 	table := c.lanes.ByID(topic.ID)
 	_, isLane := table.Lane(number)
-	return within(number, table.Real(topic.Partitions)) || isLane && c.inRangeGroup
+	return within(number, table.Real(topic.Partitions)) || isLane
 }
 
 // readLanes turns the numbers of lanes in the event into ranges of their real partitions.
@@ -35,7 +36,7 @@ func (c *offsetCommit) readLanes() {
 				}
 				position := keyrange.Position{Offset: p.Offset, LeaderEpoch: max(p.LeaderEpoch, keyrange.NoLeaderEpoch)}
 				c.ev.Ranges[at] = event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: l.Range, Position: position}}}
-				p.Partition, p.Metadata = l.Partition, ""
+				p.Partition = l.Partition
 			}
 			at++
 		}

@@ -63,7 +63,7 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 	case *kmsg.LeaveGroupRequest:
 		return newLeaveGroup(m), nil
 	case *kmsg.DescribeGroupsRequest:
-		return newDescribeGroups(m), nil
+		return newDescribeGroups(m, client), nil
 	case *kmsg.ListGroupsRequest:
 		return newListGroups(m), nil
 	case *kmsg.DeleteGroupsRequest:

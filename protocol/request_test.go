@@ -210,7 +210,7 @@ func TestDescribeGroups(t *testing.T) {
 		in := &kmsg.DescribeGroupsRequest{Groups: []string{"g", "h"}, IncludeAuthorizedOperations: ops}
 		eachVersion(t, 0, 6, func(t *testing.T, v int16) {
 			req := translate(t, in, v)
-			require.Equal(t, event.Describe{Req: reqID, Version: v, Groups: []string{"g", "h"}}, req.Event(reqID))
+			require.Equal(t, event.Describe{Req: reqID, Version: v, Groups: []string{"g", "h"}, Client: client}, req.Event(reqID))
 			resp := answered[*kmsg.DescribeGroupsResponse](t, req.Answer(event.DescribeResult{Groups: []event.DescribedGroup{
 				{
 					Group: "g", State: "Stable", ProtocolType: "consumer", Protocol: "range", Generation: 4, Leader: "m",

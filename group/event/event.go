@@ -131,6 +131,7 @@ type Describe struct {
 	Req     ReqID
 	Version int16
 	Groups  []string
+	Client  image.Client
 }
 
 // List is a ListGroups request (key 16). Empty filters match everything.

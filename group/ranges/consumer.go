@@ -54,6 +54,9 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 
 // checkConsumer returns the refusal of a heartbeat, or nil. The member may be nil.
 func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
+	if most := g.Config.Consumer.MaxSize; h.Epoch >= 0 && mb == nil && len(g.Members) >= most && g.Static(h.InstanceID) == nil {
+		return kind.GroupFull(most)
+	}
 	sender := kind.Sender{Known: mb != nil && mb.profile != nil}
 	if owner := g.Static(h.InstanceID); owner != nil {
 		sender.Owner, sender.Replaceable = owner.ID, owner.profile == nil || owner.profile.Away
@@ -162,10 +165,34 @@ func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssi
 		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.profile.Regex, Interval: g.HeartbeatInterval(h, mb.mustRevoke || mb.owes),
 	}
 	if withAssignment {
-		assigned, _ := g.grantsOf(mb.ID)
+		assigned, revoking := g.grantsOf(mb.ID)
+		g.awaitRevocation(mb, revoking)
 		result.Assignment, mb.resend = kind.ByTopicID(assigned), false
 	}
 	return result
+}
+
+// awaitRevocation starts the rebalance timeout of a member that is being told to revoke. As in a consumer group, a revocation that follows
+// a finished one has a timeout of its own.
+func (g *Group) awaitRevocation(mb *member, revoking image.Grants) {
+	switch {
+	case len(revoking) == 0:
+		g.Timers.Disarm(&mb.revocationEnd)
+	case !mb.revocationEnd.Armed() || !slices.Contains(revoking, mb.revoking):
+		mb.revoking = revoking[0]
+		g.Timers.Arm(&mb.revocationEnd, g.Now+mb.Rebalance)
+	}
+}
+
+// revocationLimit removes a member that has not revoked in time.
+func (g *Group) revocationLimit(mb *member) {
+	if _, revoking := g.grantsOf(mb.ID); mb.profile == nil || !slices.Contains(revoking, mb.revoking) {
+		return
+	}
+	g.Timers.Arm(&mb.revocationEnd, g.Now+kind.RetryDelay) // the record of its release or its removal may fail
+	if mb.joining == 0 {
+		g.expel(mb, "did not revoke its partitions within the rebalance timeout")
+	}
 }
 
 // reply answers a join, sync or leave whose outcome is code. If the request is a heartbeat, that goes on to its next stage.

@@ -96,16 +96,19 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	}
 	news = news || l.wanted || !l.judged || l.start != b.Start || l.end != b.End.Offset || l.epoch != b.End.LeaderEpoch
 	l.wanted = false
+	formerEnd := l.end
 	l.askedAt, l.foundAt = b.AskedAt, g.Now
 	l.start, l.startAt = b.Start, g.Now
 	l.end, l.epoch = b.End.Offset, b.End.LeaderEpoch
 	if g.takeVerdicts(key, l, b) {
 		return true
 	}
+	g.takeOvershoot(key, pi, b, formerEnd)
 	if w != nil {
 		news = g.takeBacklogs(pi, w, b) || news
 		news = g.takeRefusal(w, b) || news
 		news = g.takeClaim(pi, w, b) || news
+		news = g.takeRetries(pi, w) || news
 	}
 	if !g.Image.Uncommitted(pi) {
 		g.passLogStart(key, pi, b.Start)

@@ -41,7 +41,7 @@ func (g *Group) HandedOver() int32 {
 }
 
 func (g *Group) RecordOf(c *event.Commit) (*image.RangeCommit, []image.Code) {
-	r, codes, _ := g.rangeCommit(g.ByID[c.MemberID], c)
+	r, codes, _ := g.rangeCommit(g.ByID[c.MemberID], c, nil)
 	return r, codes
 }
 

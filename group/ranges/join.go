@@ -171,7 +171,11 @@ func (c *composer) composeJoin(in *joining) bool {
 		return false
 	}
 	if old < 0 {
-		if c.count >= c.g.Config.MaxSize {
+		most := c.g.Config.MaxSize
+		if in.consumer {
+			most = c.g.Config.Consumer.MaxSize
+		}
+		if c.count >= most {
 			c.g.Notice(event.Notice{Kind: event.RequestRefused, Group: c.g.Name, Reason: "join: " + image.GroupMaxSizeReached.String()})
 			c.g.answerJoining(in, kind.RefusedJoin(image.GroupMaxSizeReached, ""))
 			return true

@@ -37,7 +37,7 @@ func (g *Group) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlog) 
 	c, before := &w.claim, w.claim.state
 	low := pi.Frontier.LowWatermark()
 	switch {
-	case b.Claim == nil:
+	case b.Claim == nil || b.Split:
 		*c = claim{}
 	case c.state == claimDoubted:
 		if pi.Owners.Len() == 0 || low.Offset > b.End.Offset || !w.backlogs[keyrange.Whole()].atEnd {

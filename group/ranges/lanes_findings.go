@@ -20,6 +20,7 @@ func (g *Group) collectFindings() {
 	l.former, l.findings = l.findings, nil
 	g.findObserved() // it may add to the kept findings
 	g.findKept()
+	g.findRetries()
 	if l.mode.Enabled() && hasControlGroup(g.Group) {
 		g.find(electionFinding(g.Name))
 	}

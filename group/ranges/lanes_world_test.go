@@ -45,6 +45,10 @@ type laneWorld struct {
 	validates     bool          // the consumers validate a fetched offset by its leader epoch
 	mixed         bool          // a daemon cannot split a partition without a commit
 	joins         int
+
+	metadata   func(offset int64) string // of commits; nil: none
+	unfinished int64                     // how far commits stay behind
+	saved      grouptest.Copy
 }
 
 type plainConsumer struct {
@@ -315,8 +319,8 @@ func (c *plainConsumer) commit() {
 	}
 }
 
-// commitOffsets sends a commit as package protocol translates it, which must succeed.
-func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
+// commitEvent returns a commit as package protocol translates it.
+func (c *plainConsumer) commitEvent(offsets map[int32]int64) *event.Commit {
 	w := c.w
 	ev := &event.Commit{Req: w.Request("commit"), Version: 8, Group: w.group, MemberID: c.id, Generation: c.generation, Retention: -1}
 	ev.Topics = []image.OffsetTopic{{Name: "t", ID: w.id}}
@@ -325,6 +329,10 @@ func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
 		if w.lastProcessed {
 			p.Offset--
 		}
+		if w.metadata != nil {
+			p.Offset = max(0, p.Offset-w.unfinished)
+			p.Metadata = w.metadata(p.Offset)
+		}
 		if l, ok := w.table().Lane(n); ok {
 			entry := keyrange.CommitRange{Range: l.Range, Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch}}
 			p.Partition, ranges = l.Partition, event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
@@ -332,6 +340,12 @@ func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
 		}
 		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, w.end)
 	}
+	return ev
+}
+
+// commitOffsets sends a commit, which must succeed.
+func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
+	w, ev := c.w, c.commitEvent(offsets)
 	w.do(ev)
 	r := w.replies[ev.Req].(*event.CommitResult)
 	require.Equal(w.T, image.None, cmp.Or(append([]image.Code{r.Code}, r.Partitions...)...))

@@ -44,6 +44,12 @@ type member struct {
 	resend   bool           // such a member may not know its assignment
 	reported kind.Reported
 
+	revoking      image.Grant // one partition of the revocation that such a member has to finish by revocationEnd
+	revocationEnd kind.Deadline
+
+	sent     map[laneKey]sentOffset // of a plain member of a group with lanes
+	metadata string                 // of its last commit
+
 	// forfeited has the deleted topics that a cooperative plain member may still read. It is granted nothing of their names: a client
 	// that finds the same partition in its next assignment keeps its position, and would skip the start of the new topic.
 	forfeited     map[string]image.TopicID
@@ -124,6 +130,7 @@ func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member 
 	mb.Load(mi)
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
 	mb.rebalanceEnd = g.NewDeadline(func() { g.memberLimit(mb) })
+	mb.revocationEnd = g.NewDeadline(func() { g.revocationLimit(mb) })
 	for _, w := range sm.Workers { // a new Raft leader knows no other declared workers
 		mb.declared = append(mb.declared, w.ID)
 	}
@@ -154,6 +161,7 @@ func (g *Group) dropMember(mb *member, code image.Code) {
 	g.answerSync(mb, event.SyncResult{Code: code})
 	g.Timers.Disarm(&mb.Expiry)
 	g.Timers.Disarm(&mb.rebalanceEnd)
+	g.Timers.Disarm(&mb.revocationEnd)
 	g.Unindex(mb, &mb.Member)
 }
 

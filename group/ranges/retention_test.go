@@ -75,8 +75,9 @@ func TestAResetByANegativeCommitGoesOnAtTheLogStart(t *testing.T) {
 		for number := range c.positions {
 			c.commitOffsets(map[int32]int64{number: int64(-1 - i)})
 			l, _ := w.table().Lane(number)
-			require.GreaterOrEqual(t, w.committed(number), logStart)
-			require.LessOrEqual(t, w.committed(number), w.next(l.Range, logStart))
+			low, _ := w.part(0).Frontier.Low(l.Range)
+			require.GreaterOrEqual(t, low.Offset, logStart)
+			require.LessOrEqual(t, low.Offset, w.next(l.Range, logStart))
 		}
 	}
 
@@ -84,6 +85,7 @@ func TestAResetByANegativeCommitGoesOnAtTheLogStart(t *testing.T) {
 	w.keep(1)
 	w.run(30 * time.Second)
 	w.requireWhole()
+	w.mixed = true // an older daemon cannot store a negative offset
 	c, before := w.consumers[0], w.committed(0)
 	c.commitOffsets(map[int32]int64{0: -1})
 	require.Equal(t, before, w.committed(0), "no record is skipped")

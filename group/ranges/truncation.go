@@ -65,8 +65,12 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 		if !b.Split && p.LeaderEpoch > l.epoch { // it may be of another cluster, and would pass for a sign of a restored log
 			p.LeaderEpoch = keyrange.NoLeaderEpoch
 		}
-		if p.Offset > floor {
+		switch {
+		case p.Offset <= floor:
+		case !b.Split || p.LeaderEpoch >= 0 || p.Offset <= l.end:
 			add(p)
+		case b.Claim == nil || b.Claim.Offset < p.Offset: // no daemon has seen the log reach it
+			b.Claim = &event.Evidence{Position: p}
 		}
 	}
 	for r, p := range pi.Frontier.All() {
@@ -113,6 +117,24 @@ func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
 		clear(w.advanced)
 	}
 	return l.truncation != nil
+}
+
+// takeOvershoot takes back a lane's commit that was accepted while the log end was unknown, and has turned out to lie beyond it. The lane
+// goes on at the end that was known before.
+func (g *Group) takeOvershoot(key partKey, pi *image.PartitionImage, b *event.Backlog, formerEnd int64) {
+	if !b.Split || b.Claim == nil || !b.Claim.Truncated || b.Claim.Offset <= b.End.Offset {
+		return
+	}
+	if g.Image.Undecided(key.topic, key.partition, keyrange.Whole()) {
+		return // the change would lower the transactions of all lanes
+	}
+	for r, p := range pi.Frontier.All() {
+		if p == b.Claim.Position {
+			lower := changeOf(image.ChangeLower, key, r, 0, 0)
+			lower.Position = keyrange.Position{Offset: max(formerEnd, pi.Lanes.Verified.Offset), LeaderEpoch: keyrange.NoLeaderEpoch}
+			g.logChanges = append(g.logChanges, lower)
+		}
+	}
 }
 
 // reconcileLog adds the changes that follow from the last verdict on a partition's log.

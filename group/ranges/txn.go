@@ -9,21 +9,31 @@ import (
 
 // TxnCommit takes a TxnOffsetCommit (key 28). One refused range refuses all: the transaction holds the output of that range, too.
 func (g *Group) TxnCommit(c *event.TxnCommit) {
-	if g.lanes != nil && c.Anonymous() {
+	anonymous := c.Anonymous()
+	if g.lanes != nil && anonymous {
 		if holder := g.holderOf(&c.Commit); holder != nil {
 			c.MemberID, c.Generation = holder.ID, holder.generation
 		}
 	}
-	mb := g.committer(&c.Commit)
-	if mb == nil {
+	mb, code := g.committer(&c.Commit)
+	if code != image.None {
+		g.Reply(c.Req, kind.CommitResult(code))
 		return
 	}
-	r, codes, _ := g.rangeCommit(mb, &c.Commit)
+	pc := g.readPlainCommit(mb, &c.Commit)
+	if pc != nil {
+		pc.inTxn = true
+		pc.fenced = !anonymous && mb.profile == nil && c.Generation == mb.generation
+	}
+	r, codes, _ := g.rangeCommit(mb, &c.Commit, pc)
 	for _, code := range codes {
 		if code != image.None {
 			g.Reply(c.Req, kind.CommitResult(code.InTransaction()))
 			return
 		}
+	}
+	if pc != nil && len(pc.entries) > 0 {
+		pc.remember(nil)()
 	}
 	g.Stage(c, r, nil)
 }

@@ -184,7 +184,9 @@ func (r *Reign) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes
 		t := image.OffsetTopic{Name: c.Topics[i].Name, ID: c.Topics[i].ID}
 		for _, p := range c.Topics[i].Partitions {
 			code := image.None
-			if at < len(c.Ranges) && (c.Ranges[at].Form != image.CommitPlain || c.Ranges[at].Bad != "") &&
+			if at < len(c.Ranges) && c.Ranges[at].Lane {
+				code = image.UnknownTopicOrPartition
+			} else if at < len(c.Ranges) && (c.Ranges[at].Form != image.CommitPlain || c.Ranges[at].Bad != "") &&
 				!strings.HasPrefix(p.Metadata, metadataPrefix) {
 				code = image.InvalidRequest
 				bad++

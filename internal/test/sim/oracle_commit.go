@@ -20,6 +20,8 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		who := j.holders[was.worker]
 		switch {
 		case c == nil:
+		case c.Verbatim && c.Form == image.CommitPlain && to <= c.Position.Offset && (was.worker == 0 || who.plain):
+			return // as in Kafka, a plain member may commit a real partition that it does not hold
 		case who.member != r.Guard.MemberID || was.worker == 0:
 		case c.Form == image.CommitFine:
 			for _, e := range c.Entries {

@@ -1,0 +1,127 @@
+package ranges
+
+import (
+	"maps"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Some applications commit the offset of their oldest unfinished record, and note in the metadata which later ones are done. Metadata
+// belongs to one number, so a split or a merge repeats those records. While a record is retried they can be any number, and the cut is
+// kept. Records that are merely in flight must not keep it: a busy consumer always has some.
+
+const (
+	causeMetadata lane.Cause = "commit_metadata"
+
+	// stuckAfter is how long an offset may stay the same under changing metadata.
+	stuckAfter = 3 * time.Second
+	// retryLinger is how long changing metadata counts as a retry after the last sign of one.
+	retryLinger = 10 * time.Second
+	// backlogSpans is the distance from the log end at which a reader has a backlog, in multiples of the log's growth over watch.ends. It
+	// covers the age of a fetch offset.
+	backlogSpans = 5
+)
+
+// metadataTrail follows the commits of a number that has metadata.
+type metadataTrail struct {
+	movedAt    time.Duration // when the offset last changed
+	retryUntil time.Duration
+	retrying   bool  // as of the last commit
+	logEnd     int64 // likewise; -1: unknown
+}
+
+// committedWith returns the stored commit of a range of the cut.
+func (g *Group) committedWith(pi *image.PartitionImage, r keyrange.Range) image.LaneCommit {
+	c := pi.LaneCommit(r)
+	if at, ok := g.Image.TopicIndex(pi.Topic, pi.ID); ok && pi.Lanes == nil {
+		offsets := g.Image.Topics[at]
+		stored, _ := offsets.Get(pi.Partition)
+		c.Metadata, _ = offsets.Extra(stored)
+		c.Constant = g.ByID[c.Metadata] != nil
+	}
+	return c
+}
+
+// followMetadata compares the commit of a number with the one that it replaces.
+func (g *Group) followMetadata(mb *member, e *plainEntry) {
+	w := g.watchAt(e.partKey)
+	if w == nil {
+		return
+	}
+	if e.Metadata == "" {
+		delete(w.trails, e.slots)
+		return
+	}
+	last := g.committedWith(e.pi, e.slots)
+	t, known := w.trails[e.slots]
+	if !known || e.Offset != last.Offset {
+		t.movedAt = g.Now
+	}
+	switch {
+	case known && e.Metadata == last.Metadata && e.Offset == last.Offset:
+	case e.Metadata == last.Metadata || e.Metadata == mb.ID || !known && e.Metadata == mb.metadata:
+		t.retrying = false
+	default:
+		if g.Now-t.movedAt >= stuckAfter || w.leavesBehind(e.slots, e.Offset) {
+			t.retryUntil = g.Now + retryLinger
+		}
+		t.retrying = g.Now < t.retryUntil
+		t.logEnd = g.logOf(e.partKey).end
+	}
+	if w.trails == nil {
+		w.trails = make(map[keyrange.Range]metadataTrail)
+	}
+	w.trails[e.slots] = t
+}
+
+// leavesBehind reports whether a commit stays below records that are some seconds old, and no backlog explains that.
+func (w *watch) leavesBehind(r keyrange.Range, offset int64) bool {
+	if len(w.ends) == 0 {
+		return true
+	}
+	first, last := w.ends[0].end, w.ends[len(w.ends)-1].end
+	reading := w.backlogs[r].Reading
+	hasBacklog := len(w.ends) == endSamples && reading.Fetched && last-reading.Last > backlogSpans*(last-first)
+	return offset < first && !hasBacklog
+}
+
+// takeRetries decides after a lookup whether the cut of a partition is kept. Metadata that this leader has seen no commit of may be that of
+// a retry.
+func (g *Group) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
+	maps.DeleteFunc(w.trails, func(r keyrange.Range, _ metadataTrail) bool { return pi.LaneAt(r.Lo) != r })
+	retrying := false
+	for r := range pi.Cut() {
+		b := w.backlogs[r]
+		if b.atEnd {
+			continue
+		}
+		if t, known := w.trails[r]; known {
+			retrying = retrying || t.retrying && (t.logEnd < 0 || b.Next.Offset < t.logEnd)
+		} else if c := g.committedWith(pi, r); c.Metadata != "" && !c.Constant {
+			retrying = true
+		}
+	}
+	if retrying == w.retrying {
+		return false
+	}
+	w.retrying = retrying
+	g.structure++
+	return true
+}
+
+// findRetries adds a finding for each topic whose cut is kept.
+func (g *Group) findRetries() {
+	for _, pi := range g.Image.Ranges.Partitions {
+		if w := g.watchAt(keyOf(pi)); w != nil && w.retrying {
+			g.find(lane.Finding{
+				Kind: lane.Withheld, Cause: causeMetadata, Topic: pi.Topic, Restraint: lane.KeepCut,
+				Text: "splits and merges of topic " + pi.Topic + " are postponed: the commit metadata of " + partText(keyOf(pi)) +
+					" may note finished records behind an unfinished one, and these would come again; this ends when the commits catch up, " +
+					"or their metadata stays the same",
+			})
+		}
+	}
+}
