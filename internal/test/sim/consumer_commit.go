@@ -2,6 +2,8 @@ package sim
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -93,7 +95,28 @@ func (m *consumer) addNumber(c *event.Commit, h *numbered, at keyrange.Position)
 		c.Topics = append(c.Topics, image.OffsetTopic{Name: h.topic.name, ID: h.topic.id})
 	}
 	t := &c.Topics[len(c.Topics)-1]
-	t.Partitions = append(t.Partitions, image.OffsetPartition{Partition: h.number, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch})
+	t.Partitions = append(t.Partitions, image.OffsetPartition{Partition: h.number, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch, Metadata: m.metadata(at.Offset)})
+}
+
+// offsetNote begins metadata that is true of one offset only.
+const offsetNote = "at "
+
+// metadata returns nothing, a constant or a note of the offset, by the consumer's number.
+func (m *consumer) metadata(offset int64) string {
+	switch m.number % 8 {
+	case 1, 5:
+		return m.id
+	case 2:
+		return offsetNote + strconv.FormatInt(offset, 10)
+	}
+	return ""
+}
+
+// checkMetadata judges that a lane's metadata comes with the offset that it was committed with.
+func (h *numbered) checkMetadata(p *event.FetchedPartition) {
+	if noted, ok := strings.CutPrefix(p.Metadata, offsetNote); ok && h.means.isLane() && noted != strconv.FormatInt(p.Offset, 10) {
+		h.of.w.fail("metadata: %s is told offset %d with %q for number %d", h.of, p.Offset, p.Metadata, h.number)
+	}
 }
 
 func inTopicOrder(all []*numbered) []*numbered {

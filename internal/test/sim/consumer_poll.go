@@ -329,6 +329,7 @@ func (m *consumer) fetchOffsets(of []*numbered) {
 				for _, p := range t.Partitions {
 					i := slices.IndexFunc(of, func(h *numbered) bool { return h.topic.name == t.Topic && h.number == p.Partition })
 					if p.Code == image.None && !of[i].revoked && !of[i].topic.gone {
+						of[i].checkMetadata(&p)
 						of[i].begin(position(p.Offset, p.LeaderEpoch), sent)
 					}
 				}

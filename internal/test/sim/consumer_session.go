@@ -112,7 +112,6 @@ type consumerSession struct {
 	assigned []event.TopicPartitions // as last heard
 	changed  bool                    // the consumer does not hold that yet
 	ackDue   bool
-	skipped  bool // another assignment has replaced one that it had not reached
 	failed   bool // the last heartbeat did
 	out      bool
 	sleeps   int
@@ -189,7 +188,6 @@ func (s *consumerSession) hear(r *event.ConsumerHeartbeatResult, sent time.Durat
 		s.sleep(0)
 	}
 	if r.Assignment != nil {
-		s.skipped = s.changed
 		s.assigned, s.changed = r.Assignment, true
 		m.goOn()
 	}
@@ -239,7 +237,6 @@ func (s *consumerSession) reconcile() bool {
 		}
 		s.sleep(0)
 	}
-	s.ackDue = s.ackDue || s.skipped // a coordinator cannot tell that it never took the revoked numbers
 	return true
 }
 

@@ -47,11 +47,7 @@ func (l *laneWorld) balance(then func()) {
 			l.balance(then)
 		case l.halved && len(members) > 1:
 			l.halved = false
-			for i, m := range members {
-				if i == 0 || m.has(TraitMap) { // an old offset of its map sets a lane back, so it is late by its commits
-					m.leave()
-				}
-			}
+			members[0].leave()
 			l.balance(then)
 		default:
 			then()
@@ -185,9 +181,9 @@ func (l *laneWorld) unmerged() string {
 	if l.hasWarning(lane.CauseRewind) && slices.ContainsFunc(l.w.ep.Ops, func(o Op) bool { return o.Kind == OpRewind }) {
 		return "" // a seek just after a merge looks like stored offsets
 	}
-	// Lanes are level only by chance unless their members commit before they give them up, and commit no old offset of a map.
+	// Lanes are level only by chance unless their members commit before they give them up.
 	if l.mode() == lane.NoMerge || l.w.ep.Setting.Lanes.LastProcessed ||
-		slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate | TraitMap) }) {
+		slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate) }) {
 		return ""
 	}
 	return l.stillSplit()
