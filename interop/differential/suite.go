@@ -35,6 +35,7 @@ func Suite() []Sequence {
 		part(inVersions(plain, 5, 6))
 	}
 	stagedExpirySequences(inVersions(add(Sequence{Profile: Slow}), 4))
+	laneSequences(add(Sequence{Profile: Plain, Long: true}))
 	consumerSuite(add)
 	streamsSuite(add)
 	return out
