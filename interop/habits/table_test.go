@@ -79,7 +79,9 @@ var consumerHabits = []row{
 	{name: "keeps marks across a new data directory", app: dropsSeenOffsets, play: otherSizeAfter(emptyDataDirectory), partitions: 2, enable: noMerge, staysSplit: true},
 	{
 		name: "six libraries", play: sixMembers, uncommitted: onePoll,
-		app: mixed(driver("java-4.4"), driver("kafka-go"), franz(eager), saramaConsumer(sarama.MaxVersion), librdkafka("plain"), driver("aiokafka")),
+		// sarama leads. kafka-go omits a field of its subscription, of which a Java leader dies on Kafka too:
+		// https://github.com/segmentio/kafka-go/issues/1156
+		app: mixed(saramaConsumer(sarama.MaxVersion), driver("java-4.4"), driver("kafka-go"), franz(eager), librdkafka("plain"), driver("aiokafka")),
 	},
 }
 
