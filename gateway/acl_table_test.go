@@ -106,6 +106,8 @@ func TestCachedPermissionsAllocateNothing(t *testing.T) {
 	for _, r := range []permission{{acl.Group, acl.Read, "g"}, {acl.Topic, acl.Read, "t"}} {
 		l.grant(r).record(acl.Allowed, l.srv.clock())
 	}
+	l.traits.Store(unnamedClient)
+	l.srv.libraries = newRecentSet(time.Minute, 100)
 	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {notedAt: l.srv.clock()}}
 	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
 	for _, msg := range []kmsg.Request{short, &kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {

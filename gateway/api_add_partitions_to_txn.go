@@ -43,16 +43,16 @@ func (u *upstream) inspectAddPartitions(h wire.Header, body []byte) (wire.Verdic
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// addRealPartitions adds the real partition of each lane number to the transaction. Its batches are then refused, with a message that
-// this response cannot carry. Kafka's own error for the number would make the producer retry until its time is over.
+// addRealPartitions adds the real partition of each lane number to the transaction.
 func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxnRequest) (wire.Verdict, error) {
 	forwarded := *req
 	forwarded.Topics = slices.Clone(req.Topics)
 	numbers := map[produceEntry][]int32{}
-	translated := false
+	translated, client := false, u.newProducer(h.ClientID, 0)
 	for i := range forwarded.Topics {
 		t := &forwarded.Topics[i]
-		partitions, shown, viewed := u.viewedTopic(h.ClientID, t.Topic)
+		table := u.srv.laneTables().ByName(t.Topic)
+		partitions, shown, viewed := u.srv.shownOf(table, client.countIn(table))
 		t.Partitions = nil
 		for _, number := range req.Topics[i].Partitions {
 			key := produceEntry{t.Topic, number}

@@ -123,7 +123,8 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 	}
 	if v == nil {
 		if t := u.srv.laneTables().ByID(out.TopicID); t != nil {
-			out.Partitions = shownPartitions(out.Partitions, t, u.sender(clientID), func(p *kmsg.DescribeTopicPartitionsResponseTopicPartition) (number, epoch *int32, leader int32) {
+			count, _ := u.srv.countFor(u.adminRequester(clientID), t)
+			out.Partitions = shownPartitions(out.Partitions, t, count, func(p *kmsg.DescribeTopicPartitionsResponseTopicPartition) (number, epoch *int32, leader int32) {
 				return &p.Partition, &p.LeaderEpoch, p.LeaderID
 			})
 		}

@@ -170,6 +170,7 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.FindCoordinatorRequest)
+	u.noteLookup(h.ClientID, req)
 	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
 		return wire.Verdict{Pass: true, Note: u.detouredKey(req)}, nil

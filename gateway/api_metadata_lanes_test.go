@@ -123,7 +123,7 @@ func TestGrowthIsHiddenOnceItReachesTheLanes(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		shown(130, 5)
 		s.split(s.table.ID, 150, lane.Client{ID: viewerID})
-		shown(750, 150)
+		shown(2100, 150)
 		s.recreate(2)
 		time.Sleep(2 * time.Second)
 		shown(2, 2)

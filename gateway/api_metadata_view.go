@@ -14,12 +14,7 @@ import (
 // viewMetadata handles a Metadata request that names a view. It requests the source topic under the client's login, and derives the
 // view's partitions from the topic's. Unless a view is listed, only Kafka's own tools see it in a list of all topics: a consumer that
 // subscribes to a pattern would read a topic twice.
-func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
-	msg, err := wire.Decode(h.Key, h.Version, body)
-	if err != nil {
-		return wire.Verdict{}, err
-	}
-	req := msg.(*kmsg.MetadataRequest)
+func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.Verdict, error) {
 	views := u.srv.dir.metadata.Views()
 	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) {
 		return u.listTopics(h.ClientID, req, views)

@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -24,7 +23,7 @@ func (u *upstream) editProduce(s wire.Slot, body []byte) ([]byte, error) {
 	if err := decode(resp, s.Version, body); err != nil {
 		return nil, err
 	}
-	if client, ok := s.Note.(*lane.Client); ok {
+	if client, ok := s.Note.(*producer); ok {
 		u.noteProduced(client, resp)
 	}
 	if !refuseViews(views, resp) {

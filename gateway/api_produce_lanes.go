@@ -28,23 +28,23 @@ func (u *upstream) inspectProduce(h wire.Header, body []byte) (wire.Verdict, err
 	plan, now := newProducePlan(req), time.Now()
 	for i := range req.Topics {
 		u.noteTopic([]byte(topicKey(req.Version, req.Topics[i].Topic, req.Topics[i].TopicID)), now)
-		if !u.planTopic(plan, h.ClientID, &req.Topics[i]) {
+		if !u.planTopic(plan, u.produce.client, &req.Topics[i]) {
 			return refuseProduce(u, req)
 		}
 	}
 	switch {
 	case !plan.translated:
 		return wire.Verdict{Pass: true}, nil
-	case req.Acks == 0 && len(plan.resp.Topics) > 0:
+	case req.Acks == 0 && len(plan.resp.Topics)+len(plan.transactional) > 0:
 		return wire.Verdict{}, errors.New("refused a transactional batch with acks=0")
 	}
 	return u.sendPlan(h, plan)
 }
 
 // planTopic adds a topic of the request to the plan. It returns false if the topic has lanes and its partition count is not known.
-func (u *upstream) planTopic(plan *producePlan, clientID string, topic *kmsg.ProduceRequestTopic) bool {
+func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.ProduceRequestTopic) bool {
 	t := tableOf(u.srv.laneTables(), topic.Topic, topic.TopicID)
-	if t.CountOf(u.sender(clientID)) == 0 {
+	if client.countIn(t) == 0 {
 		plan.keep(topic, topic.Partitions...)
 		return true
 	}
@@ -53,36 +53,49 @@ func (u *upstream) planTopic(plan *producePlan, clientID string, topic *kmsg.Pro
 		return false
 	}
 	partitions, limit := t.Real(state.partitions), t.Limit(state.partitions)
-	translates := func(entry *kmsg.ProduceRequestTopicPartition) bool {
-		return !state.recreated && entry.Partition >= partitions && entry.Partition < limit
+	var asIs, high []kmsg.ProduceRequestTopicPartition
+	for _, entry := range topic.Partitions {
+		if !state.recreated && entry.Partition >= partitions && entry.Partition < limit {
+			high = append(high, entry)
+		} else {
+			asIs = append(asIs, entry)
+		}
+	}
+	transactional := plan.req.TransactionID != nil
+	if len(high) > 0 {
+		u.noteTranslated(client, t, transactional)
 	}
 	// Real partitions come first: they have the older records of a producer whose count has just risen.
-	for i := range topic.Partitions {
-		if !translates(&topic.Partitions[i]) {
-			plan.keep(topic, topic.Partitions[i])
+	for _, entry := range asIs {
+		if transactional && !state.recreated && entry.Partition >= 0 && entry.Partition < partitions && u.srv.mergesSequences(client, t) {
+			plan.sequence(t, entry, entry.Partition)
+		} else {
+			plan.keep(topic, entry)
 		}
 	}
-	var outcome collision
-	for _, entry := range topic.Partitions {
+	for _, entry := range high {
 		switch {
-		case !translates(&entry):
-		case plan.req.TransactionID != nil || !renumberProducer(entry.Records, entry.Partition):
-			outcome = collidingTransaction
-			plan.refuse(topic, entry.Partition, transactionRefusal(t, clientID, entry.Partition))
-		default:
-			outcome = collidingProducer
+		case transactional:
+			plan.sequence(t, entry, entry.Partition%partitions)
+		case renumberProducer(entry.Records, entry.Partition):
 			plan.translate(topic, entry, entry.Partition%partitions)
+		default:
+			plan.refuse(topic, entry.Partition, refusef(kerr.InvalidRecord, "a transactional batch needs a transactional id in its request"))
 		}
-	}
-	if outcome != "" {
-		u.warnCollision(outcome, t.Topic, clientID)
 	}
 	return true
 }
 
-func transactionRefusal(t *lane.Table, clientID string, number int32) *refusal {
-	return refusef(kerr.InvalidRecord, "a transaction cannot write to partition %d of %s, which is not a real partition: the producer is shown "+
-		"the topic's lanes because it has the client.id %q of a consumer; %s", number, t.Topic, clientID[:min(len(clientID), 255)], collisionCure)
+// noteTranslated remembers a viewer that produces to numbers above the real partitions.
+func (u *upstream) noteTranslated(c *producer, t *lane.Table, transactional bool) {
+	if t.CountOf(c.Client) == 0 || len(t.Lanes)+len(t.Numbered) == 0 {
+		return // dead letters
+	}
+	u.srv.activity.note(lane.ProducedToLane, c.Client, t.Topic, time.Now())
+	if c.library != nil && (transactional || c.library != libKafkaJS) { // kafkajs has no queues, so its count may fall
+		u.srv.activity.note(lane.NeedsCount, c.Client, t.Topic, time.Now())
+	}
+	u.warnCollision(collidingProducer, t.Topic, c.ID)
 }
 
 // renumberProducer gives the batches of a lane number a producer id of their own, in place. Each number has its own sequence numbers, so
@@ -103,6 +116,8 @@ type producePlan struct {
 	translated bool // the request cannot be forwarded as it is
 	requests   []*kmsg.ProduceRequest
 	numbers    map[produceEntry][]int32 // the client's number in each request
+
+	transactional []txnEntry // these are sent one by one, after the requests
 
 	resp   *kmsg.ProduceResponse // for the client
 	topics map[string]int        // indexes of resp.Topics, by topicKey
@@ -128,6 +143,11 @@ func (p *producePlan) keep(topic *kmsg.ProduceRequestTopic, entries ...kmsg.Prod
 func (p *producePlan) translate(topic *kmsg.ProduceRequestTopic, entry kmsg.ProduceRequestTopicPartition, partition int32) {
 	p.translated = true
 	p.add(topic, entry, partition)
+}
+
+func (p *producePlan) sequence(t *lane.Table, entry kmsg.ProduceRequestTopicPartition, partition int32) {
+	p.translated = true
+	p.transactional = append(p.transactional, txnEntry{entry, t.Topic, t.ID, partition})
 }
 
 func (p *producePlan) add(topic *kmsg.ProduceRequestTopic, entry kmsg.ProduceRequestTopicPartition, partition int32) {
@@ -233,6 +253,15 @@ func (u *upstream) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, err
 	}
 	if !acked {
 		return wire.Verdict{}, nil
+	}
+	for i := range plan.transactional {
+		e := &plan.transactional[i]
+		result, err := u.produceInSequence(h.ClientID, plan, e)
+		if err != nil {
+			return wire.Verdict{}, err
+		}
+		result.Partition = e.Partition
+		plan.report(e.topic, e.id, &result)
 	}
 	refuseViews(u.srv.dir.metadata.Views(), plan.resp)
 	body, err := u.srv.dir.Rewrite(h.Key, h.Version, plan.resp.AppendTo(nil))

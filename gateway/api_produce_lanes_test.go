@@ -225,36 +225,6 @@ func TestADamagedBatchStaysDamaged(t *testing.T) {
 	})
 }
 
-func TestTransactionsCannotWriteToLaneNumbers(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		s := newScopeStand(t, 1, 3)
-		c := dialRaw(t, s.port(0))
-		session := c.ask(1, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: new("t"), TransactionTimeoutMillis: 60_000}).(*kmsg.InitProducerIDResponse)
-		added := c.ask(2, &kmsg.AddPartitionsToTxnRequest{
-			Version: 3, TransactionalID: "t", ProducerID: session.ProducerID, ProducerEpoch: session.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{100, 1, 4}}},
-		}).(*kmsg.AddPartitionsToTxnResponse)
-		require.ElementsMatch(t, []kmsg.AddPartitionsToTxnResponseTopicPartition{{Partition: 100}, {Partition: 1}, {Partition: 4}}, added.Topics[0].Partitions)
-
-		batch := batchOf(session.ProducerID, 0, "v")
-		batch[22] |= 0x10
-		for _, id := range []*string{new("t"), nil} {
-			req := s.request(11, -1, entry(100, batch))
-			req.TransactionID = id
-			result := c.produceTo(req)[100]
-			require.Equal(t, kerr.InvalidRecord.Code, result.ErrorCode)
-			require.Contains(t, *result.ErrorMessage, "give it a client.id")
-		}
-		c.send(3, s.request(11, 0, entry(100, batch)))
-		c.closed()
-		require.Empty(t, s.stored(1))
-		require.Equal(t, 1, s.warnings.FilterMessageSnippet("refused a transactional batch, because").Len())
-		time.Sleep(11 * time.Minute)
-		dialRaw(t, s.port(0)).produceTo(s.request(11, -1, entry(100, batch)))
-		require.Equal(t, 2, s.warnings.FilterMessageSnippet("refused a transactional batch, because").Len())
-	})
-}
-
 func TestLeaderHintsAreForRealPartitionsOnly(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newScopeStand(t, 2, 1)

@@ -13,6 +13,10 @@ import (
 type clientTraits struct {
 	// marker is the kind of batch with which the client advances over offsets that hold no record for it.
 	marker cache.Marker
+	// library is nil unless its consumers can be told from its producers.
+	library *library
+	// java: it is Apache Kafka's own client.
+	java bool
 	// allCodecs: the library decompresses snappy, lz4 and zstd as it is installed. In kafkajs, kafka-python, aiokafka and rskafka they are
 	// optional packages or features; those clients, and all that may be one of them, get such batches uncompressed.
 	allCodecs bool
@@ -36,13 +40,13 @@ type clientTraits struct {
 // kafkaGoFetch is the highest Fetch version of kafka-go's consumer.
 const kafkaGoFetch = 10
 
-var librdkafka = &clientTraits{marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true, refresh: lane.RefreshOnDemand, refreshesAsLeader: true}
+var librdkafka = &clientTraits{library: libRdkafka, marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true, refresh: lane.RefreshOnDemand, refreshesAsLeader: true}
 
 // knownClients is keyed by the client software name of ApiVersions (KIP-511).
 var knownClients = map[string]*clientTraits{
-	"apache-kafka-java": {marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshOnDemand},
-	"kgo":               {marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshThrottled},
-	"sarama":            {marker: cache.EmptyBatch, allCodecs: true, refresh: lane.RefreshOnDemand},
+	"apache-kafka-java": {java: true, marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshOnDemand},
+	"kgo":               {library: libFranz, marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshThrottled},
+	"sarama":            {library: libSarama, marker: cache.EmptyBatch, allCodecs: true, refresh: lane.RefreshOnDemand},
 	"kafka-python":      {marker: cache.EmptyBatch, refresh: lane.RefreshOnDemand},
 	"aiokafka":          {marker: cache.CommitBatch, refresh: lane.RefreshOnDemand},
 	"rskafka":           {marker: cache.NoMarker, aliases: true, lookupsBehindFetches: true}, // its consumer advances by records only

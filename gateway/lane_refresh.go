@@ -30,11 +30,15 @@ func (u *upstream) noteLibrary(req *wire.Request) {
 	if key := kmsg.Key(req.Msg.Key()); key != kmsg.JoinGroup && key != kmsg.Heartbeat && key != kmsg.ConsumerGroupHeartbeat {
 		return
 	}
+	u.role.noteMember(req.Msg)
 	now := u.srv.clock()
 	if u.library.at != 0 && u.library.clientID == req.ClientID && time.Duration(now-u.library.at) < libraryRenewal {
 		return
 	}
 	u.library = libraryNote{strings.Clone(req.ClientID), now}
+	if l := u.libraryOf(req.ClientID, kmsg.Key(req.Msg.Key()), req.Msg.GetVersion()); l != nil && l.signs != 0 {
+		u.srv.activity.note(l.signs, u.sender(req.ClientID), anyTopic, time.Now())
+	}
 	refresh := u.traits.Load().refresh
 	if refresh == lane.RefreshUnknown {
 		refresh = lane.RefreshOnExpiry // it must outweigh a known library with the same client id

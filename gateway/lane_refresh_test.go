@@ -25,7 +25,7 @@ func connectionOf(s *Server, software string) *upstream {
 }
 
 func TestAClientRefreshesAsItsSlowestMember(t *testing.T) {
-	s := &Server{since: time.Now(), libraries: newRecentSet(libraryMemory, maxLibraryKeys)}
+	s := &Server{since: time.Now(), activity: newActivity(), libraries: newRecentSet(libraryMemory, maxLibraryKeys)}
 	for _, step := range []struct {
 		software string
 		msg      kmsg.Request

@@ -36,11 +36,17 @@ func (s *recentSet) add(key uint64, now time.Time) {
 }
 
 func (s *recentSet) has(key uint64, now time.Time) bool {
+	_, ok := s.age(key, now)
+	return ok
+}
+
+// age returns how long ago a key was last added.
+func (s *recentSet) age(key uint64, now time.Time) (time.Duration, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, ok := s.newer[key]
 	if !ok {
 		at, ok = s.older[key]
 	}
-	return ok && now.Sub(at) < s.lifetime
+	return now.Sub(at), ok && now.Sub(at) < s.lifetime
 }

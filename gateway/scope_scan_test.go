@@ -144,7 +144,8 @@ func (f fixedTables) LaneTables() (*lane.Tables, <-chan struct{}) { return f.tab
 func TestProduceToTopicsWithoutLanesDoesNotAllocate(t *testing.T) {
 	table := &lane.Table{Topic: "orders", ID: [16]byte{1}, Partitions: 1, First: 100}
 	table.Show(lane.Client{ID: "viewer"}, 128)
-	u := &upstream{srv: &Server{cfg: Config{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}, producers: newRecentSet(time.Minute, 100)}}
+	u := &upstream{srv: &Server{cfg: Config{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}, activity: newActivity()}}
+	u.traits.Store(unnamedClient)
 	for _, version := range []int16{7, 13} {
 		for _, clientID := range [][]byte{[]byte("viewer"), []byte("outsider")} {
 			body, route := sampleProduce(version), wire.Look

@@ -11,45 +11,69 @@ import (
 )
 
 // withoutLanes removes the numbers of lanes and blanks from the group leader's assignments. The leader sees them if it shares its client id
-// and host with a member of a group with lanes, and would have each record read twice: in its lane and in its whole partition.
+// and host with a member of a group with lanes, and would have each record read twice: in its lane and in its whole partition. The real
+// partitions that remain are divided anew, since they may all be with one member.
 func (g *Group) withoutLanes(members []image.MemberImage) {
 	if g.Durable.LaneChanges() == 0 || g.ProtocolType != consumerproto.Type {
 		return
 	}
 	leader, assigned := g.ByID[g.leader].Client, make([][]image.PartitionSet, len(members))
-	shown := make(map[string]bool)
+	limits := make(map[string]int32)
+	var hasUserData, damaged bool
 	for i := range members {
-		assigned[i], _ = consumerproto.ReadAssignment(members[i].Assignment)
+		var readable bool
+		assigned[i], readable = consumerproto.ReadAssignment(members[i].Assignment)
+		damaged = damaged || !readable
+		hasUserData = hasUserData || consumerproto.HasUserData(members[i].Assignment)
 		for _, set := range assigned[i] {
-			if t := g.Durable.LaneTable(set.Topic); t != nil {
-				// A client may remember lanes after it has left the scope.
-				shown[set.Topic] = shown[set.Topic] || t.CountOf(lane.Client(leader)) > 0 ||
-					slices.Contains(set.Partitions, t.First) && !g.Tables.Of(t.Topic).Retiring()
+			// A client may remember lanes after it has left the scope, or count as a producer of dead letters.
+			if t := g.Durable.LaneTable(set.Topic); t != nil && (t.CountOf(lane.Client(leader)) > 0 || t.CountOf(lane.ProducersAt(leader.Host)) > 0 ||
+				slices.Contains(set.Partitions, t.First) && !g.Tables.Of(t.Topic).Retiring()) {
+				limits[set.Topic] = g.Durable.Topic(set.Topic).Partitions
 			}
 		}
 	}
-	removed := 0
+	kept, removed := realPartitions(assigned, limits)
+	if removed == 0 {
+		return
+	}
+	balanced := newDivision(g.protocol, members, assigned, limits).balance(hasUserData)
+	if balanced != nil && !damaged {
+		kept = balanced
+	}
 	for i := range members {
-		before := removed
-		for k := range assigned[i] {
-			if set := &assigned[i][k]; shown[set.Topic] {
-				count, partitions := len(set.Partitions), g.Durable.Topic(set.Topic).Partitions
-				set.Partitions = slices.DeleteFunc(set.Partitions, func(p int32) bool { return p >= partitions })
-				removed += count - len(set.Partitions)
-			}
+		if len(members[i].Assignment) == 0 {
+			members[i].Assignment = consumerproto.EncodeAssignment(nil)
 		}
-		if removed > before {
-			kept := slices.DeleteFunc(assigned[i], func(set image.PartitionSet) bool { return len(set.Partitions) == 0 })
-			members[i].Assignment = consumerproto.ReplacePartitions(members[i].Assignment, kept)
+		if len(assigned[i])+len(kept[i]) > 0 {
+			members[i].Assignment = consumerproto.ReplacePartitions(members[i].Assignment, kept[i])
 		}
 	}
-	if removed > 0 && !g.LaneMode(g.Name).Enabled() { // otherwise the group is about to be converted
+	if balanced == nil && !g.LaneMode(g.Name).Enabled() { // otherwise the group is about to be converted
 		g.Notice(event.Notice{
 			Kind: event.LanesUnassigned, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: removed,
 			Reason: "the group leader shares its client id and host with a member of a group with lanes, so the assignment may be uneven; " +
 				"give this group a client.id of its own",
 		})
 	}
+}
+
+// realPartitions returns a copy of the members' partitions without the numbers from the limits of their topics on.
+func realPartitions(assigned [][]image.PartitionSet, limits map[string]int32) (kept [][]image.PartitionSet, removed int) {
+	kept = make([][]image.PartitionSet, len(assigned))
+	for i, sets := range assigned {
+		for _, set := range sets {
+			if limit, limited := limits[set.Topic]; limited {
+				count := len(set.Partitions)
+				set.Partitions = slices.DeleteFunc(slices.Clone(set.Partitions), func(p int32) bool { return p >= limit })
+				removed += count - len(set.Partitions)
+			}
+			if len(set.Partitions) > 0 {
+				kept[i] = append(kept[i], set)
+			}
+		}
+	}
+	return kept, removed
 }
 
 // LaneTopicGrown rebalances the group if it lacks a partition of a topic with lanes. A group leader that is shown lanes may not see the count

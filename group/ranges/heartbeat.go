@@ -53,7 +53,7 @@ func (g *Group) mustRejoin(mb *member) bool {
 	switch {
 	case mb.joined || mb.joining > 0 || mb.Sync != 0:
 		return false
-	case mb.rejoinDemanded || mb.mustRevoke || mb.hasReturning:
+	case mb.rejoinDemanded || mb.mustRevoke || mb.hasReturning || mb.reminder.due:
 		return true
 	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:
 		return true // it may have missed the revocation; its next JoinGroup shows that
@@ -67,6 +67,7 @@ func (g *Group) mustRejoin(mb *member) bool {
 func (g *Group) demandRejoin(mb *member) {
 	if !mb.rejoinDemanded {
 		mb.rejoinDemanded = true
+		mb.reminder.due, mb.reminder.at = false, g.Now
 		g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
 	}
 }

@@ -283,7 +283,7 @@ func TestAClassicLeaderThatSeesLanesAssignsNone(t *testing.T) {
 		c.step()
 	}
 	require.Equal(t, []int32{0}, slices.Collect(maps.Keys(c.positions)))
-	require.Equal(t, 1, w.noticed(event.LanesUnassigned))
+	require.Zero(t, w.noticed(event.LanesUnassigned), "the assignment is even")
 }
 
 func TestLanesAreReleasedBeforeGrowthReachesTheirNumbers(t *testing.T) {

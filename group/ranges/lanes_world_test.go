@@ -32,6 +32,7 @@ type laneWorld struct {
 	processed     []int // how often, by offset
 	consumers     []*plainConsumer
 	refresh       lane.Refresh
+	observe       func(*event.Survey) // adds further results; may be nil
 	producers     []lane.Client
 	lossKnown     bool // lookups know the deleted records
 	denied        bool
@@ -106,6 +107,9 @@ func (w *laneWorld) lookUp() {
 		w.surveys = nil
 		for i := range l.Surveys {
 			l.Surveys[i].Producers = w.producers
+			if w.observe != nil {
+				w.observe(&l.Surveys[i])
+			}
 			l.Surveys[i].Refreshes = slices.Repeat([]lane.Refresh{w.refresh}, len(l.Surveys[i].Clients))
 		}
 		w.Step(&l)

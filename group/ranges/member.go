@@ -57,8 +57,9 @@ type member struct {
 	listedNumbers []image.PartitionSet          // likewise, of a cooperative classic member
 
 	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
-	noLanes      string                  // why a plain member gets no lanes
-	fetchedLanes bool                    // this leader has seen it fetch a lane
+	reminder     reminder
+	noLanes      string // why a plain member gets no lanes
+	fetchedLanes bool   // this leader has seen it fetch a lane
 	pace
 
 	addedAt      time.Duration // when this leader first had it in the range group

@@ -143,3 +143,10 @@ func (s *assignedGroups) load(m *group.Machine) {
 	s.some.Store(len(s.groups) > 0)
 	s.signalChange()
 }
+
+// MayHoldLanes reports whether this node knows a group as a range group that subscribes to a topic. Any goroutine may call it.
+func (l *Loop) MayHoldLanes(group, topic string) bool {
+	g, _ := l.core.assigned.get(group)
+	_, subscribed := slices.BinarySearch(g.topics, topic)
+	return g.isRange && subscribed
+}

@@ -65,6 +65,8 @@ type LaneConfig struct {
 	Ready   func() bool             // whether every daemon knows the records of lanes; nil: no group gets lanes
 	Groups  func(group string) bool // group.lanes.groups: the groups that have lanes unless their own mode says otherwise; nil: none
 	AnyHost bool                    // group.lanes.scope=client-id: a member's client id is shown lanes from any host
+	// AllRequests is group.lanes.shown.to=all: producers with a member's client id are shown lanes too.
+	AllRequests bool
 	// Upgraded reports whether every daemon knows the records of lanes that v0.3.0 lacks; nil: they do.
 	Upgraded func() bool
 	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.

@@ -14,6 +14,8 @@ type Survey struct {
 	Sequence uint64 `json:"sequence,omitempty"`
 	// Clients are those of which the leader needs to know whether they produce to the topic.
 	Clients []SurveyClient `json:"clients,omitempty"`
+	// Narrow leaves out the producers that would not be shown the lanes of a [lane.Narrow] viewer.
+	Narrow bool `json:"narrow,omitempty"`
 	// Epoch requests [Surveyed.Served]; may be nil.
 	Epoch *PartitionEpoch `json:"epoch,omitempty"`
 }
@@ -48,6 +50,8 @@ type Surveyed struct {
 	Producers []int `json:"producers,omitempty"`
 	// Refreshes is parallel to the clients, or empty from v0.3.0.
 	Refreshes []lane.Refresh `json:"refreshes,omitempty"`
+	// Activity is parallel to the clients, or empty from v0.3.0.
+	Activity []lane.Activity `json:"activity,omitempty"`
 	// Served is the highest offset up to which the daemon has served lanes from batches of the epoch or an earlier one; 0: none.
 	Served int64 `json:"served,omitempty"`
 }

@@ -19,9 +19,11 @@ type Setting struct {
 // minLogCheck is in milliseconds. Each check costs every partition leader a request.
 const minLogCheck = 100
 
-// LaneScope is the key of the one setting in which the daemons of a cluster may differ. It only affects clients that are shown lanes from
-// then on.
-const LaneScope = "group.lanes.scope"
+// The keys of the settings in which the daemons of a cluster may differ. The leader stores their effect in the lane tables.
+const (
+	LaneScope    = "group.lanes.scope"
+	LanesShownTo = "group.lanes.shown.to"
+)
 
 // Group returns the table in the order of the help text. Its values read and write the fields of g.
 func Group(g *group.Config) []Setting {
@@ -105,6 +107,10 @@ func Group(g *group.Config) []Setting {
 		{
 			LaneScope, either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
 			"which clients are shown a member's lanes: client-and-host (those with its client id and address), or client-id if a client's address varies",
+		},
+		{
+			LanesShownTo, either(&g.Lanes.AllRequests, "consumers", "all"),
+			"which clients with a member's client id are shown its lanes: consumers, or all, producers included",
 		},
 	}, append(consumer(&g.Consumer), streams(&g.Streams)...)...)
 }

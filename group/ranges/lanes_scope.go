@@ -1,0 +1,130 @@
+package ranges
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// Gateways hide lanes from a Metadata request that may be a producer's. If it was a member's, that member stops fetching, and most
+// libraries do not ask again for minutes. So the group watches for such members, widens their reach and makes them rejoin.
+
+const (
+	// A member may miss a lane that it has not fetched for missedAfterGrant since the grant, or for missedAfterFetch since its last fetch.
+	missedAfterGrant = time.Second
+	missedAfterFetch = 8 * time.Second
+	// readingAge is about the most by which [event.Reading.Idle] lags.
+	readingAge = 6 * time.Second
+	// maxReminders bounds the rejoins in a row for a member that has other reasons not to fetch.
+	maxReminders = 6
+)
+
+// causeOwnProducer is that of a producer that cannot be told from a member.
+const causeOwnProducer lane.Cause = "producer"
+
+// reminder is the state of the rejoins that make a member read Metadata again.
+type reminder struct {
+	due   bool
+	count int           // since the member last fetched all its lanes
+	at    time.Duration // of the last demand to rejoin, for any reason
+}
+
+// idleness describes the lane of a topic that a member has left unfetched for longest.
+type idleness struct {
+	time    time.Duration
+	fetched bool // since its grant
+}
+
+// idleMembers returns the members that seem not to know a lane of a topic.
+func (g *Group) idleMembers(c *class, topic string) map[*member]idleness {
+	idle := make(map[*member]idleness)
+	for _, col := range c.columns {
+		for _, key := range col.keys {
+			w := g.watchAt(key)
+			if key.topic != topic || w == nil || !g.hasLanes(key) {
+				continue
+			}
+			pi := g.partitionOf(key)
+			for r := range pi.Cut() {
+				mb, b := g.workers[pi.SoleOwner(r).Worker], w.backlogs[r]
+				limit := missedAfterGrant
+				if b.Reading.Fetched {
+					limit = missedAfterFetch
+				}
+				switch {
+				case mb == nil || b.askedAt <= mb.syncedAt:
+				case b.Reading.Idle >= max(limit, idle[mb].time):
+					idle[mb] = idleness{b.Reading.Idle, b.Reading.Fetched}
+				case b.Reading.Fetched && g.Now-mb.reminder.at > missedAfterFetch+readingAge:
+					mb.reminder.count = 0
+				}
+			}
+		}
+	}
+	return idle
+}
+
+// tendScope sees to it that the members of a class find their lanes of a topic in Metadata.
+func (g *Group) tendScope(c *class, topic string) {
+	t, idle := g.Tables.Of(topic), g.idleMembers(c, topic)
+	for _, mb := range c.admitted {
+		client := g.LaneClient(mb.Client)
+		signs, hiddenAt := t.Activity(client)
+		unfetched, missed := idle[mb]
+		missed = missed && signs.MayMiss() && mb.reminder.count < maxReminders
+		if unfetched.fetched {
+			missed = missed && !signs.Has(lane.AsksBeforeJoin) && hiddenAt >= g.Now-unfetched.time-readingAge
+		}
+		if !signs.Has(lane.AsksAgain) {
+			missed = missed && hiddenAt >= mb.reminder.at
+		}
+		widened := t.NoteMember(client, !g.lanes.settled || mb.rejoinDemanded || mb.reminder.due, missed)
+		if missed && widened && !signs.Has(lane.AsksAgain) && mb.profile == nil && !mb.reminder.due && !mb.rejoinDemanded {
+			mb.reminder.due = true
+			mb.reminder.count++
+		}
+		if signs.Has(lane.ProducedToLane) {
+			g.keep(lane.Finding{
+				Kind: lane.Warning, Cause: causeOwnProducer, Topic: topic,
+				Text: "a client with the id " + strconv.Quote(mb.Client.ID) + " on host " + mb.Client.Host + " produces to topic " + topic +
+					" and is shown its lanes, as it cannot be told from a member: its records keep their order by key, but not by partition; " +
+					"produce with a separate client that has a client.id of its own",
+			})
+		}
+	}
+	t.Poll(g.namedDeadLetters(topic), len(idle) > 0)
+}
+
+// namedDeadLetters returns the dead-letter topics whose names depend on the group.
+func (g *Group) namedDeadLetters(topic string) []string {
+	return append([]string{lane.CloudStreamDeadLetters(topic, g.Name)}, g.LaneOptions(g.Name).DeadLetterTopics...)
+}
+
+// provideDeadLetters shows the producers beside the members as many numbers of each dead-letter topic as the members see of a topic.
+func (g *Group) provideDeadLetters(topic string, members []lane.Client) {
+	t := g.Tables.Of(topic)
+	existing := t.DeadLetterTopics()
+	if len(existing) == 0 {
+		return
+	}
+	for _, name := range append(lane.SpringDeadLetters(topic, existing), g.namedDeadLetters(topic)...) {
+		if name == topic || !slices.Contains(existing, name) {
+			continue
+		}
+		var blanks []lane.Viewer
+		for _, c := range members {
+			count := t.Table().CountOf(c)
+			if count == 0 {
+				continue
+			}
+			blanks = append(blanks, lane.Viewer{Client: lane.ProducersAt(c.Host), Count: count})
+			if slices.Contains(g.LaneOptions(g.Name).DeadLetterTopics, name) { // in some libraries a producer has the consumer's id
+				blanks = append(blanks, lane.Viewer{Client: c, Count: count})
+			}
+		}
+		g.Tables.Of(name).Provide(g.Name, &kind.LaneNeeds{Blanks: blanks, BlanksOnly: true})
+	}
+}

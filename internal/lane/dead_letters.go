@@ -1,0 +1,44 @@
+package lane
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Some frameworks send a failed record to another topic under its own partition number, which may be a lane's. Such a dead-letter topic
+// gets a table with blank numbers only, so that the producer finds the number.
+
+// ProducersAt returns the viewer that stands for all producers on a host. Their client ids need not resemble those of the members.
+func ProducersAt(host string) Client { return Client{ID: "*producers", Host: host} }
+
+// springSuffix matches the default suffixes of Spring Kafka. A retry topic may end in a delay, an index, or both.
+var springSuffix = regexp.MustCompile(`^(\.DLT|-dlt|-retry(-\d+){0,2})$`)
+
+// maxDeadLetterTopics bounds the topics with a default name that follow one topic.
+const maxDeadLetterTopics = 64
+
+// CloudStreamDeadLetters returns the default name of the dead-letter topic in Spring Cloud Stream.
+func CloudStreamDeadLetters(topic, group string) string { return "error." + topic + "." + group }
+
+// SpringDeadLetters returns those of some sorted names to which Spring Kafka by default sends the failed records of a topic. Those of a
+// retry topic go on to the other topics of its main topic.
+func SpringDeadLetters(topic string, names []string) (found []string) {
+	mains := []string{topic}
+	if at := strings.LastIndex(topic, "-retry"); at > 0 && springSuffix.MatchString(topic[at:]) {
+		mains = append(mains, topic[:at])
+	}
+	for _, main := range mains {
+		first, _ := slices.BinarySearch(names, main)
+		for _, name := range names[first:] {
+			suffix, ok := strings.CutPrefix(name, main)
+			if !ok || len(found) == maxDeadLetterTopics {
+				break
+			}
+			if name != topic && springSuffix.MatchString(suffix) {
+				found = append(found, name)
+			}
+		}
+	}
+	return found
+}
