@@ -40,7 +40,11 @@ func (u *upstream) noteLibrary(req *wire.Request) {
 		u.srv.activity.note(l.signs, u.sender(req.ClientID), anyTopic, time.Now())
 	}
 	refresh := u.traits.Load().refresh
-	if refresh == lane.RefreshUnknown {
+	switch {
+	case refresh != lane.RefreshUnknown:
+	case req.ClientID == "kafkajs" || strings.HasPrefix(req.ClientID, "kafka-python-"): // these do not name themselves on each connection
+		refresh = lane.RefreshOnDemand
+	default:
 		refresh = lane.RefreshOnExpiry // it must outweigh a known library with the same client id
 	}
 	for _, c := range []lane.Client{u.sender(req.ClientID), {ID: req.ClientID}} {

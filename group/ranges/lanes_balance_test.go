@@ -67,8 +67,9 @@ func TestAConfinedMemberWithoutRecordsTakesItsShareAgain(t *testing.T) {
 }
 
 func TestOnePollSufficesForTheFirstSplit(t *testing.T) {
-	for _, first := range []int{1, 3} {
+	for first, refresh := range map[int]lane.Refresh{1: lane.RefreshOnExpiry, 3: lane.RefreshOnDemand} {
 		w := newLaneWorld(t)
+		w.refresh = refresh
 		w.batchTime = 20 * time.Second
 		w.run(10 * time.Second)
 		w.add(first)

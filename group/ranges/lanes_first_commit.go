@@ -44,6 +44,33 @@ func (g *Group) prepareFirstSplit(c *class) {
 	}
 }
 
+// expectLanes divides such a class on trial, so that the counts rise far enough. It uses no number of the pool.
+func (g *Group) expectLanes(c *class) {
+	if !c.prepares || c.undecided || len(c.uncommitted) == 0 {
+		return
+	}
+	for _, columns := range groupBy(c.columns, func(col *column) string { return col.keys[0].topic }) {
+		t := g.Tables.Of(columns[0].keys[0].topic)
+		if !columns[0].crowded || t.Serial() {
+			continue
+		}
+		numbering := t.Numbering(g.Name)
+		in := lane.Input{Members: g.poolOf(c, columns), MaySplit: func(i int, r keyrange.Range) bool {
+			low, _ := lane.Halves(r)
+			return !numbering.Pooled(lane.Lane{Partition: columns[i].keys[0].partition, Range: low})
+		}}
+		for _, col := range columns {
+			in.Columns = append(in.Columns, lane.Column{Pieces: col.pieces, Partitions: 1, Splittable: true})
+		}
+		lane.Divide(&in)
+		for i, col := range columns {
+			if pieces := in.Columns[i].Pieces; len(pieces) > 1 {
+				col.expected = pieces
+			}
+		}
+	}
+}
+
 // targetExpired reports whether a wait has ended on which the target depends. A first commit cannot wait for the next lookup: its member
 // would get the partition back whole.
 func (g *Group) targetExpired() bool {
@@ -84,8 +111,9 @@ func (c *cohort) hasOffsets(im *image.Group) bool {
 
 func (g *Group) allKnowLanes(c *class) bool {
 	for _, name := range c.laneTopics {
+		t := g.Tables.Of(name)
 		for _, mb := range c.admitted {
-			if count, _ := g.Tables.Of(name).Usable(lane.Client(mb.Client), mb.addedAt); count == 0 && mb.noLanes == "" {
+			if count, until := t.Usable(lane.Client(mb.Client), mb.addedAt); (count == 0 || until > 0) && mb.noLanes == "" {
 				return false
 			}
 		}

@@ -142,6 +142,8 @@ func (a *attribution) add(run *Run, reply *Reply) {
 		first = run.First
 	case run.Resumed.Age <= surelySince && run.Resumed.Offset < a.Low: // at a higher offset it may be a retry
 		first = run.Resumed
+	case a.Low < 0 && run.First.Offset == run.Last.Offset && run.Resumed.Offset == run.Last.Offset: // it has never asked for another
+		first = run.Last
 	default:
 		a.doubt = true
 		return
