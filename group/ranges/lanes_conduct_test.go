@@ -21,6 +21,11 @@ type application struct {
 	careless   bool                    // it does not commit when it gives its numbers up
 	loadTime   time.Duration           // from an assignment of lanes to its OffsetFetch
 	store      map[int32]int64         // its own offsets, from which it resumes; nil: none
+
+	neverAsks bool // it sends no OffsetFetch
+	oldFetch  bool
+	stranger  bool                                      // it lacks READ
+	seek      func(number int32, committed int64) int64 // may be nil
 }
 
 func skipsLanes(number int32) bool { return number > 0 }
@@ -44,6 +49,17 @@ func (c *plainConsumer) loadsState(r event.SyncResult) bool {
 		c.loadedAt = c.w.Now.Add(c.app.loadTime)
 	}
 	return c.w.Now.Before(c.loadedAt)
+}
+
+func (c *plainConsumer) startOf(number int32) event.FetchedPartition {
+	if c.app != nil && c.app.neverAsks {
+		return c.w.fetched(number)
+	}
+	at := c.w.fetchedBy(&c.client.ID, number)
+	if c.app != nil && c.app.seek != nil {
+		at.Offset = c.app.seek(number, at.Offset)
+	}
+	return at
 }
 
 func (c *plainConsumer) resume() {

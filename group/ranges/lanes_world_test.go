@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
@@ -50,6 +51,8 @@ type laneWorld struct {
 	metadata   func(offset int64) string // of commits; nil: none
 	unfinished int64                     // how far commits stay behind
 	saved      grouptest.Copy
+
+	oldFrom, oldTo int64 // the offsets of an old message format, which no lane passes
 }
 
 type plainConsumer struct {
@@ -69,12 +72,15 @@ type plainConsumer struct {
 	conduct
 }
 
-func newLaneWorld(t *testing.T) *laneWorld {
+func newLaneWorld(t *testing.T, options ...func(*group.Config)) *laneWorld {
 	t.Helper()
 	cfg := rangeConfig()
 	cfg.Lanes.Ready = func() bool { return true }
 	w := &laneWorld{refresh: lane.RefreshOnDemand, rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
 	cfg.Lanes.Upgraded = func() bool { return !w.mixed }
+	for _, option := range options {
+		option(&cfg)
+	}
 	w.rangeWorld = newRangeWorld(t, cfg, 1)
 	w.logOf("t", 0)[1] = 0
 	w.search = w.findBacklog
@@ -240,7 +246,7 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 	}
 	for _, n := range numbers {
 		require.True(c.w.T, n < c.count || n < c.w.Leader.Image().Topic("t").Partitions, "%s was given a number that its Metadata lacks", c.id)
-		at := c.w.fetched(n)
+		at := c.startOf(n)
 		if c.w.validates && at.LeaderEpoch >= 0 && at.LeaderEpoch < c.w.epochs["t-0"] {
 			at.Offset = min(at.Offset, c.w.epochEnd)
 		}
@@ -253,9 +259,11 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 
 func (w *laneWorld) committed(number int32) int64 { return w.fetched(number).Offset }
 
-func (w *laneWorld) fetched(number int32) event.FetchedPartition {
+func (w *laneWorld) fetched(number int32) event.FetchedPartition { return w.fetchedBy(nil, number) }
+
+func (w *laneWorld) fetchedBy(clientID *string, number int32) event.FetchedPartition {
 	req := w.Request("fetch")
-	w.do(event.Fetch{Req: req, Groups: []event.FetchGroup{{Group: w.group, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{number}}}}}})
+	w.do(event.Fetch{Req: req, ClientID: clientID, Groups: []event.FetchGroup{{Group: w.group, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{number}}}}}})
 	return w.replies[req].(event.FetchResult).Groups[0].Topics[0].Partitions[0]
 }
 
@@ -309,6 +317,9 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 			l = lane.Lane{Partition: n, Range: keyrange.Whole()}
 		} else if at, held := w.table().HeldAt(lane.Client(c.client), l, w.Now.UnixMilli()); held {
 			end = min(end, at)
+		}
+		if isLane && position < w.oldTo {
+			end = min(end, w.oldFrom)
 		}
 		if at := w.next(l.Range, position); c.fetches(n) && l.Partition == 0 && at < end && (offset < 0 || at < offset) {
 			number, offset = n, at

@@ -11,6 +11,13 @@ import (
 func (w *rangeWorld) round() {
 	w.roundDue = false
 	w.Step(event.ListBacklogs{})
+	if all := w.uninspected; all != nil {
+		w.uninspected = nil
+		for i := range all {
+			w.inspect(&all[i])
+		}
+		w.Step(&event.LanesLookedUp{Inspections: all})
+	}
 	found := w.backlogs
 	w.backlogs = nil
 	for i := range found {

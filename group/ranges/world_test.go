@@ -28,6 +28,8 @@ type rangeWorld struct {
 	epochEnd    int64                // where the present leader epoch has begun
 	served      int64                // the offset up to which daemons have served lanes before that
 	search      func(*event.Backlog) // may be nil
+	inspect     func(*event.Inspection)
+	uninspected []event.Inspection
 	surveys     []event.Survey
 	backlogs    []event.Backlog
 	roundDue    bool
@@ -54,6 +56,7 @@ func newRangeWorld(t testing.TB, cfg group.Config, partitions int32) *rangeWorld
 	w.OnAsks = func(asks []event.Ask) { w.asked = append(w.asked, asks...) }
 	w.OnLookups = func(l event.LaneLookups) {
 		w.surveys, w.backlogs = append(w.surveys, l.Surveys...), append(w.backlogs, l.Backlogs...)
+		w.uninspected = append(w.uninspected, l.Inspections...)
 		w.roundDue = w.roundDue || l.BacklogsDue
 	}
 	w.TakeEffects(w.Leader.Lead(w.Now))

@@ -198,6 +198,7 @@ func (c *cluster) take(fx event.Effects) {
 	}
 	c.w.lanes.lookUp(fx.Lanes.Surveys)
 	c.w.cursors.lookUp(fx.Lanes.Backlogs)
+	c.w.cursors.inspect(fx.Lanes.Inspections)
 	if fx.Lanes.BacklogsDue {
 		c.w.cursors.wake()
 	}

@@ -48,6 +48,7 @@ type numbered struct {
 	done      keyrange.Position // to be committed; offset -1: nothing
 	told      int64             // the last commit that was answered without an error
 	stored    int64             // likewise, while the member was sure to hold the number
+	first     int64             // its first fetch offset
 	takenAt   time.Duration
 	fetched   bool
 	revoked   bool
@@ -321,7 +322,7 @@ func (m *consumer) fetchOffsets(of []*numbered) {
 		return
 	}
 	sets, ids := byTopic(of)
-	f := event.Fetch{RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: m.group, MemberEpoch: -1, Topics: sets, IDs: ids}}}
+	f := event.Fetch{ClientID: &m.client.ID, RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: m.group, MemberEpoch: -1, Topics: sets, IDs: ids}}}
 	sent := m.w.now
 	m.conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, m.w.ep.Setting.Session/2, func(res event.Result) {
 		if r, ok := res.(event.FetchResult); ok {
@@ -363,7 +364,7 @@ func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
 			h.done = p.position(h.next)
 		}
 	}
-	h.told = at.Offset
+	h.told, h.first = at.Offset, h.next
 	m.w.lanes.checkBegin(h, at.Offset, sent)
 }
 

@@ -197,7 +197,7 @@ func (m *plainMember) fetch() {
 	if len(ask) == 0 {
 		return
 	}
-	f := event.Fetch{RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, Topics: ask}}}
+	f := event.Fetch{ClientID: &m.client.ID, RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, Topics: ask}}}
 	for _, a := range ask {
 		f.Groups[0].IDs = append(f.Groups[0].IDs, m.w.kafka.byName(a.Topic).id)
 	}

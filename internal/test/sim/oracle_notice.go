@@ -10,6 +10,7 @@ func (o *oracle) noticed(n event.Notice) {
 	if o.w.trace != nil {
 		o.w.trace("notice %s member=%s count=%d %s", n.Kind, n.Member, n.Count, n.Reason)
 	}
+	o.checkFinding(n)
 	switch n.Kind { //nolint:exhaustive // the others are counted by what they do
 	case event.MemberExpired:
 		o.w.stats.add(Expiry)

@@ -246,7 +246,7 @@ func (w *world) config() group.Config {
 	cfg.RebalancePause, cfg.LogCheck = s.Pause, s.LogCheck
 	if s.Lanes.On {
 		cfg.Consumer.SessionTimeout = s.Session
-		cfg.Lanes = group.LaneConfig{Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}
+		cfg.Lanes = group.LaneConfig{Inspects: true, Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}
 		cfg.Lanes.Upgraded = func() bool { return w.now >= s.Lanes.UpgradedAt }
 	}
 	return cfg

@@ -1,0 +1,154 @@
+package readers
+
+import (
+	"encoding/json"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// grantRig follows a grant of number 0, whose committed offset is 100.
+type grantRig struct {
+	*rig
+	at time.Time
+}
+
+func (r *grantRig) grant() {
+	r.now = r.now.Add(time.Second)
+	r.at = r.now
+	r.assign("g", assignment{"m": {0}})
+}
+
+func (r *grantRig) fetchFrom(c *Conn, from string, offsets ...int64) *Conn {
+	for _, offset := range offsets {
+		r.now = r.now.Add(100 * time.Millisecond)
+		c.Note("app", from, 11, fetchOf(11, 0, offset, 0).AppendTo(nil), r.now)
+	}
+	return c
+}
+
+func (r *grantRig) connect(offsets ...int64) *Conn {
+	return r.fetchFrom(r.registry.Open(), host, offsets...)
+}
+
+func (r *grantRig) reading() Reading {
+	q := Inquiry{Traces: []TraceQuery{{ClientID: ClientOf("app", ""), Topic: "orders", ID: ordersID, Within: time.Hour}}}
+	replies := []*Reply{r.registry.Reply(&q, r.now)}
+	if r.silent {
+		replies = append(replies, nil)
+	}
+	return r.Attribute(Grant{Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101}, replies, 0)
+}
+
+func TestFirstFetchOfAGrant(t *testing.T) {
+	const unknown = -1
+	for name, test := range map[string]struct {
+		play func(r *grantRig, old *Conn)
+		want int64
+	}{
+		"at the commit":     {func(r *grantRig, _ *Conn) { r.connect(100, 150, 20) }, 100},
+		"beyond it":         {func(r *grantRig, _ *Conn) { r.connect(500, 600) }, 500},
+		"a reconnect":       {func(r *grantRig, _ *Conn) { r.connect(100).Close(); r.connect(150) }, 100},
+		"a rewind":          {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 40, 200) }, 40},
+		"an old position":   {func(r *grantRig, old *Conn) { r.now = r.now.Add(resumeAfter); r.fetchFrom(old, host, 90, 200) }, 90},
+		"a retry":           {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 100, 200, 150) }, unknown},
+		"an old connection": {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 100).Close(); r.connect(150) }, unknown},
+		"another reader":    {func(r *grantRig, _ *Conn) { r.connect(0); r.connect(101) }, 101},
+		"another group":     {func(r *grantRig, _ *Conn) { r.assign("h", assignment{"x": {0}}); r.connect(0) }, unknown},
+		"source NAT":        {func(r *grantRig, _ *Conn) { r.fetchFrom(r.registry.Open(), "/nat", 100).Close(); r.connect(150) }, 100},
+		"a silent daemon":   {func(r *grantRig, _ *Conn) { r.silent = true; r.connect(150) }, unknown},
+		"a restart":         {func(r *grantRig, _ *Conn) { r.registry.CoverFrom(r.now.Add(1)); r.connect(150) }, unknown},
+		"many reconnects": {func(r *grantRig, _ *Conn) {
+			for i := range int64(maxClosedRuns + 1) {
+				r.connect(100 + 10*i).Close()
+			}
+			r.connect(200)
+		}, unknown},
+		"an expired history": {func(r *grantRig, old *Conn) {
+			old.Close()
+			r.connect(100).Close()
+			r.now = r.now.Add(2 * historyLinger)
+			r.connect(150)
+		}, unknown},
+	} {
+		r := &grantRig{rig: newRig()}
+		old := r.connect(90)
+		r.grant()
+		test.play(r, old)
+		got := r.reading()
+		require.True(t, got.Fetched, name)
+		if !got.FirstKnown {
+			got.First = unknown
+		}
+		require.Equal(t, test.want, got.First, name)
+	}
+}
+
+func TestIdleTimeIsCertain(t *testing.T) {
+	r := &grantRig{rig: newRig()}
+	old := r.connect(90)
+	r.grant()
+	r.Update("h", Version{}, func() []Member {
+		return []Member{{Client: ClientOf("app", "/far"), Assigned: map[string][]Assigned{"orders": {{}}}}}
+	})
+	r.fetchFrom(r.registry.Open(), "/far", 5)
+	r.now = r.at.Add(time.Minute)
+	require.Equal(t, Reading{Idle: time.Minute}, r.reading(), "a former owner and another group do not count")
+	r.registry.CoverFrom(r.now.Add(-time.Second))
+	require.Equal(t, Reading{Idle: time.Second}, r.reading(), "a daemon has restarted")
+	r.silent = true
+	require.Zero(t, r.reading())
+
+	r.silent = false
+	incremental := fetchOf(11, 0, 0)
+	incremental.SessionID, incremental.SessionEpoch = 7, 1
+	note(old, incremental, r.now)
+	require.Equal(t, Reading{Fetched: true, Last: 90, Own: true, Version: 11}, r.reading(), "a session need not name its partitions")
+}
+
+func TestHistoriesAreBounded(t *testing.T) {
+	r := &grantRig{rig: newRig()}
+	r.grant()
+	r.registry.kept = maxKept
+	r.connect(100).Close()
+	require.Empty(t, r.registry.histories)
+	require.Equal(t, maxKept, r.registry.kept)
+	r.connect(150)
+	require.False(t, r.reading().FirstKnown)
+}
+
+func TestAccessIsCheckedOnlyWhileAskedFor(t *testing.T) {
+	var r Registry
+	require.False(t, r.ChecksAccess())
+	q := &Inquiry{Access: []AccessQuery{{"g", "orders"}}}
+	require.Empty(t, r.Reply(q, epoch).Access[0])
+	require.Empty(t, r.AccessDue("other", "m", epoch))
+	require.Equal(t, []string{"orders"}, r.AccessDue("g", "m", epoch))
+	r.NoteAccess("g", "m", "orders", false, epoch)
+	require.Empty(t, r.AccessDue("g", "m", epoch))
+	require.Equal(t, Access{MemberKey("m"): false}, r.Reply(q, epoch).Access[0])
+	require.NotEmpty(t, r.AccessDue("g", "m", epoch.Add(recheckAfter)))
+	require.Empty(t, r.AccessDue("g", "m", epoch.Add(2*accessKept)))
+	require.False(t, r.ChecksAccess())
+}
+
+func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
+	mark, access := Mark{math.MaxInt64, math.MaxInt64}, Access{}
+	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark}}, maxRuns), Covered: math.MaxInt64}
+	for i := range uint64(maxVerdicts) {
+		access[math.MaxUint64-i] = false
+	}
+	all := Inquiry{Traces: make([]TraceQuery, 300), Access: make([]AccessQuery, 12)}
+	reply := all.InParts(func(part *Inquiry) *Reply {
+		r := &Reply{Traces: slices.Repeat([]Trace{trace}, len(part.Traces)), Access: slices.Repeat([]Access{access}, len(part.Access))}
+		encoded, err := json.Marshal(r)
+		require.NoError(t, err)
+		require.Less(t, len(encoded), 1<<20)
+		return r
+	})
+	require.Len(t, reply.Traces, len(all.Traces))
+	require.Nil(t, all.InParts(func(*Inquiry) *Reply { return new(Reply) }))
+}

@@ -1,0 +1,66 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// inspect answers inspections, late or never. All members resume from their commits and may read, so any finding is false.
+func (c *cursorLoop) inspect(all []event.Inspection) {
+	if len(all) == 0 || c.w.faults() && c.dice.chance(30) {
+		return
+	}
+	w, term := c.w, c.w.cluster.term
+	for i := range all {
+		in := &all[i]
+		in.Complete, in.Unguarded = true, term%2 == 0
+		for j := range in.Access {
+			t := &in.Access[j]
+			t.Allowed = make(map[string]bool)
+			for _, id := range t.Members {
+				if !w.faults() || c.dice.chance(700) {
+					t.Allowed[id] = true
+				}
+			}
+		}
+		for j := range in.Holdings {
+			c.fillHolding(in.Group, &in.Holdings[j])
+		}
+	}
+	w.soon(w.now+w.lookupDelay(c.dice), func() {
+		if w.cluster.term == term {
+			w.lookedUp(&event.LanesLookedUp{Inspections: all})
+		}
+	})
+}
+
+func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
+	p := c.w.kafka.partition(q.Topic, q.Partition)
+	for _, m := range c.w.consumers() {
+		i := slices.IndexFunc(m.held, func(h *numbered) bool { return h.means.part == p && h.number == q.Number && h.next >= 0 && !h.revoked })
+		if p == nil || i < 0 || m.group != group || m.client != lane.Client(q.Client) {
+			continue
+		}
+		h := m.held[i]
+		q.Own, q.Version = true, 17
+		q.First, q.FirstKnown = h.first, c.w.now-h.takenAt <= q.Age
+	}
+	from, to := q.GapOffsets()
+	if from >= to || p.epoch() > 0 || q.Low.Offset < p.start || to > p.end() {
+		return
+	}
+	for offset := from; offset < to; offset++ {
+		if q.Range.Has(p.records[offset].key.slot) {
+			q.Gap = event.GapRecords
+		}
+	}
+}
+
+func (o *oracle) checkFinding(n event.Notice) {
+	if strings.Contains(n.Reason, "resume from its commits") {
+		o.w.fail("false finding: %s", n.Reason)
+	}
+}
