@@ -165,10 +165,10 @@ interop-autoscaling: ## kafka: the ScaledObjects of deploy/keda take real consum
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m -run TestAutoscaling ./lag
 
 .PHONY: interop-lane-producers
-interop-lane-producers: ## kafka: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade
+interop-lane-producers: ## kafka: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade (INTEROP=quick: the Go libraries, one round)
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/producers/testdata/produce.py
-	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m ./producers
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-short) ./producers
 
 .PHONY: interop-streams
 interop-streams: ## kafka: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)

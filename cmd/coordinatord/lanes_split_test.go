@@ -85,11 +85,11 @@ func TestLanesDisableNeedsNoMember(t *testing.T) {
 	d.awaitOutput("lanes list", `^g +off +command +1 +0 +0 `)
 }
 
-// A member with the client id of a producer gets no lanes, and operators are told why.
+// A member with the client id of a producer that would see lanes gets none, and operators are told why.
 func TestLanesExplainACollision(t *testing.T) {
 	t.Parallel()
-	d := startDev(t, "--topics", "orders:1", "--lanes-groups", "g")
-	produce(t, d.Bootstrap, "orders", 0, 1)
+	d := startDev(t, "--topics", "orders:1", "--lanes-groups", "g", "--group.lanes.shown.to", "all")
+	require.NoError(t, kafkaClient(t, d.Bootstrap).ProduceSync(testContext(t), &kgo.Record{Topic: "orders"}).FirstErr())
 	consumeGroup(t, d.Bootstrap, "g", "orders", 1)
 	laneMember(t, d, "kgo")
 	laneMember(t, d, "kgo")

@@ -137,7 +137,9 @@ func (g *group) status(t require.TestingT) laneStatus {
 	if !g.hasLanes {
 		return laneStatus{}
 	}
-	_, body, err := g.Daemons.Nodes[0].Get(g.T.Context(), "/v1/lanes")
+	leader, err := g.Daemons.Leader(g.T.Context())
+	require.NoError(t, err)
+	_, body, err := leader.Get(g.T.Context(), "/v1/lanes")
 	require.NoError(t, err)
 	var list struct{ Groups []laneStatus }
 	require.NoError(t, json.Unmarshal(body, &list))

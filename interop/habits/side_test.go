@@ -57,9 +57,9 @@ type recordID struct {
 func idOf(r *kgo.Record) recordID { return recordID{topicKey{r.Topic, string(r.Key)}, r.Offset} }
 
 func newSide(bed *testbed.Bed, r *row, user string, onLanes bool) *side {
-	s := &side{Bed: *bed, row: r, user: user, onLanes: onLanes, bootstrap: bed.Daemons.Bootstrap(), stopFeed: func() {}, log: map[recordID]*kgo.Record{}}
+	s := &side{Bed: *bed, row: r, user: user, onLanes: onLanes, bootstrap: bed.Daemons.Nodes[0].Bootstrap, stopFeed: func() {}, log: map[recordID]*kgo.Record{}}
 	if !onLanes {
-		s.bootstrap = bed.Kafka.Bootstrap()
+		s.bootstrap = bed.Kafka.Broker(1).Addr
 		s.Topic += "-control"
 		s.CreateTopic(s.Topic, testbed.Topic{Partitions: r.partitions})
 	}

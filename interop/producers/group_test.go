@@ -127,11 +127,14 @@ func createTopic(t *testing.T, kafka string, partitions int32) {
 	require.NoError(t, err)
 }
 
+// anyLibrary is shown the lanes of its client id on every connection.
+var anyLibrary = kgo.SoftwareNameAndVersion("other", "1")
+
 // shownBy returns the partition count of the topic that each daemon shows to a client id.
-func shownBy(t *testing.T, daemons *lab.Cluster, clientID string) (counts []int) {
+func shownBy(t *testing.T, daemons *lab.Cluster, clientID string, options ...kgo.Opt) (counts []int) {
 	t.Helper()
 	for _, n := range daemons.Nodes {
-		client := newClient(t, n.Bootstrap, clientID)
+		client := newClient(t, n.Bootstrap, clientID, options...)
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}}}).RequestWith(t.Context(), client.SeedBrokers()[0])
 		require.NoError(t, err)
 		counts = append(counts, len(resp.Topics[0].Partitions))

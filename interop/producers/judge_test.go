@@ -48,6 +48,19 @@ func judge(stored, control []*kgo.Record, acknowledged int) error {
 	return nil
 }
 
+// inOrderOfSending returns the first record that lies behind a later one in its partition.
+func inOrderOfSending(stored []*kgo.Record) error {
+	last := map[int32]int{}
+	for _, r := range stored {
+		_, n := parseValue(r.Value)
+		if n < last[r.Partition] {
+			return fmt.Errorf("%s follows record %d in partition %d", r.Value, last[r.Partition], r.Partition)
+		}
+		last[r.Partition] = n
+	}
+	return nil
+}
+
 func TestJudge(t *testing.T) {
 	records := func(partition int32, numbers ...int) (out []*kgo.Record) {
 		for _, n := range numbers {
@@ -57,6 +70,8 @@ func TestJudge(t *testing.T) {
 		return out
 	}
 	control := records(0, 0, 1)
+	require.NoError(t, inOrderOfSending(control))
+	require.Error(t, inOrderOfSending(records(0, 1, 0)))
 	require.NoError(t, judge(records(0, 1, 0, keys), control, 3))
 	require.ErrorContains(t, judge(records(1, 1, 0, keys), control, 3), "is in partition 1")
 	require.ErrorContains(t, judge(records(0, 1, keys, 0), control, 3), "follows 0")

@@ -61,6 +61,16 @@ type library struct {
 
 func installLibraries(t *testing.T) []library {
 	t.Helper()
+	both := []string{plain, idempotent}
+	inGo := []library{
+		{"franz-go", both, franz},
+		{"sarama", both, saramaAt(sarama.MaxVersion)},
+		{"sarama-0.11", both, saramaAt(sarama.V0_11_0_0)},
+		{"kafka-go", []string{plain}, kafkaGo},
+	}
+	if testing.Short() {
+		return inGo
+	}
 	ctx := t.Context()
 	require.NoError(t, suite.Install(ctx, slices.DeleteFunc(suite.Clients(), func(c *suite.Client) bool { return c.Name != "kafkajs" && c.Name != "kcat" })))
 	cache, err := realkafka.CacheDir()
@@ -76,8 +86,7 @@ func installLibraries(t *testing.T) []library {
 	olderJava, classPath := slices.Clone(java), slices.Index(java, "-cp")+1
 	olderJava[classPath] = filepath.SplitList(java[classPath])[0] + ":" + jars + "/*"
 
-	both := []string{plain, idempotent}
-	return []library{
+	return append([]library{
 		{"java-4.4", both, program(java...)},
 		{"java-3.9", both, program(olderJava...)},
 		{"kcat", both, kcat},
@@ -85,11 +94,7 @@ func installLibraries(t *testing.T) []library {
 		{"kafka-python", both, program(python, "testdata/produce.py", "kafka-python")},
 		{"aiokafka", both, program(python, "testdata/produce.py", "aiokafka")},
 		{"kafkajs", both, program("env", "INTEROP_NODE="+filepath.Join(cache, "interop", "node"), "node", "testdata/produce.js")},
-		{"franz-go", both, franz},
-		{"sarama", both, saramaAt(sarama.MaxVersion)},
-		{"sarama-0.11", both, saramaAt(sarama.V0_11_0_0)},
-		{"kafka-go", []string{plain}, kafkaGo},
-	}
+	}, inGo...)
 }
 
 func program(command ...string) func(context.Context, *job) error {
@@ -139,12 +144,10 @@ func franz(ctx context.Context, j *job) error {
 		return err
 	}
 	defer client.Close()
-	if j.mode == transactional {
-		if err := client.BeginTransaction(); err != nil {
-			return err
-		}
+	if j.mode != transactional {
+		return produceWith(ctx, client, j)
 	}
-	return produceWith(ctx, client, j)
+	return errors.Join(client.BeginTransaction(), produceWith(ctx, client, j), client.EndTransaction(ctx, kgo.TryCommit))
 }
 
 func produceWith(ctx context.Context, client *kgo.Client, j *job) error {

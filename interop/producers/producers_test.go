@@ -22,14 +22,15 @@ import (
 )
 
 var (
-	libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go")
+	libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go and kafka-go")
 	daemonBinary = flag.String("binary", "", "the daemon; default: built from the source")
 )
 
 // The client ids of members and producers.
 const (
-	early = "early" // its producers begin before the split
-	late  = "late"  // and these after it
+	early = "early" // its producers begin before the split, and some cannot be told from consumers
+	late  = "late"  // these begin after it, and are shown lanes because a member produces too
+	apart = "apart" // these are of the libraries whose producers can be told from consumers
 )
 
 const (
@@ -70,7 +71,7 @@ func (p *producer) ended() bool {
 
 func startRig(t *testing.T) *rig {
 	t.Helper()
-	kafka, err := realkafka.Start(t.Context(), realkafka.Options{})
+	kafka, err := realkafka.Start(t.Context(), realkafka.Options{Properties: map[string]string{"transaction.state.log.num.partitions": "1"}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
 	createTopic(t, kafka.Bootstrap(), partitions)
@@ -81,7 +82,7 @@ func startRig(t *testing.T) *rig {
 	shareAddress(r.daemons)
 	require.NoError(t, r.daemons.Start(t.Context()))
 	r.balancer = startBalancer(t, r.daemons)
-	r.direct = newClient(t, kafka.Bootstrap(), "judge", kgo.ConsumeTopics(topic), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(250*time.Millisecond))
+	r.direct = newClient(t, kafka.Bootstrap(), "judge", kgo.ConsumeTopics(topic), kgo.KeepControlRecords(), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(250*time.Millisecond))
 	go func() {
 		for t.Context().Err() == nil {
 			records := r.direct.PollFetches(t.Context()).Records()
@@ -165,7 +166,9 @@ const memberSuffix = "-member"
 
 func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 	selected := regexp.MustCompile(*libraryNames)
-	libraries := slices.DeleteFunc(installLibraries(t), func(l library) bool { return !selected.MatchString(l.name) && l.name != "franz-go" })
+	libraries := slices.DeleteFunc(installLibraries(t), func(l library) bool {
+		return !selected.MatchString(l.name) && l.name != "franz-go" && l.name != "kafka-go"
+	})
 	r := startRig(t)
 	g, begunAt := newGroup(t, r.daemons, r.balancer.bootstrap), time.Now()
 	resize := func(size int) {
@@ -182,22 +185,35 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 
 	for _, l := range libraries {
 		r.start(l, early)
+		if slices.Contains([]string{"kcat", "confluent-kafka", "kafkajs", "franz-go", "sarama"}, l.name) {
+			r.start(l, apart)
+		}
 	}
 	r.awaitProgress(0)
 	g.resize(1, early)
+	g.resize(2, late)
+	g.resize(4, apart)
 	resize(5)
 	require.Contains(t, strings.Join(g.lanes(t).Notes, "\n"), "client.id", "the reason why one member has no lane")
 
+	consumer := g.members[1].Client
+	r.start(library{"franz-go" + memberSuffix, []string{idempotent}, func(ctx context.Context, j *job) error { return produceWith(ctx, consumer, j) }}, late)
+	var shown []int
+	lab.Await(t, func(a *lab.Attempt) {
+		shown = shownBy(t, r.daemons, late)
+		require.Greater(a, slices.Min(shown), 100)
+		require.Contains(a, strings.Join(g.lanes(a).Notes, "\n"), `"late" on host`)
+	})
 	for _, l := range libraries {
 		r.start(l, late)
 	}
-	consumer := g.members[1].Client
-	r.start(library{"franz-go" + memberSuffix, []string{idempotent}, func(ctx context.Context, j *job) error { return produceWith(ctx, consumer, j) }}, late)
 	r.awaitProgress(0)
-	shown := shownBy(t, r.daemons, late)
-	require.Greater(t, shown[0], 100)
 
-	for round, size := range []int{9, 2, 6, 3} {
+	sizes := []int{9, 2, 6, 3}
+	if testing.Short() {
+		sizes = []int{6}
+	}
+	for round, size := range sizes {
 		for _, p := range r.producers {
 			r.balancer.failNext(p.name)
 		}
@@ -209,9 +225,9 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 		resize(size)
 		r.awaitProgress(round + 1)
 		require.Equal(t, slices.Repeat(shown[:1], 3), shownBy(t, r.daemons, late))
-		require.Equal(t, slices.Repeat([]int{partitions}, 3), shownBy(t, r.daemons, early))
+		require.Equal(t, slices.Repeat([]int{partitions}, 3), shownBy(t, r.daemons, early, anyLibrary))
 	}
-	r.refusesTransactions(libraries)
+	r.commitTransactions(libraries)
 
 	close(r.stop)
 	for _, p := range r.producers {
@@ -230,8 +246,11 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 			p.name, len(stored), r.balancer.failed(p.name), len(ids), len(r.storedOf(p.name))-len(stored))
 		assert.NoError(t, p.err, p.name)
 		assert.NoError(t, judge(stored, r.storedOf(p.control), p.sent), p.name)
+		if !strings.HasSuffix(p.name, late) {
+			assert.NoError(t, inOrderOfSending(stored), p.name)
+		}
 		highest := slices.Max(slices.Collect(maps.Keys(ids)))
-		assert.Equal(t, strings.Contains(p.name, idempotent), highest >= 0, "%s is idempotent", p.name)
+		assert.Equal(t, !strings.Contains(p.name, plain), highest >= 0, "%s is idempotent", p.name)
 		assert.Equal(t, strings.HasSuffix(p.name, idempotent+"/"+late), highest >= 1<<62, "%s has written to lane numbers", p.name)
 	}
 	lab.Await(t, func(a *lab.Attempt) { require.Equal(a, total, g.distinctRead(), "records that the group has read") })
@@ -240,17 +259,24 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 	}
 }
 
-// refusesTransactions checks that a transactional producer that is shown lanes fails, and learns why.
-func (r *rig) refusesTransactions(libraries []library) {
+// commitTransactions lets the producers that are shown lanes write one transaction each, with many numbers of each partition.
+func (r *rig) commitTransactions(libraries []library) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), lab.Timeout)
 	defer cancel()
-	key, value := recordOf(transactional, 0)
 	for _, l := range libraries {
-		// franz-go does not pass the message of a response on.
-		if want, ok := map[string]string{"java-4.4": "give it a client.id", "franz-go": "INVALID_RECORD"}[l.name]; ok {
-			err := l.produce(ctx, &job{bootstrap: r.balancer.bootstrap, clientID: late, mode: transactional, lines: strings.NewReader(key + ":" + value + "\n")})
-			assert.ErrorContains(r.t, err, want, l.name)
+		if !strings.HasPrefix(l.name, "java") && l.name != "franz-go" {
+			continue
 		}
+		p := &producer{name: l.name + "/" + transactional + "/" + late, control: l.name + "/" + idempotent + "/" + early, done: make(chan struct{})}
+		var lines strings.Builder
+		for ; p.sent < 3*keys; p.sent++ {
+			key, value := recordOf(p.name, p.sent)
+			fmt.Fprintf(&lines, "%s:%s\n", key, value)
+		}
+		p.err = l.produce(ctx, &job{bootstrap: r.balancer.bootstrap, clientID: late, mode: transactional, lines: strings.NewReader(lines.String())})
+		require.NoError(r.t, p.err, p.name)
+		close(p.done)
+		r.producers = append(r.producers, p)
 	}
 }
 
@@ -263,9 +289,11 @@ func (r *rig) awaitLogEnds() {
 	ends.Each(func(o kadm.ListedOffset) { total += int(o.Offset) })
 	lab.Await(r.t, func(a *lab.Attempt) {
 		read := 0
-		for _, p := range r.producers {
-			read += len(r.storedOf(p.name))
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, records := range r.stored { // markers of transactions included
+			read += len(records)
 		}
-		require.Equal(a, total, read)
+		require.GreaterOrEqual(a, read, total)
 	})
 }

@@ -13,6 +13,9 @@ import (
 
 // A daemon of v0.2.0 would exit at the first record of lanes, and knows no lane numbers.
 func TestLanesWaitForTheLastDaemon(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it builds an earlier release")
+	}
 	ctx := t.Context()
 	released, err := lab.BeforeLanes.Build(ctx, t.TempDir())
 	require.NoError(t, err)
@@ -55,7 +58,7 @@ func TestLanesWaitForTheLastDaemon(t *testing.T) {
 		})
 	}
 	require.Zero(t, g.lanes(t).Split)
-	require.Equal(t, []int{1, 1, 1}, shownBy(t, daemons, late))
+	require.Equal(t, []int{1, 1, 1}, shownBy(t, daemons, late, anyLibrary))
 	out, err := enable()
 	require.Error(t, err, out)
 	require.Contains(t, out, "node 3")
@@ -71,7 +74,7 @@ func TestLanesWaitForTheLastDaemon(t *testing.T) {
 		require.Equal(a, 1, g.lanes(a).Split)
 		require.Equal(a, 3, g.working())
 	})
-	require.Equal(t, []int{128, 128, 128}, shownBy(t, daemons, late))
+	require.Equal(t, []int{128, 128, 128}, shownBy(t, daemons, late, anyLibrary))
 	out, err = enable()
 	require.NoError(t, err, out)
 }

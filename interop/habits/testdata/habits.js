@@ -1,4 +1,4 @@
-// Applications on kafkajs. The first argument names the habit.
+// Applications on kafkajs. The first argument names the habit, and after an @ a client id.
 'use strict'
 
 const { writeSync } = require('node:fs')
@@ -7,7 +7,8 @@ const { setTimeout: sleep } = require('node:timers/promises')
 
 // The packages are installed outside of the source tree.
 const { Kafka, logLevel } = createRequire(`${process.env.INTEROP_NODE}/package.json`)('kafkajs')
-const [habit, bootstrap, topic, groupId] = process.argv.slice(2)
+const [name, bootstrap, topic, groupId] = process.argv.slice(2)
+const [habit, clientId] = name.split('@')
 
 /**
  * @typedef {{offset: string, key: Buffer, timestamp: string}} Message
@@ -16,7 +17,7 @@ const [habit, bootstrap, topic, groupId] = process.argv.slice(2)
 
 const kafka = new Kafka({
   brokers: [bootstrap],
-  clientId: habit === 'rewind' ? 'tool' : undefined,
+  clientId: habit === 'rewind' ? 'tool' : clientId,
   connectionTimeout: 30000,
   logLevel: logLevel.WARN,
   logCreator: () => (/** @type {{log: {message: string, error?: string}}} */ { log }) => console.error(log.message, log.error ?? ''),

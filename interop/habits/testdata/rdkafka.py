@@ -60,6 +60,10 @@ class Plain:
         process(m)
 
 
+class AutoCreate(Plain):
+    settings = {"allow.auto.create.topics": True, "topic.metadata.refresh.interval.ms": 5000}
+
+
 class ThreeTopics(Plain):
     settings = {"auto.offset.reset": "latest", "partition.assignment.strategy": "roundrobin"}
     topics = [topic, topic + "-busy", topic + "-quiet"]
@@ -201,6 +205,7 @@ def produce() -> None:
 
 CONSUMERS: dict[str, type[Plain]] = {
     "plain": Plain,
+    "auto-create": AutoCreate,
     "three-topics": ThreeTopics,
     "three-joined-topics": ThreeJoinedTopics,
     "pause": Pause,

@@ -34,6 +34,9 @@ public class Produce {
                 });
             }
             producer.flush();
+            if (transactional) {
+                producer.commitTransaction();
+            }
         }
     }
 }
