@@ -1,7 +1,6 @@
 package lane
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -12,8 +11,13 @@ import (
 // ProducersAt returns the viewer that stands for all producers on a host. Their client ids need not resemble those of the members.
 func ProducersAt(host string) Client { return Client{ID: "*producers", Host: host} }
 
-// springSuffix matches the default suffixes of Spring Kafka. A retry topic may end in a delay, an index, or both.
-var springSuffix = regexp.MustCompile(`^(\.DLT|-dlt|-retry(-\d+){0,2})$`)
+// isSpringSuffix reports whether a suffix is a default of Spring Kafka. A retry topic may end in a delay, an index, or both.
+func isSpringSuffix(suffix string) bool {
+	if numbers, ok := strings.CutPrefix(suffix, "-retry-"); ok {
+		return strings.Trim(numbers, "-0123456789") == ""
+	}
+	return suffix == ".DLT" || suffix == "-dlt" || suffix == "-retry"
+}
 
 // maxDeadLetterTopics bounds the topics with a default name that follow one topic.
 const maxDeadLetterTopics = 64
@@ -25,7 +29,7 @@ func CloudStreamDeadLetters(topic, group string) string { return "error." + topi
 // retry topic go on to the other topics of its main topic.
 func SpringDeadLetters(topic string, names []string) (found []string) {
 	mains := []string{topic}
-	if at := strings.LastIndex(topic, "-retry"); at > 0 && springSuffix.MatchString(topic[at:]) {
+	if at := strings.LastIndex(topic, "-retry"); at > 0 && isSpringSuffix(topic[at:]) {
 		mains = append(mains, topic[:at])
 	}
 	for _, main := range mains {
@@ -35,7 +39,7 @@ func SpringDeadLetters(topic string, names []string) (found []string) {
 			if !ok || len(found) == maxDeadLetterTopics {
 				break
 			}
-			if name != topic && springSuffix.MatchString(suffix) {
+			if name != topic && isSpringSuffix(suffix) {
 				found = append(found, name)
 			}
 		}

@@ -56,7 +56,8 @@ func run(ctx context.Context, brokers []string, role, topic string, args []strin
 	case role == "consume" && len(args) == 2:
 		return consume(ctx, kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ClientID(args[1]))
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
+	// Under this name the daemon cannot tell a producer from a consumer with the same client id.
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.SoftwareNameAndVersion("kafka-python", "1"))
 	if err != nil {
 		return err
 	}
