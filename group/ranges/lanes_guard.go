@@ -194,7 +194,7 @@ func (g *Group) isUnproven(pi *image.PartitionImage) bool {
 
 func (g *Group) guardFacts() guard.Facts {
 	l := g.lanes
-	f := guard.Facts{Wall: g.Wall, Known: true, NoMerge: g.whyNoFallBack()}
+	f := guard.Facts{Wall: g.Wall, Known: true}
 	var held []heldLane
 	backlog := false
 	for _, pi := range g.Image.Ranges.Partitions {
@@ -221,6 +221,7 @@ func (g *Group) guardFacts() guard.Facts {
 	}
 	f.Uncommitted = g.Now - l.movingAt
 	f.Recommitted = l.stuckAt - l.stuckFrom
+	f.NoMerge = g.whyNoFallBack(f.Fetched)
 	f.Unfetched = g.unfetched(held)
 	return f
 }
@@ -293,8 +294,8 @@ func (g *Group) unfetchedFor(h heldLane) time.Duration {
 	return idle
 }
 
-// whyNoFallBack returns the reason why the guard may not merge the group's lanes; "" if it may.
-func (g *Group) whyNoFallBack() string {
+// whyNoFallBack returns the reason why the guard may not merge the group's lanes; "" if it may. fetched says that a member has fetched one.
+func (g *Group) whyNoFallBack(fetched bool) string {
 	l := g.lanes
 	switch byName := g.NoMergeByDefault(g.Name); {
 	case g.LaneOptions(g.Name).Force:
@@ -303,6 +304,7 @@ func (g *Group) whyNoFallBack() string {
 		return "the group has --no-merge"
 	case byName && l.guard.State == guard.Trusted:
 		return "the group merges only with --merge"
+	case !fetched && l.guard.State != guard.Trusted: // the application has no state of its lanes that a finding could protect
 	case slices.ContainsFunc(l.findings, func(f lane.Finding) bool { return f.Restraint.Has(lane.StaySplit) }):
 		return "another finding forbids a merge"
 	}
