@@ -55,17 +55,18 @@ func TestRecordsGoOnWhileMembersHaveCachedMetadata(t *testing.T) {
 }
 
 func TestAMemberWaitsOnlyAsLongAsItsLibraryNeeds(t *testing.T) {
-	for refresh, limit := range map[lane.Refresh]time.Duration{lane.RefreshOnDemand: 3 * time.Second, lane.RefreshThrottled: 8 * time.Second} {
+	for refresh, limit := range map[lane.Refresh]time.Duration{lane.RefreshOnDemand: 3 * time.Second, lane.RefreshThrottled: 6 * time.Second} {
 		w := splitWorld(t, 2)
 		w.refresh = refresh
 		w.add(1)
-		require.Less(t, w.longestWait(limit), 2*time.Second)
+		require.Less(t, w.longestWait(limit), 3*time.Second)
 		require.Equal(t, 3, w.working())
 
 		twin := &plainConsumer{w: w, client: w.consumers[2].client}
 		w.consumers = append(w.consumers, twin)
 		twin.join()
-		w.run(3 * time.Second)
-		require.Equal(t, 4, w.working(), "the count of its client rose long ago")
+		twin.count = 1 // its first request looks like a producer's
+		require.Less(t, w.longestWait(limit), 3*time.Second)
+		require.Equal(t, 4, w.working())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
@@ -38,9 +39,9 @@ type topicsWorld struct {
 	members  []*plainConsumer
 }
 
-func newTopicsWorld(t *testing.T, assignor string, topics []subscribedTopic) *topicsWorld {
+func newTopicsWorld(t *testing.T, assignor string, topics []subscribedTopic, options ...func(*group.Config)) *topicsWorld {
 	t.Helper()
-	w := &topicsWorld{laneWorld: newLaneWorld(t), assignor: assignor, topics: topics}
+	w := &topicsWorld{laneWorld: newLaneWorld(t, options...), assignor: assignor, topics: topics}
 	for i, topic := range topics {
 		id := image.TopicID{9, byte(i)}
 		w.do(event.TopicSeen{Name: topic.Name, ID: id, Partitions: topic.Partitions})
@@ -111,6 +112,7 @@ func (w *topicsWorld) follow(c *plainConsumer) {
 			Assignments: []image.Assignment{{MemberID: c.id, Bytes: consumerproto.EncodeAssignment(nil)}},
 		})
 	default:
+		w.do(event.Fetch{Req: w.Request("fetch"), ClientID: &c.client.ID, Groups: []event.FetchGroup{{Group: w.group}}})
 		req := w.Request("beat")
 		w.do(event.Heartbeat{Req: req, Group: w.group, MemberID: c.id, Generation: c.generation})
 		if w.replies[req] != (event.HeartbeatResult{}) {
@@ -210,4 +212,22 @@ func (w *topicsWorld) requireWork(t require.TestingT) {
 		}
 	}
 	require.GreaterOrEqual(t, w.holders(busy...), min(members, onKafka), w.picture())
+}
+
+func TestAQuietJoinedTopicIsCutLikeTheBusyOne(t *testing.T) {
+	for firstFetch, holders := range map[int64]int{10: 4, 0: 1} { // from offset 0 on, it has records that the group has yet to commit
+		w := newTopicsWorld(t, "range", []subscribedTopic{{"a", topicCommitted, 1}, {"q", topicQuiet, 1}}, func(c *group.Config) { c.Lanes.Inspects = true })
+		w.inspect = func(in *event.Inspection) {
+			in.Complete, in.Unguarded = true, true
+			for i := range in.Holdings {
+				if h := &in.Holdings[i]; h.Topic == "q" {
+					h.FirstKnown, h.First = true, firstFetch
+				}
+			}
+		}
+		w.resize(2)
+		w.resize(4)
+		require.Equal(t, holders, w.holders("a"))
+		require.Equal(t, w.owners("a"), w.owners("q"))
+	}
 }

@@ -245,7 +245,8 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 		numbers = append(numbers, r.Shared.Topics[0].Partitions[i].Partition)
 	}
 	for _, n := range numbers {
-		require.True(c.w.T, n < c.count || n < c.w.Leader.Image().Topic("t").Partitions, "%s was given a number that its Metadata lacks", c.id)
+		known := n < c.count || n < c.w.Leader.Image().Topic("t").Partitions
+		require.True(c.w.T, known || c.w.refresh == lane.RefreshThrottled, "%s was given a number that its Metadata lacks", c.id)
 		at := c.startOf(n)
 		if c.w.validates && at.LeaderEpoch >= 0 && at.LeaderEpoch < c.w.epochs["t-0"] {
 			at.Offset = min(at.Offset, c.w.epochEnd)
@@ -311,6 +312,10 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 	w := c.w
 	offset = -1
 	for n, position := range c.positions {
+		if w.refresh == lane.RefreshThrottled && n >= c.count {
+			c.readMetadata()
+			continue
+		}
 		l, isLane := w.table().Lane(n)
 		end := int64(len(w.keys))
 		if !isLane {

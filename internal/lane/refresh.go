@@ -17,11 +17,11 @@ const (
 )
 
 const (
-	refreshThrottle = 5 * time.Second
+	refreshThrottle = 3 * time.Second // the heartbeats of the hand-over take the rest
 	refreshExpiry   = 6 * time.Second // with a second for a response in flight
 )
 
-// ReadyAt returns the time from which a member can use the numbers that its client has been shown since shownAt. All times are on one clock.
+// ReadyAt returns the time from which a member may be given the numbers that its client has been shown since shownAt. All times are on one clock.
 func (r Refresh) ReadyAt(shownAt, joinedAt time.Duration) time.Duration {
 	switch r {
 	case RefreshOnDemand:

@@ -55,6 +55,9 @@ func (t *TopicLanes) Usable(c lane.Client, joinedAt time.Duration) (count int32,
 	if !ok {
 		r, ok = t.rises[lane.Client{ID: c.ID}]
 	}
+	if reach, _ := t.Spread.ReachOf(c); reach != 0 && r.refresh == lane.RefreshThrottled && r.at < joinedAt {
+		r.from, r.at = 0, joinedAt // its first request looked like a producer's, and was shown no lanes
+	}
 	if until = r.refresh.ReadyAt(r.at, joinedAt); ok && t.tables.reign.Now < until {
 		return min(count, r.from), until
 	}

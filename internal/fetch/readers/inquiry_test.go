@@ -13,7 +13,8 @@ import (
 // grantRig follows a grant of number 0, whose committed offset is 100.
 type grantRig struct {
 	*rig
-	at time.Time
+	at          time.Time
+	uncommitted bool
 }
 
 func (r *grantRig) grant() {
@@ -40,7 +41,11 @@ func (r *grantRig) reading() Reading {
 	if r.silent {
 		replies = append(replies, nil)
 	}
-	return r.Attribute(Grant{Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101}, replies, 0)
+	g := Grant{Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101}
+	if r.uncommitted {
+		g.Low, g.High = -1, 0
+	}
+	return r.Attribute(g, replies, 0)
 }
 
 func TestFirstFetchOfAGrant(t *testing.T) {
@@ -54,6 +59,8 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 		"a reconnect":       {func(r *grantRig, _ *Conn) { r.connect(100).Close(); r.connect(150) }, 100},
 		"a rewind":          {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 40, 200) }, 40},
 		"an old position":   {func(r *grantRig, old *Conn) { r.now = r.now.Add(resumeAfter); r.fetchFrom(old, host, 90, 200) }, 90},
+		"a quiet log":       {func(r *grantRig, old *Conn) { r.uncommitted = true; r.fetchFrom(old, host, 90, 90) }, 90},
+		"a log read again":  {func(r *grantRig, old *Conn) { r.uncommitted = true; r.fetchFrom(old, host, 0, 90) }, unknown},
 		"a retry":           {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 100, 200, 150) }, unknown},
 		"an old connection": {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 100).Close(); r.connect(150) }, unknown},
 		"another reader":    {func(r *grantRig, _ *Conn) { r.connect(0); r.connect(101) }, 101},

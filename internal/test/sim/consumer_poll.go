@@ -22,6 +22,7 @@ type consumer struct {
 	noFetches bool // see [LaneSetting.NoFetches]
 
 	known      map[*topic]int32 // the highest partition count that Metadata has shown
+	cachedTo   time.Duration    // see [LaneSetting.Caches]
 	refreshing bool
 	assigned   bool    // it has had an assignment
 	assignedBy []int32 // as a classic leader: the partition counts by which it has assigned
@@ -223,6 +224,10 @@ func (m *consumer) knows(h *numbered) bool {
 
 // refresh reads Metadata. Like franz-go, the consumer ignores a count that falls.
 func (m *consumer) refresh() {
+	if m.w.ep.Setting.Lanes.Caches && m.w.now < m.cachedTo {
+		return
+	}
+	m.cachedTo = m.w.now + 5*time.Second
 	for _, t := range m.w.kafka.topics {
 		if t != nil {
 			m.known[t] = max(m.known[t], m.daemon.shown(t, m.client))

@@ -33,6 +33,7 @@ func (m *consumer) assign(r event.JoinResult) []image.Assignment {
 	if m.assignedBy = nil; r.Leader != r.MemberID || len(r.Members) == 0 {
 		return nil
 	}
+	m.cachedTo = 0
 	m.refresh()
 	m.assignedBy = m.counts()
 	members := slices.SortedFunc(slices.Values(r.Members), func(a, b event.JoinMember) int { return strings.Compare(a.MemberID, b.MemberID) })

@@ -108,6 +108,9 @@ func (l *laneWorld) unbalanced() string {
 		if share == 0 && !outsiders && (!workers || split) {
 			return m.String() + " has no work"
 		}
+		if t := m.unreadTopic(); t != nil && split && !workers && !outsiders && !l.halved {
+			return m.String() + " has no work in topic " + t.name
+		}
 		if m.eager && split && !workers && !m.coPartitioned() {
 			return m.String() + " holds different parts of joined topics"
 		}
@@ -143,6 +146,16 @@ func (m *consumer) share() (share float64) {
 		}
 	}
 	return share
+}
+
+// unreadTopic returns a topic of which the consumer holds nothing, or nil. It would be idle if the others were quiet.
+func (m *consumer) unreadTopic() *topic {
+	for _, t := range m.w.kafka.topics {
+		if !slices.ContainsFunc(m.held, func(h *numbered) bool { return h.topic == t }) {
+			return t
+		}
+	}
+	return nil
 }
 
 // coPartitioned tells whether each number of the consumer has its like in all other topics that have the same partition count.

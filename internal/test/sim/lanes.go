@@ -19,6 +19,7 @@ type LaneSetting struct {
 	KIP848     int  // of a thousand consumers
 	Clients    int  // distinct client ids; 0: each process has its own
 	Traits     Trait
+	Caches     bool          // consumers read Metadata only when it is five seconds old
 	Latest     bool          // auto.offset.reset
 	Lag        time.Duration // mean time after which a daemon has applied a table
 	UpgradedAt time.Duration // until then a daemon runs v0.3.0

@@ -35,6 +35,9 @@ func (l *laneWorld) lookUp(surveys []event.Survey) {
 
 func (l *laneWorld) survey(s event.Survey) event.Survey {
 	s.Producers = nil
+	if l.w.ep.Setting.Lanes.Caches {
+		s.Refreshes = slices.Repeat([]lane.Refresh{lane.RefreshOnExpiry}, len(s.Clients))
+	}
 	for _, c := range s.Clients {
 		if _, produces := l.producers[c]; produces {
 			s.Producers = append(s.Producers, c)

@@ -157,6 +157,7 @@ func laneSetting(d dice) Setting {
 	if d.chance(100) {
 		s.Lanes.Eager = 500
 	}
+	s.Lanes.Caches = s.Seats%4 == 0 // no roll, so that recorded episodes keep their other settings
 	if s.Lanes.Latest {
 		s.Reset = keyrange.ResetLatest
 	}
