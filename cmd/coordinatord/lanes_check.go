@@ -80,7 +80,7 @@ func (r *laneReport) limited() bool {
 
 func unseenLines(habits []string) string {
 	var b strings.Builder
-	b.WriteString("The daemon cannot see these beforehand, so check the application for them:\n")
+	b.WriteString("The daemon cannot see these beforehand, so check them yourself:\n")
 	for _, habit := range habits {
 		b.WriteString("  - " + printable(habit) + "\n")
 	}

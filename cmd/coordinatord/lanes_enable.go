@@ -46,7 +46,7 @@ unless the call names some; --dead-letter-topic '' removes all.
 				if !errors.Is(err, errNoCheck) {
 					a.warnf("lanes are on, but the group could not be checked: %v", err)
 				}
-				report = laneReport{Report: laneconfig.Report{Group: g, Exists: true}}
+				report = laneReport{Report: laneconfig.Report{Group: g, Exists: true, Unseen: laneconfig.Unseen}}
 			}
 			return a.printEnabled(&report, c.output)
 		}),
@@ -85,7 +85,7 @@ func (f *enableFlags) update() (lane.Update, error) {
 
 // printEnabled keeps the JSON to the fields of /v1/lanes, and then prints the advice to standard error.
 func (a *app) printEnabled(r *laneReport, output format) error {
-	advice := laneEffects + "\n" + unseenLines(laneconfig.Unseen)
+	advice := laneEffects + "\n" + unseenLines(r.Unseen)
 	if output == formatJSON {
 		_, _ = fmt.Fprint(a.stderr, r.absence(), advice)
 		return a.printJSON(r.Group)
