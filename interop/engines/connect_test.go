@@ -20,8 +20,10 @@ import (
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
+const connectWorker = "org.apache.kafka.connect.cli.ConnectDistributed"
+
 // Each row has a distributed worker, whose own group and topics go through the daemon too, and a file sink.
-var connect = engine{"connect", classOf("org.apache.kafka.connect.cli.ConnectDistributed"), []scenario{
+var connect = engine{"connect", classOf(connectWorker), []scenario{
 	{"lanes", connectOnLanes},
 	{"view", connectOnView},
 }}
@@ -29,7 +31,7 @@ var connect = engine{"connect", classOf("org.apache.kafka.connect.cli.ConnectDis
 // The sink goes from one task to four and back. The records of k0 have no fields to insert into, and become dead letters.
 func connectOnLanes(r *row) {
 	group := "connect-" + r.job
-	r.onLanes(group)
+	r.onLanes(group, "--merge")
 	deadLetters := r.deadLetters()
 	s := r.startSink(map[string]string{
 		"errors.tolerance":                                "all",
@@ -72,13 +74,25 @@ type sink struct {
 	url string
 }
 
-// startSink starts a worker and its connector, which has further settings.
+// startSink starts a worker and a file sink, which has further settings.
 func (r *row) startSink(settings map[string]string) *sink {
+	r.t.Helper()
+	file := filepath.Join(r.dir, "sink.txt")
+	config := map[string]string{"connector.class": "org.apache.kafka.connect.file.FileStreamSinkConnector", "file": file}
+	maps.Copy(config, settings)
+	r.tail(file)
+	s := r.startWorker(map[string]string{"offset.flush.interval.ms": "1000", "consumer.heartbeat.interval.ms": "500"})
+	s.create(config)
+	return s
+}
+
+// startWorker starts a worker with further settings. Its connector is yet to be created.
+func (r *row) startWorker(settings map[string]string) *sink {
 	r.t.Helper()
 	ports, err := realkafka.ReservePorts(1)
 	require.NoError(r.t, err)
 	r.t.Cleanup(ports.Release)
-	listener, file := fmt.Sprint("http://127.0.0.1:", ports.Numbers[0]), filepath.Join(r.dir, "sink.txt")
+	listener := fmt.Sprint("http://127.0.0.1:", ports.Numbers[0])
 	worker := map[string]string{
 		"bootstrap.servers":              r.Daemons.Bootstrap(),
 		"group.id":                       r.job + "-workers",
@@ -87,36 +101,35 @@ func (r *row) startSink(settings map[string]string) *sink {
 		"key.converter":                  "org.apache.kafka.connect.storage.StringConverter",
 		"value.converter":                "org.apache.kafka.connect.json.JsonConverter",
 		"value.converter.schemas.enable": "false",
-		"offset.flush.interval.ms":       "1000",
 		"offset.storage.partitions":      "1",
 		"status.storage.partitions":      "1",
-		"consumer.heartbeat.interval.ms": "500",
 	}
+	maps.Copy(worker, settings)
 	for _, store := range []string{"config", "offset", "status"} {
 		worker[store+".storage.topic"], worker[store+".storage.replication.factor"] = r.Topic+"-"+store, "1"
 	}
 	r.startProcess(r.writeProperties(worker))
+	return &sink{r, listener + "/connectors/" + r.job}
+}
 
+// create creates the connector. It adds each record's topic and partition to its value.
+func (s *sink) create(settings map[string]string) {
+	s.t.Helper()
 	config := map[string]string{
-		"connector.class":                   "org.apache.kafka.connect.file.FileStreamSinkConnector",
-		"topics":                            r.input,
-		"file":                              file,
+		"topics":                            s.input,
 		"transforms":                        "origin",
 		"transforms.origin.type":            "org.apache.kafka.connect.transforms.InsertField$Value",
 		"transforms.origin.topic.field":     "topic",
 		"transforms.origin.partition.field": "partition",
 	}
 	maps.Copy(config, settings)
-	r.encode = func(key string, number int) string {
+	s.encode = func(key string, number int) string {
 		if key == "k0" && settings["errors.tolerance"] == "all" {
 			return strconv.Itoa(number)
 		}
 		return fmt.Sprintf(`{"record": "%s %d"}`, key, number)
 	}
-	r.tail(file)
-	s := &sink{r, listener + "/connectors/" + r.job}
 	s.request(http.MethodPut, "/config", config)
-	return s
 }
 
 func (r *row) writeProperties(properties map[string]string) (path string) {

@@ -41,7 +41,7 @@ func TestEngines(t *testing.T) {
 	pattern, err := regexp.Compile(*chosen)
 	require.NoError(t, err)
 	var names []string
-	for _, e := range []engine{flink, spark, connect, spring, quix, registry, mirrorMaker} {
+	for _, e := range []engine{flink, spark, connect, iceberg, spring, cloudStream, parallel, platformatic, quix, registry, mirrorMaker} {
 		var rows []scenario
 		for _, s := range e.rows {
 			if names = append(names, e.name+"/"+s.name); pattern.MatchString(e.name + "/" + s.name) {

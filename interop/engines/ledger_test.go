@@ -15,8 +15,9 @@ type delivery struct {
 	partition int32 // of the input, as the application saw it; -1 for a record from a retry topic
 	key       string
 	number    int
-	count     int  // of the key's records in the application's state; 0 without state
-	diverted  bool // to a dead-letter topic, which gives up the order
+	count     int    // of the key's records in the application's state; 0 without state
+	diverted  bool   // to a dead-letter topic, which gives up the order
+	instance  string // of the application; "" if it does not tell
 }
 
 // parseDelivery parses "PARTITION KEY NUMBER [COUNT]". Other text gives a delivery that counts as wrong.

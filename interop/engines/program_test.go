@@ -24,7 +24,7 @@ import (
 
 const testdata = "interop/engines/testdata/"
 
-// A program is an installed engine. Its processes print a line "record JOB DELIVERY" for each record; see parseDelivery.
+// A program is an installed engine. Its processes print a line "record JOB[/INSTANCE] DELIVERY" for each record; see parseDelivery.
 //
 // A JVM with testdata/Driver.java serves all rows. It reads commands, as lines of an id, a verb and arguments NAME=VALUE with tabs
 // between them, and responds with "done ID TEXT" or "failed ID TEXT".
@@ -84,8 +84,12 @@ func driverOf(class string) func(*testing.T) *program {
 // classOf returns the start of a program whose rows each run a main class of Kafka Connect's jars.
 func classOf(class string) func(*testing.T) *program {
 	return func(t *testing.T) *program {
-		return &program{command: slices.Concat([]string{"java"}, javaOptions(t), []string{"-cp", installJars(t, "connect") + "/*", class})}
+		return &program{command: javaCommand(t, "connect", class)}
 	}
+}
+
+func javaCommand(t *testing.T, jars, class string) []string {
+	return slices.Concat([]string{"java"}, javaOptions(t), []string{"-cp", installJars(t, jars) + "/*", class})
 }
 
 // scriptOf returns the start of a program whose rows each run a script of testdata/python.
@@ -113,7 +117,10 @@ func (p *program) handle(line []byte) {
 	defer p.mu.Unlock()
 	switch id, _ := strconv.Atoi(name); kind {
 	case "record":
-		p.ledgers[name].add(parseDelivery(text))
+		job, instance, _ := strings.Cut(name, "/")
+		d := parseDelivery(text)
+		d.instance = instance
+		p.ledgers[job].add(d)
 	case "failed":
 		p.calls[id].err = fmt.Errorf("%s: %s", p.calls[id].verb, text)
 		close(p.calls[id].done)

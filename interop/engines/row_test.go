@@ -58,11 +58,11 @@ func (r *row) createView(flags ...string) string {
 	return view
 }
 
-// onLanes is onTopic for a job whose group has lanes.
-func (r *row) onLanes(group string) {
+// onLanes is onTopic for a job whose group has lanes. The flags are those of `lanes enable`.
+func (r *row) onLanes(group string, flags ...string) {
 	r.t.Helper()
 	r.onTopic()
-	r.Command(r.t, "lanes", "enable", group)
+	r.Command(r.t, append([]string{"lanes", "enable", group}, flags...)...)
 }
 
 // rounds returns the next n records of each of the first keys.
@@ -190,12 +190,16 @@ func (r *row) deadLetters() string {
 	r.t.Helper()
 	topic := r.Topic + "-dlt"
 	r.CreateTopic(topic, testbed.Topic{})
+	r.collectDeadLetters(topic)
+	return topic
+}
+
+func (r *row) collectDeadLetters(topic string) {
 	r.collect(topic, func(record *kgo.Record) delivery {
 		d := parseDelivery(fmt.Sprintf("0 %s %s", record.Key, record.Value))
 		d.diverted = true
 		return d
 	})
-	return topic
 }
 
 // watch adds a check whose error ends every wait of the row: a job that has failed will not deliver anything.

@@ -14,9 +14,10 @@ import (
 var spring = engine{"spring", driverOf("Spring"), []scenario{
 	{"lanes", func(r *row) { springOnLanes(r, exactlyOnce, "retries=blocking") }},
 	{"lanes-retry-topics", func(r *row) { springOnLanes(r, exactlyOnce, "retries=topics") }},
-	// The consumers of both topics are app-0, app-1 and so on, so all see the retry topic's lanes. With retries=topics, Spring would
-	// send retries to a lane's number, and its producer would wait for that partition for ever.
-	{"lanes-client-id", func(r *row) { springOnLanes(r, exactlyOnce, "retries=topics-by-key", "spring.kafka.client-id=app") }},
+	// The consumers of both topics are app-0, app-1 and so on, so all see the retry topic's lanes. Spring then sends retries to a
+	// lane's number, unless it has a partition resolver.
+	{"lanes-client-id", func(r *row) { springOnLanes(r, exactlyOnce, "retries=topics", "spring.kafka.client-id=app") }},
+	{"lanes-resolver", func(r *row) { springOnLanes(r, exactlyOnce, "retries=topics-by-key", "spring.kafka.client-id=app") }},
 	{"lanes-kill", func(r *row) { springOnLanes(r, atLeastOnce, "retries=blocking") }},
 	{"view", springOnView},
 }}

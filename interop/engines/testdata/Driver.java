@@ -4,6 +4,8 @@ import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 
 /** Runs the commands of standard input, each on a thread of its own, so that one JVM serves all rows of a program. See program_test.go. */
 final class Driver {
@@ -24,6 +26,10 @@ final class Driver {
         throw new IllegalArgumentException(verb + " needs " + name);
       }
       return args.get(name);
+    }
+
+    String instance() {
+      return get("job") + "/" + get("instance");
     }
 
     int number(String name) {
@@ -48,6 +54,20 @@ final class Driver {
       new Thread(() -> respond(fields[0], handler, new Command(fields[1], args))).start();
     }
     Runtime.getRuntime().halt(0);
+  }
+
+  /** Serves the commands "start" and "stop" for the instances of an application. */
+  static void serveInstances(Function<Command, AutoCloseable> start) throws Exception {
+    Map<String, AutoCloseable> running = new ConcurrentHashMap<>();
+    redirectLogs();
+    serve(c -> {
+      switch (c.verb()) {
+        case "start" -> running.put(c.instance(), start.apply(c));
+        case "stop" -> running.remove(c.instance()).close();
+        default -> throw new IllegalArgumentException(c.verb());
+      }
+      return "";
+    });
   }
 
   private static void respond(String id, Handler handler, Command command) {

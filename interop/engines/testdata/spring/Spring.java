@@ -24,20 +24,10 @@ import org.springframework.util.backoff.FixedBackOff;
 
 /** Instances of two Spring Boot applications. Each argument of "start" is a property. */
 public final class Spring {
-  private static final Map<String, ConfigurableApplicationContext> RUNNING = new ConcurrentHashMap<>();
   private static final Set<String> FAILED = ConcurrentHashMap.newKeySet();
 
   public static void main(String[] args) throws Exception {
-    Driver.redirectLogs();
-    Driver.serve(c -> {
-      String instance = c.get("job") + "/" + c.get("instance");
-      switch (c.verb()) {
-        case "start" -> RUNNING.put(instance, start(c));
-        case "stop" -> RUNNING.remove(instance).close();
-        default -> throw new IllegalArgumentException(c.verb());
-      }
-      return "";
-    });
+    Driver.serveInstances(Spring::start);
   }
 
   // Synchronized, since each start configures the logging of the whole JVM.

@@ -1,0 +1,97 @@
+package engines
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var platformatic = engine{"platformatic", startPlatformatic, []scenario{
+	{"committed", platformaticCommitted},
+	{"latest", platformaticLatest},
+}}
+
+// The library caches Metadata, and throws if it is assigned a partition that is not in the cache.
+func platformaticCommitted(r *row) {
+	r.onLanes(r.job)
+	f := r.startFleet("mode=committed")
+	stop := r.flow()
+	for n := 2; n <= 4; n++ {
+		f.scale(n)
+		f.awaitWork()
+	}
+	f.scale(1)
+	r.awaitMerge()
+	stop()
+	f.finish(atLeastOnce, 5)
+}
+
+// In its default mode the library ignores its commits, so it skips or repeats records at a rebalance on Kafka too. The row requires
+// that it stays whole, gets no record from before its start, and misses none once the group is stable.
+func platformaticLatest(r *row) {
+	r.onLanes(r.job)
+	r.write(20)
+	f := r.startFleet()
+	for _, n := range []int{4, 1} {
+		stop := r.flow()
+		f.scale(n)
+		r.awaitWithheld(r.job, n, "commit")
+		r.awaitMembers(n)
+		r.awaitProgress()
+		stop()
+		r.assertNeverSplit()
+		for _, d := range r.ledger.since(0) {
+			require.Greater(r.t, d.number, 20, "an old record")
+		}
+		r.t.Logf("on the way to %d members: %+v", n, r.ledger.tally())
+		r.startAfresh()
+		r.write(10)
+		r.awaitAll()
+		assert.Zero(r.t, r.checkLanes(r.job).Split)
+	}
+	f.finish(exactlyOnce, 1)
+}
+
+func startPlatformatic(t *testing.T) *program {
+	cache, err := realkafka.CacheDir()
+	require.NoError(t, err)
+	source, dir := filepath.Join("testdata", "platformatic"), filepath.Join(cache, "engines", "platformatic")
+	lock, err := os.ReadFile(filepath.Join(source, "package-lock.json"))
+	require.NoError(t, err)
+	require.NoError(t, realkafka.Once(t.Context(), dir, string(lock), func() error {
+		if err := install(t, "cp", filepath.Join(source, "package.json"), filepath.Join(source, "package-lock.json"), dir); err != nil {
+			return err
+		}
+		return install(t, "npm", "ci", "--prefix", dir, "--no-audit", "--no-fund", "--ignore-scripts")
+	}))
+	return &program{command: []string{recentNode(t, cache), filepath.Join(source, "consumer.js"), dir}}
+}
+
+// recentNode returns a Node.js that the library supports: the machine's, or else one that micromamba installs.
+func recentNode(t *testing.T, cache string) string {
+	var major, minor int
+	version, _ := exec.Command("node", "--version").Output()
+	fmt.Sscanf(string(version), "v%d.%d", &major, &minor)
+	if major > 22 || major == 22 && minor >= 22 {
+		return "node"
+	}
+	const release = "nodejs=24.16.0"
+	dir := filepath.Join(cache, "engines", "node")
+	require.NoError(t, realkafka.Once(t.Context(), dir, release, func() error {
+		return install(t, "micromamba", "create", "-q", "-y", "-p", filepath.Join(dir, "env"), "-c", "conda-forge", release)
+	}), "@platformatic/kafka needs Node.js 22.22 or later on PATH, or micromamba to install it")
+	return filepath.Join(dir, "env", "bin", "node")
+}
+
+func install(t *testing.T, name string, args ...string) error {
+	if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", name, err, out)
+	}
+	return nil
+}
