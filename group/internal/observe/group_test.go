@@ -1,0 +1,28 @@
+package observe
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+)
+
+func TestOnlyAMembersOffsetFetchCounts(t *testing.T) {
+	for asker, findings := range map[string]int{"predecessor": 0, "replacement": 0, "exporter": 1} {
+		st := image.New(func(string, *image.Group) {})
+		im := &image.Group{Sequence: 1, Phase: image.PhaseStable, ProtocolType: consumerproto.Type, Members: []image.MemberImage{{
+			MemberID: "m", InstanceID: new("i"), Client: image.Client{ID: "predecessor"},
+			Assignment: consumerproto.EncodeAssignment([]consumerproto.PartitionSet{{Topic: "t", Partitions: []int32{0}}}),
+		}}}
+		var g Group
+		g.Rejoins(im, "i", "replacement")
+		g.Changed(st, im, true, 1)
+		g.Told(st, im, asker, nil, 2)
+		in := g.Inspect(st, im, 3)
+		in.Holdings[0].Committed = 10
+		g.Take(&in, 4)
+		require.Len(t, g.Findings(), findings, asker)
+	}
+}
