@@ -231,3 +231,11 @@ func TestAQuietJoinedTopicIsCutLikeTheBusyOne(t *testing.T) {
 		require.Equal(t, w.owners("a"), w.owners("q"))
 	}
 }
+
+func TestASplitIsCalledOffWhenItsHoldersLeaveBeforeItBegins(t *testing.T) {
+	w := newTopicsWorld(t, "sticky", []subscribedTopic{{"a", topicCommitted, 3}, {"b", topicCommitted, 3}, {"c", topicCommitted, 1}, {"q", topicQuiet, 2}})
+	w.producers = []lane.Client{{ID: "c0", Host: "/h"}, {ID: "c1", Host: "/h"}}
+	w.resize(7)
+	w.resize(2)
+	w.requireWork(t)
+}
