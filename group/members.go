@@ -32,6 +32,9 @@ func (m *Machine) join(j event.Join) {
 		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
 		return
 	}
+	if j.InstanceID != nil && m.inspects(g) {
+		g.Seen.Rejoins(g.Image, *j.InstanceID, j.Client.ID)
+	}
 	if g.needsLanes(&j) && !m.admitsTool(g, &j) || !g.Kind.Join(&j) {
 		g.convertFor(&j)
 	}
