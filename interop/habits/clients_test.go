@@ -26,7 +26,7 @@ var installed = map[string]*suite.Client{}
 // install runs before the rows, where a download would count as a stall.
 func install(t *testing.T) {
 	for _, c := range suite.Clients() {
-		if slices.Contains([]string{"java-4.4", "kcat", "confluent-kafka", "aiokafka", "kafka-python", "kafkajs", "kafka-go"}, c.Name) {
+		if slices.Contains([]string{"java-4.4", "kcat", "confluent-kafka", "aiokafka", "kafka-python", "kafkajs", "kafka-go", "kafka-python"}, c.Name) {
 			require.NoError(t, suite.Install(t.Context(), []*suite.Client{c}))
 			installed[c.Name] = c
 		}

@@ -81,7 +81,7 @@ var consumerHabits = []row{
 		name: "six libraries", play: sixMembers, uncommitted: onePoll,
 		// sarama leads. kafka-go omits a field of its subscription, of which a Java leader dies on Kafka too:
 		// https://github.com/segmentio/kafka-go/issues/1156
-		app: mixed(saramaConsumer(sarama.MaxVersion), driver("java-4.4"), driver("kafka-go"), franz(eager), librdkafka("plain"), driver("aiokafka")),
+		app: mixed(saramaConsumer(sarama.MaxVersion), driver("java-4.4"), driver("kafka-go"), franz(eager), librdkafka("plain"), driver("kafka-python")),
 	},
 }
 
