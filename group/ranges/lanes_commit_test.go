@@ -290,3 +290,22 @@ func TestTheAdminClientOfKafkajsMovesAllLanes(t *testing.T) {
 		require.Equal(t, []int64{to, to, to}, []int64{w.committed(0), w.committed(100), w.committed(101)})
 	}
 }
+
+func TestALaneThatIsLateByARetryKeepsItsCut(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.run(30 * time.Second)
+	c, lanes := w.consumers[0], w.describe().Lanes.Lanes
+	failed := maps.Clone(c.positions)
+	c.silent = true
+	for range 50 {
+		w.metadata = func(int64) string { return w.Now.String() }
+		if c.waitsFor == 0 {
+			c.commitOffsets(failed)
+		}
+		w.metadata = nil
+		w.run(2 * laneStep)
+	}
+	require.Zero(t, w.noticed(event.LanesHalved))
+	require.Equal(t, lanes, w.describe().Lanes.Lanes)
+	require.Contains(t, w.notes(), "splits and merges of topic t are postponed")
+}

@@ -45,6 +45,12 @@ func (g *Group) committedWith(pi *image.PartitionImage, r keyrange.Range) image.
 	return c
 }
 
+// mayNoteProgress reports whether a range has metadata that is not known to be constant.
+func (g *Group) mayNoteProgress(pi *image.PartitionImage, r keyrange.Range) bool {
+	c := g.committedWith(pi, r)
+	return c.Metadata != "" && !c.Constant
+}
+
 // followMetadata compares the commit of a number with the one that it replaces.
 func (g *Group) followMetadata(mb *member, e *plainEntry) {
 	w := g.watchAt(e.partKey)
@@ -100,7 +106,7 @@ func (g *Group) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
 		}
 		if t, known := w.trails[r]; known {
 			retrying = retrying || t.retrying && (t.logEnd < 0 || b.Next.Offset < t.logEnd)
-		} else if c := g.committedWith(pi, r); c.Metadata != "" && !c.Constant {
+		} else if g.mayNoteProgress(pi, r) {
 			retrying = true
 		}
 	}
