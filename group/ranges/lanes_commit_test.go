@@ -309,3 +309,15 @@ func TestALaneThatIsLateByARetryKeepsItsCut(t *testing.T) {
 	require.Equal(t, lanes, w.describe().Lanes.Lanes)
 	require.Contains(t, w.notes(), "splits and merges of topic t are postponed")
 }
+
+func TestAnEagerMemberCommitsNothingBeforeItsSync(t *testing.T) {
+	w := splitWorld(t, 2)
+	c := w.consumers[0]
+	offsets := c.positions
+	c.join()
+	c.commitOffsets(offsets) // Kafka would still be waiting for the other member, and accept it
+	c.generation = w.replies[c.waitsFor].(event.JoinResult).Generation
+	commit := c.commitEvent(offsets)
+	w.do(commit)
+	require.Equal(t, image.RebalanceInProgress, w.replies[commit.Req].(*event.CommitResult).Code)
+}
