@@ -31,6 +31,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	if mb != nil && mb.profile != nil {
 		mb.reported.Note(h.Owned)
 		mb.acknowledgeForfeits()
+		g.acknowledgeGrants(mb, h)
 	}
 	g.heartbeats[h.Req] = h
 	if h.Epoch == event.EpochLeave {
@@ -170,6 +171,20 @@ func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssi
 		result.Assignment, mb.resend = kind.ByTopicID(assigned), false
 	}
 	return result
+}
+
+// takeTimeout is for how long nothing is revoked from a member that has not reported its last grant. Lanes can move again at once, and a
+// client that has never taken a lane may not report that it lacks it. It would hold the lane up until it is fenced.
+const takeTimeout = 30 * time.Second
+
+func (g *Group) acknowledgeGrants(mb *member, h *event.ConsumerHeartbeat) {
+	if h.Owned == nil || g.Now >= mb.takesUntil {
+		return
+	}
+	owned := kind.OwnedByID(h.Owned)
+	if assigned, _ := g.grantsOf(mb.ID); !slices.ContainsFunc(assigned, func(p image.Grant) bool { return !owned.MayHave(p) }) {
+		mb.takesUntil = 0
+	}
 }
 
 // awaitRevocation starts the rebalance timeout of a member that is being told to revoke. As in a consumer group, a revocation that follows

@@ -46,6 +46,7 @@ type member struct {
 
 	revoking      image.Grant // one partition of the revocation that such a member has to finish by revocationEnd
 	revocationEnd kind.Deadline
+	takesUntil    time.Duration // see takeTimeout
 
 	sent     map[laneKey]sentOffset // of a plain member of a group with lanes
 	metadata string                 // of its last commit
