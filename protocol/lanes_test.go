@@ -46,10 +46,10 @@ func TestCommitsOfLaneNumbers(t *testing.T) {
 		Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: half, Position: keyrange.Position{Offset: 7, LeaderEpoch: 4}}},
 	}}, ev.Ranges)
 
-	_, codes = commit(false, Topic{"t", id, 3}, 0, 100)
-	require.Equal(t, map[int32]image.Code{0: 0, 100: unknown}, codes, "other groups have no lanes")
-	_, codes = commit(false, Topic{"t", id, 200}, 2, 50, 100)
-	require.Equal(t, map[int32]image.Code{2: 0, 50: unknown, 100: unknown}, codes, "growth into the lanes is still hidden")
+	ev, _ = commit(false, Topic{"t", id, 3}, 0, 100)
+	require.True(t, ev.Ranges[1].Lane, "another group refuses the lane itself")
+	_, codes = commit(false, Topic{"t", id, 200}, 2, 50, 101)
+	require.Equal(t, map[int32]image.Code{2: 0, 50: unknown, 101: unknown}, codes, "growth into the lanes is still hidden")
 	_, codes = commit(true, Topic{"t", image.TopicID{2}, 3}, 100)
 	require.Equal(t, map[int32]image.Code{100: unknown}, codes, "a recreated topic has no lanes")
 }

@@ -321,3 +321,26 @@ func TestAnEagerMemberCommitsNothingBeforeItsSync(t *testing.T) {
 	w.do(commit)
 	require.Equal(t, image.RebalanceInProgress, w.replies[commit.Req].(*event.CommitResult).Code)
 }
+
+func TestMetadataFromBeforeAwaitsACommitUnlessItIsAMemberID(t *testing.T) {
+	for metadata, working := range map[string]int{"kgo-6096fc7e-36b7-4cfd-b5cc-6ecb553ddcf3": 2, "bgAEAAM=": 1} {
+		w := newLaneWorld(t)
+		w.metadata = func(int64) string { return metadata }
+		w.add(1)
+		w.run(2 * time.Second)
+		w.keep(0)
+		w.add(2)
+		w.silence(true)
+		w.run(10 * time.Second)
+		require.Equal(t, working, w.working(), metadata)
+	}
+}
+
+func TestAGroupWithoutLanesRefusesTheirNumbers(t *testing.T) {
+	w := splitWorld(t, 2)
+	w.group = "other"
+	commit := (&plainConsumer{w: w, generation: -1}).commitEvent(map[int32]int64{0: 1, 100: 9})
+	w.do(commit)
+	require.Equal(t, []image.Code{image.None, image.UnknownTopicOrPartition}, w.replies[commit.Req].(*event.CommitResult).Partitions)
+	require.EqualValues(t, 1, w.committed(0))
+}

@@ -2,6 +2,7 @@ package ranges
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -40,9 +41,21 @@ func (g *Group) committedWith(pi *image.PartitionImage, r keyrange.Range) image.
 		offsets := g.Image.Topics[at]
 		stored, _ := offsets.Get(pi.Partition)
 		c.Metadata, _ = offsets.Extra(stored)
-		c.Constant = g.ByID[c.Metadata] != nil
+		c.Constant = g.ByID[c.Metadata] != nil || isMemberID(c.Metadata)
 	}
 	return c
+}
+
+// isMemberID reports whether metadata ends in a UUID, like the id of a classic member that may have left. franz-go commits its own.
+func isMemberID(metadata string) bool {
+	const shape = "-xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
+	masked := strings.Map(func(r rune) rune {
+		if strings.ContainsRune("0123456789abcdef", r) {
+			return 'x'
+		}
+		return r
+	}, metadata[max(0, len(metadata)-len(shape)):])
+	return masked == shape
 }
 
 // mayNoteProgress reports whether a range has metadata that is not known to be constant.
