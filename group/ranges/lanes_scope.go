@@ -2,7 +2,6 @@ package ranges
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -18,12 +17,11 @@ const (
 	missedAfterFetch = 8 * time.Second
 	// readingAge is about the most by which [event.Reading.Idle] lags.
 	readingAge = 6 * time.Second
+	// reportAfter is when a member that keeps asking on the wrong connections is reported, just before the group falls back.
+	reportAfter = 27 * time.Second
 	// maxReminders bounds the rejoins in a row for a member that has other reasons not to fetch.
 	maxReminders = 6
 )
-
-// causeOwnProducer is that of a producer that cannot be told from a member.
-const causeOwnProducer lane.Cause = "producer"
 
 // reminder is the state of the rejoins that make a member read Metadata again.
 type reminder struct {
@@ -87,12 +85,9 @@ func (g *Group) tendScope(c *class, topic string) {
 			mb.reminder.count++
 		}
 		if signs.Has(lane.ProducedToLane) {
-			g.keep(lane.Finding{
-				Kind: lane.Warning, Cause: causeOwnProducer, Topic: topic,
-				Text: "a client with the id " + strconv.Quote(mb.Client.ID) + " on host " + mb.Client.Host + " produces to topic " + topic +
-					" and is shown its lanes, as it cannot be told from a member: its records keep their order by key, but not by partition; " +
-					"produce with a separate client that has a client.id of its own",
-			})
+			g.keep(lane.SharedWithProducer(lane.Warning, client, topic, "that producer is shown the lanes, so its records keep their order by key, but not by partition"))
+		} else if missed && signs.Has(lane.Produced) && !unfetched.fetched && unfetched.time >= reportAfter {
+			g.keep(lane.SharedWithProducer(lane.Warning, client, topic, "only some connections are shown the lanes, and a member was slow to find its own"))
 		}
 	}
 	t.Poll(g.namedDeadLetters(topic), len(idle) > 0)

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -177,11 +178,14 @@ func (p *process) inspectGroup(ctx context.Context, group string) (findings []la
 			}
 			o.Unseen = append(o.Unseen, "whether all members have READ on their topics: some have sent no heartbeat during the check; repeat it")
 		}
+		var producers sync.WaitGroup
+		producers.Go(func() { findings, unseen = p.checkProducers(ctx, o.Holdings) })
 		formats, complete := p.checkFormats(ctx, o.Holdings)
 		if !complete {
 			o.Unseen = append(o.Unseen, "the message format of all partitions: some were not read")
 		}
-		return append(o.Findings, formats...), o.Unseen, nil
+		producers.Wait()
+		return slices.Concat(o.Findings, formats, findings), append(o.Unseen, unseen...), nil
 	}
 }
 

@@ -1,6 +1,9 @@
 package lane
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // Reach says which Metadata requests of a viewer are shown the lanes. It is a set of flags, whose values are stored. The zero value means
 // all requests; the other flags come only with Narrow.
@@ -70,3 +73,21 @@ func (a *Activity) Add(other Activity) {
 
 // MayMiss reports whether a member may have been sent Metadata without its lanes.
 func (s Signs) MayMiss() bool { return s.Has(Hidden) && (!s.Has(Declares) || s.Has(AutoCreates)) }
+
+// MayCombine reports whether a member's own client may be the one that has produced. franz-go and sarama allow that.
+func (a Activity) MayCombine() bool {
+	return a.Signs.Has(Produced) && a.Signs&(AsksAgain|AsksBeforeJoin) != 0
+}
+
+// CauseProducer is that of a producer with a member's client id and host.
+const CauseProducer Cause = "producer"
+
+// SharedWithProducer returns a finding of [CauseProducer].
+func SharedWithProducer(kind FindingKind, c Client, topic, effect string) Finding {
+	text := "client id " + strconv.Quote(c.ID)
+	if c.Host != "" {
+		text += " on host " + c.Host
+	}
+	text += " also produces to topic " + topic + ": " + effect + "; produce with a separate client that has a client.id of its own"
+	return Finding{Kind: kind, Cause: CauseProducer, Topic: topic, Text: text}
+}

@@ -42,6 +42,9 @@ func (l *laneWorld) survey(s event.Survey) event.Survey {
 		if _, produces := l.producers[c]; produces {
 			s.Producers = append(s.Producers, c)
 		}
+		// Any report is safe: it changes the reach between other changes of the table, and makes idle members rejoin.
+		signs := [...]lane.Signs{0, lane.Produced, lane.Hidden, lane.Hidden | lane.AsksBeforeJoin, lane.Hidden | lane.AsksAgain}
+		s.Activity = append(s.Activity, lane.Activity{Signs: signs[int(l.w.now.Seconds()/7)%len(signs)]})
 	}
 	return s
 }
