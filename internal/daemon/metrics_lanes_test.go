@@ -25,8 +25,9 @@ func TestASlowLeaderKeepsItsGaugesOfLanes(t *testing.T) {
 		refresh(t.Context())
 		families, err := reg.Gather()
 		require.NoError(t, err)
-		require.Equal(t, "coordinatord_lanes", families[1].GetName())
-		return int(families[1].GetMetric()[0].GetGauge().GetValue())
+		last := families[len(families)-1]
+		require.Equal(t, "coordinatord_lanes", last.GetName())
+		return int(last.GetMetric()[0].GetGauge().GetValue())
 	}
 	require.Equal(t, 8, lanesAfter(nil))
 	require.Equal(t, 8, lanesAfter(context.DeadlineExceeded))
