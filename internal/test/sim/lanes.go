@@ -149,7 +149,10 @@ func (l *laneWorld) client(n int) lane.Client {
 func (l *laneWorld) switchGroup(name string) {
 	l.switching++
 	admin, mode := newProcess(l.w, 0), l.modes[name]
-	request := func(id event.ReqID) event.Event { return event.SetLanes{Req: id, Group: name, Mode: mode} }
+	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
+	request := func(id event.ReqID) event.Event {
+		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options}
+	}
 	admin.conn.send("switch", request, time.Second, func(res event.Result) {
 		r, ok := res.(event.SetLanesResult)
 		if ok && r.Code == image.InvalidConfig {
