@@ -19,7 +19,7 @@ func laneCommands(t *testing.T, node *lab.Node) {
 			"--kafka-sasl-username", user, "--kafka-sasl-password", user,
 		}, args...)...).Output()
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-			out = exit.Stderr
+			out = append(out, exit.Stderr...)
 		}
 		return string(out), err
 	}
