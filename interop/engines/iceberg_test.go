@@ -20,7 +20,8 @@ func icebergOnLanes(r *row) {
 	group := "connect-" + r.job
 	r.onLanes(group)
 	r.CreateTopic("control-iceberg", testbed.Topic{})
-	s := r.startWorker(nil)
+	// On a quiet topic a task reads the control topic only once in this interval, by default 1 min.
+	s := r.startWorker(map[string]string{"offset.flush.interval.ms": "5000"})
 	s.create(map[string]string{
 		"connector.class":                    "org.apache.iceberg.connect.IcebergSinkConnector",
 		"transforms.origin.offset.field":     "offset",

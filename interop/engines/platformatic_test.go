@@ -30,6 +30,7 @@ func platformaticCommitted(r *row) {
 	r.awaitMerge()
 	stop()
 	f.finish(atLeastOnce, 5)
+	r.assertFewRepeats()
 }
 
 // In its default mode the library ignores its commits, so it skips or repeats records at a rebalance on Kafka too. The row requires
