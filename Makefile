@@ -98,13 +98,14 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	$(MAKE) interop-streams INTEROP=quick
 	$(MAKE) interop-views
 	$(MAKE) interop-lane-logs
+	$(MAKE) interop-lane-producers
+	$(MAKE) interop-habits
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
-	$(MAKE) interop-lane-producers
 	$(MAKE) interop-autoscaling
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views exactly-once INTEROP=quick
@@ -152,7 +153,7 @@ interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change,
 		-run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(LOGS_QUICK)))'
 
 .PHONY: interop-habits
-interop-habits: ## kafka: application habits on plain Kafka and on lanes; docs/testing.md lists the rows that fail (INTEROP=quick: 11 rows; ROWS=regexp; DAEMON: another binary)
+interop-habits: ## kafka: application habits on plain Kafka and on lanes; the quick start in a cluster (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./habits \
 		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))'
 
