@@ -45,6 +45,7 @@ func franzProducer(m *instance) error {
 func saramaProducer(m *instance) error {
 	config := sarama.NewConfig()
 	config.Producer.Return.Successes = true
+	config.Producer.RequiredAcks = sarama.WaitForAll // or its last records may lie above the high watermark when the log is read
 	config.Net.MaxOpenRequests = 1
 	producer, err := sarama.NewSyncProducer([]string{m.bootstrap}, config)
 	if err != nil {
