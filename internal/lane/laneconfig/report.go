@@ -23,7 +23,7 @@ type Report struct {
 // Unseen are the habits that lanes break, and that no request shows before a split.
 var Unseen = []string{
 	"state, deduplication or file names keyed by partition: take a view",
-	"offsets stored outside Kafka: use --no-merge",
+	"offsets stored outside Kafka: use --no-merge, or a view if commits can run ahead of them",
 	"a seek at the first assignment of each partition: take a view",
 	"a pause that outlives an assignment: use --no-merge",
 }
