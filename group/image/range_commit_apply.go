@@ -141,6 +141,9 @@ func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartiti
 
 // afterEntry handles the outcome of commitEntry for range i of a partition.
 func afterEntry(im *Group, p *PartitionImage, e *keyrange.CommitRange, i int, raised bool, code Code, out *refusals) {
+	if raised && im.Staged != nil && p.Lanes != nil {
+		overtakeRewinds(im.Staged, p.Topic, p.Partition, e.Range)
+	}
 	if raised && e.Reset && im.Staged != nil {
 		im.lowerStaged(p, e.Range, e.Position)
 	}

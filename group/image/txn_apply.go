@@ -170,7 +170,7 @@ func (st *State) commitStaged(im *Group, s *Staged, earlier []Staged) {
 		switch p := &s.Partitions[i]; {
 		case p.Overtaken:
 		case len(p.Ranges) > 0:
-			st.commitStagedRanges(im, p, s.Time)
+			st.commitStagedRanges(im, p, s.Time, earlier)
 		default:
 			st.commitStagedOffset(im, p, s.Time)
 			if len(earlier) > 0 {
@@ -193,7 +193,7 @@ func (st *State) commitStagedOffset(im *Group, from *StagedPartition, commitTime
 }
 
 // commitStagedRanges raises the frontier, also when the last range member has left since: the next one must not repeat the records.
-func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime int64) {
+func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime int64, earlier []Staged) {
 	id := st.PresentID(from.Topic, from.ID)
 	low, ok := im.Committed(from.Topic, id, from.Partition)
 	if im.Ranges == nil || !ok && im.Ranges.Partition(from.Topic, id, from.Partition).LaneAt(0) == keyrange.Whole() { // lanes need no earlier commit
@@ -202,6 +202,9 @@ func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime
 	st.openFrontier(im, from.Topic, id, from.Partition, low, commitTime)
 	p := im.Ranges.Partition(from.Topic, id, from.Partition)
 	for _, r := range from.Ranges {
+		if p.Lanes != nil {
+			overtakeRewinds(earlier, p.Topic, p.Partition, r.Range)
+		}
 		if from.Rewinds {
 			p.Frontier.Reset(r.Range, r.Position)
 		}

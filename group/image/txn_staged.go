@@ -207,6 +207,15 @@ func overtake(list []Staged, committed partitionSet) {
 	}
 }
 
+// overtakeRewinds lets the commit of a lane override the rewinds that were staged before it.
+func overtakeRewinds(list []Staged, topic string, partition int32, lane keyrange.Range) {
+	for p := range stagedPartitions(list) {
+		if p.Rewinds && p.Partition == partition && p.Topic == topic && len(p.Ranges) == 1 && p.Ranges[0].Range == lane {
+			p.Overtaken = true
+		}
+	}
+}
+
 // overtakeOffsets lets a plain commit override the offsets that were staged before it.
 func (im *Group) overtakeOffsets(topics ...OffsetTopic) {
 	var set partitionSet

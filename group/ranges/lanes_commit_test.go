@@ -117,6 +117,30 @@ func TestATransactionMayRepeatAFormerNumberAndRewindALane(t *testing.T) {
 	require.Less(t, w.committed(0), int64(10))
 }
 
+func TestALaterCommitOfALaneOverridesAStagedRewind(t *testing.T) {
+	for _, inTxn := range []bool{false, true} {
+		t.Run(fmt.Sprint("in a transaction ", inTxn), func(t *testing.T) {
+			w := splitWorld(t, 2)
+			end, c, other := w.rest(), w.consumers[0], w.consumers[1]
+			txn := image.Txn{TransactionalID: "earlier", ProducerID: 7}
+			for _, each := range w.consumers {
+				rewind := each.commitEvent(map[int32]int64{each.firstNumber(): 3})
+				require.Equal(t, image.None, w.stage(&event.TxnCommit{Commit: *rewind, Txn: txn}))
+			}
+			later := map[int32]int64{c.firstNumber(): end}
+			if inTxn {
+				require.Equal(t, image.None, c.transact(later, image.TxnCommitted))
+			} else {
+				c.commitOffsets(later)
+			}
+			w.requireRestorable()
+			w.do(event.TxnsEnded{Decisions: []image.Decision{{Txn: txn, Verdict: image.TxnCommitted}}})
+			require.Equal(t, end, w.committed(c.firstNumber()))
+			require.Less(t, w.committed(other.firstNumber()), end)
+		})
+	}
+}
+
 func TestACommitBeyondTheLogEndIsNeitherRefusedNorATruncation(t *testing.T) {
 	for _, members := range []int{1, 2} {
 		for _, known := range []bool{false, true} {
