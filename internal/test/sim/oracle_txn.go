@@ -153,6 +153,7 @@ func (o *oracle) laterCommitWins(p *partition, counting []stagedCommit) {
 			want, exact, raised, p.view.committedAt = c.Position.Offset, true, nil, s.place
 		default:
 			exact, raised = false, append(raised, c.Entries...)
+			want = p.beforeAdvances(c.Entries, want)
 		}
 	}
 	got, _ := o.offset(p)
@@ -168,4 +169,20 @@ func (o *oracle) laterCommitWins(p *partition, counting []stagedCommit) {
 			o.w.fail("not raised: %s of %s is at %d after a transaction committed %d", e.Range, p, low.Offset, e.Position.Offset)
 		}
 	}
+}
+
+// beforeAdvances lowers an offset to those of committed lanes that have no record up to it. A new leader does not know from where a lane was
+// advanced, and stores its owner's offset as Kafka does. That repeats nothing.
+func (p *partition) beforeAdvances(lanes []keyrange.CommitRange, offset int64) int64 {
+	if !p.split() {
+		return offset
+	}
+	lowest, to := offset, min(max(offset, 0), p.end())
+	for _, e := range lanes {
+		between := p.records[min(e.Position.Offset, to):to]
+		if !slices.ContainsFunc(between, func(r record) bool { return e.Range.Has(r.key.slot) }) {
+			lowest = min(lowest, e.Position.Offset)
+		}
+	}
+	return lowest
 }

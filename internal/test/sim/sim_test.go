@@ -50,6 +50,9 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"records wait beyond a hold":              14198356047016680993,
 		"a lane is revoked before it is taken":    8058172451948379992,
 		"a topic is recreated within a heartbeat": 542967987434716173,
+		"a transaction undoes an advance":         11055850601208866983,
+		"a member of joined topics produces":      18376966058826085596,
+		"OffsetFetch precedes the conversion":     12868541172672220533,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := WalkLanes(seed)
