@@ -47,7 +47,11 @@ type sequence struct {
 	last    []storedBatch   // at most brokerBatches
 }
 
-type storedBatch struct{ number, first, merged int32 }
+type storedBatch struct {
+	number, first, merged int32
+	leaderEpoch           int32 // just before the append
+	replicated            bool  // otherwise a later leader may have another batch under its sequence
+}
 
 func (s *sequences) of(key sequenceKey) *sequence {
 	s.mu.Lock()
@@ -94,14 +98,14 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 	}
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(s.last, func(b storedBatch) bool { return b.number == e.Partition && b.first == batch.First }); i >= 0 {
-		return u.produceAt(clientID, plan, e, s.last[i].merged)
+		return u.produceAgain(clientID, plan, e, &s.last[i])
 	}
 	if _, seen := s.numbers[e.Partition]; !seen {
 		s.numbers[e.Partition] = batch.First // if this batch fails, the next one must not overtake it
 	}
-	end, code, err := u.logEnd(clientID, e)
-	if err != nil || code != codeNone {
-		return failedProduce(code), err
+	end, err := u.logEnd(clientID, e)
+	if err != nil || end.ErrorCode != codeNone {
+		return failedProduce(end.ErrorCode), err
 	}
 	// A batch's own sequence is safe in any doubt: the broker expects it only if the producer has used no other number.
 	merged := batch.First
@@ -119,14 +123,44 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 	result, err := u.produceAt(clientID, plan, e, merged)
 	switch {
 	case err != nil:
-	case result.ErrorCode == kerr.DuplicateSequenceNumber.Code, result.ErrorCode == codeNone && result.BaseOffset < end:
+	case droppedAsRetry(&result, end.Offset):
 		result = failedProduce(kerr.OutOfOrderSequenceNumber.Code)
-	case result.ErrorCode == codeNone:
+	case appended(&result, end.Offset):
 		s.next = (merged + batch.Count) & math.MaxInt32
 		s.numbers[e.Partition] = (batch.First + batch.Count) & math.MaxInt32
-		s.last = append(s.last[max(0, len(s.last)+1-brokerBatches):], storedBatch{e.Partition, batch.First, merged})
+		s.last = append(s.last[max(0, len(s.last)+1-brokerBatches):], storedBatch{e.Partition, batch.First, merged, end.LeaderEpoch, result.ErrorCode == codeNone})
 	}
 	return result, err
+}
+
+func droppedAsRetry(result *produceResult, logEnd int64) bool {
+	return result.ErrorCode == kerr.DuplicateSequenceNumber.Code || result.ErrorCode == codeNone && result.BaseOffset < logEnd
+}
+
+// appended reports whether the leader has written a batch. A broker that gives up waiting for its followers still returns the offset.
+func appended(result *produceResult, logEnd int64) bool {
+	code := result.ErrorCode
+	return result.BaseOffset >= logEnd && (code == codeNone || code == kerr.RequestTimedOut.Code || code == kerr.NotEnoughReplicasAfterAppend.Code)
+}
+
+// produceAgain sends the retry of a batch.
+func (u *upstream) produceAgain(clientID string, plan *producePlan, e *txnEntry, b *storedBatch) (produceResult, error) {
+	if b.replicated {
+		return u.produceAt(clientID, plan, e, b.merged)
+	}
+	end, err := u.logEnd(clientID, e)
+	if err != nil || end.ErrorCode != codeNone {
+		return failedProduce(end.ErrorCode), err
+	}
+	result, err := u.produceAt(clientID, plan, e, b.merged)
+	if err != nil {
+		return result, err
+	}
+	if (end.LeaderEpoch < 0 || end.LeaderEpoch != b.leaderEpoch) && droppedAsRetry(&result, end.Offset) {
+		return failedProduce(kerr.OutOfOrderSequenceNumber.Code), nil
+	}
+	b.replicated = result.ErrorCode == codeNone
+	return result, nil
 }
 
 var errNotOnePartition = errors.New("the broker's response does not have exactly the requested partition")
@@ -151,19 +185,19 @@ func (u *upstream) produceAt(clientID string, plan *producePlan, e *txnEntry, fi
 }
 
 // logEnd returns the log end offset at the connection's broker. A consumer would get the high watermark, which lacks the latest batches.
-func (u *upstream) logEnd(clientID string, e *txnEntry) (offset int64, code int16, err error) {
+func (u *upstream) logEnd(clientID string, e *txnEntry) (end kmsg.ListOffsetsResponseTopicPartition, err error) {
 	const debuggingReplica = -2
-	msg, err := u.roundTrip(clientID, &kmsg.ListOffsetsRequest{Version: 2, ReplicaID: debuggingReplica, Topics: []kmsg.ListOffsetsRequestTopic{
-		{Topic: e.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: e.real, Timestamp: kafka.AtLatest}}},
+	msg, err := u.roundTrip(clientID, &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: debuggingReplica, Topics: []kmsg.ListOffsetsRequestTopic{
+		{Topic: e.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: e.real, CurrentLeaderEpoch: -1, Timestamp: kafka.AtLatest}}},
 	}})
 	if err != nil {
-		return 0, 0, err
+		return end, err
 	}
 	resp := msg.(*kmsg.ListOffsetsResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, 0, errNotOnePartition
+		return end, errNotOnePartition
 	}
-	return resp.Topics[0].Partitions[0].Offset, resp.Topics[0].Partitions[0].ErrorCode, nil
+	return resp.Topics[0].Partitions[0], nil
 }
 
 // sequenceAtRest returns the sequence that the broker expects of a producer that has no open transaction in the partition, so that the batch

@@ -89,3 +89,40 @@ func TestMalformedTransactionalBatchesAreRefused(t *testing.T) {
 		require.Empty(t, p.stored(1))
 	})
 }
+
+// timeOut has the first batch of a number appended in a leader epoch, and answered as by a broker whose followers are slow.
+func (p *txnProducer) timeOut(number, epoch int32) {
+	p.conn.requestAs(outsiderID, p.batches(0, 1))
+	p.cluster.ControlKey(int16(kmsg.ListOffsets), func(msg kmsg.Request) (kmsg.Response, error, bool) {
+		return &kmsg.ListOffsetsResponse{Version: msg.GetVersion(), Topics: []kmsg.ListOffsetsResponseTopic{
+			{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Partition: 1, LeaderEpoch: epoch}}},
+		}}, nil, true
+	})
+	p.cluster.ControlKey(int16(kmsg.Produce), func(msg kmsg.Request) (kmsg.Response, error, bool) {
+		return &kmsg.ProduceResponse{Version: msg.GetVersion(), Topics: []kmsg.ProduceResponseTopic{
+			{Topic: "orders", Partitions: []kmsg.ProduceResponseTopicPartition{{Partition: 1, ErrorCode: kerr.RequestTimedOut.Code}}},
+		}}, nil, true
+	})
+	require.Equal(p.t, kerr.RequestTimedOut.Code, p.conn.produceTo(p.batches(0, number))[number].ErrorCode)
+}
+
+func TestATransactionOutlastsSlowReplication(t *testing.T) {
+	for _, number := range []int32{1, 100} {
+		inBubble(t, func(t *testing.T) {
+			p := newTxnProducer(t)
+			p.timeOut(number, p.cluster.PartitionInfo("orders", 1).Epoch)
+			require.Zero(t, p.conn.produceTo(p.batches(0, 4))[4].ErrorCode, "another number")
+			require.Zero(t, p.conn.produceTo(p.batches(0, number))[number].ErrorCode, "the retry")
+			require.Zero(t, p.conn.produceTo(p.batches(1, number))[number].ErrorCode)
+			require.Len(t, p.stored(1), 3)
+		})
+	}
+}
+
+func TestAnUnreplicatedBatchOfAnotherLeaderEpochIsNotAcknowledged(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := newTxnProducer(t)
+		p.timeOut(100, p.cluster.PartitionInfo("orders", 1).Epoch+1)
+		require.Equal(t, kerr.OutOfOrderSequenceNumber.Code, p.conn.produceTo(p.batches(0, 100))[100].ErrorCode)
+	})
+}
