@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -21,6 +23,14 @@ func (c *offsetCommit) exists(topic Topic, number int32) bool {
 	table := c.lanes.ByID(topic.ID)
 	_, isLane := table.Lane(number)
 	return within(number, table.Real(topic.Partitions)) || isLane
+}
+
+// startsBlank reports whether a commit is offset 0 of a blank in a dead-letter topic. It is acknowledged and dropped: a reader that is taken
+// for a producer, and assigns itself all partitions, sends it with every commit.
+func (c *offsetCommit) startsBlank(topic Topic, p *kmsg.OffsetCommitRequestTopicPartition) bool {
+	table := c.lanes.ByID(topic.ID)
+	return table != nil && len(table.Lanes)+len(table.Numbered) == 0 && p.Offset == 0 &&
+		p.Partition >= topic.Partitions && p.Partition < table.Limit(topic.Partitions)
 }
 
 // readLanes turns the numbers of lanes in the event into ranges of their real partitions.

@@ -53,3 +53,26 @@ func TestCommitsOfLaneNumbers(t *testing.T) {
 	_, codes = commit(true, Topic{"t", image.TopicID{2}, 3}, 100)
 	require.Equal(t, map[int32]image.Code{100: unknown}, codes, "a recreated topic has no lanes")
 }
+
+// A Java consumer may be shown the blanks, assign itself all partitions, and commit all its positions.
+func TestAReaderOfDeadLettersMayCommitTheStartOfABlank(t *testing.T) {
+	id := image.TopicID{1}
+	table := &lane.Table{Topic: "t-dlt", ID: id, Partitions: 1, First: 100}
+	table.Show(lane.ProducersAt("/h"), 128)
+	for absent, want := range map[image.Code][]int16{image.None: {0, 0, 3, 3, 3, 0}, image.CoordinatorNotAvailable: {15, 15, 15, 15, 15, 0}} {
+		c := newOffsetCommit(&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: "t-dlt",
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+				{Partition: 1}, {Partition: 127}, {Partition: 128}, {Partition: -1}, {Partition: 2, Offset: 7}, {Partition: 0, Offset: 7},
+			},
+		}}})
+		c.Question(&Question{Lanes: lane.NewTables([]*lane.Table{table})}, func(string) bool { return false })
+		c.Accept(Answer{Topics: soleTopic{"t-dlt", id, 1}, Absent: absent})
+		require.Equal(t, []image.OffsetPartition{{Offset: 7}}, c.Event(1).(*event.Commit).Topics[0].Partitions)
+		var codes []int16
+		for _, p := range c.Answer(&event.CommitResult{}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
+			codes = append(codes, p.ErrorCode)
+		}
+		require.Equal(t, want, codes)
+	}
+}
