@@ -87,10 +87,7 @@ func (s *laneShow) scaleTo(ctx context.Context, n int) error {
 		s.consumers = append(s.consumers, p)
 		s.running.Add(1)
 	}
-	working := func() bool {
-		return !slices.ContainsFunc(s.consumers, func(p *plain) bool { return s.rangeTrace.finished[p.name] == 0 })
-	}
-	if err := s.await(ctx, s.rangeTrace, "each consumer has work", working); err != nil {
+	if err := s.awaitWork(ctx); err != nil {
 		return err
 	}
 	step := laneStep{consumers: n, working: time.Since(began)}
@@ -108,6 +105,16 @@ func (s *laneShow) scaleTo(ctx context.Context, n int) error {
 	step.perSecond = rate(to.handled-from.handled, to.at-from.at)
 	s.result.steps = append(s.result.steps, step)
 	return nil
+}
+
+// awaitWork waits until each consumer has processed a record. It keeps up the backlog, which the others would finish before the split.
+func (s *laneShow) awaitWork(ctx context.Context) error {
+	var writeErr error
+	err := s.poll(ctx, "each consumer has work", func(ctx context.Context) bool {
+		writeErr = s.topUp(ctx, len(s.consumers))
+		return writeErr != nil || !slices.ContainsFunc(s.consumers, func(p *plain) bool { return s.rangeTrace.finishedBy(p.name) == 0 })
+	})
+	return errors.Join(err, writeErr)
 }
 
 // topUp writes a backlog that keeps n consumers busy for twice the time of a measurement: their shares are not quite even.

@@ -173,6 +173,13 @@ func (t *trace) lag() int {
 	return len(t.records) - t.handled
 }
 
+// finishedBy returns how many records a consumer has processed.
+func (t *trace) finishedBy(name string) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.finished[name]
+}
+
 // processedUpTo reports whether all records of a key ("": of all keys) that were sent up to a time are processed. It is a condition
 // for await.
 func (t *trace) processedUpTo(until time.Duration, key string) bool {
