@@ -334,16 +334,16 @@ func TestNoneOfManyLanesStarves(t *testing.T) {
 			}
 			s.writeMany("orders", 0, 20, keys...)
 			f := s.fetcher()
-			for range 256 { // the reader is slow, and never moves on
+			for i := 0; i < 256 && len(waiting) > 0; i++ { // the reader is slow, and never moves on
 				if !withSession {
 					f.epoch = -1
 				}
 				for name, p := range f.fetch(all...) {
 					if len(p.RecordBatches) > 0 {
 						delete(waiting, name)
+						bubble.Advance(time.Duration(len(recordOffsets(t, p))) * 200 * time.Millisecond)
 					}
 				}
-				bubble.Advance(20 * time.Second)
 			}
 			require.Empty(t, slices.Sorted(maps.Keys(waiting)))
 		})
