@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-type tableOfOrders struct{ noLanes }
+type tableOfOrders struct{}
 
 func (tableOfOrders) LaneTables() (*lane.Tables, <-chan struct{}) {
 	return lane.NewTables([]*lane.Table{{Topic: "orders"}}), nil

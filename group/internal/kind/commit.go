@@ -184,13 +184,14 @@ func (r *Reign) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes
 		t := image.OffsetTopic{Name: c.Topics[i].Name, ID: c.Topics[i].ID}
 		for _, p := range c.Topics[i].Partitions {
 			code := image.None
-			if at < len(c.Ranges) && c.Ranges[at].Lane {
+			switch {
+			case at < len(c.Ranges) && c.Ranges[at].Lane:
 				code = image.UnknownTopicOrPartition
-			} else if at < len(c.Ranges) && (c.Ranges[at].Form != image.CommitPlain || c.Ranges[at].Bad != "") &&
-				!strings.HasPrefix(p.Metadata, metadataPrefix) {
+			case at < len(c.Ranges) && (c.Ranges[at].Form != image.CommitPlain || c.Ranges[at].Bad != "") &&
+				!strings.HasPrefix(p.Metadata, metadataPrefix):
 				code = image.InvalidRequest
 				bad++
-			} else if r.MetadataTooLarge(p.Metadata) {
+			case r.MetadataTooLarge(p.Metadata):
 				code = image.OffsetMetadataTooLarge
 			}
 			codes = append(codes, code)

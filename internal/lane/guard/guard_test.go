@@ -75,7 +75,7 @@ func TestCommitMeter(t *testing.T) {
 	type commit struct {
 		generation int32
 		sum        int64
-		atMilli    time.Duration
+		atMilli    int
 	}
 	for name, test := range map[string]struct {
 		commits []commit
@@ -89,7 +89,7 @@ func TestCommitMeter(t *testing.T) {
 	} {
 		var meter CommitMeter
 		for _, c := range test.commits {
-			meter.Add("m", c.generation, c.sum, c.atMilli*time.Millisecond)
+			meter.Add("m", c.generation, c.sum, time.Duration(c.atMilli)*time.Millisecond)
 		}
 		require.Equal(t, Pace{Commits: true, Interval: test.want}, meter.Pace(time.Hour, false), name)
 		require.Equal(t, test.want > 0, meter.Pace(time.Hour, true).StoodStill, name)
