@@ -247,7 +247,7 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 		assert.NoError(t, p.err, p.name)
 		assert.NoError(t, judge(stored, r.storedOf(p.control), p.sent), p.name)
 		if !strings.HasSuffix(p.name, late) {
-			assert.NoError(t, inOrderOfSending(stored), p.name)
+			require.NoError(t, inOrderOfSending(stored), p.name)
 		}
 		highest := slices.Max(slices.Collect(maps.Keys(ids)))
 		assert.Equal(t, !strings.Contains(p.name, plain), highest >= 0, "%s is idempotent", p.name)
