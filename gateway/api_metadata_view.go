@@ -90,7 +90,7 @@ func requestedView(views *view.Image, t *kmsg.MetadataRequestTopic) *view.View {
 // realMetadata returns the request with each view replaced by its source topic, without duplicates.
 func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataRequest {
 	forwarded := *req
-	forwarded.Topics = nil
+	forwarded.Topics = make([]kmsg.MetadataRequestTopic, 0, len(req.Topics)) // nil would mean all
 	type name struct {
 		id   [16]byte
 		name string

@@ -38,10 +38,11 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	}
 	u.noteLibrary(req)
 	if msg, ok := req.Msg.(*kmsg.JoinGroupRequest); ok {
-		return u.leadAlone(msg, p), nil
+		return u.leadAlone(req.ClientID, msg, p), nil
 	}
 	if msg, ok := req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
-		return u.resolveRegex(req, msg)
+		p, err = u.resolveRegex(req, msg)
+		return u.assignDecoys(req.ClientID, msg, p), err
 	}
 	merge := apiOf(req.Msg.Key()).merge
 	if merge == nil || !u.hasShareGroups() {

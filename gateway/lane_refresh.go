@@ -66,17 +66,25 @@ func (s *Server) RefreshOf(c lane.Client) lane.Refresh {
 }
 
 // leadAlone makes a member of a range group the leader of a group of one, if only that makes its library read Metadata before its
-// assignment. The coordinator ignores the assignments in its SyncGroup.
-func (u *upstream) leadAlone(req *kmsg.JoinGroupRequest, p wire.Permission) wire.Permission {
-	if !u.traits.Load().refreshesAsLeader || !slices.ContainsFunc(req.Protocols, u.srv.subscribesToLanes) {
+// assignment, or ask for a decoy. The coordinator ignores the assignments in its SyncGroup.
+func (u *upstream) leadAlone(clientID string, req *kmsg.JoinGroupRequest, p wire.Permission) wire.Permission {
+	traits := u.traits.Load()
+	if !traits.refreshesAsLeader && traits.library != libFranz || !slices.ContainsFunc(req.Protocols, u.srv.subscribesToLanes) {
 		return p
 	}
 	return wire.Permission{Finish: func(msg kmsg.Response) (kmsg.Response, error) {
 		resp := msg.(*kmsg.JoinGroupResponse)
 		i := slices.IndexFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return resp.Protocol != nil && p.Name == *resp.Protocol })
+		var subscription []byte
 		if resp.LeaderID == lane.CoordinatorID && i >= 0 && u.srv.subscribesToLanes(req.Protocols[i]) {
+			subscription = req.Protocols[i].Metadata
+			if u.libraryOf(clientID, kmsg.JoinGroup, req.Version) == libFranz {
+				subscription = u.decoySubscription(clientID, req.Group, subscription)
+			}
+		}
+		if subscription != nil {
 			resp.LeaderID = resp.MemberID
-			resp.Members = []kmsg.JoinGroupResponseMember{{MemberID: resp.MemberID, InstanceID: req.InstanceID, ProtocolMetadata: req.Protocols[i].Metadata}}
+			resp.Members = []kmsg.JoinGroupResponseMember{{MemberID: resp.MemberID, InstanceID: req.InstanceID, ProtocolMetadata: subscription}}
 		}
 		if p.Finish != nil {
 			return p.Finish(resp)

@@ -15,7 +15,7 @@ import (
 type tableOfOrders struct{}
 
 func (tableOfOrders) LaneTables() (*lane.Tables, <-chan struct{}) {
-	return lane.NewTables([]*lane.Table{{Topic: "orders"}}), nil
+	return lane.NewTables([]*lane.Table{{Topic: "orders", ID: [16]byte{1}, Partitions: 1}}), nil
 }
 
 func connectionOf(s *Server, software string) *upstream {
@@ -62,7 +62,7 @@ func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
 		req := &kmsg.JoinGroupRequest{Protocols: []kmsg.JoinGroupRequestProtocol{{Name: c.protocol, Metadata: subscription}}}
 		want := kmsg.JoinGroupResponse{MemberID: "m", LeaderID: c.leader, Protocol: &c.protocol}
 		got := want
-		if p := connectionOf(s, c.software).leadAlone(req, wire.Permission{}); p.Finish != nil {
+		if p := connectionOf(s, c.software).leadAlone("app", req, wire.Permission{}); p.Finish != nil {
 			_, err := p.Finish(&got)
 			require.NoError(t, err)
 		}
@@ -71,4 +71,41 @@ func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
 		}
 		require.Equal(t, want, got, c)
 	}
+}
+
+func TestLibrdkafkaIsAssignedADecoyUntilItHasReadTheLanes(t *testing.T) {
+	type assignment = kmsg.ConsumerGroupHeartbeatResponseAssignment
+	s, orders := &Server{}, [16]byte{1}
+	s.cfg.Lanes = tableOfOrders{}
+	of := func(number int32) *assignment {
+		return &assignment{Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{{TopicID: orders, Partitions: []int32{number}}}}
+	}
+	heartbeat := func(u *upstream, a *assignment) *assignment {
+		resp := &kmsg.ConsumerGroupHeartbeatResponse{Assignment: a}
+		if p := u.assignDecoys("app", &kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m"}, wire.Permission{}); p.Finish != nil {
+			_, err := p.Finish(resp)
+			require.NoError(t, err)
+		}
+		return resp.Assignment
+	}
+	require.Equal(t, of(100), heartbeat(connectionOf(s, "kgo"), of(100)))
+
+	u := connectionOf(s, "librdkafka")
+	sent := heartbeat(u, of(100))
+	require.Len(t, sent.Topics, 2)
+	readMetadata := func() {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: sent.Topics[1].TopicID}}}
+		_, found := u.takeDecoys(req)
+		require.True(t, found)
+		require.Equal(t, orders, req.Topics[0].TopicID)
+	}
+	require.Nil(t, heartbeat(u, nil))
+	readMetadata()
+	require.Equal(t, of(100), heartbeat(u, nil))
+	require.Nil(t, heartbeat(u, nil))
+
+	heartbeat(u, of(101))
+	require.Equal(t, of(0), heartbeat(u, of(0)))
+	readMetadata()
+	require.Nil(t, heartbeat(u, nil), "a replaced assignment does not return")
 }

@@ -131,3 +131,22 @@ func TestBlanksOfADeadLetterTopicAreForProducers(t *testing.T) {
 		require.Zero(t, s.warnings.Len())
 	})
 }
+
+func TestADecoyTellsAMemberFromAProducer(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newScopeStand(t, 1, 1)
+		s.showOnly(lane.Client{ID: "shop"}, lane.Narrow|lane.HasProducer)
+		counts := func(topics ...string) (counts []int) {
+			req := newMetadata(topics...)
+			req.Version = 6
+			for _, topic := range s.dialAs(s.port(0), "kgo").requestAs("shop", req).(*kmsg.MetadataResponse).Topics {
+				require.Zero(t, topic.ErrorCode)
+				counts = append(counts, len(topic.Partitions))
+			}
+			return counts
+		}
+		require.Equal(t, []int{128, 0}, counts("orders", "(member of) billing"))
+		require.Equal(t, []int{1, 0}, counts("orders", "(member of) audit"))
+		require.Equal(t, []int{0}, counts("(member of) billing"), "not a request for all topics")
+	})
+}

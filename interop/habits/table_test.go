@@ -136,6 +136,7 @@ var reportedHabits = []row{
 	{name: "loads state before it fetches", app: loadsStateFirst},
 	// https://github.com/confluentinc/confluent-kafka-python/issues/294
 	{name: "asks for watermarks at an assignment", app: librdkafka("watermarks")},
+	{name: "asks for watermarks with the consumer protocol", app: librdkafka("watermarks-848")},
 	// https://github.com/getsentry/snuba/pull/526
 	{name: "assigns its committed offsets", app: librdkafka("explicit")},
 	// https://github.com/confluentinc/confluent-kafka-dotnet/issues/516

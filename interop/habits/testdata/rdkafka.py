@@ -18,6 +18,7 @@ def delivered(error: KafkaError | None, _: Message) -> None:
 class Plain:
     """Commits automatically."""
 
+    protocol: dict[str, object] = {"heartbeat.interval.ms": 1000}
     settings: dict[str, object] = {}
     topics = [topic]
 
@@ -28,8 +29,8 @@ class Plain:
                 "bootstrap.servers": bootstrap,
                 "group.id": group,
                 "auto.offset.reset": "earliest",
-                "heartbeat.interval.ms": 1000,
                 "auto.commit.interval.ms": 1000,
+                **self.protocol,
                 **self.settings,
             }
         )
@@ -134,6 +135,10 @@ class Watermarks(Plain):
             self.consumer.get_watermark_offsets(p, timeout=30)
 
 
+class ConsumerProtocolWatermarks(Watermarks):
+    protocol = {"group.protocol": "consumer"}
+
+
 class Explicit(Plain):
     def assigned(self, partitions: list[TopicPartition]) -> None:
         if partitions:
@@ -212,6 +217,7 @@ CONSUMERS: dict[str, type[Plain]] = {
     "requeue": Requeue,
     "sink": Sink,
     "watermarks": Watermarks,
+    "watermarks-848": ConsumerProtocolWatermarks,
     "explicit": Explicit,
     "eof": FlushAtEnd,
     "last-processed": LastProcessed,

@@ -1,0 +1,118 @@
+package gateway
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// A decoy is a topic that does not exist. The gateway mentions one to a member so that its library asks for it in Metadata: at the right
+// time (librdkafka), or in a request that no producer would send (franz-go). It never reaches the application's assignment.
+
+const (
+	// decoyPrefix is followed by a group's name. Kafka allows no such topic, so it creates none if a request gets through.
+	decoyPrefix = "(member of) "
+	// maxDecoyGroup keeps the name within a string of the protocol.
+	maxDecoyGroup = 1 << 14
+)
+
+// decoyID maps a topic's id to that of its decoy, and back.
+func decoyID(id [16]byte) [16]byte {
+	for i := range id {
+		id[i] = ^id[i]
+	}
+	return id
+}
+
+// decoySubscription returns a franz-go member's subscription with a decoy, or nil if it needs none. franz-go asks a random broker for
+// Metadata, and beside a producer few of its connections are shown lanes. As a leader it adds its group's topics to each request.
+func (u *upstream) decoySubscription(clientID, group string, subscription []byte) []byte {
+	var m kmsg.ConsumerMemberMetadata
+	if len(group) > maxDecoyGroup || m.ReadFrom(subscription) != nil {
+		return nil
+	}
+	besideProducer := slices.ContainsFunc(m.Topics, func(topic string) bool {
+		reach, _ := u.srv.laneTables().ByName(topic).ReachOf(u.sender(clientID))
+		return reach.Has(lane.HasProducer)
+	})
+	if !besideProducer {
+		return nil
+	}
+	m.Topics = append(m.Topics, decoyPrefix+group)
+	return m.AppendTo(nil)
+}
+
+// decoyedAssignment is the last assignment on a connection, if it was sent with decoys. It belongs to the goroutine that reads from the
+// client.
+type decoyedAssignment struct {
+	member     memberKey
+	assignment *kmsg.ConsumerGroupHeartbeatResponseAssignment // without them; nil: there is none
+	requested  bool                                           // the client has since asked for a decoy
+}
+
+// assignDecoys makes librdkafka read Metadata before it hands lanes to the application. With the consumer protocol it does so only for an
+// unknown topic id, and then goes on without that topic. It would ask again at each heartbeat, so the next response drops the decoys.
+func (u *upstream) assignDecoys(clientID string, req *kmsg.ConsumerGroupHeartbeatRequest, p wire.Permission) wire.Permission {
+	if u.libraryOf(clientID, kmsg.ConsumerGroupHeartbeat, req.Version) != libRdkafka || u.srv.laneTables() == nil && u.decoyed.assignment == nil {
+		return p
+	}
+	member := memberKey{strings.Clone(req.Group), strings.Clone(req.MemberID)}
+	return wire.Permission{Finish: func(msg kmsg.Response) (kmsg.Response, error) {
+		switch resp := msg.(*kmsg.ConsumerGroupHeartbeatResponse); {
+		case resp.ErrorCode != codeNone || resp.MemberEpoch < 0:
+			u.decoyed = decoyedAssignment{}
+		case resp.Assignment != nil:
+			u.decoyed = decoyedAssignment{}
+			if decoys := u.srv.decoysFor(resp.Assignment); len(decoys) > 0 {
+				u.decoyed = decoyedAssignment{member: member, assignment: resp.Assignment}
+				resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: slices.Concat(resp.Assignment.Topics, decoys)}
+			}
+		case u.decoyed.requested && u.decoyed.member == member:
+			resp.Assignment = u.decoyed.assignment
+			u.decoyed = decoyedAssignment{}
+		}
+		if p.Finish != nil {
+			return p.Finish(msg)
+		}
+		return msg, nil
+	}}
+}
+
+// decoysFor returns a decoy for each topic of which an assignment has lanes.
+func (s *Server) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (decoys []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
+	for _, topic := range a.Topics {
+		t := s.laneTables().ByID(topic.TopicID)
+		if t != nil && slices.ContainsFunc(topic.Partitions, func(number int32) bool { return number >= t.Partitions }) {
+			decoys = append(decoys, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: decoyID(t.ID), Partitions: []int32{0}})
+		}
+	}
+	return decoys
+}
+
+// takeDecoys notes and removes the decoys of a Metadata request. One with an id is replaced by its topic. For those with a name it returns
+// the entries of the response.
+func (u *upstream) takeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataResponseTopic, found bool) {
+	tables, kept := u.srv.laneTables(), req.Topics[:0]
+	for _, t := range req.Topics {
+		if t.Topic != nil && strings.HasPrefix(*t.Topic, decoyPrefix) {
+			u.role.noteGroup(strings.TrimPrefix(*t.Topic, decoyPrefix))
+			entry := kmsg.NewMetadataResponseTopic()
+			entry.Topic = t.Topic
+			named = append(named, entry)
+			found = true
+			continue
+		}
+		if id := decoyID(t.TopicID); tables.ByID(id) != nil {
+			t.TopicID = id
+			u.decoyed.requested = true
+			found = true
+		}
+		kept = append(kept, t)
+	}
+	req.Topics = kept
+	return named, found
+}
