@@ -25,4 +25,5 @@ var txnRules = []rule{
 	{"T18", "require_stable: 88 for staged partitions", ""},
 	{"T19", "the commit that was received later wins", ""},
 	{"T20", "deletion takes staged offsets too", ""},
+	{"T21", "group with lanes, whole and split", "the rules above meet every version"},
 }

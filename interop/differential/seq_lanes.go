@@ -19,7 +19,7 @@ func laneSequences(add adder) {
 		for _, protocol := range []string{"classic", "consumer"} {
 			in(protocol, 9, "values", "2.36 2.37 2.38 4.8", laneValues)
 			in(protocol, 10, "partitions", "2.32 2.38", lanePartitions)
-			in(protocol, 9, "transactions", "2.52", laneTransactions)
+			in(protocol, 9, "transactions", "T21", laneTransactions)
 		}
 		in("classic", 7, "fencing", "2.34 2.35", laneClassicFencing)
 		in("consumer", 10, "fencing", "C9.1 C9.4 C9.5 C9.6", laneConsumerFencing)
