@@ -205,11 +205,12 @@ func cleanElection(t *testing.T, o testbed.Options) {
 	r := newRow(t, o)
 	r.begin()
 	r.change(func() {
+		idempotent := r.Producer(producerOptions...) // a batch that meets an election is sent again
 		for _, replicas := range [][]int32{{3, 2}, {2, 3}, {3, 2}} {
-			r.send(r.Direct, spread, 2)
+			r.send(idempotent, spread, 2)
 			r.elect(kadm.ElectPreferredReplica, replicas, 2)
 		}
-		r.send(r.Direct, 1, 100)
+		r.send(idempotent, 1, 100)
 	})
 	r.end()
 }
