@@ -163,7 +163,7 @@ var (
 // mayPublish reports whether a client counts as a producer for [lane.ProducersAt]. A Java consumer with a client id of its own does, on all
 // its connections: it cannot be told from a producer at its first request, and a count that changes would make its group rebalance.
 func (u *upstream) mayPublish(clientID string) bool {
-	return !consumerID.MatchString(clientID) && u.traits.Load().java || producerID.MatchString(clientID)
+	return u.traits.Load().java && !consumerID.MatchString(clientID) || producerID.MatchString(clientID)
 }
 
 // countFor returns the [lane.Viewer.Count] that applies to a request. hidden says that the client is a viewer, and the request does not
