@@ -88,7 +88,7 @@ func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.Pr
 
 // noteTranslated remembers a viewer that produces to numbers above the real partitions.
 func (u *upstream) noteTranslated(c *producer, t *lane.Table, transactional bool) {
-	if t.CountOf(c.Client) == 0 || len(t.Lanes)+len(t.Numbered) == 0 {
+	if t.CountOf(c.Client) == 0 || t.BlanksOnly() {
 		return // dead letters
 	}
 	u.srv.activity.note(lane.ProducedToLane, c.Client, t.Topic, time.Now())

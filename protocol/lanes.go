@@ -29,7 +29,7 @@ func (c *offsetCommit) exists(topic Topic, number int32) bool {
 // for a producer, and assigns itself all partitions, sends it with every commit.
 func (c *offsetCommit) startsBlank(topic Topic, p *kmsg.OffsetCommitRequestTopicPartition) bool {
 	table := c.lanes.ByID(topic.ID)
-	return table != nil && len(table.Lanes)+len(table.Numbered) == 0 && p.Offset == 0 &&
+	return table.BlanksOnly() && p.Offset == 0 &&
 		p.Partition >= topic.Partitions && p.Partition < table.Limit(topic.Partitions)
 }
 

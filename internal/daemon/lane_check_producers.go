@@ -19,10 +19,7 @@ func (p *process) checkProducers(ctx context.Context, holdings []event.Holding) 
 	var surveys []*event.Survey
 	for i := range holdings {
 		h := &holdings[i]
-		c := lane.Client(h.Client)
-		if p.cfg.Group.Lanes.AnyHost {
-			c.Host = ""
-		}
+		c := p.cfg.Group.Lanes.Client(h.Client)
 		switch at := slices.IndexFunc(surveys, func(s *event.Survey) bool { return s.Topic == h.Topic }); {
 		case tables.ByID(h.ID).CountOf(c) > 0:
 		case at < 0 && len(surveys) < maxProducerChecks:
