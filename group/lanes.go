@@ -88,6 +88,8 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 		}
 		if r := m.laneKindOf(rest[0].Group); r != nil {
 			r.BacklogsFound(rest[:n])
+		} else if g := m.loaded[rest[0].Group]; g != nil && g.backlogWantsLanes(rest[:n]) {
+			m.considerLanes(g)
 		}
 		rest = rest[n:]
 	}
@@ -97,6 +99,8 @@ func (m *Machine) listBacklogs() {
 	for _, g := range m.order {
 		if r, ok := g.Kind.(laneKind); ok {
 			r.ListBacklogs()
+		} else {
+			g.listLogEnds()
 		}
 		m.listInspection(g)
 	}

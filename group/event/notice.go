@@ -67,6 +67,7 @@ const (
 	LanesMerged     NoticeKind = "lanes merged"
 	LanesNotMerged  NoticeKind = "lanes not merged"
 	LanesRepeat     NoticeKind = "lanes merged at their lowest offset"
+	WorkDivided     NoticeKind = "work divided anew"
 	LanesHalved     NoticeKind = "lanes of a late member halved"
 	LanesRenumbered NoticeKind = "lanes renumbered for a grown topic"
 	LanesUnassigned NoticeKind = "lane numbers removed from an assignment"

@@ -18,10 +18,12 @@ func (g *Group) ListBacklogs() {
 		return
 	}
 	maps.DeleteFunc(g.logs, func(key partKey, _ *logState) bool { return g.partitionOf(key) == nil && g.starts[key] == nil })
+	forgetLoads(g.Group)
+	measures := g.lanes != nil && g.lanes.mode.Enabled() && len(g.workers) > 1
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
 		l, w := g.logOf(key), g.watchAt(key)
-		if g.outdated(pi) || !g.lookupDue(l, w != nil) {
+		if g.outdated(pi) || !g.lookupDue(l, w != nil || measures && followsEnd(g.Group, key)) {
 			continue
 		}
 		b := event.Backlog{
@@ -32,6 +34,7 @@ func (g *Group) ListBacklogs() {
 		g.addEvidence(&b, pi, l)
 		if w != nil && (b.Split || !g.Image.Uncommitted(pi)) {
 			b.Ranges = g.cursorsOf(pi)
+			g.askForProfile(&b, pi)
 		}
 		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
 	}
@@ -64,7 +67,7 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 	if !g.active || !g.Image.IsRange() {
 		return
 	}
-	news := false
+	news := NoteLoads(g.Group, results)
 	for i := range results {
 		news = g.takeResult(&results[i]) || news
 	}
@@ -78,7 +81,7 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	key := partKey{b.Topic, b.ID, b.Partition}
 	pi := g.partitionOf(key)
 	l, w := g.logs[key], g.watchAt(key)
-	if pi == nil || l == nil || l.truncation != nil || b.AskedAt < max(l.validFrom, l.askedAt) {
+	if b.EndOnly || pi == nil || l == nil || l.truncation != nil || b.AskedAt < max(l.validFrom, l.askedAt) {
 		return false
 	}
 	if !b.CheckRead {

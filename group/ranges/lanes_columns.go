@@ -54,7 +54,7 @@ const firstLookupsWithin = 5 * time.Second
 // awaitsFirstLookups reports whether a new leader has yet to learn which of the topics of a class can be split.
 func (g *Group) awaitsFirstLookups(c *class) bool {
 	l := g.lanes
-	if !c.wantsLanes || len(c.topics) < 2 || g.Now >= l.since+firstLookupsWithin {
+	if !c.wantsLanes || !c.crowded || len(c.topics) < 2 || g.Now >= l.since+firstLookupsWithin {
 		return false
 	}
 	for _, t := range c.topics {
@@ -115,9 +115,12 @@ func (g *Group) addJoined(like column, keys []partKey, follows func(partKey) boo
 func (g *Group) addColumn(col column, keys ...partKey) {
 	c := col.class
 	col.keys, col.awaitsCommit = keys, g.awaitsCommit(keys)
-	col.splittable = col.crowded && !col.awaitsCommit
+	col.hot = !col.crowded && g.isHot(c, keys...)
+	c.wantsLanes = c.wantsLanes || col.hot
+	wanted := col.crowded || col.hot
+	col.splittable = wanted && !col.awaitsCommit
 	for _, key := range keys {
-		col.splittable = col.crowded && g.splittable(c, key) && col.splittable // each notes its reason
+		col.splittable = wanted && g.splittable(c, key) && col.splittable // each notes its reason
 	}
 	laned := col.splittable || slices.ContainsFunc(keys, g.hasLanes)
 	col.pieces = g.piecesOf(keys, laned)
@@ -174,7 +177,7 @@ func (g *Group) divisions(c *class, outsiders bool) [][]*column {
 	}
 	return groupBy(c.columns, func(col *column) division {
 		switch {
-		case c.hasWorkers, outsiders && (col.splittable || len(col.pieces) > 1):
+		case c.hasWorkers, outsiders && (col.crowded && col.splittable || len(col.pieces) > 1):
 			return division{}
 		case col.detached:
 			return division{topic: col.keys[0].topic}
@@ -227,13 +230,13 @@ func eachOwner(columns []*column, f func(keyrange.Worker)) {
 }
 
 // spreadWholes gives owners to the columns of all classes that no division has. Topics without any commit are likely to be quiet, and come
-// last. A confined member keeps its columns and gets no others.
+// last.
 func (g *Group) spreadWholes() {
 	loads := make(map[keyrange.Worker]int)
 	var columns []*column
 	for _, c := range g.lanes.classes {
 		for _, col := range c.columns {
-			if mb := g.workers[col.pieces[0].Owner]; col.divided || mb != nil && (c.unsure || c.confines(mb)) && slices.Contains(c.members, mb) {
+			if mb := g.workers[col.pieces[0].Owner]; col.divided || mb != nil && c.unsure && slices.Contains(c.members, mb) {
 				eachOwner([]*column{col}, func(w keyrange.Worker) { loads[w] = 1 })
 			} else {
 				columns = append(columns, col)
@@ -252,21 +255,14 @@ func (g *Group) spreadWholes() {
 	spreadTopics(uncommitted, loads)
 }
 
-func (c *class) confines(mb *member) bool {
-	return mb.confined && c.wantsLanes && len(c.laneTopics) > 0
-}
-
 func spreadTopics(topics [][]*column, loads map[keyrange.Worker]int) {
 	wholes := make([]lane.Wholes, len(topics))
 	for i, columns := range topics {
 		t, c := &wholes[i], columns[0].class
 		t.Load = len(columns[0].keys)
 		eachOwner(columns, func(w keyrange.Worker) { t.Owners = append(t.Owners, w) })
-		anyFree := slices.ContainsFunc(c.members, func(mb *member) bool { return !c.confines(mb) })
 		for _, mb := range c.members {
-			if !anyFree || !c.confines(mb) {
-				t.Members = append(t.Members, mb.workers[0].Number)
-			}
+			t.Members = append(t.Members, mb.workers[0].Number)
 		}
 	}
 	lane.Spread(wholes, loads)

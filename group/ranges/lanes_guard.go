@@ -255,11 +255,12 @@ func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionI
 	return held
 }
 
-// unfetched returns one lane for each member that has left any unfetched for guard.MinPatience.
+// unfetched returns one lane for each member that has left any unfetched for guard.MinPatience. One that is losing its lanes has been
+// judged.
 func (g *Group) unfetched(held []heldLane) (out []guard.Unfetched) {
 	for _, h := range held {
 		idle := g.unfetchedFor(h)
-		if idle < guard.MinPatience || slices.ContainsFunc(out, func(u guard.Unfetched) bool { return u.Member == h.owner.ID }) {
+		if idle < guard.MinPatience || h.owner.noLanes != "" || slices.ContainsFunc(out, func(u guard.Unfetched) bool { return u.Member == h.owner.ID }) {
 			continue
 		}
 		taker, fetchesOthers := false, false

@@ -263,10 +263,8 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		}
 	}
 	m.decided = true
-	if col.mustMerge != "" { // the late lanes are gone, and a confined member would keep all of the partition or none at the next split
-		for _, mb := range col.class.members {
-			mb.pace = pace{committedAt: mb.committedAt}
-		}
+	if col.mustMerge != "" { // the lanes that the balancer knows are gone
+		*col.class.balance = classBalance{}
 	}
 }
 

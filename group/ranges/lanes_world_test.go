@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
+	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -126,6 +127,13 @@ func (w *laneWorld) findBacklog(b *event.Backlog) {
 	if w.denied && b.CheckRead {
 		b.Code = image.TopicAuthorizationFailed
 		return
+	}
+	if b.WantsProfile && b.Partition == 0 {
+		var records []balance.Record
+		for at := max(0, min(int(b.ProfileFrom), len(w.keys)-1024)); at < len(w.keys); at++ {
+			records = append(records, balance.Record{Offset: int64(at), Slot: slotOf(w.keys[at]), Weight: 1})
+		}
+		b.Profile = balance.NewProfile(records, int64(len(w.keys)))
 	}
 	for i := 0; i < len(b.Ranges) && b.Partition == 0; i++ {
 		r, end := &b.Ranges[i], int64(len(w.keys))

@@ -59,9 +59,9 @@ type member struct {
 
 	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
 	reminder     reminder
-	noLanes      string // why a plain member gets no lanes
-	fetchedLanes bool   // this leader has seen it fetch a lane
-	pace
+	noLanes      string        // why a plain member gets no lanes
+	fetchedLanes bool          // this leader has seen it fetch a lane
+	committedAt  time.Duration // when its last commit was applied
 
 	addedAt      time.Duration // when this leader first had it in the range group
 	syncAt       time.Duration // when its last sync came
@@ -89,7 +89,6 @@ func (g *Group) mirror() {
 	}
 	g.structure++
 	g.policies = nil
-	g.releaseConfined()
 	maps.DeleteFunc(g.starts, func(_ partKey, s *start) bool { return s.none })
 	g.workers = make(map[keyrange.Worker]*member, len(g.Members))
 	for _, mb := range g.Members {

@@ -20,6 +20,7 @@ const servedTimeout = 10 * time.Second
 // rangeCursors is the [cursor.Client] of range groups: lanes and workers.
 type rangeCursors struct {
 	p        *process
+	profiles profiles
 	checking sync.Map // the event.GroupPartition of each call of checkServed in flight
 }
 
@@ -64,6 +65,7 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 				}()
 			}
 		}
+		c.profiles.fill(c.p.lag.Meter, found)
 		deliver(found)
 	}
 }

@@ -62,8 +62,8 @@ type Meter struct {
 	logs        map[fetch.Log]*logState
 	deniedUntil map[string]time.Time // by topic
 	sampleLimit int                  // records of one sample
-	// Rounds and requests have a budget each, so that neither starves the other.
-	rounds, requests budget
+	// Each has a budget, so that none starves another.
+	rounds, requests, profiles budget
 }
 
 // NewMeter returns a meter that knows no log yet.

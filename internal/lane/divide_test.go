@@ -87,12 +87,13 @@ func TestMembersOutsideTheScopeHoldWholePartitionsOnly(t *testing.T) {
 	require.Equal(t, map[keyrange.Worker]float64{1: 0.25, 2: 0.25, 3: 0.25, 4: 0.25, 5: 1}, shares(t, in))
 }
 
-func TestConfinedMembersAndUnsplittableColumnsStayAsTheyAre(t *testing.T) {
+func TestUnsplittableColumnsStayAsTheyAre(t *testing.T) {
 	in := wholeColumns(2)
 	low, high := Halves(keyrange.Whole())
 	lowest, second := Halves(low)
 	in.Columns[0].Pieces, in.Columns[1].Splittable = []Piece{{lowest, 1}, {second, 0}, {high, 0}}, false
-	in.Members = []Member{{Worker: 1, Confined: true}, {Worker: 2}, {Worker: 3}, {Worker: 4}}
+	in.Members = []Member{{Worker: 1}, {Worker: 2}, {Worker: 3}, {Worker: 4}}
 	Divide(in)
-	require.Equal(t, map[keyrange.Worker]float64{1: 0.25, 2: 1, 3: 0.375, 4: 0.375}, shares(t, in))
+	require.Len(t, shares(t, in), 4)
+	require.Equal(t, []Piece{{keyrange.Whole(), 2}}, in.Columns[1].Pieces)
 }

@@ -31,6 +31,8 @@ type Group struct {
 
 	Seen observe.Group // empty unless [LaneConfig.Inspects]
 
+	Loads Loads
+
 	Commits guard.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }
 

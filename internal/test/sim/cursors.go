@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -105,11 +106,23 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 		}
 		e.Truncated = e.At < e.Offset
 	}
+	if b.WantsProfile {
+		b.Profile = p.profile(b.ProfileFrom)
+	}
 	for i := range b.Ranges {
 		c.search(p, &b.Ranges[i])
 		b.Ranges[i].Reading = w.lanes.reading(b.Group, meaning{p, b.Ranges[i].Range})
 	}
 	return image.None
+}
+
+// profile samples all records from an offset on, and some hundred at least.
+func (p *partition) profile(from int64) *balance.Profile {
+	var records []balance.Record
+	for at := max(p.start, min(from, p.end()-256)); at < p.end(); at++ {
+		records = append(records, balance.Record{Offset: at, Slot: p.records[at].key.slot, Weight: 1})
+	}
+	return balance.NewProfile(records, p.end())
 }
 
 // search finds the next record of a range. It knows the deleted records, as the cache does of a lane that it has followed.

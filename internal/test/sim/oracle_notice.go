@@ -24,7 +24,7 @@ func (o *oracle) noticed(n event.Notice) {
 		}
 	case event.HandOverTimedOut:
 		o.w.stats.add(AlignTimedOut)
-	case event.LanesHalved:
+	case event.LanesHalved, event.WorkDivided:
 		o.w.lanes.halved = o.w.lanes.halved || n.Group == groupName
 		o.w.stats.add(LateMemberRelieved)
 	case event.LanesFellBack:

@@ -1,0 +1,200 @@
+package ranges
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/balance"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// classBalance is the part of a class that outlives a target.
+type classBalance struct {
+	balance.Balancer
+	// As of the last target:
+	pool      []lane.Member // by worker
+	divisible int           // columns that may be split to give each member a share
+}
+
+// balanceOf returns the balancer of the former class with the same first topic, or a new one.
+func (g *Group) balanceOf(c *class, former []*class) *classBalance {
+	for _, f := range former {
+		if f.topics[0].Name == c.topics[0].Name && g.lanes.mode.Enabled() {
+			return f.balance
+		}
+	}
+	return new(classBalance)
+}
+
+// divideByWork keeps a division by work, and renews it for other members or pieces. It returns false if the class is divided by slots.
+func (g *Group) divideByWork(c *class, b *budget) bool {
+	pool := slices.SortedFunc(slices.Values(c.pool), func(a, b lane.Member) int { return int(a.Worker) - int(b.Worker) })
+	divisible, orphans := 0, false
+	for _, col := range c.columns {
+		divisible += btoi(c.splits && col.crowded && col.splittable)
+		for _, p := range col.pieces {
+			_, owned := slices.BinarySearchFunc(pool, p.Owner, func(m lane.Member, w keyrange.Worker) int { return int(m.Worker) - int(w) })
+			orphans = orphans || !owned
+		}
+	}
+	changed := orphans || divisible > c.balance.divisible || !slices.Equal(pool, c.balance.pool)
+	c.balance.pool, c.balance.divisible = pool, divisible
+	if !changed || c.balance.State() == balance.BySlots {
+		return c.balance.State() != balance.BySlots
+	}
+	d := c.balance.Redivide(g.workOf(c, func() *budget { return b }))
+	for i := 0; d != nil && i < len(c.columns); i++ {
+		c.columns[i].pieces = b.substitute(c.columns[i], d.Pieces[i])
+	}
+	return d != nil
+}
+
+// balance lets the balancers measure and decide, while the group has its target.
+func (g *Group) balance() {
+	l := g.lanes
+	if !l.mode.Enabled() || g.planned != g.structure || g.Now < l.balanceAt {
+		return
+	}
+	l.balanceAt = g.Now + laneInterval/4
+	for _, c := range l.classes {
+		state := c.balance.State()
+		if !c.undecided && !c.unsure && g.holdsTarget(c) {
+			g.balanceClass(c)
+		}
+		returns := state != balance.BySlots && c.balance.State() == balance.BySlots
+		if returns || slices.ContainsFunc(c.columns, func(col *column) bool { return !col.crowded && col.hot != g.isHot(c, col.keys...) }) {
+			g.structure++
+		}
+	}
+}
+
+// holdsTarget reports whether each piece of a class is with its owner, and none is being merged.
+func (g *Group) holdsTarget(c *class) bool {
+	for _, col := range c.columns {
+		for _, key := range col.keys {
+			pi := g.partitionOf(key)
+			if pi == nil || g.lanes.merges[key] != nil || len(pi.Drains) > 0 {
+				return false
+			}
+			if slices.ContainsFunc(col.pieces, func(p lane.Piece) bool { return pi.SoleOwner(p.Range).Worker != p.Owner }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (g *Group) balanceClass(c *class) {
+	var b *budget
+	budget := func() *budget { // most steps need none
+		if b == nil {
+			b = g.newBudget(c)
+		}
+		return b
+	}
+	d := c.balance.Step(g.workOf(c, budget))
+	if d == nil {
+		return
+	}
+	for i, col := range c.columns {
+		for _, key := range col.keys {
+			g.remember(key, budget().substitute(col, d.Pieces[i]))
+		}
+	}
+	g.structure++
+	g.noticeDivision(d)
+}
+
+func (g *Group) noticeDivision(d *balance.Decision) {
+	n := event.Notice{Kind: event.WorkDivided, Group: g.Name, Generation: g.Generation, Member: g.workers[d.Worker].ID}
+	switch d.Cause {
+	case balance.Backlog:
+		n.Reason = "it is behind, and is spared about " + strconv.Itoa(int(d.Gain.Seconds())) + " s of work"
+	case balance.SlowKey:
+		n.Kind, n.Reason = event.LanesHalved, "it has a slow key, and keeps a part of the lanes that may have it"
+	case balance.Isolated:
+		n.Kind, n.Reason = event.LanesHalved, "it keeps only the lane of a slow key, which cannot be halved further"
+	case balance.Idle, balance.Changed:
+		n.Reason = "it has no records, and gets a share again"
+	}
+	g.Notice(n)
+}
+
+// workOf returns the balancer's input for the pieces of a class.
+func (g *Group) workOf(c *class, budget func() *budget) *balance.Input {
+	in := &balance.Input{Now: g.Now, MaxOwners: max(1, g.Config.MaxOwners), Members: make([]balance.Member, len(c.pool))}
+	in.MaySplit = func(i int, r keyrange.Range) bool {
+		may := budget().split(c.columns[i], r)
+		c.columns[i].limited = c.columns[i].limited || !may
+		return may
+	}
+	in.Scarce = func(i int, r keyrange.Range) bool { return budget().pooled(c.columns[i], r) }
+	members := make(map[keyrange.Worker]*balance.Member, len(c.pool))
+	for i, m := range c.pool {
+		in.Members[i] = balance.Member{Worker: m.Worker, WholeOnly: m.WholeOnly, CommittedAt: g.commitTimeOf(m.Worker)}
+		members[m.Worker] = &in.Members[i]
+	}
+	for _, col := range c.columns {
+		out := balance.Column{Splittable: c.splits && col.splittable, Limited: col.limited || (col.crowded || col.hot) && !col.splittable}
+		for _, key := range col.keys {
+			out.Logs = append(out.Logs, g.loadOf(key))
+		}
+		for _, p := range col.pieces {
+			piece, owner := balance.Piece{Range: p.Range, Owner: p.Owner}, members[p.Owner]
+			if owner == nil {
+				owner = new(balance.Member)
+			}
+			for _, key := range col.keys {
+				g.addProgress(&piece, key, owner)
+			}
+			out.Pieces = append(out.Pieces, piece)
+		}
+		in.Columns = append(in.Columns, out)
+	}
+	return in
+}
+
+// commitTimeOf returns when an owner has last committed. Workers commit all the time.
+func (g *Group) commitTimeOf(w keyrange.Worker) time.Duration {
+	if mb := g.workers[w]; mb != nil && mb.plain {
+		return mb.committedAt
+	}
+	return g.Now
+}
+
+// addProgress adds one partition to a piece: by the last search for its next record, or else by its committed offset.
+func (g *Group) addProgress(p *balance.Piece, key partKey, owner *balance.Member) {
+	log, pi := g.loadOf(key), g.partitionOf(key)
+	if pi == nil || !g.hasCommit(key) {
+		p.Next = append(p.Next, log.End())
+		return
+	}
+	var b backlog
+	searched := false
+	if w := g.watchAt(key); w != nil {
+		b, searched = w.backlogs[p.Range]
+	}
+	if !searched {
+		low, _ := pi.Frontier.Low(p.Range)
+		p.Next = append(p.Next, log.Next(low.Offset))
+		p.Delay = max(p.Delay, log.Delay(owner.CommittedAt, low.Offset))
+		p.ManyKeys = true
+		return
+	}
+	next := b.Next.Offset
+	if b.atEnd || b.WantsAgeAfter && b.AgeAfter == 0 && next == b.From { // some clients have processed the record at their offset
+		next = max(next, log.End())
+	}
+	p.KeepCut = p.KeepCut || g.mayNoteProgress(pi, p.Range)
+	delay, _ := g.lateness(key, p.Range)
+	p.Next = append(p.Next, next)
+	p.Delay = max(p.Delay, delay)
+	p.ManyKeys = p.ManyKeys || b.ManyKeys
+	owner.Unknown = owner.Unknown || g.isOld(&b)
+	if mb := g.workers[p.Owner]; mb != nil && mb.plain {
+		owner.CommittedAt = min(owner.CommittedAt, b.CommittedAt)
+	}
+}

@@ -1,0 +1,376 @@
+package balance
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// State says by which measure the pieces are divided.
+type State uint8
+
+const (
+	// BySlots leaves the division to the caller, who counts slots. It ends with the first division by work.
+	BySlots State = iota
+	// Moving waits for the members to have their new pieces, which their rebalance timeout bounds. ByWork follows.
+	Moving
+	// ByWork keeps the last division until another pays, or all partitions have cooled.
+	ByWork
+	// Cooled keeps it too, since a return to BySlots is worth no rebalance. That comes with the next change of members or pieces.
+	Cooled
+)
+
+const (
+	// minCost is the least time that a rebalance is taken to cost its members, and maxCost the most.
+	minCost = 2500 * time.Millisecond
+	maxCost = 30 * time.Second
+	// payoff is the multiple of its cost that a division must gain.
+	payoff = 2
+	// urgent is the part of a member's time that a division must leave at most while all are busy. Any other can wait without loss.
+	urgent = 0.7
+	// minHorizon is for how long arrivals count as work.
+	minHorizon = 2 * time.Minute
+	// A partition has cooled when it has had no backlog, and arrivals for less than coolShare of a member, for minCoolTime. That time grows
+	// up to maxCoolTime while the heat keeps returning.
+	coolShare   = 0.5
+	minCoolTime = 30 * time.Second
+	maxCoolTime = 30 * time.Minute
+	// trialPause is the time between two trials for each member, since a trial's cost grows with them.
+	trialPause = 20 * time.Millisecond
+)
+
+// Balancer is the state of one set of members with the same topics. The zero value is ready.
+type Balancer struct {
+	state     State
+	members   map[keyrange.Worker]*member
+	typical   float64       // the rate of an ordinary member at the last trial; 0: there was none
+	movedAt   time.Duration // of the last division
+	cause     Cause         // likewise
+	settledAt time.Duration // when the members had it
+	moveTime  time.Duration // between the two
+	trialAt   time.Duration // the earliest time for the next trial
+	coolTime  time.Duration // 0: minCoolTime
+	cooledAt  time.Duration // when a partition last cooled; 0: not since the last division
+	use       Use
+}
+
+// Cause is the reason for a division.
+type Cause uint8
+
+// The causes.
+const (
+	Backlog  Cause = iota // a member is behind
+	SlowKey               // a member has a slow key among others
+	Isolated              // a member keeps only a slow key
+	Idle                  // a member is left without records by a search
+	Changed               // members or pieces have changed
+)
+
+// Decision is a new division.
+type Decision struct {
+	Pieces [][]lane.Piece // by column
+	Rates  []float64      // by member: the assumed records a second; positive
+	Cause  Cause
+	Worker keyrange.Worker // the member that Cause speaks of, if any
+	Gain   time.Duration   // the work that this member is spared
+}
+
+// State returns the present state.
+func (b *Balancer) State() State { return b.state }
+
+// Searching reports whether members are set apart for slow keys.
+func (b *Balancer) Searching() bool {
+	for _, m := range b.members { // the order is not seen
+		if m.role.apart() {
+			return true
+		}
+	}
+	return false
+}
+
+// Step measures the members, which hold the pieces of the input, and returns a division if one pays. The caller carries it out. It calls
+// Step about once a second while anything changes, and not during a rebalance.
+func (b *Balancer) Step(in *Input) *Decision {
+	if b.state == Moving {
+		b.state = ByWork
+		b.settledAt, b.moveTime = in.Now, in.Now-b.movedAt
+	}
+	first := b.members == nil
+	b.admit(in)
+	readings, due := readingsOf(in), false
+	for _, of := range in.Members {
+		m := b.members[of.Worker]
+		m.observe(in.Now, of, readings[of.Worker])
+		m.starting = m.starting && !first // it has been at work before
+		m.review(in.Now, b.settledAt)
+		due = due || m.busy.rate() > 0 || m.starved(in.Now)
+	}
+	b.cool(in)
+	if !due {
+		b.use = Use{}
+	}
+	if !due || in.Now < b.trialAt {
+		return nil
+	}
+	b.trialAt = in.Now + time.Duration(len(in.Members))*trialPause
+	d := b.newDivision(in)
+	b.use = d.use()
+	return b.decide(d)
+}
+
+func (m *member) starved(now time.Duration) bool {
+	return m.role == cleared && now-max(m.workedAt, m.since) >= idleLimit
+}
+
+// admit makes the measured members those of the input.
+func (b *Balancer) admit(in *Input) {
+	if len(b.members) == len(in.Members) && !slices.ContainsFunc(in.Members, func(m Member) bool { return b.members[m.Worker] == nil }) {
+		return
+	}
+	members := make(map[keyrange.Worker]*member, len(in.Members))
+	for _, m := range in.Members {
+		members[m.Worker] = cmp.Or(b.members[m.Worker], new(member))
+	}
+	b.members = members
+}
+
+func (b *Balancer) decide(d *division) *Decision {
+	for _, h := range d.holders {
+		if h.slow() && d.narrow(h) {
+			b.assumeRates(d)
+			d.rearrange()
+			if !slices.ContainsFunc(d.holders, (*holder).received) {
+				return nil
+			}
+			if h.role == isolated {
+				return b.adopt(d, Isolated, h.Worker)
+			}
+			return b.adopt(d, SlowKey, h.Worker)
+		}
+	}
+	if h := b.relieve(d); h != nil {
+		d.suspect(h)
+		return b.adopt(d, Backlog, h.Worker)
+	}
+	for _, h := range d.holders {
+		if h.starved(d.Now) {
+			d.rearrange()
+			return b.adopt(d, Idle, h.Worker)
+		}
+	}
+	return nil
+}
+
+func (d *division) rearrange() {
+	pool := d.sharing()
+	d.deal(pool)
+	d.level(pool)
+	d.employ(pool)
+}
+
+// relieve levels a division, and returns the member that gains most; nil if the division does not pay.
+func (b *Balancer) relieve(d *division) (relieved *holder) {
+	cost, pool := b.cost().Seconds(), d.sharing()
+	late := slices.DeleteFunc(slices.Clone(pool), func(h *holder) bool { return !h.behind(h.pending) || d.drain(h) < (payoff+1)*cost })
+	if len(late) == 0 || slices.ContainsFunc(pool, func(h *holder) bool { return h.awaited(d.Now, b.settledAt) }) {
+		return nil
+	}
+	d.rearrange()
+	longest, spare := 0.0, false
+	for _, h := range pool {
+		if h.received() {
+			longest = max(longest, h.time())
+			spare = spare || h.keepsUp() || d.drain(h) < (payoff+1)*cost
+		}
+	}
+	best := payoff * cost
+	for _, h := range late {
+		after := max(h.time(), longest)
+		if gain := h.before - after; gain > best && (spare || after < urgent*h.before) {
+			best, relieved = gain, h
+		}
+	}
+	return relieved
+}
+
+// awaited reports whether a member is about to show its rate with the pieces of the last division.
+func (m *member) awaited(now, settledAt time.Duration) bool {
+	return !m.onTime() && m.busy.rate() == 0 && settledAt > 0 && now < settledAt+2*(minWindow+m.gap)
+}
+
+// drain returns the seconds after which a holder would have caught up without the division.
+func (d *division) drain(h *holder) float64 {
+	net := cmp.Or(h.busy.rate(), h.speed) - h.arriving/d.horizon.Seconds()
+	if net <= 0 {
+		return math.Inf(1)
+	}
+	return h.pending / net
+}
+
+// cost returns the time that a rebalance takes from a member. For about half of a move the members still work, unaware of it.
+func (b *Balancer) cost() time.Duration { return min(max(minCost, b.moveTime/2), maxCost) }
+
+// Redivide is for a change of members or pieces, which causes a rebalance anyway. It returns nil if the caller is to divide by slots.
+func (b *Balancer) Redivide(in *Input) *Decision {
+	if b.state == Cooled || b.state == BySlots {
+		b.returnToSlots()
+		return nil
+	}
+	b.admit(in)
+	d := b.newDivision(in)
+	d.rearrange()
+	return b.adopt(d, Changed, 0)
+}
+
+func (b *Balancer) returnToSlots() {
+	b.state = BySlots
+	for _, m := range b.members { // the order is not seen
+		m.search = search{}
+	}
+}
+
+func (b *Balancer) newDivision(in *Input) *division {
+	d := &division{Input: in, horizon: max(minHorizon, 30*b.cost()), owners: make([]map[*holder]int, len(in.Columns))}
+	byWorker := make(map[keyrange.Worker]*holder, len(in.Members))
+	for _, m := range in.Members {
+		byWorker[m.Worker] = &holder{Member: m, member: b.members[m.Worker]}
+		d.holders = append(d.holders, byWorker[m.Worker])
+	}
+	for i := range in.Columns {
+		c := &in.Columns[i]
+		d.owners[i] = make(map[*holder]int)
+		for _, p := range c.Pieces {
+			pending, arriving := c.records(&p, in.Now, d.horizon)
+			it, h := &item{Piece: p, column: i, load: pending + arriving}, byWorker[p.Owner]
+			if h == nil || !d.accepts(h, it) {
+				d.free = append(d.free, it)
+				continue
+			}
+			d.give(h, it)
+			h.pending += pending
+			h.arriving += arriving
+		}
+	}
+	b.assumeRates(d)
+	for _, h := range d.holders {
+		h.discount(in.Now)
+		h.before = h.time()
+	}
+	return d
+}
+
+// discount takes off the records that a busy holder has processed since its last commit.
+func (h *holder) discount(now time.Duration) {
+	done := min(h.pending/2, h.busy.rate()*min(now-h.at, h.gap).Seconds())
+	if done <= 0 {
+		return
+	}
+	for _, it := range h.items {
+		it.load *= 1 - done/h.load
+	}
+	h.pending -= done
+	h.load -= done
+}
+
+// assumeRates sets the speeds. Only a member with a backlog shows its rate, so those that have one may be the slow ones.
+func (b *Balancer) assumeRates(d *division) {
+	var rates []float64
+	shown := 0.0 // the most that a member of unknown rate does without a backlog
+	for _, h := range d.holders {
+		switch {
+		case h.role.apart():
+		case h.rated():
+			rates = append(rates, h.rate)
+		default:
+			shown = max(shown, h.easy.rate())
+		}
+	}
+	typical := median(rates)
+	switch {
+	case 2*len(rates) > len(d.holders):
+		typical = max(typical, shown)
+	case shown > 0.9*typical:
+		typical = 3 * shown
+	}
+	b.typical = cmp.Or(typical, b.typical, 1)
+	for _, h := range d.holders {
+		h.speed = h.assumedRate(d.Now, b.typical)
+	}
+}
+
+func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision {
+	out := &Decision{Pieces: d.pieces(), Cause: cause, Worker: w}
+	for _, h := range d.holders {
+		out.Rates = append(out.Rates, h.speed)
+		if h.Worker == w {
+			out.Gain = time.Duration((h.before - h.time()) * float64(time.Second))
+		}
+		if h.role == cleared || h.role == sharing {
+			h.search = search{}
+		}
+		for _, it := range h.items {
+			if it.Owner != h.Worker && it.load > 0 && (cause != Changed || it.Delay > LateAfter) {
+				d.Columns[it.column].heat(d.Now)
+			}
+		}
+	}
+	if cause == Backlog && b.cooledAt > 0 {
+		b.coolTime = min(4*max(b.coolTime, minCoolTime), maxCoolTime)
+		if d.Now-b.cooledAt > 2*b.coolTime {
+			b.coolTime = 0
+		}
+		b.cooledAt = 0
+	}
+	b.state, b.movedAt = Moving, d.Now
+	b.cause = cause
+	return out
+}
+
+func (c *Column) heat(now time.Duration) {
+	for _, l := range c.Logs {
+		l.hot, l.warmAt = true, now
+	}
+}
+
+// cool ends the heat of the columns for which one member has been enough for a while.
+func (b *Balancer) cool(in *Input) {
+	anyHot := false
+	for i := range in.Columns {
+		c := &in.Columns[i]
+		hot := slices.IndexFunc(c.Logs, (*Log).Hot)
+		switch {
+		case hot < 0:
+		case b.warm(c, in.Now):
+			c.heat(in.Now)
+			anyHot = true
+		case in.Now-c.Logs[hot].warmAt < max(b.coolTime, minCoolTime):
+			anyHot = true
+		default:
+			b.cooledAt = in.Now
+			for _, l := range c.Logs {
+				l.hot = false
+			}
+		}
+	}
+	if !anyHot && b.state == ByWork {
+		b.state = Cooled
+		if b.cause == Changed { // new members have shares of a load that is gone
+			b.returnToSlots()
+		}
+	}
+}
+
+func (b *Balancer) warm(c *Column, now time.Duration) bool {
+	arriving := 0.0
+	for _, l := range c.Logs {
+		arriving += l.Profile.Count(keyrange.Whole(), l.End(), l.endAfter(now, minHorizon)) / minHorizon.Seconds()
+	}
+	return b.typical > 0 && arriving > coolShare*b.typical || slices.ContainsFunc(c.Pieces, func(p Piece) bool {
+		m := b.members[p.Owner]
+		return m != nil && p.Delay > LateAfter+2*m.batchTime()
+	})
+}

@@ -1,0 +1,88 @@
+package balance
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Input describes members that subscribe to the same topics, and their pieces.
+type Input struct {
+	Now       time.Duration
+	Members   []Member // ties go to the earlier one
+	Columns   []Column
+	MaxOwners int // of one column; at least 1
+	// MaySplit is asked before a piece is halved, and may count the numbers that this uses. nil allows all.
+	MaySplit func(column int, r keyrange.Range) bool
+	// Scarce reports whether the halves of a piece would use up numbers, so that others are halved first. It may be nil.
+	Scarce func(column int, r keyrange.Range) bool
+}
+
+// Member is a candidate owner of pieces.
+type Member struct {
+	Worker    keyrange.Worker // not 0, unique
+	WholeOnly bool            // it holds no part of a partition
+	// CommittedAt is the last commit that its pieces show; 0: none since its last assignment.
+	CommittedAt time.Duration
+	// Unknown says that the lookups of its pieces have failed.
+	Unknown bool
+}
+
+// Column is a partition, or the partitions of one number in joined topics, which have the same cut and the same owners.
+type Column struct {
+	Logs       []*Log  // at least one; the first identifies the column
+	Pieces     []Piece // ascending; they cover each slot once
+	Splittable bool    // now
+	Limited    bool    // it will not be split further, even if it is hot
+}
+
+// Piece is a range of a column.
+type Piece struct {
+	Range keyrange.Range
+	Owner keyrange.Worker // 0: none
+	// Next has, for each log, the offset from which the piece has unprocessed records.
+	Next []int64
+	// Delay is the age of the oldest of them at the owner's last commit; without a commit, now.
+	Delay time.Duration
+	// ManyKeys says that they have several keys. It counts only in a log without a profile.
+	ManyKeys bool
+	// KeepCut forbids halving it.
+	KeepCut bool
+}
+
+// records estimates the records of a piece that are pending, or arrive within a time.
+func (c *Column) records(p *Piece, now, within time.Duration) (pending, arriving float64) {
+	for i, l := range c.Logs {
+		pending += l.Profile.Count(p.Range, p.Next[i], l.End())
+		arriving += l.Profile.Count(p.Range, l.End(), l.endAfter(now, within))
+	}
+	return pending, arriving
+}
+
+func (l *Log) endAfter(now, d time.Duration) int64 {
+	return l.End() + int64(l.growth(now)*d.Seconds())
+}
+
+// heaviest returns the part of those records that cannot be divided because they have one key, from 0 to 1.
+func (c *Column) heaviest(p *Piece, now, within time.Duration) float64 {
+	var key, all float64
+	for i, l := range c.Logs {
+		end := l.endAfter(now, within)
+		n := l.Profile.Count(p.Range, p.Next[i], end)
+		key += n * l.Profile.heaviest(p.Range, p.Next[i], end)
+		all += n
+		if l.Profile == nil && !p.ManyKeys {
+			key += n
+		}
+	}
+	if all == 0 {
+		return 1
+	}
+	return key / all
+}
+
+// place names a range of a column across inputs.
+type place struct {
+	log *Log
+	r   keyrange.Range
+}

@@ -1,0 +1,220 @@
+package balance
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+const (
+	// OnTime is the delay up to which a piece has no backlog.
+	OnTime = time.Second
+	// LateAfter is the least delay at which a member is behind.
+	LateAfter = 2 * time.Second
+
+	// A rate is taken over minWindow at least, and forgets the time before maxWindow.
+	minWindow = 3 * time.Second
+	maxWindow = 15 * time.Second
+	// A member is prompt once it has been on time at promptCommits successive commits, each after promptRate records a second.
+	promptCommits = 3
+	promptRate    = 4
+	// stallAfter is the least time without progress in a backlog after which a member is taken to hang.
+	stallAfter = 20 * time.Second
+	// rateLife is the time without a backlog after which a slow member is trusted with twice as much. Nothing else shows its recovery.
+	rateLife = 30 * time.Second
+)
+
+// window is a number of records and the time in which they were processed.
+type window struct {
+	records float64
+	span    time.Duration
+}
+
+func (w *window) add(records float64, span time.Duration) {
+	if keep := max(maxWindow-span, span); w.span > keep {
+		w.records *= float64(keep) / float64(w.span)
+		w.span = keep
+	}
+	w.records += records
+	w.span += span
+}
+
+// rate returns records a second; 0 if the window is too short.
+func (w *window) rate() float64 {
+	if w.span < minWindow {
+		return 0
+	}
+	return w.records / w.span.Seconds()
+}
+
+// cursor is the progress of a piece in one log.
+type cursor struct {
+	place
+	next int64
+}
+
+// member is the measurement of one member.
+type member struct {
+	search
+
+	// As of its last commit with progress, or of its last assignment:
+	cursors []cursor
+	at      time.Duration
+	delay   time.Duration
+	// starting says that at is the time of an assignment. The client's start would count as work.
+	starting bool
+	// observed says that at is the time of a commit.
+	observed bool
+
+	busy     window        // since it has had a backlog without a pause, with its present pieces
+	easy     window        // since it has had none
+	rate     float64       // records a second when it was last busy; 0: not known
+	ratedAt  time.Duration // when that was
+	gap      time.Duration // the shortest recent time between two commits; 0: not known
+	prompt   int           // successive commits, up to promptCommits, where it stays
+	workedAt time.Duration // when it last had a record
+	waiting  time.Duration // since when it has had records without progress; 0: it has none
+}
+
+// reading is the state of a member's pieces in one input.
+type reading struct {
+	cursors []cursor
+	delay   time.Duration
+	pending bool
+}
+
+func readingsOf(in *Input) map[keyrange.Worker]reading {
+	readings := make(map[keyrange.Worker]reading, len(in.Members))
+	for _, c := range in.Columns {
+		for _, p := range c.Pieces {
+			r := readings[p.Owner]
+			r.delay = max(r.delay, p.Delay)
+			for i, l := range c.Logs {
+				r.cursors = append(r.cursors, cursor{place{l, p.Range}, p.Next[i]})
+				r.pending = r.pending || p.Next[i] < l.End()
+			}
+			readings[p.Owner] = r
+		}
+	}
+	return readings
+}
+
+// restart begins the measurement of other pieces.
+func (m *member) restart(now time.Duration, r reading) {
+	m.cursors, m.delay = r.cursors, r.delay
+	m.at, m.workedAt = now, now
+	m.starting, m.observed = true, false
+	m.busy, m.waiting = window{}, 0
+}
+
+// observe measures from commit to commit, so that the result does not depend on the commit interval.
+func (m *member) observe(now time.Duration, of Member, r reading) {
+	if !slices.EqualFunc(m.cursors, r.cursors, func(a, b cursor) bool { return a.place == b.place }) {
+		m.restart(now, r)
+		return
+	}
+	if of.Unknown {
+		return
+	}
+	done := 0.0
+	for i, c := range m.cursors {
+		done += c.log.Profile.Count(c.r, c.next, r.cursors[i].next)
+	}
+	if of.CommittedAt > m.at && done > 0 {
+		m.commit(of.CommittedAt, done, r)
+	}
+	if !r.pending {
+		m.busy = window{}
+		m.delay, m.waiting = 0, 0
+		return
+	}
+	m.workedAt = now
+	if m.waiting == 0 {
+		m.waiting = now
+	}
+}
+
+func (m *member) commit(at time.Duration, done float64, r reading) {
+	span := at - m.at
+	switch {
+	case m.starting:
+	case r.delay <= OnTime:
+		m.busy = window{}
+		m.easy.add(done, span)
+	case m.delay > OnTime || r.delay >= span:
+		m.busy.add(done, span)
+	}
+	if rate := m.busy.rate(); rate > 0 {
+		m.rate, m.ratedAt = rate, at
+		if shown := m.easy.rate(); shown > 0 && (m.role == sharing || m.role == cleared) {
+			m.expected = shown
+		}
+		m.easy = window{}
+	}
+	if m.observed {
+		m.noteHabit(span, r.delay <= OnTime && done >= promptRate*span.Seconds())
+	}
+	m.cursors, m.delay = r.cursors, r.delay
+	m.at, m.waiting = at, 0
+	m.starting, m.observed = false, true
+}
+
+func (m *member) noteHabit(gap time.Duration, prompt bool) {
+	if m.gap == 0 || gap < m.gap {
+		m.gap = gap
+	}
+	m.gap += (gap - m.gap) / 8
+	switch {
+	case m.prompt == promptCommits:
+	case prompt:
+		m.prompt++
+	default:
+		m.prompt = 0
+	}
+}
+
+// batchTime returns how long the member may take for a poll of any size. Its records then wait for two such polls without any backlog.
+func (m *member) batchTime() time.Duration {
+	gap := cmp.Or(m.gap, m.busy.span)
+	if m.prompt == promptCommits || gap < LateAfter {
+		return 0
+	}
+	return gap
+}
+
+// behind reports whether the member has a backlog of pending records, and has shown its rate on it.
+func (m *member) behind(pending float64) bool {
+	rate, usual := m.busy.rate(), LateAfter+2*m.batchTime()
+	return rate > 0 && pending >= minLag && (m.delay > usual || pending/rate > 2*(usual+m.gap).Seconds())
+}
+
+// onTime reports whether the member is known to keep up with its present pieces.
+func (m *member) onTime() bool {
+	return m.delay <= OnTime+2*m.batchTime() && (m.observed || m.waiting == 0)
+}
+
+// stalled reports whether the member hangs. It could neither give pieces back nor use further ones.
+func (m *member) stalled(now time.Duration) bool {
+	return m.waiting > 0 && now-m.waiting > max(stallAfter, 3*m.gap)
+}
+
+// rated reports whether the member has a rate that it has not outdone since.
+func (m *member) rated() bool { return m.rate > 0 && m.easy.rate() <= 1.25*m.rate }
+
+// assumedRate returns the rate by which a member gets its share. Differences from the typical rate count only beyond the noise.
+func (m *member) assumedRate(now time.Duration, typical float64) float64 {
+	if !m.rated() {
+		return typical
+	}
+	rate, noise := m.rate, min(1.1+2.5/math.Sqrt(m.busy.records), 1/collapse)
+	if m.busy.span == 0 && rate < typical {
+		rate = min(typical, rate*float64(int64(1)<<min((now-m.ratedAt)/rateLife, 30)))
+	}
+	if rate < noise*typical && typical < noise*rate {
+		return typical
+	}
+	return rate
+}

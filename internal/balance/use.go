@@ -1,0 +1,73 @@
+package balance
+
+import (
+	"math"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Limit is the reason why more members would not end a backlog sooner.
+type Limit uint8
+
+// The limits.
+const (
+	NoBacklog Limit = iota
+	HeavyKey        // one key has that share of the records
+	Slow            // the whole backlog is behind slow keys
+	Owners          // Input.MaxOwners
+	Unsplit         // the piece may not be halved
+)
+
+// Use says how many members the present work can keep busy until it ends.
+type Use struct {
+	Limit   Limit
+	Members int // at least 1, unless Limit is NoBacklog
+	// Log and Range name the piece that takes longest however many members there are.
+	Log   *Log
+	Range keyrange.Range
+}
+
+// Use returns the result of the last trial.
+func (b *Balancer) Use() Use { return b.use }
+
+// use divides all work by its largest part that only one member can do.
+func (d *division) use() (u Use) {
+	var total, largest float64
+	var slow Use
+	consider := func(load float64, limit Limit, at place) {
+		if load > largest {
+			largest, u = load, Use{Limit: limit, Log: at.log, Range: at.r}
+		}
+	}
+	columns, behind := make([]float64, len(d.Columns)), false
+	for _, h := range d.holders {
+		if suspects := d.suspectsOf(h); h.role == isolated && len(suspects) > 0 {
+			at := d.placeOf(suspects[0])
+			slow = Use{Limit: Slow, Members: slow.Members + 1, Log: at.log, Range: at.r}
+			continue
+		}
+		behind = behind || h.behind(h.pending)
+		for _, it := range h.items {
+			total += it.load
+			columns[it.column] += it.load
+			switch c := &d.Columns[it.column]; {
+			case it.load <= largest:
+			case c.Limited:
+				consider(it.load, Unsplit, d.placeOf(it))
+			default:
+				consider(it.load*c.heaviest(&it.Piece, d.Now, d.horizon), HeavyKey, d.placeOf(it))
+			}
+		}
+	}
+	for i, load := range columns {
+		consider(load/float64(d.MaxOwners), Owners, place{d.Columns[i].Logs[0], keyrange.Whole()})
+	}
+	switch {
+	case behind && largest > 0:
+		u.Members = slow.Members + int(math.Ceil(total/largest-0.05))
+		return u
+	case slow.Members > 0:
+		slow.Members = len(d.holders)
+	}
+	return slow
+}
