@@ -78,6 +78,7 @@ func (m *Machine) checkLanes(c event.CheckLanes) {
 	d := m.describeLanes(c.Group)
 	if d == nil {
 		d = &event.LaneDescription{Group: c.Group, Mode: lane.Off, BySetting: true}
+		m.describeUse(d)
 	}
 	group := m.reign.NewGroup(c.Group)
 	if group.Image != nil {

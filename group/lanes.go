@@ -155,6 +155,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	if d.Mode.Enabled() {
 		m.addStoredFindings(&d)
 	}
+	m.describeUse(&d)
 	return &d
 }
 

@@ -22,7 +22,11 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 	if l.Repeated > 0 {
 		state += fmt.Sprintf("; merges have repeated up to %s", plural(int(l.Repeated), "record"))
 	}
-	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, noteLines(l)); err != nil || g.Shared == nil {
+	lines := noteLines(l)
+	if l.UsefulConsumers > l.Members { // otherwise a note says so
+		lines += prefixed(fmt.Sprintf("up to %d consumers can be of use: ", l.UsefulConsumers), l.UsefulReason) + "\n"
+	}
+	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, lines); err != nil || g.Shared == nil {
 		return err
 	}
 	if t := laneTable(g.Shared); len(t.rows) > 0 {

@@ -16,6 +16,6 @@ spec:
   triggers:
     - type: metrics-api
       metadata:
-        url: http://coordinatord.coordinatord.svc:9191/v1/groups/billing/lag?topic=orders
-        valueLocation: lag_records
-        targetValue: "1000" # unprocessed records for each replica
+        url: http://coordinatord.coordinatord.svc:9191/v1/groups/billing/lag?topic=orders&per_consumer=1000
+        valueLocation: wanted_consumers # one for each 1000 unprocessed records, as far as more consumers help
+        targetValue: "1"

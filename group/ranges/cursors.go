@@ -19,11 +19,12 @@ func (g *Group) ListBacklogs() {
 	}
 	maps.DeleteFunc(g.logs, func(key partKey, _ *logState) bool { return g.partitionOf(key) == nil && g.starts[key] == nil })
 	forgetLoads(g.Group)
-	measures := g.lanes != nil && g.lanes.mode.Enabled() && len(g.workers) > 1
+	workers := g.balancesWorkers()
+	measures := workers || g.lanes != nil && g.lanes.mode.Enabled() && len(g.workers) > 1
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
 		l, w := g.logOf(key), g.watchAt(key)
-		if g.outdated(pi) || !g.lookupDue(l, w != nil || measures && followsEnd(g.Group, key)) {
+		if g.outdated(pi) || !g.lookupDue(l, w != nil || workers && g.loadOf(key).Hot() || measures && followsEnd(g.Group, key)) {
 			continue
 		}
 		b := event.Backlog{
@@ -34,6 +35,8 @@ func (g *Group) ListBacklogs() {
 		g.addEvidence(&b, pi, l)
 		if w != nil && (b.Split || !g.Image.Uncommitted(pi)) {
 			b.Ranges = g.cursorsOf(pi)
+		}
+		if workers || b.Ranges != nil {
 			g.askForProfile(&b, pi)
 		}
 		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
@@ -70,6 +73,10 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 	news := NoteLoads(g.Group, results)
 	for i := range results {
 		news = g.takeResult(&results[i]) || news
+	}
+	if g.balanceWorkers() {
+		g.structure++
+		news = true
 	}
 	if g.reviewFacts() || news {
 		g.version++

@@ -69,6 +69,8 @@ type Group struct {
 	promptUntil time.Duration // see [Group.promptCommits]
 
 	timer kind.Deadline
+
+	work workerBalance
 }
 
 // Proceed advances the group as far as it can while no record of it is in flight. It is called after every event that may have changed

@@ -73,7 +73,7 @@ const (
 // Decision is a new division.
 type Decision struct {
 	Pieces [][]lane.Piece // by column
-	Rates  []float64      // by member: the assumed records a second; positive
+	Speeds []float64      // by member: its measured rate as a multiple of the typical one; 0: not measured
 	Cause  Cause
 	Worker keyrange.Worker // the member that Cause speaks of, if any
 	Gain   time.Duration   // the work that this member is spared
@@ -140,7 +140,7 @@ func (b *Balancer) admit(in *Input) {
 
 func (b *Balancer) decide(d *division) *Decision {
 	for _, h := range d.holders {
-		if h.slow() && d.narrow(h) {
+		if !d.NoSearch && h.slow() && d.narrow(h) {
 			b.assumeRates(d)
 			d.rearrange()
 			if !slices.ContainsFunc(d.holders, (*holder).received) {
@@ -303,9 +303,11 @@ func (b *Balancer) assumeRates(d *division) {
 }
 
 func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision {
-	out := &Decision{Pieces: d.pieces(), Cause: cause, Worker: w}
-	for _, h := range d.holders {
-		out.Rates = append(out.Rates, h.speed)
+	out := &Decision{Pieces: d.pieces(), Cause: cause, Worker: w, Speeds: make([]float64, len(d.holders))}
+	for i, h := range d.holders {
+		if h.rated() {
+			out.Speeds[i] = h.speed / b.typical
+		}
 		if h.Worker == w {
 			out.Gain = time.Duration((h.before - h.time()) * float64(time.Second))
 		}

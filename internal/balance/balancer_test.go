@@ -130,7 +130,7 @@ func TestEachOfSixSlowKeysIsIsolated(t *testing.T) {
 				m.run(30 * time.Second)
 				require.Greater(t, float64(m.punctual)/(30*200), 0.9, "key %d", i)
 			}
-			m.run(time.Minute)
+			m.run(2 * time.Minute)
 			require.Equal(t, Slow, m.Use().Limit)
 			m.requireSteady(t, 2*time.Minute)
 			t.Log(m.divisions, len(m.partitions[0].target))

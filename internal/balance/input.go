@@ -11,7 +11,8 @@ type Input struct {
 	Now       time.Duration
 	Members   []Member // ties go to the earlier one
 	Columns   []Column
-	MaxOwners int // of one column; at least 1
+	MaxOwners int  // of one column; at least 1
+	NoSearch  bool // the members report their slow keys themselves
 	// MaySplit is asked before a piece is halved, and may count the numbers that this uses. nil allows all.
 	MaySplit func(column int, r keyrange.Range) bool
 	// Scarce reports whether the halves of a piece would use up numbers, so that others are halved first. It may be nil.
@@ -57,6 +58,19 @@ func (c *Column) records(p *Piece, now, within time.Duration) (pending, arriving
 		arriving += l.Profile.Count(p.Range, l.End(), l.endAfter(now, within))
 	}
 	return pending, arriving
+}
+
+// Loads returns the work in each of n equal ranges of slots, in hundredths of a record. n is a power of two.
+func (c *Column) Loads(now time.Duration, n int) []uint64 {
+	loads, size := make([]uint64, n), keyrange.Whole().Size()/uint64(n)
+	for _, p := range c.Pieces {
+		for bin := uint64(p.Range.Lo) / size; bin*size <= uint64(p.Range.Hi); bin++ {
+			part := Piece{Range: p.Range.Overlap(keyrange.Range{Lo: uint32(bin * size), Hi: uint32((bin+1)*size - 1)}), Next: p.Next}
+			pending, arriving := c.records(&part, now, minHorizon)
+			loads[bin] += uint64(100 * (pending + arriving))
+		}
+	}
+	return loads
 }
 
 func (l *Log) endAfter(now, d time.Duration) int64 {

@@ -22,6 +22,7 @@ const (
 type Use struct {
 	Limit   Limit
 	Members int // at least 1, unless Limit is NoBacklog
+	Percent int // of all work, in that key, partition or piece
 	// Log and Range name the piece that takes longest however many members there are.
 	Log   *Log
 	Range keyrange.Range
@@ -65,6 +66,10 @@ func (d *division) use() (u Use) {
 	switch {
 	case behind && largest > 0:
 		u.Members = slow.Members + int(math.Ceil(total/largest-0.05))
+		if u.Limit == Owners {
+			largest *= float64(d.MaxOwners)
+		}
+		u.Percent = int(math.Round(100 * largest / total))
 		return u
 	case slow.Members > 0:
 		slow.Members = len(d.holders)

@@ -85,7 +85,11 @@ func (p *process) GroupLag(ctx context.Context, group, topic string) (httpapi.Gr
 	} else if len(g.Topics) == 0 {
 		return httpapi.GroupLag{}, fmt.Errorf("%w topic that group %s subscribes to or has offsets of", httpapi.ErrNotFound, group)
 	}
-	return httpapi.GroupLag{Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), MeasuredAt: g.Time.UTC()}, nil
+	checked, err := p.loop.Load().CheckLanes(ctx, group)
+	if err != nil {
+		return httpapi.GroupLag{}, unavailable(err)
+	}
+	return httpapi.GroupLag{Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, MeasuredAt: g.Time.UTC()}, nil
 }
 
 // ViewUsage implements httpapi.Source.

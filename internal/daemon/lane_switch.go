@@ -136,6 +136,7 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 	}
 	g := &laneconfig.Group{
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
+		Use:      laneconfig.Use{UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy},
 		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault,
 	}
 	for _, f := range d.Findings {

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
 // RecordLag is lag in records and in seconds. The fields named lag are distances between offsets.
@@ -34,7 +37,10 @@ type GroupLag struct {
 	Group string `json:"group"`
 	Topic string `json:"topic,omitempty"` // absent: all of the group's topics
 	RecordLag
-	MeasuredAt time.Time `json:"measured_at"`
+	laneconfig.Use // of the whole group
+	// WantedConsumers is the lag divided by the parameter per_consumer, rounded up, and at most UsefulConsumers. nil without that parameter.
+	WantedConsumers *int64    `json:"wanted_consumers,omitempty"`
+	MeasuredAt      time.Time `json:"measured_at"`
 }
 
 // MaxViewReaders bounds [ViewUsage.Readers].
@@ -64,7 +70,7 @@ type ViewSpread struct {
 
 // groupLag serves autoscalers. They take any number for the truth, so unknown lag is an error status.
 func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
-	topic, err := lagQuery(r)
+	topic, perConsumer, err := lagQuery(r)
 	if err != nil {
 		write(w, http.StatusBadRequest, Problem{err.Error()})
 		return
@@ -76,18 +82,31 @@ func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
 		h.refuse(w, r, fmt.Errorf("the lag is %w: %s", ErrUnavailable, lag.LagError))
 		return
 	}
+	if err == nil && perConsumer > 0 {
+		wanted := (*lag.LagRecords + perConsumer - 1) / perConsumer
+		if lag.UsefulConsumers > 0 {
+			wanted = min(wanted, int64(lag.UsefulConsumers))
+		}
+		lag.WantedConsumers = &wanted
+	}
 	h.respond(w, r, lag, err)
 }
 
-func lagQuery(r *http.Request) (topic string, err error) {
-	params, err := groupParameters(r, "lag", "there is topic", "topic")
+func lagQuery(r *http.Request) (topic string, perConsumer int64, err error) {
+	params, err := groupParameters(r, "lag", "there is topic, and per_consumer", "topic", "per_consumer")
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
 	if params.Has("topic") && params.Get("topic") == "" {
-		return "", errors.New("topic is empty; leave it out for all topics")
+		return "", 0, errors.New("topic is empty; leave it out for all topics")
 	}
-	return params.Get("topic"), nil
+	if params.Has("per_consumer") {
+		perConsumer, err = strconv.ParseInt(params.Get("per_consumer"), 10, 32)
+		if err != nil || perConsumer < 1 {
+			return "", 0, errors.New("per_consumer must be a number of records from 1 to 2147483647")
+		}
+	}
+	return params.Get("topic"), perConsumer, nil
 }
 
 func (h *handlers) viewUsage(w http.ResponseWriter, r *http.Request) {

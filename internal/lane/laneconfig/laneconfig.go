@@ -45,8 +45,15 @@ type Group struct {
 	Notes    []string  `json:"notes,omitempty"` // why partitions are not split, or not further, each with its cure
 	Findings []Finding `json:"findings,omitempty"`
 
+	Use
 	lane.Options
 	NoMergeByDefault bool `json:"no_merge_by_default,omitempty"` // Mode is no-merge because of the group's name
+}
+
+// Use says how many consumers a group can keep busy.
+type Use struct {
+	UsefulConsumers int    `json:"useful_consumers,omitempty"` // 0: not known
+	UsefulReason    string `json:"useful_reason,omitempty"`
 }
 
 // Groups lists the groups that have a mode of their own, lanes by the setting, or a split partition.

@@ -21,6 +21,10 @@ func (l *laneWorld) finale(last func()) {
 		return
 	}
 	w := l.w
+	if l.backlog {
+		w.after(time.Second, func() { l.finale(last) })
+		return
+	}
 	w.unhang()
 	for _, p := range w.live {
 		p.hang = 0
@@ -38,15 +42,15 @@ func (l *laneWorld) finale(last func()) {
 	})
 }
 
-// balance awaits even shares. A member that was late keeps its small share while the others are on time, until the members change.
+// balance awaits even shares. A division by work stands while all are on time, until the members change.
 func (l *laneWorld) balance(then func()) {
 	l.await("balance", l.unbalanced, func() {
 		switch members := l.admitted(); {
 		case l.slow != nil:
 			l.slow = nil
 			l.balance(then)
-		case l.halved && len(members) > 1:
-			l.halved = false
+		case l.byWork && len(members) > 1:
+			l.byWork = false
 			members[0].leave()
 			l.balance(then)
 		default:
@@ -108,7 +112,7 @@ func (l *laneWorld) unbalanced() string {
 		if share == 0 && !outsiders && (!workers || split) {
 			return m.String() + " has no work"
 		}
-		if t := m.unreadTopic(); t != nil && split && !workers && !outsiders && !l.halved {
+		if t := m.unreadTopic(); t != nil && split && !workers && !outsiders && !l.byWork {
 			return m.String() + " has no work in topic " + t.name
 		}
 		if m.eager && split && !workers && !m.coPartitioned() {
@@ -116,8 +120,7 @@ func (l *laneWorld) unbalanced() string {
 		}
 		total, most = total+share, max(most, share)
 	}
-	late := l.halved || l.w.ep.Setting.Lanes.LastProcessed // its last record counts as unprocessed
-	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !late {
+	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !l.byWork {
 		return fmt.Sprintf("a member has %.3f partitions, and the mean of %d members is %.3f", most, len(members), mean)
 	}
 	return ""

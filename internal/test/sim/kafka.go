@@ -239,7 +239,7 @@ func (p *partition) append(d dice, n, nullPerMille int) {
 		}
 		at := d.below(len(p.keys))
 		for _, hot := range []int{0, len(p.keys) / 2} {
-			if d.chance(333) {
+			if d.chance(333) && !p.view.w.ep.Setting.Lanes.Work {
 				at = hot
 				break
 			}

@@ -28,6 +28,8 @@ type LaneSetting struct {
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
 	LastProcessed bool // they commit the offset of their last record, and resume after the committed one
 
+	Work bool // bursts are backlogs, keys are even, and every third seat is slow
+
 	NoFetches int  // of a thousand consumers, those that never fetch a lane, as behind source NAT
 	NoCommits bool // no consumer commits a lane, as in a sink that elects by partition
 }
@@ -46,8 +48,9 @@ type laneWorld struct {
 	modes     map[string]lane.Mode          // that the operator wants, by group
 	switching int                           // SetLanes requests without a final response
 	cured     bool                          // NoFetches and NoCommits have ended
+	backlog   bool                          // a member has one, in the world of work
 	slow      *key
-	halved    bool // a member was late, and may have been left with less than its share
+	byWork    bool // shares may follow the work instead of the slots
 
 	faultsEnd time.Duration // until then a fault may have effects
 	cutEnd    time.Duration // until then a daemon that was unreachable may have effects
@@ -69,6 +72,9 @@ func newLaneWorld(w *world) *laneWorld {
 	l := &laneWorld{w: w, dice: newDice(w.ep.Seed, 4), producers: make(map[lane.Client]time.Duration), modes: make(map[string]lane.Mode)}
 	for i := range l.daemons {
 		l.daemons[i].served = make(map[*partition][]keyrange.Position)
+	}
+	if w.ep.Setting.Lanes.Work {
+		w.after(time.Second, l.watchWork)
 	}
 	return l
 }

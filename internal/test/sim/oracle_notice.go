@@ -25,7 +25,7 @@ func (o *oracle) noticed(n event.Notice) {
 	case event.HandOverTimedOut:
 		o.w.stats.add(AlignTimedOut)
 	case event.LanesHalved, event.WorkDivided:
-		o.w.lanes.halved = o.w.lanes.halved || n.Group == groupName
+		o.w.lanes.byWork = o.w.lanes.byWork || n.Group == groupName
 		o.w.stats.add(LateMemberRelieved)
 	case event.LanesFellBack:
 		o.w.lanes.fellBack(n)

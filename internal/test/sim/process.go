@@ -284,7 +284,7 @@ func (p *process) handle(k *key, offset int64, worker string, lease uint64, done
 		done(h)
 		p.goOn()
 	}
-	d := p.dice.around(p.w.ep.Setting.Handler)
+	d := p.dice.around(p.handlerTime())
 	if p.w.lanes != nil && p.w.lanes.slow == k {
 		d = slowHandler
 		p.w.stats.add(SlowRecord)

@@ -251,6 +251,9 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = ms(100*time.Millisecond, time.Second)
 	case OpBurst:
 		op.Arg = int64(5 + d.below(20))
+		if s.Lanes.Work {
+			op.Arg *= backlogFactor
+		}
 	case OpRetain:
 		op.Arg = int64(1 + d.below(30))
 	case OpTruncate, OpDiverge, OpGrowFar:

@@ -94,11 +94,16 @@ func startLanes(seed uint64) (dice, *profile) {
 	if newDice(seed, 11).chance(80) { // by dice of its own, so that the seeds of episodes that have failed keep their worlds
 		return d, &stallsProfile
 	}
+	if newDice(seed, 12).chance(30) {
+		return d, &workProfile
+	}
 	return d, &laneProfiles[d.below(len(laneProfiles))]
 }
 
 // LaneProfiles returns the names of the worlds of lanes.
-func LaneProfiles() []string { return append(names(laneProfiles), stallsProfile.name) }
+func LaneProfiles() []string {
+	return append(names(laneProfiles), stallsProfile.name, workProfile.name)
+}
 
 // WalkLanes makes the episode of lanes of a seed.
 func WalkLanes(seed uint64) *Episode {

@@ -48,9 +48,10 @@ export function topicsOf(group) {
 function summary(group) {
   const { members, shared, lanes } = group;
   const silent = members.filter((member) => member.silent).length;
+  const useful = lanes?.useful_consumers ? `, up to ${number(lanes.useful_consumers)} of use` : "";
   return tiles([
     lagTile(group),
-    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}`],
+    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}${useful}`],
     lanes ? ["Lanes", number(lanes.lanes), lanes.lanes ? `in ${count(lanes.split_partitions, "partition")}` : "no partition is split"]
       : shared ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
       : group.streams ? tasksTile(group)

@@ -1,0 +1,130 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/internal/balance"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// In a group of workers the balancer decides only when to divide anew. Its measurements then become the assignor's loads and weights, since
+// that keeps a worker's ranges together, and knows the hot slots that workers report.
+
+const (
+	// loadBins is the length of assignment.Partition.Loads.
+	loadBins = 64
+	// reweighPause is the least time between two sets of loads. The assignor tolerates more than the balancer, and may move nothing.
+	reweighPause = 5 * time.Second
+	// weightScale gives small declared weights room for a fraction.
+	weightScale = 16
+)
+
+// workerBalance has the measurements of the last decision. They stay as they are until the next, so that the target does too.
+type workerBalance struct {
+	balance.Balancer
+	loads  map[partKey][]uint64        // nil: even
+	speeds map[keyrange.Worker]float64 // see balance.Decision.Speeds
+	nextAt time.Duration
+}
+
+// balancesWorkers reports whether a group has only workers, all with the same topics, and has not been switched off.
+func (g *Group) balancesWorkers() bool {
+	return g.Config.Lanes.Ready != nil && len(g.workers) > 1 && g.Durable.LaneMode(g.Name) != lane.Off &&
+		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.plain || !slices.Equal(mb.topics, g.Members[0].topics) })
+}
+
+// balanceWorkers measures the workers after a round of lookups, and reports whether the target has to change.
+func (g *Group) balanceWorkers() bool {
+	b := &g.work
+	if g.Now < b.nextAt {
+		return false
+	}
+	b.nextAt = g.Now + laneInterval/2
+	if !g.balancesWorkers() {
+		weighed := b.loads != nil
+		*b = workerBalance{}
+		return weighed
+	}
+	in, keys := g.workOfWorkers()
+	if in == nil {
+		return false
+	}
+	d := b.Step(in)
+	if d == nil {
+		cooled := b.loads != nil && b.State() == balance.Cooled
+		if cooled { // fewer workers in a partition read it less often
+			b.loads, b.speeds = nil, nil
+		}
+		return cooled
+	}
+	b.loads, b.speeds = make(map[partKey][]uint64, len(keys)), make(map[keyrange.Worker]float64, len(in.Members))
+	for i, key := range keys {
+		b.loads[key] = in.Columns[i].Loads(g.Now, loadBins)
+	}
+	for i, m := range in.Members {
+		b.speeds[m.Worker] = d.Speeds[i]
+	}
+	b.nextAt = g.Now + reweighPause
+	g.noticeDivision(d)
+	return true
+}
+
+// workOfWorkers returns the balancer's input, and the partition of each column; nil while ranges move.
+func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
+	in = &balance.Input{Now: g.Now, MaxOwners: max(1, g.Config.MaxOwners), NoSearch: true}
+	for _, mb := range g.Members {
+		for _, w := range mb.workers {
+			in.Members = append(in.Members, balance.Member{Worker: w.Number, CommittedAt: g.Now})
+		}
+	}
+	for _, pi := range g.Image.Ranges.Partitions {
+		key := keyOf(pi)
+		if !hasTarget(g.target.of(key)) {
+			continue
+		}
+		c := balance.Column{Logs: []*balance.Log{g.loadOf(key)}, Splittable: true}
+		for r, owner := range pi.Owners.All() {
+			if owner.Free() || len(pi.Drains) > 0 {
+				return nil, nil
+			}
+			p := balance.Piece{Range: r, Owner: owner.Worker}
+			g.addProgress(&p, key, &balance.Member{CommittedAt: g.Now})
+			if h := g.hot[hotKey{key, r.Lo}]; h != nil && r.Size() == 1 { // its worker's weight allows for it
+				p.Next[0], p.Delay = c.Logs[0].End(), 0
+			}
+			c.Pieces = append(c.Pieces, p)
+		}
+		in.Columns, keys = append(in.Columns, c), append(keys, key)
+	}
+	return in, keys
+}
+
+// weigh replaces the even loads and declared weights of the assignor's input by the measured ones.
+func (g *Group) weigh(in *assignment.Input, p *plan) {
+	if g.work.loads == nil || !g.balancesWorkers() {
+		return
+	}
+	for i, key := range p.parts {
+		part := &in.Partitions[i]
+		part.Load, part.Loads = 0, g.work.loads[key]
+		for _, load := range part.Loads {
+			part.Load += load
+		}
+	}
+	var declared []uint32
+	for _, w := range in.Workers {
+		declared = append(declared, w.Weight)
+	}
+	slices.Sort(declared)
+	for i := range in.Workers {
+		w := &in.Workers[i]
+		weight := float64(w.Weight)
+		if speed := g.work.speeds[w.Worker]; speed > 0 && g.hotShareOf(w.Worker) == 0 {
+			weight = speed * float64(declared[len(declared)/2])
+		}
+		w.Weight = uint32(min(max(1, weightScale*weight), 1<<31))
+	}
+}
