@@ -188,7 +188,7 @@ func (g *Group) addProgress(p *balance.Piece, key partKey, owner *balance.Member
 	if b.atEnd || b.WantsAgeAfter && b.AgeAfter == 0 && next == b.From { // some clients have processed the record at their offset
 		next = max(next, log.End())
 	}
-	p.KeepCut = p.KeepCut || g.mayNoteProgress(pi, p.Range)
+	p.KeepCut = p.KeepCut || g.mayNoteProgress(pi, p.Range) // the halves would repeat the records that its metadata notes
 	delay, _ := g.lateness(key, p.Range)
 	p.Next = append(p.Next, next)
 	p.Delay = max(p.Delay, delay)

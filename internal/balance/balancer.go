@@ -366,12 +366,15 @@ func (b *Balancer) cool(in *Input) {
 	}
 }
 
+// warm reports whether a column needs more than one member. If its arrivals have not risen, the members were slow instead, and nothing
+// shows when that is over: it is then tried once.
 func (b *Balancer) warm(c *Column, now time.Duration) bool {
-	arriving := 0.0
+	arriving, risen := 0.0, b.coolTime > 0
 	for _, l := range c.Logs {
+		risen = risen || l.growth(now) > 1.25*l.coped
 		arriving += l.Profile.Count(keyrange.Whole(), l.End(), l.endAfter(now, minHorizon)) / minHorizon.Seconds()
 	}
-	return b.typical > 0 && arriving > coolShare*b.typical || slices.ContainsFunc(c.Pieces, func(p Piece) bool {
+	return risen && b.typical > 0 && arriving > coolShare*b.typical || slices.ContainsFunc(c.Pieces, func(p Piece) bool {
 		m := b.members[p.Owner]
 		return m != nil && p.Delay > LateAfter+2*m.batchTime()
 	})

@@ -158,6 +158,20 @@ func TestASteadySkewedLoadCausesNoRebalance(t *testing.T) {
 	}
 }
 
+func TestAPartitionCoolsWhenItsMembersAreFastAgain(t *testing.T) {
+	play(t, "outage", 1, 12, func(t *testing.T, m *model) {
+		m.produce(0, 150, m.even)
+		m.add(4, time.Millisecond)
+		for _, cost := range []time.Duration{time.Millisecond, recordTime, time.Millisecond} {
+			for _, c := range m.consumers {
+				c.cost = cost
+			}
+			m.run(2 * time.Minute)
+			require.Equal(t, cost == recordTime, m.partitions[0].Hot())
+		}
+	})
+}
+
 func TestMembersThatPayForEachBatchAreNotBehind(t *testing.T) {
 	for _, rate := range []float64{1, 10, 200} {
 		play(t, fmt.Sprint(rate), 2, 1, func(t *testing.T, m *model) {

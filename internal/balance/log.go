@@ -15,6 +15,8 @@ const (
 	// A lag of silentLag offsets is a backlog without a further commit once silentSpan has passed: one poll can take minutes.
 	silentLag  = 1000
 	silentSpan = 7 * time.Second
+	// calmSpan is how long a group must keep up to have coped with a load.
+	calmSpan = time.Minute
 	// minLag is the least lag that is a backlog. Transaction markers, and clients that commit their last record, leave some for good.
 	minLag = 8
 )
@@ -30,6 +32,9 @@ type Log struct {
 	mark      point // a former end
 	markFrom  int64 // the committed offset at that time
 	behind    bool
+
+	lateAt time.Duration // when the group last missed a mark, or the first note
+	coped  float64       // the growth with which the group last kept up for calmSpan, while the log was not hot
 
 	hot    bool          // see [Log.Hot]
 	warmAt time.Duration // when one member was last too few for it
@@ -61,8 +66,14 @@ func (l *Log) judge(now time.Duration, end, committed int64) {
 	switch left := l.mark.end - committed; {
 	case left < minLag:
 		l.behind = false
+		if l.hot || len(l.ends) == 0 {
+			l.lateAt = now
+		} else if now-l.lateAt >= calmSpan {
+			l.coped = l.growth(now)
+		}
 	case committed != l.committed && now-l.mark.at >= markSpan:
 		l.behind = left > committed-l.markFrom
+		l.lateAt = now
 	default:
 		l.behind = l.behind || left >= silentLag && now-l.mark.at >= silentSpan
 		return

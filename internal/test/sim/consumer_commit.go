@@ -103,6 +103,9 @@ const offsetNote = "at "
 
 // metadata returns nothing, a constant or a note of the offset, by the consumer's number.
 func (m *consumer) metadata(offset int64) string {
+	if m.w.ep.Setting.Lanes.Work { // a lane with notes is not halved
+		return ""
+	}
 	switch m.number % 8 {
 	case 1, 5:
 		return m.id

@@ -52,11 +52,34 @@ func (l *laneWorld) balance(then func()) {
 		case l.byWork && len(members) > 1:
 			l.byWork = false
 			members[0].leave()
-			l.balance(then)
+			l.coolDown(func() { l.balance(then) })
 		default:
 			then()
 		}
 	})
+}
+
+// longestHeat bounds the time for which a partition without records stays divided by its work.
+const longestHeat = 31 * time.Minute
+
+// coolDown stops the producers for a minute, and then until the shares are even and no partition is split for its work.
+func (l *laneWorld) coolDown(then func()) {
+	w, began := l.w, l.w.now
+	var look func()
+	look = func() {
+		even := l.unbalanced() == "" && (l.crowded(l.admitted()) || l.hasWorkers() || l.unmerged() == "")
+		if w.now > began+longestHeat || w.now > began && even {
+			then()
+			return
+		}
+		for _, t := range w.kafka.topics {
+			for _, p := range t.parts {
+				p.closedTo = max(p.closedTo, w.now+time.Minute)
+			}
+		}
+		w.after(time.Minute, look)
+	}
+	look()
 }
 
 // await calls then once nothing is pending and the group is steady.
