@@ -135,6 +135,7 @@ func (g *Group) workOf(c *class, budget func() *budget) *balance.Input {
 	members := make(map[keyrange.Worker]*balance.Member, len(c.pool))
 	for i, m := range c.pool {
 		in.Members[i] = balance.Member{Worker: m.Worker, WholeOnly: m.WholeOnly, CommittedAt: g.commitTimeOf(m.Worker)}
+		in.Members[i].Patience = g.workers[m.Worker].Rebalance
 		members[m.Worker] = &in.Members[i]
 	}
 	for _, col := range c.columns {

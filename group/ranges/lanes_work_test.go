@@ -51,6 +51,30 @@ func TestAHotPartitionIsSplitAmongFewerMembersAndMergedWhenItHasCooled(t *testin
 	require.Zero(t, w.finish())
 }
 
+func TestALongPollIsNotAwaitedTwice(t *testing.T) {
+	w := wideWorld(t)
+	w.rate, w.batchTime = 0, 20*time.Second
+	w.burst(10_000)
+	w.run(45 * time.Second)
+	require.Equal(t, 1, w.describe().Lanes.Split)
+}
+
+func TestAMemberIsNotRebalancedIfItsPollsOutlastItsTimeout(t *testing.T) {
+	w := wideWorld(t)
+	w.rate = 0
+	w.batchTime, w.rebalance = 30*time.Second, 20*time.Second
+	for _, c := range w.consumers {
+		c.commit()
+		c.join()
+	}
+	w.run(5 * time.Second)
+	joins := w.joins
+	w.burst(10_000)
+	w.run(3 * time.Minute)
+	require.Equal(t, joins, w.joins)
+	require.Contains(t, w.notes(), "cannot be split")
+}
+
 func TestASteadilyHotPartitionStaysSplit(t *testing.T) {
 	w := wideWorld(t)
 	w.rate = 12

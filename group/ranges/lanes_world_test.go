@@ -39,6 +39,7 @@ type laneWorld struct {
 	lossKnown     bool // lookups know the deleted records
 	denied        bool
 	batchTime     time.Duration // that a poll with any records takes
+	rebalance     time.Duration // the rebalance timeout; 0: a minute
 	compactedTo   int64         // no record is left below
 	endedKey      int           // its records get the next key instead; 0: none
 	slowKey       int           // takes two seconds; -1: none
@@ -202,7 +203,7 @@ func (c *plainConsumer) join() {
 	c.readMetadata()
 	w.do(event.Join{
 		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
-		RebalanceTimeout: time.Minute, ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: []string{"t"}},
+		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: []string{"t"}},
 		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, "t")}},
 	})
 }

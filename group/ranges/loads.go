@@ -113,6 +113,6 @@ func (g *Group) askForProfile(b *event.Backlog, pi *image.PartitionImage) {
 		delay, known := g.lateness(key, r.Range)
 		b.WantsProfile = b.WantsProfile || known && delay > onTime
 	}
-	b.WantsProfile = b.WantsProfile && followsEnd(g.Group, key)
+	b.WantsProfile = followsEnd(g.Group, key) && b.WantsProfile
 	b.ProfileFrom = pi.Frontier.LowWatermark().Offset
 }

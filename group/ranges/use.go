@@ -54,7 +54,7 @@ func (g *Group) describeMeasuredUse(d *event.LaneDescription) {
 		}
 	}
 	where := ""
-	for key, l := range g.Loads.Logs { // at most one matches
+	for key, l := range g.Loads.Logs { // the order is not seen: at most one matches
 		if l == use.Log {
 			where = partText(partKey{key.Topic, key.ID, key.Partition})
 		}

@@ -140,7 +140,7 @@ func (b *Balancer) admit(in *Input) {
 
 func (b *Balancer) decide(d *division) *Decision {
 	for _, h := range d.holders {
-		if !d.NoSearch && h.slow() && d.narrow(h) {
+		if !d.NoSearch && h.slow() && !h.fragile() && d.narrow(h) {
 			b.assumeRates(d)
 			d.rearrange()
 			if !slices.ContainsFunc(d.holders, (*holder).received) {

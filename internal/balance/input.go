@@ -25,6 +25,8 @@ type Member struct {
 	WholeOnly bool            // it holds no part of a partition
 	// CommittedAt is the last commit that its pieces show; 0: none since its last assignment.
 	CommittedAt time.Duration
+	// Patience is the time within which it must follow a rebalance, or is removed; 0: any.
+	Patience time.Duration
 	// Unknown says that the lookups of its pieces have failed.
 	Unknown bool
 }

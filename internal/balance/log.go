@@ -28,9 +28,11 @@ type Log struct {
 
 	ends      []point // of the last longSpan and one before, about a second apart, ascending
 	committed int64
-	progress  point // the last change of the committed offset
-	mark      point // a former end
-	markFrom  int64 // the committed offset at that time
+	progress  point  // the last change of the committed offset
+	step      window // that change, in offsets, and the time since the one before; 0: it was the first
+	stepLag   int64  // the lag just after it
+	mark      point  // a former end
+	markFrom  int64  // the committed offset at that time
 	behind    bool
 
 	lateAt time.Duration // when the group last missed a mark, or the first note
@@ -51,6 +53,9 @@ func (l *Log) Note(now time.Duration, end, committed int64) {
 		*l = Log{hot: l.hot, warmAt: l.warmAt}
 	}
 	l.judge(now, end, committed)
+	if committed != l.committed {
+		l.stepLag = end - committed
+	}
 	l.committed = committed
 	if n := len(l.ends); n > 1 && l.ends[n-1].at-l.ends[n-2].at < time.Second/2 {
 		l.ends = l.ends[:n-1]
@@ -84,12 +89,25 @@ func (l *Log) judge(now time.Duration, end, committed int64) {
 // Active takes the committed offset, and reports whether it has changed within a time; with a backlog, within 15 times as long.
 func (l *Log) Active(now time.Duration, committed int64, within time.Duration) bool {
 	if committed != l.progress.end {
+		l.step = window{records: float64(max(0, committed-l.progress.end))}
+		if l.progress.at > 0 {
+			l.step.span = now - l.progress.at
+		}
 		l.progress = point{now, committed}
 	}
 	if l.behind {
 		within *= 15
 	}
 	return now-l.progress.at < within
+}
+
+// longPoll bounds the rate of a consumer whose last commit left it many more such steps, and which has not committed for a while. Waiting
+// for its next commit would cost a whole poll.
+func (l *Log) longPoll(now time.Duration) (w window, ok bool) {
+	const manySteps = 8
+	silent := now - l.progress.at
+	return window{l.step.records, max(silent, l.step.span)}, l.behind && silent >= silentSpan && l.step.records > 0 &&
+		float64(l.stepLag) > manySteps*l.step.records
 }
 
 // Next guesses the offset of the first unprocessed record from a committed offset alone.

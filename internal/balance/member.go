@@ -74,6 +74,7 @@ type member struct {
 	rate     float64       // records a second when it was last busy; 0: not known
 	ratedAt  time.Duration // when that was
 	gap      time.Duration // the shortest recent time between two commits; 0: not known
+	lastSpan time.Duration // the last such time with a backlog
 	prompt   int           // successive commits, up to promptCommits, where it stays
 	workedAt time.Duration // when it last had a record
 	waiting  time.Duration // since when it has had records without progress; 0: it has none
@@ -135,6 +136,19 @@ func (m *member) observe(now time.Duration, of Member, r reading) {
 	if m.waiting == 0 {
 		m.waiting = now
 	}
+	if m.rate == 0 && !m.starting && !m.observed {
+		m.guessRate(now)
+	}
+}
+
+// guessRate rates a member by its last commit of a whole partition, from before the balancer knew it.
+func (m *member) guessRate(now time.Duration) {
+	for _, c := range m.cursors {
+		if w, ok := c.log.longPoll(now); ok && c.r == keyrange.Whole() {
+			m.busy, m.lastSpan = w, w.span
+			m.rate, m.ratedAt = w.rate(), now
+		}
+	}
 }
 
 func (m *member) commit(at time.Duration, done float64, r reading) {
@@ -146,6 +160,7 @@ func (m *member) commit(at time.Duration, done float64, r reading) {
 		m.easy.add(done, span)
 	case m.delay > OnTime || r.delay >= span:
 		m.busy.add(done, span)
+		m.lastSpan = span
 	}
 	if rate := m.busy.rate(); rate > 0 {
 		m.rate, m.ratedAt = rate, at

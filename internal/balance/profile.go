@@ -2,7 +2,6 @@ package balance
 
 import (
 	"slices"
-	"sort"
 
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -98,8 +97,11 @@ func evenShare(r keyrange.Range) float64 { return float64(r.Size()) / (1 << 32) 
 
 func (s *segment) within(r keyrange.Range) []uint32 {
 	lo, _ := slices.BinarySearch(s.slots, r.Lo)
-	rest := s.slots[lo:]
-	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i] > r.Hi })]
+	if r.Hi == keyrange.Whole().Hi {
+		return s.slots[lo:]
+	}
+	hi, _ := slices.BinarySearch(s.slots, r.Hi+1)
+	return s.slots[lo:hi]
 }
 
 // each yields the segments that describe the offsets from from up to to, and the records that each stands for there.

@@ -53,7 +53,7 @@ func (d *division) use() (u Use) {
 			columns[it.column] += it.load
 			switch c := &d.Columns[it.column]; {
 			case it.load <= largest:
-			case c.Limited || it.KeepCut:
+			case c.Limited || it.KeepCut || h.fragile():
 				consider(it.load, Unsplit, d.placeOf(it))
 			default:
 				consider(it.load*c.heaviest(&it.Piece, d.Now, d.horizon), HeavyKey, d.placeOf(it))

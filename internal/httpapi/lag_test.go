@@ -13,6 +13,10 @@ func (s *fakeSource) GroupLag(_ context.Context, group, topic string) (GroupLag,
 	switch group {
 	case "none":
 		return GroupLag{}, fmt.Errorf("%w group none", ErrNotFound)
+	case "late":
+		lag := GroupLag{RecordLag: RecordLag{LagRecords: new(int64(2500))}}
+		lag.UsefulConsumers = 4
+		return lag, nil
 	case "unknown":
 		return GroupLag{RecordLag: RecordLag{LagError: "no leader"}}, nil
 	}
@@ -29,16 +33,21 @@ func TestLag(t *testing.T) {
 		status int
 		body   string
 	}{
-		"/v1/groups/a%2Fb/lag?topic=t":     {200, `{"group":"a/b","topic":"t","lag_records":0,"lag_seconds":0,"measured_at":`},
-		"/v1/groups/-/lag?group=..":        {200, `{"group":"..","lag_records":0,`},
-		"/v1/groups/unknown/lag":           {503, `{"error":"the lag is not available now: no leader"}`},
-		"/v1/groups/none/lag":              {404, "there is no group none"},
-		"/v1/groups/g/lag?topics=t":        {400, "there is no parameter topics"},
-		"/v1/groups/g/lag?topic=":          {400, "topic is empty"},
-		"/v1/groups/g/lag?topic=a&topic=b": {400, "topic is given twice"},
-		"/v1/groups/g/lag?group=h":         {400, "the path names another group"},
-		"/v1/groups/g/lag?topic=%zz":       {400, "cannot parse the query"},
-		"/v1/views/t.x2":                   {200, `{"view":"t.x2","readers":[],"readers_total":0,"spread":{"records":[1,0],"estimated":false}}`},
+		"/v1/groups/a%2Fb/lag?topic=t":         {200, `{"group":"a/b","topic":"t","lag_records":0,"lag_seconds":0,"measured_at":`},
+		"/v1/groups/-/lag?group=..":            {200, `{"group":"..","lag_records":0,`},
+		"/v1/groups/unknown/lag":               {503, `{"error":"the lag is not available now: no leader"}`},
+		"/v1/groups/late/lag?per_consumer=999": {200, `"useful_consumers":4,"wanted_consumers":3`},
+		"/v1/groups/late/lag?per_consumer=10":  {200, `"wanted_consumers":4`},
+		"/v1/groups/g/lag?per_consumer=10":     {200, `"wanted_consumers":0`},
+		"/v1/groups/g/lag?per_consumer=0":      {400, "per_consumer must be"},
+		"/v1/groups/g/lag?per_consumer=1e3":    {400, "per_consumer must be"},
+		"/v1/groups/none/lag":                  {404, "there is no group none"},
+		"/v1/groups/g/lag?topics=t":            {400, "there is no parameter topics"},
+		"/v1/groups/g/lag?topic=":              {400, "topic is empty"},
+		"/v1/groups/g/lag?topic=a&topic=b":     {400, "topic is given twice"},
+		"/v1/groups/g/lag?group=h":             {400, "the path names another group"},
+		"/v1/groups/g/lag?topic=%zz":           {400, "cannot parse the query"},
+		"/v1/views/t.x2":                       {200, `{"view":"t.x2","readers":[],"readers_total":0,"spread":{"records":[1,0],"estimated":false}}`},
 	} {
 		got := do(h, "GET", target)
 		require.Equal(t, want.status, got.Code, target)
