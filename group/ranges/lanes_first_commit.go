@@ -12,7 +12,7 @@ import (
 )
 
 // A partition with records is split only after a commit. A consumer that commits at its next poll has by then taken another batch, for which
-// the revocation would wait too. So an eager owner is told to rejoin at once, and commits as it does. A group that never commits repeats records
+// the revocation would wait too. So a classic owner is told to rejoin at once, and commits as it does. A group that never commits repeats records
 // then, so it is told only when a member has just joined, for which Kafka would revoke the partition as well.
 
 const (
@@ -79,7 +79,7 @@ func (g *Group) targetExpired() bool {
 		slices.ContainsFunc(l.classes, func(c *class) bool { return slices.ContainsFunc(c.uncommitted, g.hasCommit) }))
 }
 
-// promptCommits tells the eager owners of partitions without a commit to rejoin, once the lanes could be granted.
+// promptCommits tells the classic owners of partitions without a commit to rejoin, once the lanes could be granted.
 func (g *Group) promptCommits() {
 	for _, c := range g.lanes.classes {
 		if g.Now >= g.promptUntil || !c.prepares || c.undecided || c.laneHolders() < 2 || !g.allKnowLanes(c) {
@@ -91,7 +91,7 @@ func (g *Group) promptCommits() {
 				continue
 			}
 			mb := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]
-			if mb != nil && !mb.cooperative && !mb.joined && !mb.parked() && mb.syncedAt <= g.promptUntil-promptWithin {
+			if mb != nil && mb.profile == nil && !mb.joined && !mb.parked() && mb.syncedAt <= g.promptUntil-promptWithin {
 				mb.mustRevoke = true
 			}
 		}
@@ -113,7 +113,7 @@ func (g *Group) allKnowLanes(c *class) bool {
 	for _, name := range c.laneTopics {
 		t := g.Tables.Of(name)
 		for _, mb := range c.admitted {
-			if count, until := t.Usable(lane.Client(mb.Client), mb.addedAt); (count == 0 || until > 0) && mb.noLanes == "" {
+			if count, until := t.Usable(lane.Client(mb.Client), mb.addedAt); (count == 0 || until > 0) && mb.noLanes == "" && !slices.Contains(c.deferred, mb) {
 				return false
 			}
 		}
@@ -121,8 +121,9 @@ func (g *Group) allKnowLanes(c *class) bool {
 	return true
 }
 
-// SplitsAtJoin reports whether a stable classic group without a commit is to be converted for a new member that makes it need lanes. A classic
-// rebalance would wait for the owners' polls, and then give them another.
+// SplitsAtJoin reports whether a stable classic group is to be converted for a new member that makes it need lanes. A classic
+// rebalance would wait for the owners' polls, and then give them another. An eager group with commits has that rebalance all the same:
+// it shows whether the members resume from them.
 func SplitsAtJoin(g *kind.Group, j *event.Join) bool {
 	im := g.Image
 	if g.Busy || im == nil || im.IsRange() || im.IsConsumer() || g.State != kind.StateStable || !g.LaneMode(g.Name).Enabled() ||
@@ -135,7 +136,7 @@ func SplitsAtJoin(g *kind.Group, j *event.Join) bool {
 		return false
 	}
 	cohorts, _ := cohortsOf(g.Durable, append(subscribers, subscribers[0]))
-	if !slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded && !c.hasOffsets(im) }) {
+	if !slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded && (j.Subscription.Cooperative || !c.hasOffsets(im)) }) {
 		return false
 	}
 	trial := New(g) // a conversion that fails would refuse the join

@@ -51,6 +51,27 @@ func (g *Group) awaitsRefresh(col *column) bool {
 	return last > 0
 }
 
+// joinedTogether is the time within which new members get their shares in one division.
+const joinedTogether = time.Second
+
+// defers reports whether a new member is left out until its client can know the lanes, because an earlier one still waits for its own.
+// Members that come one by one would otherwise postpone the split until the last of them.
+func (g *Group) defers(c *class, mb *member) bool {
+	var until time.Duration
+	for _, name := range c.laneTopics {
+		count, at := g.Tables.Of(name).Usable(lane.Client(mb.Client), mb.addedAt)
+		if count == 0 && at == 0 { // not all daemons show it the lanes yet
+			at = g.Now + laneInterval
+		}
+		until = max(until, at)
+	}
+	if until == 0 || !slices.ContainsFunc(c.members, func(o *member) bool { return !o.holds && o.addedAt+joinedTogether < mb.addedAt }) {
+		return false
+	}
+	g.lanes.replanBy(until)
+	return true
+}
+
 // interimPieces returns the present cut of a partition with an owner for each piece, if possible the present one; nil if a piece has none.
 func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Piece) {
 	pi := g.partitionOf(key)

@@ -40,9 +40,11 @@ func (g *Group) divideByWork(c *class, b *budget) bool {
 			orphans = orphans || !owned
 		}
 	}
-	changed := orphans || divisible > c.balance.divisible || !slices.Equal(pool, c.balance.pool)
+	sameMembers := c.balance.pool == nil || slices.EqualFunc(pool, c.balance.pool, func(a, b lane.Member) bool { return a.Worker == b.Worker })
+	rebalances := !sameMembers || divisible > c.balance.divisible
+	changed := rebalances || orphans || !slices.Equal(pool, c.balance.pool)
 	c.balance.pool, c.balance.divisible = pool, divisible
-	if !changed || c.balance.State() == balance.BySlots {
+	if !changed || c.balance.State() == balance.BySlots && (!rebalances || g.Now >= g.Loads.UnevenUntil) {
 		return c.balance.State() != balance.BySlots
 	}
 	d := c.balance.Redivide(g.workOf(c, func() *budget { return b }))

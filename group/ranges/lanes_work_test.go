@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -20,10 +22,22 @@ func wideWorld(t *testing.T) *laneWorld {
 		w.logOf("t", p)[1] = 0
 	}
 	w.rate, w.batchTime = 1, time.Second
+	w.spreads = true
 	w.add(4)
 	w.run(30 * time.Second)
 	require.False(t, w.image().IsRange(), "a group that keeps up stays as it is")
 	return w
+}
+
+func roundRobin(r event.JoinResult, partitions int32) (out []image.Assignment) {
+	for i, m := range r.Members {
+		set := consumerproto.PartitionSet{Topic: "t"}
+		for p := int32(i); p < partitions; p += int32(len(r.Members)) {
+			set.Partitions = append(set.Partitions, p)
+		}
+		out = append(out, image.Assignment{MemberID: m.MemberID, Bytes: consumerproto.EncodeAssignment([]consumerproto.PartitionSet{set})})
+	}
+	return out
 }
 
 func (w *laneWorld) burst(records int) {
@@ -61,18 +75,29 @@ func TestALongPollIsNotAwaitedTwice(t *testing.T) {
 
 func TestAMemberIsNotRebalancedIfItsPollsOutlastItsTimeout(t *testing.T) {
 	w := wideWorld(t)
-	w.rate = 0
-	w.batchTime, w.rebalance = 30*time.Second, 20*time.Second
+	w.rate, w.rebalance = 0, 20*time.Second
 	for _, c := range w.consumers {
 		c.commit()
 		c.join()
 	}
 	w.run(5 * time.Second)
 	joins := w.joins
+	w.batchTime = 30 * time.Second
 	w.burst(10_000)
 	w.run(3 * time.Minute)
 	require.Equal(t, joins, w.joins)
 	require.Contains(t, w.notes(), "cannot be split")
+}
+
+func TestLaterMembersDoNotPostponeTheLanesOfEarlierOnes(t *testing.T) {
+	w := newLaneWorld(t)
+	w.refresh = lane.RefreshThrottled
+	for range 7 {
+		w.add(1)
+		w.run(2 * time.Second)
+	}
+	require.GreaterOrEqual(t, w.atWork(time.Second), 3, w.picture())
+	require.Zero(t, w.finish())
 }
 
 func TestASteadilyHotPartitionStaysSplit(t *testing.T) {

@@ -40,6 +40,7 @@ type laneWorld struct {
 	denied        bool
 	batchTime     time.Duration // that a poll with any records takes
 	rebalance     time.Duration // the rebalance timeout; 0: a minute
+	spreads       bool          // a classic leader assigns in turns
 	compactedTo   int64         // no record is left below
 	endedKey      int           // its records get the next key instead; 0: none
 	slowKey       int           // takes two seconds; -1: none
@@ -218,7 +219,9 @@ func (c *plainConsumer) step() {
 		}
 		c.id, c.generation, c.waitsFor = r.MemberID, r.Generation, w.Request("sync")
 		s := event.Sync{Req: c.waitsFor, Group: w.group, MemberID: c.id, Generation: c.generation}
-		if r.Leader == c.id { // it takes all that it sees
+		if r.Leader == c.id && w.spreads {
+			s.Assignments = roundRobin(r, c.count)
+		} else if r.Leader == c.id { // it takes all that it sees
 			all := consumerproto.PartitionSet{Topic: "t"}
 			for p := range c.count {
 				all.Partitions = append(all.Partitions, p)

@@ -34,11 +34,6 @@ const (
 	urgent = 0.7
 	// minHorizon is for how long arrivals count as work.
 	minHorizon = 2 * time.Minute
-	// A partition has cooled when it has had no backlog, and arrivals for less than coolShare of a member, for minCoolTime. That time grows
-	// up to maxCoolTime while the heat keeps returning.
-	coolShare   = 0.5
-	minCoolTime = 30 * time.Second
-	maxCoolTime = 30 * time.Minute
 	// trialPause is the time between two trials for each member, since a trial's cost grows with them.
 	trialPause = 20 * time.Millisecond
 )
@@ -53,8 +48,6 @@ type Balancer struct {
 	settledAt time.Duration // when the members had it
 	moveTime  time.Duration // between the two
 	trialAt   time.Duration // the earliest time for the next trial
-	coolTime  time.Duration // 0: minCoolTime
-	cooledAt  time.Duration // when a partition last cooled; 0: not since the last division
 	use       Use
 }
 
@@ -211,12 +204,21 @@ func (d *division) drain(h *holder) float64 {
 	return h.pending / net
 }
 
-// cost returns the time that a rebalance takes from a member. For about half of a move the members still work, unaware of it.
-func (b *Balancer) cost() time.Duration { return min(max(minCost, b.moveTime/2), maxCost) }
+// cost returns the time that a rebalance takes from a member. For about half of a move the members still work, unaware of it. A move that
+// has waited for long polls says nothing once they are short.
+func (b *Balancer) cost() time.Duration {
+	var poll time.Duration
+	for _, m := range b.members { // the order is not seen
+		if m.busy.span > 0 {
+			poll = max(poll, m.lastSpan)
+		}
+	}
+	return max(minCost, min(b.moveTime/2, 2*poll, maxCost))
+}
 
 // Redivide is for a change of members or pieces, which causes a rebalance anyway. It returns nil if the caller is to divide by slots.
 func (b *Balancer) Redivide(in *Input) *Decision {
-	if b.state == Cooled || b.state == BySlots {
+	if (b.state == Cooled || b.state == BySlots) && !in.lopsided() {
 		b.returnToSlots()
 		return nil
 	}
@@ -224,6 +226,23 @@ func (b *Balancer) Redivide(in *Input) *Decision {
 	d := b.newDivision(in)
 	d.rearrange()
 	return b.adopt(d, Changed, 0)
+}
+
+// lopsided reports whether a column that may be split has a backlog far above the mean. That needs no rates, which members that keep coming
+// leave no time to measure.
+func (in *Input) lopsided() bool {
+	var total, most int64
+	for _, c := range in.Columns {
+		var lag int64
+		for _, l := range c.Logs {
+			lag += l.Lag()
+		}
+		total += lag
+		if c.Splittable && slices.ContainsFunc(c.Logs, (*Log).Behind) {
+			most = max(most, lag)
+		}
+	}
+	return most >= silentLag && 2*most*int64(len(in.Columns)) > 3*total
 }
 
 func (b *Balancer) returnToSlots() {
@@ -296,9 +315,9 @@ func (b *Balancer) assumeRates(d *division) {
 	case shown > 0.9*typical:
 		typical = 3 * shown
 	}
-	b.typical = cmp.Or(typical, b.typical, 1)
+	b.typical = cmp.Or(typical, b.typical)
 	for _, h := range d.holders {
-		h.speed = h.assumedRate(d.Now, b.typical)
+		h.speed = h.assumedRate(d.Now, cmp.Or(b.typical, 1))
 	}
 }
 
@@ -306,7 +325,7 @@ func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision 
 	out := &Decision{Pieces: d.pieces(), Cause: cause, Worker: w, Speeds: make([]float64, len(d.holders))}
 	for i, h := range d.holders {
 		if h.rated() {
-			out.Speeds[i] = h.speed / b.typical
+			out.Speeds[i] = h.speed / cmp.Or(b.typical, h.speed)
 		}
 		if h.Worker == w {
 			out.Gain = time.Duration((h.before - h.time()) * float64(time.Second))
@@ -315,67 +334,12 @@ func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision 
 			h.search = search{}
 		}
 		for _, it := range h.items {
-			if it.Owner != h.Worker && it.load > 0 && (cause != Changed || it.Delay > LateAfter) {
+			if it.Owner != h.Worker && it.load > 0 && (cause != Changed || it.Delay > LateAfter || slices.ContainsFunc(d.Columns[it.column].Logs, (*Log).Behind)) {
 				d.Columns[it.column].heat(d.Now)
 			}
 		}
 	}
-	if cause == Backlog && b.cooledAt > 0 {
-		b.coolTime = min(4*max(b.coolTime, minCoolTime), maxCoolTime)
-		if d.Now-b.cooledAt > 2*b.coolTime {
-			b.coolTime = 0
-		}
-		b.cooledAt = 0
-	}
 	b.state, b.movedAt = Moving, d.Now
 	b.cause = cause
 	return out
-}
-
-func (c *Column) heat(now time.Duration) {
-	for _, l := range c.Logs {
-		l.hot, l.warmAt = true, now
-	}
-}
-
-// cool ends the heat of the columns for which one member has been enough for a while.
-func (b *Balancer) cool(in *Input) {
-	anyHot := false
-	for i := range in.Columns {
-		c := &in.Columns[i]
-		hot := slices.IndexFunc(c.Logs, (*Log).Hot)
-		switch {
-		case hot < 0:
-		case b.warm(c, in.Now):
-			c.heat(in.Now)
-			anyHot = true
-		case in.Now-c.Logs[hot].warmAt < max(b.coolTime, minCoolTime):
-			anyHot = true
-		default:
-			b.cooledAt = in.Now
-			for _, l := range c.Logs {
-				l.hot = false
-			}
-		}
-	}
-	if !anyHot && b.state == ByWork {
-		b.state = Cooled
-		if b.cause == Changed { // new members have shares of a load that is gone
-			b.returnToSlots()
-		}
-	}
-}
-
-// warm reports whether a column needs more than one member. If its arrivals have not risen, the members were slow instead, and nothing
-// shows when that is over: it is then tried once.
-func (b *Balancer) warm(c *Column, now time.Duration) bool {
-	arriving, risen := 0.0, b.coolTime > 0
-	for _, l := range c.Logs {
-		risen = risen || l.growth(now) > 1.25*l.coped
-		arriving += l.Profile.Count(keyrange.Whole(), l.End(), l.endAfter(now, minHorizon)) / minHorizon.Seconds()
-	}
-	return risen && b.typical > 0 && arriving > coolShare*b.typical || slices.ContainsFunc(c.Pieces, func(p Piece) bool {
-		m := b.members[p.Owner]
-		return m != nil && p.Delay > LateAfter+2*m.batchTime()
-	})
 }

@@ -83,6 +83,33 @@ func TestABacklogInOnePartitionIsSharedByAll(t *testing.T) {
 	}
 }
 
+func TestMembersThatJoinBeforeAnyRateIsKnownGoToTheBacklog(t *testing.T) {
+	m := newModel(1, 12, habits[0])
+	m.write(0, 96_000, m.even)
+	m.add(12, recordTime)
+	m.run(10 * time.Second)
+	m.add(12, recordTime)
+	require.Len(t, m.partitions[1].target, 1, "a quiet partition stays whole")
+	require.GreaterOrEqual(t, len(m.partitions[0].target), 24)
+}
+
+// One step for 400 members on 300 partitions, a tenth of which have a backlog.
+func BenchmarkRedivide(b *testing.B) {
+	m := newModel(1, 300, habits[0])
+	for p := range 30 {
+		m.write(p, 20_000, m.even)
+	}
+	m.add(400, recordTime)
+	for p := range 30 {
+		m.partitions[p].Profile = m.partitions[p].sample(0)
+	}
+	in := m.input()
+	for b.Loop() {
+		m.state = ByWork
+		m.Redivide(in)
+	}
+}
+
 func TestASlowMemberGetsLess(t *testing.T) {
 	for _, cost := range []time.Duration{recordTime * 5 / 2, recordTime * 4} {
 		play(t, cost.String(), 3, 1, func(t *testing.T, m *model) {

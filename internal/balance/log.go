@@ -38,8 +38,10 @@ type Log struct {
 	lateAt time.Duration // when the group last missed a mark, or the first note
 	coped  float64       // the growth with which the group last kept up for calmSpan, while the log was not hot
 
-	hot    bool          // see [Log.Hot]
-	warmAt time.Duration // when one member was last too few for it
+	hot      bool          // see [Log.Hot]
+	coolTime time.Duration // 0: minCoolTime
+	cooledAt time.Duration // 0: never
+	warmAt   time.Duration // when one member was last too few for it
 }
 
 type point struct {

@@ -87,6 +87,14 @@ type reading struct {
 	pending bool
 }
 
+// backlog estimates the unprocessed records.
+func (r *reading) backlog() (records float64) {
+	for _, c := range r.cursors {
+		records += c.log.Profile.Count(c.r, c.next, c.log.End())
+	}
+	return records
+}
+
 func readingsOf(in *Input) map[keyrange.Worker]reading {
 	readings := make(map[keyrange.Worker]reading, len(in.Members))
 	for _, c := range in.Columns {
@@ -158,6 +166,8 @@ func (m *member) commit(at time.Duration, done float64, r reading) {
 	case r.delay <= OnTime:
 		m.busy = window{}
 		m.easy.add(done, span)
+	case r.backlog() < minLag/2: // so few may be late without keeping it busy
+		m.busy = window{}
 	case m.delay > OnTime || r.delay >= span:
 		m.busy.add(done, span)
 		m.lastSpan = span
@@ -225,8 +235,8 @@ func (m *member) assumedRate(now time.Duration, typical float64) float64 {
 		return typical
 	}
 	rate, noise := m.rate, min(1.1+2.5/math.Sqrt(m.busy.records), 1/collapse)
-	if m.busy.span == 0 && rate < typical {
-		rate = min(typical, rate*float64(int64(1)<<min((now-m.ratedAt)/rateLife, 30)))
+	if lives := min((now-m.ratedAt)/rateLife, 3); m.busy.span == 0 && rate < typical && lives > 0 {
+		rate = min(typical, max(rate, typical/8)*float64(int(1)<<lives))
 	}
 	if rate < noise*typical && typical < noise*rate {
 		return typical

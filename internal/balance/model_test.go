@@ -251,7 +251,7 @@ func (m *model) input() *Input {
 		for _, t := range p.target {
 			h := p.held[slices.IndexFunc(p.held, func(h *holding) bool { return h.Range.Covers(t.Range) })]
 			h.committed = p.seek(h.Range, h.committed)
-			piece := Piece{Range: t.Range, Owner: t.Owner, Next: []int64{h.committed}}
+			piece := Piece{Range: t.Range, Owner: t.Owner, Next: []int64{h.committed}, ManyKeys: true}
 			if h.committed < end && h.Owner > 0 {
 				seen := p.written[h.committed].Truncate(time.Second) + time.Second
 				piece.Delay = max(0, max(m.consumers[h.Owner-1].committedAt, h.from)-seen)

@@ -25,6 +25,7 @@ func (l *laneWorld) finale(last func()) {
 		w.after(time.Second, func() { l.finale(last) })
 		return
 	}
+	l.byWork = l.byWork || w.ep.Setting.Lanes.Work // a join can cause that too, without a notice
 	w.unhang()
 	for _, p := range w.live {
 		p.hang = 0
@@ -38,7 +39,12 @@ func (l *laneWorld) finale(last func()) {
 	l.balance(func() {
 		w.stats.add(GroupBalanced)
 		l.shrink()
-		l.await("merge", l.unmerged, last)
+		merge := func() { l.await("merge", l.unmerged, last) }
+		if l.wasByWork {
+			l.coolDown(merge)
+		} else {
+			merge()
+		}
 	})
 }
 
@@ -50,7 +56,7 @@ func (l *laneWorld) balance(then func()) {
 			l.slow = nil
 			l.balance(then)
 		case l.byWork && len(members) > 1:
-			l.byWork = false
+			l.byWork, l.wasByWork = false, true
 			members[0].leave()
 			l.coolDown(func() { l.balance(then) })
 		default:

@@ -50,6 +50,7 @@ type laneWorld struct {
 	cured     bool                          // NoFetches and NoCommits have ended
 	backlog   bool                          // a member has one, in the world of work
 	slow      *key
+	wasByWork bool
 	byWork    bool // shares may follow the work instead of the slots
 
 	faultsEnd time.Duration // until then a fault may have effects
