@@ -21,7 +21,7 @@ func (l *laneWorld) finale(last func()) {
 		return
 	}
 	w := l.w
-	if l.backlog {
+	if w.now < l.drainedAt {
 		w.after(time.Second, func() { l.finale(last) })
 		return
 	}

@@ -48,7 +48,7 @@ type laneWorld struct {
 	modes     map[string]lane.Mode          // that the operator wants, by group
 	switching int                           // SetLanes requests without a final response
 	cured     bool                          // NoFetches and NoCommits have ended
-	backlog   bool                          // a member has one, in the world of work
+	drainedAt time.Duration                 // in the world of work: from then on no member has a backlog
 	slow      *key
 	wasByWork bool
 	byWork    bool // shares may follow the work instead of the slots

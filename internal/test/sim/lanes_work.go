@@ -69,16 +69,21 @@ func (l *laneWorld) watchWork() {
 	look = func() {
 		var behind *consumer
 		var idle []*consumer
-		l.backlog = false
+		if !w.ended {
+			l.drainedAt = w.now + quiet // during a rebalance a backlog is no member's
+		}
 		for _, m := range l.admitted() {
-			switch all, longest := m.work(); {
+			all, longest := m.work()
+			switch {
 			case all <= 2*slowHandler:
 				idle = append(idle, m)
 				continue
 			case all-longest > divisibleWork:
 				behind = m
 			}
-			l.backlog = true
+			if all > divisibleWork/2 {
+				l.drainedAt = w.now + quiet
+			}
 			delete(idleSince, m)
 		}
 		if behind == nil || term != w.cluster.term {
