@@ -123,7 +123,7 @@ func (d *division) narrow(h *holder) bool {
 	}
 	found := search{role: confined, since: d.Now, expected: h.expected}
 	if !h.role.apart() {
-		found.expected = h.busy.rate()
+		found.expected = max(h.busy.rate(), h.expected/5) // after polls of only the slow key, the rate can fall no further
 	}
 	if h.role == tested {
 		d.acquit(h.origin)
