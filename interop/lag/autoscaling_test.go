@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -55,6 +56,7 @@ type scaler struct {
 	scaledObject
 	path, field string
 	target      float64
+	perReplica  int // records of lag
 	work        func()
 
 	running     []*member
@@ -73,6 +75,8 @@ func newScaler(t *testing.T, file string, work func()) *scaler {
 	s.target, err = strconv.ParseFloat(trigger.Metadata["targetValue"], 64)
 	require.NoError(t, err)
 	u, err := url.Parse(trigger.Metadata["url"])
+	require.NoError(t, err)
+	s.perReplica, err = strconv.Atoi(cmp.Or(u.Query().Get("per_consumer"), trigger.Metadata["targetValue"]))
 	require.NoError(t, err)
 
 	r := startRig(t, testbed.Options{})
@@ -158,7 +162,7 @@ func TestAutoscaling(t *testing.T) {
 			// Records are slow until all replicas work, so that the burst lasts long enough on any machine.
 			var cost atomic.Int64
 			s := newScaler(t, file, func() { time.Sleep(time.Duration(cost.Load())) })
-			keys, burst := cycle(500), int(s.target)*s.Spec.Max*2
+			keys, burst := cycle(500), s.perReplica*s.Spec.Max*2
 			s.write(s.Direct, 100, keys)
 			s.awaitOneAtRest(100)
 
