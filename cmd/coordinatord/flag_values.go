@@ -33,6 +33,28 @@ func (v *brokerIDValue) Set(s string) error {
 
 func (v *brokerIDValue) Type() string { return "int" }
 
+// adoptionValue is auto, or a boolean in any of its spellings.
+type adoptionValue struct{ mode *daemon.Adoption }
+
+func (v *adoptionValue) String() string {
+	if v.mode == nil {
+		return ""
+	}
+	return string(*v.mode)
+}
+
+func (v *adoptionValue) Set(s string) error {
+	if on, err := strconv.ParseBool(s); err == nil {
+		s = strconv.FormatBool(on)
+	} else if s != string(daemon.AdoptAuto) {
+		return errors.New("must be auto, true or false")
+	}
+	*v.mode = daemon.Adoption(s)
+	return nil
+}
+
+func (v *adoptionValue) Type() string { return "mode" }
+
 // portsValue is first-last.
 type portsValue struct{ r *daemon.PortRange }
 

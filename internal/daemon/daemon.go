@@ -92,7 +92,7 @@ type process struct {
 	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration
-	laneGroups       laneGroups
+	laneGroups       groupPatterns
 	advertiser       advertiser // which daemon for which broker
 	reach            reach
 	run              uint64 // distinguishes this process from earlier ones of the node
@@ -129,7 +129,7 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 		led:   make(chan struct{}), failed: make(chan error, 1), metadataChanged: make(chan struct{}, 1), draining: make(chan struct{}),
 	}
 	p.advertiser.self, p.reach.announce = cfg.NodeID, make(chan struct{}, 1)
-	p.laneGroups.follow(&p.cfg, &nodes.Image{})
+	p.followPatterns(&nodes.Image{})
 	p.nodes = p.newNodes()
 	p.views = p.newViews()
 	p.summaries.value = newSummaries(p.die)

@@ -47,6 +47,8 @@ const (
 	featureOrigins feature = "feature.advance-origins"
 	// featureLanes2: the records of lanes that v0.3.0 lacks (docs/format.md).
 	featureLanes2 feature = "feature.lanes.2"
+	// featureHomes: the records and peer messages by which a group moves between Kafka and the daemon.
+	featureHomes feature = "feature.homes"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -59,7 +61,7 @@ func featureTransactions(level int16) feature {
 func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
-		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins, featureLanes2,
+		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins, featureLanes2, featureHomes,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

@@ -70,14 +70,14 @@ func TestSurveyAwaitsTheTable(t *testing.T) {
 }
 
 func TestLaneGroupsMatchWholeNames(t *testing.T) {
-	var groups laneGroups
+	var groups groupPatterns
 	groups.follow(&Config{}, &nodes.Image{})
 	require.False(t, groups.match(""))
 	groups.follow(&Config{LaneGroups: "billing|mail-.*"}, &nodes.Image{})
 	for name, want := range map[string]bool{"billing": true, "mail-eu": true, "billing-2": false, "e-mail-eu": false, "billing\n": false} {
 		require.Equal(t, want, groups.match(name), name)
 	}
-	for _, bad := range []string{"(", "a)|(b", strings.Repeat("a", maxLaneGroups+1)} {
+	for _, bad := range []string{"(", "a)|(b", strings.Repeat("a", maxGroupPattern+1)} {
 		require.ErrorContains(t, (&Config{Group: DefaultConfig().Group, LaneGroups: bad}).validateGroup(), "--lanes-groups: ")
 	}
 }
@@ -86,7 +86,7 @@ func TestSettingsOfLanesMayDifferBetweenDaemons(t *testing.T) {
 	announcement := func(id uint64, groups string, anyHost bool) (*Config, nodes.Node) {
 		cfg := DefaultConfig()
 		cfg.NodeID, cfg.Join, cfg.LaneGroups, cfg.Group.Lanes.AnyHost = id, "peer:1", groups, anyHost
-		settings := append(cfg.GroupSettings(), cfg.laneSettings()...)
+		settings := append(cfg.GroupSettings(), cfg.patternSettings(LaneGroupsFlag, cfg.LaneGroups)...)
 		sortSettings(settings)
 		return &cfg, nodes.Node{ID: id, Settings: settings}
 	}
@@ -94,7 +94,7 @@ func TestSettingsOfLanesMayDifferBetweenDaemons(t *testing.T) {
 	cfg, first := announcement(1, "billing", false)
 	_, second := announcement(2, "mail", true)
 	require.Empty(t, nodes.Differences(&first, &second))
-	var groups laneGroups
+	var groups groupPatterns
 	groups.follow(cfg, &nodes.Image{Nodes: []nodes.Node{before, second}})
 	require.True(t, groups.match("billing"))
 	require.True(t, groups.match("mail"))

@@ -17,24 +17,40 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 )
 
-// Migration configures how offsets are copied between the daemon and Kafka's own groups.
+// Migration configures how groups and their offsets move between the daemon and Kafka.
 type Migration struct {
-	Adopt    bool          // --adopt-offsets
+	Adopt    Adoption      // --adopt-offsets
+	Groups   string        // --coordinate-groups: a regular expression for whole group names; empty: none
 	Mirror   bool          // --mirror-offsets
 	Interval time.Duration // --mirror-interval, at least 10 ms
 }
+
+// Adoption says whether the daemon looks at Kafka's group of the same name before it starts a group.
+type Adoption string
+
+// The values of --adopt-offsets.
+const (
+	AdoptAuto   Adoption = "auto"  // if Kafka denies the look, the group starts with a warning
+	AdoptAlways Adoption = "true"  // if Kafka denies the look, a new group waits
+	AdoptNever  Adoption = "false" // no look, no homes, no joint listing
+)
 
 const minMirrorInterval = 10 * time.Millisecond
 
 // Keys of a daemon's announcement. A switch is announced only when it is on, so that daemons may differ during a rolling restart.
 const (
 	settingAdopt  = "adopt-offsets"
+	settingAuto   = "adopt-offsets.auto"
 	settingMirror = "mirror-offsets"
 )
 
 func (m Migration) settings() (s []nodes.Setting) {
-	if m.Adopt {
+	switch m.Adopt {
+	case AdoptAlways:
 		s = append(s, nodes.Setting{Key: settingAdopt, Value: "true"})
+	case AdoptAuto:
+		s = append(s, nodes.Setting{Key: settingAuto, Value: "true"})
+	case AdoptNever:
 	}
 	if m.Mirror {
 		s = append(s, nodes.Setting{Key: settingMirror, Value: "true"})
@@ -44,8 +60,9 @@ func (m Migration) settings() (s []nodes.Setting) {
 
 // migration is the state of adoption and the mirror. Either is on if any daemon has it on: an election must not switch it off.
 type migration struct {
-	othersAdopt, othersMirror atomic.Bool
-	mirror                    *migrate.Mirror
+	othersAdopt, othersAuto, othersMirror atomic.Bool
+	groups                                groupPatterns // of --coordinate-groups
+	mirror                                *migrate.Mirror
 }
 
 // followMigration takes the switches of the other daemons from their announcements.
@@ -57,6 +74,24 @@ func (p *process) followMigration(im *nodes.Image) {
 	}
 	p.migration.othersAdopt.Store(announced(settingAdopt))
 	p.migration.othersMirror.Store(announced(settingMirror))
+	p.migration.othersAuto.Store(announced(settingAuto))
+}
+
+// mustAdopt reports whether a daemon has an explicit --adopt-offsets.
+func (p *process) mustAdopt() bool {
+	return p.cfg.Migration.Adopt == AdoptAlways || p.migration.othersAdopt.Load()
+}
+
+// adopts reports whether the look, homes and the joint listing are on.
+func (p *process) adopts() bool {
+	return p.cfg.Migration.Adopt == AdoptAuto || p.migration.othersAuto.Load() || p.mustAdopt()
+}
+
+func (p *process) mirrors() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() }
+
+// selected reports whether --coordinate-groups or --lanes-groups names a group.
+func (p *process) selected(group string) bool {
+	return p.migration.groups.match(group) || p.laneGroups.match(group)
 }
 
 func (p *process) newBridge(registry *registry) *migrate.Bridge {
@@ -64,8 +99,8 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 		Directory: p.directory,
 		Watch:     p.watch,
 		Clock:     coordinator.SystemClock{},
-		Adopts:    func() bool { return p.cfg.Migration.Adopt || p.migration.othersAdopt.Load() },
-		Mirrors:   func() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() },
+		Adopts:    p.mustAdopt,
+		Mirrors:   p.mirrors,
 		Upgraded: func() error {
 			if !p.cfg.clustered() {
 				return nil
@@ -101,7 +136,7 @@ func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	flag := "--" + settingAdopt
 	if cfg.Migration.Mirror {
 		flag = "--" + settingMirror
-	} else if !cfg.Migration.Adopt {
+	} else if cfg.Migration.Adopt != AdoptAlways {
 		return nil
 	}
 	switch missing, err := missingACLs(ctx, cfg); {

@@ -53,7 +53,7 @@ func (p *process) newNodes() *cluster.Registry {
 func (p *process) followNodes(im *nodes.Image) {
 	p.advertiser.follow(im)
 	p.followMigration(im)
-	p.laneGroups.follow(&p.cfg, im)
+	p.followPatterns(im)
 }
 
 // self is this daemon's announcement.
@@ -65,7 +65,8 @@ func (p *process) self() nodes.Node {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}
 	settings = append(settings, p.cfg.Migration.settings()...)
-	settings = append(settings, p.cfg.laneSettings()...)
+	settings = append(settings, p.cfg.patternSettings(LaneGroupsFlag, p.cfg.LaneGroups)...)
+	settings = append(settings, p.cfg.patternSettings(CoordinateGroupsFlag, p.cfg.Migration.Groups)...)
 	settings = append(settings, p.reach.settings()...)
 	settings = append(settings, p.cfg.roleSettings()...)
 	sortSettings(settings)

@@ -194,6 +194,12 @@ func (c *Config) validateKafka() error {
 			return bad(fmt.Sprintf("%q has no port between 1 and 65535", a), "kafka-brokers")
 		}
 	}
+	if _, err := compileGroupPattern(c.Migration.Groups); err != nil {
+		return bad(err.Error(), CoordinateGroupsFlag)
+	}
+	if c.Migration.Adopt == AdoptNever && c.Migration.Groups != allGroups {
+		return bad("without adoption the daemon coordinates every group", CoordinateGroupsFlag, settingAdopt)
+	}
 	if c.Migration.Interval < minMirrorInterval {
 		return bad(fmt.Sprintf("it must be at least %v", minMirrorInterval), "mirror-interval")
 	}
@@ -295,7 +301,7 @@ func (c *Config) validateGroup() error {
 	if keys, err := setting.CheckGroup(&c.Group); err != nil {
 		return bad(err.Error(), keys...)
 	}
-	if _, err := compileLaneGroups(c.LaneGroups); err != nil {
+	if _, err := compileGroupPattern(c.LaneGroups); err != nil {
 		return bad(err.Error(), LaneGroupsFlag)
 	}
 	return nil
