@@ -158,9 +158,21 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 		c.bad("%s responds with error code %d.", what, resp.ErrorCode)
 	case !isGateway(resp):
 		c.bad("%s leads to a broker itself, not to the daemon.", what)
+	case id >= 0 && c.cfg.Ports.Template != "" && c.ignoresName(ctx, addr, own, clusterID, id):
+		c.bad("%s is a bootstrap address to the daemon: it runs with another --advertise-template, or a proxy drops the TLS server name.", what)
 	default:
 		c.good("%s leads to the daemon.", what)
 	}
+}
+
+// ignoresName reports whether the address of a broker also accepts a client that expects another broker, as bootstrap addresses do.
+func (c *checker) ignoresName(ctx context.Context, addr string, config *tls.Config, clusterID string, id int32) bool {
+	if config != nil {
+		config = config.Clone()
+		config.VerifyConnection = nil // it would repeat its finding
+	}
+	resp, err := requestVersions(ctx, c.cfg.Security, addr, config, clusterID, id^1)
+	return err == nil && resp.Version == wire.APIVersionsMax && resp.ErrorCode == 0
 }
 
 // handshake records a port's behaviour in the TLS handshake.

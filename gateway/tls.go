@@ -31,7 +31,7 @@ type PlaintextMetrics interface {
 }
 
 const (
-	// handshakeTimeout bounds a TLS handshake, and the wait for its first byte.
+	// handshakeTimeout bounds a PROXY header or a TLS handshake, with the wait for its first byte.
 	handshakeTimeout = 10 * time.Second
 	// recordHandshake is the first byte of a TLS client. A Kafka request that began with it would have a length of at least 352 MiB.
 	recordHandshake = 0x16
@@ -65,7 +65,10 @@ func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
 	}
 	c := tls.Server(nc, s.cfg.TLS.Config)
 	if err := c.HandshakeContext(stop); err != nil {
-		if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		if other, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+			if isProxyHeader(other.RecordHeader) {
+				return nil, errProxyHeader
+			}
 			return nil, errPlaintext
 		}
 		return nil, fmt.Errorf("the TLS handshake with the client failed: %w", err)
@@ -75,12 +78,12 @@ func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
 
 // rejectConn closes a connection whose handshake or certificate failed, and logs why. Clients that just disconnect, such as port
 // scanners and health checks, are not logged.
-func (s *Server) rejectConn(stop context.Context, nc net.Conn, err error) {
+func (s *Server) rejectConn(stop context.Context, nc net.Conn, from net.Addr, err error) {
 	_ = nc.Close() // the connection is being dropped
 	if stop.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return
 	}
-	s.wire.Log.Warn("rejected a client's connection", zap.Stringer("from", nc.RemoteAddr()), zap.Error(err))
+	s.wire.Log.Warn("rejected a client's connection", zap.Stringer("from", from), zap.Error(err))
 }
 
 // encrypt starts TLS on a connection to a broker. The certificate must be valid for the host of addr.

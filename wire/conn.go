@@ -21,6 +21,7 @@ type Conn struct {
 	produces   ProducePeeker // likewise
 	local      Local
 	broker     int32
+	peer       net.Addr // the client's
 	host       string
 	rd         *Reader
 	wr         *Writer
@@ -66,7 +67,8 @@ func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *
 
 // NewAuthorizedConn is [NewConn] for callers that depend on authorization: an upstream without Permit does not compile.
 func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
-	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker, host: hostOf(nc.RemoteAddr())}
+	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker}
+	c.SetPeer(nc.RemoteAddr())
 	c.peeker, _ = up.(Peeker)
 	c.produces, _ = up.(ProducePeeker)
 	c.change.L, c.ready.L = &c.mu, &c.mu
@@ -222,6 +224,6 @@ func (c *Conn) LogEnd(err error) {
 			level = zap.DebugLevel
 		}
 	}
-	c.cfg.Log.Log(level, "closed a client's connection", zap.Stringer("peer", c.nc.RemoteAddr()), zap.Int32("broker", c.broker),
+	c.cfg.Log.Log(level, "closed a client's connection", zap.Stringer("peer", c.peer), zap.Int32("broker", c.broker),
 		zap.String("client", c.client), zap.Error(err))
 }

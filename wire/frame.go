@@ -71,7 +71,7 @@ func otherProtocol(size int32) string {
 	case "SSH-":
 		return "this is SSH; the port speaks the Kafka protocol"
 	case "PROX":
-		return "this is a PROXY protocol header, which is not supported"
+		return "this is a PROXY protocol header, and its sender is not in --proxy-protocol-from"
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, and logging.
-var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {

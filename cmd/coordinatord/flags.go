@@ -45,6 +45,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.StringVar(&c.TLS.ClientPrincipal, "tls-client-principal", c.TLS.ClientPrincipal, "source of a client's Kafka principal: login (SASL), or certificate, for which the daemon logs in with a delegation token")
 	fs.StringVar(&c.TLS.MappingRules, "tls-principal-mapping-rules", c.TLS.MappingRules, "maps certificate names to users, like Kafka's ssl.principal.mapping.rules: DEFAULT or RULE:pattern/replacement/[LU],...")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", c.AdvertiseHost, "host advertised to clients for every port")
+	registerLoadBalancer(fs, &c.LoadBalancer)
 	fs.Var(&portsValue{&c.BrokerPorts}, "broker-ports", "one port per broker, all bound at startup: first-last")
 	fs.Var(&brokerIDValue{&c.FirstBrokerID}, "first-broker-id", "broker id of the first broker port, with consecutive ids on consecutive ports; without it, any id gets a port (default none)")
 	fs.DurationVar(&c.AdvertiseReturnDelay, "advertise-return-delay", c.AdvertiseReturnDelay, "in a cluster: how long a returning daemon must be up before it is advertised to clients again")

@@ -135,8 +135,7 @@ func (a *advertiser) publish() {
 		if !ok {
 			return "", 0, false
 		}
-		at, ok := n.Port(id)
-		return n.Host, int32(at), ok
+		return im.Address(&n, id)
 	}
 	if anyRack(im) && len(silent) == 0 && a.isolation == nil { // otherwise clients are not given the placement
 		next.Rack = func(id int32) string { n, _ := im.Advertiser(id); return n.Rack() }

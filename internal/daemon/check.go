@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
@@ -20,10 +19,6 @@ import (
 // Check dials every address that a running daemon with this configuration depends on, and returns its findings as sentences. client,
 // which may be nil, is presented to ports that request a certificate.
 func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Logger) []gateway.Finding {
-	_, port, err := net.SplitHostPort(cfg.Listen)
-	if err != nil {
-		port = "" // validated before
-	}
 	var findings []gateway.Finding
 	if cfg.advertisesWildcard() {
 		findings = append(findings, gateway.Finding{Text: cfg.wildcardMessage("set --advertise-host to") + "."})
@@ -42,7 +37,7 @@ func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Lo
 
 		CheckCertificate:  client,
 		ServerCertificate: cfg.TLS.mutualTLSCertificate(),
-	}, net.JoinHostPort(cfg.AdvertiseHost, port), log)...)
+	}, cfg.advertisedAddress(cfg.Listen), log)...)
 	findings = append(findings, checkMigration(ctx, &cfg)...)
 	return append(findings, checkPeers(ctx, &cfg)...)
 }

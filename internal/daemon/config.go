@@ -21,6 +21,7 @@ type Config struct {
 	AdvertiseHost string    // --advertise-host, the host advertised to clients, without a port
 	BrokerPorts   PortRange // --broker-ports
 	FirstBrokerID int32     // --first-broker-id, the broker id behind the first port of the range; AnyBrokerID: not given
+	LoadBalancer  LoadBalancer
 	// AdvertiseReturnDelay is how long a daemon of a cluster must have been back before its address is advertised again.
 	AdvertiseReturnDelay time.Duration // --advertise-return-delay
 

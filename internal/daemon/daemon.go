@@ -270,6 +270,10 @@ func (c *Config) ports() gateway.Ports {
 		Last:    int32(c.BrokerPorts.Last),
 		FirstID: max(0, c.FirstBrokerID),
 		Shared:  c.FirstBrokerID == AnyBrokerID,
+
+		Offset:   c.LoadBalancer.PortOffset,
+		Template: c.LoadBalancer.Template,
+		Node:     c.NodeID,
 	}
 }
 

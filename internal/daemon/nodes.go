@@ -69,10 +69,11 @@ func (p *process) self() nodes.Node {
 	settings = append(settings, p.cfg.patternSettings(CoordinateGroupsFlag, p.cfg.Migration.Groups)...)
 	settings = append(settings, p.reach.settings()...)
 	settings = append(settings, p.cfg.roleSettings()...)
+	settings = append(settings, p.cfg.templateSettings()...)
 	sortSettings(settings)
 	return nodes.Node{
 		ID: p.cfg.NodeID, Run: p.run, Release: p.cfg.Release, Host: p.cfg.AdvertiseHost, Bootstrap: uint16(bootstrap),
-		FirstPort: p.cfg.BrokerPorts.First, LastPort: p.cfg.BrokerPorts.Last, FirstBroker: ports.FirstID,
+		FirstPort: p.cfg.advertisedPort(p.cfg.BrokerPorts.First), LastPort: p.cfg.advertisedPort(p.cfg.BrokerPorts.Last), FirstBroker: ports.FirstID,
 		Settings: settings,
 	}
 }

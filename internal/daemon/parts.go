@@ -124,6 +124,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		SASL:   strings.HasPrefix(p.cfg.Security.Protocol, "SASL_"),
 		TLS:    clients,
 
+		Proxies:   &p.cfg.LoadBalancer.Proxies,
 		Principal: p.cfg.TLS.principal(),
 
 		Rights: gateway.Rights{Mode: p.cfg.GroupAuthorization, Cache: p.cfg.AuthorizationCache},

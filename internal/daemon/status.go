@@ -96,12 +96,12 @@ func (p *process) leaderless() string {
 }
 
 // bootstrap returns the advertised address of the bootstrap listener.
-func (p *process) bootstrap() string {
-	port := ""
+func (p *process) bootstrap() string { return p.cfg.advertisedAddress(p.listenAddress()) }
+
+// listenAddress returns the address at which the bootstrap listener is bound, or will be.
+func (p *process) listenAddress() string {
 	if server := p.server.Load(); server != nil {
-		_, port, _ = net.SplitHostPort(server.Addr().String())
-	} else if _, configured, err := net.SplitHostPort(p.cfg.Listen); err == nil {
-		port = configured
+		return server.Addr().String()
 	}
-	return net.JoinHostPort(p.cfg.AdvertiseHost, port)
+	return p.cfg.Listen
 }

@@ -29,7 +29,7 @@ const (
 
 // Validate returns the first invalid setting, as a [*ConfigError].
 func (c *Config) Validate() error {
-	for _, check := range []func() error{c.validateNode, c.validateListeners, c.validateKafka, c.validateGroup, c.validateLimits} {
+	for _, check := range []func() error{c.validateNode, c.validateListeners, c.validateLoadBalancer, c.validateKafka, c.validateGroup, c.validateLimits} {
 		if err := check(); err != nil {
 			return err
 		}

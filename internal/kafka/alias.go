@@ -58,8 +58,8 @@ func (t *Table) aliases(id int32) (all []Broker) {
 
 // IsAlias reports whether alias stands for this daemon's port of a broker, even if it is no longer advertised.
 func (t *Table) IsAlias(alias, broker int32) bool {
-	port, ok := t.ports.Port(broker)
-	return ok && alias == aliasAt(t.ports.Host, port)
+	matches := func(host string, port int32, ok bool) bool { return ok && alias == aliasAt(host, port) }
+	return matches(t.ports.address(broker)) || matches(t.ports.portAddress(broker))
 }
 
 // CheckAdvertised returns once the table advertises no daemon whose process is known to have ended. In a cluster it takes a

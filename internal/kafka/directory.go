@@ -245,7 +245,7 @@ func (d *Directory) Unusable() error {
 // Wait returns the real address of a broker. A broker that has never been seen is waited for, at most for the configured
 // hold time: after a restart clients come straight to the broker ports, before the first refresh has ended.
 func (d *Directory) Wait(ctx context.Context, id int32) (addr string, err error) {
-	if _, ok := d.cfg.Ports.Port(id); !ok {
+	if !d.cfg.Ports.covers(id) {
 		return "", fmt.Errorf("broker %d: %w", id, ErrNoPort)
 	}
 	if addr, ok := d.Table().Upstream(id); ok {

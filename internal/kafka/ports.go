@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/codec/servername"
 )
 
-// Ports are the addresses at which clients reach this daemon. Every real broker keeps its id and has a port of its own, so that only
+// Ports are the addresses at which clients reach this daemon. Every real broker keeps its id and has an address of its own, so that only
 // addresses have to be rewritten.
 type Ports struct {
 	Host    string // the advertised host
@@ -16,6 +18,11 @@ type Ports struct {
 	// Shared makes ids beyond the range wrap around to its first port. An id then has the same port on every daemon and at all times,
 	// whatever the other ids are. Of live brokers that share a port, only the one with the lowest id is served.
 	Shared bool
+	// Offset is added to a port when it is advertised.
+	Offset int32
+	// Template, unless empty, is advertised instead of Host and the ports, and gives every id an address. The ports still work.
+	Template servername.Template
+	Node     uint64 // fills {node} in Template
 }
 
 // Validate returns an error for the first invalid field of p.
@@ -33,6 +40,10 @@ func (p Ports) Validate() error {
 		return fmt.Errorf("the first broker id %d is negative", p.FirstID)
 	case p.FirstID > 1<<31-1-(p.Last-p.First):
 		return fmt.Errorf("the first broker id %d is too high for %d ports", p.FirstID, p.count())
+	case p.Offset < 1-p.First || p.Offset > 65535-p.Last:
+		return fmt.Errorf("with the offset %d the advertised ports are not within 1-65535", p.Offset)
+	case p.Template != "":
+		return p.Template.Validate(p.Node)
 	}
 	return nil
 }
@@ -53,6 +64,26 @@ func (p Ports) Port(id int32) (int32, bool) {
 		return 0, false
 	}
 	return p.First + at, true
+}
+
+// covers reports whether a broker id has a name or a port, which it may share.
+func (p Ports) covers(id int32) bool {
+	_, ok := p.Port(id)
+	return ok || p.Template != "" && id >= 0
+}
+
+// address returns the address that this daemon advertises for a broker id; false if it has none.
+func (p Ports) address(id int32) (host string, port int32, ok bool) {
+	if p.Template != "" {
+		return p.Template.ForNode(p.Node).Address(id)
+	}
+	return p.portAddress(id)
+}
+
+// portAddress is address without the template.
+func (p Ports) portAddress(id int32) (host string, port int32, ok bool) {
+	port, ok = p.Port(id)
+	return p.Host, port + p.Offset, ok
 }
 
 // LastID returns the highest broker id that has a port of its own.

@@ -180,7 +180,7 @@ func (d *Directory) apply(resp *kmsg.MetadataResponse) (changed bool, err error)
 func (d *Directory) logChanges(old, table *Table) {
 	for _, id := range table.ids {
 		is := table.brokers[id]
-		port, _ := table.ports.Port(id)
+		_, port, _ := table.ports.address(id)
 		fields := []zap.Field{zap.Int32("broker", id), zap.String("upstream", is.Addr), zap.Int32("port", port)}
 		switch was, ok := old.brokers[id]; {
 		case !ok:

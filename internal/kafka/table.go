@@ -44,8 +44,10 @@ func newTable(ports Ports, clusterID string, controller int32, live []Broker, pr
 		if port, ok := ports.Port(id); ok {
 			if _, taken := t.holders[port]; !taken {
 				t.holders[port] = id
-				t.ids = append(t.ids, id)
 			}
+		}
+		if t.hasAddress(id) {
+			t.ids = append(t.ids, id)
 		}
 	}
 	t.lookup = t.ids
@@ -55,7 +57,7 @@ func newTable(ports Ports, clusterID string, controller int32, live []Broker, pr
 	if prev != nil {
 		for _, old := range []map[int32]Broker{prev.departed, prev.brokers} {
 			for id, b := range old {
-				if _, ok := ports.Port(id); !ok {
+				if !ports.covers(id) {
 					continue
 				}
 				if _, ok := t.brokers[id]; !ok {
@@ -110,8 +112,7 @@ func (t *Table) advertising(a Advertised) *Table {
 // that Metadata, FindCoordinator and DescribeCluster can never disagree: librdkafka and Sarama reconnect for ever when one id has two
 // addresses.
 func (t *Table) Advertised(id int32) (host string, port int32, ok bool) {
-	port, ok = t.ports.Port(id)
-	if holder, taken := t.holders[port]; !ok || taken && holder != id {
+	if !t.hasAddress(id) {
 		return "", 0, false
 	}
 	if t.advertised.Address != nil {
@@ -119,7 +120,14 @@ func (t *Table) Advertised(id int32) (host string, port int32, ok bool) {
 			return host, port, true
 		}
 	}
-	return t.ports.Host, port, true
+	return t.ports.address(id)
+}
+
+// hasAddress reports whether a broker id has a name, or a port that no other broker holds.
+func (t *Table) hasAddress(id int32) bool {
+	port, _ := t.ports.Port(id)
+	holder, taken := t.holders[port]
+	return t.ports.covers(id) && (t.ports.Template != "" || !taken || holder == id)
 }
 
 // Reachable reports whether every address that a client may know for a broker id leads to a running daemon.
@@ -131,7 +139,7 @@ func (t *Table) Reachable(id int32) bool {
 // not list the broker at present. A broker that is down is then refused at once by the dial, as a client of Kafka itself
 // would see it, instead of being waited for.
 func (t *Table) Upstream(id int32) (addr string, ok bool) {
-	if _, ok := t.ports.Port(id); !ok {
+	if !t.ports.covers(id) {
 		return "", false
 	}
 	for _, id := range []int32{id, t.AtPortOf(id)} {
@@ -145,9 +153,17 @@ func (t *Table) Upstream(id int32) (addr string, ok bool) {
 	return "", false
 }
 
-// AtPortOf returns the broker that a client reaches at the port of id. That is id itself unless ids share ports; then it is the
-// port's live broker, or else a departed one.
+// AtPortOf returns the broker that a client reaches at this daemon's address for id. Unlike ports, names are never shared.
 func (t *Table) AtPortOf(id int32) int32 {
+	if t.ports.Template != "" {
+		return id
+	}
+	return t.PortHolder(id)
+}
+
+// PortHolder returns the broker that a client reaches at the port of id. That is id itself unless ids share ports; then it is the
+// port's live broker, or else a departed one.
+func (t *Table) PortHolder(id int32) int32 {
 	port, ok := t.ports.Port(id)
 	if !ok || !t.ports.Shared {
 		return id

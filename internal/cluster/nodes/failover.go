@@ -37,7 +37,7 @@ func (im *Image) Serving(broker int32) iter.Seq2[string, int32] {
 	return func(yield func(string, int32) bool) {
 		for i := range im.Nodes {
 			n := &im.Nodes[i]
-			if port, ok := n.Port(broker); ok && n.servesBroker(broker) && !yield(n.Host, int32(port)) {
+			if host, port, ok := im.Address(n, broker); ok && n.servesBroker(broker) && !yield(host, port) {
 				return
 			}
 		}
@@ -48,12 +48,12 @@ func (im *Image) Serving(broker int32) iter.Seq2[string, int32] {
 // none does. It is for a node whose image may be outdated.
 func (im *Image) Others(self uint64, broker int32) iter.Seq2[string, int32] {
 	own, _ := im.Node(self)
-	others := slices.DeleteFunc(slices.Clone(im.Nodes), func(n Node) bool { _, ok := n.Port(broker); return !ok || n.SameAddresses(&own) })
+	others := slices.DeleteFunc(slices.Clone(im.Nodes), func(n Node) bool { _, _, ok := im.Address(&n, broker); return !ok || n.SameAddresses(&own) })
 	all := !slices.ContainsFunc(others, func(n Node) bool { return n.servesBroker(broker) })
 	return func(yield func(string, int32) bool) {
 		for i := range others {
 			n := &others[i]
-			if port, _ := n.Port(broker); (all || n.servesBroker(broker)) && !yield(n.Host, int32(port)) {
+			if host, port, _ := im.Address(n, broker); (all || n.servesBroker(broker)) && !yield(host, port) {
 				return
 			}
 		}
@@ -63,7 +63,7 @@ func (im *Image) Others(self uint64, broker int32) iter.Seq2[string, int32] {
 // AllHave reports whether every node has announced a setting.
 func (im *Image) AllHave(key string) bool {
 	for i := range im.Nodes {
-		if !slices.ContainsFunc(im.Nodes[i].Settings, func(s Setting) bool { return s.Key == key }) {
+		if _, ok := im.Nodes[i].findSetting(key); !ok {
 			return false
 		}
 	}

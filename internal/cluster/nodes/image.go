@@ -93,12 +93,16 @@ func (n *Node) Validate() error {
 
 // SameAddresses reports whether clients reach both nodes at the same host and ports, so that it does not matter which one is advertised.
 func (n *Node) SameAddresses(o *Node) bool {
+	return n.template() == o.template() && (n.template() != "" || n.samePorts(o))
+}
+
+func (n *Node) samePorts(o *Node) bool {
 	return n.Host == o.Host && n.FirstPort == o.FirstPort && n.LastPort == o.LastPort && n.FirstBroker == o.FirstBroker && n.sharesPorts() == o.sharesPorts()
 }
 
 // sameAnnouncement compares two nodes, ignoring the flags that the leader sets.
 func (n *Node) sameAnnouncement(o *Node) bool {
-	return n.ID == o.ID && n.Run == o.Run && n.Release == o.Release && n.Bootstrap == o.Bootstrap && n.Draining == o.Draining && n.SameAddresses(o) &&
+	return n.ID == o.ID && n.Run == o.Run && n.Release == o.Release && n.Bootstrap == o.Bootstrap && n.Draining == o.Draining && n.samePorts(o) &&
 		slices.Equal(n.Settings, o.Settings)
 }
 
@@ -172,11 +176,11 @@ func (im *Image) hasPort(n *Node, broker int32) bool {
 }
 
 // Advertiser returns the node that is advertised for a broker id. The placement names it; for an id without a place, or whose
-// node has no port for it, the choice depends on the image alone. It returns false if no node has a port for the id.
+// node has no address for it, the choice depends on the image alone. It returns false if no node has one for the id.
 func (im *Image) Advertiser(broker int32) (Node, bool) {
 	if p, ok := im.place(broker); ok {
 		if n, ok := im.Node(p.Node); ok {
-			if im.hasPort(&n, broker) {
+			if im.hasAddress(&n, broker) {
 				return n, true
 			}
 		}
@@ -191,7 +195,7 @@ func (im *Image) Advertiser(broker int32) (Node, bool) {
 	for i := range im.Nodes {
 		n := im.Nodes[(start+i)%len(im.Nodes)]
 		switch {
-		case !im.hasPort(&n, broker):
+		case !im.hasAddress(&n, broker):
 		case n.eligible() && n.Reaches(broker):
 			return n, true
 		case !found:

@@ -22,10 +22,13 @@ func RackSetting(rack string) Setting { return Setting{Key: rackPrefix + rack, V
 func DataSetting() Setting { return Setting{Key: dataRole, Value: "1"} }
 
 // Rack returns the node's rack; empty if it has announced none.
-func (n *Node) Rack() string {
-	if i, _ := n.findSetting(rackPrefix); i < len(n.Settings) {
-		if rack, ok := strings.CutPrefix(n.Settings[i].Key, rackPrefix); ok {
-			return rack
+func (n *Node) Rack() string { return n.keySuffix(rackPrefix) }
+
+// keySuffix returns the rest of the first key that begins with prefix; empty if there is none.
+func (n *Node) keySuffix(prefix string) string {
+	if i, _ := n.findSetting(prefix); i < len(n.Settings) {
+		if suffix, ok := strings.CutPrefix(n.Settings[i].Key, prefix); ok {
+			return suffix
 		}
 	}
 	return ""

@@ -32,6 +32,7 @@ var allowed = map[string][]string{
 	"internal/await":                    {},
 	"internal/codec":                    {},
 	"internal/codec/consumerproto":      {},
+	"internal/codec/servername":         {},
 	"internal/codec/topicregex":         {},
 	"wire":                              {"wire/krframe"},
 	"raftstore":                         {"internal/plant", "raftstore/internal/seglog"},
@@ -52,8 +53,8 @@ var allowed = map[string][]string{
 	"internal/auth/certs":               {},
 	"internal/test/testca":              {},
 	"internal/cluster/peer":             {},
-	"internal/cluster/nodes":            {"internal/codec"},
-	"internal/kafka":                    {"group/event", "internal/auth/certs", "internal/await", "internal/codec/topicname", "internal/fetch", "internal/view", "wire"},
+	"internal/cluster/nodes":            {"internal/codec", "internal/codec/servername"},
+	"internal/kafka":                    {"group/event", "internal/auth/certs", "internal/await", "internal/codec/servername", "internal/codec/topicname", "internal/fetch", "internal/view", "wire"},
 	"internal/kafka/source":             {"internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/scan", "internal/fetch/split", "internal/fetch/watch", "internal/kafka", "internal/view"},
 	"internal/coordinator/resolver":     {"group", "group/event", "group/image", "internal/fetch", "internal/fetch/watch", "internal/kafka", "protocol"},
 	"internal/coordinator/txn":          {"group/image", "internal/await", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/cache", "internal/fetch/split", "internal/kafka", "internal/kafka/source", "internal/plant"},
@@ -94,7 +95,7 @@ var allowed = map[string][]string{
 	"internal/cluster":                  {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":            {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/summary", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/registry", "raftstore"},
 	"internal/cluster/relay":            {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
-	"internal/daemon":                   {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/auth/principal", "internal/await", "internal/balance", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch", "internal/fetch/cache", "internal/fetch/cursor", "internal/fetch/readers", "internal/fetch/summary", "internal/fetch/truncation", "internal/fetch/watch", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/kafka/source", "internal/lag", "internal/lane", "internal/lane/laneconfig", "internal/replicated", "internal/streams/tasks", "internal/streams/topology", "internal/view", "internal/view/registry", "keyrange", "raftstore", "wire", "wire/krframe"},
+	"internal/daemon":                   {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/auth/principal", "internal/await", "internal/balance", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/codec/servername", "internal/coordinator", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch", "internal/fetch/cache", "internal/fetch/cursor", "internal/fetch/readers", "internal/fetch/summary", "internal/fetch/truncation", "internal/fetch/watch", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/kafka/source", "internal/lag", "internal/lane", "internal/lane/laneconfig", "internal/replicated", "internal/streams/tasks", "internal/streams/topology", "internal/view", "internal/view/registry", "keyrange", "raftstore", "wire", "wire/krframe"},
 	"internal/test/arch":                {},
 	"internal/plant":                    {},
 	"internal/test/bubble":              {},
@@ -125,7 +126,7 @@ const everywhere = "internal/plant"
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
-	"internal/streams/tasks", "internal/streams/topology", "internal/codec/topicname",
+	"internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
 	"internal/balance", "internal/lane", "internal/lane/guard", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
@@ -137,6 +138,7 @@ var pureImports = []string{
 // pureImportsOf adds to pureImports for one package.
 var pureImportsOf = map[string][]string{
 	"internal/codec/consumerproto": {"encoding/base64", "encoding/hex"},
+	"internal/codec/servername":    {"regexp"},
 	"internal/auth/acl":            {"github.com/twmb/franz-go/pkg/kmsg"},
 	"internal/view":                {"encoding/base64", "sort"},
 	"keyrange":                     {"github.com/cespare/xxhash/v2"},
