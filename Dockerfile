@@ -7,9 +7,10 @@ ARG RELEASE
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.release=${RELEASE}" -o /out/coordinatord ./cmd/coordinatord \
     && mkdir /out/data
 
-# Nothing but the program: no shell, no package to patch.
+# Nothing but the program and the public CAs, which hosted Kafka services use: no shell, no package to patch.
 FROM scratch
 COPY --from=build /out/coordinatord /coordinatord
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # A new volume takes its owner from here.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/coordinatord
 USER 65532:65532

@@ -3,6 +3,7 @@
 #   docker compose up --build --wait
 #   kcat -b localhost:9192,localhost:9292,localhost:9392 -L
 #
+# The web page is at http://localhost:9191.
 # Clients on other machines need ADVERTISE_HOST, the name by which they reach this one.
 # Whoever reaches port 9190 of a daemon can read and change all groups: it is not published here, and COORDINATORD_PEER_INSECURE says that
 # the network of these containers is enough. Across machines take TLS instead: docs/security.md.
@@ -80,7 +81,7 @@ services:
       COORDINATORD_NODE_ID: 1
       COORDINATORD_LISTEN: :9192
       COORDINATORD_BROKER_PORTS: 9193-9195
-    ports: ["9192-9195:9192-9195"]
+    ports: ["9192-9195:9192-9195", "127.0.0.1:9191:9191"]
     volumes: [coordinatord-1:/var/lib/coordinatord]
 
   coordinatord-2:

@@ -70,7 +70,7 @@ func otherProtocol(size int32) string {
 		return "this is HTTP; the port speaks the Kafka protocol"
 	case "SSH-":
 		return "this is SSH; the port speaks the Kafka protocol"
-	case "PROX":
+	case "PROX", "\r\n\r\n":
 		return "this is a PROXY protocol header, and its sender is not in --proxy-protocol-from"
 	}
 	return ""

@@ -22,7 +22,7 @@ import (
 // root is the directory of the Dockerfile.
 const root = "../.."
 
-// maxImage bounds the program, which is all that the image has, in bytes.
+// maxImage bounds the program, which is nearly all that the image has, in bytes.
 const maxImage = 40 << 20
 
 // image is what the Dockerfile makes: the program, and how a container runs it.
@@ -64,6 +64,7 @@ func buildImage(t *testing.T) *image {
 
 	img := &image{bin: filepath.Join(out, "coordinatord")}
 	user := ""
+	var files []string
 	for _, c := range stages[1].Commands {
 		switch c := c.(type) {
 		case *instructions.EnvCommand:
@@ -77,10 +78,13 @@ func buildImage(t *testing.T) *image {
 		case *instructions.HealthCheckCommand:
 			require.Equal(t, "CMD", c.Health.Test[0], "there is no shell")
 			img.healthcheck = c.Health.Test[1:]
+		case *instructions.CopyCommand:
+			files = append(files, c.DestPath)
 		case *instructions.UserCommand:
 			user = c.User
 		}
 	}
+	require.Contains(t, files, "/etc/ssl/certs/ca-certificates.crt", "where Go looks for the system's CAs")
 	require.NotContains(t, []string{"", "0", "root", "0:0"}, user)
 	require.Equal(t, "/coordinatord", img.command[0])
 	require.Equal(t, "/coordinatord", img.healthcheck[0])

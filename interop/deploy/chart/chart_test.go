@@ -43,6 +43,9 @@ func TestValues(t *testing.T) {
 		"settings.node-id=1":    "settings.node-id",
 		"settings.role=data":    "settings.role",
 
+		"clients.advertiseTemplate=kafka.example.com:443": "advertiseTemplate",
+		"clients.advertiseTemplate=b{broker}.example.com:443": "needs clients.tlsSecret",
+
 		"dataDaemons.a.replicas=1,dataDaemons.a.firstNodeID=3": "firstNodeID",
 
 		"dataDaemons.a.replicas=2,dataDaemons.a.firstNodeID=10,dataDaemons.b.replicas=1,dataDaemons.b.firstNodeID=11": "share a node id",
@@ -67,7 +70,12 @@ func TestInstall(t *testing.T) {
 		require.NoError(t, k.call(resources+"secrets", object{"metadata": object{"name": name}, "stringData": data}, nil))
 	}
 
-	t.Run("optional values and the longest name", func(t *testing.T) { k.install(t, strings.Repeat("x", 53), "testdata/optional.yaml", 5+1) })
+	t.Run("optional values and the longest name", func(t *testing.T) {
+		require.NoError(t, k.call(resources+"serviceaccounts", object{"metadata": object{"name": "streaming"}}, nil))
+		for _, p := range k.install(t, strings.Repeat("x", 53), "testdata/optional.yaml", 5+1) {
+			k.checkOptionalValues(t, p)
+		}
+	})
 
 	pods := k.install(t, "coordinatord", "testdata/secure.yaml", 3+1)
 	for _, p := range pods {

@@ -16,6 +16,11 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ add 9192 .Values.brokerPorts }}
 {{- end }}
 
+{{/* The port in clients.advertiseTemplate; empty without one. The parentheses are for `helm upgrade --reuse-values`, which adds no new defaults. */}}
+{{- define "coordinatord.onePort" -}}
+{{ (.Values.clients).advertiseTemplate | default "" | splitList ":" | last }}
+{{- end }}
+
 {{/* The settings that all daemons share. */}}
 {{- define "coordinatord.settings" -}}
 {{- $name := include "coordinatord.name" . -}}
@@ -37,6 +42,20 @@ peer-tls-key: /etc/coordinatord/secrets/{{ . }}/tls.key
 peer-tls-ca: /etc/coordinatord/secrets/{{ . }}/ca.crt
 {{- else }}
 peer-insecure: true
+{{- end }}
+{{- with (.Values.clients).tlsSecret }}
+tls-cert: /etc/coordinatord/secrets/{{ . }}/tls.crt
+tls-key: /etc/coordinatord/secrets/{{ . }}/tls.key
+{{- end }}
+{{- with include "coordinatord.onePort" . }}
+  {{- if not (or $.Values.clients.tlsSecret (hasKey $.Values.settings "tls-cert")) }}
+    {{- fail "clients.advertiseTemplate needs clients.tlsSecret: the daemon routes by the TLS server name" }}
+  {{- end }}
+advertise-template: {{ quote $.Values.clients.advertiseTemplate }}
+advertise-port-offset: {{ sub (int .) 9192 }}
+{{- end }}
+{{- with (.Values.clients).proxyProtocolFrom }}
+proxy-protocol-from: {{ toJson . }}
 {{- end }}
 {{- with .Values.http.tokenSecret }}
 http-token-file: /etc/coordinatord/secrets/{{ . }}/token
@@ -67,22 +86,32 @@ matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [coordina
 {{/* The Service of one daemon. Its argument has the chart's context as "root", and pod and labels. */}}
 {{- define "coordinatord.podService" -}}
 ---
-# The address that one daemon advertises, with a port per broker. It stays the same when the pod is replaced.
+# The address that one daemon advertises. It stays the same when the pod is replaced.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ .pod }}
   labels: {{- .labels | nindent 4 }}
-  annotations: {{ toJson .root.Values.service.annotations }}
+  annotations: {{ toJson .root.Values.service.annotations | replace "{pod}" .pod | replace "{node}" (splitList "-" .pod | last) }}
 spec:
   type: {{ .root.Values.service.type }}
+  {{- if eq .root.Values.service.type "LoadBalancer" }}
+  externalTrafficPolicy: {{ .root.Values.service.externalTrafficPolicy | default "Local" }}
+  {{- with .root.Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   # A daemon that is stopping, or has no leader, still serves its clients.
   publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: {{ .pod }}
   ports:
+    {{- with include "coordinatord.onePort" .root }}
+    - {name: bootstrap, port: {{ . }}, targetPort: 9192}
+    {{- else }}
     - {name: bootstrap, port: 9192}
     {{- range until (int .root.Values.brokerPorts) }}
     - {name: broker-{{ . }}, port: {{ add 9193 . }}}
+    {{- end }}
     {{- end }}
 {{- end }}

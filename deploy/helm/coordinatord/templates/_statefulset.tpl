@@ -6,7 +6,7 @@ peers (the headless Service), configMap, checksum (of the settings), replicas, f
 {{- $set := . }}
 {{- with .root }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.http.tlsSecret) }}
-{{- $secrets := concat (list .Values.peer.tlsSecret .Values.http.tokenSecret .Values.http.tlsSecret) .Values.secrets | compact | uniq }}
+{{- $secrets := concat (list .Values.peer.tlsSecret .Values.http.tokenSecret .Values.http.tlsSecret (.Values.clients).tlsSecret) .Values.secrets | compact | uniq }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -24,17 +24,26 @@ spec:
     matchLabels: {{- $set.labels | nindent 6 }}
   template:
     metadata:
-      labels: {{- $set.labels | nindent 8 }}
+      labels: {{ merge (fromYaml $set.labels) (.Values.podLabels | default dict) | toJson }}
       annotations:
         checksum/settings: {{ $set.checksum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
+      {{- range $key, $value := pick .Values "serviceAccountName" "priorityClassName" "initContainers" }}
+      {{- if $value }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ merge (dict) ($set.nodeSelector | default dict) .Values.nodeSelector | toJson }}
       tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        {{- range .Values.topologySpreadConstraints }}
+        - {{ set (deepCopy .) "labelSelector" (.labelSelector | default (dict "matchLabels" (fromYaml $set.labels))) | toJson }}
+        {{- end }}
       affinity:
         {{- with .Values.affinity }}{{ toYaml . | nindent 8 }}{{ else }}
         podAntiAffinity:
@@ -83,6 +92,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['{{ .Values.rackLabel }}']"}
             {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: peer, containerPort: 9190}
             - {name: http, containerPort: 9191}
@@ -109,6 +119,8 @@ spec:
             {{- range $i, $secret := $secrets }}
             - {name: secret-{{ $i }}, mountPath: /etc/coordinatord/secrets/{{ $secret }}, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: settings
           configMap: {name: {{ $set.configMap }}}
@@ -116,6 +128,7 @@ spec:
         - name: secret-{{ $i }}
           secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

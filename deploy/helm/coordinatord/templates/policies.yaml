@@ -21,7 +21,7 @@ spec:
     - ports: [{port: 9190}]
       from:
         - podSelector: {{- include "coordinatord.allDaemons" . | nindent 12 }}
-    - ports: [{port: 9191, endPort: {{ include "coordinatord.lastPort" . }}}]
+    - ports: [{port: 9191, endPort: {{ if include "coordinatord.onePort" . }}9192{{ else }}{{ include "coordinatord.lastPort" . }}{{ end }}}]
       {{- with .Values.networkPolicy.from }}
       from: {{ toJson . }}
       {{- end }}
