@@ -89,7 +89,7 @@ func (b *Bed) startDaemons(o Options) {
 	t := b.T
 	t.Helper()
 	daemons := lab.Options{
-		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: 1,
+		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: b.Kafka.Brokers()[0].ID,
 		Args: slices.Concat(o.Args, b.loginFlags(), []string{lab.NoInitialDelay}), Stopped: true,
 	}
 	if n := max(o.Daemons, len(o.Racks)); n > 1 {
@@ -102,7 +102,7 @@ func (b *Bed) startDaemons(o Options) {
 	}
 	require.NoError(t, b.Daemons.Start(t.Context()))
 	if o.Daemons > 1 {
-		_, err := b.Daemons.Advertised(t.Context(), 1)
+		_, err := b.Daemons.Advertised(t.Context(), int32(daemons.FirstBroker))
 		require.NoError(t, err)
 	}
 }
@@ -131,10 +131,10 @@ func NewClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// Producer returns a client of Kafka itself that produces to the topic. It bootstraps from broker 1, which no test stops for good.
+// Producer returns a client of Kafka itself that produces to the topic. It bootstraps from the first broker, which no test stops for good.
 func (b *Bed) Producer(options ...kgo.Opt) *kgo.Client {
 	b.T.Helper()
-	return NewClient(b.T, b.Kafka.Broker(1).Addr, append([]kgo.Opt{kgo.DefaultProduceTopic(b.Topic), kgo.UnknownTopicRetries(-1), Login(b.user)}, options...)...)
+	return NewClient(b.T, b.Kafka.Brokers()[0].Addr, append([]kgo.Opt{kgo.DefaultProduceTopic(b.Topic), kgo.UnknownTopicRetries(-1), Login(b.user)}, options...)...)
 }
 
 // Admin returns an admin client of Kafka itself.

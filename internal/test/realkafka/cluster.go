@@ -38,6 +38,8 @@ type Options struct {
 	Version string
 	// FirstID is the id of the first broker, 1 by default; the others follow.
 	FirstID int
+	// IDStep is the distance between the ids of two brokers, 1 by default.
+	IDStep int
 	// Properties are added to every broker's server.properties, over the
 	// defaults of this package.
 	Properties map[string]string
@@ -111,6 +113,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	o.Brokers = max(o.Brokers, 1)
+	o.IDStep = max(o.IDStep, 1)
 	if o.FirstID == 0 {
 		o.FirstID = 1
 	}
@@ -149,16 +152,16 @@ func (c *Cluster) start(ctx context.Context, libs string, o Options) error {
 	}
 	var voters []string
 	for i := range o.Brokers {
-		voters = append(voters, fmt.Sprintf("%d@%s", o.FirstID+i, port(i, 2)))
+		voters = append(voters, fmt.Sprintf("%d@%s", o.FirstID+i*o.IDStep, port(i, 2)))
 	}
 	if o.OneController {
 		voters = voters[:1]
 	}
 	for i := range o.Brokers {
 		b := &Broker{
-			ID: o.FirstID + i, Addr: port(i, 0), Encrypted: port(i, 3), Controller: port(i, 2), inner: port(i, 1), of: o.Brokers,
+			ID: o.FirstID + i*o.IDStep, Addr: port(i, 0), Encrypted: port(i, 3), Controller: port(i, 2), inner: port(i, 1), of: o.Brokers,
 			enter: o.Hosts[i].Command,
-			libs:  libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i)),
+			libs:  libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i*o.IDStep)),
 			heap: o.Heap, level: o.LogLevel, measured: o.Measured, log: discardIfNil(o.Log),
 		}
 		if b.heap == "" {
@@ -261,7 +264,7 @@ func (c *Cluster) properties(o Options, b *Broker, voters []string, controller s
 		p["listener.security.protocol.map"] += "," + l.Name + ":PLAINTEXT"
 	}
 	if o.Racks != nil {
-		p["broker.rack"] = o.Racks[b.ID-o.FirstID]
+		p["broker.rack"] = o.Racks[(b.ID-o.FirstID)/o.IDStep]
 	}
 	maps.Copy(p, o.Properties)
 	return p
