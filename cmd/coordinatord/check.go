@@ -37,7 +37,8 @@ func (a *app) checkCommand() *cobra.Command {
 		Short: "Dial the brokers and all advertised addresses; exit 1 on errors",
 		Long: `Dials the brokers at their advertised listeners, and every address that the
 daemon advertises to clients, which must lead to the daemon. With --cluster it
-also dials each node's peer port.
+also dials each node's peer port. Then it says whether these brokers and the
+daemon's ACLs allow lanes, views, the hand-over of groups, and transactions.
 
 Give it the daemon's settings (--config, or the same environment) while the
 daemon runs. The result holds for the machine that check runs on. Settings of
@@ -61,6 +62,7 @@ serve that are not listed below are accepted and ignored.`,
 			defer cancel()
 			log := newLogger(d.logFormat, d.logLevel, a.stderr)
 			list := findingsOf(daemon.Check(ctx, cfg, client, log), true)
+			list = append(list, findingsOf(daemon.CheckFeatures(ctx, cfg, group), false)...)
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
 			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)
 			list = append(list, findingsOf(daemon.CheckViews(ctx, cfg), false)...)
@@ -75,7 +77,7 @@ serve that are not listed below are accepted and ignored.`,
 	cmd.Flags().StringVar(&certFile, "check-tls-cert", "", "PEM file with a client certificate for the daemon")
 	cmd.Flags().StringVar(&keyFile, "check-tls-key", "", "PEM file with the certificate's key")
 	cmd.Flags().StringVar(&transactionalID, "check-transactional-id", "coordinatord-check", "transactional id for which the daemon's ACLs are checked")
-	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which the daemon's ACLs are checked with --transaction-version 2")
+	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which the daemon's ACLs are checked: for hand-over, and for --transaction-version 2")
 	registerOutput(cmd, &output)
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "time limit for the whole command")
 	return cmd

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
@@ -60,6 +61,10 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 	if _, err := directory.RefreshBrokers(ctx); err != nil {
 		return nil
 	}
+	versions, _ := kadm.NewClient(directory.Client()).ApiVersions(ctx) // the probes report a failure
+	if missing := missingAPIs(versions, apiTransactions); missing != nil {
+		return []gateway.Finding{{Text: "Transactions: no; " + missing[0] + "."}}
+	}
 	from := source.New(directory, source.Config{Log: log})
 	defer from.Close()
 	brokers := txn.NewBrokers(directory, from)
@@ -73,6 +78,9 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 	probe("The daemon can verify the transactions of "+id+".", func(ctx context.Context) error {
 		return txn.ProbeProducer(ctx, brokers, id, group, int16(cfg.TransactionVersion))
 	})
+	if findings[0].OK && findings[1].OK {
+		findings = append(findings, gateway.Finding{OK: true, Text: "Transactions: yes."})
+	}
 	return findings
 }
 

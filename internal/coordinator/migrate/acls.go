@@ -24,11 +24,11 @@ func (c Client) MissingACLs(ctx context.Context, mirror bool) (missing []string,
 	case err != nil || !mirror:
 		return nil, err
 	}
-	beat, err := (&kmsg.HeartbeatRequest{Group: probeGroup, MemberID: probeGroup}).RequestWith(ctx, c)
+	mayJoin, err := c.MayJoin(ctx, probeGroup)
 	if err != nil {
 		return nil, err
 	}
-	if beat.ErrorCode == kerr.GroupAuthorizationFailed.Code {
+	if !mayJoin {
 		missing = append(missing, "READ on all groups")
 	}
 	deleted, err := (&kmsg.OffsetDeleteRequest{Group: probeGroup}).RequestWith(ctx, c)
@@ -38,23 +38,59 @@ func (c Client) MissingACLs(ctx context.Context, mirror bool) (missing []string,
 	if deleted.ErrorCode == kerr.GroupAuthorizationFailed.Code {
 		missing = append(missing, "DELETE on all groups")
 	}
-	topics, err := c.unreadableTopics(ctx)
-	if len(topics) > 0 {
-		missing = append(missing, fmt.Sprintf("READ on %d of the topics, such as %s", len(topics), strings.Join(topics[:min(3, len(topics))], ", ")))
+	topics, err := c.SurveyTopics(ctx)
+	if len(topics.Unreadable) > 0 {
+		missing = append(missing, topics.MissingACL())
 	}
 	return missing, err
 }
 
-func (c Client) unreadableTopics(ctx context.Context) (names []string, err error) {
+// MayJoin reports whether the client's user has READ on a group. It sends the heartbeat of an unknown member, which changes nothing.
+// Any broker authorizes that before it looks for the group, so Kafka needs no offsets topic yet.
+func (c Client) MayJoin(ctx context.Context, group string) (bool, error) {
+	var failed error
+	for _, broker := range append(c.DiscoveredBrokers(), c.SeedBrokers()...) {
+		beat, err := (&kmsg.HeartbeatRequest{Group: group, MemberID: probeGroup}).RequestWith(ctx, broker)
+		if err == nil {
+			return beat.ErrorCode != kerr.GroupAuthorizationFailed.Code, nil
+		}
+		failed = err
+	}
+	return false, failed
+}
+
+// TopicSurvey describes the topics that a user may describe, without internal ones. A topic whose operations the broker does not report
+// is neither readable nor unreadable.
+type TopicSurvey struct {
+	Readable   int
+	Unreadable []string // sorted
+	WithoutIDs bool     // some have no topic id
+}
+
+// MissingACL names the ACL for the unreadable topics.
+func (s TopicSurvey) MissingACL() string {
+	return fmt.Sprintf("READ on %d of the topics, such as %s", len(s.Unreadable), strings.Join(s.Unreadable[:min(3, len(s.Unreadable))], ", "))
+}
+
+// SurveyTopics lists all topics as the client's user.
+func (c Client) SurveyTopics(ctx context.Context) (s TopicSurvey, err error) {
 	resp, err := (&kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}).RequestWith(ctx, c)
 	if err != nil {
-		return nil, err
+		return s, err
 	}
 	for _, t := range resp.Topics {
-		if reported := t.AuthorizedOperations >= 0; reported && t.Topic != nil && !t.IsInternal && t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0 {
-			names = append(names, *t.Topic)
+		if t.Topic == nil || t.IsInternal {
+			continue
+		}
+		s.WithoutIDs = s.WithoutIDs || t.ErrorCode == 0 && t.TopicID == [16]byte{}
+		switch {
+		case t.AuthorizedOperations < 0:
+		case t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0:
+			s.Unreadable = append(s.Unreadable, *t.Topic)
+		default:
+			s.Readable++
 		}
 	}
-	slices.Sort(names)
-	return names, nil
+	slices.Sort(s.Unreadable)
+	return s, nil
 }

@@ -43,7 +43,7 @@ func TestValues(t *testing.T) {
 		"settings.node-id=1":    "settings.node-id",
 		"settings.role=data":    "settings.role",
 
-		"clients.advertiseTemplate=kafka.example.com:443": "advertiseTemplate",
+		"clients.advertiseTemplate=kafka.example.com:443":     "advertiseTemplate",
 		"clients.advertiseTemplate=b{broker}.example.com:443": "needs clients.tlsSecret",
 
 		"dataDaemons.a.replicas=1,dataDaemons.a.firstNodeID=3": "firstNodeID",
