@@ -53,6 +53,8 @@ type Options struct {
 	Args     []string  // of each daemon
 	Racks    []string  // a cluster with one daemon in each
 	User     string    // the daemons, commands and the bed's clients log in as this user; see [Login]
+
+	Prepare func(*lab.Node) // changes each daemon before its first start; may be nil
 }
 
 // Topic describes a topic; the zero value is one partition with a replica on each broker.
@@ -99,6 +101,11 @@ func (b *Bed) startDaemons(o Options) {
 	for i, rack := range o.Racks {
 		n := b.Daemons.Nodes[i]
 		n.SetArgs(append(n.Args, "--rack", rack))
+	}
+	if o.Prepare != nil {
+		for _, n := range b.Daemons.Nodes {
+			o.Prepare(n)
+		}
 	}
 	require.NoError(t, b.Daemons.Start(t.Context()))
 	if o.Daemons > 1 {
