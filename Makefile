@@ -100,6 +100,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	$(MAKE) interop-lane-logs
 	$(MAKE) interop-lane-producers
 	$(MAKE) interop-habits
+	$(MAKE) interop-rollout
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
@@ -156,6 +157,11 @@ interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change,
 interop-habits: ## kafka: application habits on plain Kafka and on lanes; the quick start in a cluster (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./habits \
 		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))'
+
+.PHONY: interop-rollout
+interop-rollout: ## kafka: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
+		-daemon '$(abspath $(DAEMON))' -trace '$(abspath $(TRACE))' -rows '$(ROWS)'
 
 .PHONY: interop-lag
 interop-lag: ## kafka: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -40,7 +41,8 @@ type Bed struct {
 	Topic   string
 	End     int64 // behind the last record that Produce has written
 
-	user string // see Options.User
+	user      string            // see Options.User
+	authority *testca.Authority // see Options.Authority
 }
 
 // Options describes a bed; the zero value is valid.
@@ -54,7 +56,10 @@ type Options struct {
 	Racks    []string  // a cluster with one daemon in each
 	User     string    // the daemons, commands and the bed's clients log in as this user; see [Login]
 
-	Prepare func(*lab.Node) // changes each daemon before its first start; may be nil
+	Prepare    func(*lab.Node) // changes each daemon before its first start; may be nil
+	DaemonUser string          // the daemons' user, if it is not User
+	// Authority has signed Kafka's keystore. With it and User, the daemons use SASL_SSL on both sides.
+	Authority *testca.Authority
 }
 
 // Topic describes a topic; the zero value is one partition with a replica on each broker.
@@ -67,7 +72,7 @@ type Topic struct {
 // Start creates a topic and starts daemons.
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
-	b := &Bed{T: t, Kafka: o.Kafka, Topic: fmt.Sprint("t", topics.Add(1)), user: o.User}
+	b := &Bed{T: t, Kafka: o.Kafka, Topic: fmt.Sprint("t", topics.Add(1)), user: o.User, authority: o.Authority}
 	if b.Kafka == nil {
 		var err error
 		b.Kafka, err = sharedKafka()
@@ -92,10 +97,16 @@ func (b *Bed) startDaemons(o Options) {
 	t.Helper()
 	daemons := lab.Options{
 		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: b.Kafka.Brokers()[0].ID,
-		Args: slices.Concat(o.Args, b.loginFlags(), []string{lab.NoInitialDelay}), Stopped: true,
+		Args: slices.Concat(o.Args, b.loginFlags(cmp.Or(o.DaemonUser, b.user)), []string{lab.NoInitialDelay}), Stopped: true,
 	}
 	if n := max(o.Daemons, len(o.Racks)); n > 1 {
 		daemons.Mode, daemons.Nodes = lab.Replicated, n
+	}
+	if b.authority != nil {
+		files, err := b.authority.Issue("daemons-of-" + b.Topic)
+		require.NoError(t, err)
+		daemons.Kafka = b.Kafka.Encrypted()
+		daemons.Args = append(daemons.Args, "--tls-cert", files.Cert, "--tls-key", files.Key)
 	}
 	b.Daemons = lab.StartForTest(t, daemons)
 	for i, rack := range o.Racks {
@@ -122,11 +133,15 @@ func Login(user string) kgo.Opt {
 	return kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism())
 }
 
-func (b *Bed) loginFlags() []string {
-	if b.user == "" {
+func (b *Bed) loginFlags(user string) []string {
+	if user == "" {
 		return nil
 	}
-	return []string{"--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=" + b.user, "--kafka-sasl-password=" + b.user}
+	flags := []string{"--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=" + user, "--kafka-sasl-password=" + user}
+	if b.authority != nil {
+		return append(flags, "--kafka-security-protocol=SASL_SSL", "--kafka-tls-ca="+b.authority.File)
+	}
+	return append(flags, "--kafka-security-protocol=SASL_PLAINTEXT")
 }
 
 // NewClient returns a client that ends with the test.
@@ -153,7 +168,11 @@ func (b *Bed) Admin() *kadm.Client {
 
 // DaemonAdmin returns a new admin client of the daemons.
 func (b *Bed) DaemonAdmin() *kadm.Client {
-	return kadm.NewClient(NewClient(b.T, b.Daemons.Bootstrap(), Login(b.user)))
+	options := []kgo.Opt{Login(b.user)}
+	if b.authority != nil {
+		options = append(options, kgo.DialTLSConfig(b.authority.Client()))
+	}
+	return kadm.NewClient(NewClient(b.T, b.Daemons.Bootstrap(), options...))
 }
 
 // Await repeats a condition until it holds, and fails the test after [Patience].
@@ -194,7 +213,7 @@ func (b *Bed) AwaitPartitions(admin *kadm.Client, topic string, n int) {
 // Command runs a command of the daemon's binary against the daemons. A failure is reported to t.
 func (b *Bed) Command(t require.TestingT, args ...string) {
 	b.T.Helper()
-	out, err := exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, b.loginFlags(), []string{"--bootstrap", b.Daemons.Bootstrap()})...).CombinedOutput()
+	out, err := exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, b.loginFlags(b.user), []string{"--bootstrap", b.Daemons.Bootstrap()})...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }
 

@@ -55,19 +55,22 @@ type Process struct {
 	Stderr Output
 }
 
-// StartProcess starts a command. Its standard output goes with its standard error, unless the command has a writer for it.
+// StartProcess starts a command. Unless the command has writers for them, its standard error is collected, and its standard output with it.
 func StartProcess(t *testing.T, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
 	p := new(Process)
-	if cmd.Stderr = &p.Stderr; cmd.Stdout == nil {
+	if cmd.Stderr == nil {
+		cmd.Stderr = &p.Stderr
+	}
+	if cmd.Stdout == nil {
 		cmd.Stdout = cmd.Stderr
 	}
 	var err error
 	p.Process, err = realkafka.StartProcess(cmd)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
-			text := p.Stderr.String()
+		p.Kill()
+		if text := p.Stderr.String(); t.Failed() && text != "" {
 			t.Logf("the end of the standard error of %s:\n%s", name, text[max(0, len(text)-4000):])
 		}
 	})

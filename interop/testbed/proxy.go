@@ -20,6 +20,7 @@ import (
 type Proxy struct {
 	Listener realkafka.Listener // for the broker's options; clients connect to Advertised
 	delay    atomic.Int64       // nanoseconds
+	cut      atomic.Bool
 }
 
 // StartProxy starts a proxy without a delay, which ends with the test.
@@ -51,6 +52,9 @@ func StartProxy(t *testing.T) *Proxy {
 // SetDelay sets how long each further request is held.
 func (p *Proxy) SetDelay(d time.Duration) { p.delay.Store(int64(d)) }
 
+// SetCut holds all further requests until it is called with false. Connections stay open, and the held requests arrive late.
+func (p *Proxy) SetCut(cut bool) { p.cut.Store(cut) }
+
 func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
 	broker, err := net.Dial("tcp", p.Listener.Addr)
@@ -71,6 +75,9 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 			return
 		}
 		lab.Pause(ctx, time.Duration(p.delay.Load()))
+		for p.cut.Load() && ctx.Err() == nil {
+			lab.Pause(ctx, Interval)
+		}
 		if _, err := broker.Write(size[:]); err != nil {
 			return
 		}

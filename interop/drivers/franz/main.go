@@ -20,6 +20,10 @@ import (
 func main() { member.Run(run) }
 
 func run(ctx context.Context, a member.Args) error {
+	s, err := readSettings()
+	if err != nil {
+		return err
+	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Bootstrap...),
 		kgo.ConsumerGroup(a.Group),
@@ -31,7 +35,12 @@ func run(ctx context.Context, a member.Args) error {
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { member.Assigned(m[a.Topic]) }),
-		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { member.Revoked(m[a.Topic]) }),
+		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, m map[string][]int32) {
+			if s.commitInterval > 0 {
+				commit(ctx, client)
+			}
+			member.Revoked(m[a.Topic])
+		}),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { member.Revoked(m[a.Topic]) }),
 	}
 	if a.Member != member.DefaultID {
@@ -58,21 +67,26 @@ func run(ctx context.Context, a member.Args) error {
 	if a.Variant == "consumer" {
 		opts = append(opts, kgo.ServerSideBalancer(), kgo.WithHooks(noFallback{}))
 	}
-	client, err := kgo.NewClient(opts...)
+	client, err := kgo.NewClient(append(opts, s.options...)...)
 	if err != nil {
 		return err
 	}
 	defer client.CloseAllowingRebalance()
+	lastCommit := time.Now()
 	for ctx.Err() == nil {
-		fetches := client.PollRecords(ctx, member.MaxPoll)
+		fetches := client.PollRecords(ctx, s.maxPoll)
 		fetches.EachError(func(topic string, partition int32, err error) {
 			if ctx.Err() == nil {
 				fmt.Fprintf(os.Stderr, "%s[%d]: %v\n", topic, partition, err)
 			}
 		})
-		fetches.EachRecord(func(r *kgo.Record) { member.Record(r.Topic, r.Partition, r.Offset, r.Key) })
-		if fetches.NumRecords() > 0 {
+		fetches.EachRecord(func(r *kgo.Record) {
+			time.Sleep(s.handler)
+			member.Record(r.Topic, r.Partition, r.Offset, r.Key)
+		})
+		if fetches.NumRecords() > 0 && time.Since(lastCommit) >= s.commitInterval {
 			commit(ctx, client)
+			lastCommit = time.Now()
 		}
 		client.AllowRebalance()
 	}

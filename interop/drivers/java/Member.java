@@ -20,6 +20,9 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 
 /** Interop driver of the Java consumer; the variant "cooperative" uses the cooperative assignor alone, "consumer" the consumer protocol. */
 public final class Member {
+  private static final long HANDLER_MS = Long.parseLong(System.getenv().getOrDefault("INTEROP_HANDLER_MS", "0"));
+  private static final long COMMIT_MS = Long.parseLong(System.getenv().getOrDefault("INTEROP_COMMIT_MS", "0"));
+  private static long lastCommitNanos = System.nanoTime();
   private static volatile boolean stop;
   private static volatile boolean closed;
   /** The offsets of printed records whose commit was not acknowledged yet. */
@@ -116,13 +119,19 @@ public final class Member {
     closed = stop;
   }
 
-  private static void poll(KafkaConsumer<String, String> consumer) {
+  private static void poll(KafkaConsumer<String, String> consumer) throws InterruptedException {
     ConsumerRecords<String, String> records = consumer.poll(Duration.ofMillis(200));
     for (ConsumerRecord<String, String> r : records) {
+      if (HANDLER_MS > 0) {
+        Thread.sleep(HANDLER_MS);
+      }
       Lines.record(r.topic(), r.partition(), r.offset(), r.key());
       UNCOMMITTED.put(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1));
     }
-    commit(consumer);
+    if (System.nanoTime() - lastCommitNanos >= COMMIT_MS * 1_000_000) {
+      commit(consumer);
+      lastCommitNanos = System.nanoTime();
+    }
   }
 
   private static void commit(KafkaConsumer<String, String> consumer) {

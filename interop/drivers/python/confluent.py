@@ -4,10 +4,14 @@ The variant "renamed" has a software name of its own, takes --isolation, and pri
 """
 
 import os
+import time
 
 import confluent_kafka as ck
 
 import member
+
+HANDLER_MS = int(os.environ.get("INTEROP_HANDLER_MS", "0"))
+COMMIT_MS = int(os.environ.get("INTEROP_COMMIT_MS", "0"))
 
 
 def main():
@@ -38,13 +42,18 @@ def main():
     if a.variant == "renamed":
         config.update({"client.software.name": "my-service", "isolation.level": a.isolation, "enable.partition.eof": True})
     config.update(setting.split("=", 1) for setting in os.environ.get("INTEROP_SETTINGS", "").split(",") if setting)
+    max_poll = int(config.pop("max.poll.records", member.MAX_POLL))
+    if COMMIT_MS:
+        # The library stores an offset when it hands out the record, so that a kill in the handler would lose it.
+        config.update({"enable.auto.commit": True, "auto.commit.interval.ms": COMMIT_MS, "enable.auto.offset.store": False,
+                       "on_commit": report_commit})
     consumer = ck.Consumer(config)
     gone = lambda c, ps: member.revoked([p.partition for p in ps])  # noqa: E731
     consumer.subscribe([a.topic], on_assign=lambda c, ps: member.assigned([p.partition for p in ps]),
                        on_revoke=gone, on_lost=gone)
     while not stop:
         got = False
-        for m in consumer.consume(member.MAX_POLL, timeout=0.2):
+        for m in consumer.consume(max_poll, timeout=0.2):
             if m.error() and m.error().code() == ck.KafkaError._PARTITION_EOF:
                 member.emit(event="position", partition=m.partition(), offset=m.offset())
                 continue
@@ -52,17 +61,27 @@ def main():
                 member.problem("consume", m.error())
                 continue
             got = True
+            if HANDLER_MS:
+                time.sleep(HANDLER_MS / 1000)
             member.record(m.topic(), m.partition(), m.offset(), m.key())
-        if got:
+            if COMMIT_MS:
+                consumer.store_offsets(m)
+        if got and not COMMIT_MS:
             commit(consumer)
     consumer.close()
 
 
 def commit(consumer):
     try:
-        done = consumer.commit(asynchronous=False)
+        report_commit(None, consumer.commit(asynchronous=False))
     except ck.KafkaException as e:
         member.problem("commit", e)
+
+
+def report_commit(error, done):
+    if error:
+        if error.code() != ck.KafkaError._NO_OFFSET:
+            member.problem("commit", error)
         return
     member.committed({p.partition: p.offset for p in done if p.error is None and p.offset >= 0})
 

@@ -1,0 +1,136 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/suite"
+)
+
+// Libraries and protocols.
+const (
+	java       = "java"
+	librdkafka = "librdkafka"
+	franz      = "franz"
+	streams    = "streams"
+
+	eager       = "eager"
+	cooperative = "cooperative"
+	consumer    = "consumer" // KIP-848
+)
+
+var (
+	libraries = []string{java, librdkafka, franz}
+	protocols = []string{eager, cooperative, consumer}
+)
+
+// A consumer commits seldom and resets to the log's end. So a lost commit at a revocation repeats records, and a lost offset skips them.
+const (
+	handlerTime    = 100 * time.Millisecond
+	commitInterval = 2 * time.Second
+	sessionTimeout = 20 * time.Second
+)
+
+// An application is a driver of ../drivers with its settings.
+type application struct {
+	library, protocol string
+	static            bool
+	earliest          bool // it resets to the log's start
+	transactional     bool // it copies its input to a topic, which is judged instead of its handler calls
+	// timed means that it keeps up with its input, so that a gap is a pause, and that it has the default heartbeat and session.
+	timed bool
+}
+
+func (a application) String() string {
+	name := a.library + "-" + a.protocol
+	if a.static {
+		name += "-static"
+	}
+	if a.transactional {
+		name += "-transactions"
+	}
+	return name
+}
+
+type podCommand func(*deployment, *pod) *exec.Cmd
+
+func (a application) install(t *testing.T) podCommand {
+	if a.transactional {
+		program := a.installTransform(t)
+		return func(d *deployment, p *pod) *exec.Cmd {
+			return exec.Command(program[0], slices.Concat(program[1:], []string{d.bootstrap(p.side), d.Topic, d.outputTopic(), d.group, p.name})...)
+		}
+	}
+	client := installClient(t, a.library)
+	client.Variant = a.protocol
+	return func(d *deployment, p *pod) *exec.Cmd {
+		cmd := client.Command(d.bootstrap(p.side), d.Topic, d.group, member.DefaultID, p.instance)
+		cmd.Env = append(cmd.Env, a.environment()...)
+		if a.library == streams {
+			cmd.Env = append(cmd.Env, "INTEROP_STATE="+d.T.TempDir())
+		}
+		if d.authority != nil {
+			cmd.Env = append(cmd.Env, member.CAVariable+"="+d.authority.File, member.UserVariable+"="+podUser, member.PasswordVariable+"="+podUser)
+		}
+		return cmd
+	}
+}
+
+// installed has the drivers by library. It is used before the rows start, where a download would count as a stall.
+var installed = map[string]*suite.Client{}
+
+func installClient(t *testing.T, library string) suite.Client {
+	if installed[library] == nil {
+		names := map[string]string{java: "java-4.4", librdkafka: "confluent-kafka", franz: "franz-go", streams: "kafka-streams-4.4"}
+		client := &suite.Client{Name: names[library]}
+		require.NoError(t, suite.Install(t.Context(), []*suite.Client{client}))
+		installed[library] = client
+	}
+	return *installed[library]
+}
+
+func (a application) installTransform(t *testing.T) []string {
+	switch a.library {
+	case java:
+		program, err := suite.Java(t.Context(), "interop/drivers/java/Transform.java")
+		require.NoError(t, err)
+		return append(program, "plain")
+	case librdkafka:
+		python, err := suite.Venv(t.Context())
+		require.NoError(t, err)
+		return []string{python, "../drivers/python/transform.py"}
+	}
+	bin := filepath.Join(t.TempDir(), "transform")
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../drivers/transform").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return []string{bin, "franz-go"}
+}
+
+func (a application) environment() []string {
+	// librdkafka's batches may span a rebalance.
+	maxPoll := cmp.Or(map[string]int{librdkafka: 1}[a.library], 3)
+	settings := fmt.Sprint("max.poll.interval.ms=300000,max.poll.records=", maxPoll)
+	if !a.earliest {
+		settings += ",auto.offset.reset=latest"
+	}
+	switch {
+	case a.protocol == consumer:
+	case a.timed:
+		settings += ",heartbeat.interval.ms=3000,session.timeout.ms=45000"
+	default:
+		settings += fmt.Sprint(",heartbeat.interval.ms=1000,session.timeout.ms=", sessionTimeout.Milliseconds())
+	}
+	env := []string{"INTEROP_SETTINGS=" + settings, fmt.Sprint("INTEROP_COMMIT_MS=", commitInterval.Milliseconds())}
+	if !a.timed {
+		env = append(env, fmt.Sprint("INTEROP_HANDLER_MS=", handlerTime.Milliseconds()))
+	}
+	return env
+}

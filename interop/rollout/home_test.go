@@ -1,0 +1,83 @@
+package rollout
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/stretchr/testify/require"
+)
+
+// get decodes a response of the leader's HTTP port.
+func (d *deployment) get(t require.TestingT, path string, into any) {
+	leader, err := d.Daemons.Leader(d.T.Context())
+	require.NoError(t, err)
+	status, body, err := leader.Get(d.T.Context(), path)
+	require.NoError(t, err)
+	require.Equal(t, http.StatusOK, status, "%s", body)
+	require.NoError(t, json.Unmarshal(body, into))
+}
+
+// membersOnKafka counts the members of Kafka's own group.
+func (d *deployment) membersOnKafka(t require.TestingT) (pods, guards int) {
+	count := func(clientID string) {
+		if strings.HasPrefix(clientID, "coordinatord") {
+			guards++
+		} else {
+			pods++
+		}
+	}
+	if d.app.protocol == consumer {
+		groups, err := d.Admin().DescribeConsumerGroups(d.T.Context(), d.group)
+		require.NoError(t, err)
+		if g := groups[d.group]; g.Err == nil {
+			for _, m := range g.Members {
+				count(m.ClientID)
+			}
+			return pods, guards
+		}
+	}
+	groups, err := d.Admin().DescribeGroups(d.T.Context(), d.group)
+	require.NoError(t, err)
+	require.NoError(t, groups.Error())
+	for _, m := range groups[d.group].Members {
+		count(m.ClientID)
+	}
+	return pods, guards
+}
+
+// requireHome goes by Kafka's own group: it has either all pods, or only the guard.
+func (d *deployment) requireHome(t require.TestingT, home side) {
+	pods, guards := d.membersOnKafka(t)
+	if home == kafka {
+		require.Zero(t, guards, "guards on Kafka")
+		require.GreaterOrEqual(t, pods, len(d.pods), "pods on Kafka")
+		return
+	}
+	require.Zero(t, pods, "pods on Kafka")
+	require.Equal(t, 1, guards, "guards on Kafka")
+}
+
+func (d *deployment) awaitHome(home side) {
+	d.T.Helper()
+	d.await(fmt.Sprint("the home is ", home), func(a *lab.Attempt) { d.requireHome(a, home) })
+}
+
+// split gives the group lanes, and more pods than partitions.
+func (d *deployment) split() {
+	d.Command(d.T, "lanes", "enable", d.group)
+	d.scale(daemon, partitions+1)
+	d.await("a partition is split", func(a *lab.Attempt) {
+		var lanes struct {
+			Groups []struct {
+				Split int `json:"split_partitions"`
+			}
+		}
+		d.get(a, "/v1/lanes", &lanes)
+		require.Len(a, lanes.Groups, 1)
+		require.Positive(a, lanes.Groups[0].Split)
+	})
+	d.awaitWork()
+}

@@ -1,0 +1,41 @@
+package rollout
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// pauseLimit bounds the longest pause of a takeover or a return, as a multiple of that of a rolling deploy on Kafka.
+const pauseLimit = 3.0
+
+func TestPauses(t *testing.T) {
+	var rows []row
+	for _, app := range applications() {
+		if !app.transactional {
+			app.timed = true
+			rows = append(rows, row{story: "pause", app: app, play: comparePauses})
+		}
+	}
+	runRows(t, oneBroker, rows)
+}
+
+func comparePauses(d *deployment) {
+	pause := func(deploy func()) time.Duration {
+		since := now()
+		deploy()
+		return d.longestPause(since)
+	}
+	d.begin(kafka)
+	control := pause(func() { d.roll(kafka) })
+	d.figures = append(d.figures, fmt.Sprint("pause on Kafka ", control))
+	compare := func(name string, got time.Duration) {
+		ratio := got.Seconds() / control.Seconds()
+		d.figures = append(d.figures, fmt.Sprintf("%s %v (%.1f ×)", name, got, ratio))
+		assert.LessOrEqual(d.T, ratio, pauseLimit, "the pause %s", name)
+	}
+	compare("to the daemon", pause(d.rollToDaemon))
+	compare("back", pause(func() { d.roll(kafka) }))
+}
