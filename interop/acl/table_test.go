@@ -168,6 +168,7 @@ func TestACLs(t *testing.T) {
 	})
 	t.Run("a regex", func(t *testing.T) { regexFollowsACLs(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("lanes", func(t *testing.T) { laneCommands(t, follower) })
+	t.Run("check", func(t *testing.T) { checkVerdicts(t, follower) })
 	t.Run("a login that is repeated", func(t *testing.T) { repeated(t, k.Bootstrap(), follower.Bootstrap) })
 	t.Run("while the leader is killed", func(t *testing.T) { refusedThroughout(t, k, c, leader, follower) })
 	t.Run("taken away and given back", func(t *testing.T) { revoked(t, k, follower) })

@@ -1,0 +1,25 @@
+package acl
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/stretchr/testify/require"
+)
+
+// checkVerdicts runs check as if users with various permissions were the daemon's own.
+func checkVerdicts(t *testing.T, node *lab.Node) {
+	for user, want := range map[string]string{
+		"reader":    `Lanes: yes.*\n.*Views: yes.*\n.*Hand-over: yes`,
+		"topiconly": `Lanes: yes.*\n.*Views: yes.*\nnote +Hand-over: no; the daemon's user lacks READ on the group ` + own,
+		"barred":    `Lanes: partly.*` + payments + `.*\n.*Views: partly.*\n.*Hand-over: no`,
+		"describer": `Lanes: no.*` + orders + `.*\n.*Views: no.*\n.*Hand-over: no.*READ on the group.*` + orders,
+		"grouponly": `Lanes: unknown.*\n.*Views: unknown.*\n.*Hand-over: unknown`,
+	} {
+		args := lab.WithFlags(node.Args[1:], "--kafka-sasl-username", user, "--kafka-sasl-password", user, "--check-group", own, "--transaction-version", "0")
+		out, err := exec.CommandContext(t.Context(), node.Bin, append([]string{"check"}, args...)...).CombinedOutput()
+		require.NoError(t, err, "%s: %s", user, out)
+		require.Regexp(t, want, string(out), user)
+	}
+}
