@@ -107,6 +107,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
+	$(MAKE) interop-one-port
 	$(MAKE) interop-autoscaling
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views exactly-once INTEROP=quick
@@ -147,6 +148,10 @@ interop-franz: ## kafka: franz-go's own transactional tests on a real Apache Kaf
 .PHONY: interop-share
 interop-share: ## kafka: share groups and their tools through three daemons beside three real brokers; one of each is killed
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
+
+.PHONY: interop-one-port
+interop-one-port: ## kafka: three clients on lanes through one TLS port, behind HAProxy with the PROXY protocol, with broker ids 4 and 100 (part of a full make interop)
+	cd interop && deploy/with-tools haproxy $(GO) test -vet=off -count=1 -v -timeout 30m ./oneport
 
 .PHONY: interop-lane-logs
 interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change, beside a plain consumer; real clients on such lanes (INTEROP=quick: four rows; ROWS=TestTable/./regrown; DAEMON: another binary)

@@ -1,0 +1,80 @@
+package oneport
+
+import (
+	"fmt"
+	"os/exec"
+	"testing"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+// awaitAddress waits until the nodes all advertise the same address for a broker, and that matches a pattern.
+func (f *front) awaitAddress(nodes []*lab.Node, broker int32, pattern string) {
+	var seeds []*kgo.Broker
+	for _, n := range nodes {
+		seeds = append(seeds, testbed.NewClient(f.T, n.Bootstrap, kgo.DialTLSConfig(f.ca.Client())).SeedBrokers()[0])
+	}
+	f.Await("the daemons agree on an address", func(c *assert.CollectT) {
+		votes := map[string]int{}
+		for _, seed := range seeds {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(f.T.Context(), seed)
+			require.NoError(c, err)
+			for _, b := range resp.Brokers {
+				if b.NodeID == broker {
+					votes[fmt.Sprintf("%s:%d", b.Host, b.Port)]++
+				}
+			}
+		}
+		require.Len(c, votes, 1)
+		for addr, n := range votes {
+			require.Regexp(c, "^"+pattern+"$", addr)
+			require.Len(c, nodes, n)
+		}
+	})
+}
+
+func (f *front) awaitNames() {
+	f.awaitAddress(f.Daemons.Nodes, lowBroker, f.address(`b4-n\d`))
+	f.awaitAddress(f.Daemons.Nodes, highBroker, f.address(`b100-n\d`))
+}
+
+func TestNamesWaitForTheLastUpgrade(t *testing.T) {
+	released, err := lab.LastRelease.Build(t.Context(), t.TempDir())
+	require.NoError(t, err)
+	f := start(t, released)
+	old := f.Daemons.Nodes[daemons-1]
+	require.NoError(t, old.Stop()) // its brokers move to the others
+	require.NoError(t, old.Start(t.Context()))
+	holder, err := f.Daemons.Advertised(t.Context(), lowBroker)
+	require.NoError(t, err)
+	require.NotEqual(t, old.ID, holder.ID, "the old daemon has to advertise one with a template")
+	for _, leader := range []*lab.Node{old, holder} {
+		require.NoError(t, f.Daemons.Transfer(t.Context(), leader))
+		f.awaitAddress(f.Daemons.Nodes, lowBroker, `127\.0\.0\.1:\d+`)
+		f.awaitAddress(f.Daemons.Others(old), highBroker, f.address(`b100-n[12]`)) // the old daemon has no port for it
+	}
+
+	require.NoError(t, old.Stop())
+	old.Bin = testbed.Binary()
+	f.configure(old)
+	require.NoError(t, old.Start(t.Context()))
+	f.awaitNames()
+}
+
+func TestCheckThroughHAProxy(t *testing.T) {
+	f := start(t, "")
+	f.startHAProxy()
+	out, err := f.asClient(exec.Command(testbed.Binary(), append([]string{"check"}, f.Daemons.Nodes[1].Args[1:]...)...)).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, want := range []string{
+		f.address("b100-n2") + " of broker 100 leads to the daemon", "Lanes: yes", "Views: yes", "Hand-over: yes", "Transactions: yes",
+	} {
+		require.Contains(t, string(out), want)
+	}
+}
