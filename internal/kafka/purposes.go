@@ -41,18 +41,23 @@ func (d *Directory) ClientFor(p Purpose) *kgo.Client {
 		return d.client
 	}
 	if s.byPurpose[p] == nil {
-		var seeds []string
-		table := d.Table()
-		for _, id := range table.IDs() { // the configured seeds may be gone by now
-			seeds = append(seeds, table.Broker(id).Addr)
-		}
-		client, err := newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.log, d.times.clientOptions()...)
+		client, err := d.NewClusterClient()
 		if err != nil {
 			return d.client
 		}
 		s.byPurpose[p] = client
 	}
 	return s.byPurpose[p]
+}
+
+// NewClusterClient returns another client like [Directory.Client], with connections of its own. The caller closes it.
+func (d *Directory) NewClusterClient(opts ...kgo.Opt) (*kgo.Client, error) {
+	var seeds []string
+	table := d.Table()
+	for _, id := range table.IDs() { // the configured seeds may be gone by now
+		seeds = append(seeds, table.Broker(id).Addr)
+	}
+	return newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.log, append(opts, d.times.clientOptions()...)...)
 }
 
 func (s *spareClients) close() {

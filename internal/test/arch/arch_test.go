@@ -89,6 +89,7 @@ var allowed = map[string][]string{
 	"internal/fetch/summary":            {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":              {"internal/await", "internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/fetch/watch", "internal/plant", "keyrange", "wire/krframe"},
 	"internal/view/streams":             {"internal/fetch", "internal/fetch/scan", "internal/kafka/groupinfo", "internal/streams/topology", "internal/view"},
+	"internal/coordinator/guardmember":  {"internal/await", "internal/codec/consumerproto", "internal/kafka"},
 	"internal/view/registry":            {"internal/view", "internal/replicated", "raftstore"},
 	"internal/replicated":               {"raftstore"},
 	"internal/coordinator/migrate":      {"group/image", "internal/coordinator", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/view"},

@@ -1,0 +1,164 @@
+package guardmember
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+)
+
+// standardAssignors are always offered: Kafka refuses a newcomer that shares no assignor with the guard member, which ends most clients.
+var standardAssignors = []string{"cooperative-sticky", "range", "roundrobin", "sticky"}
+
+// maxProbes bounds the search for a generation.
+const maxProbes = 64
+
+var errNotLeader = errors.New("another member assigns the partitions")
+
+// joinClassic joins before it removes the members. So the group is never empty, which would admit a reset and cost Kafka's initial
+// rebalance delay.
+func (s *session) joinClassic(ctx context.Context, remove []Member) error {
+	return s.withConnection(ctx, func(conn kmsg.Requestor) error {
+		resp, err := s.joinRequest().RequestWith(ctx, conn)
+		if err != nil {
+			return err
+		}
+		s.MemberID = resp.MemberID
+		if resp.ErrorCode != 0 && resp.ErrorCode != kerr.MemberIDRequired.Code {
+			return kerr.ErrorForCode(resp.ErrorCode)
+		}
+		both, ctx := errgroup.WithContext(ctx)
+		both.Go(func() error { return s.rebalance(ctx, conn) })
+		both.Go(func() error { return s.removeOnceJoined(ctx, remove) })
+		return both.Wait()
+	})
+}
+
+func (s *session) removeOnceJoined(ctx context.Context, remove []Member) error {
+	for len(remove) > 0 && await.Sleep(ctx, pollInterval) {
+		g, err := s.pool.Describe(ctx, s.group)
+		if err != nil {
+			return err
+		}
+		if _, joined := g.member(s.MemberID); joined {
+			return s.pool.remove(ctx, s.group, remove)
+		}
+	}
+	return ctx.Err()
+}
+
+// withConnection calls f with a connection of its own to the coordinator.
+func (s *session) withConnection(ctx context.Context, f func(kmsg.Requestor) error) error {
+	select {
+	case s.pool.joins <- struct{}{}:
+		defer func() { <-s.pool.joins }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := s.findCoordinator(ctx); err != nil {
+		return err
+	}
+	addr := net.JoinHostPort(s.coordinator.Host, strconv.Itoa(int(s.coordinator.Port)))
+	client, err := s.pool.cfg.Directory.NewClient(addr, kgo.ClientID(ClientID))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return f(client.SeedBrokers()[0])
+}
+
+func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {
+	for _, t := range s.topics {
+		if t.partitions > 0 {
+			sets = append(sets, consumerproto.PartitionSet{Topic: t.name, Partitions: numbersBelow(t.partitions)})
+		}
+	}
+	return sets
+}
+
+// joinRequest lists all partitions as owned. If a newcomer has made the group a consumer group, Kafka takes any other as released.
+func (s *session) joinRequest() *kmsg.JoinGroupRequest {
+	subscription := kmsg.ConsumerMemberMetadata{Version: 1, Topics: s.topicNames()}
+	for _, set := range s.allPartitions() {
+		subscription.OwnedPartitions = append(subscription.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition(set))
+	}
+	req := &kmsg.JoinGroupRequest{
+		Group: s.group, MemberID: s.MemberID, ProtocolType: consumerproto.Type,
+		SessionTimeoutMillis: int32(s.timeout.Milliseconds()), RebalanceTimeoutMillis: rebalanceMillis,
+	}
+	metadata := subscription.AppendTo(nil)
+	for _, name := range s.assignors {
+		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: metadata})
+	}
+	return req
+}
+
+// rebalance joins, and as the leader assigns all partitions to itself.
+func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
+	joined, err := s.joinRequest().RequestWith(ctx, conn)
+	switch {
+	case err != nil:
+		return err
+	case joined.ErrorCode != 0:
+		return kerr.ErrorForCode(joined.ErrorCode)
+	case joined.LeaderID != "" && joined.LeaderID != s.MemberID: // a consumer group has no leader
+		return errNotLeader
+	}
+	s.Generation = joined.Generation
+	s.Contested = s.Contested || len(joined.Members) != 1
+	req := kmsg.SyncGroupRequest{Group: s.group, MemberID: s.MemberID, Generation: s.Generation, ProtocolType: new(consumerproto.Type), Protocol: joined.Protocol}
+	for _, m := range joined.Members {
+		var held []consumerproto.PartitionSet
+		if m.MemberID == s.MemberID {
+			held = s.allPartitions()
+		}
+		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: consumerproto.EncodeAssignment(held)})
+	}
+	synced, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	if synced.ErrorCode != 0 && synced.ErrorCode != kerr.RebalanceInProgress.Code {
+		return kerr.ErrorForCode(synced.ErrorCode)
+	}
+	s.mustRejoin = false
+	return s.heartbeatClassic(ctx, s.Generation)
+}
+
+func (s *session) beatClassic(ctx context.Context) error {
+	if s.mustRejoin {
+		return s.withConnection(ctx, func(conn kmsg.Requestor) error { return s.rebalance(ctx, conn) })
+	}
+	// Kafka raises the generation when it makes a consumer group classic again. A join would tell it, but a newcomer may lead by then.
+	for ahead := range int32(maxProbes) {
+		if err := s.heartbeatClassic(ctx, s.Generation+ahead); !errors.Is(err, kerr.IllegalGeneration) {
+			return err
+		}
+	}
+	s.mustRejoin = true
+	return kerr.IllegalGeneration
+}
+
+func (s *session) heartbeatClassic(ctx context.Context, generation int32) error {
+	sent := time.Now()
+	resp, err := (&kmsg.HeartbeatRequest{Group: s.group, MemberID: s.MemberID, Generation: generation}).RequestWith(ctx, s)
+	switch {
+	case err != nil:
+		return err
+	case resp.ErrorCode == kerr.RebalanceInProgress.Code:
+		s.Contested = true
+	case resp.ErrorCode != 0:
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}
+	s.Generation, s.Until = generation, sent.Add(s.timeout)
+	return nil
+}

@@ -1,0 +1,152 @@
+package guardmember
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+)
+
+// Group is a classic group or a consumer group on Kafka.
+type Group struct {
+	State        string // Kafka's name; "Dead" for a group that is missing, or is a streams group or a share group
+	ProtocolType string
+	Protocol     string // the assignor; of a classic group only while it is stable
+	Consumer     bool   // the group's type is consumer (KIP-848)
+	Members      []Member
+}
+
+// Member is a member of a [Group].
+type Member struct {
+	ID       string
+	Instance *string
+	ClientID string
+	Topics   []string // subscribed or assigned, sorted; in a classic group only while it is stable
+
+	// Only in a consumer group:
+	consumer bool // it uses the consumer protocol
+	epoch    int32
+	assigned assignment // including the partitions that it has to revoke
+}
+
+// IsGuard reports whether m is a guard member.
+func (m Member) IsGuard() bool { return m.ClientID == ClientID }
+
+const stateDead = "Dead"
+
+var errGroupOmitted = errors.New("the coordinator's response omits the group")
+
+// Describe reads a group from Kafka.
+func (p *Pool) Describe(ctx context.Context, group string) (Group, error) {
+	g, err := p.describeClassic(ctx, group)
+	if err == nil && g.State == stateDead && !p.classicOnly() {
+		g, err = p.describeConsumer(ctx, group)
+		if err == nil && g.State == stateDead { // it may have become classic in between
+			g, err = p.describeClassic(ctx, group)
+		}
+	}
+	if err != nil {
+		return Group{}, fmt.Errorf("cannot describe Kafka's group: %w", err)
+	}
+	return g, nil
+}
+
+// classicOnly reports whether the brokers are known to be older than Kafka 4.0.
+func (p *Pool) classicOnly() bool {
+	d := p.cfg.Directory
+	return d.Versions(-1) != nil && d.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), -1) < 1
+}
+
+func (p *Pool) describeClassic(ctx context.Context, group string) (Group, error) {
+	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{group}}).RequestWith(ctx, p.cfg.Directory.Client())
+	switch {
+	case err != nil:
+		return Group{}, err
+	case len(resp.Groups) != 1:
+		return Group{}, errGroupOmitted
+	case resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code:
+		return Group{State: stateDead}, nil
+	}
+	d := &resp.Groups[0]
+	g := Group{State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol}
+	for _, m := range d.Members {
+		topics := make(map[string]struct{})
+		if d.ProtocolType == consumerproto.Type {
+			consumerproto.ReadTopics(m.ProtocolMetadata, topics)
+		}
+		g.Members = append(g.Members, Member{ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: slices.Sorted(maps.Keys(topics))})
+	}
+	return g, kerr.ErrorForCode(d.ErrorCode)
+}
+
+func (p *Pool) describeConsumer(ctx context.Context, group string) (Group, error) {
+	const classicMember = 0
+	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).RequestWith(ctx, p.cfg.Directory.Client())
+	switch {
+	case err != nil:
+		return Group{}, err
+	case len(resp.Groups) != 1:
+		return Group{}, errGroupOmitted
+	case resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code, resp.Groups[0].ErrorCode == kerr.UnsupportedVersion.Code:
+		return Group{State: stateDead}, nil
+	}
+	d := &resp.Groups[0]
+	g := Group{State: d.State, ProtocolType: consumerproto.Type, Protocol: d.AssignorName, Consumer: true}
+	for _, m := range d.Members {
+		topics, assigned := m.SubscribedTopics, make(assignment)
+		for _, t := range m.Assignment.TopicPartitions {
+			topics = append(topics, t.Topic)
+			assigned[t.TopicID] = len(t.Partitions)
+		}
+		g.Members = append(g.Members, Member{
+			ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: sortedSet(topics),
+			consumer: m.MemberType != classicMember, epoch: m.MemberEpoch, assigned: assigned,
+		})
+	}
+	return g, kerr.ErrorForCode(d.ErrorCode)
+}
+
+func (g *Group) member(id string) (Member, bool) {
+	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.ID == id })
+	if i < 0 {
+		return Member{}, false
+	}
+	return g.Members[i], true
+}
+
+// remove removes members of either protocol, static ones too. Members that are gone or replaced are no error.
+func (p *Pool) remove(ctx context.Context, group string, members []Member) error {
+	if len(members) == 0 {
+		return nil
+	}
+	req := kmsg.LeaveGroupRequest{Group: group}
+	for _, m := range members {
+		req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.ID, InstanceID: m.Instance, Reason: new("coordinatord hands the group over")})
+	}
+	resp, err := req.RequestWith(ctx, p.cfg.Directory.Client())
+	if err != nil {
+		return fmt.Errorf("cannot remove members from Kafka's group: %w", err)
+	}
+	codes := []int16{resp.ErrorCode}
+	for _, m := range resp.Members {
+		codes = append(codes, m.ErrorCode)
+	}
+	for _, code := range codes {
+		if code != 0 && code != kerr.UnknownMemberID.Code && code != kerr.FencedInstanceID.Code {
+			return fmt.Errorf("cannot remove members from Kafka's group: %w", kerr.ErrorForCode(code))
+		}
+	}
+	return nil
+}
+
+func sortedSet(lists ...[]string) []string {
+	all := slices.Concat(lists...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,209 @@
+package guardmember
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+const (
+	// ClientID is the client id by which a guard member is recognized.
+	ClientID = "coordinatord-guard"
+	// DefaultSession is Kafka's default session timeout in both protocols.
+	DefaultSession = 45 * time.Second
+	// maxJoins bounds the classic joins in progress. Each needs a connection, because a broker serves a connection's requests in turn.
+	maxJoins = 128
+)
+
+var (
+	// ErrNotAlone means that Kafka's group has a member that was not to be removed.
+	ErrNotAlone = errors.New("the group has other members on Kafka")
+	// ErrLost means that Kafka's group has no guard member, so others may have consumed there.
+	ErrLost = errors.New("the guard member is no longer in Kafka's group")
+)
+
+// Config configures a [Pool]. All fields are required.
+type Config struct {
+	Directory *kafka.Directory
+	Logger    *zap.Logger
+}
+
+// Spec describes the members for which a guard member stands. Its slices must not be changed.
+type Spec struct {
+	Consumer  bool     // they use the consumer protocol; the members of Kafka's group overrule this, and a session keeps its protocol
+	Assignors []string // of classic members; the standard ones are always added
+	Topics    []string // a view stands for its topic
+	// Session is the session timeout; 0: DefaultSession. With the consumer protocol Kafka decides, and this only caps the lease.
+	Session time.Duration
+}
+
+// Status is the state of a guard member. It is zero if the pool has none for the group.
+type Status struct {
+	Held      bool      // Kafka has not reported the end of the session
+	Contested bool      // a newcomer has joined at Kafka; it stays set for the session
+	Until     time.Time // the lease: the session cannot expire earlier
+}
+
+// Pool runs the guard members of one daemon. Their heartbeats share one connection to each broker. It is safe for concurrent use, but
+// Join, Resume and Leave of one group must not overlap.
+type Pool struct {
+	cfg    Config
+	client *kgo.Client
+	joins  chan struct{} // a semaphore
+
+	mu       sync.Mutex
+	sessions map[string]*session // nil: the pool is closed
+}
+
+// New returns a pool that has dialed nothing yet. The caller closes it.
+func New(cfg Config) (*Pool, error) {
+	client, err := cfg.Directory.NewClusterClient(kgo.ClientID(ClientID))
+	if err != nil {
+		return nil, err
+	}
+	return &Pool{cfg: cfg, client: client, joins: make(chan struct{}, maxJoins), sessions: make(map[string]*session)}, nil
+}
+
+// Close stops all heartbeats. The guard members stay in their groups, for the next leader.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	sessions := p.sessions
+	p.sessions = nil
+	p.mu.Unlock()
+	for _, s := range sessions {
+		s.stop()
+	}
+	p.client.Close()
+}
+
+// Join replaces the given members of Kafka's group, and any earlier guard member, by a new guard member. Without an error that is alone
+// and holds all partitions. After an error, such as [ErrNotAlone], the members may have been removed, and only [Pool.Leave] makes sure
+// that no guard member is left.
+func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []string) error {
+	p.Forget(group)
+	s, g, err := p.prepare(ctx, group, spec)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(g.Members, func(m Member) bool { return !m.IsGuard() && !slices.Contains(remove, m.ID) }) {
+		return ErrNotAlone
+	}
+	s.consumer = g.Consumer
+	if len(g.Members) == 0 {
+		s.consumer = spec.Consumer
+	}
+	if s.consumer {
+		err = s.joinConsumer(ctx, g.Members)
+	} else {
+		err = s.joinClassic(ctx, g.Members)
+	}
+	if err == nil && s.Contested || errors.Is(err, errNotLeader) {
+		err = ErrNotAlone
+	}
+	if err != nil {
+		s.abandon(ctx)
+		return fmt.Errorf("the guard member cannot join: %w", err)
+	}
+	return p.start(s)
+}
+
+// Resume continues the session of the guard member that Kafka's group has, or returns [ErrLost]. A newcomer stays without partitions.
+func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
+	p.Forget(group)
+	s, g, err := p.prepare(ctx, group, spec)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(g.Members, Member.IsGuard)
+	if i < 0 {
+		return ErrLost
+	}
+	m := g.Members[i]
+	s.MemberID, s.Generation = m.ID, m.epoch
+	s.consumer, s.assigned = m.consumer, m.assigned
+	s.Contested = len(g.Members) > 1
+	s.mustRejoin = !g.Consumer // DescribeGroups does not tell the generation
+	if s.consumer {
+		s.readTimeout(ctx)
+	}
+	if err := s.beat(ctx); err != nil {
+		return fmt.Errorf("the guard member cannot resume its session: %w", err)
+	}
+	return p.start(s)
+}
+
+func (p *Pool) start(s *session) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.sessions == nil {
+		return kgo.ErrClientClosed
+	}
+	p.sessions[s.group] = s
+	s.start()
+	return nil
+}
+
+func (p *Pool) session(group string) *session {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sessions[group]
+}
+
+// Status never blocks.
+func (p *Pool) Status(group string) Status {
+	if s := p.session(group); s != nil {
+		return s.published.Load().Status
+	}
+	return Status{}
+}
+
+// Identity is the sender of a member's OffsetCommit.
+type Identity struct {
+	MemberID   string
+	Generation int32 // or the member epoch; it may be outdated for the time of a heartbeat
+}
+
+// Identity returns false unless the pool holds the group.
+func (p *Pool) Identity(group string) (Identity, bool) {
+	if s := p.session(group); s != nil {
+		st := s.published.Load()
+		return st.Identity, st.Held
+	}
+	return Identity{}, false
+}
+
+// Update makes a guard member follow the topics and assignors of a spec, from its next heartbeat. It never blocks.
+func (p *Pool) Update(group string, spec Spec) {
+	if s := p.session(group); s != nil {
+		s.spec.Store(&spec)
+	}
+}
+
+// Forget stops the heartbeats of a guard member, which stays in Kafka's group until it is resumed or expires.
+func (p *Pool) Forget(group string) {
+	p.mu.Lock()
+	s := p.sessions[group]
+	delete(p.sessions, group)
+	p.mu.Unlock()
+	if s != nil {
+		s.stop()
+	}
+}
+
+// Leave removes the guard member from Kafka's group, also one of an earlier leader. It may be repeated.
+func (p *Pool) Leave(ctx context.Context, group string) error {
+	p.Forget(group)
+	g, err := p.Describe(ctx, group)
+	if err != nil {
+		return err
+	}
+	return p.remove(ctx, group, slices.DeleteFunc(g.Members, func(m Member) bool { return !m.IsGuard() }))
+}

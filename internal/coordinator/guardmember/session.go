@@ -1,0 +1,233 @@
+package guardmember
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+const (
+	// heartbeatInterval bounds the time for which a newcomer goes unnoticed.
+	heartbeatInterval = time.Second
+	// rebalanceMillis is how long Kafka lets a guard member hold off a newcomer: a week, so that only its session counts.
+	rebalanceMillis = 7 * 24 * 3600 * 1000
+	// pollInterval is the pause between two looks at a join in progress.
+	pollInterval = 25 * time.Millisecond
+	// topicsMaxAge bounds the time for which a new partition is not held.
+	topicsMaxAge = 10 * time.Second
+)
+
+type state struct {
+	Status
+	Identity
+}
+
+// session is one guard member.
+type session struct {
+	pool      *Pool
+	group     string
+	spec      atomic.Pointer[Spec]
+	published atomic.Pointer[state]
+	stop      func() // waits for the goroutine
+
+	// After start only its goroutine uses the fields below.
+	state
+	consumer    bool
+	timeout     time.Duration
+	coordinator *kmsg.FindCoordinatorResponse // nil: to be looked up
+	topics      []topic                       // by name
+	topicsAt    time.Time
+
+	// Of a classic member:
+	assignors  []string // sorted
+	mustRejoin bool
+
+	// Of a member with the consumer protocol:
+	assigned     assignment // when the group was last checked for newcomers
+	checkedEpoch int32
+}
+
+// topic is a subscribed topic. A missing one has no partitions.
+type topic struct {
+	name       string
+	id         [16]byte
+	partitions int32
+}
+
+func numbersBelow(n int32) []int32 {
+	numbers := make([]int32, n)
+	for i := range numbers {
+		numbers[i] = int32(i)
+	}
+	return numbers
+}
+
+// prepare returns a session without a member, and Kafka's group. The spec is widened by that group's topics and assignor: the daemon's
+// group may have no members yet.
+func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, Group, error) {
+	g, err := p.Describe(ctx, group)
+	if err != nil {
+		return nil, g, err
+	}
+	s := &session{pool: p, group: group, timeout: cmp.Or(spec.Session, DefaultSession)}
+	for _, m := range g.Members {
+		spec.Topics = sortedSet(spec.Topics, m.Topics)
+	}
+	if !g.Consumer && g.Protocol != "" {
+		spec.Assignors = sortedSet(spec.Assignors, []string{g.Protocol})
+	}
+	s.spec.Store(&spec)
+	return s, g, s.followSpec(ctx)
+}
+
+func (s *session) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	s.stop = func() {
+		cancel()
+		<-done
+	}
+	s.Held = true
+	s.publish()
+	go func() {
+		defer close(done)
+		s.run(ctx)
+	}()
+}
+
+func (s *session) publish() { s.published.Store(new(s.state)) }
+
+func (s *session) run(ctx context.Context) {
+	for s.Held && await.Sleep(ctx, heartbeatInterval) {
+		lookupErr := s.followSpec(ctx) // the session matters more than a new partition
+		err := cmp.Or(s.beat(ctx), lookupErr)
+		if errors.Is(err, ErrLost) {
+			s.Held, s.Until = false, time.Time{}
+		}
+		s.publish()
+		if err != nil {
+			s.pool.cfg.Logger.Debug("a heartbeat of the guard member failed", zap.String("group", s.group), zap.Error(err))
+		}
+	}
+}
+
+// beat renews the lease, and looks for a newcomer.
+func (s *session) beat(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	if s.consumer {
+		err = s.beatConsumer(ctx)
+	} else {
+		err = s.beatClassic(ctx)
+	}
+	switch {
+	case errors.Is(err, errNotLeader):
+		s.abandon(ctx)
+		return ErrLost
+	case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.GroupIDNotFound):
+		return ErrLost
+	case err != nil:
+		s.coordinator = nil
+	}
+	return err
+}
+
+// abandon tries to leave, even if ctx has ended: other members would wait for the session to expire.
+func (s *session) abandon(ctx context.Context) {
+	if s.MemberID == "" {
+		return
+	}
+	ctx, cancel := s.bounded(context.WithoutCancel(ctx))
+	defer cancel()
+	if err := s.pool.remove(ctx, s.group, []Member{{ID: s.MemberID}}); err != nil {
+		s.pool.cfg.Logger.Warn("the guard member cannot leave", zap.String("group", s.group), zap.Error(err))
+	}
+}
+
+// bounded gives a context the time of one request.
+func (s *session) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, s.pool.cfg.Directory.Patience(kafka.RequestTimeout))
+}
+
+func (s *session) findCoordinator(ctx context.Context) error {
+	if s.coordinator != nil {
+		return nil
+	}
+	resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKey: s.group}).RequestWith(ctx, s.pool.cfg.Directory.Client())
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot find Kafka's coordinator: %w", err)
+	}
+	s.coordinator = resp
+	return nil
+}
+
+// Request implements [kmsg.Requestor] for heartbeats. The client's own routing would stay with a coordinator that has stopped responding.
+func (s *session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if err := s.findCoordinator(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	return s.pool.client.Broker(int(s.coordinator.NodeID)).Request(ctx, req)
+}
+
+func (s *session) topicNames() []string {
+	names := make([]string, len(s.topics))
+	for i, t := range s.topics {
+		names[i] = t.name
+	}
+	return names
+}
+
+// followSpec brings topics and assignors up to date. Nothing changes once a newcomer waits, which would get any topic that is dropped.
+func (s *session) followSpec(ctx context.Context) error {
+	if s.Contested {
+		return nil
+	}
+	spec, d := s.spec.Load(), s.pool.cfg.Directory
+	if assignors := sortedSet(spec.Assignors, standardAssignors); !slices.Equal(assignors, s.assignors) {
+		s.assignors, s.mustRejoin = assignors, true
+	}
+	names := slices.Clone(spec.Topics)
+	for i, name := range names {
+		if v := d.Views().Named(name); v != nil {
+			names[i] = v.Topic
+		}
+	}
+	names = sortedSet(names)
+	if slices.Equal(names, s.topicNames()) && time.Since(s.topicsAt) < topicsMaxAge {
+		return nil
+	}
+	return s.lookUpTopics(ctx, names)
+}
+
+func (s *session) lookUpTopics(ctx context.Context, names []string) error {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	d := s.pool.cfg.Directory
+	if err := d.RefreshTopics(ctx, names, nil); err != nil {
+		return fmt.Errorf("cannot look up the group's topics: %w", err)
+	}
+	topics := make([]topic, len(names))
+	for i, name := range names {
+		id, partitions, _ := d.LookupName(name)
+		topics[i] = topic{name, id, partitions}
+	}
+	s.mustRejoin = s.mustRejoin || !slices.Equal(topics, s.topics)
+	s.topics, s.topicsAt = topics, time.Now()
+	return nil
+}
