@@ -64,6 +64,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, kind.CommitResult(code))
 	case event.CheckLanes:
 		m.reign.Reply(ev.Req, event.CheckLanesResult{Code: code})
+	case event.Release:
+		m.reign.Reply(ev.Req, event.ReleaseResult{Code: code})
 	case event.SetLanes:
 		m.reign.Reply(ev.Req, event.SetLanesResult{Code: code})
 	case event.ListLanes:

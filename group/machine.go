@@ -56,6 +56,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.describers = nil
 	m.reign.Tables.Lead(&m.reign)
 	m.reign.Repeated = make(map[string]int64)
+	m.reign.Releases = make(map[string]*kind.Release)
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
 			m.considerLanes(m.load(im.Name))
@@ -92,6 +93,9 @@ func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 
 // dispatch passes an event to its handler.
 func (m *Machine) dispatch(ev event.Event) {
+	if len(m.reign.Releases) > 0 && m.refuseIfClosed(ev) {
+		return
+	}
 	switch ev := ev.(type) {
 	case *event.Heartbeat:
 		m.heartbeat(ev)
@@ -148,6 +152,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.advanceOffsets(&ev)
 	case event.CheckLanes:
 		m.checkLanes(ev)
+	case event.Release:
+		m.release(ev)
 	case event.SetLanes:
 		m.setLanes(&ev)
 	case event.ListLanes:

@@ -34,6 +34,7 @@ type merge struct {
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
 	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
+	levels     bool              // the holds follow the foremost lane of a backlog
 	revoking   bool
 	revokedAt  time.Duration // when the revocation after a hold began
 	released   bool
@@ -91,6 +92,8 @@ func (g *Group) beginMerge(col *column) {
 				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
 			}
 		}
+	case g.returns():
+		g.beginLevelling(m)
 	case col.mustMerge != "":
 		m.revoking = true
 	default:
@@ -138,6 +141,9 @@ func (w *watch) endSoon(now time.Duration) int64 {
 
 func (g *Group) continueMerge(m *merge, col *column) {
 	if !m.revoking {
+		if m.levels {
+			g.raiseHolds(m)
+		}
 		late := g.Now >= m.since+2*holdMost+m.slack
 		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != ""
 		m.revokedAt = g.Now
@@ -179,7 +185,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 // mayRevoke reports whether a revocation would repeat nothing, as far as is known. Members that do not commit then must have committed all
 // records below the holds, or each attempt would cost them a commit interval.
 func (g *Group) mayRevoke(m *merge) bool {
-	if !g.lanes.revocationRepeats {
+	if !g.lanes.revocationRepeats && !m.levels {
 		return true
 	}
 	for _, key := range sortedKeys(m.holds) {

@@ -21,7 +21,7 @@ func (r *Reign) LaneOptions(group string) lane.Options { return r.Durable.LaneSw
 func (r *Reign) chosenLaneMode(group string) lane.Mode {
 	c := &r.Config.Lanes
 	switch mode := r.Durable.LaneMode(group); {
-	case c.Ready == nil || r.Config.Assign == nil:
+	case c.Ready == nil || r.Config.Assign == nil || r.Releases[group] != nil:
 	case mode != lane.Default:
 		return mode
 	case c.Groups != nil && c.Groups(group) && (r.Durable.LaneChanges() > 0 || c.Ready()):

@@ -21,7 +21,8 @@ type Reign struct {
 	Config   Config
 
 	Tables   LaneTables
-	Repeated map[string]int64 // by group: see [event.LaneDescription.Repeated]
+	Releases map[string]*Release // the groups that are about to return to Kafka
+	Repeated map[string]int64    // by group: see [event.LaneDescription.Repeated]
 }
 
 // RetryDelay is the minimum time before a failed proposal is retried without a client's request.
