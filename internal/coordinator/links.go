@@ -12,19 +12,17 @@ import (
 // Cursor marks the changes that [Loop.Changed] has reported. The zero value, like one of an earlier term, selects all groups.
 type Cursor struct{ term, since uint64 }
 
-// Changed lists the groups that have changed or were deleted since the cursor, and advances it. Unless linked is set, it omits groups
-// that exist and have a link without a deletion. Names may repeat. The error is [ErrNotLeading] or [ErrClosed].
-func (l *Loop) Changed(c *Cursor, linked bool) (names []string, err error) {
+// Changed lists the groups that have changed or were deleted since the cursor, and advances it. It omits groups that are not mirrored,
+// exist and have a link without a deletion. Names may repeat. The error is [ErrNotLeading] or [ErrClosed].
+func (l *Loop) Changed(c *Cursor, mirrored func(group string) bool) (names []string, err error) {
 	err = l.whileLeading(context.Background(), func(st *image.State) {
 		if c.term != l.core.term {
 			*c = Cursor{term: l.core.term}
 		}
-		if names, c.since = st.Changed(c.since); linked {
-			return
-		}
+		names, c.since = st.Changed(c.since)
 		names = slices.DeleteFunc(names, func(name string) bool {
 			link := st.Link(name)
-			return link != nil && !link.Deleted && st.Group(name) != nil
+			return link != nil && !link.Deleted && st.Group(name) != nil && !mirrored(name)
 		})
 	})
 	return names, err

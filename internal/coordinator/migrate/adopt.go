@@ -13,12 +13,13 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// Config configures adoption and the mirror. All fields are required.
+// Config configures adoption and the mirror. All fields but Guard are required.
 type Config struct {
 	Directory *kafka.Directory
 	Watch     *watch.Watch
@@ -27,6 +28,9 @@ type Config struct {
 	Adopts, Mirrors func() bool
 	// Upgraded returns an error while a daemon of the cluster does not support the Link record.
 	Upgraded func() error
+	// Guard returns the guard member of a group whose home is the daemon. Such a group is mirrored whatever Mirrors says. It runs on the
+	// loop, and must not block. Nil: no group has one.
+	Guard    func(group string) (guardmember.Identity, bool)
 	Interval time.Duration // between rounds of the mirror, positive
 	Metrics  prometheus.Registerer
 	Logger   *zap.Logger

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
@@ -27,19 +28,20 @@ const (
 type job struct {
 	*coordinator.LinkedGroup
 	step
-	want Offsets
-	err  error
+	writing  bool // the group's offsets are to be written
+	standing standing
+	sender   guardmember.Identity
+	want     Offsets
+	err      error
 }
 
-// batch brings the links of groups, and Kafka's copies of them, up to date.
-func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup) []*job {
+// batch brings the links of groups, and Kafka's copies of them, up to date. final is for [Mirror.Sync].
+func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup, final bool) []*job {
 	jobs := make([]*job, len(groups))
 	for i := range groups {
-		jobs[i] = &job{LinkedGroup: &groups[i]}
+		jobs[i] = m.newJob(&groups[i], final)
 	}
-	if m.writing {
-		m.inParallel(ctx, jobs, m.realOffsets)
-	}
+	m.inParallel(ctx, jobs, m.realOffsets)
 	m.decide(ctx, jobs)
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.before })
 	m.inParallel(ctx, jobs, m.write)
@@ -62,6 +64,9 @@ func (m *Mirror) inParallel(ctx context.Context, jobs []*job, f func(context.Con
 
 // realOffsets computes the offsets that Kafka should have for a group, with views folded into their topics.
 func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
+	if !j.writing {
+		return nil
+	}
 	j.want = make(Offsets)
 	for _, t := range j.Offsets {
 		for _, p := range t.Partitions {
@@ -112,7 +117,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 	for _, j := range jobs {
 		switch {
 		case j.err != nil || !j.Exists && j.Link == nil:
-		case m.writing || !j.Exists && !j.Link.Deleted:
+		case j.writing || !j.Exists && !j.Link.Deleted:
 			names = append(names, j.Name)
 		default: // adoption needs only the name
 			j.before = &image.Link{Group: j.Name}
@@ -126,11 +131,11 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 		switch {
 		case m.expired(j, g):
 			j.before = &image.Link{Group: j.Name, Drop: true}
-		case g == nil || !m.writing:
-		case g.Err != nil && !g.HasMembers:
+		case g == nil || !j.writing:
+		case g.Err != nil && (!g.HasMembers || j.standing != unguarded):
 			j.err = g.Err
 		default:
-			j.step = plan(j.LinkedGroup, j.want, g)
+			j.step = plan(j.LinkedGroup, j.want, g, j.standing)
 		}
 	}
 }
@@ -169,7 +174,7 @@ func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *im
 
 func (m *Mirror) write(ctx context.Context, j *job) (err error) {
 	if j.commit != nil {
-		err = m.client.Commit(ctx, j.Name, j.commit)
+		err = m.client.CommitAs(ctx, j.Name, j.sender, j.commit)
 	}
 	if err == nil && j.remove != nil {
 		err = m.client.deleteOffsets(ctx, j.Name, j.remove)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 )
 
 // Client reads and writes the groups of one coordinator, Kafka or the daemon, as an admin client does.
@@ -121,8 +122,14 @@ func (c Client) fetch(ctx context.Context, names []string, groups map[string]*Gr
 
 // Commit stores offsets in a group, which must have no members. After an error some of the offsets may be stored.
 func (c Client) Commit(ctx context.Context, group string, offsets Offsets) error {
+	return c.CommitAs(ctx, group, guardmember.Identity{Generation: -1}, offsets)
+}
+
+// CommitAs is like Commit, for a member of the group.
+func (c Client) CommitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
+	req.MemberID, req.Generation = member.MemberID, member.Generation
 	for _, t := range offsets.byTopic() {
 		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Name, TopicID: t.ID}
 		for _, p := range t.Partitions {

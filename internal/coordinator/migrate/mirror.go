@@ -23,6 +23,7 @@ type Mirror struct {
 	*Bridge
 	loop  *coordinator.Loop
 	flush chan chan struct{}
+	syncs chan syncRequest
 
 	// Only Run uses the fields below. A new leader rebuilds it in its first round.
 	cursor  coordinator.Cursor
@@ -35,7 +36,7 @@ type Mirror struct {
 // Mirror returns the mirror of a loop's groups.
 func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 	return &Mirror{
-		Bridge: b, loop: loop, flush: make(chan chan struct{}),
+		Bridge: b, loop: loop, flush: make(chan chan struct{}), syncs: make(chan syncRequest),
 		pending: make(map[string]time.Time), skipped: make(map[string]bool), unused: make(map[string]time.Time),
 	}
 }
@@ -44,16 +45,31 @@ func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 func (m *Mirror) Run(ctx context.Context) {
 	for rounds := 0; ctx.Err() == nil; rounds++ {
 		due, stop := m.cfg.Clock.NewTimer(m.cfg.Interval)
-		select {
-		case <-due:
-			m.round(ctx, rounds%sweepRounds == 0)
-		case done := <-m.flush:
-			m.round(ctx, false)
-			close(done)
-		case <-ctx.Done():
+		flushed := m.awaitRound(ctx, due)
+		if ctx.Err() == nil {
+			m.round(ctx, flushed == nil && rounds%sweepRounds == 0)
+		}
+		if flushed != nil {
+			close(flushed)
 		}
 		stop()
 		m.setGauges()
+	}
+}
+
+// awaitRound serves [Mirror.Sync] until a round is due. It returns the channel of a [Mirror.Flush], or nil.
+func (m *Mirror) awaitRound(ctx context.Context, due <-chan time.Time) chan struct{} {
+	for {
+		select {
+		case first := <-m.syncs:
+			m.serveSyncs(ctx, first)
+		case done := <-m.flush:
+			return done
+		case <-due:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
 	}
 }
 
@@ -82,7 +98,7 @@ func (m *Mirror) round(ctx context.Context, sweep bool) {
 	if sweep {
 		m.cursor = coordinator.Cursor{}
 	}
-	changed, err := m.loop.Changed(&m.cursor, m.writing)
+	changed, err := m.loop.Changed(&m.cursor, m.mirrors)
 	if err != nil { // another daemon leads
 		m.reset()
 		return
@@ -98,11 +114,12 @@ func (m *Mirror) round(ctx context.Context, sweep bool) {
 		return
 	}
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(m.pending)), batchGroups) {
+		m.serveSyncs(ctx) // consumers wait for these
 		groups, err := m.loop.Linked(ctx, names)
 		if err != nil { // leadership has ended
 			return
 		}
-		for _, j := range m.batch(ctx, groups) {
+		for _, j := range m.batch(ctx, groups, false) {
 			m.account(j)
 		}
 	}
@@ -125,7 +142,7 @@ func (m *Mirror) account(j *job) {
 	}
 	delete(m.pending, j.Name)
 	switch {
-	case !m.writing || len(j.want) == 0 || j.Link.Mirrored:
+	case !j.writing || len(j.want) == 0 || j.Link.Mirrored:
 		delete(m.skipped, j.Name)
 	case !m.skipped[j.Name]:
 		m.skipped[j.Name] = true

@@ -20,7 +20,7 @@ type step struct {
 type linkedPartitions map[Partition]image.LinkedPartition
 
 // plan computes the step for one group. want has the daemon's offsets, by real partition.
-func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
+func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standing) step {
 	old := own.Link
 	if old == nil {
 		old = &image.Link{}
@@ -31,11 +31,18 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
 			linked[Partition{t.Name, p.Partition}] = p
 		}
 	}
-	inUse := onKafka.HasMembers
-	if old.Mirrored {
-		inUse = inUse || hasForeignCommit(linked, want, onKafka.Offsets)
-	} else {
-		inUse = inUse || own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want)
+	foreign := hasForeignCommit(linked, want, onKafka.Offsets)
+	inUse := foreign
+	if !old.Mirrored {
+		inUse = own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want)
+	}
+	switch as {
+	case unguarded:
+		inUse = inUse || onKafka.HasMembers
+	case guarded:
+		inUse = inUse && foreign
+	case handingOver:
+		inUse = false
 	}
 	if inUse {
 		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit)}}

@@ -64,7 +64,7 @@ func TestPlan(t *testing.T) {
 			}
 			onKafka := &Group{Exists: c.onKafka != nil, HasMembers: c.members, Offsets: c.onKafka}
 			for range 2 { // the second time as the next leader, before anything was written
-				s, does := plan(own, c.want, onKafka), ""
+				s, does := plan(own, c.want, onKafka, unguarded), ""
 				switch {
 				case s.commit != nil:
 					does = "commit"

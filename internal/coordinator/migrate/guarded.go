@@ -1,0 +1,132 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
+)
+
+// standing is the mirror's claim to Kafka's group.
+type standing uint8
+
+const (
+	unguarded   standing = iota // members and other clients' commits stop the mirror
+	guarded                     // members have no partitions, so only commits stop it
+	handingOver                 // nothing does: Kafka's members are about to start at its offsets
+)
+
+// ErrInUse means that a group without a guard member has members on Kafka, or another client's commit.
+var ErrInUse = errors.New("the group is in use on Kafka")
+
+func (b *Bridge) guardOf(group string) (guardmember.Identity, bool) {
+	if b.cfg.Guard == nil {
+		return guardmember.Identity{}, false
+	}
+	return b.cfg.Guard(group)
+}
+
+func (m *Mirror) mirrors(group string) bool {
+	_, held := m.guardOf(group)
+	return m.writing || held
+}
+
+func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
+	switch sender, held := m.guardOf(g.Name); {
+	case !held:
+		return &job{LinkedGroup: g, writing: m.writing || final, sender: guardmember.Identity{Generation: -1}}
+	case final:
+		return &job{LinkedGroup: g, writing: true, standing: handingOver, sender: sender}
+	default:
+		return &job{LinkedGroup: g, writing: true, standing: guarded, sender: sender}
+	}
+}
+
+type syncRequest struct {
+	group string
+	done  chan error // with a buffer
+}
+
+// Sync writes a group's present offsets to Kafka, as its guard member if it has one. Any error but [ErrInUse] is worth a retry.
+func (m *Mirror) Sync(ctx context.Context, group string) error {
+	req := syncRequest{group, make(chan error, 1)}
+	select {
+	case m.syncs <- req:
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-req.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// serveSyncs serves the given requests and those that wait, as one batch.
+func (m *Mirror) serveSyncs(ctx context.Context, requests ...syncRequest) {
+	for more := true; more && len(requests) < batchGroups; {
+		select {
+		case req := <-m.syncs:
+			requests = append(requests, req)
+		default:
+			more = false
+		}
+	}
+	if len(requests) == 0 {
+		return
+	}
+	var names []string
+	for _, req := range requests {
+		if !slices.Contains(names, req.group) {
+			names = append(names, req.group)
+		}
+	}
+	groups, err := m.loop.Linked(ctx, names)
+	if err != nil {
+		for _, req := range requests {
+			req.done <- err
+		}
+		return
+	}
+	jobs := m.batch(ctx, groups, true)
+	for _, req := range requests {
+		req.done <- jobs[slices.Index(names, req.group)].syncError()
+	}
+}
+
+func (j *job) syncError() error {
+	switch {
+	case errors.Is(j.err, kerr.NonEmptyGroup), errors.Is(j.err, kerr.GroupSubscribedToTopic):
+		return nil // the offsets are written, and the deletion has to wait for the guard member to leave
+	case j.err == nil && len(j.want) > 0 && !j.Link.Mirrored:
+		return ErrInUse
+	}
+	return j.err
+}
+
+// StableOffsets returns the offsets of Kafka's group, or UNSTABLE_OFFSET_COMMIT while an open transaction holds one. topics are those of
+// the members, in which the group may have no offset yet.
+func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []string) ([]image.OffsetTopic, error) {
+	if err := b.client.Stable(ctx, group, topics...); err != nil {
+		return nil, err
+	}
+	g := &Group{}
+	b.client.fetch(ctx, []string{group}, map[string]*Group{group: g})
+	if g.Err != nil {
+		return nil, g.Err
+	}
+	if err := b.cfg.Directory.RefreshTopics(ctx, g.Offsets.Topics(), nil); err != nil {
+		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
+	}
+	g.Offsets.keepPresent(func(name string) (image.TopicID, bool) {
+		id, _ := b.topicID(name)
+		return id, true
+	})
+	return g.Offsets.byTopic(), nil
+}
