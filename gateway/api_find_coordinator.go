@@ -121,6 +121,12 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
 	}
+	d.advertiseCoordinators(resp)
+	return resp.AppendTo(nil), nil
+}
+
+// advertiseCoordinators replaces the addresses in a broker's response.
+func (d *Directory) advertiseCoordinators(resp *kmsg.FindCoordinatorResponse) {
 	table := d.metadata.Table()
 	address := func(code *int16, id *int32, host *string, port *int32) {
 		if *id < 0 {
@@ -134,17 +140,16 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 		}
 		*host, *port = h, p
 	}
-	if version < 4 {
+	if resp.Version < 4 {
 		address(&resp.ErrorCode, &resp.NodeID, &resp.Host, &resp.Port)
 	}
 	for i := range resp.Coordinators {
 		c := &resp.Coordinators[i]
 		address(&c.ErrorCode, &c.NodeID, &c.Host, &c.Port)
 	}
-	return resp.AppendTo(nil), nil
 }
 
-// refuseFindCoordinator fails a lookup of transaction coordinators. Lookups of groups need no broker.
+// refuseFindCoordinator fails a lookup that only a broker can serve.
 func refuseFindCoordinator(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
@@ -176,6 +181,9 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 		return wire.Verdict{Pass: true, Note: u.detouredKey(req)}, nil
 	}
 	if err := u.followRedirects(h.ClientID, req, resp); err != nil {
+		return wire.Verdict{}, err
+	}
+	if err := u.nameKafkaCoordinators(h.ClientID, req, resp); err != nil {
 		return wire.Verdict{}, err
 	}
 	if u.srv.dir.metadata.Table().Isolated() {

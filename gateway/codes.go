@@ -10,6 +10,7 @@ const (
 	codeNotLeader               = int16(6)
 	codeCoordinatorLoading      = int16(14)
 	codeCoordinatorNotAvailable = int16(15)
+	codeNotCoordinator          = int16(16)
 	codeUnsupportedMechanism    = int16(33)
 	codeIllegalSASLState        = int16(34)
 	codeUnsupportedVersion      = int16(35)

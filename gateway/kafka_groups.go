@@ -24,8 +24,8 @@ func isKafkaGroupType(name string) bool {
 	return slices.Contains(kafkaGroupTypes, strings.ToLower(name))
 }
 
-// Permit implements wire.AuthorizingUpstream. Kafka's groups are merged into a response last, since Kafka has authorized them itself.
-func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+// permitOwn authorizes a request for the daemon. Kafka's groups are merged into a response last, since Kafka has authorized them itself.
+func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
 	if msg, ok := req.Msg.(*kmsg.StreamsGroupHeartbeatRequest); ok {
 		return u.permitStreamsHeartbeat(req, msg)
 	}

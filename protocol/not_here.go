@@ -17,10 +17,13 @@ func NotHere(key int16) image.Code {
 }
 
 // RefuseNotHere returns such a node's complete response. After an error there is none, and the connection must be closed.
-func RefuseNotHere(msg kmsg.Request) (kmsg.Response, error) {
+func RefuseNotHere(msg kmsg.Request) (kmsg.Response, error) { return Refuse(msg, NotHere(msg.Key())) }
+
+// Refuse is [RefuseNotHere] with any error code.
+func Refuse(msg kmsg.Request, code image.Code) (kmsg.Response, error) {
 	r, err := New(msg, image.Client{}, func() string { return "" })
 	if err != nil {
 		return nil, err
 	}
-	return r.Fail(NotHere(msg.Key())), nil
+	return r.Fail(code), nil
 }

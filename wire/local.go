@@ -47,6 +47,25 @@ func NewRequest(msg kmsg.Request, clientID, host string, broker int32, reply fun
 	return &Request{Msg: msg, ClientID: clientID, Host: host, Broker: broker, slot: &slot{reply: reply}}
 }
 
+// AwaitTurn waits until Local has answered the connection's earlier requests. Permit may then pass a request of its own to Local. After
+// an error the connection is closed.
+func (r *Request) AwaitTurn() error {
+	c := r.slot.conn
+	if err := c.up.Flush(); err != nil { // their responses may be queued behind the broker's
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.own > 0 && !c.closed {
+		c.change.Wait()
+	}
+	if c.closed {
+		return errClosing
+	}
+	c.served = true
+	return nil
+}
+
 // Reply sends resp, which belongs to the connection from now on. A nil resp closes the connection, as Kafka does with a request that
 // it cannot answer; earlier requests are answered first. A second call panics: the caller has lost track of its requests, and all
 // later responses would be in doubt.

@@ -21,6 +21,7 @@ type Core struct {
 	decoder    image.Decoder
 	topics     *resolver.ImageTopics
 	assigned   *assignedGroups
+	known      knownGroups
 	lanes      laneTables
 	laneSource LaneSource      // may be nil
 	linked     sync.Map        // names of groups that are known to have a link; connections read it

@@ -98,6 +98,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		l.core.lanes.publish(m.Image().LaneTables())
 		l.core.linked.Clear()
 		l.core.assigned.load(m)
+		l.core.known.load(m.Image())
 	})
 }
 

@@ -142,6 +142,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		UnpacedLanes: !p.cfg.LanePacing,
 		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
+		Homes:        routes{p},
 		Metrics:      newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))
 	if err != nil {

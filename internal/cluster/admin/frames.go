@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -39,6 +40,7 @@ const (
 	opInquiry   = "inquiry"   // how single members fetch at the receiver, and whether they may
 	opRefusals  = "refusals"  // the batches that the receiver's fetch cache has refused
 	opAddresses = "addresses" // the receiver's ports
+	opTransit   = "transit"   // the members of groups that use the receiver's gateway
 	opSurvey    = "survey"    // the receiver's part in the lanes of a topic
 )
 
@@ -62,6 +64,8 @@ type request struct {
 	Readers []readers.Query `json:"readers,omitempty"`
 	// Inquiry asks about single members.
 	Inquiry *readers.Inquiry `json:"inquiry,omitempty"`
+	// Groups are the groups whose members are asked for.
+	Groups []string `json:"groups,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
 	// Survey is a survey of lanes.
@@ -101,6 +105,7 @@ type response struct {
 	Reply    *readers.Reply      `json:"reply,omitempty"`
 	Refusals []cache.Refusal     `json:"refusals,omitempty"`
 	Passed   bool                `json:"lanes_passed,omitempty"`
+	Transit  [][]transit.Member  `json:"transit,omitempty"`
 	Surveyed *Surveyed           `json:"surveyed,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`

@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -54,6 +55,8 @@ type Server struct {
 	Readers func([]readers.Query) []readers.Report
 	// Inquire answers questions about single members. May be nil.
 	Inquire func(*readers.Inquiry) *readers.Reply
+	// Transit returns the members of a group that use the node's gateway. May be nil.
+	Transit func(group string) []transit.Member
 	// Refusals returns the batches that the node's fetch cache has refused. May be nil.
 	Refusals func() []cache.Refusal
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
@@ -128,6 +131,9 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	}
 	if req.Op == opInquiry && s.Inquire != nil && req.Inquiry != nil {
 		return &response{Reply: s.Inquire(req.Inquiry)}
+	}
+	if req.Op == opTransit && s.Transit != nil {
+		return s.transit(req.Groups)
 	}
 	if req.Op == opSearch {
 		return &response{Next: s.Search(req.Searches, req.ViewOffsets)}

@@ -48,6 +48,16 @@ func ReadOwned(b []byte) []PartitionSet {
 	return r.subscription(math.MaxInt32, math.MaxInt32).Owned
 }
 
+// ReadGeneration returns the generation that a subscription names; at most 0 if it has none or cannot be read.
+func ReadGeneration(b []byte) int32 {
+	if version := (&reader{b: b}).int16(); version < 2 {
+		return 0
+	}
+	r := reader{b: b}
+	r.subscription(math.MaxInt32, math.MaxInt32)
+	return r.int32()
+}
+
 // ReadRack returns the rack that a subscription names; "" if it has none or cannot be read.
 func ReadRack(b []byte) string {
 	if version := (&reader{b: b}).int16(); version < 3 {

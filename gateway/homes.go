@@ -1,0 +1,141 @@
+package gateway
+
+import (
+	"errors"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/home/transit"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// Homes says whether Kafka or the daemon coordinates a group. Its methods are safe for concurrent use, and do not block.
+type Homes interface {
+	// Route is called for each group request. It must not keep group.
+	Route(group string) transit.Route
+	// Refuse returns the response that fails a whole group request with an error code.
+	Refuse(req kmsg.Request, code int16) (kmsg.Response, error)
+}
+
+// Transit returns the members of a group that pass through to Kafka, or are being handed over.
+func (s *Server) Transit(group string) []transit.Member { return s.members.Report(group) }
+
+func (s *Server) route(group string) transit.Route {
+	if s.cfg.Homes == nil {
+		return transit.Route{}
+	}
+	route := s.cfg.Homes.Route(group)
+	if route.Revoke && s.dir.metadata.Table().Isolated() {
+		return transit.Route{Unknown: true} // this daemon would not learn of the hand-over's end
+	}
+	return route
+}
+
+// Permit implements wire.AuthorizingUpstream. It sends the requests for Kafka's groups on the client's own broker connection, one at a
+// time, as Kafka would take them.
+func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+	if u.srv.cfg.Homes == nil {
+		return u.permitOwn(req)
+	}
+	group, ofMember, ok := groupOf(req.Msg)
+	if !ok {
+		return u.permitBatch(req)
+	}
+	if route := u.srv.route(group); !ofMember && !route.Kafka && !route.Unknown {
+		return u.permitOwn(req)
+	}
+	u.homes = groupHomes{u, req, group}
+	resp, err := u.transit.Serve(u.accepting, &u.homes, req.Msg)
+	u.homes = groupHomes{}
+	if resp == nil && err == nil {
+		return u.permitOwn(req)
+	}
+	return wire.Permission{Resp: resp}, err
+}
+
+// groupOf returns the group of a request that can name only one. ofMember says that the request concerns membership.
+func groupOf(msg kmsg.Request) (group string, ofMember, ok bool) {
+	switch r := msg.(type) {
+	case *kmsg.OffsetCommitRequest:
+		return r.Group, false, true
+	case *wire.OffsetCommit:
+		return r.Group, false, true
+	case *wire.FineCommit:
+		return r.Group, false, true
+	case *kmsg.TxnOffsetCommitRequest:
+		return r.Group, false, true
+	case *kmsg.OffsetDeleteRequest:
+		return r.Group, false, true
+	case *kmsg.OffsetFetchRequest:
+		return r.Group, false, r.Version < fetchBatched
+	case *kmsg.JoinGroupRequest:
+		return r.Group, true, true
+	case *kmsg.SyncGroupRequest:
+		return r.Group, true, true
+	case *kmsg.HeartbeatRequest:
+		return r.Group, true, true
+	case *kmsg.LeaveGroupRequest:
+		return r.Group, true, true
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return r.Group, true, true
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return r.Group, true, true
+	}
+	return "", false, false
+}
+
+// groupHomes implements transit.Homes for one request of a client.
+type groupHomes struct {
+	u     *upstream
+	req   *wire.Request
+	group string
+}
+
+// Route implements transit.Homes.
+func (h *groupHomes) Route() transit.Route { return h.u.srv.route(h.group) }
+
+// Send implements transit.Homes.
+func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
+	switch {
+	case route.Unknown:
+		h.u.needsOtherDaemon.Store(true)
+		return h.u.srv.cfg.Homes.Refuse(msg, codeNotCoordinator)
+	case route.Kafka:
+		h.u.noteLibrary(h.req)
+		return h.u.askKafka(h.req.ClientID, msg)
+	}
+	return h.u.askDaemon(h.req, msg)
+}
+
+var errUnanswered = errors.New("the coordinator has no response to the request")
+
+// askDaemon has the daemon authorize and serve msg in the place of a client's request.
+func (u *upstream) askDaemon(client *wire.Request, msg kmsg.Request) (kmsg.Response, error) {
+	replies := make(chan kmsg.Response, 1)
+	req := wire.NewRequest(msg, client.ClientID, client.Host, client.Broker, func(resp kmsg.Response) { replies <- resp })
+	req.Body = msg.AppendTo(nil)
+	p, err := u.permitOwn(req)
+	if err != nil || p.Resp != nil {
+		return p.Resp, err
+	}
+	if err := client.AwaitTurn(); err != nil {
+		return nil, err
+	}
+	u.local.Serve(req)
+	ctx, cancel := u.untilClosed()
+	defer cancel()
+	select {
+	case <-ctx.Done():
+		return nil, net.ErrClosed
+	case reply := <-replies:
+		if reply == nil {
+			return nil, errUnanswered
+		}
+		resp := msg.ResponseKind()
+		if err := resp.ReadFrom(reply.AppendTo(nil)); err != nil || p.Finish == nil { // on a follower it arrives encoded
+			return resp, err
+		}
+		return p.Finish(resp)
+	}
+}

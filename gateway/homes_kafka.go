@@ -1,0 +1,214 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// Clients are offered the daemon's versions of the group APIs before they name a group. So a request for one of Kafka's groups may have
+// to be translated for an older broker. Most versions only add fields; the exceptions follow.
+const (
+	fetchBatched      = 8  // the first OffsetFetch with several groups
+	fetchTopicIDs     = 10 // the first OffsetFetch with topic ids
+	txnCommitTopicIDs = 6
+	leaveBatched      = 3 // the first LeaveGroup with several members
+)
+
+const (
+	// passTimeout exceeds the request timeouts of clients.
+	passTimeout = 2 * time.Minute
+	// rebalanceTimeout bounds JoinGroup and SyncGroup, which wait for the group's slowest member. The client then sends them again.
+	rebalanceTimeout = time.Hour
+)
+
+// askKafka returns the broker's response to a group request, or NOT_COORDINATOR if there is none.
+func (u *upstream) askKafka(clientID string, req kmsg.Request) (kmsg.Response, error) {
+	switch req.(type) {
+	case *wire.OffsetCommit, *wire.FineCommit: // Kafka would take the offset of a key range for that of its partition
+		return u.srv.cfg.Homes.Refuse(req, kerr.UnknownMemberID.Code)
+	}
+	version, code := u.brokerVersion(req)
+	if code != codeNone {
+		return u.srv.cfg.Homes.Refuse(req, code)
+	}
+	offered := req.GetVersion()
+	ids, ok := u.nameTopics(clientID, req, version)
+	if !ok {
+		return u.srv.cfg.Homes.Refuse(req, codeCoordinatorLoading)
+	}
+	req.SetVersion(version)
+	resp, err := u.passGroupRequest(clientID, req)
+	req.SetVersion(offered)
+	if err != nil {
+		return nil, err
+	}
+	if resp == nil {
+		return u.srv.cfg.Homes.Refuse(req, codeNotCoordinator)
+	}
+	resp.SetVersion(offered)
+	if ids != nil {
+		u.identifyTopics(resp, ids)
+	}
+	return resp, nil
+}
+
+// brokerVersion returns the version in which the broker gets a request, or the error code for a request that it cannot serve.
+func (u *upstream) brokerVersion(req kmsg.Request) (version, code int16) {
+	versions := u.srv.dir.metadata.Versions(u.broker)
+	if versions == nil {
+		return 0, codeNotCoordinator
+	}
+	i := slices.IndexFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() })
+	switch {
+	case i >= 0 && req.GetVersion() >= versions.ApiKeys[i].MinVersion:
+		return min(req.GetVersion(), versions.ApiKeys[i].MaxVersion), codeNone
+	case req.Key() == keyConsumerDescribe, req.Key() == keyStreamsDescribe:
+		return 0, kerr.GroupIDNotFound.Code // tools go on with DescribeGroups
+	}
+	return 0, codeUnsupportedVersion
+}
+
+// passGroupRequest is tryRoundTrip for a request whose fields may be those of a newer version.
+func (u *upstream) passGroupRequest(clientID string, msg kmsg.Request) (kmsg.Response, error) {
+	switch req := msg.(type) {
+	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
+		defer context.AfterFunc(u.accepting, u.Close)() // a daemon that stops does not wait for Kafka's rebalance
+		return u.tryRoundTrip(clientID, req, rebalanceTimeout)
+	case *kmsg.OffsetFetchRequest:
+		if req.Version < fetchBatched && len(req.Groups) > 0 {
+			return u.fetchOffsetsSingly(clientID, req)
+		}
+	case *kmsg.LeaveGroupRequest:
+		if req.Version < leaveBatched && len(req.Members) == 1 {
+			req.MemberID = req.Members[0].MemberID
+		}
+	}
+	return u.tryRoundTrip(clientID, msg, passTimeout)
+}
+
+func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
+	all := kmsg.NewPtrOffsetFetchResponse()
+	for _, g := range req.Groups {
+		one := &kmsg.OffsetFetchRequest{Version: req.Version, Group: g.Group, RequireStable: req.RequireStable}
+		if g.Topics != nil { // nil asks for all topics
+			one.Topics = make([]kmsg.OffsetFetchRequestTopic, len(g.Topics))
+		}
+		for i, t := range g.Topics {
+			one.Topics[i] = kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions}
+		}
+		msg, err := u.tryRoundTrip(clientID, one, passTimeout)
+		if msg == nil {
+			return nil, err
+		}
+		resp := msg.(*kmsg.OffsetFetchResponse)
+		result := kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: resp.ErrorCode}
+		for _, t := range resp.Topics {
+			topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+			}
+			result.Topics = append(result.Topics, topic)
+		}
+		all.Groups = append(all.Groups, result)
+		all.ThrottleMillis = resp.ThrottleMillis
+	}
+	return all, nil
+}
+
+// nameTopics adds the names of a request's topics if the broker's version has no topic ids, and then returns the ids by name. It fails
+// if Kafka cannot be asked. An unknown id gets a name that no topic can have.
+func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) (ids map[string][16]byte, ok bool) {
+	ok = true
+	loses := func(first int16) bool {
+		if version < first && first <= msg.GetVersion() {
+			ids = map[string][16]byte{}
+		}
+		return ids != nil
+	}
+	nameOf := func(id [16]byte) string {
+		name, verdict := clientAuthorizer{u, clientID}.TopicName(id)
+		ok = ok && verdict != acl.Unknown
+		if name == "" {
+			name = fmt.Sprintf("(unknown) %x", id)
+		}
+		ids[name] = id
+		return name
+	}
+	switch req := msg.(type) {
+	case *kmsg.OffsetCommitRequest:
+		if loses(commitTopicIDs) {
+			for i := range req.Topics {
+				req.Topics[i].Topic = nameOf(req.Topics[i].TopicID)
+			}
+		}
+	case *kmsg.TxnOffsetCommitRequest:
+		if loses(txnCommitTopicIDs) {
+			for i := range req.Topics {
+				req.Topics[i].Topic = nameOf(req.Topics[i].TopicID)
+			}
+		}
+	case *kmsg.OffsetFetchRequest:
+		if loses(fetchTopicIDs) {
+			for _, g := range req.Groups {
+				for i := range g.Topics {
+					g.Topics[i].Topic = nameOf(g.Topics[i].TopicID)
+				}
+			}
+		}
+	}
+	return ids, ok
+}
+
+// identifyTopics adds the ids to the topics of a response that has only their names.
+func (u *upstream) identifyTopics(msg kmsg.Response, ids map[string][16]byte) {
+	switch resp := msg.(type) {
+	case *kmsg.OffsetCommitResponse:
+		for i := range resp.Topics {
+			resp.Topics[i].TopicID = ids[resp.Topics[i].Topic]
+		}
+	case *kmsg.TxnOffsetCommitResponse:
+		for i := range resp.Topics {
+			resp.Topics[i].TopicID = ids[resp.Topics[i].Topic]
+		}
+	case *kmsg.OffsetFetchResponse:
+		for i := range resp.Groups {
+			u.identifyFetched(&resp.Groups[i], ids)
+		}
+	}
+}
+
+// identifyFetched also looks up the topics that the request has not named. Like Kafka, it leaves out those that no longer exist.
+func (u *upstream) identifyFetched(g *kmsg.OffsetFetchResponseGroup, ids map[string][16]byte) {
+	var unnamed []string
+	for _, t := range g.Topics {
+		if _, named := ids[t.Topic]; !named {
+			unnamed = append(unnamed, t.Topic)
+		}
+	}
+	ctx, done := u.dialContext()
+	defer done()
+	if unnamed != nil && u.srv.dir.metadata.RefreshTopics(ctx, unnamed, nil) != nil {
+		*g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: codeCoordinatorLoading}
+		return
+	}
+	kept := g.Topics[:0]
+	for _, t := range g.Topics {
+		id, ok := ids[t.Topic]
+		if !ok {
+			id, _, ok = u.srv.dir.metadata.LookupName(t.Topic)
+		}
+		if ok {
+			t.TopicID = id
+			kept = append(kept, t)
+		}
+	}
+	g.Topics = kept
+}

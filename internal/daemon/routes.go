@@ -1,0 +1,70 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// transitTimeout is how long a frozen daemon holds up a survey of members.
+const transitTimeout = time.Second
+
+// routes implements gateway.Homes from this node's replica, so that it needs no leader.
+type routes struct{ p *process }
+
+// Route implements gateway.Homes.
+func (r routes) Route(group string) transit.Route {
+	p := r.p
+	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
+	if !p.adopts() || p.loop.Load().Stores(group) || p.takes(group) {
+		return transit.Route{}
+	}
+	if !p.cfg.clustered() {
+		return transit.Route{Kafka: true}
+	}
+	im, _ := p.nodes.Image()
+	if _, announced := im.Node(p.cfg.NodeID); !announced { // the replica of a new node may still lack the group
+		return transit.Route{Unknown: true}
+	}
+	return transit.Route{Kafka: featureHomes.announcedByAll(im)} // an older daemon takes every group
+}
+
+// Refuse implements gateway.Homes.
+func (routes) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {
+	return protocol.Refuse(req, image.Code(code))
+}
+
+// takes reports whether the operator wants the daemon to coordinate a group.
+func (p *process) takes(group string) bool {
+	return p.loop.Load().LanesSwitchedOn(group) || p.selected(group)
+}
+
+// surveyMembers returns the members of groups that the gateways have noted. Those of a daemon that does not respond are missing.
+func (p *process) surveyMembers(ctx context.Context, groups []string) map[string][]transit.Member {
+	ctx, cancel := context.WithTimeout(ctx, transitTimeout)
+	defer cancel()
+	responses := queryPeers(p, func(id uint64) [][]transit.Member { return p.clientOf(id).Transit(ctx, groups) })()
+	members := make(map[string][]transit.Member, len(groups))
+	for i, group := range groups {
+		reports := [][]transit.Member{p.ownMembers(group)}
+		for _, response := range responses {
+			if i < len(response) {
+				reports = append(reports, response[i])
+			}
+		}
+		members[group] = transit.Merge(reports...)
+	}
+	return members
+}
+
+func (p *process) ownMembers(group string) []transit.Member {
+	if server := p.server.Load(); server != nil {
+		return server.Transit(group)
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package transit
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Conn is the state of one client connection. It is not safe for concurrent use.
+type Conn struct {
+	Members *Members
+
+	consumers map[memberKey]*consumer // at most maxConsumers
+}
+
+// Serve returns the response to a request that names one group, or nil if the daemon must serve it as usual. It may hold a JoinGroup
+// until ctx ends. An error is one of [Homes.Send].
+func (c *Conn) Serve(ctx context.Context, homes Homes, msg kmsg.Request) (kmsg.Response, error) {
+	route := homes.Route()
+	switch req := msg.(type) {
+	case *kmsg.JoinGroupRequest:
+		return c.join(ctx, homes, route, req)
+	case *kmsg.SyncGroupRequest:
+		return c.sync(homes, route, req)
+	case *kmsg.HeartbeatRequest:
+		return c.heartbeat(homes, route, req)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return c.consumerHeartbeat(homes, route, req)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		if route.Revoke && req.MemberEpoch == 0 {
+			resp := req.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
+			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			return resp, nil
+		}
+	}
+	if route.toDaemon() {
+		return nil, nil
+	}
+	return homes.Send(route, msg)
+}
+
+func (r Route) toDaemon() bool { return !r.Kafka && !r.Unknown }
+
+// settled reports whether the daemon is the home, and no hand-over is under way.
+func (r Route) settled() bool { return r.toDaemon() && !r.Revoke }
+
+// send is [Homes.Send] with the type of the response.
+func send[R kmsg.Response](homes Homes, route Route, req kmsg.Request) (R, error) {
+	msg, err := homes.Send(route, req)
+	resp, _ := msg.(R)
+	return resp, err
+}

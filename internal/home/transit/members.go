@@ -1,0 +1,122 @@
+package transit
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// memberMemory is how long a silent member stays noted. It exceeds maxHold and the usual heartbeat intervals.
+	memberMemory = 5 * time.Minute
+	// maxNoteBytes bounds the notes. A member beyond it is not noted, which only delays its group's hand-over.
+	maxNoteBytes = 32 << 20
+	noteOverhead = 200 // bytes of a note, apart from its names
+)
+
+// Member is a gateway's report of a member.
+type Member struct {
+	ID string `json:"id"`
+	// Released is the Route.Epoch in which the member has given up all partitions, with its commits answered; 0: it may own some.
+	Released uint64 `json:"released,omitempty"`
+	// Age is the time since the member's last request.
+	Age time.Duration `json:"age"`
+}
+
+// Merge combines the gateways' reports of a group, ordered by id. For each member the latest counts: it may have moved to a gateway that
+// does not know of the hand-over yet, and have its partitions again.
+func Merge(reports ...[]Member) []Member {
+	all := slices.Concat(reports...)
+	slices.SortFunc(all, func(a, b Member) int {
+		return cmp.Or(strings.Compare(a.ID, b.ID), cmp.Compare(a.Age, b.Age), cmp.Compare(a.Released, b.Released))
+	})
+	return slices.CompactFunc(all, func(a, b Member) bool { return a.ID == b.ID })
+}
+
+type memberKey struct{ group, id string }
+
+func (k memberKey) size() int { return noteOverhead + len(k.group) + len(k.id) }
+
+// note is the state of a member that its connections share: franz-go joins on one, and sends heartbeats on another.
+type note struct {
+	seenAt     time.Time
+	released   uint64 // see Member
+	generation int32  // of a classic member; 0: not known
+	emptied    bool   // the gateway has answered its last JoinGroup, so the home's assignment is not the member's
+	opaque     bool   // the gateway cannot write an assignment for it
+}
+
+// Members holds the members whose requests a home has accepted through this gateway. The zero value is ready, and is safe for
+// concurrent use.
+type Members struct {
+	mu      sync.RWMutex
+	groups  map[string]map[string]*note // no inner map is empty
+	bytes   int                         // at most maxNoteBytes
+	sweptAt time.Time
+}
+
+// Report returns the members of a group, in no order.
+func (m *Members) Report(group string) (members []Member) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for id, n := range m.groups[group] {
+		if age := time.Since(n.seenAt); age < memberMemory {
+			members = append(members, Member{ID: id, Released: n.released, Age: age})
+		}
+	}
+	return members
+}
+
+func (m *Members) get(k memberKey) note {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if n := m.groups[k.group][k.id]; n != nil {
+		return *n
+	}
+	return note{}
+}
+
+// update notes a request of a member that its home knows.
+func (m *Members) update(k memberKey, change func(*note)) {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sweep(now)
+	n := m.groups[k.group][k.id]
+	if n == nil {
+		if m.bytes+k.size() > maxNoteBytes {
+			return
+		}
+		if m.groups == nil {
+			m.groups = make(map[string]map[string]*note)
+		}
+		if m.groups[k.group] == nil {
+			m.groups[strings.Clone(k.group)] = make(map[string]*note)
+		}
+		n = new(note)
+		m.groups[k.group][strings.Clone(k.id)] = n
+		m.bytes += k.size()
+	}
+	n.seenAt = now
+	change(n)
+}
+
+func (m *Members) sweep(now time.Time) {
+	if now.Sub(m.sweptAt) < time.Minute {
+		return
+	}
+	m.sweptAt = now
+	for group, members := range m.groups {
+		for id, n := range members {
+			if now.Sub(n.seenAt) >= memberMemory {
+				delete(members, id)
+				m.bytes -= memberKey{group, id}.size()
+			}
+		}
+		if len(members) == 0 {
+			delete(m.groups, group)
+		}
+	}
+}

@@ -1,0 +1,24 @@
+// Package transit is a gateway's part in the hand-over of a group between Kafka and the daemon. It notes the members that pass through,
+// makes them revoke their partitions while the old home still takes their commits, and keeps them waiting until the route changes.
+//
+// The old home sees no rebalance, so a hand-over can be abandoned at any time: the members then get their assignments back.
+package transit
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// Route says where the requests of a group go. The zero value is a group that has always been the daemon's.
+type Route struct {
+	Kafka   bool   // the home is Kafka
+	Revoke  bool   // members must give up their partitions, and none may join; Epoch is then above 0
+	Unknown bool   // this daemon cannot tell the home, so clients must retry; no other field is set
+	Epoch   uint64 // differs between any two hand-overs of the group; 0: the group has no record of its home
+}
+
+// Homes reaches the homes of one group on behalf of one client.
+type Homes interface {
+	// Route returns the group's current route. It does not block.
+	Route() Route
+	// Send returns the response of a route's home, after those to the client's earlier requests. The home authorizes the request.
+	// An error ends the client's connection.
+	Send(Route, kmsg.Request) (kmsg.Response, error)
+}
