@@ -33,8 +33,8 @@ type clientTraits struct {
 	standbyAliases bool
 	// lookupsBehindFetches: the client may send FindCoordinator on a connection that also carries its long polls.
 	lookupsBehindFetches bool
-	// retriesDeleteGroups: the client is known to repeat DeleteGroups after NOT_COORDINATOR.
-	retriesDeleteGroups bool
+	// retriesAdmin: the client is known to repeat the description or deletion of a group after NOT_COORDINATOR.
+	retriesAdmin bool
 }
 
 // kafkaGoFetch is the highest Fetch version of kafka-go's consumer.
@@ -44,8 +44,8 @@ var librdkafka = &clientTraits{library: libRdkafka, marker: cache.EmptyControlBa
 
 // knownClients is keyed by the client software name of ApiVersions (KIP-511).
 var knownClients = map[string]*clientTraits{
-	"apache-kafka-java": {java: true, marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshOnDemand},
-	"kgo":               {library: libFranz, marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesDeleteGroups: true, refresh: lane.RefreshThrottled},
+	"apache-kafka-java": {java: true, marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesAdmin: true, refresh: lane.RefreshOnDemand},
+	"kgo":               {library: libFranz, marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesAdmin: true, refresh: lane.RefreshThrottled},
 	"sarama":            {library: libSarama, marker: cache.EmptyBatch, allCodecs: true, refresh: lane.RefreshOnDemand},
 	"kafka-python":      {marker: cache.EmptyBatch, refresh: lane.RefreshOnDemand},
 	"aiokafka":          {marker: cache.CommitBatch, refresh: lane.RefreshOnDemand},

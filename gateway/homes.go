@@ -3,11 +3,15 @@ package gateway
 import (
 	"errors"
 	"net"
+	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire"
+	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // Homes says whether Kafka or the daemon coordinates a group. Its methods are safe for concurrent use, and do not block.
@@ -101,11 +105,32 @@ func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response,
 	case route.Unknown:
 		h.u.needsOtherDaemon.Store(true)
 		return h.u.srv.cfg.Homes.Refuse(msg, codeNotCoordinator)
+	case route.Kafka && isWorkerJoin(msg):
+		h.u.srv.wire.Log.Warn("a worker cannot join a group whose home is Kafka; see --coordinate-groups and groups describe", zap.String("group", h.group))
+		if route.Epoch == 0 { // no takeover is to come
+			return h.u.srv.cfg.Homes.Refuse(msg, kerr.InconsistentGroupProtocol.Code)
+		}
+		return h.u.srv.cfg.Homes.Refuse(msg, codeCoordinatorLoading)
 	case route.Kafka:
 		h.u.noteLibrary(h.req)
-		return h.u.askKafka(h.req.ClientID, msg)
+		return h.u.askKafka(h.req.ClientID, msg, passTimeout)
 	}
 	return h.u.askDaemon(h.req, msg)
+}
+
+func isWorkerJoin(msg kmsg.Request) bool {
+	join, ok := msg.(*kmsg.JoinGroupRequest)
+	return ok && slices.ContainsFunc(join.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return p.Name == krframe.ProtocolName })
+}
+
+// RealPartitions implements transit.Homes.
+func (h *groupHomes) RealPartitions(topic string) (count int32, hasLanes bool) {
+	t := h.u.srv.laneTables().ByName(topic)
+	if t == nil {
+		return 0, false
+	}
+	state := h.u.srv.topicOfTable(t)
+	return t.Real(state.partitions), !state.recreated
 }
 
 var errUnanswered = errors.New("the coordinator has no response to the request")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/home/transit"
@@ -15,42 +16,58 @@ type batch[E, R any] struct {
 	entries *[]E // in the request
 	group   func(E) string
 	results func(kmsg.Response) *[]R
-	groupOf func(R) string
+	fields  func(*R) (group string, code *int16)
+	// missing reports whether a home has not found a group. nil: Kafka is not asked for the groups that the daemon lacks.
+	missing func(*R) bool
 }
 
 // permitBatch divides a request among the homes of its groups.
 func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 	itself := func(group string) string { return group }
+	notFound := kerr.GroupIDNotFound.Code
 	switch msg := req.Msg.(type) {
 	case *kmsg.OffsetFetchRequest:
 		type result = kmsg.OffsetFetchResponseGroup
 		return batch[kmsg.OffsetFetchRequestGroup, result]{
-			&msg.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group },
-			func(r kmsg.Response) *[]result { return &r.(*kmsg.OffsetFetchResponse).Groups }, func(g result) string { return g.Group },
+			entries: &msg.Groups,
+			group:   func(g kmsg.OffsetFetchRequestGroup) string { return g.Group },
+			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.OffsetFetchResponse).Groups },
+			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
 		}.permit(u, req)
 	case *kmsg.DescribeGroupsRequest:
 		type result = kmsg.DescribeGroupsResponseGroup
 		return batch[string, result]{
-			&msg.Groups, itself,
-			func(r kmsg.Response) *[]result { return &r.(*kmsg.DescribeGroupsResponse).Groups }, func(g result) string { return g.Group },
+			entries: &msg.Groups,
+			group:   itself,
+			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.DescribeGroupsResponse).Groups },
+			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
+			missing: func(g *result) bool { return g.ErrorCode == notFound || g.ErrorCode == codeNone && g.State == "Dead" },
 		}.permit(u, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		type result = kmsg.ConsumerGroupDescribeResponseGroup
 		return batch[string, result]{
-			&msg.Groups, itself,
-			func(r kmsg.Response) *[]result { return &r.(*kmsg.ConsumerGroupDescribeResponse).Groups }, func(g result) string { return g.Group },
+			entries: &msg.Groups,
+			group:   itself,
+			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.ConsumerGroupDescribeResponse).Groups },
+			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
+			missing: func(g *result) bool { return g.ErrorCode == notFound },
 		}.permit(u, req)
 	case *kmsg.StreamsGroupDescribeRequest:
 		type result = kmsg.StreamsGroupDescribeResponseGroup
 		return batch[string, result]{
-			&msg.Groups, itself,
-			func(r kmsg.Response) *[]result { return &r.(*kmsg.StreamsGroupDescribeResponse).Groups }, func(g result) string { return g.Group },
+			entries: &msg.Groups,
+			group:   itself,
+			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.StreamsGroupDescribeResponse).Groups },
+			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
 		}.permit(u, req)
 	case *kmsg.DeleteGroupsRequest:
 		type result = kmsg.DeleteGroupsResponseGroup
 		return batch[string, result]{
-			&msg.Groups, itself,
-			func(r kmsg.Response) *[]result { return &r.(*kmsg.DeleteGroupsResponse).Groups }, func(g result) string { return g.Group },
+			entries: &msg.Groups,
+			group:   itself,
+			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.DeleteGroupsResponse).Groups },
+			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
+			missing: func(g *result) bool { return g.ErrorCode == notFound },
 		}.permit(u, req)
 	}
 	return u.permitOwn(req)
@@ -59,12 +76,16 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, error) {
 	all := *b.entries
 	parts := map[transit.Route][]E{}
+	unstored := map[string]E{}
 	for _, e := range all {
 		route := u.srv.route(b.group(e))
 		home := transit.Route{Kafka: route.Kafka, Unknown: route.Unknown}
 		parts[home] = append(parts[home], e)
+		if route.New && b.missing != nil {
+			unstored[b.group(e)] = e
+		}
 	}
-	if len(parts[transit.Route{}]) == len(all) {
+	if len(parts[transit.Route{}]) == len(all) && len(unstored) == 0 {
 		return u.permitOwn(req)
 	}
 	var resp kmsg.Response
@@ -80,13 +101,61 @@ func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, er
 		}
 		results = append(results, *b.results(resp)...)
 	}
-	position := make(map[string]int, len(all))
-	for i, e := range all {
-		position[b.group(e)] = i
+	if len(parts) > 1 {
+		b.sort(results, all)
 	}
-	slices.SortStableFunc(results, func(x, y R) int { return cmp.Compare(position[b.groupOf(x)], position[b.groupOf(y)]) })
 	*b.results(resp) = results
-	return wire.Permission{Resp: resp}, nil
+	return wire.Permission{Resp: resp}, b.findOnKafka(u, req, results, unstored)
+}
+
+// sort puts results into the order of the request's entries.
+func (b batch[E, R]) sort(results []R, entries []E) {
+	positions := make(map[string]int, len(entries))
+	for i, e := range entries {
+		positions[b.group(e)] = i
+	}
+	position := func(r R) int {
+		group, _ := b.fields(&r)
+		return positions[group]
+	}
+	slices.SortStableFunc(results, func(x, y R) int { return cmp.Compare(position(x), position(y)) })
+}
+
+// findOnKafka repeats a request at Kafka for the groups that no member has brought to the daemon. The daemon's result stands unless
+// Kafka has the group, or another broker is its coordinator.
+func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, unstored map[string]E) error {
+	missing := map[string]*R{}
+	*b.entries = nil
+	for i := range results {
+		group, _ := b.fields(&results[i])
+		if e, ok := unstored[group]; ok && b.missing(&results[i]) {
+			missing[group] = &results[i]
+			*b.entries = append(*b.entries, e)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	resp, err := u.askKafka(req.ClientID, req.Msg, brokerReadTimeout)
+	if err != nil {
+		return err
+	}
+	var elsewhere []string
+	for _, found := range *b.results(resp) {
+		switch group, code := b.fields(&found); {
+		case missing[group] == nil || b.missing(&found):
+		case *code == codeNone, *code == kerr.NonEmptyGroup.Code, *code == kerr.TopicAuthorizationFailed.Code:
+			*missing[group] = found
+		case *code == codeNotCoordinator && u.traits.Load().retriesAdmin:
+			elsewhere = append(elsewhere, group)
+		}
+	}
+	redirected, err := u.redirectElsewhere(req.ClientID, elsewhere)
+	for _, group := range redirected {
+		_, code := b.fields(missing[group])
+		*code = codeNotCoordinator
+	}
+	return err
 }
 
 // nameKafkaCoordinators replaces the entries of a lookup whose groups have Kafka as their home by Kafka's own.

@@ -29,8 +29,8 @@ const (
 	rebalanceTimeout = time.Hour
 )
 
-// askKafka returns the broker's response to a group request, or NOT_COORDINATOR if there is none.
-func (u *upstream) askKafka(clientID string, req kmsg.Request) (kmsg.Response, error) {
+// askKafka returns the broker's response to a group request, or NOT_COORDINATOR if there is none within timeout.
+func (u *upstream) askKafka(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	switch req.(type) {
 	case *wire.OffsetCommit, *wire.FineCommit: // Kafka would take the offset of a key range for that of its partition
 		return u.srv.cfg.Homes.Refuse(req, kerr.UnknownMemberID.Code)
@@ -45,7 +45,7 @@ func (u *upstream) askKafka(clientID string, req kmsg.Request) (kmsg.Response, e
 		return u.srv.cfg.Homes.Refuse(req, codeCoordinatorLoading)
 	}
 	req.SetVersion(version)
-	resp, err := u.passGroupRequest(clientID, req)
+	resp, err := u.passGroupRequest(clientID, req, timeout)
 	req.SetVersion(offered)
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (u *upstream) brokerVersion(req kmsg.Request) (version, code int16) {
 }
 
 // passGroupRequest is tryRoundTrip for a request whose fields may be those of a newer version.
-func (u *upstream) passGroupRequest(clientID string, msg kmsg.Request) (kmsg.Response, error) {
+func (u *upstream) passGroupRequest(clientID string, msg kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
 		defer context.AfterFunc(u.accepting, u.Close)() // a daemon that stops does not wait for Kafka's rebalance
@@ -91,7 +91,7 @@ func (u *upstream) passGroupRequest(clientID string, msg kmsg.Request) (kmsg.Res
 			req.MemberID = req.Members[0].MemberID
 		}
 	}
-	return u.tryRoundTrip(clientID, msg, passTimeout)
+	return u.tryRoundTrip(clientID, msg, timeout)
 }
 
 func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/whole"
 )
 
 // withoutLanes removes the numbers of lanes and blanks from the group leader's assignments. The leader sees them if it shares its client id
@@ -17,63 +18,32 @@ func (g *Group) withoutLanes(members []image.MemberImage) {
 	if g.Durable.LaneChanges() == 0 || g.ProtocolType != consumerproto.Type {
 		return
 	}
-	leader, assigned := g.ByID[g.leader].Client, make([][]image.PartitionSet, len(members))
-	limits := make(map[string]int32)
-	var hasUserData, damaged bool
+	leader := g.ByID[g.leader].Client
+	parts := make([]whole.Member, len(members))
 	for i := range members {
-		var readable bool
-		assigned[i], readable = consumerproto.ReadAssignment(members[i].Assignment)
-		damaged = damaged || !readable
-		hasUserData = hasUserData || consumerproto.HasUserData(members[i].Assignment)
-		for _, set := range assigned[i] {
-			// A client may remember lanes after it has left the scope, or count as a producer of dead letters.
-			if t := g.Durable.LaneTable(set.Topic); t != nil && (t.CountOf(lane.Client(leader)) > 0 || t.CountOf(lane.ProducersAt(leader.Host)) > 0 ||
-				slices.Contains(set.Partitions, t.First) && !g.Tables.Of(t.Topic).Retiring()) {
-				limits[set.Topic] = g.Durable.Topic(set.Topic).Partitions
-			}
+		parts[i].Assignment = members[i].Assignment
+		if at := slices.IndexFunc(members[i].Protocols, func(p image.Protocol) bool { return p.Name == g.protocol }); at >= 0 {
+			parts[i].Subscription = members[i].Protocols[at].Metadata
 		}
 	}
-	kept, removed := realPartitions(assigned, limits)
-	if removed == 0 {
-		return
-	}
-	balanced := newDivision(g.protocol, members, assigned, limits).balance(hasUserData)
-	if balanced != nil && !damaged {
-		kept = balanced
-	}
+	removed, balanced := whole.Restrict(g.protocol, parts, func(topic string, numbers []int32) (int32, bool) {
+		// A client may remember lanes after it has left the scope, or count as a producer of dead letters.
+		if t := g.Durable.LaneTable(topic); t != nil && (t.CountOf(lane.Client(leader)) > 0 || t.CountOf(lane.ProducersAt(leader.Host)) > 0 ||
+			slices.Contains(numbers, t.First) && !g.Tables.Of(t.Topic).Retiring()) {
+			return g.Durable.Topic(topic).Partitions, true
+		}
+		return 0, false
+	})
 	for i := range members {
-		if len(members[i].Assignment) == 0 {
-			members[i].Assignment = consumerproto.EncodeAssignment(nil)
-		}
-		if len(assigned[i])+len(kept[i]) > 0 {
-			members[i].Assignment = consumerproto.ReplacePartitions(members[i].Assignment, kept[i])
-		}
+		members[i].Assignment = parts[i].Assignment
 	}
-	if balanced == nil && !g.LaneMode(g.Name).Enabled() { // otherwise the group is about to be converted
+	if removed > 0 && !balanced && !g.LaneMode(g.Name).Enabled() { // otherwise the group is about to be converted
 		g.Notice(event.Notice{
 			Kind: event.LanesUnassigned, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: removed,
 			Reason: "the group leader shares its client id and host with a member of a group with lanes, so the assignment may be uneven; " +
 				"give this group a client.id of its own",
 		})
 	}
-}
-
-// realPartitions returns a copy of the members' partitions without the numbers from the limits of their topics on.
-func realPartitions(assigned [][]image.PartitionSet, limits map[string]int32) (kept [][]image.PartitionSet, removed int) {
-	kept = make([][]image.PartitionSet, len(assigned))
-	for i, sets := range assigned {
-		for _, set := range sets {
-			if limit, limited := limits[set.Topic]; limited {
-				count := len(set.Partitions)
-				set.Partitions = slices.DeleteFunc(slices.Clone(set.Partitions), func(p int32) bool { return p >= limit })
-				removed += count - len(set.Partitions)
-			}
-			if len(set.Partitions) > 0 {
-				kept[i] = append(kept[i], set)
-			}
-		}
-	}
-	return kept, removed
 }
 
 // LaneTopicGrown rebalances the group if it lacks a partition of a topic with lanes. A group leader that is shown lanes may not see the count

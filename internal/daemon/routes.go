@@ -21,8 +21,11 @@ type routes struct{ p *process }
 func (r routes) Route(group string) transit.Route {
 	p := r.p
 	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
-	if !p.adopts() || p.loop.Load().Stores(group) || p.takes(group) {
+	if !p.adopts() || p.loop.Load().Stores(group) {
 		return transit.Route{}
+	}
+	if p.takes(group) {
+		return transit.Route{New: true}
 	}
 	if !p.cfg.clustered() {
 		return transit.Route{Kafka: true}

@@ -46,7 +46,7 @@ func (c *Conn) heartbeat(homes Homes, route Route, req *kmsg.HeartbeatRequest) (
 		return resp, err
 	}
 	c.Members.update(key, func(n *note) { n.generation = req.Generation })
-	if route.Revoke && !n.opaque || n.emptied {
+	if route.Revoke && !n.opaque || n.emptied || n.outgrown(homes) {
 		resp.ErrorCode = kerr.RebalanceInProgress.Code
 	}
 	return resp, nil
@@ -66,6 +66,9 @@ func (c *Conn) sync(homes Homes, route Route, req *kmsg.SyncGroupRequest) (kmsg.
 	}
 	if route.toDaemon() {
 		return nil, nil
+	}
+	if len(req.GroupAssignment) > 0 {
+		c.withoutLanes(homes, req)
 	}
 	return homes.Send(route, req)
 }
@@ -125,7 +128,7 @@ func hold(ctx context.Context, homes Homes, route Route, heartbeat *kmsg.Heartbe
 
 // passJoin leaves a join to the home. A member of the other home gets UNKNOWN_MEMBER_ID there, and joins as a new one.
 func (c *Conn) passJoin(homes Homes, route Route, req *kmsg.JoinGroupRequest) (kmsg.Response, error) {
-	if key := (memberKey{req.Group, req.MemberID}); !c.Members.get(key).seenAt.IsZero() {
+	if key := (memberKey{req.Group, req.MemberID}); c.Members.get(key).exists() {
 		c.Members.update(key, func(n *note) { *n = note{seenAt: n.seenAt, generation: n.generation, opaque: isOpaque(req)} })
 	}
 	if route.toDaemon() {
@@ -133,6 +136,7 @@ func (c *Conn) passJoin(homes Homes, route Route, req *kmsg.JoinGroupRequest) (k
 	}
 	resp, err := send[*kmsg.JoinGroupResponse](homes, route, req)
 	if err == nil && resp.ErrorCode == 0 {
+		c.led = resp
 		c.Members.update(memberKey{req.Group, resp.MemberID}, func(n *note) {
 			n.generation = resp.Generation
 			n.opaque = isOpaque(req)

@@ -12,6 +12,7 @@ type Conn struct {
 	Members *Members
 
 	consumers map[memberKey]*consumer // at most maxConsumers
+	led       *kmsg.JoinGroupResponse // Kafka's last; it has the subscriptions for a leader's SyncGroup
 }
 
 // Serve returns the response to a request that names one group, or nil if the daemon must serve it as usual. It may hold a JoinGroup

@@ -46,7 +46,11 @@ type note struct {
 	generation int32  // of a classic member; 0: not known
 	emptied    bool   // the gateway has answered its last JoinGroup, so the home's assignment is not the member's
 	opaque     bool   // the gateway cannot write an assignment for it
+
+	limits map[string]int32 // the partition counts to which its assignments as a leader were cut; never changed
 }
+
+func (n note) exists() bool { return !n.seenAt.IsZero() }
 
 // Members holds the members whose requests a home has accepted through this gateway. The zero value is ready, and is safe for
 // concurrent use.

@@ -11,6 +11,7 @@ type Route struct {
 	Kafka   bool   // the home is Kafka
 	Revoke  bool   // members must give up their partitions, and none may join; Epoch is then above 0
 	Unknown bool   // this daemon cannot tell the home, so clients must retry; no other field is set
+	New     bool   // the daemon would take the group, but does not store it: Kafka may have one of that name; no other field is set
 	Epoch   uint64 // differs between any two hand-overs of the group; 0: the group has no record of its home
 }
 
@@ -21,4 +22,6 @@ type Homes interface {
 	// Send returns the response of a route's home, after those to the client's earlier requests. The home authorizes the request.
 	// An error ends the client's connection.
 	Send(Route, kmsg.Request) (kmsg.Response, error)
+	// RealPartitions returns the partition count of a topic that some clients are shown with lanes.
+	RealPartitions(topic string) (count int32, hasLanes bool)
 }

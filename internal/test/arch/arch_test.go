@@ -20,7 +20,7 @@ var allowed = map[string][]string{
 	"keyrange":                          {},
 	"assignment":                        {"keyrange"},
 	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams", "internal/lane", "internal/plant", "internal/streams/tasks", "keyrange"},
-	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/plant"},
+	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/lane/whole", "internal/plant"},
 	"group/event":                       {"group/image", "internal/balance", "internal/lane", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
 	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
 	"group/internal/build":              {},
@@ -47,7 +47,7 @@ var allowed = map[string][]string{
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
 	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
-	"internal/home/transit":             {"internal/await", "internal/codec/consumerproto", "wire/krframe"},
+	"internal/home/transit":             {"internal/await", "internal/codec/consumerproto", "internal/lane/whole", "wire/krframe"},
 	"internal/httpapi":                  {"internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":             {},
 	"internal/daemon/setting":           {"group", "wire/krframe"},
@@ -76,6 +76,7 @@ var allowed = map[string][]string{
 	"internal/fetch/session":            {},
 	"internal/lane":                     {"internal/codec/topicname", "keyrange"},
 	"internal/balance":                  {"internal/lane", "keyrange"},
+	"internal/lane/whole":               {"internal/codec/consumerproto"},
 	"internal/lane/guard":               {"internal/lane", "internal/plant"},
 	"internal/lane/laneconfig":          {"internal/lane"},
 	"internal/streams/tasks":            {"internal/plant"},
@@ -129,7 +130,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
-	"internal/balance", "internal/lane", "internal/lane/guard", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.

@@ -1,12 +1,10 @@
-package classic
+package whole
 
 import (
 	"cmp"
 	"maps"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
@@ -28,7 +26,7 @@ type dividedTopic struct {
 }
 
 // newDivision reads an assignment. limits has the real partition count of each topic that the leader may have seen with lanes.
-func newDivision(protocol string, members []image.MemberImage, assigned [][]image.PartitionSet, limits map[string]int32) *division {
+func newDivision(protocol string, members []Member, assigned [][]consumerproto.PartitionSet, limits map[string]int32) *division {
 	topics := make(map[string]*dividedTopic)
 	for i, sets := range assigned {
 		for _, set := range sets {
@@ -51,11 +49,7 @@ func newDivision(protocol string, members []image.MemberImage, assigned [][]imag
 		}
 	}
 	for i := range members {
-		at := slices.IndexFunc(members[i].Protocols, func(p image.Protocol) bool { return p.Name == protocol })
-		if at < 0 {
-			continue
-		}
-		subscription, names := members[i].Protocols[at].Metadata, map[string]struct{}{}
+		subscription, names := members[i].Subscription, map[string]struct{}{}
 		consumerproto.ReadTopics(subscription, names)
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			if t := topics[name]; t != nil {
@@ -84,12 +78,12 @@ func spreads(protocol string) bool {
 
 // balance divides the real partitions about as the assignor would have, and returns the partitions of each member. It returns nil if an
 // assignor of the application's own leaves no safe way to.
-func (d *division) balance(hasUserData bool) [][]image.PartitionSet {
+func (d *division) balance(hasUserData bool) [][]consumerproto.PartitionSet {
 	some := func(f func(*dividedTopic) bool) bool { return slices.ContainsFunc(d.topics, f) }
 	switch {
 	case some(func(t *dividedTopic) bool { return t.shared }):
 		return nil
-	case d.protocol == kind.AssignorRange:
+	case d.protocol == "range":
 		d.divideByRange()
 	case spreads(d.protocol):
 		d.level()
@@ -100,12 +94,12 @@ func (d *division) balance(hasUserData bool) [][]image.PartitionSet {
 	default:
 		d.level()
 	}
-	assigned := make([][]image.PartitionSet, d.members)
+	assigned := make([][]consumerproto.PartitionSet, d.members)
 	for _, t := range d.topics {
 		for _, p := range slices.Sorted(maps.Keys(t.owners)) {
 			sets := &assigned[t.owners[p]]
 			if len(*sets) == 0 || (*sets)[len(*sets)-1].Topic != t.name {
-				*sets = append(*sets, image.PartitionSet{Topic: t.name})
+				*sets = append(*sets, consumerproto.PartitionSet{Topic: t.name})
 			}
 			last := &(*sets)[len(*sets)-1]
 			last.Partitions = append(last.Partitions, p)

@@ -1,4 +1,4 @@
-package classic
+package whole
 
 import (
 	"fmt"
@@ -8,29 +8,29 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // divide balances a leader's assignment to three members. Topics a and b have some real partitions, and the leader has seen 129 of a.
-func divide(protocol string, partitions, shownOfB int32, owned [][]image.PartitionSet, owner func(topic string, p, count int32) int32) [][]image.PartitionSet {
-	members, assigned := make([]image.MemberImage, 3), make([][]image.PartitionSet, 3)
+func divide(protocol string, partitions, shownOfB int32, owned [][]consumerproto.PartitionSet, owner func(topic string, p, count int32) int32) [][]consumerproto.PartitionSet {
+	members, assigned := make([]Member, 3), make([][]consumerproto.PartitionSet, 3)
 	for i := range members {
 		s := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"a", "b"}}
 		for k := 0; i < len(owned) && k < len(owned[i]); k++ {
 			s.OwnedPartitions = append(s.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: owned[i][k].Topic, Partitions: owned[i][k].Partitions})
 		}
-		members[i].Protocols = []image.Protocol{{Name: protocol, Metadata: s.AppendTo(nil)}}
+		members[i].Subscription = s.AppendTo(nil)
 	}
 	for topic, count := range map[string]int32{"a": 129, "b": shownOfB} {
 		for p := range count {
 			i := owner(topic, p, count)
-			assigned[i] = append(assigned[i], image.PartitionSet{Topic: topic, Partitions: []int32{p}})
+			assigned[i] = append(assigned[i], consumerproto.PartitionSet{Topic: topic, Partitions: []int32{p}})
 		}
 	}
 	return newDivision(protocol, members, assigned, map[string]int32{"a": partitions, "b": partitions}).balance(false)
 }
 
-func picture(assigned [][]image.PartitionSet) string {
+func picture(assigned [][]consumerproto.PartitionSet) string {
 	return strings.NewReplacer("] [", "|", "[", "", "]", "", "{", "", "}", "").Replace(fmt.Sprint(assigned))
 }
 
@@ -61,7 +61,7 @@ func TestRealPartitionsAreDividedAsWithoutLanes(t *testing.T) {
 
 func TestACooperativeMemberRevokesBeforeItsPartitionMoves(t *testing.T) {
 	first := func(_ string, p, count int32) int32 { return 3 * p / count }
-	owned := [][]image.PartitionSet{{{Topic: "a", Partitions: []int32{0, 1, 2}}}}
+	owned := [][]consumerproto.PartitionSet{{{Topic: "a", Partitions: []int32{0, 1, 2}}}}
 	require.Equal(t, "a 0 1 2||", picture(divide("own", 3, 0, owned, first)), "it may be cooperative or not")
 	for _, want := range []string{"a 2||", "a 2|a 0|a 1"} {
 		owned = divide("cooperative-sticky", 3, 0, owned, first)
