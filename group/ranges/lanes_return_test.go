@@ -1,0 +1,129 @@
+package ranges_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/grouptest"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+func (w *laneWorld) returnStep(step event.ReleaseStep) event.ReleaseResult {
+	req := w.Request("release")
+	w.do(event.Release{Req: req, Group: w.group, Step: step})
+	return w.replies[req].(event.ReleaseResult)
+}
+
+// mergeForReturn returns the reported repeats.
+func (w *laneWorld) mergeForReturn() int64 {
+	w.T.Helper()
+	require.False(w.T, w.returnStep(event.ReleaseMerge).Merged)
+	for began := w.Now; !w.returnStep(event.ReleaseMerge).Merged; w.run(laneStep) {
+		require.Less(w.T, w.Now.Sub(began), 12*time.Second, w.picture())
+	}
+	return w.returnStep(event.ReleaseMerge).Repeated
+}
+
+func (w *laneWorld) closeForReturn() event.ReleaseResult {
+	w.T.Helper()
+	r := w.returnStep(event.ReleaseClose)
+	require.False(w.T, r.Final)
+	leave := event.Leave{Req: w.Request("leave"), Version: 5, Group: w.group}
+	for _, id := range r.Members {
+		leave.Members = append(leave.Members, event.LeaveMember{MemberID: id})
+	}
+	w.do(leave)
+	return w.returnStep(event.ReleaseClose)
+}
+
+// behind returns a world with a backlog, in which one member has paused for a while.
+func behind(t *testing.T, pause time.Duration) *laneWorld {
+	w := splitWorld(t, 4)
+	w.rate, w.batchTime = 300, time.Second/2
+	w.run(2 * time.Second)
+	w.rate = 0
+	w.run(3 * time.Second)
+	w.consumers[1].busyUntil = w.Now.Add(pause)
+	w.run(pause)
+	return w
+}
+
+func TestReturnMergesLanesAndCanBeCalledOff(t *testing.T) {
+	for _, mode := range []lane.Mode{lane.On, lane.NoMerge} {
+		w := splitWorld(t, 4)
+		w.setMode(mode)
+		require.Zero(t, w.mergeForReturn())
+		w.run(20 * time.Second)
+		w.requireWhole()
+		w.returnStep(event.ReleaseOff)
+		w.run(10 * time.Second)
+		require.Equal(t, 4, w.working())
+		require.Zero(t, w.finish())
+	}
+}
+
+func TestReturnLevelsLanesInABacklog(t *testing.T) {
+	w := behind(t, 2*time.Second)
+	require.Zero(t, w.mergeForReturn())
+	require.Less(t, int(w.committed(0)), len(w.keys)-1000, "it does not wait for the end of the backlog")
+	w.batchTime = 0
+	require.Zero(t, w.finish())
+}
+
+func TestReturnReportsLanesThatStayApart(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.rate, w.slowKey = 40, 7
+	w.run(10 * time.Second)
+	reported := w.mergeForReturn()
+	w.rate, w.slowKey = 0, -1
+	w.run(10 * time.Second)
+	repeats := w.finish()
+	require.Positive(t, repeats)
+	require.LessOrEqual(t, repeats, int(reported))
+	require.Equal(t, 1, w.noticed(event.LanesRepeat))
+}
+
+func TestUrgentReturnEndsAtTheLowestLane(t *testing.T) {
+	w := behind(t, 2*time.Second)
+	r := w.closeForReturn()
+	require.True(t, r.Final)
+	require.Positive(t, r.Repeated)
+	require.NotContains(t, w.processed[:w.committed(0)], 0)
+	require.Equal(t, r, w.returnStep(event.ReleaseClose))
+	require.Equal(t, 1, w.noticed(event.LanesRepeat))
+}
+
+func TestClosedGroupAwaitsTransactionsAndAdmitsNobody(t *testing.T) {
+	for _, members := range []int{1, 3} { // a classic group, and one with lanes
+		w := newLaneWorld(t)
+		w.add(members)
+		w.run(10 * time.Second)
+		c, txn := w.consumers[0], image.Txn{TransactionalID: "tx", ProducerID: 1}
+		require.Equal(t, image.None, w.stage(&event.TxnCommit{Commit: *c.commitEvent(c.positions), Txn: txn}))
+		w.add(1) // its join is in progress
+		require.Equal(t, event.ReleaseResult{Merged: true, OpenTxns: 1}, w.closeForReturn())
+
+		const refused = image.CoordinatorLoadInProgress
+		c.id, c.generation = "", -1
+		reset := c.commitEvent(map[int32]int64{0: 1})
+		w.do(reset)
+		require.Equal(t, refused, w.replies[reset.Req].(*event.CommitResult).Code)
+		require.Equal(t, refused, w.stage(&event.TxnCommit{Commit: *c.commitEvent(map[int32]int64{0: 1}), Txn: txn}))
+		c.join()
+		require.Equal(t, refused, w.replies[c.waitsFor].(event.JoinResult).Code)
+		modern := grouptest.Consumer{World: w.World, Replies: w.replies, ID: "m"}
+		require.Equal(t, refused, w.replies[modern.Send(grouptest.Full())].(*event.ConsumerHeartbeatResult).Code)
+
+		w.do(event.TxnsEnded{Decisions: []image.Decision{{Txn: txn, Verdict: image.TxnCommitted}}})
+		require.True(t, w.returnStep(event.ReleaseClose).Final)
+		w.returnStep(event.ReleaseOff)
+		modern.Send(grouptest.Full())
+		w.pass(time.Second)
+		require.Equal(t, []string{"m"}, w.returnStep(event.ReleaseOff).Members)
+		require.True(t, w.closeForReturn().Final)
+	}
+}

@@ -1,0 +1,31 @@
+package migrate
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+)
+
+func TestPlanWithAGuardMember(t *testing.T) {
+	mirrored := linkedPartitions{{"t", 0}: {Seen: 5, Sent: 5}}.link("g")
+	taken := &image.Link{Topics: mirrored.Topics, LastCommit: 100}
+	for name, c := range map[string]struct {
+		link          *image.Link
+		want, onKafka int64
+		as            standing
+		commits       bool
+	}{
+		"another leader's guard member": {mirrored, 9, 5, unguarded, false},
+		"progress":                      {mirrored, 9, 5, guarded, true},
+		"a rewind after the takeover":   {taken, 2, 5, guarded, true},
+		"a commit that was not taken":   {mirrored, 5, 8, guarded, false},
+		"a return after such a commit":  {mirrored, 5, 8, handingOver, true},
+	} {
+		own := &coordinator.LinkedGroup{Name: "g", Exists: true, LastCommit: 100, Link: c.link}
+		s := plan(own, at("t", c.want), &Group{Exists: true, HasMembers: true, Offsets: at("t", c.onKafka)}, c.as)
+		require.Equal(t, c.commits, s.commit != nil, name)
+	}
+}
