@@ -107,6 +107,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
+	$(MAKE) interop-guard-member
 	$(MAKE) interop-one-port
 	$(MAKE) interop-autoscaling
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
@@ -162,6 +163,10 @@ interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change,
 interop-habits: ## kafka: application habits on plain Kafka and on lanes; the quick start in a cluster (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./habits \
 		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))'
+
+.PHONY: interop-guard-member
+interop-guard-member: ## kafka: the guard member holds off newcomers of each protocol, across new leaders and moved coordinators; 1,000 groups
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 16 -timeout 30m ./guardmember
 
 .PHONY: interop-rollout
 interop-rollout: ## kafka: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)

@@ -335,6 +335,7 @@ func TestCoordinatorMoves(t *testing.T) {
 			s.commit()
 		}
 	}
+	classic.spec.Assignors = []string{"sticky"} // Kafka stores only this one, which the newcomer lacks
 	classic.join(false)
 	modern.join(true)
 	moveTo(1)

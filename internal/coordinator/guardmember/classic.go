@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -16,8 +17,15 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// standardAssignors are always offered: Kafka refuses a newcomer that shares no assignor with the guard member, which ends most clients.
-var standardAssignors = []string{"cooperative-sticky", "range", "roundrobin", "sticky"}
+// withStandardAssignors completes a list: Kafka refuses a newcomer that shares no assignor with the guard member, which ends most clients.
+func withStandardAssignors(preferred []string) (all []string) {
+	for _, name := range slices.Concat(preferred, []string{"range", "roundrobin", "sticky", "cooperative-sticky"}) {
+		if !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+	return all
+}
 
 // maxProbes bounds the search for a generation.
 const maxProbes = 64
@@ -105,6 +113,7 @@ func (s *session) joinRequest() *kmsg.JoinGroupRequest {
 // rebalance joins, and as the leader assigns all partitions to itself.
 func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 	joined, err := s.joinRequest().RequestWith(ctx, conn)
+	s.mustRejoin = s.mustRejoin || err != nil || joined.ErrorCode == 0
 	switch {
 	case err != nil:
 		return err
@@ -130,15 +139,26 @@ func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 	if synced.ErrorCode != 0 && synced.ErrorCode != kerr.RebalanceInProgress.Code {
 		return kerr.ErrorForCode(synced.ErrorCode)
 	}
-	s.mustRejoin = false
+	s.mustRejoin, s.outdated = false, false
 	return s.heartbeatClassic(ctx, s.Generation)
 }
 
 func (s *session) beatClassic(ctx context.Context) error {
-	if s.mustRejoin {
-		return s.withConnection(ctx, func(conn kmsg.Requestor) error { return s.rebalance(ctx, conn) })
+	if !s.mustRejoin {
+		if err := s.probeGenerations(ctx); err != nil {
+			s.outdated = true // a coordinator that has loaded the group knows only the assignor in use
+			return err
+		}
+		if !s.outdated || s.Contested {
+			return nil
+		}
 	}
-	// Kafka raises the generation when it makes a consumer group classic again. A join would tell it, but a newcomer may lead by then.
+	return s.withConnection(ctx, func(conn kmsg.Requestor) error { return s.rebalance(ctx, conn) })
+}
+
+// probeGenerations sends a heartbeat, and further ones if the generation has risen, as it does when Kafka makes a consumer group classic
+// again. A join would tell the generation, but a newcomer may lead by then.
+func (s *session) probeGenerations(ctx context.Context) error {
 	for ahead := range int32(maxProbes) {
 		if err := s.heartbeatClassic(ctx, s.Generation+ahead); !errors.Is(err, kerr.IllegalGeneration) {
 			return err

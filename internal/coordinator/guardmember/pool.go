@@ -39,7 +39,7 @@ type Config struct {
 // Spec describes the members for which a guard member stands. Its slices must not be changed.
 type Spec struct {
 	Consumer  bool     // they use the consumer protocol; the members of Kafka's group overrule this, and a session keeps its protocol
-	Assignors []string // of classic members; the standard ones are always added
+	Assignors []string // of classic members, the one in use first; the standard ones are always added
 	Topics    []string // a view stands for its topic
 	// Session is the session timeout; 0: DefaultSession. With the consumer protocol Kafka decides, and this only caps the lease.
 	Session time.Duration

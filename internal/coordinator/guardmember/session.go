@@ -50,8 +50,9 @@ type session struct {
 	topicsAt    time.Time
 
 	// Of a classic member:
-	assignors  []string // sorted
-	mustRejoin bool
+	assignors  []string // by preference
+	outdated   bool     // Kafka may lack an assignor, a topic or a partition
+	mustRejoin bool     // the generation is unknown, or its own rebalance is incomplete
 
 	// Of a member with the consumer protocol:
 	assigned     assignment // when the group was last checked for newcomers
@@ -85,7 +86,7 @@ func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, 
 		spec.Topics = sortedSet(spec.Topics, m.Topics)
 	}
 	if !g.Consumer && g.Protocol != "" {
-		spec.Assignors = sortedSet(spec.Assignors, []string{g.Protocol})
+		spec.Assignors = append([]string{g.Protocol}, spec.Assignors...)
 	}
 	s.spec.Store(&spec)
 	return s, g, s.followSpec(ctx)
@@ -199,8 +200,8 @@ func (s *session) followSpec(ctx context.Context) error {
 		return nil
 	}
 	spec, d := s.spec.Load(), s.pool.cfg.Directory
-	if assignors := sortedSet(spec.Assignors, standardAssignors); !slices.Equal(assignors, s.assignors) {
-		s.assignors, s.mustRejoin = assignors, true
+	if assignors := withStandardAssignors(spec.Assignors); !slices.Equal(assignors, s.assignors) {
+		s.assignors, s.outdated = assignors, true
 	}
 	names := slices.Clone(spec.Topics)
 	for i, name := range names {
@@ -227,7 +228,7 @@ func (s *session) lookUpTopics(ctx context.Context, names []string) error {
 		id, partitions, _ := d.LookupName(name)
 		topics[i] = topic{name, id, partitions}
 	}
-	s.mustRejoin = s.mustRejoin || !slices.Equal(topics, s.topics)
+	s.outdated = s.outdated || !slices.Equal(topics, s.topics)
 	s.topics, s.topicsAt = topics, time.Now()
 	return nil
 }
