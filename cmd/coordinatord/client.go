@@ -104,7 +104,7 @@ func (c *clientFlags) admin() (*kadm.Client, error) {
 func commandClientID() string { return "coordinatord-cli-" + rand.Text()[:8] }
 
 // client is like admin, for requests that kadm lacks.
-func (c *clientFlags) client() (*kgo.Client, error) {
+func (c *clientFlags) client(more ...kgo.Opt) (*kgo.Client, error) {
 	security, err := c.security.validSecurity()
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (c *clientFlags) client() (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := kgo.NewClient(append(opts, auth...)...)
+	client, err := kgo.NewClient(append(append(opts, auth...), more...)...)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", cmp.Or(c.bootstrapFlag, bootstrapFlag), err)
 	}

@@ -183,7 +183,7 @@ type copyReport struct {
 }
 
 func (a *app) copyGroups(ctx context.Context, f *copyFlags) error {
-	daemon, err := f.client()
+	daemon, err := f.client(kgo.ClientID(migrate.CopierClientID()))
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/worker"
 )
@@ -28,6 +29,11 @@ type groupSide struct {
 func sideAt(t *testing.T, addr string) groupSide {
 	t.Helper()
 	return groupSide{kadm.NewClient(kafkaClient(t, addr)), t, addr}
+}
+
+// storeOf is a daemon without the offsets that its groups would take from Kafka.
+func storeOf(d *node) groupSide {
+	return groupSide{kadm.NewClient(kafkaClient(d.t, d.Bootstrap, kgo.ClientID(migrate.CopierClientID()))), d.t, d.Bootstrap}
 }
 
 // fill creates the topic t with one partition and 20 records.
@@ -88,7 +94,8 @@ func (s groupSide) createView(name, factor string) {
 func TestImportAndExport(t *testing.T) {
 	t.Parallel()
 	kafka := sideAt(t, runKafka(t, freePort(t), "one").ListenAddrs()[0]).fill()
-	daemon := sideAt(t, start(t, serveBeside(t, kafka.addr)...).Bootstrap)
+	d := start(t, serveBeside(t, kafka.addr)...)
+	daemon, stored := sideAt(t, d.Bootstrap), storeOf(d)
 	run := func(code int, args ...string) result {
 		t.Helper()
 		r := runCommand(t, nil, append(append([]string{"groups"}, args...), "--bootstrap", daemon.addr)...)
@@ -99,9 +106,9 @@ func TestImportAndExport(t *testing.T) {
 	kafka.commit("busy", "t", 6)
 	kafka.join("busy")
 	require.Regexp(t, `a +t +0 +- +5 +20 +20 +15`, run(exitOK, "import", "--from", kafka.addr, "--group", "a").stdout)
-	require.EqualValues(t, -1, daemon.offset("a"), "a dry run")
+	require.EqualValues(t, -1, stored.offset("a"), "a dry run")
 	require.Contains(t, run(exitFailed, "import", "--from", kafka.addr, "--all-groups", "--execute").stderr, "group busy: the group has members on Kafka")
-	require.EqualValues(t, -1, daemon.offset("busy"))
+	require.EqualValues(t, -1, stored.offset("busy"))
 	fetched, err := daemon.FetchOffsets(testContext(t), "a")
 	require.NoError(t, err)
 	require.Equal(t, "note", fetched["t"][0].Metadata)
@@ -179,7 +186,7 @@ func TestAdoption(t *testing.T) {
 		require.NotEqual(a, kerr.CoordinatorLoadInProgress.Code, resp.Topics[0].Partitions[0].ErrorCode)
 	})
 	kafka.commit("transactional", "t", 3)
-	require.EqualValues(t, 2, daemon.offset("transactional"), "a transactional commit adopts first, whatever becomes of it")
+	require.EqualValues(t, 2, storeOf(d).offset("transactional"), "a transactional commit adopts first, whatever becomes of it")
 
 	kafka.commit("deleted", "t", 7)
 	require.EqualValues(t, 7, fetch("deleted").Topics[0].Partitions[0].Offset)
@@ -191,7 +198,9 @@ func TestAdoption(t *testing.T) {
 		stop()
 		d = start(t, append(args, "--group-authorization", "off")...) // or the question about ACLs would fail first below
 		daemon = sideAt(t, d.Bootstrap)
-		require.Equal(t, []int64{4, -1, -1}, []int64{daemon.offset("g"), daemon.offset("deleted"), daemon.offset("born here")})
+		stored := storeOf(d)
+		require.Equal(t, []int64{4, -1, -1}, []int64{stored.offset("g"), stored.offset("deleted"), stored.offset("born here")})
+		require.Equal(t, []int64{9, -1, 7}, []int64{daemon.offset("g"), daemon.offset("deleted"), daemon.offset("born here")}, "later commits on Kafka")
 	}
 	require.EqualValues(t, 7, kafka.offset("deleted"), "without the mirror Kafka is only read")
 

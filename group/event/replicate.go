@@ -2,7 +2,8 @@ package event
 
 import "github.com/coordinatord/coordinatord/group/image"
 
-// Replicate proposes records that were decided outside the machine and carry their own guard: [image.Link] and [image.OffsetAdopt].
+// Replicate proposes records that were decided outside the machine and carry their own guard: [image.Link], [image.OffsetAdopt] and
+// its commit.
 // The answer is a [CommitResult] whose Partitions has a code for each record.
 type Replicate struct {
 	Req     ReqID

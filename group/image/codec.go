@@ -29,7 +29,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *Link:
 		return appendLink(append(dst, codec.Format, codec.KindLink), r)
 	case *OffsetAdopt:
-		return appendOffsetCommit(append(dst, codec.Format, codec.KindOffsetAdopt), r.commit())
+		return appendOffsetCommit(append(dst, codec.Format, codec.KindOffsetAdopt), r.Commit())
 	case *TopicUpsert:
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicUpsert), r.Name)
 		dst = append(dst, r.ID[:]...)

@@ -30,8 +30,12 @@ func appendLink(dst []byte, l *Link) []byte {
 		flags |= linkDrop
 	}
 	dst = binary.AppendUvarint(codec.AppendString(append(dst, flags), l.Group), l.Sequence)
-	dst = binary.AppendUvarint(codec.AppendVarint(dst, l.LastCommit), uint64(len(l.Topics)))
-	for _, t := range l.Topics {
+	topics := l.Topics
+	if l.Looked { // earlier releases ignore a topic without partitions; a new flag in each group's link would rule out a downgrade
+		topics = append([]LinkedTopic{{}}, topics...)
+	}
+	dst = binary.AppendUvarint(codec.AppendVarint(dst, l.LastCommit), uint64(len(topics)))
+	for _, t := range topics {
 		dst = binary.AppendUvarint(codec.AppendString(dst, t.Name), uint64(len(t.Partitions)))
 		next := int64(0)
 		for _, p := range t.Partitions {
@@ -69,6 +73,10 @@ func readLink(r *reader) *Link {
 			p.Sent, next = p.Seen+r.Varint(), int64(p.Partition)+1
 		}
 	}
+	if len(l.Topics) > 0 && l.Topics[0].Name == "" && l.Topics[0].Partitions == nil {
+		l.Looked = true
+		l.Topics = append([]LinkedTopic(nil), l.Topics[1:]...)
+	}
 	return l
 }
 
@@ -76,7 +84,7 @@ func readLink(r *reader) *Link {
 func readOffsetAdopt(r *reader) *OffsetAdopt {
 	c := readOffsetCommit(r)
 	a := &OffsetAdopt{Group: c.Group, CommitTime: c.CommitTime, Topics: c.Topics}
-	if simple := a.commit(); c.Guard != simple.Guard || c.ExpireTime != simple.ExpireTime {
+	if simple := a.Commit(); c.Guard != simple.Guard || c.ExpireTime != simple.ExpireTime {
 		r.Fail(codec.ErrRange)
 	}
 	return a

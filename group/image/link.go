@@ -16,6 +16,9 @@ type Link struct {
 	// Deleted says that a client has deleted the group, or offsets of it, and that the deletion is not mirrored yet. Expiry does not set
 	// it.
 	Deleted bool
+	// Looked says that any offset on Kafka other than those in Topics was committed after the daemon last started, reset or deleted the
+	// group.
+	Looked bool
 	// Drop makes the record remove the link.
 	Drop bool
 	// LastCommit is the time of the group's newest commit when Kafka's group was last found in use; 0 if it never was.
@@ -46,7 +49,8 @@ type OffsetAdopt struct {
 func (*Link) record()        {}
 func (*OffsetAdopt) record() {}
 
-func (r *OffsetAdopt) commit() *OffsetCommit {
+// Commit returns the record that stores the same offsets in any empty group, and leaves its link alone.
+func (r *OffsetAdopt) Commit() *OffsetCommit {
 	return &OffsetCommit{Group: r.Group, Guard: Guard{Generation: -1, Simple: true}, CommitTime: r.CommitTime, ExpireTime: -1, Topics: r.Topics}
 }
 
@@ -107,7 +111,7 @@ func (st *State) applyAdopt(r *OffsetAdopt) Outcome {
 		l.Topics = append(l.Topics, linked)
 	}
 	st.applyLink(&l)
-	return st.applyCommit(r.commit())
+	return st.applyCommit(r.Commit())
 }
 
 // markDeleted notes a client's deletion in the group's link. The new sequence refuses a link that was decided before the deletion.

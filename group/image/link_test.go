@@ -43,7 +43,7 @@ func TestChangedGroups(t *testing.T) {
 	st.Apply(adoption(7))
 	names, since := st.Changed(0)
 	require.Contains(t, names, "g")
-	for _, r := range []Record{adoption(8).commit(), adoption(9).commit(), &GroupDelete{Group: "g"}} {
+	for _, r := range []Record{adoption(8).Commit(), adoption(9).Commit(), &GroupDelete{Group: "g"}} {
 		names, _ = st.Changed(since)
 		require.Empty(t, names)
 		st.Apply(r)

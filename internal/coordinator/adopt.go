@@ -14,166 +14,124 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// Adopter supplies the offsets that Kafka's own coordinator has for groups that are new here.
+// Adopter compares an empty group with Kafka's group of the same name, before a request uses it.
 type Adopter interface {
-	// Enabled reports whether groups adopt offsets at present.
+	// Enabled reports whether it does so at present.
 	Enabled() bool
-	// Offsets returns the offsets of those groups that have any, by topic and partition. After an error the client has to retry.
-	Offsets(ctx context.Context, groups []string, use Use) (map[string][]image.OffsetTopic, error)
-	// Upgraded returns an error while a daemon of the cluster does not know the records of links.
-	Upgraded() error
-	// Adopted is called for each group that has adopted offsets.
-	Adopted(group string)
+	// Skips reports whether recent looks make another needless. It must be cheap.
+	Skips(group string, use Use) bool
+	// Look stores those of Kafka's offsets that replace the daemon's. For a read it returns them instead, by topic and partition. It
+	// may keep the names, which are distinct. After an error the client has to retry.
+	Look(ctx context.Context, groups []string, use Use) (map[string][]image.OffsetTopic, error)
 }
+
+// ErrOnKafka means that the client has to look for the group's coordinator again, which is Kafka's.
+var ErrOnKafka = errors.New("coordinator: the group's home is Kafka")
+
+// CopierClientID begins the client id of groups import and groups export, which read only the offsets that the daemon has stored.
+const CopierClientID = "coordinatord-cli-copy-"
 
 // Use is the kind of access that a request makes to a group.
 type Use uint8
 
 // The uses of a group.
 const (
-	ToRead    Use = iota // does not adopt: a monitor must not freeze the offsets of a group that still runs on Kafka
-	ToConsume            // join, or commit without being a member
-	ToDelete             // the group, or offsets of it
+	ToRead       Use = iota // does not adopt: a monitor must not freeze the offsets of a group that still runs on Kafka
+	ToReadStable            // the same, but waits for open transactions
+	ToJoin
+	ToRejoin // with a member id, as in the second half of a first join
+	ToResume // any other request of a member, which may have joined at Kafka
+	ToCommit // without being a member
+	ToDelete // the group, or offsets of it
 )
 
-// groupsOf returns the groups for which a request may be the first. The commits of members are never first.
-func groupsOf(msg kmsg.Request) (groups []string, use Use) {
+// Reads reports whether the request only reads offsets.
+func (u Use) Reads() bool { return u == ToRead || u == ToReadStable }
+
+// Joins reports whether the request may add a member.
+func (u Use) Joins() bool { return u == ToJoin || u == ToRejoin }
+
+// Starts reports whether the request may create the group.
+func (u Use) Starts() bool { return u.Joins() || u == ToCommit }
+
+// groupsOf appends the groups that a request uses.
+func groupsOf(groups []string, msg kmsg.Request) ([]string, Use) {
+	either := func(condition bool, then, otherwise Use) Use {
+		if condition {
+			return then
+		}
+		return otherwise
+	}
 	switch m := msg.(type) {
 	case *kmsg.OffsetCommitRequest:
-		if m.Generation < 0 {
-			return []string{m.Group}, ToConsume
-		}
+		return append(groups, m.Group), either(m.Generation < 0, ToCommit, ToResume)
 	case *kmsg.TxnOffsetCommitRequest:
-		return []string{m.Group}, ToConsume
+		return append(groups, m.Group), either(m.Generation < 0 || m.MemberID == "", ToCommit, ToResume)
 	case *kmsg.JoinGroupRequest:
-		return []string{m.Group}, ToConsume
+		return append(groups, m.Group), either(m.MemberID == "", ToJoin, ToRejoin)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		if m.MemberEpoch == event.EpochJoin {
-			return []string{m.Group}, ToConsume
-		}
+		return append(groups, m.Group), either(m.MemberEpoch == event.EpochJoin, ToJoin, ToResume)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		if m.MemberEpoch == event.EpochJoin {
-			return []string{m.Group}, ToConsume
-		}
+		return append(groups, m.Group), either(m.MemberEpoch == event.EpochJoin, ToJoin, ToResume)
+	case *kmsg.HeartbeatRequest:
+		return append(groups, m.Group), ToResume
+	case *kmsg.SyncGroupRequest:
+		return append(groups, m.Group), ToResume
+	case *kmsg.LeaveGroupRequest:
+		return append(groups, m.Group), ToResume
 	case *kmsg.OffsetDeleteRequest:
-		return []string{m.Group}, ToDelete
+		return append(groups, m.Group), ToDelete
 	case *kmsg.DeleteGroupsRequest:
-		return slices.Clone(m.Groups), ToDelete
+		return append(groups, m.Groups...), ToDelete
 	case *kmsg.OffsetFetchRequest:
 		if m.Version < 8 {
-			return []string{m.Group}, ToRead
+			groups = append(groups, m.Group)
 		}
 		for i := range m.Groups {
 			groups = append(groups, m.Groups[i].Group)
 		}
+		return groups, either(m.RequireStable, ToReadStable, ToRead)
 	}
 	return groups, ToRead
 }
 
-// admit lets the new groups of a request adopt Kafka's offsets first. False means that the request has been failed with a retriable
-// error.
-func (l *Loop) admit(r *Request, msg kmsg.Request) bool {
+// admit has the adopter look at the groups of a request first. False means that the request has been failed with a retriable error.
+func (l *Loop) admit(r *Request, msg kmsg.Request, clientID string) bool {
 	if l.cfg.Adopter == nil || !l.cfg.Adopter.Enabled() {
 		return true
 	}
-	groups, use := groupsOf(msg)
-	groups = slices.DeleteFunc(groups, func(name string) bool {
-		_, linked := l.core.linked.Load(name)
-		return linked || name == ""
-	})
-	if len(groups) == 0 {
+	named, use := groupsOf(make([]string, 0, 1), msg)
+	var groups []string
+	for _, name := range named {
+		if name != "" && (use != ToResume || !l.Stores(name)) && !l.cfg.Adopter.Skips(name, use) {
+			groups = append(groups, strings.Clone(name))
+		}
+	}
+	if groups == nil || use.Reads() && strings.HasPrefix(clientID, CopierClientID) {
 		return true
 	}
-	err := l.adopt(r, groups, use)
-	if err == nil {
+	slices.Sort(groups)
+	found, err := l.cfg.Adopter.Look(l.ctx, slices.Compact(groups), use)
+	to, canRelay := r.To.(Decliner)
+	switch {
+	case err == nil:
+		if len(found) > 0 {
+			r.Request = &readThrough{Request: r.Request, onKafka: found}
+		}
 		return true
-	}
-	if to, ok := r.To.(Decliner); ok && (errors.Is(err, ErrNotLeading) || errors.Is(err, ErrClosed)) {
+	case canRelay && (errors.Is(err, ErrNotLeading) || errors.Is(err, ErrClosed)):
 		to.Decline(r.Fail(image.NotCoordinator), true)
-	} else {
+	case errors.Is(err, ErrOnKafka) || use == ToResume: // Heartbeat and SyncGroup have no COORDINATOR_LOAD_IN_PROGRESS
+		l.refuse(r, image.NotCoordinator)
+	default:
 		l.refuse(r, image.CoordinatorLoadInProgress)
 	}
 	return false
 }
 
-func (l *Loop) adopt(r *Request, groups []string, use Use) error {
-	unseen, unlinked, err := l.withoutLink(groups)
-	if err != nil {
-		return err
-	}
-	var found map[string][]image.OffsetTopic
-	if len(unseen) > 0 {
-		if found, err = l.cfg.Adopter.Offsets(l.ctx, unseen, use); err != nil {
-			return err
-		}
-	}
-	if use == ToRead {
-		r.Request = &readThrough{Request: r.Request, core: l.core, onKafka: found}
-		return nil
-	}
-	var records []image.Record
-	for name, topics := range found {
-		for _, t := range topics {
-			if known, ok := l.cfg.Topics.ByName(t.Name); ok {
-				loopGroups{l}.TopicSeen(known)
-			}
-		}
-		records = append(records, &image.OffsetAdopt{Group: name, CommitTime: l.cfg.Clock.Now().UnixMilli(), Topics: topics})
-	}
-	if use == ToDelete && l.cfg.Adopter.Upgraded() == nil {
-		for _, name := range unlinked {
-			records = append(records, &image.Link{Group: name, Sequence: 1})
-		}
-	}
-	return l.link(records)
-}
-
-// link replicates records that each create a link. A record may fail if another request has created its link meanwhile.
-func (l *Loop) link(records []image.Record) error {
-	var failed []string
-	errs := l.Replicate(l.ctx, records)
-	for i, record := range records {
-		switch a, adoption := record.(*image.OffsetAdopt); {
-		case adoption && errs[i] == nil:
-			l.cfg.Adopter.Adopted(a.Group)
-		case adoption:
-			failed = append(failed, a.Group)
-		case errs[i] != nil:
-			failed = append(failed, record.(*image.Link).Group)
-		}
-	}
-	if failed == nil {
-		return nil
-	}
-	unseen, unlinked, err := l.withoutLink(failed)
-	if len(unseen)+len(unlinked) > 0 {
-		return errors.Join(errs...)
-	}
-	return err
-}
-
-// withoutLink returns the groups that have no link: those that do not exist either, and those that do. The names are copies.
-func (l *Loop) withoutLink(groups []string) (unseen, unlinked []string, err error) {
-	slices.Sort(groups)
-	err = l.whileLeading(context.Background(), func(st *image.State) {
-		for _, name := range slices.Compact(groups) {
-			switch link := st.Link(name); {
-			case link != nil:
-				l.core.linked.Store(link.Group, nil)
-			case st.Group(name) != nil:
-				unlinked = append(unlinked, strings.Clone(name))
-			default:
-				unseen = append(unseen, strings.Clone(name))
-			}
-		}
-	})
-	return unseen, unlinked, err
-}
-
-// readThrough is an OffsetFetch that returns Kafka's offsets for the groups that are unknown here.
+// readThrough is an OffsetFetch that returns the offsets that its groups would take from Kafka.
 type readThrough struct {
 	protocol.Request
-	core      *Core
 	onKafka   map[string][]image.OffsetTopic
 	requested event.Fetch
 }
@@ -188,17 +146,17 @@ func (r *readThrough) Event(id event.ReqID) event.Event {
 // Answer implements protocol.Request.
 func (r *readThrough) Answer(res event.Result) kmsg.Response {
 	fetched, _ := res.(event.FetchResult)
-	st, listed := r.core.m.Image(), make(map[string]bool)
+	listed := make(map[string]bool)
 	for i := range fetched.Groups {
 		g := &fetched.Groups[i]
 		switch topics := r.onKafka[g.Group]; {
-		case topics == nil || g.Code != image.None || st.Group(g.Group) != nil || st.Link(g.Group) != nil:
+		case topics == nil || g.Code != image.None:
 		case !r.requested.Groups[i].All:
 			fillOffsets(g.Topics, topics)
 		case listed[g.Group]:
 			g.Code = image.UnknownServerError // a small request must not get a response of unbounded size
 		default:
-			g.Topics, listed[g.Group] = listOffsets(topics), true
+			g.Topics, listed[g.Group] = mergeOffsets(g.Topics, topics), true
 		}
 	}
 	return r.Request.Answer(res)
@@ -208,15 +166,25 @@ func fetchedOf(p image.OffsetPartition) event.FetchedPartition {
 	return event.FetchedPartition{Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset, Metadata: p.Metadata}
 }
 
-func listOffsets(topics []image.OffsetTopic) []event.FetchedTopic {
-	out := make([]event.FetchedTopic, len(topics))
-	for i, t := range topics {
-		out[i] = event.FetchedTopic{Topic: t.Name, ID: t.ID}
+// mergeOffsets returns topics, and the offsets that own has for other partitions.
+func mergeOffsets(own []event.FetchedTopic, topics []image.OffsetTopic) []event.FetchedTopic {
+	merged := slices.Clone(own)
+	for _, t := range topics {
+		topic := event.FetchedTopic{Topic: t.Name, ID: t.ID}
 		for _, p := range t.Partitions {
-			out[i].Partitions = append(out[i].Partitions, fetchedOf(p))
+			topic.Partitions = append(topic.Partitions, fetchedOf(p))
 		}
+		at := slices.IndexFunc(own, func(o event.FetchedTopic) bool { return o.Topic == t.Name })
+		if at < 0 {
+			merged = append(merged, topic)
+			continue
+		}
+		topic.Partitions = append(topic.Partitions, own[at].Partitions...)
+		slices.SortStableFunc(topic.Partitions, func(a, b event.FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		topic.Partitions = slices.CompactFunc(topic.Partitions, func(a, b event.FetchedPartition) bool { return a.Partition == b.Partition })
+		merged[at] = topic
 	}
-	return out
+	return merged
 }
 
 func fillOffsets(requested []event.FetchedTopic, topics []image.OffsetTopic) {

@@ -40,7 +40,7 @@ type Config struct {
 	Lanes LaneSource
 	// Inspector is needed if the machine's lanes are configured to inspect members.
 	Inspector Inspector
-	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
+	// Adopter lets empty groups begin at Kafka's offsets; nil: Kafka's groups are ignored.
 	Adopter Adopter
 	// Advancer verifies the advanced offsets of views for OffsetFetch; nil: there are no views.
 	Advancer *Advancer

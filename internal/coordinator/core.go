@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +23,6 @@ type Core struct {
 	known      knownGroups
 	lanes      laneTables
 	laneSource LaneSource      // may be nil
-	linked     sync.Map        // names of groups that are known to have a link; connections read it
 	staged     func(image.Txn) // is called for each TxnStage; may be nil
 
 	leading   bool

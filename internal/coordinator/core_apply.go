@@ -50,9 +50,6 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 		c.lanes.publish(st.LaneTables())
 	}
 	c.topics.Applied(rec)
-	if link, ok := rec.(*image.Link); ok && link.Drop {
-		c.linked.Delete(link.Group)
-	}
 	if stage, ok := rec.(*image.TxnStage); ok && c.staged != nil {
 		c.staged(stage.Txn)
 	}

@@ -96,7 +96,6 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		l.core.m, l.core.index = m, index
 		l.core.topics.Load(m)
 		l.core.lanes.publish(m.Image().LaneTables())
-		l.core.linked.Clear()
 		l.core.assigned.load(m)
 		l.core.known.load(m.Image())
 	})

@@ -28,6 +28,50 @@ func (l *Loop) Changed(c *Cursor, mirrored func(group string) bool) (names []str
 	return names, err
 }
 
+// Standing is the part of a group that decides whether Kafka's group of the same name has to be read.
+type Standing struct {
+	Name               string
+	Exists, HasMembers bool
+	Link               *image.Link // as in [LinkedGroup]
+}
+
+// Known reports whether the daemon has the group, or remembers that it had.
+func (s Standing) Known() bool { return s.Exists || s.Link != nil }
+
+func standingOf(st *image.State, name string) Standing {
+	im := st.Group(name)
+	return Standing{Name: name, Exists: im != nil, HasMembers: im != nil && len(im.Members) > 0, Link: st.Link(name)}
+}
+
+// Standings returns groups in the order of names. The error is [ErrNotLeading] or [ErrClosed].
+func (l *Loop) Standings(names []string) (groups []Standing, err error) {
+	err = l.whileLeading(context.Background(), func(st *image.State) {
+		for _, name := range names {
+			groups = append(groups, standingOf(st, name))
+		}
+	})
+	return groups, err
+}
+
+// Select lists the known groups that keep accepts, by name. keep runs on the loop. The errors are those of [Loop.Standings].
+func (l *Loop) Select(keep func(Standing) bool) (names []string, err error) {
+	err = l.whileLeading(context.Background(), func(st *image.State) {
+		names, _ = st.Changed(0)
+		names = slices.DeleteFunc(names, func(name string) bool { return !keep(standingOf(st, name)) })
+	})
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+// SeeTopics adds topics that have been looked up to the image, ahead of a record with their offsets.
+func (l *Loop) SeeTopics(topics []image.OffsetTopic) {
+	for _, t := range topics {
+		if known, ok := l.cfg.Topics.ByName(t.Name); ok {
+			loopGroups{l}.TopicSeen(known)
+		}
+	}
+}
+
 // LinkedGroup is a group's offsets and its link, at one moment.
 type LinkedGroup struct {
 	Name       string

@@ -15,7 +15,7 @@ import (
 )
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while it queries
-// Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, for the offsets that a new
+// Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, for the offsets that an empty
 // group adopts, or to verify advanced offsets.
 func (l *Loop) Serve(c Call) {
 	if l.serveGate(c) {
@@ -50,7 +50,7 @@ func (l *Loop) Serve(c Call) {
 	default:
 		r.Read = r.Key == int16(kmsg.DescribeGroups) || r.Key == int16(kmsg.ConsumerGroupDescribe) || r.Key == int16(kmsg.StreamsGroupDescribe)
 	}
-	if !l.admit(r, c.Msg) {
+	if !l.admit(r, c.Msg, c.ClientID) {
 		return
 	}
 	if r.Key == int16(kmsg.OffsetFetch) {

@@ -38,7 +38,6 @@ func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Lo
 		CheckCertificate:  client,
 		ServerCertificate: cfg.TLS.mutualTLSCertificate(),
 	}, cfg.advertisedAddress(cfg.Listen), log)...)
-	findings = append(findings, checkMigration(ctx, &cfg)...)
 	return append(findings, checkPeers(ctx, &cfg)...)
 }
 

@@ -199,6 +199,7 @@ func (p *process) start(ctx context.Context) error {
 	p.followRangeGroups()
 	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
+	p.workers.Go(func() { p.migration.mirror.Patrol(p.ctx) })
 	p.workers.Go(p.growViews)
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.saveCachesLoop)

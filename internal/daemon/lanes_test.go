@@ -71,9 +71,9 @@ func TestSurveyAwaitsTheTable(t *testing.T) {
 
 func TestLaneGroupsMatchWholeNames(t *testing.T) {
 	var groups groupPatterns
-	groups.follow(&Config{}, &nodes.Image{})
+	groups.follow(&Config{}, &nodes.Image{}, LaneGroupsFlag, "")
 	require.False(t, groups.match(""))
-	groups.follow(&Config{LaneGroups: "billing|mail-.*"}, &nodes.Image{})
+	groups.follow(&Config{}, &nodes.Image{}, LaneGroupsFlag, "billing|mail-.*")
 	for name, want := range map[string]bool{"billing": true, "mail-eu": true, "billing-2": false, "e-mail-eu": false, "billing\n": false} {
 		require.Equal(t, want, groups.match(name), name)
 	}
@@ -95,7 +95,7 @@ func TestSettingsOfLanesMayDifferBetweenDaemons(t *testing.T) {
 	_, second := announcement(2, "mail", true)
 	require.Empty(t, nodes.Differences(&first, &second))
 	var groups groupPatterns
-	groups.follow(cfg, &nodes.Image{Nodes: []nodes.Node{before, second}})
+	groups.follow(cfg, &nodes.Image{Nodes: []nodes.Node{before, second}}, LaneGroupsFlag, cfg.LaneGroups)
 	require.True(t, groups.match("billing"))
 	require.True(t, groups.match("mail"))
 	require.False(t, groups.match("former"), "its own earlier announcement does not count")

@@ -99,7 +99,8 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 		Directory: p.directory,
 		Watch:     p.watch,
 		Clock:     coordinator.SystemClock{},
-		Adopts:    p.mustAdopt,
+		Adopts:    p.adopts,
+		MustAdopt: p.mustAdopt,
 		Mirrors:   p.mirrors,
 		Upgraded: func() error {
 			if !p.cfg.clustered() {
@@ -131,17 +132,23 @@ func (p *process) flushMirror(ctx context.Context) {
 // aclCheckTimeout bounds the check of ACLs. Its first request may make Kafka create the offsets topic.
 const aclCheckTimeout = 20 * time.Second
 
-// checkMigration checks that the daemon's user has the ACLs that adoption and the mirror need.
-func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
+// Required reports whether a flag asks for adoption or the mirror. Otherwise groups run without their ACLs too.
+func (m Migration) Required() bool { return m.Mirror || m.Adopt == AdoptAlways }
+
+// CheckMigration checks that the daemon's user has the ACLs that adoption and the mirror need.
+func CheckMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	flag := "--" + settingAdopt
 	if cfg.Migration.Mirror {
 		flag = "--" + settingMirror
-	} else if cfg.Migration.Adopt != AdoptAlways {
+	} else if cfg.Migration.Adopt == AdoptNever {
 		return nil
 	}
 	switch missing, err := missingACLs(ctx, cfg); {
 	case err != nil:
 		return []gateway.Finding{{Text: fmt.Sprintf("Cannot check the ACLs for %s: %v.", flag, err)}}
+	case len(missing) > 0 && !cfg.Migration.Required():
+		return []gateway.Finding{{Text: fmt.Sprintf("The daemon's user lacks %s, so a group starts without a look at its members and offsets on Kafka. Grant that, or set %s=false.",
+			strings.Join(missing, "; "), flag)}}
 	case len(missing) > 0:
 		return []gateway.Finding{{Text: fmt.Sprintf("For %s the daemon's user lacks %s.", flag, strings.Join(missing, "; "))}}
 	}

@@ -67,14 +67,7 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 	if !j.writing {
 		return nil
 	}
-	j.want = make(Offsets)
-	for _, t := range j.Offsets {
-		for _, p := range t.Partitions {
-			if p.Offset >= 0 {
-				j.want[Partition{t.Topic, p.Partition}] = Offset{p.Offset, p.LeaderEpoch, p.Metadata, t.ID}
-			}
-		}
-	}
+	j.want = ownOffsets(j.LinkedGroup)
 	// Older brokers accept commits by name, so a cached id could put offsets into a recreated topic.
 	d := m.cfg.Directory
 	if err := d.RefreshTopics(ctx, j.want.Topics(), nil); err != nil {
@@ -119,8 +112,9 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 		case j.err != nil || !j.Exists && j.Link == nil:
 		case j.writing || !j.Exists && !j.Link.Deleted:
 			names = append(names, j.Name)
-		default: // adoption needs only the name
-			j.before = &image.Link{Group: j.Name}
+		default: // adoption needs only the name and the baseline
+			j.before = successor(j.Name, j.Link)
+			j.before.Mirrored, j.before.Deleted = false, false
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))

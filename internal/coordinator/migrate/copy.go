@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 )
 
 // Side is one of the two coordinators of a [Copier].
@@ -24,6 +26,9 @@ type Copier struct {
 	From, To Side
 	Execute  bool // false: a dry run
 }
+
+// CopierClientID returns a client id for the daemon's side of a [Copier], which must not be shown Kafka's offsets.
+func CopierClientID() string { return coordinator.CopierClientID + rand.Text()[:8] }
 
 // Copied reports the copy of one group. Lags are measured at the destination, over the partitions that are copied.
 type Copied struct {
@@ -57,7 +62,7 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 		return report, fmt.Errorf("%w on %s", ErrNoOffsets, c.From.Name)
 	}
 	to := c.To.readStable(ctx, group)
-	if err := cmp.Or(c.From.stopped(from), c.To.stopped(to)); err != nil {
+	if err := cmp.Or(c.From.empty(from), c.To.empty(to), c.From.stopped(from), c.To.stopped(to)); err != nil {
 		return report, err
 	}
 	offsets := maps.Clone(from.Offsets)
@@ -80,10 +85,19 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	return report, nil
 }
 
+func (s Side) empty(g *Group) error {
+	if g.HasMembers {
+		return fmt.Errorf("the group has members on %s: stop them first", s.Name)
+	}
+	return nil
+}
+
 func (s Side) stopped(g *Group) error {
 	switch {
 	case g.HasMembers:
-		return fmt.Errorf("the group has members on %s: stop them first", s.Name)
+		return s.empty(g)
+	case g.Guarded:
+		return fmt.Errorf("the daemon's guard member still holds the group on %s: it writes the offsets and leaves once the group is empty", s.Name)
 	case errors.Is(g.Err, kerr.UnstableOffsetCommit):
 		return fmt.Errorf("the group has offsets in an open transaction on %s: let it end first", s.Name)
 	case g.Err != nil:

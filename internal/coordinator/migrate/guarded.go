@@ -116,17 +116,12 @@ func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []strin
 	if err := b.client.Stable(ctx, group, topics...); err != nil {
 		return nil, err
 	}
-	g := &Group{}
-	b.client.fetch(ctx, []string{group}, map[string]*Group{group: g})
+	g := b.client.Read(ctx, group)[group]
 	if g.Err != nil {
 		return nil, g.Err
 	}
 	if err := b.cfg.Directory.RefreshTopics(ctx, g.Offsets.Topics(), nil); err != nil {
 		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
-	g.Offsets.keepPresent(func(name string) (image.TopicID, bool) {
-		id, _ := b.topicID(name)
-		return id, true
-	})
-	return g.Offsets.byTopic(), nil
+	return b.withIDs(g.Offsets), nil
 }

@@ -21,7 +21,6 @@ const (
 // Mirror keeps the links of groups up to date while this daemon leads and, if switched on, writes their offsets to Kafka.
 type Mirror struct {
 	*Bridge
-	loop  *coordinator.Loop
 	flush chan chan struct{}
 	syncs chan syncRequest
 
@@ -33,10 +32,11 @@ type Mirror struct {
 	unused  map[string]time.Time // links without a group on either side, and since when
 }
 
-// Mirror returns the mirror of a loop's groups.
+// Mirror attaches the bridge to its loop, and returns the mirror of the loop's groups.
 func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
+	b.loop = loop
 	return &Mirror{
-		Bridge: b, loop: loop, flush: make(chan chan struct{}), syncs: make(chan syncRequest),
+		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest),
 		pending: make(map[string]time.Time), skipped: make(map[string]bool), unused: make(map[string]time.Time),
 	}
 }

@@ -25,12 +25,7 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 	if old == nil {
 		old = &image.Link{}
 	}
-	linked := make(linkedPartitions)
-	for _, t := range old.Topics {
-		for _, p := range t.Partitions {
-			linked[Partition{t.Name, p.Partition}] = p
-		}
-	}
+	linked := partitionsOf(old)
 	foreign := hasForeignCommit(linked, want, onKafka.Offsets)
 	inUse := foreign
 	if !old.Mirrored {
@@ -38,14 +33,14 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 	}
 	switch as {
 	case unguarded:
-		inUse = inUse || onKafka.HasMembers
+		inUse = inUse || onKafka.HasMembers || onKafka.Guarded
 	case guarded:
 		inUse = inUse && foreign
 	case handingOver:
 		inUse = false
 	}
 	if inUse {
-		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit)}}
+		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit), Looked: old.Looked, Topics: old.Topics}}
 	}
 
 	var s step
@@ -85,10 +80,7 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 
 // hasForeignCommit reports an offset on Kafka that neither the mirror nor an export has written.
 func hasForeignCommit(linked linkedPartitions, want, onKafka Offsets) bool {
-	for p, o := range onKafka {
-		if l, ok := linked[p]; ok && (o.At == l.Seen || o.At == l.Sent) {
-			continue
-		}
+	for p, o := range linked.unexplained(onKafka) {
 		if w, ok := want[p]; !ok || w.At != o.At {
 			return true
 		}
@@ -107,7 +99,7 @@ func isAhead(a, b Offsets) bool {
 }
 
 func (all linkedPartitions) link(group string) *image.Link {
-	l := &image.Link{Group: group, Mirrored: true}
+	l := &image.Link{Group: group, Mirrored: true, Looked: true}
 	for _, p := range slices.SortedFunc(maps.Keys(all), comparePartitions) {
 		if len(l.Topics) == 0 || l.Topics[len(l.Topics)-1].Name != p.Topic {
 			l.Topics = append(l.Topics, image.LinkedTopic{Name: p.Topic})
@@ -120,6 +112,6 @@ func (all linkedPartitions) link(group string) *image.Link {
 
 // sameLink compares all but the sequence; old may be nil.
 func sameLink(old, l *image.Link) bool {
-	return old != nil && !l.Drop && old.Mirrored == l.Mirrored && old.Deleted == l.Deleted && old.LastCommit == l.LastCommit &&
+	return old != nil && !l.Drop && old.Mirrored == l.Mirrored && old.Deleted == l.Deleted && old.Looked == l.Looked && old.LastCommit == l.LastCommit &&
 		slices.EqualFunc(old.Topics, l.Topics, func(a, b image.LinkedTopic) bool { return a.Name == b.Name && slices.Equal(a.Partitions, b.Partitions) })
 }

@@ -1,0 +1,122 @@
+package migrate
+
+import (
+	"maps"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// A link's partitions are the baseline of the next look: any other offset on Kafka is a client's commit.
+
+// partitionsOf returns the partitions of a link, which may be nil.
+func partitionsOf(l *image.Link) linkedPartitions {
+	linked := make(linkedPartitions)
+	if l == nil {
+		return linked
+	}
+	for _, t := range l.Topics {
+		for _, p := range t.Partitions {
+			linked[Partition{t.Name, p.Partition}] = p
+		}
+	}
+	return linked
+}
+
+// unexplained returns those of Kafka's offsets that the daemon has neither seen nor written.
+func (all linkedPartitions) unexplained(onKafka Offsets) Offsets {
+	fresh := maps.Clone(onKafka)
+	maps.DeleteFunc(fresh, func(p Partition, o Offset) bool {
+		l, ok := all[p]
+		return ok && (o.At == l.Seen || o.At == l.Sent)
+	})
+	return fresh
+}
+
+func hasBaseline(l *image.Link) bool { return l != nil && l.Looked }
+
+// upToDate reports whether a link, which may be nil, accounts for all of Kafka's offsets.
+func upToDate(l *image.Link, onKafka Offsets) bool {
+	return hasBaseline(l) && len(partitionsOf(l).unexplained(onKafka)) == 0
+}
+
+// successor returns a copy of a link, which may be nil, with the next sequence.
+func successor(group string, old *image.Link) *image.Link {
+	l := image.Link{Group: group}
+	if old != nil {
+		l = *old
+	}
+	l.Sequence++
+	return &l
+}
+
+func ownOffsets(own *coordinator.LinkedGroup) Offsets {
+	offsets := make(Offsets)
+	for _, t := range own.Offsets {
+		for _, p := range t.Partitions {
+			if p.Offset >= 0 {
+				offsets[Partition{t.Topic, p.Partition}] = Offset{p.Offset, p.LeaderEpoch, p.Metadata, t.ID}
+			}
+		}
+	}
+	return offsets
+}
+
+// toTake returns those of Kafka's offsets that replace the daemon's. views are those of which the group has offsets.
+func toTake(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) Offsets {
+	if (own.Exists || own.Link != nil) && !hasBaseline(own.Link) {
+		return nil // Kafka's offsets may be of any age
+	}
+	stored, take := ownOffsets(own), partitionsOf(own.Link).unexplained(onKafka)
+
+	// An export is no news, and taking it would drop the progress of the lanes that are ahead.
+	folded := maps.Clone(stored)
+	for _, v := range views {
+		folded.Fold(v, make([]int64, v.RealPartitions()))
+	}
+	used := make(map[string]bool) // topics
+	maps.DeleteFunc(take, func(p Partition, o Offset) bool {
+		mine, direct := stored[p]
+		lowest, ok := folded[p] // offsets of views advance by themselves
+		exported := direct && mine.At == o.At || ok && (lowest.At == o.At || !direct && lowest.At > o.At)
+		used[p.Topic] = used[p.Topic] || !exported
+		return exported
+	})
+	if len(take) == 0 {
+		return nil
+	}
+	// A client's commit of an idle partition changes nothing on Kafka. Without that offset, auto.offset.reset could skip records.
+	for p, o := range onKafka {
+		if _, ok := stored[p]; !ok && (used[p.Topic] || !own.Exists) {
+			take[p] = o
+		}
+	}
+	return take
+}
+
+// rebased returns the group's next link, with Kafka's offsets as its baseline. With claim, the group goes on from them, so the mirror
+// may overwrite them. Otherwise another client's commit stops the mirror.
+func rebased(own *coordinator.LinkedGroup, onKafka Offsets, claim bool) *image.Link {
+	linked, next := partitionsOf(own.Link), successor(own.Name, own.Link)
+	switch {
+	case claim:
+		next.Mirrored, next.Deleted = true, false
+	case next.Mirrored && hasForeignCommit(linked, ownOffsets(own), onKafka):
+		next.Mirrored, next.Deleted = false, false
+		next.LastCommit = max(next.LastCommit, own.LastCommit)
+	}
+	maps.DeleteFunc(linked, func(p Partition, l image.LinkedPartition) bool {
+		_, present := onKafka[p]
+		return !present && l.Seen >= 0 // otherwise the mirror's first write is under way
+	})
+	for p, o := range linked.unexplained(onKafka) {
+		l := image.LinkedPartition{Seen: o.At, Sent: -1}
+		if next.Mirrored {
+			l.Sent = o.At
+		}
+		linked[p] = l
+	}
+	next.Looked, next.Topics = true, linked.link(own.Name).Topics
+	return next
+}

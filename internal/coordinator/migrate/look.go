@@ -1,0 +1,307 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// lookAttempts bounds the looks for one request. A look is repeated if the group's link changes meanwhile.
+const lookAttempts = 3
+
+var (
+	errMembersOnKafka = errors.New("the group still has members on Kafka")
+	errKafkaTimedOut  = errors.New("the last request to Kafka timed out")
+	errLinkChanged    = errors.New("the group changed while Kafka's offsets were read")
+)
+
+// look is one request's comparison of its empty groups with Kafka's groups of the same names.
+type look struct {
+	*Bridge
+	use       coordinator.Use
+	found     map[string][]image.OffsetTopic // for a read: Kafka's offsets that replace the daemon's
+	refreshed sync.Map                       // names of the topics that this look has looked up
+}
+
+// Skips implements [coordinator.Adopter].
+func (b *Bridge) Skips(group string, use coordinator.Use) bool {
+	return b.pace.skips(b.cfg.Clock.Now(), group, use, b.loop.Stores(group))
+}
+
+// Look implements [coordinator.Adopter].
+func (b *Bridge) Look(ctx context.Context, names []string, use coordinator.Use) (map[string][]image.OffsetTopic, error) {
+	l := &look{Bridge: b, use: use, found: make(map[string][]image.OffsetTopic)}
+	run := func() (err error) {
+		for range lookAttempts {
+			if err = l.run(ctx, names); !errors.Is(err, errLinkChanged) {
+				break
+			}
+		}
+		return err
+	}
+	if use.Reads() {
+		return l.found, run()
+	}
+	return nil, b.pace.exclusively(ctx, names, use, run)
+}
+
+func (l *look) run(ctx context.Context, names []string) error {
+	groups, err := l.loop.Standings(names)
+	if err != nil {
+		return err
+	}
+	var empty []coordinator.Standing
+	for _, g := range groups {
+		if _, guarded := l.guardOf(g.Name); g.HasMembers || guarded {
+			l.pace.admitted(l.cfg.Clock.Now(), g.Name, l.use)
+		} else {
+			empty = append(empty, g)
+		}
+	}
+	if empty == nil {
+		return nil
+	}
+	onKafka := l.read(ctx, empty)
+	for _, g := range empty {
+		if err := l.settle(ctx, g, onKafka[g.Name]); err != nil {
+			return l.postpone(g.Name, err)
+		}
+		switch now := l.cfg.Clock.Now(); {
+		case l.found[g.Name] != nil: // the reader's commit must take these offsets first
+			l.pace.update(now, g.Name, func(p *paced) { p.commits = time.Time{} })
+		case g.Exists || l.use.Starts():
+			l.pace.admitted(now, g.Name, l.use)
+		}
+	}
+	return nil
+}
+
+// read returns Kafka's groups. A request that waits for Kafka blocks its connection, so after a timeout the next ones do not ask. Only the
+// join of a known group always does, because it would start without an answer.
+func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[string]*Group {
+	var names []string
+	backoff, timeout := outageBackoff, time.Second
+	for _, g := range groups {
+		names = append(names, g.Name)
+		if !g.Known() {
+			backoff, timeout = resolver.ShortBackoff, kafka.RequestTimeout
+		} else if l.use.Joins() {
+			backoff, timeout = 0, kafka.RequestTimeout
+		}
+	}
+	if l.pace.sinceOutage(l.cfg.Clock.Now()) < backoff {
+		failed := make(map[string]*Group)
+		for _, name := range names {
+			failed[name] = &Group{Err: errKafkaTimedOut}
+		}
+		return failed
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(timeout))
+	defer cancel()
+	onKafka := reading{Client: l.client, stable: l.use != coordinator.ToRead, meanwhile: func(early map[string]Offsets) {
+		var topics []string
+		for _, offsets := range early {
+			topics = append(topics, offsets.Topics()...)
+		}
+		_ = l.refresh(ctx, topics) // repeated if the offsets are taken
+	}}.read(ctx, names)
+	if ctx.Err() != nil {
+		l.pace.setOutage(l.cfg.Clock.Now())
+	} else {
+		l.pace.setOutage(time.Time{})
+	}
+	return onKafka
+}
+
+func (l *look) refresh(ctx context.Context, topics []string) error {
+	topics = slices.DeleteFunc(topics, func(name string) bool { _, done := l.refreshed.Load(name); return done })
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kafka.RequestTimeout))
+	defer cancel()
+	if err := l.cfg.Directory.RefreshTopics(ctx, topics, nil); err != nil {
+		return fmt.Errorf("cannot look up the group's topics: %w", err)
+	}
+	for _, name := range topics {
+		l.refreshed.Store(name, nil)
+	}
+	return nil
+}
+
+// settle returns nil if the request may go on.
+func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Group) error {
+	switch {
+	case onKafka.HasMembers && !l.use.Reads():
+		return l.besideMembers(ctx, g, onKafka)
+	case onKafka.Err != nil:
+		return l.blindly(ctx, g, onKafka.Err)
+	case l.use == coordinator.ToResume, upToDate(g.Link, onKafka.Offsets):
+		return nil
+	case g.Known() || len(onKafka.Offsets) > 0:
+		return l.take(ctx, g, onKafka.Offsets)
+	case l.use.Starts():
+		return l.link(ctx, &image.Link{Group: g.Name, Sequence: 1, Looked: true})
+	}
+	return nil
+}
+
+// besideMembers settles a request for a group that has members on Kafka.
+func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafka *Group) error {
+	if g.Known() && !hasBaseline(g.Link) {
+		if err := l.link(ctx, runningOnKafka(g)); err != nil {
+			return err
+		}
+	}
+	switch {
+	case l.use == coordinator.ToDelete: // it concerns only the daemon's group
+		return nil
+	case !onKafka.Guarded && l.cfg.OnKafka != nil && l.cfg.OnKafka(g.Name):
+		return coordinator.ErrOnKafka
+	case l.use == coordinator.ToResume: // the member is unknown here, and its next join waits
+		return nil
+	}
+	return errMembersOnKafka
+}
+
+// runningOnKafka returns the first baseline of an empty group with members on Kafka. It is empty: all offsets there are theirs.
+func runningOnKafka(g coordinator.Standing) *image.Link {
+	next := successor(g.Name, g.Link)
+	next.Looked, next.Topics = true, nil
+	return next
+}
+
+// blindly settles a request for which Kafka's group could not be read.
+func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error) error {
+	now, denied := l.cfg.Clock.Now(), errors.Is(cause, kerr.GroupAuthorizationFailed)
+	switch {
+	case errors.Is(cause, kerr.UnstableOffsetCommit):
+		return fmt.Errorf("a transaction holds offsets of the group on Kafka: %w", cause)
+	case !g.Known() && (!denied || l.cfg.MustAdopt()):
+		return fmt.Errorf("cannot read the group on Kafka: %w", cause)
+	case l.use.Reads(), l.use == coordinator.ToResume, l.use == coordinator.ToDelete && !g.Known():
+		return nil
+	}
+	hadMembers := false
+	l.pace.update(now, g.Name, func(p *paced) {
+		hadMembers = !denied && l.use.Starts() && errors.Is(p.waitsFor(now), errMembersOnKafka)
+		if l.use.Joins() && !denied && !hadMembers {
+			p.blind = now
+		}
+	})
+	switch group := zap.String("group", g.Name); {
+	case hadMembers:
+		return errMembersOnKafka
+	case denied:
+		l.warnings.Warn("the group goes on without a look at its members and offsets on Kafka: the daemon's user lacks DESCRIBE on the group", group)
+	default:
+		l.warnings.Warn("the group goes on at the daemon's offsets: Kafka's group cannot be read", group, zap.Error(cause))
+	}
+	l.metrics.blind.Inc()
+	if g.Link != nil && !g.Link.Looked {
+		return nil
+	}
+	// A commit on Kafka that a later look finds may be older than this request, and must not undo it.
+	next := successor(g.Name, g.Link)
+	next.Looked = false
+	return l.link(ctx, next)
+}
+
+// take stores the offsets that clients have committed on Kafka, and then the new baseline. After a crash in between, the next look finds
+// them equal on both sides. A read only returns them.
+func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka Offsets) error {
+	groups, err := l.loop.Linked(ctx, []string{g.Name})
+	if err != nil {
+		return err
+	}
+	own := &groups[0]
+	if own.Link != g.Link { // the offsets may be the mirror's
+		return errLinkChanged
+	}
+	taken := toTake(own, l.viewsOf(own), onKafka)
+	if err := l.refresh(ctx, taken.Topics()); err != nil {
+		return err
+	}
+	topics := l.withIDs(taken)
+	if l.use.Reads() {
+		l.found[g.Name] = topics
+		return nil
+	}
+	if topics != nil {
+		if err := l.store(ctx, own, topics); err != nil {
+			return err
+		}
+		l.metrics.adopted.Inc()
+		l.cfg.Logger.Info("the group begins at Kafka's offsets", zap.String("group", g.Name), zap.Int("partitions", len(taken)))
+		if l.cfg.Adopted != nil && l.use.Starts() {
+			defer l.cfg.Adopted(g.Name)
+		}
+	}
+	// The deletion of a group that has moved back must not reach Kafka.
+	return l.link(ctx, rebased(own, onKafka, topics != nil && (l.use.Starts() || !g.Known())))
+}
+
+// store commits offsets in an empty group, and keeps the sequence of own.Link current.
+func (l *look) store(ctx context.Context, own *coordinator.LinkedGroup, topics []image.OffsetTopic) error {
+	adoption := &image.OffsetAdopt{Group: own.Name, CommitTime: l.cfg.Clock.Now().UnixMilli(), Topics: topics}
+	var record image.Record = adoption.Commit()
+	switch err := l.cfg.Upgraded(); {
+	case own.Exists || own.Link != nil:
+	case err == nil:
+		record, own.Link = adoption, &image.Link{Group: own.Name, Sequence: 1}
+	case l.cfg.MustAdopt():
+		return err
+	}
+	l.loop.SeeTopics(topics)
+	return l.replicate(ctx, record)
+}
+
+// link stores a link, unless a daemon of the cluster would not know the record.
+func (l *look) link(ctx context.Context, link *image.Link) error {
+	if l.cfg.Upgraded() == nil {
+		return l.replicate(ctx, link)
+	}
+	return nil
+}
+
+func (l *look) replicate(ctx context.Context, record image.Record) error {
+	if err := l.loop.Replicate(ctx, []image.Record{record})[0]; err != nil {
+		return fmt.Errorf("%w: %w", errLinkChanged, err)
+	}
+	return nil
+}
+
+func (b *Bridge) viewsOf(own *coordinator.LinkedGroup) (views []*view.View) {
+	for _, t := range own.Offsets {
+		if v := b.cfg.Directory.Views().WithID(t.ID); v != nil {
+			views = append(views, v)
+		}
+	}
+	return views
+}
+
+// postpone reports a request that the client has to repeat, and returns err.
+func (l *look) postpone(group string, err error) error {
+	now := l.cfg.Clock.Now()
+	switch {
+	case errors.Is(err, errLinkChanged), errors.Is(err, coordinator.ErrNotLeading):
+		return err
+	case errors.Is(err, coordinator.ErrOnKafka):
+		l.pace.update(now, group, func(p *paced) { *p = paced{} })
+		return err
+	case l.use.Starts():
+		l.pace.update(now, group, func(p *paced) { p.refused, p.refusal = now, err })
+	}
+	l.metrics.postponed.Inc()
+	l.warnings.Warn("a group waits for Kafka's offsets", zap.String("group", group), zap.Error(err))
+	return err
+}

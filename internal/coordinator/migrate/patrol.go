@@ -1,0 +1,114 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+)
+
+// patrolRounds is the number of the mirror's intervals between two patrols, and maxPatrolInterval bounds that time.
+const (
+	patrolRounds      = 10
+	maxPatrolInterval = 10 * time.Second
+)
+
+// Patrol looks at Kafka's side of the running groups until ctx ends. It finds members on both sides. It also moves the baseline past
+// commits that Kafka accepted only because it takes the group for empty: they must not replace the group's progress at its next start.
+// Groups without a baseline get their first.
+func (b *Bridge) Patrol(ctx context.Context) {
+	denied := make(map[string]bool) // asked less often: each denial is a line in a broker's log
+	for rounds := 1; ctx.Err() == nil; rounds++ {
+		due, stop := b.cfg.Clock.NewTimer(min(patrolRounds*b.cfg.Interval, maxPatrolInterval))
+		select {
+		case <-due:
+			b.patrol(ctx, denied)
+		case <-ctx.Done():
+		}
+		stop()
+		if rounds%sweepRounds == 0 {
+			clear(denied)
+		}
+	}
+}
+
+func (b *Bridge) patrol(ctx context.Context, denied map[string]bool) {
+	var names []string
+	if b.cfg.Adopts() {
+		names, _ = b.loop.Select(func(g coordinator.Standing) bool { // none on a follower
+			_, guarded := b.guardOf(g.Name)
+			return !guarded && !denied[g.Name] && (g.HasMembers || !hasBaseline(g.Link))
+		})
+	}
+	both := make(map[string]bool)
+	for names := range slices.Chunk(names, batchGroups) {
+		b.patrolBatch(ctx, names, both, denied)
+	}
+	before := *b.bothSides.Swap(&both)
+	for name := range both {
+		if !before[name] {
+			b.warnings.Warn("the group has members on the daemon and on Kafka, which consume the same records", zap.String("group", name))
+		}
+	}
+	b.pace.prune(b.cfg.Clock.Now())
+	b.metrics.bothSides.Set(float64(len(both)))
+	b.metrics.waiting.Set(float64(len(b.Waiting())))
+}
+
+func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied map[string]bool) {
+	before, err := b.loop.Standings(names)
+	if err != nil {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafkaTimeout))
+	defer cancel()
+	onKafka := reading{Client: b.client}.read(limited, names)
+	after, err := b.loop.Standings(names)
+	if err != nil {
+		return
+	}
+	var outdated []string
+	standings := make(map[string]coordinator.Standing)
+	for i, g := range after {
+		theirs := onKafka[g.Name]
+		ran := before[i].HasMembers && g.HasMembers
+		if ran && (theirs.HasMembers && !theirs.Guarded || unavailable(theirs.Err) && b.OnBothSides(g.Name)) {
+			both[g.Name] = true
+		}
+		switch {
+		case errors.Is(theirs.Err, kerr.GroupAuthorizationFailed):
+			denied[g.Name] = true
+		case theirs.Err != nil || theirs.Guarded || g.Link != before[i].Link || upToDate(g.Link, theirs.Offsets):
+		case ran || !hasBaseline(g.Link):
+			outdated = append(outdated, g.Name)
+			standings[g.Name] = g
+		}
+	}
+	if outdated == nil || b.cfg.Upgraded() != nil {
+		return
+	}
+	groups, _ := b.loop.Linked(ctx, outdated) // after any error, the next patrol tries again
+	var links []image.Record
+	for i := range groups {
+		switch g, theirs := standings[outdated[i]], onKafka[outdated[i]]; {
+		case groups[i].Link != g.Link:
+		case theirs.HasMembers && !g.HasMembers:
+			links = append(links, runningOnKafka(g))
+		default:
+			links = append(links, rebased(&groups[i], theirs.Offsets, false))
+		}
+	}
+	b.loop.Replicate(ctx, links)
+}
+
+// OnBothSides reports whether the last patrol found a running group with members on Kafka too.
+func (b *Bridge) OnBothSides(group string) bool { return (*b.bothSides.Load())[group] }
+
+// Waiting returns the groups whose joins or commits this daemon refuses at present, with the reasons.
+func (b *Bridge) Waiting() map[string]error { return b.pace.waiting(b.cfg.Clock.Now()) }

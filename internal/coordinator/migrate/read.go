@@ -1,0 +1,294 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
+)
+
+// Group is a coordinator's state of a group.
+type Group struct {
+	Exists     bool
+	HasMembers bool // other than a guard member
+	Guarded    bool // it has a guard member
+	Offsets    Offsets
+	Err        error // if set, only a true HasMembers is reliable; UNSTABLE_OFFSET_COMMIT while a transaction holds offsets
+
+	notClassic bool // DescribeGroups has said so
+}
+
+var errGroupOmitted = errors.New("the coordinator's response omits the group")
+
+const (
+	readAttempts = 20
+	firstBackoff = 25 * time.Millisecond
+	maxBackoff   = 500 * time.Millisecond
+)
+
+// The first versions that take several groups.
+const (
+	batchedFind  = 4
+	batchedFetch = 8
+)
+
+// Read returns an entry for each name. Members are read before offsets, so the offsets of a group without members include the
+// commit that its last member made before it left. It takes two round trips, and a third for a group that is not classic.
+func (c Client) Read(ctx context.Context, names ...string) map[string]*Group {
+	return reading{Client: c, stable: true}.read(ctx, names)
+}
+
+// reading is [Client.Read] with options.
+type reading struct {
+	Client
+	stable bool // offsets in an open transaction are an error
+	// meanwhile, if set, runs beside the third round trip, with the offsets of the second. Calls may be concurrent.
+	meanwhile func(map[string]Offsets)
+}
+
+func (r reading) read(ctx context.Context, names []string) map[string]*Group {
+	groups := make(map[string]*Group, len(names))
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	for attempt := range readAttempts {
+		for _, name := range names {
+			groups[name] = &Group{Err: errGroupOmitted, Offsets: make(Offsets)}
+		}
+		var running sync.WaitGroup
+		for broker, names := range r.findCoordinators(ctx, names, groups) {
+			running.Go(func() { r.readAt(ctx, r.Broker(int(broker)), names, groups) })
+		}
+		running.Wait()
+		names = slices.DeleteFunc(names, func(name string) bool { return groups[name].HasMembers || !unavailable(groups[name].Err) })
+		if len(names) == 0 || !await.Sleep(ctx, min(firstBackoff<<attempt, maxBackoff)) {
+			break
+		}
+	}
+	return groups
+}
+
+// unavailable reports whether an error means that the coordinator could not be asked.
+func unavailable(err error) bool {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return code.Retriable && !errors.Is(err, kerr.UnstableOffsetCommit)
+	}
+	return err != nil
+}
+
+// findCoordinators returns the names by broker, and sets the error of the other groups. The client's own lookup would cache each name
+// for ever.
+func (c Client) findCoordinators(ctx context.Context, names []string, groups map[string]*Group) map[int32][]string {
+	byBroker := make(map[int32][]string)
+	noGroups := sync.OnceValue(func() bool { return c.hasNoGroups(ctx) })
+	for len(names) > 0 {
+		msg, err := c.Request(ctx, verbatim{&kmsg.FindCoordinatorRequest{CoordinatorKey: names[0], CoordinatorKeys: names}})
+		if err != nil {
+			failAll(names, groups, err)
+			break
+		}
+		resp, answered := msg.(*kmsg.FindCoordinatorResponse), len(names)
+		if resp.Version < batchedFind {
+			answered = 1
+			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: names[0], NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}}
+		}
+		for _, found := range resp.Coordinators {
+			switch g := groups[found.Key]; {
+			case g == nil:
+			case found.ErrorCode == 0:
+				byBroker[found.NodeID] = append(byBroker[found.NodeID], found.Key)
+			case found.ErrorCode == kerr.CoordinatorNotAvailable.Code && noGroups():
+				g.Err = nil
+			default:
+				g.Err = kerr.ErrorForCode(found.ErrorCode)
+			}
+		}
+		names = names[answered:]
+	}
+	return byBroker
+}
+
+// hasNoGroups reports a Kafka without an offsets topic, which it may be unable to create. Some services only hide that topic.
+func (c Client) hasNoGroups(ctx context.Context) bool {
+	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("__consumer_offsets")}}}).RequestWith(ctx, c)
+	if err != nil || len(metadata.Topics) != 1 || metadata.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		return false
+	}
+	listed, err := new(kmsg.ListGroupsRequest).RequestWith(ctx, c)
+	return err == nil && listed.ErrorCode == 0 && len(listed.Groups) == 0
+}
+
+func failAll(names []string, groups map[string]*Group, err error) {
+	for _, name := range names {
+		groups[name].Err = err
+	}
+}
+
+// readAt reads the groups of one coordinator.
+func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []string, groups map[string]*Group) {
+	results := pipeline(ctx, broker, &kmsg.DescribeGroupsRequest{Groups: names}, r.fetchRequest(names))
+	if err := results[0].err; err != nil {
+		failAll(names, groups, err)
+		return
+	}
+	setClassic(results[0].resp.(*kmsg.DescribeGroupsResponse), groups)
+	r.setOffsets(ctx, broker, results[1], names, groups)
+
+	// DescribeGroups reports the groups of KIP-848 and KIP-1071 as missing.
+	var others []string
+	early := make(map[string]Offsets)
+	for _, name := range names {
+		g := groups[name]
+		if !g.Exists && (g.notClassic || len(g.Offsets) > 0 || errors.Is(g.Err, kerr.UnstableOffsetCommit)) {
+			others = append(others, name)
+			early[name] = g.Offsets
+		}
+	}
+	if others == nil {
+		return
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	if r.meanwhile != nil {
+		running.Go(func() { r.meanwhile(early) })
+	}
+	results = pipeline(ctx, broker, new(kmsg.ListGroupsRequest), &kmsg.ConsumerGroupDescribeRequest{Groups: others}, r.fetchRequest(others))
+	setListed(results[0], others, groups)
+	if results[1].err == nil { // older brokers lack the API
+		setConsumers(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
+	}
+	r.setOffsets(ctx, broker, results[2], others, groups)
+}
+
+// setState takes the client ids of the members, if they are known.
+func (g *Group) setState(state string, clientIDs []string) {
+	g.Exists = state != "Dead"
+	g.Guarded = slices.Contains(clientIDs, guardmember.ClientID)
+	alone := g.Guarded && !slices.ContainsFunc(clientIDs, func(id string) bool { return id != guardmember.ClientID })
+	g.HasMembers = g.Exists && state != "Empty" && !alone
+}
+
+func setClassic(resp *kmsg.DescribeGroupsResponse, groups map[string]*Group) {
+	for _, d := range resp.Groups {
+		switch g := groups[d.Group]; {
+		case g == nil:
+		case d.ErrorCode == kerr.GroupIDNotFound.Code:
+			g.Err = nil
+			g.notClassic = d.ErrorMessage != nil && strings.Contains(*d.ErrorMessage, "not a classic group")
+		case d.ErrorCode != 0:
+			g.Err = kerr.ErrorForCode(d.ErrorCode)
+		default:
+			var clientIDs []string
+			for _, m := range d.Members {
+				clientIDs = append(clientIDs, m.ClientID)
+			}
+			g.Err = nil
+			g.setState(d.State, clientIDs)
+		}
+	}
+}
+
+func setListed(listed result, names []string, groups map[string]*Group) {
+	if listed.err != nil {
+		failAll(names, groups, listed.err)
+		return
+	}
+	resp := listed.resp.(*kmsg.ListGroupsResponse)
+	failAll(names, groups, kerr.ErrorForCode(resp.ErrorCode))
+	for _, l := range resp.Groups {
+		if groups[l.Group] != nil && slices.Contains(names, l.Group) {
+			groups[l.Group].setState(l.GroupState, nil)
+		}
+	}
+}
+
+func setConsumers(resp *kmsg.ConsumerGroupDescribeResponse, groups map[string]*Group) {
+	for _, d := range resp.Groups {
+		if g := groups[d.Group]; g != nil && d.ErrorCode == 0 {
+			var clientIDs []string
+			for _, m := range d.Members {
+				clientIDs = append(clientIDs, m.ClientID)
+			}
+			g.setState(d.State, clientIDs)
+		}
+	}
+}
+
+// fetchByName is an OffsetFetch whose response names its topics. Ids would take another round trip to resolve.
+type fetchByName struct{ *kmsg.OffsetFetchRequest }
+
+// MaxVersion implements kmsg.Request.
+func (fetchByName) MaxVersion() int16 { return 9 }
+
+func (r reading) fetchRequest(names []string) kmsg.Request {
+	req := &kmsg.OffsetFetchRequest{Group: names[0], RequireStable: r.stable}
+	for _, name := range names {
+		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
+	}
+	return fetchByName{req}
+}
+
+// setOffsets takes the result of fetchRequest. An old broker has answered for the first group only, and is asked for the others.
+func (r reading) setOffsets(ctx context.Context, broker kmsg.Requestor, fetched result, names []string, groups map[string]*Group) {
+	byName := offsetsByGroup(fetched, names[0])
+	for i, name := range names {
+		if i > 0 && fetched.err == nil && fetched.resp.GetVersion() < batchedFetch {
+			fetched = pipeline(ctx, broker, r.fetchRequest([]string{name}))[0]
+			byName = offsetsByGroup(fetched, name)
+		}
+		g := groups[name]
+		g.Offsets = make(Offsets)
+		if f := byName[name]; f != nil {
+			g.Err = cmp.Or(g.Err, g.Offsets.add(f))
+		} else {
+			g.Err = cmp.Or(g.Err, fetched.err, errGroupOmitted)
+		}
+	}
+}
+
+// offsetsByGroup gives all versions of a response one form. Old ones are about the group first.
+func offsetsByGroup(fetched result, first string) map[string]*kmsg.OffsetFetchResponseGroup {
+	if fetched.err != nil {
+		return nil
+	}
+	resp, byName := fetched.resp.(*kmsg.OffsetFetchResponse), make(map[string]*kmsg.OffsetFetchResponseGroup)
+	for i := range resp.Groups {
+		byName[resp.Groups[i].Group] = &resp.Groups[i]
+	}
+	if resp.Version >= batchedFetch {
+		return byName
+	}
+	g := &kmsg.OffsetFetchResponseGroup{ErrorCode: resp.ErrorCode}
+	for _, t := range resp.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+		}
+		g.Topics = append(g.Topics, topic)
+	}
+	byName[first] = g
+	return byName
+}
+
+// add stores the offsets of a response, and returns its first error.
+func (o Offsets) add(g *kmsg.OffsetFetchResponseGroup) (err error) {
+	if g.ErrorCode != kerr.GroupIDNotFound.Code {
+		err = kerr.ErrorForCode(g.ErrorCode)
+	}
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			if p.ErrorCode == 0 && p.Offset >= 0 {
+				o[Partition{t.Topic, p.Partition}] = Offset{At: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *cmp.Or(p.Metadata, new(""))}
+			}
+		}
+	}
+	return err
+}
