@@ -16,6 +16,9 @@ import (
 func (m *Machine) release(ev event.Release) {
 	name := strings.Clone(ev.Group)
 	state := m.setRelease(name, ev.Step)
+	if ev.Step == event.ReleaseRevoke {
+		m.unpark(name)
+	}
 	r := event.ReleaseResult{Merged: true}
 	for _, mb := range m.describe([]string{name}, reportsMissing).Groups[0].Members {
 		r.Members = append(r.Members, mb.MemberID)
@@ -27,6 +30,9 @@ func (m *Machine) release(ev event.Release) {
 		r.OpenTxns = len(im.Staged)
 		r.Merged = empty || !slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.Lanes != nil })
 	}
+	if g != nil && g.id == classicKind && !empty && g.State != kind.StateStable {
+		r.Merged = false
+	}
 	if state != nil {
 		r.Final = state.Closed && empty && r.OpenTxns == 0
 		if r.Final && !state.Reported {
@@ -36,6 +42,17 @@ func (m *Machine) release(ev event.Release) {
 		r.Repeated = max(0, m.reign.Repeated[name]-state.RepeatedBefore)
 	}
 	m.reign.Reply(ev.Req, r)
+}
+
+// unpark answers the requests that wait for other members, whose joins the gateways now hold.
+func (m *Machine) unpark(name string) {
+	g := m.enter(name)
+	if g == nil || g.Busy {
+		return
+	}
+	if k, ok := g.Kind.(interface{ Unpark() }); ok {
+		k.Unpark()
+	}
 }
 
 // setRelease returns nil for ReleaseOff.

@@ -2,6 +2,7 @@ package classic
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -95,6 +96,25 @@ func (g *Group) Retire() kind.Legacy {
 func (g *Group) Resign() {
 	g.refuseParked(image.NotCoordinator)
 	g.answerParkedLeaves(image.NotCoordinator)
+}
+
+// Unpark makes the members of a rebalance join again, and accepts their commits meanwhile. New members are dropped: they own nothing,
+// and may not know their ids. The group must not be busy.
+func (g *Group) Unpark() {
+	if g.State == kind.StateCompleting {
+		g.prepare("the group returns to Kafka")
+	}
+	for _, mb := range slices.Clone(g.Members) {
+		if mb.join == 0 {
+			continue
+		}
+		g.Renew(&mb.Member)
+		g.answerJoin(mb, kind.RefusedJoin(image.NotCoordinator, mb.ID))
+		if mb.fresh {
+			g.remove(mb)
+		}
+	}
+	g.maybeComplete()
 }
 
 func (g *Group) refuseParked(code image.Code) {

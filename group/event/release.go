@@ -5,11 +5,12 @@ import "github.com/coordinatord/coordinatord/group/image"
 // ReleaseStep says how far a group is to give up its partitions.
 type ReleaseStep uint8
 
-// The steps may come in any order. Between merge and close, the gateways have the members revoke.
+// The steps may come in any order.
 const (
-	ReleaseOff   ReleaseStep = iota // the group runs as usual
-	ReleaseMerge                    // its lanes are levelled for a bounded time, and merged
-	ReleaseClose                    // it also refuses joins and commits, as a loading coordinator does
+	ReleaseOff    ReleaseStep = iota // the group runs as usual
+	ReleaseMerge                     // its lanes are levelled for a bounded time, and merged
+	ReleaseRevoke                    // parked joins and syncs are also sent back to the gateways, which have the members revoke
+	ReleaseClose                     // it also refuses joins and commits, as a loading coordinator does
 )
 
 // Release sets the step of a group that returns to Kafka, until the next Release or the end of leadership. It may be repeated, and the
@@ -24,7 +25,7 @@ type Release struct {
 type ReleaseResult struct {
 	Code     image.Code
 	Members  []string // their ids, including those of joins in progress
-	Merged   bool     // no member can hold a lane
+	Merged   bool     // no member can hold a lane, and no classic rebalance is under way
 	OpenTxns int      // transactions with staged offsets
 	Final    bool     // the group is closed, and has neither members nor open transactions
 	Repeated int64    // since the release began: processed records within this many offsets come again

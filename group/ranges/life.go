@@ -78,6 +78,16 @@ func (g *Group) Resign() {
 	g.refuseUpdate(&update{joins: slices.Concat(g.waiting, g.joins), leaves: g.leaves}, image.NotCoordinator)
 }
 
+// Unpark makes the classic members whose syncs are parked join again.
+func (g *Group) Unpark() {
+	for _, mb := range g.Members {
+		if mb.Sync != 0 && mb.plain && mb.profile == nil {
+			g.Renew(&mb.Member)
+			g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress})
+		}
+	}
+}
+
 // Idle reports whether the group was prepared for a conversion that no join waits for any more. A range group always has members.
 func (g *Group) Idle() bool { return !g.active && !g.converting && len(g.waiting) == 0 }
 
