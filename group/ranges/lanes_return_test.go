@@ -127,3 +127,32 @@ func TestClosedGroupAwaitsTransactionsAndAdmitsNobody(t *testing.T) {
 		require.True(t, w.closeForReturn().Final)
 	}
 }
+
+func TestReturnInterruptsAClassicRebalance(t *testing.T) {
+	for _, completing := range []bool{false, true} {
+		w := newLaneWorld(t)
+		w.setMode(lane.Off)
+		w.add(2)
+		w.run(10 * time.Second)
+		require.True(t, w.returnStep(event.ReleaseMerge).Merged)
+		w.add(1)
+		leader, follower := w.consumers[0], w.consumers[1]
+		follower.join()
+		members := 2 // the newcomer is dropped
+		if completing {
+			leader.join()
+			follower.step()
+			members++
+		}
+		require.False(t, w.returnStep(event.ReleaseMerge).Merged)
+		require.Nil(t, w.replies[follower.waitsFor])
+		require.Len(t, w.returnStep(event.ReleaseRevoke).Members, members)
+		require.NotNil(t, w.replies[follower.waitsFor])
+		follower.commitOffsets(map[int32]int64{0: w.committed(0)})
+		w.returnStep(event.ReleaseOff)
+		for _, c := range w.consumers[members:] {
+			c.id = ""
+		}
+		w.finish()
+	}
+}

@@ -33,7 +33,9 @@ type Config struct {
 	Upgraded func() error
 	// Guard returns the guard member of a group whose home is the daemon. Such a group is mirrored whatever Mirrors says. It runs on the
 	// loop, and must not block. Nil: no group has one.
-	Guard    func(group string) (guardmember.Identity, bool)
+	Guard func(group string) (guardmember.Identity, bool)
+	// Follows reports whether a group is mirrored whatever Mirrors says, even without a guard member. It is called like Guard, and may be nil.
+	Follows  func(group string) bool
 	Interval time.Duration // between rounds of the mirror, positive
 	Metrics  prometheus.Registerer
 	Logger   *zap.Logger

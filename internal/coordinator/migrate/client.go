@@ -18,11 +18,11 @@ type Client struct{ *kgo.Client }
 
 // Commit stores offsets in a group, which must have no members. After an error some of the offsets may be stored.
 func (c Client) Commit(ctx context.Context, group string, offsets Offsets) error {
-	return c.CommitAs(ctx, group, guardmember.Identity{Generation: -1}, offsets)
+	return c.commitAs(ctx, group, guardmember.Identity{Generation: -1}, offsets)
 }
 
-// CommitAs is like Commit, for a member of the group.
-func (c Client) CommitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
+// commitAs is like Commit, for a member of the group.
+func (c Client) commitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	req.MemberID, req.Generation = member.MemberID, member.Generation

@@ -34,13 +34,13 @@ func (b *Bridge) guardOf(group string) (guardmember.Identity, bool) {
 
 func (m *Mirror) mirrors(group string) bool {
 	_, held := m.guardOf(group)
-	return m.writing || held
+	return m.writing || held || m.cfg.Follows != nil && m.cfg.Follows(group)
 }
 
 func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
 	switch sender, held := m.guardOf(g.Name); {
 	case !held:
-		return &job{LinkedGroup: g, writing: m.writing || final, sender: guardmember.Identity{Generation: -1}}
+		return &job{LinkedGroup: g, writing: final || m.mirrors(g.Name), sender: guardmember.Identity{Generation: -1}}
 	case final:
 		return &job{LinkedGroup: g, writing: true, standing: handingOver, sender: sender}
 	default:

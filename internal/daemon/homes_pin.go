@@ -1,0 +1,170 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+)
+
+// With auto.offset.reset=latest, a partition without a commit would lose the records that arrive during a hand-over. So it is pinned: the
+// daemon commits the offset at which its reader began. Fetch names no group, and another reader's offset could skip a whole backlog. So in
+// doubt there is no pin, and the hand-over is like any rebalance on Kafka.
+
+// pinQuiet exceeds the usual pause between two fetches. The group's own members have stopped, so a reader that goes on is another's.
+const pinQuiet = 750 * time.Millisecond
+
+// pinOffsets pins the partitions of a group that is empty and closed, whose members have fetched through the daemons since a time.
+func (p *process) pinOffsets(ctx context.Context, group string, topics, clientIDs []string, since time.Time) error {
+	logs, err := p.uncommittedLogs(ctx, group, topics)
+	if err != nil || len(logs) == 0 {
+		return err
+	}
+	shared, err := p.topicsOfNamesakes(ctx, group, clientIDs)
+	if err != nil {
+		return err
+	}
+	reads := p.firstReads(ctx, logs, clientIDs, since)
+	if slices.ContainsFunc(reads, func(r firstRead) bool { return r.goesOn }) && await.Sleep(ctx, pinQuiet) {
+		reads = p.firstReads(ctx, logs, clientIDs, since)
+	}
+	bounds := make([]watch.Bounds, len(logs))
+	p.watch.BoundsOf(ctx, logs, watch.Need{Since: time.Now(), Start: true}, func(i int, b watch.Bounds) { bounds[i] = b })
+	commit := &image.OffsetCommit{Group: group, Guard: image.Guard{Generation: -1, Simple: true}, CommitTime: time.Now().UnixMilli(), ExpireTime: -1}
+	for i, log := range logs {
+		offset, ok := reads[i].pin(bounds[i], shared[log.Topic])
+		if !ok {
+			continue
+		}
+		if n := len(commit.Topics); n == 0 || commit.Topics[n-1].Name != log.Topic {
+			commit.Topics = append(commit.Topics, image.OffsetTopic{Name: log.Topic, ID: log.TopicID})
+		}
+		t := &commit.Topics[len(commit.Topics)-1]
+		t.Partitions = append(t.Partitions, image.OffsetPartition{Partition: log.Partition, Offset: offset, LeaderEpoch: -1})
+	}
+	if commit.Topics == nil {
+		return ctx.Err()
+	}
+	return errors.Join(p.loop.Load().Replicate(ctx, []image.Record{commit})...)
+}
+
+// uncommittedLogs returns the partitions in which a group has no offset, topic by topic. It omits views.
+func (p *process) uncommittedLogs(ctx context.Context, group string, topics []string) (logs []fetch.Log, err error) {
+	if err := p.directory.RefreshTopics(ctx, topics, nil); err != nil {
+		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
+	}
+	linked, err := p.loop.Load().Linked(ctx, []string{group})
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range topics {
+		id, partitions, ok := p.directory.LookupName(topic)
+		if !ok || p.directory.Views().Named(topic) != nil {
+			continue
+		}
+		committed := committedIn(linked[0].Offsets, topic)
+		for number := range partitions {
+			if !committed[number] {
+				logs = append(logs, fetch.Log{Topic: topic, TopicID: id, Partition: number})
+			}
+		}
+	}
+	return logs, nil
+}
+
+func committedIn(offsets []event.FetchedTopic, topic string) map[int32]bool {
+	committed := make(map[int32]bool)
+	for _, t := range offsets {
+		for i := 0; t.Topic == topic && i < len(t.Partitions); i++ {
+			committed[t.Partitions[i].Partition] = t.Partitions[i].Offset >= 0
+		}
+	}
+	return committed
+}
+
+// topicsOfNamesakes returns the topics that members of the daemon's other groups read under any of the client ids.
+func (p *process) topicsOfNamesakes(ctx context.Context, group string, clientIDs []string) (map[string]bool, error) {
+	topics := make(map[string]bool)
+	err := p.loop.Load().ReadGroups(ctx, func(st *image.State, im *image.Group) {
+		st.EachHeld(im, func(member int, topic string, _, _ int32) {
+			if im.Name != group && !topics[topic] && slices.Contains(clientIDs, im.Members[member].Client.ID) {
+				topics[topic] = true
+			}
+		})
+	})
+	return topics, err
+}
+
+// firstReads asks all daemons for the fetches of each log.
+func (p *process) firstReads(ctx context.Context, logs []fetch.Log, clientIDs []string, since time.Time) []firstRead {
+	q, within := new(readers.Inquiry), time.Since(since)
+	for _, log := range logs {
+		for _, id := range clientIDs {
+			q.Traces = append(q.Traces, readers.TraceQuery{ClientID: readers.ClientOf(id, ""), Topic: log.Topic, ID: log.TopicID, Number: log.Partition, Within: within})
+		}
+	}
+	replies := slices.DeleteFunc(p.inquire(ctx, q), func(r *readers.Reply) bool { return r == nil })
+	someGone := false
+	if p.cfg.clustered() {
+		_, members := p.membership()
+		someGone = len(replies) < len(members)
+	}
+	reads := make([]firstRead, len(logs))
+	for i := range reads {
+		reads[i].partial = someGone
+		for _, r := range replies {
+			for j := range clientIDs {
+				reads[i].add(r.Traces[i*len(clientIDs)+j], within)
+			}
+		}
+	}
+	return reads
+}
+
+// firstRead sums up the fetches of one partition under the members' client ids.
+type firstRead struct {
+	found   bool
+	lowest  int64 // the offset at which a connection began or resumed
+	open    bool  // such a connection is open, as those of waiting members are
+	partial bool  // the first fetch may be missing
+	goesOn  bool  // a connection has fetched within pinQuiet
+}
+
+func (r *firstRead) add(trace readers.Trace, within time.Duration) {
+	r.partial = r.partial || trace.Covered < within
+	for _, run := range trace.Runs {
+		r.goesOn = r.goesOn || !run.Closed && run.Last.Age < pinQuiet
+		r.partial = r.partial || run.First.Age > within // a pause of its prefetch also counts as resuming
+		for _, mark := range []readers.Mark{run.First, run.Resumed} {
+			switch {
+			case mark.Age > within:
+			case !r.found || mark.Offset < r.lowest:
+				r.found = true
+				r.lowest, r.open = mark.Offset, !run.Closed
+			case mark.Offset == r.lowest:
+				r.open = r.open || !run.Closed
+			}
+		}
+	}
+}
+
+// pin returns the offset to commit, if any. shared says that another group reads the topic under the same client id.
+func (r firstRead) pin(log watch.Bounds, shared bool) (offset int64, ok bool) {
+	switch {
+	case !r.found || log.Code != 0:
+		return 0, false
+	case log.Start == log.High: // every reader begins here
+		return log.Start, true
+	case shared || r.goesOn || !r.open || r.partial && r.lowest > log.Start:
+		return 0, false
+	}
+	return max(r.lowest, log.Start), true
+}
