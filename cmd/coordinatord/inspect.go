@@ -358,6 +358,8 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("GroupDelete group=%q", r.Group)
 	case *image.TopicUpsert:
 		return fmt.Sprintf("TopicUpsert topic=%q id=%x partitions=%d", r.Name, r.ID, r.Partitions)
+	case *image.Home:
+		return fmt.Sprintf("Home group=%q epoch=%d phase=%s from_kafka=%t", r.Group, r.Epoch, r.Phase, r.FromKafka)
 	case *image.Link:
 		return fmt.Sprintf("Link group=%q sequence=%d mirrored=%t deleted=%t drop=%t topics=%d", r.Group, r.Sequence, r.Mirrored, r.Deleted, r.Drop, len(r.Topics))
 	case *image.OffsetAdopt:

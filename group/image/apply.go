@@ -26,6 +26,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 	case *GroupDelete:
 		o = st.applyGroupDelete(r)
 		st.trimLaneGuard(r.Group)
+	case *Home:
+		o = st.applyHome(r)
 	case *Link:
 		o = st.applyLink(r)
 	case *OffsetAdopt:

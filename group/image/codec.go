@@ -26,6 +26,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendGroupMeta(append(dst, codec.Format, codec.KindGroupMeta), r)
 	case *GroupDelete:
 		return codec.AppendString(append(dst, codec.Format, codec.KindGroupDelete), r.Group)
+	case *Home:
+		return appendHome(append(dst, codec.Format, codec.KindHome), r)
 	case *Link:
 		return appendLink(append(dst, codec.Format, codec.KindLink), r)
 	case *OffsetAdopt:
@@ -143,6 +145,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = m
 	case codec.KindGroupDelete:
 		rec = &GroupDelete{Group: r.Name()}
+	case codec.KindHome:
+		rec = readHome(&r)
 	case codec.KindLink:
 		rec = readLink(&r)
 	case codec.KindOffsetAdopt:
@@ -229,7 +233,7 @@ func DecodeKey(b []byte) (Key, error) {
 		return Key{}, fmt.Errorf("cannot decode a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
-	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneGuard:
+	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneGuard, KindHome:
 		return Key{Kind: k, Name: string(b[1:])}, nil
 	default:
 		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])

@@ -96,6 +96,7 @@ func samples() map[string]Record {
 			},
 		}, {Name: "empty"}}},
 	}
+	all["home"] = homeSample()
 	maps.Copy(all, sharedSamples(id, &meta))
 	maps.Copy(all, txnSamples(id, all))
 	maps.Copy(all, consumerSamples(id, all))
@@ -148,6 +149,8 @@ func newOfKind(kind string) Record {
 		return new(LaneDiff)
 	case "LaneTable":
 		return new(LaneTable)
+	case "Home":
+		return new(Home)
 	case "LaneGuard":
 		return new(LaneGuard)
 	case "LaneSwitch":
@@ -216,7 +219,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 26, "a golden record of each kind")
+	require.Len(t, seen, 27, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

@@ -6,7 +6,7 @@ type Key struct {
 	Name string
 }
 
-// KeyKind distinguishes groups, topics, links, and the tables, modes and guards of lanes.
+// KeyKind distinguishes groups, topics, links, homes, and the tables, modes and guards of lanes.
 type KeyKind uint8
 
 // The kinds of [Key].
@@ -18,4 +18,6 @@ const (
 	KindLaneTable  KeyKind = 7 // after the topics, which a table needs when it is restored
 	KindLaneSwitch KeyKind = 8
 	KindLaneGuard  KeyKind = 9 // after the groups and their modes
+
+	KindHome KeyKind = 10
 )

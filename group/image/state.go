@@ -28,6 +28,8 @@ type State struct {
 
 	links      map[string]*Link
 	dirtyLinks []string
+	homes      map[string]*Home
+	dirtyHomes []string
 	lanes      laneState
 	changes    uint64 // counts the changes of groups on this node
 
@@ -96,6 +98,7 @@ func (st *State) dropImage(im *Group) int {
 // MarkAllDirty makes the next [State.TakeDirty] give the whole state.
 func (st *State) MarkAllDirty() {
 	st.dirtyLinks = append(st.dirtyLinks, st.linkNames()...)
+	st.dirtyHomes = append(st.dirtyHomes, st.HomeNames()...)
 	st.lanes.dirty = append(st.lanes.dirty, st.laneKeys()...)
 	for _, im := range st.order {
 		st.markDirty(im)
@@ -142,6 +145,7 @@ func (st *State) TakeDirty(f func(key Key, r Record)) {
 	}
 	st.takeDirtyLinks(f)
 	st.takeDirtyLanes(f)
+	st.takeDirtyHomes(f)
 	clear(st.dirty)
 	clear(st.dirtyTopics)
 	st.dirty, st.dirtyTopics = st.dirty[:0], st.dirtyTopics[:0]
@@ -166,6 +170,9 @@ func (st *State) Hash() uint64 {
 	}
 	for _, name := range st.linkNames() {
 		h.bytes(appendLink(nil, st.links[name]))
+	}
+	for _, name := range st.HomeNames() {
+		h.bytes(appendHome(nil, st.homes[name]))
 	}
 	for _, key := range st.laneKeys() {
 		h.bytes(AppendRecord(nil, st.laneRecord(key)))

@@ -49,6 +49,8 @@ const (
 	KindLaneGuard         = 34 // the standing of a group's lanes, and its findings
 
 	KindLaneCommitImage = 35 // a GroupImage with verbatim commits of lanes
+
+	KindHome = 36 // whether Kafka or the daemon coordinates a group
 )
 
 // ErrFormat means that a record was written by a newer release.

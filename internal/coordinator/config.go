@@ -1,6 +1,9 @@
 package coordinator
 
 import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
@@ -42,6 +45,8 @@ type Config struct {
 	Inspector Inspector
 	// Adopter lets empty groups begin at Kafka's offsets; nil: Kafka's groups are ignored.
 	Adopter Adopter
+	// Admit is asked after the Adopter, and may block. A request that it refuses gets NOT_COORDINATOR. nil: it admits all.
+	Admit func(context.Context, kmsg.Request) bool
 	// Advancer verifies the advanced offsets of views for OffsetFetch; nil: there are no views.
 	Advancer *Advancer
 

@@ -21,6 +21,7 @@ type Core struct {
 	topics     *resolver.ImageTopics
 	assigned   *assignedGroups
 	known      knownGroups
+	homes      knownHomes
 	lanes      laneTables
 	laneSource LaneSource      // may be nil
 	staged     func(image.Txn) // is called for each TxnStage; may be nil

@@ -54,6 +54,7 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 		c.staged(stage.Txn)
 	}
 	c.assigned.applied(c.m, rec)
+	c.homes.applied(c.m.Image(), rec)
 	c.known.applied(c.m.Image(), rec)
 	if own {
 		if took != nil {

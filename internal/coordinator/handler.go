@@ -97,6 +97,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		l.core.topics.Load(m)
 		l.core.lanes.publish(m.Image().LaneTables())
 		l.core.assigned.load(m)
+		l.core.homes.load(m.Image())
 		l.core.known.load(m.Image())
 	})
 }
@@ -115,6 +116,10 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 	case *image.GroupImage:
 		if key != (image.Key{Kind: image.KindGroup, Name: r.Meta.Group}) {
 			return fmt.Errorf("coordinator: the key %q holds the group %q", key.Name, r.Meta.Group)
+		}
+	case *image.Home:
+		if key != (image.Key{Kind: image.KindHome, Name: r.Group}) {
+			return fmt.Errorf("coordinator: the key %q holds the home of %q", key.Name, r.Group)
 		}
 	case *image.Link:
 		if key != (image.Key{Kind: image.KindLink, Name: r.Group}) {

@@ -53,6 +53,10 @@ func (l *Loop) Serve(c Call) {
 	if !l.admit(r, c.Msg, c.ClientID) {
 		return
 	}
+	if l.cfg.Admit != nil && !l.cfg.Admit(l.ctx, c.Msg) {
+		l.refuse(r, image.NotCoordinator)
+		return
+	}
 	if r.Key == int16(kmsg.OffsetFetch) {
 		l.verifyAdvances(r, image.Client{ID: c.ClientID, Host: c.Host})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/homes"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
@@ -92,6 +93,7 @@ type process struct {
 	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration
+	homes            *homes.Driver // ready once loop is set
 	laneGroups       groupPatterns
 	advertiser       advertiser // which daemon for which broker
 	reach            reach
@@ -200,6 +202,7 @@ func (p *process) start(ctx context.Context) error {
 	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(func() { p.migration.mirror.Patrol(p.ctx) })
+	p.workers.Go(func() { p.homes.Run(p.ctx) })
 	p.workers.Go(p.growViews)
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.saveCachesLoop)

@@ -102,6 +102,10 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 		Adopts:    p.adopts,
 		MustAdopt: p.mustAdopt,
 		Mirrors:   p.mirrors,
+		Guard:     p.homes.Guard,
+		Follows:   p.homes.Follows,
+		OnKafka:   p.homes.OnKafka,
+		Adopted:   p.homes.Adopted,
 		Upgraded: func() error {
 			if !p.cfg.clustered() {
 				return nil

@@ -33,11 +33,15 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
 	groups.Streams.Layout = p.viewLayout
+	if err := p.openHomes(); err != nil {
+		return err
+	}
 	bridge := p.newBridge(registry)
 	advancer := p.newAdvancer()
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
 		Adopter: bridge,
+		Admit:   p.homes.Admit,
 		Topics:  resolver.Source{Directory: p.directory},
 		Offsets: resolver.Source{Directory: p.directory, Watch: p.watch},
 		Lanes:   laneSource{p},
@@ -55,9 +59,10 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		GroupConfig:        p.directory.GroupConfig,
 		StreamsConfig:      p.directory.StreamsConfig,
 	})
-	p.loop.Store(loop)
 	p.cursors.Add(advancer.Round, coordinator.AdvanceRounds)
 	p.migration.mirror = bridge.Mirror(loop)
+	p.homes.Attach(loop, p.migration.mirror)
+	p.loop.Store(loop)
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {
 		peers[i] = raftstore.Peer{ID: peer.ID, Addr: peer.Addr}
@@ -100,6 +105,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 
 func (p *process) lead(leads bool) {
 	p.leads.Store(leads)
+	p.homes.Lead(leads)
 	if leads {
 		p.once.Do(func() { close(p.led) })
 	}

@@ -20,6 +20,9 @@ type routes struct{ p *process }
 // Route implements gateway.Homes.
 func (r routes) Route(group string) transit.Route {
 	p := r.p
+	if record := p.loop.Load().Home(group); record.Epoch != 0 {
+		return transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Epoch: record.Epoch}
+	}
 	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
 	if !p.adopts() || p.loop.Load().Stores(group) {
 		return transit.Route{}

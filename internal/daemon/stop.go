@@ -58,6 +58,9 @@ func (p *process) stop() {
 	}
 	p.cancel()
 	p.workers.Wait()
+	if p.homes != nil {
+		p.homes.Close()
+	}
 	if p.http != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		p.http.Close(ctx)

@@ -60,6 +60,18 @@ const (
 	UnrevokedTask      = false // assigns an active task that its former owner has yet to revoke
 )
 
+// Faults of the hand-over, which `make sim-selftest` must find.
+const (
+	LeaseIgnored        = false // lets members keep their partitions when the guard member's session may have expired
+	OffsetsUncopied     = false // takes a group over at the daemon's own offsets
+	ReturnInTransaction = false // returns a group while a transaction holds offsets
+	ReturnUnrevoked     = false // returns a group before its members have revoked
+	ReturnUnwritten     = false // returns a group at the offsets that were last mirrored
+	StartBeforeGuard    = false // starts an empty group before its guard member has joined
+	StartUnpinned       = false // leaves a partition without a commit to auto.offset.reset at a takeover
+	TakeoverUnrevoked   = false // takes a group over before its members have revoked
+)
+
 // Faults of views, which `make twin-selftest` must find.
 const (
 	ForgottenStretch = false // knows deleted offsets to be empty only while the daemon that read them remembers

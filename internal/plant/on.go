@@ -59,6 +59,15 @@ var (
 	NoRejoinHint        = named("no_rejoin_hint")
 	ShortAssignment     = named("short_assignment")
 
+	LeaseIgnored        = named("lease_ignored")
+	OffsetsUncopied     = named("offsets_uncopied")
+	ReturnInTransaction = named("return_in_transaction")
+	ReturnUnrevoked     = named("return_unrevoked")
+	ReturnUnwritten     = named("return_unwritten")
+	StartBeforeGuard    = named("start_before_guard")
+	StartUnpinned       = named("start_unpinned")
+	TakeoverUnrevoked   = named("takeover_unrevoked")
+
 	EarlyAck    = named("early_ack")
 	NoSync      = named("nosync")
 	Unconfirmed = named("unconfirmed")

@@ -28,6 +28,7 @@ type Member struct {
 	Instance *string
 	ClientID string
 	Topics   []string // subscribed or assigned, sorted; in a classic group only while it is stable
+	UserData bool     // its assignment has some; likewise
 
 	// Only in a consumer group:
 	consumer bool // it uses the consumer protocol
@@ -37,6 +38,9 @@ type Member struct {
 
 // IsGuard reports whether m is a guard member.
 func (m Member) IsGuard() bool { return m.ClientID == ClientID }
+
+// IsStandard reports whether an assignor is one of those that the clients ship.
+func IsStandard(assignor string) bool { return slices.Contains(withStandardAssignors(nil), assignor) }
 
 const stateDead = "Dead"
 
@@ -80,7 +84,10 @@ func (p *Pool) describeClassic(ctx context.Context, group string) (Group, error)
 		if d.ProtocolType == consumerproto.Type {
 			consumerproto.ReadTopics(m.ProtocolMetadata, topics)
 		}
-		g.Members = append(g.Members, Member{ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: slices.Sorted(maps.Keys(topics))})
+		g.Members = append(g.Members, Member{
+			ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: slices.Sorted(maps.Keys(topics)),
+			UserData: consumerproto.HasUserData(m.MemberAssignment),
+		})
 	}
 	return g, kerr.ErrorForCode(d.ErrorCode)
 }

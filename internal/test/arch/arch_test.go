@@ -22,7 +22,7 @@ var allowed = map[string][]string{
 	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams", "internal/lane", "internal/plant", "internal/streams/tasks", "keyrange"},
 	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/lane/whole", "internal/plant"},
 	"group/event":                       {"group/image", "internal/balance", "internal/lane", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
-	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
+	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/home", "internal/lane", "internal/lane/guard", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
 	"group/internal/build":              {},
 	"group/internal/grouptest":          {"group", "group/event", "group/image"},
 	"group/internal/kind":               {"assignment", "group/event", "group/image", "group/internal/observe", "internal/balance", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
@@ -46,7 +46,9 @@ var allowed = map[string][]string{
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
-	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
+	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
+	"internal/coordinator/homes":        {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "wire/krframe"},
+	"internal/home":                     {"internal/plant"},
 	"internal/home/transit":             {"internal/await", "internal/codec/consumerproto", "internal/lane/whole", "wire/krframe"},
 	"internal/httpapi":                  {"internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":             {},
@@ -98,7 +100,7 @@ var allowed = map[string][]string{
 	"internal/cluster":                  {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":            {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/summary", "internal/home/transit", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/registry", "raftstore"},
 	"internal/cluster/relay":            {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
-	"internal/daemon":                   {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/auth/principal", "internal/await", "internal/balance", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/codec/servername", "internal/coordinator", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch", "internal/fetch/cache", "internal/fetch/cursor", "internal/fetch/readers", "internal/fetch/summary", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/kafka/source", "internal/lag", "internal/lane", "internal/lane/laneconfig", "internal/replicated", "internal/streams/tasks", "internal/streams/topology", "internal/view", "internal/view/registry", "keyrange", "protocol", "raftstore", "wire", "wire/krframe"},
+	"internal/daemon":                   {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/auth/principal", "internal/await", "internal/balance", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/codec/servername", "internal/coordinator", "internal/coordinator/homes", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch", "internal/fetch/cache", "internal/fetch/cursor", "internal/fetch/readers", "internal/fetch/summary", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/kafka/source", "internal/lag", "internal/lane", "internal/lane/laneconfig", "internal/replicated", "internal/streams/tasks", "internal/streams/topology", "internal/view", "internal/view/registry", "keyrange", "protocol", "raftstore", "wire", "wire/krframe"},
 	"internal/test/arch":                {},
 	"internal/plant":                    {},
 	"internal/test/bubble":              {},
@@ -130,7 +132,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
-	"internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.

@@ -1,0 +1,132 @@
+package homes
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
+	"github.com/coordinatord/coordinatord/internal/home"
+)
+
+var errPending = errors.New("the daemon's group has not given up its partitions yet")
+
+// perform carries out an action that was decided on a record.
+func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
+	if a.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
+	}
+	var err error
+	switch a.Op {
+	case home.Wait, home.Stop:
+		select {
+		case <-ctx.Done():
+		case <-r.wake:
+		}
+	case home.Store:
+		err = r.store(ctx, r.group, record, a.Record, r.machine.Reason())
+	case home.Describe:
+		result.Kafka, err = r.describe(ctx)
+	case home.Survey:
+		result.Seen, err = r.survey(ctx, r.group)
+	case home.Probe:
+		err = r.probe(ctx)
+	case home.Join:
+		err = r.asLeader(ctx, func() error { return r.pool.Join(ctx, r.group, guardSpec(a.Spec), a.Remove) })
+	case home.Resume:
+		err = r.pool.Resume(ctx, r.group, guardSpec(a.Spec))
+	case home.Leave:
+		err = r.asLeader(ctx, func() error { return r.pool.Leave(ctx, r.group) })
+	case home.Open:
+		err = r.release(ctx, event.ReleaseOff)
+	case home.Merge:
+		err = r.release(ctx, event.ReleaseMerge)
+	case home.Unpark:
+		err = r.release(ctx, event.ReleaseRevoke)
+	case home.Close:
+		err = r.release(ctx, event.ReleaseClose)
+	case home.Copy:
+		err = r.copyOffsets(ctx, record.Spec.Topics)
+	case home.Pin:
+		err = r.cfg.Pin(ctx, r.group, record.Spec.Topics, record.Spec.ClientIDs, time.UnixMilli(record.Since))
+	case home.Write:
+		err = r.mirror.Sync(ctx, r.group)
+	}
+	if err != nil {
+		result.Outcome, result.Error = outcomeOf(err), err.Error()
+	}
+	return result
+}
+
+func outcomeOf(err error) home.Outcome {
+	switch {
+	case errors.Is(err, errPending), errors.Is(err, kerr.UnstableOffsetCommit):
+		return home.Pending
+	case errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
+		return home.Denied
+	case errors.Is(err, guardmember.ErrNotAlone), errors.Is(err, migrate.ErrInUse):
+		return home.InUse
+	case errors.Is(err, guardmember.ErrLost):
+		return home.Lost
+	}
+	return home.Failed
+}
+
+func guardSpec(s home.Spec) guardmember.Spec {
+	return guardmember.Spec{Consumer: s.Consumer, Assignors: s.Assignors, Topics: s.Topics}
+}
+
+// asLeader verifies leadership before f, which could remove the guard member of a later leader.
+func (r *runner) asLeader(ctx context.Context, f func() error) error {
+	if _, err := r.loop.Linked(ctx, []string{r.group}); err != nil {
+		return err
+	}
+	return f()
+}
+
+func (r *runner) client() migrate.Client { return migrate.Client{Client: r.cfg.Directory.Client()} }
+
+func (r *runner) describe(ctx context.Context) (home.Group, error) {
+	g, err := r.pool.Describe(ctx, r.group)
+	if err != nil || g.State != "Dead" {
+		return r.kafkaGroup(&g), err
+	}
+	other := r.client().Read(ctx, r.group)[r.group]
+	if other.HasMembers {
+		return home.Group{Members: []home.Member{{}}, Bound: "it is not a group of plain consumers", Foreign: true}, nil
+	}
+	return home.Group{}, other.Err
+}
+
+func (r *runner) probe(ctx context.Context) error {
+	may, err := r.client().MayJoin(ctx, r.group)
+	if err == nil && !may {
+		return kerr.GroupAuthorizationFailed
+	}
+	return err
+}
+
+func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
+	result, err := r.loop.Release(ctx, r.group, step)
+	if err == nil && (step == event.ReleaseMerge && !result.Merged || step == event.ReleaseClose && !result.Final) {
+		return errPending
+	}
+	return err
+}
+
+func (r *runner) copyOffsets(ctx context.Context, topics []string) error {
+	offsets, err := r.mirror.StableOffsets(ctx, r.group, topics)
+	if err != nil || len(offsets) == 0 {
+		return err
+	}
+	r.loop.SeeTopics(offsets)
+	adoption := image.OffsetAdopt{Group: r.group, CommitTime: time.Now().UnixMilli(), Topics: offsets}
+	return r.loop.Replicate(ctx, []image.Record{adoption.Commit()})[0]
+}

@@ -1,0 +1,96 @@
+package homes
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/home"
+)
+
+const (
+	// maxGuardWait bounds the wait of a request for the guard member. It is below the shortest usual session timeout.
+	maxGuardWait = 5 * time.Second
+	guardPoll    = 10 * time.Millisecond
+)
+
+// Admit is for [coordinator.Config]. It refuses the requests of a gateway that has an old record, and lets a group that has run on Kafka
+// wait for its guard member. A classic member waits in SyncGroup, so that the initial rebalance delays of both sides overlap.
+func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
+	switch req := msg.(type) {
+	case *kmsg.JoinGroupRequest:
+		return d.admitJoin(req.Group, msg)
+	case *kmsg.SyncGroupRequest:
+		return d.awaitGuard(ctx, req.Group)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		if req.MemberEpoch == event.EpochJoin {
+			return d.admitJoin(req.Group, msg) && d.awaitGuard(ctx, req.Group)
+		}
+		if req.MemberEpoch < 0 {
+			d.forgetJoiner(req.Group)
+		}
+		return !d.atKafka(req.Group)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return !d.atKafka(req.Group)
+	case *kmsg.HeartbeatRequest:
+		return !d.atKafka(req.Group)
+	case *kmsg.LeaveGroupRequest:
+		d.forgetJoiner(req.Group)
+		return !d.atKafka(req.Group)
+	case *kmsg.OffsetCommitRequest:
+		return !d.atKafka(req.Group)
+	case *kmsg.TxnOffsetCommitRequest:
+		return !d.atKafka(req.Group)
+	case *kmsg.OffsetDeleteRequest:
+		return !d.atKafka(req.Group)
+	case *kmsg.OffsetFetchRequest:
+		return !d.atKafka(req.Group) && !slices.ContainsFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return d.atKafka(g.Group) })
+	case *kmsg.DeleteGroupsRequest:
+		return !slices.ContainsFunc(req.Groups, d.atKafka)
+	}
+	return true
+}
+
+func (d *Driver) atKafka(group string) bool { return d.loop.Home(group).Phase.AtKafka() }
+
+func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
+	switch phase := d.loop.Home(group).Phase; {
+	case phase.AtKafka() || phase.Revokes():
+		return false
+	case phase == home.None && (group == "" || !d.guardsAll()):
+		return true
+	}
+	joining := joiner{d.joiningGroup(msg), time.Now()}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.startLocked(group); r != nil {
+		r.joiner = joining
+		await.Signal(r.wake)
+	}
+	return true
+}
+
+// forgetJoiner is for a member that leaves before the runner has seen it in the image.
+func (d *Driver) forgetJoiner(group string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.runners[group]; r != nil {
+		r.joiner = joiner{}
+	}
+}
+
+func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
+	for began := time.Now(); ; {
+		phase := d.loop.Home(group).Phase
+		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.published(group).unguarded) { // the loop declines on a follower
+			return true
+		}
+		if phase != home.Unguarded || d.start(group) == nil || time.Since(began) >= maxGuardWait || !await.Sleep(ctx, guardPoll) {
+			return false
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package homes
+
+import (
+	"context"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/home"
+)
+
+// runner runs the machine of one group.
+type runner struct {
+	*Driver
+	group string
+	wake  chan struct{} // capacity 1: a member has joined
+
+	// Driver.mu guards these:
+	state  published
+	joiner joiner
+
+	// Only run uses these:
+	machine home.Machine
+	own     home.Group
+	version groupVersion // of own
+}
+
+// published is the part of a machine's state that requests need.
+type published struct {
+	reason    string
+	unguarded bool   // see [home.Machine.StartsUnguarded]
+	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
+}
+
+// joiner is the last member that has asked to join, which the image may not have yet.
+type joiner struct {
+	group home.Group
+	at    time.Time // zero: the image has had members since
+}
+
+// joinTime is how long a join counts as in progress. One that takes longer is sent back, and counts anew.
+const joinTime = time.Minute
+
+type groupVersion struct {
+	sequence  uint64
+	stateTime int64
+}
+
+func (r *runner) run(ctx context.Context) {
+	for ended := false; !ended; ended = r.end(ctx) {
+		r.drive(ctx)
+	}
+}
+
+// drive runs a new machine until it stops, or the term ends.
+func (r *runner) drive(ctx context.Context) {
+	defer r.pool.Forget(r.group)
+	r.machine = home.Machine{}
+	var result home.Result
+	for view := r.observe(); view != nil && ctx.Err() == nil; view = r.observe() {
+		action := r.machine.Next(time.Now(), view, &result)
+		if action.Op == home.Stop {
+			return
+		}
+		r.publish(view, action.Op)
+		result = r.perform(ctx, view.Record, &action)
+	}
+}
+
+// end removes the runner, unless a member has joined since its last observation.
+func (r *runner) end(ctx context.Context) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ctx.Err() == nil && len(r.wake) > 0 {
+		return false
+	}
+	delete(r.runners, r.group)
+	return true
+}
+
+func (r *runner) publish(view *home.View, op home.Op) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.state.reason = r.machine.Reason()
+	r.state.unguarded = r.machine.StartsUnguarded()
+	if op == home.Write {
+		r.state.copied = view.Record.Epoch
+	}
+}
+
+// observe returns nil once the loop is closed.
+func (r *runner) observe() (v *home.View) {
+	select {
+	case <-r.wake:
+	default:
+	}
+	r.loop.ReadImage(func(st *image.State) {
+		v = &home.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
+		im := st.Group(r.group)
+		v.Stored = im != nil
+		if im == nil {
+			r.own, r.version = home.Group{}, groupVersion{}
+		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {
+			r.own, r.version = r.ownGroup(im), version
+		}
+	})
+	if v == nil {
+		return nil
+	}
+	v.Own = r.own
+	v.Guard = home.Guard(r.pool.Status(r.group))
+	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
+		r.pool.Update(r.group, guardSpec(r.own.Spec))
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(v.Own.Members) > 0 || v.Record.Phase.AtKafka() {
+		r.joiner = joiner{}
+	}
+	if time.Since(r.joiner.at) < joinTime {
+		v.Own, v.Joining = r.joiner.group, true
+	}
+	return v
+}

@@ -1,0 +1,105 @@
+package home
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
+)
+
+const (
+	// arrivalTime is how long the guard member waits for the first member after a takeover, and lingerTime after the last has left.
+	arrivalTime = 15 * time.Second
+	lingerTime  = time.Second
+	// mergeTime bounds the levelling of lanes, during which only the newcomer waits.
+	mergeTime = 20 * time.Second
+)
+
+// withoutGuard gets a guard member for a group of the daemon that has members.
+func (m *Machine) withoutGuard() Action {
+	v := m.view
+	switch {
+	case v.Guard.Held:
+		m.failures = 0
+		return m.enter(Guarded, "")
+	case m.got(Join, InUse):
+		return m.enter(Returning, "it has members on Kafka too")
+	case m.last != Wait && m.result.Outcome != OK && m.result.Outcome != Lost:
+		m.unguarded = true
+		m.backOff()
+		return m.stay(guardPoll, "it has no guard member: "+m.result.Error)
+	case v.Record.Phase == Unguarded && m.needsNoRecord():
+		return m.enter(None, "")
+	case !v.active():
+		return Action{Op: Stop}
+	case v.Own.Foreign:
+		m.unguarded = true
+		return m.stay(kafkaPoll, "stop all members before a return to Kafka: "+v.Own.Bound)
+	case !v.wantsGuard():
+		return Action{Op: Stop}
+	case m.now.Before(m.retryAt):
+		m.unguarded = true
+		return wait(guardPoll)
+	case !m.resumed:
+		return m.resume()
+	case v.Record.Phase == None && m.last != Write: // Kafka needs the offsets before a newcomer can force a return
+		return do(Write)
+	}
+	return Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
+}
+
+func (m *Machine) needsNoRecord() bool {
+	v := m.view
+	return !v.Enabled || !v.Record.FromKafka && !v.Mirrored || !v.Stored && !v.active()
+}
+
+// guarded watches the guard member.
+func (m *Machine) guarded() Action {
+	v := m.view
+	switch {
+	case len(v.Own.Members) > 0:
+		m.leavesAt = m.now.Add(lingerTime)
+	case m.leavesAt.IsZero():
+		m.leavesAt = m.now.Add(arrivalTime)
+	}
+	switch {
+	case !m.resumed && m.last == Resume && m.now.Sub(m.began) < requestTimeout:
+		return wait(handOverPoll)
+	case !m.resumed && m.now.Sub(m.began) < requestTimeout:
+		a := m.resume()
+		a.Timeout -= m.now.Sub(m.began)
+		return a
+	case !m.leased() && !plant.LeaseIgnored:
+		return m.enter(Returning, "the guard member cannot keep its session at Kafka")
+	case m.now.Before(m.retryAt):
+		return wait(guardPoll)
+	case !v.active() && !m.now.Before(m.leavesAt):
+		return m.enter(Returning, "it is empty")
+	case v.Guard.Contested && v.Own.Bound != "":
+		m.merging = time.Time{}
+		return m.stay(guardPoll, "a member waits at Kafka until the group is empty on the daemon: "+v.Own.Bound)
+	case v.Guard.Contested:
+		return m.mergeAndReturn("a member has joined at Kafka")
+	case !v.wantsGuard():
+		return m.mergeAndReturn("it is to have no guard member")
+	case m.unselected():
+		return m.mergeAndReturn(notSelected)
+	}
+	m.merging = time.Time{}
+	return m.stay(guardPoll, "")
+}
+
+// unselected reports whether the operator wants a group back on Kafka, and it can go.
+func (m *Machine) unselected() bool {
+	v := m.view
+	return v.Enabled && !v.Selected && v.Own.Bound == ""
+}
+
+func (m *Machine) mergeAndReturn(reason string) Action {
+	switch {
+	case m.lasted(&m.merging, mergeTime), m.did(Merge):
+		return m.enter(Returning, reason)
+	case m.last == Merge:
+		return m.stay(handOverPoll, reason+"; its lanes are being merged")
+	}
+	return do(Merge)
+}

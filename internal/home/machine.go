@@ -1,0 +1,161 @@
+package home
+
+import "time"
+
+const (
+	// requestTimeout bounds an action, and so the time for which the lease goes unchecked.
+	requestTimeout = 5 * time.Second
+	// joinTimeout also covers Kafka's initial rebalance delay.
+	joinTimeout = 15 * time.Second
+
+	handOverPoll = 100 * time.Millisecond // while members pause
+	retryPoll    = 500 * time.Millisecond
+	guardPoll    = 500 * time.Millisecond // costs no request
+	kafkaPoll    = 2 * time.Second
+
+	// routeDelay is the usual time in which all gateways act on a new record. It saves rebalances; no offset depends on it.
+	routeDelay = 500 * time.Millisecond
+
+	firstBackoff = 5 * time.Second
+	maxDoublings = 7
+)
+
+// Machine decides the hand-overs of one group during one term of a leader. The zero value is ready.
+type Machine struct {
+	phaseState
+	reason string
+
+	open     bool          // the daemon's group is known to run as usual
+	resumed  bool          // Kafka has no guard member that View.Guard lacks
+	session  time.Duration // the longest lease seen
+	failures int           // of hand-overs and joins in a row
+	retryAt  time.Time
+
+	// Valid during Next:
+	now    time.Time
+	view   *View
+	result *Result
+}
+
+// phaseState starts anew with each record.
+type phaseState struct {
+	epoch   uint64
+	began   time.Time
+	last    Op        // the action whose result Next gets; Wait at first
+	kafka   Group     // its last description
+	settled time.Time // since when that has had the same members and no rebalance; zero: not so
+	spec    Spec      // of the daemon's last members
+
+	leavesAt  time.Time // when an empty group gives up its guard member
+	merging   time.Time // when the merge of lanes began
+	unsafe    time.Time // when the lease was first found to end
+	writing   time.Time // when the last offsets were first written
+	joined    time.Time // when the guard member replaced Kafka's members
+	closed    bool      // the daemon's members have been removed
+	unguarded bool      // members may start without a guard member
+}
+
+// Next takes the result of the last action, and returns the next one.
+func (m *Machine) Next(now time.Time, v *View, r *Result) Action {
+	m.now = now
+	m.view = v
+	m.result = r
+	if m.began.IsZero() || m.epoch != v.Record.Epoch {
+		m.phaseState = phaseState{epoch: v.Record.Epoch, began: now, spec: v.Record.Spec}
+	}
+	if len(v.Own.Spec.Topics) > 0 {
+		m.spec = v.Own.Spec
+	}
+	m.noteResult()
+	a := m.decide()
+	m.last = a.Op
+	if a.Op == Merge || a.Op == Unpark || a.Op == Close {
+		m.open = false
+	}
+	return a
+}
+
+// Reason says why the group is in its phase, or why it changes it. It may be empty.
+func (m *Machine) Reason() string { return m.reason }
+
+// StartsUnguarded reports whether the members of a group in the phase Unguarded may get partitions, since no guard member can be had.
+func (m *Machine) StartsUnguarded() bool { return m.unguarded }
+
+func (m *Machine) noteResult() {
+	if m.view.Guard.Held {
+		m.resumed = true
+		m.session = max(m.session, m.view.Guard.Until.Sub(m.now))
+	}
+	switch {
+	case m.did(Open):
+		m.open = true
+	case m.did(Describe):
+		m.noteKafka(&m.result.Kafka)
+	case m.got(Resume, Lost):
+		m.resumed = true
+	case m.last == Join && !m.did(Join):
+		m.resumed = false
+	}
+}
+
+func (m *Machine) decide() Action {
+	phase := m.view.Record.Phase
+	switch {
+	case m.last == Store, m.got(Open, Failed):
+		return wait(retryPoll)
+	case !m.open && !phase.Revokes() && m.merging.IsZero():
+		return do(Open)
+	case phase == OnKafka:
+		return m.onKafka()
+	case phase == TakingOver:
+		return m.takingOver()
+	case phase == Guarded:
+		return m.guarded()
+	case phase == Returning:
+		return m.returning()
+	}
+	return m.withoutGuard()
+}
+
+func (m *Machine) did(op Op) bool { return m.got(op, OK) }
+
+func (m *Machine) got(op Op, outcome Outcome) bool {
+	return m.last == op && m.result.Outcome == outcome
+}
+
+// lasted reports whether d has passed since *start, which it sets at its first call.
+func (m *Machine) lasted(start *time.Time, d time.Duration) bool {
+	if start.IsZero() {
+		*start = m.now
+	}
+	return m.now.Sub(*start) >= d
+}
+
+// leased reports whether the guard member has half of its session left. The other half is for an election and the revocation.
+func (m *Machine) leased() bool {
+	g := m.view.Guard
+	return g.Held && g.Until.Sub(m.now) > m.session/2
+}
+
+func (m *Machine) backOff() {
+	m.retryAt = m.now.Add(firstBackoff << m.failures)
+	m.failures = min(m.failures+1, maxDoublings)
+}
+
+func (m *Machine) enter(phase Phase, reason string) Action {
+	m.reason = reason
+	next := m.view.Record.Successor(phase, m.now.UnixMilli())
+	next.Spec = m.spec
+	return Action{Op: Store, Record: next}
+}
+
+func (m *Machine) stay(d time.Duration, reason string) Action {
+	m.reason = reason
+	return wait(d)
+}
+
+func (m *Machine) resume() Action { return Action{Op: Resume, Timeout: requestTimeout, Spec: m.spec} }
+
+func do(op Op) Action { return Action{Op: op, Timeout: requestTimeout} }
+
+func wait(d time.Duration) Action { return Action{Op: Wait, Timeout: d} }

@@ -1,0 +1,70 @@
+// Package home is the pure state machine that hands a group over between Kafka's coordinator and the daemon (ADR 37).
+//
+// Only a [Record] is replicated. A [Machine] derives each action from that and from fresh observations, so a new leader starts with a zero
+// machine at any point.
+package home
+
+import "github.com/coordinatord/coordinatord/internal/plant"
+
+// Phase says which side coordinates a group, and whether a hand-over is under way. The values are stored.
+type Phase uint8
+
+// The phases. A group without a record has None.
+const (
+	None       Phase = iota
+	OnKafka          // requests pass through
+	TakingOver       // likewise, but members revoke, and none may join
+	Guarded          // the daemon coordinates, and the guard member holds Kafka's group
+	Returning        // likewise, but members revoke, and none may join
+	Unguarded        // the daemon coordinates a group that is empty, or can have no guard member
+)
+
+var phaseNames = [...]string{"none", "kafka", "taking-over", "guarded", "returning", "unguarded"}
+
+// Valid reports whether p is one of the constants.
+func (p Phase) Valid() bool { return int(p) < len(phaseNames) }
+
+func (p Phase) String() string { return phaseNames[p] }
+
+// AtKafka reports whether the home is Kafka.
+func (p Phase) AtKafka() bool { return p == OnKafka || p == TakingOver }
+
+// Revokes reports whether members must give up their partitions.
+func (p Phase) Revokes() bool { return p == TakingOver || p == Returning }
+
+// Grants reports whether the daemon may give a member its first partitions. held is that of [Guard], and unguarded is
+// [Machine.StartsUnguarded].
+func (p Phase) Grants(held, unguarded bool) bool {
+	return p == None || p == Guarded || p == Returning && held || p == Unguarded && (unguarded || plant.StartBeforeGuard)
+}
+
+// Record is the replicated home of a group.
+type Record struct {
+	Phase Phase
+	// Epoch grows with each record. It is at least the time in Unix milliseconds, so none recurs after a drop or a restore.
+	Epoch uint64
+	// Since is when members began to come through the daemons to the present home, in Unix milliseconds.
+	Since int64
+	// FromKafka says that the group has run on Kafka, and so is guarded and mirrored whatever --mirror-offsets says.
+	FromKafka bool
+	Spec      Spec // of the members when the phase began
+}
+
+// Spec sums up the members of a group. Its slices have no repeats, and are never changed.
+type Spec struct {
+	Consumer  bool     // they use the consumer protocol (KIP-848)
+	Assignors []string // by preference
+	Topics    []string
+	ClientIDs []string // empty: there are no members
+}
+
+// Successor returns the record that replaces r at a time in Unix milliseconds.
+func (r Record) Successor(phase Phase, now int64) Record {
+	if r.Phase.AtKafka() != phase.AtKafka() || r.Phase == None || r.Phase == Unguarded {
+		r.Since = now
+	}
+	r.Phase = phase
+	r.Epoch = max(r.Epoch+1, uint64(now))
+	r.FromKafka = r.FromKafka || phase.AtKafka()
+	return r
+}

@@ -1,0 +1,169 @@
+package home
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
+)
+
+const (
+	// settleTime is how long Kafka's group must have had the same members before a takeover.
+	settleTime = 4 * time.Second
+	// firstPatience is how long members pause for a slow one, or for a transaction. It doubles with each failure, up to maxPatience.
+	firstPatience = 15 * time.Second
+	// maxPatience is the clients' default max.poll.interval.ms.
+	maxPatience = 5 * time.Minute
+)
+
+func (m *Machine) noteKafka(g *Group) {
+	switch {
+	case g.Rebalancing:
+		m.settled = time.Time{}
+	case m.settled.IsZero() || !slices.Equal(g.Members, m.kafka.Members):
+		m.settled = m.now
+	}
+	m.kafka = *g
+}
+
+// onKafka waits until all members come through the daemons.
+func (m *Machine) onKafka() Action {
+	v := m.view
+	switch {
+	case v.Guard.Held && m.now.Sub(m.began) < routeDelay: // the daemon's members join the rebalance that the guard member holds
+		return wait(handOverPoll)
+	case m.last == Wait || m.last == Open:
+		return do(Describe)
+	case m.got(Probe, Denied):
+		return m.stay(kafkaPoll, "the daemon's user lacks READ on the group")
+	case m.result.Outcome != OK:
+		return m.stay(kafkaPoll, m.result.Error)
+	case m.last == Leave:
+		return wait(retryPoll)
+	case m.kafka.HasGuard || v.Guard.Held:
+		return do(Leave)
+	case v.Enabled && !v.Selected && !v.Stored:
+		return m.enter(None, notSelected)
+	case v.Enabled && !v.Selected:
+		return m.stay(kafkaPoll, notSelected)
+	case len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
+		return m.takeOverEmpty()
+	case m.kafka.Bound != "":
+		return m.stay(kafkaPoll, "it stays on Kafka until it is next empty: "+m.kafka.Bound)
+	case m.now.Before(m.retryAt):
+		return wait(kafkaPoll)
+	case m.last == Describe:
+		return do(Survey)
+	case m.last == Survey:
+		return m.awaitMembers()
+	}
+	m.spec = m.kafka.Spec
+	return m.enter(TakingOver, "all members come through the daemons")
+}
+
+const notSelected = "--coordinate-groups does not name it"
+
+func (m *Machine) takeOverEmpty() Action {
+	if m.now.Sub(m.settled) < kafkaPoll {
+		return wait(kafkaPoll)
+	}
+	m.spec = Spec{}
+	return m.enter(TakingOver, "it is empty on Kafka")
+}
+
+func (m *Machine) awaitMembers() Action {
+	if n := m.strangers(); n > 0 {
+		return m.stay(kafkaPoll, fmt.Sprintf("%d of its %d members connect to Kafka directly", n, len(m.kafka.Members)))
+	}
+	// A member that has died stays in the group for its session, and would never revoke.
+	silent := func(member Member) bool { return m.result.Seen[member.ID].At.Before(m.settled) }
+	if m.settled.IsZero() || m.now.Sub(m.settled) < settleTime || slices.ContainsFunc(m.kafka.Members, silent) {
+		return m.stay(kafkaPoll, "the takeover waits for the group to be stable")
+	}
+	return do(Probe)
+}
+
+// strangers counts the members of Kafka's group that the last survey lacks.
+func (m *Machine) strangers() (n int) {
+	for _, member := range m.kafka.Members {
+		if _, seen := m.result.Seen[member.ID]; !seen {
+			n++
+		}
+	}
+	return n
+}
+
+// mayOwn reports whether the last survey leaves it open that a member has partitions.
+func (m *Machine) mayOwn(member Member) bool { return m.result.Seen[member.ID].Released != m.epoch }
+
+func (m *Machine) patience() time.Duration { return min(firstPatience<<m.failures, maxPatience) }
+
+// takingOver waits for the revocation, and replaces the members by the guard member.
+func (m *Machine) takingOver() Action {
+	m.spec = m.view.Record.Spec
+	wasEmpty := len(m.spec.ClientIDs) == 0
+	switch {
+	case !m.joined.IsZero():
+		return m.copyOffsets(wasEmpty)
+	case m.did(Join), m.did(Describe) && wasEmpty && len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
+		m.joined = m.now
+		return do(Close)
+	case m.got(Join, InUse), m.did(Describe) && wasEmpty, m.did(Survey) && m.strangers() > 0:
+		return m.enter(OnKafka, "a member has joined at Kafka during the takeover")
+	case m.result.Outcome != OK && m.last != Wait:
+		return m.retryTakeover(m.began)
+	case wasEmpty && m.now.Sub(m.began) < routeDelay:
+		return wait(handOverPoll)
+	case m.last == Wait:
+		return do(Describe)
+	case m.last == Describe:
+		return do(Survey)
+	case !slices.ContainsFunc(m.kafka.Members, m.mayOwn) || plant.TakeoverUnrevoked:
+		a := Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
+		for _, member := range m.kafka.Members {
+			a.Remove = append(a.Remove, member.ID)
+		}
+		return a
+	case m.now.Sub(m.began) >= m.patience():
+		return m.abandon("a member did not give up its partitions in time")
+	}
+	return wait(handOverPoll)
+}
+
+// copyOffsets makes the offsets of both sides equal, while neither has an owner.
+func (m *Machine) copyOffsets(wasEmpty bool) Action {
+	switch {
+	case m.last == Wait:
+		return do(Close)
+	case m.last == Write && wasEmpty: // it only updates the link
+		return m.enter(Unguarded, "")
+	case m.result.Outcome != OK:
+		return m.retryTakeover(m.joined)
+	case m.last == Close && !plant.OffsetsUncopied:
+		return do(Copy)
+	case m.last == Copy && !wasEmpty && !plant.StartUnpinned:
+		return do(Pin)
+	case m.last != Write:
+		return do(Write)
+	case !m.leased():
+		return m.abandon("the guard member has lost its session")
+	case m.view.Guard.Contested:
+		return m.enter(OnKafka, "a member has joined at Kafka during the takeover")
+	}
+	m.failures = 0
+	return m.enter(Guarded, "")
+}
+
+func (m *Machine) retryTakeover(since time.Time) Action {
+	if m.result.Outcome == Denied || m.now.Sub(since) >= m.patience() {
+		return m.abandon(m.result.Error)
+	}
+	return m.stay(handOverPoll, m.result.Error)
+}
+
+// abandon is safe at any point of a takeover, because Kafka has all commits until the record says otherwise.
+func (m *Machine) abandon(cause string) Action {
+	m.backOff()
+	return m.enter(OnKafka, "the takeover will be tried again: "+cause)
+}

@@ -1,0 +1,106 @@
+package home
+
+import "time"
+
+// View is the leader's local knowledge of a group. It needs no request to Kafka.
+type View struct {
+	Record   Record
+	Enabled  bool // homes are switched on; otherwise the records that remain are wound down
+	Selected bool // the operator wants the daemon to coordinate the group
+	Mirrored bool // --mirror-offsets
+	Guard    Guard
+	Own      Group // the daemon's group; its members are those that may have an assignment
+	Stored   bool  // the daemon has the group
+	Joining  bool  // a member is on its way into the daemon's group
+}
+
+func (v *View) active() bool { return len(v.Own.Members) > 0 || v.Joining }
+
+// wantsGuard reports whether the group is to have a guard member while it has members.
+func (v *View) wantsGuard() bool {
+	return v.Enabled && (v.Record.FromKafka || v.Mirrored) && !v.Own.Foreign
+}
+
+// Guard is the state of the guard member, as far as this leader runs it.
+type Guard struct {
+	Held      bool
+	Contested bool      // a newcomer waits at Kafka
+	Until     time.Time // the session cannot expire earlier
+}
+
+// Group is a group at either home.
+type Group struct {
+	Members     []Member // by id; without guard members
+	Spec        Spec
+	Rebalancing bool // only known for Kafka's group
+	HasGuard    bool // likewise
+	// Bound is why the members cannot change their home while they run; empty: they can.
+	Bound string
+	// Foreign says that a newcomer of this kind would fail beside a guard member. Bound is then set.
+	Foreign bool
+}
+
+// Member is a member of a [Group].
+type Member struct {
+	ID       string
+	Instance string // empty: it is not static
+}
+
+// Sighting is the gateways' latest note of a member.
+type Sighting struct {
+	At       time.Time
+	Released uint64 // the epoch in which it has given up all partitions; 0: it may own some
+}
+
+// Op is the kind of an [Action].
+type Op uint8
+
+// All operations may be repeated. One that fails may still have had its effect.
+const (
+	Wait     Op = iota // for Action.Timeout, or until a member joins
+	Stop               // the group needs no machine until it gets a member or its record changes
+	Store              // replace the view's record by Action.Record, unless it has changed
+	Describe           // read Result.Kafka
+	Survey             // read Result.Seen
+	Probe              // check that the daemon may join Kafka's group
+	Join               // replace Action.Remove at Kafka by a guard member for Action.Spec
+	Resume             // continue the session of a guard member for Action.Spec
+	Leave              // remove any guard member
+	Open               // let the daemon's group run as usual
+	Merge              // merge its lanes; Pending until that is done
+	Unpark             // send its waiting joins back to the gateways
+	Close              // remove its members, and refuse joins and commits; Pending while a transaction is open
+	Copy               // store Kafka's offsets on the daemon; Pending while a transaction is open
+	Pin                // store the members' start offsets of the partitions that have no commit
+	Write              // commit the daemon's offsets to Kafka, as the guard member if there is one
+)
+
+// Action is the driver's next step.
+type Action struct {
+	Op      Op
+	Timeout time.Duration // 0 for Store and Stop
+	Record  Record
+	Spec    Spec
+	Remove  []string // member ids
+}
+
+// Outcome classifies a [Result].
+type Outcome uint8
+
+// The outcomes.
+const (
+	OK      Outcome = iota
+	Pending         // see the operation
+	Failed          // worth a retry
+	Denied          // by Kafka's ACLs
+	InUse           // Join, Write: Kafka's group has other members, or another client's commit
+	Lost            // Resume: there is no guard member
+)
+
+// Result is the result of an [Action].
+type Result struct {
+	Outcome Outcome
+	Error   string // for operators, unless the outcome is OK
+	Kafka   Group
+	Seen    map[string]Sighting // by member id
+}
