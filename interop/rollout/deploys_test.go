@@ -78,15 +78,19 @@ func (d *deployment) awaitTakeover() {
 	d.awaitWork()
 }
 
-var repeatsReported = regexp.MustCompile(`(?i)lanes.*(repeat|again)`)
-
-// rollBackFromLanes starts the first pod on Kafka while the partitions are split, and then scales in.
-func (d *deployment) rollBackFromLanes() {
-	began := now()
+func (d *deployment) startRollback() {
 	if d.app.static {
 		d.stop(d.pods[0])
 	}
 	d.start(kafka)
+}
+
+var repeatsReported = regexp.MustCompile(`returns to Kafka; processed records .* come again`)
+
+// rollBackFromLanes starts the first pod on Kafka while the partitions are split, and then scales in.
+func (d *deployment) rollBackFromLanes() {
+	began := now()
+	d.startRollback()
 	d.awaitHome(kafka)
 	if slices.ContainsFunc(d.daemonEvents(), func(e event) bool { return e.at > began && repeatsReported.MatchString(e.text) }) {
 		d.unmerged = append(d.unmerged, oracle.Span{From: began, To: now()})

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"flag"
+	"fmt"
 	"regexp"
 	"slices"
 	"testing"
@@ -22,11 +23,14 @@ var (
 func TestMain(m *testing.M) { testbed.Main(m, kafkaOptions(1)) }
 
 func kafkaOptions(brokers int) realkafka.Options {
+	session := fmt.Sprint(sessionTimeout.Milliseconds())
 	return realkafka.Options{Brokers: brokers, Heap: "512m", Properties: testbed.Properties(map[string]string{
 		"log.index.size.max.bytes":                                    "65536",
 		"offsets.topic.num.partitions":                                "3",
 		"group.consumer.heartbeat.interval.ms":                        "2000",
 		"group.consumer.min.heartbeat.interval.ms":                    "2000",
+		"group.consumer.session.timeout.ms":                           session,
+		"group.consumer.min.session.timeout.ms":                       session,
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 	})}
 }
@@ -83,7 +87,7 @@ func (r row) run(t *testing.T, o testbed.Options, command podCommand) {
 	o.Topic.Partitions = partitions
 	o.Daemons = max(o.Daemons, r.daemons)
 	o.Producer = []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)}
-	o.Args = r.args
+	o.Args = append([]string{fmt.Sprint("--group.consumer.session.timeout.ms=", sessionTimeout.Milliseconds())}, r.args...)
 	if r.prepare != nil {
 		r.prepare(t, d, &o)
 	}
