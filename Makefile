@@ -282,8 +282,21 @@ durability: ## faults: count the syncs of a serial client's commits (needs strac
 .PHONY: sim
 sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
-	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer)
+	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer sim-homes)
 	$(if $(EPISODE),,$(MAKE) sim-streams STEPS=$$(($(STEPS) / 5)))
+
+.PHONY: sim-homes
+sim-homes: ## faults: simulate hand-overs between Kafka and the daemon (part of make sim): SEED (1), STEPS (1000000)
+	$(GO) test ./internal/home -run TestRandomRollouts -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
+
+HOME_PLANTS := lease_ignored offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned takeover_unrevoked
+
+.PHONY: sim-homes-selftest
+sim-homes-selftest: ## faults: plant faults in the hand-over (part of make sim-selftest)
+	@set -eu; for plant in $(HOME_PLANTS); do \
+		echo "== $$plant"; \
+		{ $(GO) test -vet=off -failfast -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/home || true; } | grep violation:; \
+	done
 
 .PHONY: sim-lanes
 sim-lanes: ## faults: simulate lanes (part of make sim): SEED (1), STEPS (1000000); EPISODE plays one again
@@ -315,7 +328,7 @@ sim-selftest: ## faults: plant faults in range groups, transactions, lanes, cons
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -streams -expect-violation -seed $(SEED); \
 	done
-	$(MAKE) twin-selftest worker-selftest
+	$(MAKE) sim-homes-selftest twin-selftest worker-selftest
 
 .PHONY: worker-selftest
 worker-selftest: ## faults: plant a fault in the worker library's filtered fetch: its test has to find it (part of make sim-selftest)

@@ -18,11 +18,17 @@ const (
 func (m *Machine) withoutGuard() Action {
 	v := m.view
 	switch {
+	case v.Guard.Contested && v.Record.Phase == Unguarded: // it is left from a failed join, so the other member may have partitions
+		return do(Leave)
 	case v.Guard.Held:
 		m.failures = 0
 		return m.enter(Guarded, "")
 	case m.got(Join, InUse):
 		return m.enter(Returning, "it has members on Kafka too")
+	case m.last != Wait && m.result.Outcome == Failed:
+		// A known group starts while Kafka is down, but not while its coordinator moves.
+		m.unguarded = m.now.Sub(m.began) >= requestTimeout
+		return m.stay(min(retryPoll+m.now.Sub(m.began)/4, firstBackoff), "it has no guard member: "+m.result.Error)
 	case m.last != Wait && m.result.Outcome != OK && m.result.Outcome != Lost:
 		m.unguarded = true
 		m.backOff()

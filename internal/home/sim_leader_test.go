@@ -1,0 +1,214 @@
+package home
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// leader models the driver for one term.
+type leader struct {
+	*world
+	machine Machine
+	guard   Guard
+	joining time.Time // the last join that the daemon's group does not show
+	action  Action
+	decided Record // on which the action was decided
+	done    time.Time
+}
+
+// fault strikes one action.
+type fault int
+
+const (
+	noFault fault = iota
+	crashBefore
+	crashAfter
+	failBefore // as when Kafka's coordinator moves
+	failAfter  // the response is lost
+	lostRace   // likewise; see loseRace
+	newcomer   // a pod joins at Kafka just before
+	cutOff     // the daemons lose Kafka just before, for longer than a session
+	cutOffWithNewcomer
+	faults
+)
+
+func needsKafka(op Op) bool {
+	return slices.Contains([]Op{Describe, Probe, Join, Resume, Leave, Copy, Pin, Write}, op)
+}
+
+func (l *leader) step() {
+	l.beat()
+	if l.now.Before(l.done) {
+		return
+	}
+	f := noFault
+	if l.action.Op != Wait && l.action.Op != Stop {
+		f = l.nextFault(l.action.Op)
+	}
+	if f == newcomer || f == cutOffWithNewcomer {
+		l.addCanary()
+	}
+	if f >= cutOff {
+		l.cutFor(2 * session)
+	}
+	result := Result{Outcome: Failed}
+	if f != crashBefore && f != failBefore && (!l.cut() || !needsKafka(l.action.Op)) {
+		result = l.perform()
+	}
+	if f == lostRace && result.Outcome == OK && l.action.Op == Join {
+		l.loseRace()
+	}
+	if f == crashBefore || f == crashAfter {
+		l.crash()
+		return
+	}
+	if f == failAfter || f == lostRace {
+		result = Result{Outcome: Failed}
+	}
+	// The pool drops its session at the start of these.
+	if op := l.action.Op; op == Leave || (op == Join || op == Resume) && result.Outcome != OK {
+		l.guard = Guard{}
+	}
+	l.decide(&result)
+}
+
+// loseRace leaves the guard member beside a pod that has got the partitions just before it.
+func (l *leader) loseRace() {
+	until := l.guardUntil
+	l.guardUntil = time.Time{}
+	l.addCanary()
+	l.guardUntil = until
+}
+
+func (l *leader) decide(result *Result) {
+	v := View{
+		Record: l.record, Enabled: true, Selected: true, Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true,
+		Joining: l.now.Sub(l.joining) < 2*time.Second,
+	}
+	l.decided = l.record
+	l.action = l.machine.Next(l.now, &v, result)
+	l.done = l.now.Add(l.between(0, 2*tick))
+	if l.action.Op == Wait || l.cut() && needsKafka(l.action.Op) {
+		l.done = l.now.Add(l.action.Timeout)
+	}
+	if l.action.Op == Stop {
+		l.machine = Machine{}
+	}
+}
+
+// beat is the guard member's heartbeat, and the mirror.
+func (l *leader) beat() {
+	if !l.guard.Held || l.cut() || !l.once(time.Second) {
+		return
+	}
+	l.renew()
+	if l.guard.Held && !l.record.Phase.AtKafka() && l.once(5*time.Second) && l.kafka.offsets == l.linked {
+		l.write()
+	}
+}
+
+func (l *leader) renew() Outcome {
+	if !l.guardAtKafka() {
+		l.guard = Guard{}
+		return Lost
+	}
+	l.guardUntil = l.now.Add(session)
+	l.guard = Guard{Held: true, Until: l.guardUntil, Contested: l.guard.Contested || len(l.kafka.members) > 0}
+	return OK
+}
+
+func (l *leader) perform() (r Result) {
+	switch l.action.Op {
+	case Wait, Stop, Probe:
+	case Store:
+		if l.record.Epoch != l.decided.Epoch {
+			return Result{Outcome: Failed}
+		}
+		l.store(l.action.Record, l.machine.Reason())
+	case Describe:
+		r.Kafka = l.kafka.group(l.kind)
+		r.Kafka.HasGuard = l.guardAtKafka()
+	case Survey:
+		r.Seen = make(map[string]Sighting)
+		for _, g := range l.gateways {
+			maps.Copy(r.Seen, g.seen)
+		}
+	case Join:
+		r.Outcome = l.join()
+	case Resume:
+		r.Outcome = l.renew()
+	case Leave:
+		l.guardUntil = time.Time{}
+	case Open, Merge, Unpark:
+		l.daemon.closed = false
+	case Close:
+		l.daemon.closed = true
+		l.daemon.remove(func(*member) bool { return true })
+		if len(l.daemon.staged) > 0 {
+			r.Outcome = Pending
+		}
+	case Copy:
+		if len(l.kafka.staged) > 0 {
+			return Result{Outcome: Pending}
+		}
+		l.daemon.copyFrom(&l.kafka)
+	case Pin:
+		if l.quietFetched {
+			l.daemon.offsets[quiet] = max(l.daemon.offsets[quiet], 0)
+		}
+	case Write:
+		r.Outcome = l.write()
+	}
+	return r
+}
+
+func (l *leader) join() Outcome {
+	if slices.ContainsFunc(l.kafka.members, func(m *member) bool { return !slices.Contains(l.action.Remove, m.ID) }) {
+		return InUse
+	}
+	l.kafka.remove(func(*member) bool { return true })
+	l.guard, l.guardUntil = Guard{}, l.now.Add(session)
+	return l.renew()
+}
+
+func (l *leader) write() Outcome {
+	foreign := l.kafka.offsets != l.linked && l.kafka.offsets != l.daemon.offsets
+	switch {
+	case !l.guard.Held && (foreign || len(l.kafka.members) > 0):
+		return InUse
+	case l.guard.Held != l.guardAtKafka():
+		return Failed
+	}
+	l.kafka.copyFrom(&l.daemon)
+	l.linked = l.kafka.offsets
+	return OK
+}
+
+// admits models the look at Kafka's group, and the driver's gate, for a join at the daemon.
+func (w *world) admits() bool {
+	l, phase := w.leader, w.record.Phase
+	switch {
+	case len(w.daemon.members) > 0 || l.guard.Held || w.cut() && phase != None:
+	case w.cut(), len(w.kafka.members) == 0 && len(w.kafka.staged) > 0:
+		return false
+	case len(w.kafka.members) > 0:
+		if !w.guardAtKafka() && (phase == None || phase == Unguarded) {
+			w.store(w.record.Successor(OnKafka, w.now.UnixMilli()), "the look")
+		}
+		return false
+	case w.kafka.offsets != w.linked:
+		w.daemon.copyFrom(&w.kafka)
+		w.linked = w.kafka.offsets
+		if phase == None {
+			w.store(Record{FromKafka: true}.Successor(Unguarded, w.now.UnixMilli()), "adoption")
+		}
+	}
+	if w.daemon.closed || phase.Revokes() {
+		return false
+	}
+	l.joining = w.now
+	// A known group starts while Kafka is down. Nothing else excuses two owners.
+	w.blind = w.blind || l.machine.StartsUnguarded() && w.now.Sub(w.cutUntil) < joinTimeout+firstBackoff
+	return w.record.Phase.Grants(l.guard.Held, l.machine.StartsUnguarded())
+}

@@ -1,0 +1,312 @@
+package home
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed of TestRandomRollouts")
+	seeds     = flag.Uint64("seeds", 300, "its number of seeds")
+)
+
+const (
+	tick  = 100 * time.Millisecond
+	slots = 3
+)
+
+// world is a simulation of one group, its pods, both homes and three gateways around the real [Machine].
+type world struct {
+	t    *testing.T
+	name string
+	rand *rand.Rand
+	now  time.Time
+	log  []string
+
+	kind          podKind
+	pods          []*pod
+	joins         int
+	ends, handled offsets
+	quietFetched  bool
+
+	kafka, daemon coordinator
+	linked        offsets   // Kafka's, when the daemon last took or wrote them
+	guardUntil    time.Time // the end of the guard member's session
+	record        Record
+	gateways      []*gateway
+	leader        *leader // nil until electedAt
+	electedAt     time.Time
+	cutUntil      time.Time
+
+	nextFault func(Op) fault
+	mayRepeat bool // a pod was killed, or the daemons were cut off
+	blind     bool // the daemon's members have started while Kafka was unreachable
+}
+
+func newWorld(t *testing.T, name string, seed uint64, kind podKind) *world {
+	w := &world{t: t, name: name, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(86400, 0).UTC(), kind: kind}
+	w.nextFault = func(Op) fault { return noFault }
+	w.kafka.offsets[quiet] = noOffset
+	for p := range partitions {
+		w.daemon.offsets[p], w.linked[p] = noOffset, noOffset
+	}
+	for slot := range slots {
+		w.gateways = append(w.gateways, &gateway{seen: make(map[string]Sighting)})
+		w.addPod(slot, false)
+	}
+	w.run(5 * time.Second)
+	return w
+}
+
+func (w *world) note(format string, args ...any) {
+	w.log = append(w.log, w.now.Format("15:04:05.0 ")+fmt.Sprintf(format, args...))
+}
+
+func (w *world) violate(format string, args ...any) {
+	w.note("violation: "+format, args...)
+	w.t.Fatalf("%s, %s:\n%s", w.name, w.kind.name, strings.Join(w.log[max(0, len(w.log)-20):], "\n"))
+}
+
+func (w *world) between(least, most time.Duration) time.Duration {
+	return least + time.Duration(w.rand.Int64N(int64(most-least)))
+}
+
+func (w *world) once(every time.Duration) bool { return w.now.UnixNano()%int64(every) == 0 }
+func (w *world) cut() bool                     { return w.now.Before(w.cutUntil) }
+func (w *world) guardAtKafka() bool            { return w.now.Before(w.guardUntil) }
+
+func (w *world) cutFor(d time.Duration) {
+	w.note("cut off for %v", d)
+	w.cutUntil, w.mayRepeat = w.now.Add(d), true
+}
+
+func (w *world) crash() {
+	w.note("the leader dies")
+	w.leader, w.electedAt = nil, w.now.Add(w.between(time.Second, 3*time.Second))
+	w.daemon.closed = false
+}
+
+func (w *world) store(r Record, reason string) {
+	w.note("%s: %s", r.Phase, reason)
+	if w.record.Phase == TakingOver && r.Phase == Guarded && w.quietFetched {
+		w.ends[quiet]++
+	}
+	w.record = r
+}
+
+func (w *world) run(d time.Duration) {
+	for range d / tick {
+		w.now = w.now.Add(tick)
+		w.ends[w.rand.IntN(quiet)]++
+		for _, c := range []*coordinator{&w.kafka, &w.daemon} {
+			c.endTransactions(w.now)
+			if w.once(time.Second) {
+				c.remove(func(m *member) bool { return w.now.Sub(m.heard) > session })
+			}
+		}
+		if w.leader != nil {
+			w.leader.step()
+		} else if !w.now.Before(w.electedAt) {
+			w.leader = &leader{world: w}
+		}
+		w.gateways[w.rand.IntN(slots)].record = w.record
+		for _, p := range w.pods {
+			p.consume()
+			if !w.now.Before(p.due) {
+				p.request()
+			}
+		}
+		w.blind = w.blind && (w.record.Phase == Unguarded || w.holders(&w.daemon) > 0)
+	}
+}
+
+func (w *world) holders(home *coordinator) (n int) {
+	for _, p := range w.pods {
+		if p.home == home && slices.Contains(p.holds[:], true) {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *world) addPod(slot int, throughDaemon bool) {
+	w.note("pod %d starts, through the daemon: %t", slot, throughDaemon)
+	p := &pod{world: w, slot: slot}
+	if throughDaemon {
+		p.gateway = w.gateways[slot]
+	}
+	w.pods = append(w.pods, p)
+	p.request()
+}
+
+func (w *world) podIn(slot int) *pod {
+	if i := slices.IndexFunc(w.pods, func(p *pod) bool { return p.slot == slot }); i >= 0 {
+		return w.pods[i]
+	}
+	return nil
+}
+
+func (w *world) addCanary() {
+	if w.podIn(slots) == nil {
+		w.addPod(slots, false)
+	}
+}
+
+// stopPod accepts nil.
+func (w *world) stopPod(p *pod) {
+	if p == nil {
+		return
+	}
+	for !p.killed && !p.stop() {
+		w.run(tick)
+	}
+	w.note("pod %d stops", p.slot)
+	w.pods = slices.DeleteFunc(w.pods, func(other *pod) bool { return other == p })
+}
+
+// replace starts the new pod first, unless it is static.
+func (w *world) replace(slot int, throughDaemon bool) {
+	old := w.podIn(slot)
+	if w.kind.static {
+		w.stopPod(old)
+		old = nil
+	}
+	w.addPod(slot, throughDaemon)
+	w.run(w.between(0, 6*time.Second))
+	w.stopPod(old)
+}
+
+// roll replaces all pods, and waits until each has work at its home.
+func (w *world) roll(toDaemon bool, within time.Duration) {
+	for slot := range slots {
+		w.replace(slot, toDaemon)
+	}
+	arrived := func() bool {
+		onDaemon := w.holders(&w.daemon) == slots && w.record.Phase == Guarded
+		onKafka := w.holders(&w.kafka) == slots && !w.guardAtKafka()
+		return toDaemon && onDaemon || (!toDaemon || w.kind.bound) && onKafka
+	}
+	for deadline := w.now.Add(within); !arrived(); w.run(2 * time.Second) {
+		if !w.cut() {
+			w.stopPod(w.podIn(slots))
+		}
+		if w.now.After(deadline) {
+			w.violate("the group stays in the phase %s", w.record.Phase)
+		}
+	}
+}
+
+func (w *world) stopAll() {
+	for len(w.pods) > 0 {
+		w.stopPod(w.pods[0])
+	}
+}
+
+// tour rolls to the daemon, restarts all pods there, and rolls back and forth.
+func (w *world) tour(within time.Duration) {
+	w.roll(true, within)
+	w.stopAll()
+	w.run(10 * time.Second)
+	for _, toDaemon := range []bool{true, false, true} {
+		w.roll(toDaemon, within)
+	}
+}
+
+func TestEachMoveTakesAtMostHalfAMinute(t *testing.T) {
+	for _, kind := range podKinds {
+		w := newWorld(t, "no faults", 1, kind)
+		w.tour(30 * time.Second)
+		w.stopAll()
+		w.run(session + 10*time.Second)
+		if w.record.Phase != Unguarded || w.guardAtKafka() || w.kafka.offsets != w.daemon.offsets {
+			w.violate("an empty group keeps its guard member, or Kafka lacks its offsets")
+		}
+	}
+}
+
+func TestRolloutThatStopsHalfwayIsLeftAlone(t *testing.T) {
+	w := newWorld(t, "halfway", 1, podKinds[0])
+	w.replace(0, true)
+	before := w.record
+	w.run(time.Hour)
+	if w.record.Epoch != before.Epoch || w.holders(&w.kafka) != slots {
+		w.violate("the group was disturbed")
+	}
+	w.roll(true, 30*time.Second)
+}
+
+// A step is the first use of an operation under one record.
+func TestFaultAtEachStep(t *testing.T) {
+	type step struct {
+		epoch uint64
+		op    Op
+	}
+	for _, kind := range podKinds {
+		for f := crashBefore; f < faults; f++ {
+			for at, struck := 1, true; struck; at++ {
+				w := newWorld(t, fmt.Sprintf("fault %d at step %d", f, at), 1, kind)
+				steps := make(map[step]bool)
+				struck = false
+				w.nextFault = func(op Op) fault {
+					steps[step{w.record.Epoch, op}] = true
+					if struck || len(steps) != at {
+						return noFault
+					}
+					struck = true
+					return f
+				}
+				w.tour(5 * time.Minute)
+			}
+		}
+	}
+}
+
+func TestRandomRollouts(t *testing.T) {
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		w := newWorld(t, fmt.Sprintf("-seed %d", seed), seed, podKinds[seed%uint64(len(podKinds))])
+		rough, calm := w.rand.IntN(2) == 0, w.nextFault
+		w.nextFault = func(op Op) fault {
+			// The lease has room for one election.
+			if w.rand.IntN(25) > 0 || w.now.Sub(w.electedAt) < session/2 && w.now.Sub(w.cutUntil) < session {
+				return noFault
+			}
+			f := crashBefore + fault(w.rand.IntN(int(newcomer)))
+			w.note("fault %d at operation %d", f, op)
+			return f
+		}
+		for range 25 {
+			w.disturb(rough)
+			w.run(w.between(0, 20*time.Second))
+		}
+		w.nextFault = calm
+		w.roll(true, 15*time.Minute)
+		w.roll(false, 5*time.Minute)
+	}
+}
+
+// disturb kills pods and cuts the daemons off only if rough. Otherwise no record may repeat.
+func (w *world) disturb(rough bool) {
+	w.stopPod(w.podIn(slots))
+	switch n := w.rand.IntN(10); {
+	case n < 4:
+		for slot := range slots {
+			w.replace(slot, true)
+		}
+	case n < 6:
+		w.replace(w.rand.IntN(slots), w.rand.IntN(2) == 0)
+	case n == 6:
+		w.stopAll()
+	case n == 7 && w.now.Sub(w.electedAt) > session:
+		w.crash()
+	case n == 8 && rough:
+		w.cutFor(w.between(time.Second, 2*session))
+	case n == 9 && rough && len(w.pods) > 0:
+		w.pods[0].killed, w.mayRepeat = true, true
+		w.stopPod(w.pods[0])
+	}
+}
