@@ -11,38 +11,36 @@ import (
 
 // Review implements wire.Upstream.
 func (u *upstream) Review(resp kmsg.Response) {
-	switch resp := resp.(type) {
-	case *kmsg.ListGroupsResponse:
-		u.keepOwnGroups(resp)
+	switch resp.(type) {
 	case *kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse:
 		u.addAliases(resp)
 	}
 }
 
-// keepOwnGroups keeps only the groups whose coordinator is this port's broker, so that a client that merges the responses of all brokers
-// sees each group once. On the bootstrap port, and while no broker is known, all groups are kept.
+// keepOwnGroups keeps only those of the daemon's groups whose coordinator is this port's broker, so that a client that merges the
+// responses of all brokers sees each group once. On the bootstrap port, and while no broker is known, all of them are kept.
 func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 	table := u.srv.dir.metadata.Table()
-	if u.broker < 0 || len(table.IDs()) == 0 {
-		return
-	}
-	kept := resp.Groups[:0]
-	for _, g := range resp.Groups {
-		if id, ok := table.Coordinator(g.Group); !ok || id == u.broker || isKafkaGroupType(g.GroupType) {
-			kept = append(kept, g)
-		}
-	}
-	resp.Groups = kept
+	resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
+		id, ok := table.Coordinator(g.Group)
+		return ok && u.broker >= 0 && id != u.broker || u.srv.route(g.Group).Kafka
+	})
 }
 
-// mergeListGroups adds the share and streams groups of the port's broker. An error of the broker fails the request only if it filters
-// for share groups alone. A streams group that has moved to the daemon is listed once, as the daemon's, in any protocol.
+// mergeListGroups adds the groups of the port's broker, which lists them under the client's ACLs. An error of the broker fails the
+// request only if it filters for share groups alone. A group that both sides have is listed once, by its home.
 func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
-	types := kafkaGroupTypes
-	if len(req.TypesFilter) > 0 {
-		types = slices.DeleteFunc(slices.Clone(req.TypesFilter), func(name string) bool { return !isKafkaGroupType(name) })
+	u.keepOwnGroups(resp)
+	joint := u.srv.cfg.ListsBothHomes != nil && u.srv.cfg.ListsBothHomes(r.ClientID)
+	var types []string
+	if u.hasShareGroups() {
+		types = append(types, kafkaGroupTypes...)
 	}
+	if joint {
+		types = append(types, typeClassic, typeConsumer)
+	}
+	types = slices.DeleteFunc(types, func(name string) bool { return !passesFilter(req.TypesFilter, name) })
 	onlyShare := len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(name string) bool { return !strings.EqualFold(name, typeShare) })
 	if len(types) == 0 || resp.ErrorCode != codeNone && !onlyShare {
 		return nil
@@ -51,19 +49,41 @@ func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	if onlyShare {
 		resp.ErrorCode = code
 	}
-	var streams []string
+	hidden := u.hiddenGroups(groups, joint)
 	for _, g := range groups {
-		if strings.EqualFold(g.GroupType, typeStreams) {
-			streams = append(streams, g.Group)
+		if hidden[g.Group] {
+			continue
+		}
+		if !u.srv.route(g.Group).Kafka {
+			u.redirect(g.Group) // tools go on to describe or delete the group, and not all retry
+		}
+		resp.Groups = append(resp.Groups, g)
+	}
+	return err
+}
+
+// passesFilter reports whether a filter of ListGroups admits a state or type.
+func passesFilter(filter []string, value string) bool {
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+}
+
+// hiddenGroups returns those of Kafka's groups in whose place the daemon lists its own: mirrors, and groups that have moved.
+func (u *upstream) hiddenGroups(groups []kmsg.ListGroupsResponseGroup, joint bool) map[string]bool {
+	var names []string
+	for _, g := range groups {
+		if !strings.EqualFold(g.GroupType, typeShare) {
+			names = append(names, g.Group)
 		}
 	}
-	moved := u.movedGroups(streams)
-	groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return moved[g.Group] })
-	for i := range groups {
-		u.redirect(groups[i].Group) // tools go on to describe or delete these groups, and not all retry
+	if !joint {
+		return u.movedGroups(names)
 	}
-	resp.Groups = append(resp.Groups, groups...)
-	return err
+	hidden := make(map[string]bool)
+	for _, name := range names {
+		route := u.srv.route(name)
+		hidden[name] = !route.Kafka && !route.New
+	}
+	return hidden
 }
 
 // movedGroups returns those of Kafka's streams groups whose application has since joined the daemon.

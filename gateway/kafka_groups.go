@@ -12,12 +12,13 @@ import (
 const listByType = 5 // the first version of ListGroups with types
 
 const (
-	typeShare   = "share"
-	typeStreams = "streams"
+	typeClassic  = "classic"
+	typeConsumer = "consumer"
+	typeShare    = "share"
+	typeStreams  = "streams"
 )
 
-// kafkaGroupTypes are the types of Kafka's own groups that clients see beside the daemon's. Kafka's groups of other types are neither
-// listed nor deleted: they are mirrors of the daemon's groups, or belong to clients that do not use the daemon.
+// kafkaGroupTypes are the types of Kafka's own groups that clients see beside the daemon's even if groups have no homes.
 var kafkaGroupTypes = []string{typeShare, typeStreams}
 
 func isKafkaGroupType(name string) bool {
@@ -45,7 +46,7 @@ func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
 		return u.assignDecoys(req.ClientID, msg, p), err
 	}
 	merge := apiOf(req.Msg.Key()).merge
-	if merge == nil || !u.hasShareGroups() {
+	if merge == nil || req.Msg.Key() != int16(kmsg.ListGroups) && !u.hasShareGroups() {
 		return p, nil
 	}
 	finish := p.Finish
@@ -67,10 +68,22 @@ func (u *upstream) hasShareGroups() bool {
 
 // listKafkaGroups returns the groups that the port's broker coordinates, or the error code that says why they are not known.
 func (u *upstream) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
-	brokerResp, err := u.tryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: listByType, TypesFilter: types, StatesFilter: states}, brokerReadTimeout)
+	version := min(listByType, u.srv.dir.metadata.MaxVersion(int16(kmsg.ListGroups), u.broker))
+	if version < 0 {
+		return nil, codeCoordinatorNotAvailable, nil
+	}
+	brokerResp, err := u.tryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: version, TypesFilter: types, StatesFilter: states}, brokerReadTimeout)
 	if brokerResp == nil {
 		return nil, codeCoordinatorNotAvailable, err
 	}
 	resp := brokerResp.(*kmsg.ListGroupsResponse)
+	if version < listByType { // the broker has only classic groups, and may know neither filter
+		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
+			return !passesFilter(types, typeClassic) || !passesFilter(states, g.GroupState)
+		})
+		for i := range resp.Groups {
+			resp.Groups[i].GroupType = typeClassic
+		}
+	}
 	return resp.Groups, resp.ErrorCode, nil
 }

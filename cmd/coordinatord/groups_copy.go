@@ -194,7 +194,7 @@ func (a *app) copyGroups(ctx context.Context, f *copyFlags) error {
 	}
 	defer brokers.Close()
 	copier := migrate.Copier{
-		From:    migrate.Side{Client: migrate.Client{Client: brokers}, Name: "Kafka"},
+		From:    migrate.Side{Client: migrate.Client{Client: brokers}, Name: "Kafka", IsKafka: true},
 		To:      migrate.Side{Client: migrate.Client{Client: daemon}, Name: "the daemon"},
 		Execute: f.execute,
 	}

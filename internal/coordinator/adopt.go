@@ -156,7 +156,7 @@ func (r *readThrough) Answer(res event.Result) kmsg.Response {
 		case listed[g.Group]:
 			g.Code = image.UnknownServerError // a small request must not get a response of unbounded size
 		default:
-			g.Topics, listed[g.Group] = mergeOffsets(g.Topics, topics), true
+			g.Topics, listed[g.Group] = MergeOffsets(g.Topics, topics), true
 		}
 	}
 	return r.Request.Answer(res)
@@ -166,8 +166,8 @@ func fetchedOf(p image.OffsetPartition) event.FetchedPartition {
 	return event.FetchedPartition{Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset, Metadata: p.Metadata}
 }
 
-// mergeOffsets returns topics, and the offsets that own has for other partitions.
-func mergeOffsets(own []event.FetchedTopic, topics []image.OffsetTopic) []event.FetchedTopic {
+// MergeOffsets returns topics, and the offsets that own has for other partitions.
+func MergeOffsets(own []event.FetchedTopic, topics []image.OffsetTopic) []event.FetchedTopic {
 	merged := slices.Clone(own)
 	for _, t := range topics {
 		topic := event.FetchedTopic{Topic: t.Name, ID: t.ID}

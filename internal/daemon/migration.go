@@ -87,6 +87,11 @@ func (p *process) adopts() bool {
 	return p.cfg.Migration.Adopt == AdoptAuto || p.migration.othersAuto.Load() || p.mustAdopt()
 }
 
+// listsBothHomes is false for groups export, whose --all-groups means those of the daemon.
+func (p *process) listsBothHomes(clientID string) bool {
+	return p.adopts() && !strings.HasPrefix(clientID, coordinator.CopierClientID)
+}
+
 func (p *process) mirrors() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() }
 
 // selected reports whether --coordinate-groups or --lanes-groups names a group.

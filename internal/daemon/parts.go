@@ -149,7 +149,9 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
 		Homes:        routes{p},
-		Metrics:      newGatewayMetrics(registry),
+
+		ListsBothHomes: p.listsBothHomes,
+		Metrics:        newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))
 	if err != nil {
 		return err

@@ -12,13 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 )
 
 // Side is one of the two coordinators of a [Copier].
 type Side struct {
 	Client
-	Name string // for messages
+	Name    string // for messages
+	IsKafka bool
 }
 
 // Copier copies the offsets of stopped groups from one coordinator to the other. The source keeps its offsets.
@@ -57,12 +59,15 @@ var ErrNoOffsets = errors.New("no committed offsets")
 // Copy copies one group. It refuses a group with members on either side. After an error it may be called again.
 func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	report := Copied{Group: group, Partitions: []CopiedPartition{}}
-	from := c.From.readStable(ctx, group)
-	if from.Err == nil && (!from.Exists || len(from.Offsets) == 0 && !from.HasMembers) {
+	from, to := c.read(ctx, group)
+	if from.Err == nil && (!from.Exists || len(from.Offsets) == 0 && !from.HasMembers && !from.Guarded) {
 		return report, fmt.Errorf("%w on %s", ErrNoOffsets, c.From.Name)
 	}
-	to := c.To.readStable(ctx, group)
-	if err := cmp.Or(c.From.empty(from), c.To.empty(to), c.From.stopped(from), c.To.stopped(to)); err != nil {
+	// The daemon also shows the members of a group that runs on Kafka, and a guard member stands for those of the daemon.
+	if to.HasMembers && (c.To.IsKafka || !from.HasMembers) {
+		return report, c.To.stopped(to)
+	}
+	if err := cmp.Or(c.From.stopped(from), c.To.stopped(to)); err != nil {
 		return report, err
 	}
 	offsets := maps.Clone(from.Offsets)
@@ -85,17 +90,20 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	return report, nil
 }
 
-func (s Side) empty(g *Group) error {
-	if g.HasMembers {
-		return fmt.Errorf("the group has members on %s: stop them first", s.Name)
+// read returns both sides of a group. If the group has just stopped, it waits for the guard member to write the offsets and leave.
+func (c *Copier) read(ctx context.Context, group string) (from, to *Group) {
+	for {
+		from, to = c.From.readStable(ctx, group), c.To.readStable(ctx, group)
+		if from.HasMembers || to.HasMembers || !from.Guarded && !to.Guarded || !await.Sleep(ctx, maxBackoff) {
+			return from, to
+		}
 	}
-	return nil
 }
 
 func (s Side) stopped(g *Group) error {
 	switch {
 	case g.HasMembers:
-		return s.empty(g)
+		return fmt.Errorf("the group has members on %s: stop them first", s.Name)
 	case g.Guarded:
 		return fmt.Errorf("the daemon's guard member still holds the group on %s: it writes the offsets and leaves once the group is empty", s.Name)
 	case errors.Is(g.Err, kerr.UnstableOffsetCommit):

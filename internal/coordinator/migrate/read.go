@@ -24,10 +24,13 @@ type Group struct {
 	Offsets    Offsets
 	Err        error // if set, only a true HasMembers is reliable; UNSTABLE_OFFSET_COMMIT while a transaction holds offsets
 
-	notClassic bool // DescribeGroups has said so
+	notClassic  bool           // DescribeGroups has said so
+	coordinator kmsg.Requestor // set if it exists
 }
 
 var errGroupOmitted = errors.New("the coordinator's response omits the group")
+
+const stateDead = "Dead"
 
 const (
 	readAttempts = 20
@@ -146,6 +149,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []stri
 	early := make(map[string]Offsets)
 	for _, name := range names {
 		g := groups[name]
+		g.coordinator = broker
 		if !g.Exists && (g.notClassic || len(g.Offsets) > 0 || errors.Is(g.Err, kerr.UnstableOffsetCommit)) {
 			others = append(others, name)
 			early[name] = g.Offsets
@@ -169,7 +173,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []stri
 
 // setState takes the client ids of the members, if they are known.
 func (g *Group) setState(state string, clientIDs []string) {
-	g.Exists = state != "Dead"
+	g.Exists = state != stateDead
 	g.Guarded = slices.Contains(clientIDs, guardmember.ClientID)
 	alone := g.Guarded && !slices.ContainsFunc(clientIDs, func(id string) bool { return id != guardmember.ClientID })
 	g.HasMembers = g.Exists && state != "Empty" && !alone
@@ -286,7 +290,7 @@ func (o Offsets) add(g *kmsg.OffsetFetchResponseGroup) (err error) {
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 			if p.ErrorCode == 0 && p.Offset >= 0 {
-				o[Partition{t.Topic, p.Partition}] = Offset{At: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *cmp.Or(p.Metadata, new(""))}
+				o[Partition{t.Topic, p.Partition}] = Offset{At: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: orEmpty(p.Metadata)}
 			}
 		}
 	}

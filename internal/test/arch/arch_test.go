@@ -96,7 +96,7 @@ var allowed = map[string][]string{
 	"internal/coordinator/guardmember":  {"internal/await", "internal/codec/consumerproto", "internal/kafka"},
 	"internal/view/registry":            {"internal/view", "internal/replicated", "raftstore"},
 	"internal/replicated":               {"raftstore"},
-	"internal/coordinator/migrate":      {"group/image", "internal/await", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/view"},
+	"internal/coordinator/migrate":      {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/view"},
 	"internal/cluster":                  {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":            {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/summary", "internal/home/transit", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/registry", "raftstore"},
 	"internal/cluster/relay":            {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
