@@ -165,6 +165,25 @@ groups:
         annotations:
           summary: A group with lanes may stall, skip or repeat records ({{ $labels.cause }}). See coordinatord lanes list.
 
+      - alert: CoordinatordGroupOnBothSides
+        expr: max by (job) (coordinatord_groups_on_both_sides) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A group has members on the daemon and on Kafka, which handle the same records. See coordinatord groups list.
+
+      - alert: CoordinatordGroupWaiting
+        expr: max by (job) (coordinatord_groups_waiting) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A group cannot start because of Kafka's group of the same name. See coordinatord groups list.
+
+      - alert: CoordinatordMirrorStopped
+        expr: max by (job) (coordinatord_mirror_delay_seconds) > 60
+        labels: {severity: warning}
+        annotations:
+          summary: A group's offsets have not reached Kafka for {{ $value | humanizeDuration }}, so a return could skip or repeat records. The leader's log names the group.
+
       - alert: CoordinatordLogLinesDropped
         expr: increase(coordinatord_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}

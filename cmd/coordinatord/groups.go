@@ -52,7 +52,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the groups, with their lag",
+		Short: "List the groups, with their lag and home",
 		Args:  cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
@@ -64,7 +64,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 			if c.output == formatJSON {
 				return a.printJSON(list)
 			}
-			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS", "LAG-RECORDS", "LAG-TIME"}}
+			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS", "LAG-RECORDS", "LAG-TIME", "HOME", "PHASE", "REASON"}}
 			lanes := c.groupsWithLanes(ctx)
 			for _, g := range list.Groups {
 				assigns := "partitions"
@@ -78,7 +78,10 @@ func (a *app) groupsListCommand() *cobra.Command {
 				case g.ProtocolType != "" && g.ProtocolType != "consumer":
 					assigns = "" // Kafka Connect and others assign other resources
 				}
-				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns, recordsText(&g.RecordLag), ageText(&g.RecordLag))
+				if g.Phase == "" && g.Home == httpapi.HomeDaemon {
+					g.Reason = "" // the same for all such groups
+				}
+				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns, recordsText(&g.RecordLag), ageText(&g.RecordLag), g.Home, g.Phase, g.Reason)
 			}
 			return a.printTable(&t)
 		}),
@@ -131,8 +134,12 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	if g.Consumer != nil || g.Streams != nil {
 		generation, protocol = "epoch", "assignor"
 	}
-	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %d, %s, %s %s, lag %d%s\n%s", printable(g.Group), g.State,
-		generation, g.Generation, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag)); err != nil {
+	number := strconv.Itoa(int(g.Generation))
+	if g.Home == httpapi.HomeKafka && g.Generation < 0 {
+		number = "?"
+	}
+	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %s, %s, %s %s, lag %d%s\n%s%s", printable(g.Group), g.State,
+		generation, number, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag), homeLine(g.GroupHome)); err != nil {
 		return err
 	}
 	if g.Streams != nil {
@@ -156,6 +163,20 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 		return a.printLanes(g, verbose)
 	}
 	return a.printRanges(g.Shared, verbose)
+}
+
+func homeLine(h httpapi.GroupHome) string {
+	if h.Home == "" {
+		return ""
+	}
+	line := "home: " + h.Home
+	if h.Phase != "" {
+		line += ", " + h.Phase
+	}
+	if h.Reason != "" {
+		line += " (" + h.Reason + ")"
+	}
+	return printable(line) + "\n"
 }
 
 // memberTable has a row for every member.
@@ -185,6 +206,9 @@ func memberTable(g *httpapi.Group) *table {
 }
 
 func heardText(m *httpapi.Member) string {
+	if m.LastHeard.IsZero() {
+		return ""
+	}
 	if m.Silent {
 		return "silent since " + timeText(&m.LastHeard)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
@@ -165,6 +166,8 @@ func TestALookThatKafkaDenies(t *testing.T) {
 	d = start(t, append(d.Args, "--adopt-offsets", "--mirror-interval", "20ms")...)
 	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "waits", "").ErrorCode)
 	d.awaitMetric("groups_waiting 1")
+	require.Regexp(t, "waits .* waiting .*GROUP_AUTHORIZATION_FAILED", d.run("groups", "list").stdout)
+	require.Regexp(t, "waiting .*GROUP_AUTHORIZATION_FAILED", d.run("groups", "describe", "waits").stdout)
 	sideAt(t, d.Bootstrap).commit("g", "t", 2)
 	denying.Store(false)
 	require.EqualValues(t, 2, begins(d, "g"), "the reset is later than the commit on Kafka")
@@ -203,14 +206,31 @@ func TestKafkaIsUsedBesideARunningGroup(t *testing.T) {
 	_, d, kafka, daemon := bothSides(t, "--mirror-interval", "20ms")
 	member, record := daemon.join("g")
 	require.NoError(t, member.CommitRecords(testContext(t), record))
+	require.Contains(t, d.run("groups", "describe", "g").stdout, "needs --mirror-offsets to roll to Kafka")
 	kafka.commit("g", "t", 15)
 	stray, _ := kafka.join("g")
 	d.awaitMetric("groups_on_both_sides 1")
+	require.Regexp(t, "g +Stable .* daemon +both-sides", d.run("groups", "list").stdout)
 	stray.Close()
 	d.awaitMetric("groups_on_both_sides 0")
 	member.Close()
 	d.awaitEmpty("g")
 	require.EqualValues(t, 1, begins(d, "g"), "a restart must not skip to the offset on Kafka")
+}
+
+func TestAStoppedMirrorShowsInItsDelay(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t, "--adopt-offsets=false", "--mirror-offsets", "--mirror-interval", "20ms") // so without a guard member
+	member, record := daemon.join("g")
+	require.NoError(t, member.CommitRecords(testContext(t), record))
+	kafka.await("g", 1)
+	kafka.commit("g", "t", 15)
+	d.awaitMetric(`mirror_delay_seconds [0.]*[1-9].*`)
+	require.Equal(t, httpapi.PhaseMirrorStopped, d.group("g").Phase)
+	kafka.remove("g")
+	require.NoError(t, member.CommitRecords(testContext(t), record))
+	kafka.await("g", 1)
+	d.awaitMetric("mirror_delay_seconds 0")
 }
 
 // groupsAt returns name and state of each group that any broker lists.
@@ -243,6 +263,10 @@ func TestEachGroupIsListedOnceByItsHome(t *testing.T) {
 			kafka.join("other")
 			require.Equal(t, append(want, "idle Empty", "other Stable"), groupsAt(t, d.Bootstrap))
 			require.Equal(t, []string{"other Stable"}, groupsAt(t, d.Bootstrap, "Stable"))
+			require.Len(t, getJSON[httpapi.Groups](d, "/v1/groups").Groups, 8)
+			require.Regexp(t, `(?s)Stable.*1 member.*home: kafka \(--coordinate-groups.* t:0`, d.run("groups", "describe", "other").stdout)
+			lab.Await(t, func(a *lab.Attempt) { require.EqualValues(a, 17, d.group("idle").Lag) })
+			require.Equal(t, "idle", getJSON[httpapi.GroupLag](d, "/v1/groups/idle/lag").Group)
 			r := d.run("groups", "export", "--to", kafka.addr, "--all-groups")
 			require.Equal(t, exitOK, r.code, r.stderr)
 			require.Contains(t, r.stdout, "6 groups")

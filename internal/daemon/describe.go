@@ -26,8 +26,16 @@ func (p *process) EachGroup(ctx context.Context, visit func(httpapi.GroupSummary
 		return fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
 	round := p.lastLag()
+	starting := make(map[string]bool) // not stored yet
 	err := loop.EachGroup(ctx, func(g event.ListedGroup) {
+		switch route := (routes{p}).Route(g.Group); {
+		case route.Kafka:
+			return
+		case route.New:
+			starting[g.Group] = true
+		}
 		summary := httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange}
+		summary.GroupHome = p.homeOf(g.Group, false)
 		if measured := round.Group(g.Group); measured != nil {
 			summary.RecordLag = lagJSON(&measured.Amount, measured.Time)
 		}
@@ -36,20 +44,29 @@ func (p *process) EachGroup(ctx context.Context, visit func(httpapi.GroupSummary
 	if err != nil {
 		return unavailable(err)
 	}
+	if p.adopts() {
+		p.eachKafkaGroup(starting, visit)
+	}
 	return nil
 }
 
 // Group implements httpapi.Source.
 func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, error) {
-	d, ok, err := p.describe(ctx, name)
+	d, onKafka, ok, err := p.describeAtHome(ctx, name)
 	if err != nil || !ok {
 		return httpapi.Group{}, false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	topics := topicsOf(&d)
-	measured := p.measure(ctx, &d, topics)
+	var measured lag.GroupLag
+	if onKafka {
+		measured = p.measureKafka(ctx, &d)
+	} else {
+		measured = p.measure(ctx, &d, topics)
+	}
 	g := groupJSON(&d, logEndsOf(&measured))
+	g.GroupHome = p.homeOf(name, onKafka)
 	addUncommitted(&g, &measured, topics)
 	addRecordLag(&g, &measured, p.lastLag().History(name))
 	return g, true, nil
@@ -101,7 +118,10 @@ func memberJSON(d *coordinator.Description, i int) httpapi.Member {
 	m := &d.Members[i]
 	out := httpapi.Member{
 		MemberID: m.MemberID, ClientID: m.Client.ID, Host: m.Client.Host, Assignment: assignmentJSON(d, i),
-		LastHeard: time.UnixMilli(m.Heard).UTC(), Silent: m.Silent, Reason: m.Idle,
+		Silent: m.Silent, Reason: m.Idle,
+	}
+	if m.Heard != 0 {
+		out.LastHeard = time.UnixMilli(m.Heard).UTC()
 	}
 	if m.InstanceID != nil {
 		out.InstanceID = *m.InstanceID

@@ -36,12 +36,7 @@ func (p *process) measure(ctx context.Context, d *coordinator.Description, topic
 	if len(groups) == 0 {
 		return lag.GroupLag{Amount: lag.Amount{Err: err}}
 	}
-	refresh, cancel := context.WithTimeout(ctx, growthWait)
-	defer cancel()
-	_ = p.directory.RefreshTopics(refresh, topics, nil) // the meter reports a topic that it cannot look up
-	for _, topic := range topics {
-		groups[0].Include(topic)
-	}
+	p.includeTopics(ctx, &groups[0], topics)
 	for i := 0; d.Shared != nil && i < len(d.Shared.Partitions); i++ {
 		described := &d.Shared.Partitions[i]
 		for j := range described.Ranges {
@@ -49,6 +44,16 @@ func (p *process) measure(ctx context.Context, d *coordinator.Description, topic
 		}
 	}
 	return p.lag.Meter.Measure(ctx, groups[0])
+}
+
+// includeTopics has all present partitions of some topics measured.
+func (p *process) includeTopics(ctx context.Context, g *lag.Group, topics []string) {
+	ctx, cancel := context.WithTimeout(ctx, growthWait)
+	defer cancel()
+	_ = p.directory.RefreshTopics(ctx, topics, nil) // the meter reports a topic that it cannot look up
+	for _, topic := range topics {
+		g.Include(topic)
+	}
 }
 
 // addUncommitted adds the partitions of some topics that have no offset to a group, and to its lag in offsets.

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,7 +43,9 @@ func (p *process) progress(ctx context.Context, names ...string) ([]lag.Group, e
 	}
 	var groups []lag.Group
 	read := func(st *image.State, im *image.Group) {
-		groups = append(groups, lag.GroupOf(im, im.Ranges != nil && p.lanesOn(st, im.Name)))
+		if !(routes{p}).Route(im.Name).Kafka { // or its offsets here are old
+			groups = append(groups, lag.GroupOf(im, im.Ranges != nil && p.lanesOn(st, im.Name)))
+		}
 	}
 	if err := p.readGroups(ctx, read, names...); err != nil {
 		return nil, unavailable(err)
@@ -68,14 +71,11 @@ func (p *process) lastLag() *lag.Round {
 func (p *process) GroupLag(ctx context.Context, group, topic string) (httpapi.GroupLag, error) {
 	g := p.lastLag().Group(group)
 	if g == nil {
-		groups, err := p.progress(ctx, group)
+		measured, err := p.measureNow(ctx, group)
 		if err != nil {
 			return httpapi.GroupLag{}, err
 		}
-		if len(groups) == 0 {
-			return httpapi.GroupLag{}, fmt.Errorf("%w group %s", httpapi.ErrNotFound, group)
-		}
-		g = new(p.lag.Meter.Measure(ctx, groups[0]))
+		g = &measured
 	}
 	amount := &g.Amount
 	if t := g.Topic(topic); t != nil {
@@ -90,6 +90,22 @@ func (p *process) GroupLag(ctx context.Context, group, topic string) (httpapi.Gr
 		return httpapi.GroupLag{}, unavailable(err)
 	}
 	return httpapi.GroupLag{Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, MeasuredAt: g.Time.UTC()}, nil
+}
+
+// measureNow measures a group at either home: an autoscaler must not go blind during a rollout.
+func (p *process) measureNow(ctx context.Context, group string) (lag.GroupLag, error) {
+	groups, err := p.progress(ctx, group)
+	if err != nil {
+		return lag.GroupLag{}, err
+	}
+	if len(groups) > 0 {
+		return p.lag.Meter.Measure(ctx, groups[0]), nil
+	}
+	d, onKafka, ok, err := p.describeAtHome(ctx, group)
+	if !ok || !onKafka {
+		return lag.GroupLag{}, cmp.Or(err, fmt.Errorf("%w group %s", httpapi.ErrNotFound, group))
+	}
+	return p.measureKafka(ctx, &d), nil
 }
 
 // ViewUsage implements httpapi.Source.

@@ -63,6 +63,7 @@ type migration struct {
 	othersAdopt, othersAuto, othersMirror atomic.Bool
 	groups                                groupPatterns // of --coordinate-groups
 	mirror                                *migrate.Mirror
+	list                                  kafkaList
 }
 
 // followMigration takes the switches of the other daemons from their announcements.

@@ -24,7 +24,7 @@ const stateEmpty = "Empty"
 
 var (
 	groupsParameters = []string{"limit", "cursor", "contains", "state", "order"}
-	groupStates      = []string{stateEmpty, "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Stable"}
+	groupStates      = []string{stateEmpty, "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Stable", StateUnknown}
 )
 
 // groups serves all groups or, with parameters, one page of them.

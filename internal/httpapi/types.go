@@ -93,7 +93,8 @@ type GroupSummary struct {
 	Type         string `json:"type"`  // Kafka's word: classic, consumer or streams
 	ProtocolType string `json:"protocol_type"`
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
-	RecordLag           // at the last measurement of all groups
+	RecordLag           // at the last measurement of all groups; absent if the home is Kafka
+	GroupHome
 }
 
 // Group is the response to GET /v1/groups/{group}.
@@ -115,6 +116,8 @@ type Group struct {
 	RecordLag
 	LagTopics  []TopicLag `json:"lag_topics,omitempty"`  // by name
 	LagHistory []LagPoint `json:"lag_history,omitempty"` // oldest first
+
+	GroupHome
 
 	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
@@ -145,11 +148,11 @@ type Member struct {
 	MemberID   string           `json:"member_id"`
 	InstanceID string           `json:"instance_id,omitempty"`
 	ClientID   string           `json:"client_id"`
-	Host       string           `json:"host"`             // "/127.0.0.1", as Kafka writes it
-	Assignment []TopicPartition `json:"assignment"`       // empty where it is not a consumer's
-	LastHeard  time.Time        `json:"last_heard"`       // when it last sent a request, or its session was restarted
-	Silent     bool             `json:"silent"`           // no request since then, for half its session timeout or longer
-	Reason     string           `json:"reason,omitempty"` // why a member of a range group has no assignment
+	Host       string           `json:"host"`                // "/127.0.0.1", as Kafka writes it
+	Assignment []TopicPartition `json:"assignment"`          // empty where it is not a consumer's
+	LastHeard  time.Time        `json:"last_heard,omitzero"` // when it last sent a request, or its session was restarted
+	Silent     bool             `json:"silent"`              // no request since then, for half its session timeout or longer
+	Reason     string           `json:"reason,omitempty"`    // why a member of a range group has no assignment
 
 	Consumer *ConsumerMember `json:"consumer,omitempty"`
 	Streams  *StreamsMember  `json:"streams,omitempty"`

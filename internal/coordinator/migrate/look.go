@@ -191,20 +191,16 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 	case l.use.Reads(), l.use == coordinator.ToResume, l.use == coordinator.ToDelete && !g.Known():
 		return nil
 	}
-	hadMembers := false
-	l.pace.update(now, g.Name, func(p *paced) {
-		hadMembers = !denied && l.use.Starts() && errors.Is(p.waitsFor(now), errMembersOnKafka)
-		if l.use.Joins() && !denied && !hadMembers {
-			p.blind = now
-		}
-	})
 	switch group := zap.String("group", g.Name); {
-	case hadMembers:
-		return errMembersOnKafka
 	case denied:
 		l.warnings.Warn("the group goes on without a look at its members and offsets on Kafka: the daemon's user lacks DESCRIBE on the group", group)
+	case l.use.Starts() && errors.Is(l.pace.waitsFor(now, g.Name), errMembersOnKafka):
+		return errMembersOnKafka
 	default:
 		l.warnings.Warn("the group goes on at the daemon's offsets: Kafka's group cannot be read", group, zap.Error(cause))
+		if l.use.Joins() {
+			l.pace.update(now, g.Name, func(p *paced) { p.blind = now })
+		}
 	}
 	l.metrics.blind.Inc()
 	if g.Link != nil && !g.Link.Looked {

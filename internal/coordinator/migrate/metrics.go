@@ -27,6 +27,6 @@ func newMetrics(r prometheus.Registerer) metrics {
 		failures:  counter("mirror_failures_total", "Attempts to mirror a group that failed."),
 		pending:   gauge("mirror_pending_groups", "Groups whose last attempt to be mirrored failed."),
 		skipped:   gauge("mirror_skipped_groups", "Groups that are not mirrored because they are in use on Kafka."),
-		delay:     gauge("mirror_delay_seconds", "How long the oldest pending group has waited for the mirror."),
+		delay:     gauge("mirror_delay_seconds", "The longest time for which a group in use has not been mirrored, after failures or because Kafka's group is in use too."),
 	}
 }

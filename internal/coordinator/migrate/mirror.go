@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -16,6 +17,8 @@ const (
 	sweepRounds = 60
 	// batchGroups bounds how long the mirror blocks the loop, and the size of its requests.
 	batchGroups = 128
+	// activeAfterCommit is how long a group without members counts as in use after a commit.
+	activeAfterCommit = 10 * time.Minute
 )
 
 // Mirror keeps the links of groups up to date while this daemon leads and, if switched on, writes their offsets to Kafka.
@@ -23,12 +26,14 @@ type Mirror struct {
 	*Bridge
 	flush chan chan struct{}
 	syncs chan syncRequest
+	// stopped maps the skipped groups that are in use on the daemon too to the time since when.
+	stopped sync.Map
 
 	// Only Run uses the fields below. A new leader rebuilds it in its first round.
 	cursor  coordinator.Cursor
 	writing bool                 // Config.Mirrors in this round
 	pending map[string]time.Time // groups to mirror, and since when
-	skipped map[string]bool      // groups in use on Kafka
+	skipped map[string]time.Time // groups in use on Kafka, and since when
 	unused  map[string]time.Time // links without a group on either side, and since when
 }
 
@@ -37,7 +42,7 @@ func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 	b.loop = loop
 	return &Mirror{
 		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest),
-		pending: make(map[string]time.Time), skipped: make(map[string]bool), unused: make(map[string]time.Time),
+		pending: make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time),
 	}
 }
 
@@ -129,6 +134,7 @@ func (m *Mirror) reset() {
 	m.cursor = coordinator.Cursor{}
 	clear(m.pending)
 	clear(m.skipped)
+	m.stopped.Clear()
 	clear(m.unused)
 }
 
@@ -141,19 +147,36 @@ func (m *Mirror) account(j *job) {
 		return
 	}
 	delete(m.pending, j.Name)
+	now := m.cfg.Clock.Now()
 	switch {
 	case !j.writing || len(j.want) == 0 || j.Link.Mirrored:
 		delete(m.skipped, j.Name)
-	case !m.skipped[j.Name]:
-		m.skipped[j.Name] = true
+	case m.skipped[j.Name].IsZero():
+		m.skipped[j.Name] = now
 		m.cfg.Logger.Info("the group is in use on Kafka, and is not mirrored", group)
 	}
+	since, skipped := m.skipped[j.Name]
+	committed := time.UnixMilli(j.LastCommit)
+	if active := j.HasMembers || committed.After(since) && now.Sub(committed) < activeAfterCommit; !skipped || !active {
+		m.stopped.Delete(j.Name)
+	} else if _, known := m.stopped.LoadOrStore(j.Name, now); !known {
+		m.warnings.Warn("the mirror of a running group has stopped: a return to Kafka would skip or repeat records", group)
+	}
+}
+
+// Stopped reports whether a group goes on here while another client's use of Kafka's group keeps the mirror from writing.
+func (m *Mirror) Stopped(group string) bool {
+	_, stopped := m.stopped.Load(group)
+	return stopped
 }
 
 func (m *Mirror) setGauges() {
 	var delay time.Duration
 	for _, since := range m.pending {
 		delay = max(delay, m.cfg.Clock.Now().Sub(since))
+	}
+	for _, since := range m.stopped.Range {
+		delay = max(delay, m.cfg.Clock.Now().Sub(since.(time.Time)))
 	}
 	m.metrics.delay.Set(delay.Seconds())
 	m.metrics.pending.Set(float64(len(m.pending)))

@@ -129,8 +129,14 @@ func (p *pace) waiting(now time.Time) map[string]error {
 	return reasons
 }
 
+func (p *pace) waitsFor(now time.Time, name string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.groups[name].waitsFor(now)
+}
+
 func (g *paced) waitsFor(now time.Time) error {
-	if now.Sub(g.refused) >= waitTimeout {
+	if g == nil || now.Sub(g.refused) >= waitTimeout {
 		return nil
 	}
 	return g.refusal

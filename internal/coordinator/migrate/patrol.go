@@ -112,3 +112,6 @@ func (b *Bridge) OnBothSides(group string) bool { return (*b.bothSides.Load())[g
 
 // Waiting returns the groups whose joins or commits this daemon refuses at present, with the reasons.
 func (b *Bridge) Waiting() map[string]error { return b.pace.waiting(b.cfg.Clock.Now()) }
+
+// WaitsFor returns one entry of [Bridge.Waiting], or nil.
+func (b *Bridge) WaitsFor(group string) error { return b.pace.waitsFor(b.cfg.Clock.Now(), group) }

@@ -5,6 +5,7 @@ import * as api from "./api.js";
 import { assignColors, ownerChip } from "./colors.js";
 import { h } from "./dom.js";
 import { count, duration, number, partitionName, runs } from "./format.js";
+import { homeBadges, homeNote } from "./home.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
@@ -18,13 +19,14 @@ export function groupScreen() {
   const { data, previous, time = 0 } = resource;
   assignColors(data?.shared?.workers ?? []);
   return [
-    heading(name(param("name")), data && stateBadge(data.state), kindBadge(data)),
+    heading(name(param("name")), data && stateBadge(data.state), kindBadge(data), ...homeBadges(data ?? {})),
     ...loaded(resource, (group) => [
       summary(group),
+      homeNote(group),
       ...laneNotices(group),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
-      lagCard(group, time),
-      whoisCard(topicsOf(group)),
+      group.home !== "kafka" && lagCard(group, time),
+      group.home !== "kafka" && whoisCard(topicsOf(group)),
       group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, previous?.shared, time, foundKey()?.data),
       membersCard(group, time),
       offsetsCard(group),
@@ -51,7 +53,7 @@ function summary(group) {
   const useful = lanes?.useful_consumers ? `, up to ${number(lanes.useful_consumers)} of use` : "";
   return tiles([
     lagTile(group),
-    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}${useful}`],
+    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : group.generation >= 0 && `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}${useful}`],
     lanes ? ["Lanes", number(lanes.lanes), lanes.lanes ? `in ${count(lanes.split_partitions, "partition")}` : "no partition is split"]
       : shared ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
       : group.streams ? tasksTile(group)
@@ -91,7 +93,7 @@ function membersCard(group, now) {
       m.consumer?.regex && h("p.muted.clamp", {}, "regex ", name(m.consumer.regex)),
     ], "wide"],
     ["Host", (m) => m.host.replace(/^\//, "")],
-    ["Last heard", (m) => [`${duration(now - Date.parse(m.last_heard))} ago `, m.silent && badge("warn", "silent")]],
+    ["Last heard", (m) => m.last_heard && [`${duration(now - Date.parse(m.last_heard))} ago `, m.silent && badge("warn", "silent")]],
     ["Assignment", (m) => [
       ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []), lanesOf(m, held.topic))),
       m.assignment.length === 0 && name(m.reason ?? "none"),

@@ -12,10 +12,11 @@ export interface ViewUse { view: string; readers: ({ group: string; members: num
 export interface Spread { records: Int64[]; estimated?: boolean }
 export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?: boolean; lag_error?: string }
 export interface LagPoint { time: string; records?: Int64; seconds?: number }
-export interface GroupSummary extends Lag { group: string; state: string; type: string; shared?: boolean }
+export interface Home { home?: "daemon" | "kafka"; phase?: string; home_reason?: string }
+export interface GroupSummary extends Lag, Home { group: string; state: string; type: string; shared?: boolean }
 export interface GroupsPage { offset: number; matching: number; total: number; states: Record<string, number>; next?: string; previous?: string }
 
-export interface Group extends Lag {
+export interface Group extends Lag, Home {
   group: string;
   state: string;
   protocol: string;
@@ -37,7 +38,7 @@ export interface Member {
   client_id: string;
   host: string;
   assignment: { topic: string; partitions: number[] | null }[];
-  last_heard: string;
+  last_heard?: string;
   silent: boolean;
   reason?: string;
   consumer?: { protocol: string; regex?: string; target: Member["assignment"] };
