@@ -83,7 +83,8 @@ func (l *leader) loseRace() {
 
 func (l *leader) decide(result *Result) {
 	v := View{
-		Record: l.record, Enabled: true, Selected: true, Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true,
+		Record: l.record, Enabled: !l.disabled, Selected: !l.unselected, Mirrored: l.mirrored,
+		Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true,
 		Joining: l.now.Sub(l.joining) < 2*time.Second,
 	}
 	l.decided = l.record
@@ -119,6 +120,9 @@ func (l *leader) renew() Outcome {
 }
 
 func (l *leader) perform() (r Result) {
+	if slices.Contains(l.denied, l.action.Op) {
+		return Result{Outcome: Denied}
+	}
 	switch l.action.Op {
 	case Wait, Stop, Probe:
 	case Store:

@@ -43,6 +43,9 @@ type world struct {
 	electedAt     time.Time
 	cutUntil      time.Time
 
+	disabled, unselected, mirrored bool
+	denied                         []Op
+
 	nextFault func(Op) fault
 	mayRepeat bool // a pod was killed, or the daemons were cut off
 	blind     bool // the daemon's members have started while Kafka was unreachable
