@@ -60,8 +60,8 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		StreamsConfig:      p.directory.StreamsConfig,
 	})
 	p.cursors.Add(advancer.Round, coordinator.AdvanceRounds)
-	p.homes.Attach(loop, p.migration.mirror)
 	p.migration.mirror = bridge.Mirror(loop)
+	p.homes.Attach(loop, p.migration.mirror)
 	p.loop.Store(loop)
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {
