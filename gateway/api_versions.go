@@ -125,6 +125,9 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 		if own.Key == int16(kmsg.FindCoordinator) {
 			own.Max = d.newestLookup(own.Max, fromBroker)
 		}
+		if own.Key == int16(kmsg.OffsetCommit) || own.Key == int16(kmsg.OffsetFetch) {
+			own.Max = d.newestOffsets(own.Max)
+		}
 		if own.Key == keyTxnOffsetCommit {
 			if own.Max = newestTxnCommit(transactionVersion); own.Max < 0 {
 				continue
@@ -156,6 +159,16 @@ func (d *Directory) newestLookup(own int16, fromBroker *kmsg.ApiVersionsResponse
 				own = min(own, k.MaxVersion)
 			}
 		}
+	}
+	return own
+}
+
+// newestOffsets returns the newest version of OffsetCommit and OffsetFetch. Kafka 2.8 and 3.0 show clients topic ids, but cannot look
+// one up for the daemon.
+func (d *Directory) newestOffsets(own int16) int16 {
+	const showsIDs, looksUpIDs = 10, 12 // versions of Metadata
+	if v := d.metadata.MaxVersion(keyMetadata, -1); showsIDs <= v && v < looksUpIDs {
+		return min(commitTopicIDs, fetchTopicIDs) - 1
 	}
 	return own
 }

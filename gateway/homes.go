@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -29,11 +31,7 @@ func (s *Server) route(group string) transit.Route {
 	if s.cfg.Homes == nil {
 		return transit.Route{}
 	}
-	route := s.cfg.Homes.Route(group)
-	if route.Revoke && s.dir.metadata.Table().Isolated() {
-		return transit.Route{Unknown: true} // this daemon would not learn of the hand-over's end
-	}
-	return route
+	return s.cfg.Homes.Route(group)
 }
 
 // Permit implements wire.AuthorizingUpstream. It sends the requests for Kafka's groups on the client's own broker connection, one at a
@@ -105,12 +103,8 @@ func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response,
 	case route.Unknown:
 		h.u.needsOtherDaemon.Store(true)
 		return h.u.srv.cfg.Homes.Refuse(msg, codeNotCoordinator)
-	case route.Kafka && isWorkerJoin(msg):
-		h.u.srv.wire.Log.Warn("a worker cannot join a group whose home is Kafka; see --coordinate-groups and groups describe", zap.String("group", h.group))
-		if route.Epoch == 0 { // no takeover is to come
-			return h.u.srv.cfg.Homes.Refuse(msg, kerr.InconsistentGroupProtocol.Code)
-		}
-		return h.u.srv.cfg.Homes.Refuse(msg, codeCoordinatorLoading)
+	case route.Kafka && h.u.srv.needsDaemon(msg):
+		return h.refuseOnKafka(route, msg)
 	case route.Kafka:
 		h.u.noteLibrary(h.req)
 		return h.u.askKafka(h.req.ClientID, msg, passTimeout)
@@ -118,9 +112,33 @@ func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response,
 	return h.u.askDaemon(h.req, msg)
 }
 
-func isWorkerJoin(msg kmsg.Request) bool {
-	join, ok := msg.(*kmsg.JoinGroupRequest)
-	return ok && slices.ContainsFunc(join.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return p.Name == krframe.ProtocolName })
+// needsDaemon reports whether a request is the join of a worker or of a view's consumer. Kafka could not store their progress.
+func (s *Server) needsDaemon(msg kmsg.Request) bool {
+	isView := func(topic string) bool { return s.dir.metadata.Views().Named(topic) != nil }
+	switch req := msg.(type) {
+	case *kmsg.JoinGroupRequest:
+		topics := make(map[string]struct{})
+		for _, p := range req.Protocols {
+			if p.Name == krframe.ProtocolName {
+				return true
+			}
+			consumerproto.ReadTopics(p.Metadata, topics)
+		}
+		return req.ProtocolType == consumerproto.Type && slices.ContainsFunc(slices.Collect(maps.Keys(topics)), isView)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return req.MemberEpoch >= 0 && slices.ContainsFunc(req.SubscribedTopicNames, isView)
+	}
+	return false
+}
+
+// refuseOnKafka makes such a member wait for the takeover, or fail if none is to come.
+func (h *groupHomes) refuseOnKafka(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
+	code, cure := codeCoordinatorLoading, "it waits until the daemon has the group"
+	if route.Epoch == 0 {
+		code, cure = kerr.InconsistentGroupProtocol.Code, "add the group to --coordinate-groups"
+	}
+	h.u.srv.wire.Log.Warn("a worker or a view's consumer cannot join a group whose home is Kafka; "+cure, zap.String("group", h.group))
+	return h.u.srv.cfg.Homes.Refuse(msg, code)
 }
 
 // RealPartitions implements transit.Homes.

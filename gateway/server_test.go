@@ -38,7 +38,7 @@ type stand struct {
 	ports   gateway.Ports
 	access  []kgo.Opt // what a client of the cluster needs
 
-	shareGroups, streamsGroups atomic.Bool
+	shareGroups, streamsGroups, consumerGroups atomic.Bool
 }
 
 var inBubble = gateway.InBubble
@@ -61,6 +61,7 @@ func newStandAt(t testing.TB, seeds []string, n int, local wire.Local, edit func
 	s := &stand{t: t, ports: gateway.Ports{Host: "127.0.0.1", First: first + 1, Last: first + int32(n)}}
 	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
 	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, ShareGroups: s.shareGroups.Load, StreamsProtocol: s.streamsGroups.Load}
+	dirCfg.ConsumerProtocol = s.consumerGroups.Load
 	dirCfg.JoinedGroups = func([]string) map[string]bool { return map[string]bool{"own": true} }
 	if len(security) > 0 {
 		dirCfg.Security = security[0]

@@ -21,7 +21,11 @@ type routes struct{ p *process }
 func (r routes) Route(group string) transit.Route {
 	p := r.p
 	if record := p.loop.Load().Home(group); record.Epoch != 0 {
-		return transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Epoch: record.Epoch}
+		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Epoch: record.Epoch}
+		if p.directory.Table().Isolated() && (route.Revoke || p.takes(group)) {
+			return route.WhenIsolated(p.ownMembers(group))
+		}
+		return route
 	}
 	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
 	if !p.adopts() || p.loop.Load().Stores(group) {
@@ -49,6 +53,9 @@ func (routes) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {
 func (p *process) takes(group string) bool {
 	return p.loop.Load().LanesSwitchedOn(group) || p.selected(group)
 }
+
+// leavesGroups reports whether the operator leaves some groups to Kafka.
+func (p *process) leavesGroups() bool { return p.adopts() && p.cfg.Migration.Groups != allGroups }
 
 // surveyMembers returns the members of groups that the gateways have noted. Those of a daemon that does not respond are missing.
 func (p *process) surveyMembers(ctx context.Context, groups []string) map[string][]transit.Member {

@@ -33,7 +33,7 @@ func (p *process) newGate() gateway.TransactionGate {
 	}
 	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
 		Kafka: p.txns, Clock: coordinator.SystemClock{}, Alone: !p.cfg.clustered(),
-		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.awaitOutcome,
+		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.awaitOutcome, LeavesGroups: p.leavesGroups,
 		Offered: func() bool { return p.transactionVersion() > 0 }, Isolated: func() bool { return p.directory.Table().Isolated() },
 	})}
 }

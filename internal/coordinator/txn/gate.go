@@ -37,6 +37,8 @@ type GateConfig struct {
 	Timeout time.Duration
 	// Isolated reports whether the daemon has had no leader for so long that requests should not wait for one. May be nil.
 	Isolated func() bool
+	// LeavesGroups reports whether some groups are left to Kafka. Their transactions must not depend on the leader. May be nil.
+	LeavesGroups func() bool
 }
 
 const (
@@ -149,7 +151,7 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	case status.State == StateOngoing && len(status.Partitions) == 0:
 		g.note(id, note{grouplessStart: status.Start})
 		return needNone
-	case status.open() && commit:
+	case status.open() && commit && (history.Known || g.cfg.LeavesGroups == nil || !g.cfg.LeavesGroups()):
 		return needVerdict
 	case status.open():
 		return needTry

@@ -45,7 +45,10 @@ func (c *Conn) heartbeat(homes Homes, route Route, req *kmsg.HeartbeatRequest) (
 	if err != nil || !isCurrent(resp.ErrorCode) {
 		return resp, err
 	}
-	c.Members.update(key, func(n *note) { n.generation = req.Generation })
+	c.Members.update(key, func(n *note) {
+		n.generation = req.Generation
+		n.released = 0 // it no longer waits here, and may have joined through another gateway
+	})
 	if route.Revoke && !n.opaque || n.emptied || n.outgrown(homes) {
 		resp.ErrorCode = kerr.RebalanceInProgress.Code
 	}

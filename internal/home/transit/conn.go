@@ -29,16 +29,29 @@ func (c *Conn) Serve(ctx context.Context, homes Homes, msg kmsg.Request) (kmsg.R
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		return c.consumerHeartbeat(homes, route, req)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		if route.Revoke && req.MemberEpoch == 0 {
-			resp := req.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
-			return resp, nil
-		}
+		return c.streamsHeartbeat(homes, route, req)
 	}
 	if route.toDaemon() {
 		return nil, nil
 	}
 	return homes.Send(route, msg)
+}
+
+// streamsHeartbeat revokes nothing: a streams group is handed over only while it is empty.
+func (c *Conn) streamsHeartbeat(homes Homes, route Route, req *kmsg.StreamsGroupHeartbeatRequest) (kmsg.Response, error) {
+	if route.Revoke && req.MemberEpoch == 0 {
+		resp := req.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
+		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+		return resp, nil
+	}
+	if route.toDaemon() {
+		return nil, nil
+	}
+	resp, err := send[*kmsg.StreamsGroupHeartbeatResponse](homes, route, req)
+	if err == nil && resp.ErrorCode == 0 && req.MemberEpoch >= 0 {
+		c.Members.update(memberKey{req.Group, req.MemberID}, func(*note) {})
+	}
+	return resp, err
 }
 
 func (r Route) toDaemon() bool { return !r.Kafka && !r.Unknown }

@@ -4,7 +4,12 @@
 // The old home sees no rebalance, so a hand-over can be abandoned at any time: the members then get their assignments back.
 package transit
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // Route says where the requests of a group go. The zero value is a group that has always been the daemon's.
 type Route struct {
@@ -13,6 +18,18 @@ type Route struct {
 	Unknown bool   // this daemon cannot tell the home, so clients must retry; no other field is set
 	New     bool   // the daemon would take the group, but does not store it: Kafka may have one of that name; no other field is set
 	Epoch   uint64 // differs between any two hand-overs of the group; 0: the group has no record of its home
+}
+
+// runningFor is how long a request that Kafka has accepted shows that its group runs there: a few heartbeat intervals.
+const runningFor = 15 * time.Second
+
+// WhenIsolated returns the route for a daemon that has long had no leader, given its gateway's members of a group that the daemons take.
+// It would not learn of the end of a hand-over. And it must not start a group on Kafka that the others may run without a guard member.
+func (r Route) WhenIsolated(members []Member) Route {
+	if r.Revoke || r.Kafka && !slices.ContainsFunc(members, func(m Member) bool { return m.Age < runningFor }) {
+		return Route{Unknown: true}
+	}
+	return r
 }
 
 // Homes reaches the homes of one group on behalf of one client.
