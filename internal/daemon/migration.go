@@ -136,6 +136,7 @@ func (p *process) flushMirror(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 		defer cancel()
 		p.migration.mirror.Flush(ctx)
+		p.homes.Flush(ctx)
 	}
 }
 

@@ -72,6 +72,25 @@ func (d *Driver) Attach(loop *coordinator.Loop, mirror *migrate.Mirror) {
 	d.mirror = mirror
 }
 
+// Flush waits until no empty group has a guard member, or ctx ends. After a stop that would hold off Kafka's consumers for its session.
+func (d *Driver) Flush(ctx context.Context) {
+	for d.guardsEmptyGroup() {
+		if !await.Sleep(ctx, 10*guardPoll) {
+			return
+		}
+	}
+}
+
+func (d *Driver) guardsEmptyGroup() (found bool) {
+	d.loop.ReadImage(func(st *image.State) {
+		for name, record := range d.loop.Homes() {
+			im := st.Group(name)
+			found = found || (record.Phase == home.Returning || d.pool.Status(name).Held) && (im == nil || len(im.Members) == 0)
+		}
+	})
+	return found
+}
+
 // Close leaves the guard members to the next leader.
 func (d *Driver) Close() { d.pool.Close() }
 
