@@ -115,3 +115,21 @@ func TestAMemberIsReleasedOnlyAfterItsCommits(t *testing.T) {
 		require.Equal(t, kerr.UnknownMemberID.Code, c.receive(2, join).(*kmsg.JoinGroupResponse).ErrorCode, "from Kafka")
 	})
 }
+
+func TestAHeldStaticNewcomerMustJoinAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, h := newHomesStand(t, 1, localFunc(echo))
+		h.Store("g", transit.Route{Kafka: true})
+		join := &kmsg.JoinGroupRequest{
+			Version: 5, Group: "g", InstanceID: new("pod"), SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
+			ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range"}},
+		}
+		c := dialRaw(t, s.port(0))
+		require.Zero(t, c.ask(1, join).(*kmsg.JoinGroupResponse).ErrorCode, "its predecessor")
+		h.Store("g", transit.Route{Kafka: true, Revoke: true, Epoch: 1})
+		c.send(1, join)
+		synctest.Wait()
+		h.Store("g", transit.Route{Epoch: 2})
+		require.Equal(t, kerr.NotCoordinator.Code, c.receive(1, join).(*kmsg.JoinGroupResponse).ErrorCode)
+	})
+}

@@ -82,8 +82,9 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 	defer cancel()
 	key := memberKey{req.Group, req.MemberID}
 	for ; route.Revoke; route = homes.Route() {
+		// The probe has no instance id: for a static member that has restarted, it would get the fatal FENCED_INSTANCE_ID.
 		probe := &kmsg.HeartbeatRequest{
-			Version: 3, Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID,
+			Version: 3, Group: req.Group, MemberID: req.MemberID,
 			Generation: max(c.Members.get(key).generation, statedGeneration(req)),
 		}
 		probed, err := send[*kmsg.HeartbeatResponse](homes, route, probe)
@@ -108,7 +109,8 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 		if err := hold(ctx, homes, route, probe); err != nil {
 			return nil, err
 		}
-		if ctx.Err() != nil {
+		// A static newcomer may have died meanwhile, and its join would fence its successor.
+		if ctx.Err() != nil || req.MemberID == "" && req.InstanceID != nil {
 			return refuseJoin(req, kerr.NotCoordinator.Code), nil
 		}
 	}
