@@ -64,7 +64,7 @@ func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 
 // passesFilter reports whether a filter of ListGroups admits a state or type.
 func passesFilter(filter []string, value string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
 }
 
 // hiddenGroups returns those of Kafka's groups in whose place the daemon lists its own: mirrors, and groups that have moved.

@@ -251,7 +251,7 @@ func TestEachGroupIsListedOnceByItsHome(t *testing.T) {
 	for name, versions := range map[string]*kversion.Versions{"new brokers": kversion.Stable(), "old brokers": kversion.V2_8_0()} {
 		t.Run(name, func(t *testing.T) {
 			kafka := sideAt(t, runBrokers(t, freePorts(t, 3).brokers, "one", kfake.MaxVersions(versions)).ListenAddrs()[0]).fill()
-			d := start(t, append(serveBeside(t, kafka.addr, "--coordinate-groups", "[a-f]|idle"), freePorts(t, 3).args()...)...)
+			d := start(t, lab.WithFlags(serveBeside(t, kafka.addr, "--coordinate-groups", "[a-f]|idle"), freePorts(t, 3).args()...)...)
 			daemon := sideAt(t, d.Bootstrap)
 			var want []string
 			for _, group := range []string{"a", "b", "c", "d", "e", "f"} {

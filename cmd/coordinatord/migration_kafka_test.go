@@ -197,7 +197,7 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 
 func TestMigrationWithACLs(t *testing.T) {
 	addr := startRealKafka(t, realkafka.Options{
-		SASL: &realkafka.SASL{Users: map[string]string{"admin": "secret", "gateway": "secret"}},
+		SASL: &realkafka.SASL{Users: map[string]string{"admin": "secret", "gateway": "secret", "app": "secret"}},
 		Properties: map[string]string{
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin;User:ANONYMOUS",
 		},
@@ -247,4 +247,21 @@ func TestMigrationWithACLs(t *testing.T) {
 	require.Contains(t, listed, "modern")
 	r := runCommand(t, nil, append([]string{"groups", "import", "--from", addr, "--group", "modern", "--bootstrap", d.Bootstrap}, as("admin")...)...)
 	require.Contains(t, r.stderr, "has members on Kafka")
+	modern := d.group("modern")
+	require.Equal(t, "kafka", modern.Home)
+	require.Equal(t, "consumer", modern.Members[0].Consumer.Protocol)
+
+	// Both homes are listed under the client's ACLs.
+	kafka.commit("app-there", "t", 1)
+	daemon.commit("app-here", "t", 1)
+	daemon.commit("here", "t", 1)
+	kafka.await("app-here", 1)
+	_, err = kafka.CreateACLs(testContext(t), kadm.NewACLs().Groups("app-").Allow("User:app").Operations(kadm.OpDescribe).ResourcePatternType(kadm.ACLPatternPrefixed))
+	require.NoError(t, err)
+	app := kadm.NewClient(kafkaClient(t, d.Bootstrap, kgo.SASL(plain.Auth{User: "app", Pass: "secret"}.AsMechanism())))
+	lab.Await(t, func(a *lab.Attempt) {
+		listed, err := app.ListGroups(testContext(t))
+		require.NoError(a, err)
+		require.Equal(a, []string{"app-here", "app-there"}, listed.Groups())
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/worker"
 )
@@ -156,13 +157,11 @@ func TestAdoption(t *testing.T) {
 	kafka.commit("g", "t", 3)
 	require.EqualValues(t, 3, daemon.offset("g"))
 	old, record := kafka.join("g")
-	next := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
-	d.logged("still has members on Kafka")
+	require.Equal(t, kerr.NotCoordinator.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "g", "").ErrorCode)
 	require.NoError(t, old.CommitRecords(testContext(t), record))
 	old.Close()
-	require.EqualValues(t, 4, next.PollRecords(testContext(t), 1).Records()[0].Offset, "neither the look nor the early join has adopted")
-	next.Close()
-	d.awaitEmpty("g")
+	lab.Await(t, func(a *lab.Attempt) { require.Equal(a, httpapi.HomeDaemon, d.group("g").Home) })
+	require.EqualValues(t, 4, begins(d, "g"), "neither the look nor the early join has adopted")
 	kafka.commit("g", "t", 9)
 
 	raw := seedOf(kafkaClient(t, d.Bootstrap))
