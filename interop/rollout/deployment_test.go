@@ -170,11 +170,31 @@ func (d *deployment) awaitWork() {
 		before[p] = p.work.Load()
 	}
 	d.await("all pods work", func(a *lab.Attempt) {
+		d.requireAssigned(a)
 		for _, p := range d.pods {
 			require.Greater(a, p.work.Load(), before[p]+1, "%s gets no work", p.name)
 		}
 	})
 	d.awaitProgress()
+}
+
+// requireAssigned requires that no rebalance is under way. A pod that stops during one loses its last commit, on Kafka too.
+func (d *deployment) requireAssigned(t require.TestingT) {
+	if d.app.transactional || d.app.library == streams {
+		return // these drivers print no assignments
+	}
+	held := d.held()
+	owners := map[*pod]bool{}
+	for _, t := range held {
+		owners[t.pod] = true
+	}
+	require.GreaterOrEqual(t, len(held), partitions, "partitions with an owner")
+	require.GreaterOrEqual(t, len(owners), min(len(d.pods), partitions), "pods with a partition")
+}
+
+func (d *deployment) awaitAssigned() {
+	d.T.Helper()
+	d.await("the partitions are assigned", func(a *lab.Attempt) { d.requireAssigned(a) })
 }
 
 // awaitProgress waits until each partition has advanced.

@@ -96,6 +96,7 @@ func (d *deployment) rollBackFromLanes() {
 		d.unmerged = append(d.unmerged, oracle.Span{From: began, To: now()})
 	}
 	for len(d.pods) > replicas {
+		d.awaitAssigned()
 		d.awaitProgress()
 		d.stop(d.pods[0])
 	}

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -39,6 +38,7 @@ func TestMishaps(t *testing.T) {
 		{story: "old-leader", app: plain(franz, eager), daemons: 3, args: []string{"--adopt-offsets"}, prepare: withLastRelease, play: mixedCluster(0)},
 		{story: "quiet-partition", app: plain(librdkafka, cooperative), play: firstRecordsInTakeover},
 		{story: "quiet-partition", app: plain(franz, consumer), play: firstRecordsInTakeover},
+		{story: "quiet-partition", app: plain(java, cooperative), play: firstRecordsInTakeover},
 		{story: "unread-partition", app: application{library: franz, protocol: cooperative, earliest: true}, play: unreadPartition},
 	})
 }
@@ -236,18 +236,12 @@ func staysUntilEmpty(d *deployment) {
 // have kept them, with their positions.
 func firstRecordsInTakeover(d *deployment) {
 	for _, s := range []side{kafka, daemon, daemon} {
-		p := d.start(s)
-		d.await("the pod has a partition", func(a *lab.Attempt) {
-			held := d.held()
-			require.Equal(a, partitions, len(held))
-			require.True(a, slices.ContainsFunc(held, func(t tenure) bool { return t.pod == p }))
-		})
+		d.start(s)
+		d.awaitAssigned()
 	}
 	time.Sleep(5 * time.Second) // the drivers do not tell when they have found the log's end
+	kept := slices.DeleteFunc(d.held(), func(t tenure) bool { return t.pod.side == kafka })
 	d.stop(d.pods[0])
-	kept := d.held()
-	kept = slices.DeleteFunc(kept, func(t tenure) bool { return t.From > d.lastExit.Add(-3*time.Second).UnixMicro() })
-	require.NotEmpty(d.T, kept)
 	for deadline := time.Now().Add(*patience); len(kept) > 0; time.Sleep(time.Millisecond) {
 		require.True(d.T, time.Now().Before(deadline), "no takeover revokes the partitions")
 		if i := slices.IndexFunc(kept, func(t tenure) bool { return !slices.Contains(d.held(), t) }); i >= 0 {
@@ -260,15 +254,16 @@ func firstRecordsInTakeover(d *deployment) {
 
 // unreadPartition is taken over while a partition has a backlog that no pod has come to.
 func unreadPartition(d *deployment) {
-	for p := range int32(partitions) {
-		d.fill(p, 250)
-	}
 	for _, s := range []side{kafka, daemon} {
-		p := d.start(s)
-		d.await("the pod works", func(a *lab.Attempt) { require.Positive(a, p.work.Load()) })
+		d.start(s)
+		d.awaitAssigned()
 	}
 	d.stop(d.pods[0])
+	d.awaitAssigned()
+	for p := range int32(partitions) {
+		d.fill(p, int64(takeoverLimit/handlerTime)/(partitions-1))
+	}
 	d.awaitHome(daemon)
-	d.figures = append(d.figures, fmt.Sprint("unread at the takeover: ", d.idlePartitions(1)))
+	require.NotEmpty(d.T, d.idlePartitions(1), "the pod has come to all partitions")
 	d.start(daemon)
 }
