@@ -35,8 +35,9 @@ func (m *Machine) release(ev event.Release) {
 	}
 	if state != nil {
 		r.Final = state.Closed && empty && r.OpenTxns == 0
-		if r.Final && !state.Reported {
-			state.Reported = true
+		state.Unreported = state.Unreported || !empty
+		if r.Final && state.Unreported {
+			state.Unreported = false
 			m.reportDivided(im)
 		}
 		r.Repeated = max(0, m.reign.Repeated[name]-state.RepeatedBefore)
@@ -80,12 +81,12 @@ func rangePartitions(im *image.Group) []*image.PartitionImage {
 	return im.Ranges.Partitions
 }
 
-// reportDivided reports the partitions whose lanes or key ranges have ended at different offsets, of which Kafka gets the lowest.
+// reportDivided reports the partitions whose lanes have ended at different offsets, of which Kafka gets the lowest.
 func (m *Machine) reportDivided(im *image.Group) {
 	for _, pi := range rangePartitions(im) {
 		low, _ := pi.Frontier.Low(keyrange.Whole())
 		high, _ := pi.Frontier.High(keyrange.Whole())
-		if spread := high.Offset - low.Offset; spread > 0 {
+		if spread := high.Offset - low.Offset; spread > 0 && pi.Lanes != nil {
 			m.reign.Repeated[im.Name] += spread
 			m.reign.Notice(event.Notice{
 				Kind: event.LanesRepeat, Group: im.Name, Generation: im.Generation, Count: int(min(spread, math.MaxInt32)),

@@ -34,7 +34,6 @@ type merge struct {
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
 	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
-	levels     bool              // the holds follow the foremost lane of a backlog
 	revoking   bool
 	revokedAt  time.Duration // when the revocation after a hold began
 	released   bool
@@ -85,15 +84,13 @@ func (g *Group) beginMerge(col *column) {
 		return
 	case !g.holdsLanes(col.keys):
 		m.revoking = true
-	case caughtUp && (l.settled || col.mustMerge != ""):
+	case caughtUp && (l.settled || col.mustMerge != "") || g.returns():
 		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(mergeTimeout+2*m.slack).Milliseconds()
 		for _, key := range col.keys {
-			if g.hasLanes(key) {
+			if caughtUp && g.hasLanes(key) {
 				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
 			}
 		}
-	case g.returns():
-		g.beginLevelling(m)
 	case col.mustMerge != "":
 		m.revoking = true
 	default:
@@ -141,7 +138,7 @@ func (w *watch) endSoon(now time.Duration) int64 {
 
 func (g *Group) continueMerge(m *merge, col *column) {
 	if !m.revoking {
-		if m.levels {
+		if g.returns() {
 			g.raiseHolds(m)
 		}
 		late := g.Now >= m.since+2*holdMost+m.slack
@@ -185,7 +182,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 // mayRevoke reports whether a revocation would repeat nothing, as far as is known. Members that do not commit then must have committed all
 // records below the holds, or each attempt would cost them a commit interval.
 func (g *Group) mayRevoke(m *merge) bool {
-	if !g.lanes.revocationRepeats && !m.levels {
+	if !g.lanes.revocationRepeats && !g.returns() {
 		return true
 	}
 	for _, key := range sortedKeys(m.holds) {

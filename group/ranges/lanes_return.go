@@ -7,12 +7,6 @@ import "github.com/coordinatord/coordinatord/keyrange"
 
 func (g *Group) returns() bool { return g.Releases[g.Name] != nil }
 
-func (g *Group) beginLevelling(m *merge) {
-	m.levels = true
-	m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(mergeTimeout+2*m.slack).Milliseconds()
-	g.raiseHolds(m)
-}
-
 // raiseHolds follows the commits of records that a member had fetched before the hold.
 func (g *Group) raiseHolds(m *merge) {
 	for _, key := range m.keys {

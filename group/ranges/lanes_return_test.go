@@ -156,3 +156,28 @@ func TestReturnInterruptsAClassicRebalance(t *testing.T) {
 		w.finish()
 	}
 }
+
+func TestReturnFollowsALaneThatHasPassedItsHold(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.rate = 150 // a burst that the estimate of the log end lacks
+	w.consumers[1].busyUntil = w.Now.Add(time.Second)
+	w.run(3 * laneStep)
+	w.rate = 5
+	require.Zero(t, w.mergeForReturn())
+	require.Zero(t, w.finish())
+}
+
+func TestRepeatsOfAReturnAreReportedOnce(t *testing.T) {
+	for _, merges := range []bool{true, false} {
+		w := splitWorld(t, 4)
+		w.rate, w.slowKey = 40, 7
+		w.run(10 * time.Second)
+		if merges {
+			w.mergeForReturn()
+		}
+		w.closeForReturn()
+		w.returnStep(event.ReleaseOff)
+		w.returnStep(event.ReleaseClose) // as the next takeover does
+		require.Equal(t, 1, w.noticed(event.LanesRepeat))
+	}
+}

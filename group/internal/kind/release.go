@@ -4,5 +4,5 @@ package kind
 type Release struct {
 	Closed         bool  // it admits no member and no commit
 	RepeatedBefore int64 // [Reign.Repeated] when the release began
-	Reported       bool  // the partitions that were still divided at the end have been counted there
+	Unreported     bool  // it has had members, and the lanes that they leave apart have yet to be counted there
 }
