@@ -14,17 +14,24 @@ func (l *Loop) Release(ctx context.Context, group string, step event.ReleaseStep
 	if err != nil || step != event.ReleaseClose || len(r.Members) == 0 {
 		return r, err
 	}
-	members := make([]event.LeaveMember, len(r.Members))
-	for i, id := range r.Members {
-		members[i] = event.LeaveMember{MemberID: id, Reason: "the group returns to Kafka"}
-	}
-	leave := func(id event.ReqID) event.Event {
-		return event.Leave{Req: id, Version: 5, Group: group, Members: members}
-	}
-	if _, err := l.query(ctx, leave, resultCode); err != nil { // the next result shows any member that was not removed
+	if err := l.RemoveMembers(ctx, group, r.Members); err != nil {
 		return r, err
 	}
 	return l.releaseStep(ctx, group, step)
+}
+
+// RemoveMembers removes members of a group that returns to Kafka. A refusal is no error: the caller sees that a member is left.
+func (l *Loop) RemoveMembers(ctx context.Context, group string, ids []string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	members := make([]event.LeaveMember, len(ids))
+	for i, id := range ids {
+		members[i] = event.LeaveMember{MemberID: id, Reason: "the group returns to Kafka"}
+	}
+	leave := func(id event.ReqID) event.Event { return event.Leave{Req: id, Version: 5, Group: group, Members: members} }
+	_, err := l.query(ctx, leave, resultCode)
+	return err
 }
 
 func (l *Loop) releaseStep(ctx context.Context, group string, step event.ReleaseStep) (event.ReleaseResult, error) {

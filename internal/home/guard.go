@@ -1,6 +1,7 @@
 package home
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/plant"
@@ -104,8 +105,16 @@ func (m *Machine) mergeAndReturn(reason string) Action {
 	switch {
 	case m.lasted(&m.merging, mergeTime), m.did(Merge):
 		return m.enter(Returning, reason)
-	case m.last == Merge:
+	case m.last == Merge && slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return member.Instance != "" }):
+		return do(Describe)
+	case m.last == Merge, m.last == Describe:
 		return m.stay(handOverPoll, reason+"; its lanes are being merged")
 	}
-	return do(Merge)
+	a := do(Merge)
+	for _, member := range m.view.Own.Members {
+		if m.hasSuccessor(member) { // it has stopped, and would keep its lanes for its session
+			a.Remove = append(a.Remove, member.ID)
+		}
+	}
+	return a
 }

@@ -77,8 +77,11 @@ func (m *Machine) awaitRevocation() Action {
 	return do(Survey)
 }
 
-// holdsUpReturn is false for a static member whose successor has joined at Kafka, which would have fenced it there.
 func (m *Machine) holdsUpReturn(member Member) bool {
-	succeeds := func(other Member) bool { return member.Instance != "" && other.Instance == member.Instance }
-	return m.mayOwn(member) && !slices.ContainsFunc(m.kafka.Members, succeeds)
+	return m.mayOwn(member) && !m.hasSuccessor(member)
+}
+
+// hasSuccessor reports whether the instance id of a static member has joined at Kafka, which would have fenced it there.
+func (m *Machine) hasSuccessor(member Member) bool {
+	return member.Instance != "" && slices.ContainsFunc(m.kafka.Members, func(other Member) bool { return other.Instance == member.Instance })
 }

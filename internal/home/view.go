@@ -67,7 +67,7 @@ const (
 	Resume             // continue the session of a guard member for Action.Spec
 	Leave              // remove any guard member
 	Open               // let the daemon's group run as usual
-	Merge              // merge its lanes; Pending until that is done
+	Merge              // remove Action.Remove from it, and merge its lanes; Pending until that is done
 	Unpark             // send its waiting joins back to the gateways
 	Close              // remove its members, and refuse joins and commits; Pending while a transaction is open
 	Copy               // store Kafka's offsets on the daemon; Pending while a transaction is open

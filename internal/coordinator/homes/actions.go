@@ -47,7 +47,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.Open:
 		err = r.release(ctx, event.ReleaseOff)
 	case home.Merge:
-		err = r.release(ctx, event.ReleaseMerge)
+		err = errors.Join(r.loop.RemoveMembers(ctx, r.group, a.Remove), r.release(ctx, event.ReleaseMerge))
 	case home.Unpark:
 		err = r.release(ctx, event.ReleaseRevoke)
 	case home.Close:
