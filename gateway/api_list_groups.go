@@ -32,7 +32,7 @@ func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
 	u.keepOwnGroups(resp)
-	joint := u.srv.cfg.ListsBothHomes != nil && u.srv.cfg.ListsBothHomes(r.ClientID)
+	joint := u.srv.cfg.Homes != nil && u.srv.cfg.Homes.ListsBoth(r.ClientID)
 	var types []string
 	if u.hasShareGroups() {
 		types = append(types, kafkaGroupTypes...)

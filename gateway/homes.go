@@ -20,6 +20,8 @@ import (
 type Homes interface {
 	// Route is called for each group request. It must not keep group.
 	Route(group string) transit.Route
+	// ListsBoth reports whether a client's ListGroups includes the groups whose home is Kafka.
+	ListsBoth(clientID string) bool
 	// Refuse returns the response that fails a whole group request with an error code.
 	Refuse(req kmsg.Request, code int16) (kmsg.Response, error)
 }

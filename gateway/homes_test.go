@@ -30,6 +30,8 @@ func (h *homes) Route(group string) transit.Route {
 	return route
 }
 
+func (*homes) ListsBoth(string) bool { return true }
+
 func (*homes) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {
 	return protocol.Refuse(req, image.Code(code))
 }

@@ -65,7 +65,9 @@ func (a *app) status(ctx context.Context, c *clientFlags, short bool) error {
 		}
 		report.GroupsByState = make(map[string]int)
 		for _, g := range groups.Groups {
-			report.GroupsByState[g.State]++
+			if g.Home != httpapi.HomeKafka {
+				report.GroupsByState[g.State]++
+			}
 		}
 	}
 	if err := a.printStatus(c.output, &report); err != nil {

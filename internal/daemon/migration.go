@@ -88,9 +88,9 @@ func (p *process) adopts() bool {
 	return p.cfg.Migration.Adopt == AdoptAuto || p.migration.othersAuto.Load() || p.mustAdopt()
 }
 
-// listsBothHomes is false for groups export, whose --all-groups means those of the daemon.
-func (p *process) listsBothHomes(clientID string) bool {
-	return p.adopts() && !strings.HasPrefix(clientID, coordinator.CopierClientID)
+// ListsBoth implements gateway.Homes. It is false for groups export, whose --all-groups means those of the daemon.
+func (r routes) ListsBoth(clientID string) bool {
+	return r.p.adopts() && !strings.HasPrefix(clientID, coordinator.CopierClientID)
 }
 
 func (p *process) mirrors() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() }

@@ -149,9 +149,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
 		Homes:        routes{p},
-
-		ListsBothHomes: p.listsBothHomes,
-		Metrics:        newGatewayMetrics(registry),
+		Metrics:      newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))
 	if err != nil {
 		return err
