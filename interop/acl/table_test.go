@@ -135,6 +135,7 @@ func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluste
 			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
 			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(), "--transaction-version", "2",
 			"--group.streams.initial.rebalance.delay.ms", "0", "--group.streams.assignment.interval.ms", "0",
+			"--adopt-offsets=false", // the tables play the same groups on Kafka and on the daemons
 		}, args...),
 	})
 }

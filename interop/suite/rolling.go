@@ -89,7 +89,7 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 	}
 	control := target.Kafka() == target.Bootstrap()
 	steady := lab.StartSteady(ctx, rollingGroups, load.SteadyConfig{
-		Group: "steady", Topic: crowds[0].topic, Partitions: Partitions, Addrs: strings.Split(target.Bootstrap(), ","), TLS: encryption,
+		Group: "steady-" + filepath.Base(dir), Topic: crowds[0].topic, Partitions: Partitions, Addrs: strings.Split(target.Bootstrap(), ","), TLS: encryption,
 		Session: steadySession, Pace: steadyPace, Forgive: control,
 	})
 	defer func() { _ = steady.Stop() }()

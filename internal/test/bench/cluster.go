@@ -225,7 +225,7 @@ func (t *trio) kills(ctx context.Context) error {
 
 func (t *trio) killed(ctx context.Context, addrs []string, times int, victim func() (kill func(), restart func() error, err error)) (took spread, err error) {
 	groups := lab.StartSteady(ctx, killGroups, load.SteadyConfig{
-		Group: "killed", Topic: "commits", Partitions: commitPartitions, Addrs: addrs, Session: killSession, Pace: killPace,
+		Group: groupAt(addrs[0], "killed"), Topic: "commits", Partitions: commitPartitions, Addrs: addrs, Session: killSession, Pace: killPace,
 		Forgive: addrs[0] == t.kafka.Brokers()[0].Addr,
 	})
 	defer func() { err = errors.Join(err, groups.Stop()) }()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -29,14 +30,23 @@ type figures struct{ rate, p50, p99 spread }
 // commitLoad measures sides under one load.
 type commitLoad struct {
 	*env
-	sources func() []load.Source
+	onKafka func() []load.Source // under other names than those of sources; see groupAt
+}
+
+// sources returns the load for daemons.
+func (commitLoad) sources() []load.Source {
+	return load.Commits("local", "commits", commitConns, commitGroups, commitPartitions)
 }
 
 func (c commitLoad) run(ctx context.Context, s side, shape load.Shape, d time.Duration) (load.Result, error) {
 	if err := c.flushDisk(ctx); err != nil {
 		return load.Result{}, err
 	}
-	res, err := load.Run(ctx, s.addrs, c.sources(), shape, d)
+	sources := c.sources
+	if s.name == "Kafka" {
+		sources = c.onKafka
+	}
+	res, err := load.Run(ctx, s.addrs, sources(), shape, d)
 	if err != nil {
 		err = fmt.Errorf("%s, %d in flight: %w", s.name, shape.InFlight, err)
 	}
@@ -104,6 +114,9 @@ func (t *table) addLatency(what string, ours, theirs figures, goal float64) {
 		fmt.Sprintf("%.2f", theirs.p99.median()), ratio.String(), fmt.Sprintf("<= %.2g x", goal), verdictIf(ratio.median() <= goal),
 	})
 }
+
+// groupAt gives each side its own group: a daemon takes Kafka's group of the same name for the same application.
+func groupAt(addr, name string) string { return name + "-" + addr[strings.LastIndexByte(addr, ':')+1:] }
 
 // inMemory is a file system whose syncs cost nothing.
 const inMemory = "/dev/shm"

@@ -115,7 +115,7 @@ func timeGroups(ctx context.Context, e *env, addr string) ([]rebalanceTimes, err
 // interval: the worst case, on both sides.
 func timeGroup(ctx context.Context, addr string, size groupSize, rounds int) (rebalanceTimes, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	g := &consumerGroup{addr: addr, name: size.topic(), topic: size.topic(), fail: cancel, owners: newOwnership(size.partitions)}
+	g := &consumerGroup{addr: addr, name: groupAt(addr, size.topic()), topic: size.topic(), fail: cancel, owners: newOwnership(size.partitions)}
 	defer g.running.Wait()
 	defer cancel(nil)
 	took, err := g.join(ctx, size.members)

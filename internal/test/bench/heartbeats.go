@@ -74,7 +74,7 @@ func heartbeatSources(addr, api string, check func(kmsg.Response) error, join jo
 	defer c.Close()
 	reqs := make([][]kmsg.Request, heartbeatConns)
 	for g := range heartbeatGroups {
-		req, err := join(c, fmt.Sprintf("%s-%d", api, g))
+		req, err := join(c, groupAt(addr, fmt.Sprintf("%s-%d", api, g)))
 		if err != nil {
 			return nil, err
 		}

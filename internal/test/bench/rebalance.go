@@ -22,7 +22,7 @@ func rebalance(ctx context.Context, e *env) error {
 	for _, n := range []int{100, 1000} {
 		took := map[string]spread{}
 		for side, addr := range map[string]string{"kafka": e.kafka, "ours": d.Bootstrap} {
-			g, err := newCrowd(addr, fmt.Sprintf("rebalance-%d", n), n)
+			g, err := newCrowd(addr, groupAt(addr, fmt.Sprintf("rebalance-%d", n)), n)
 			if err != nil {
 				return fmt.Errorf("%s, %d members: %w", side, n, err)
 			}
