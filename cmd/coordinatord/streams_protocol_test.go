@@ -158,7 +158,7 @@ func TestNoStatusWhileKafkaIsAway(t *testing.T) {
 	t.Parallel()
 	port := freePort(t)
 	kafka := runKafka(t, port, "one")
-	d := start(t, serveBeside(t, kafka.ListenAddrs()[0], noInitialDelay)...)
+	d := start(t, serveBeside(t, kafka.ListenAddrs()[0], noInitialDelay, "--adopt-offsets=false")...) // or a new group waits for Kafka
 	kafka.Close()
 	a := newStreamThread(t, d.Bootstrap, "a", "t")
 	for range 3 {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -63,7 +62,7 @@ func (r *rig) testKafkasStreamsGroup(t *testing.T) {
 	require.Regexp(t, group+` .*\(2\).* Empty +0`, r.tool(t, "kafka-streams-groups", "--describe", "--state", "--group", group))
 	require.Equal(t, []string{"Empty"}, listed())
 
-	for side, want := range map[*kgo.Client]bool{r.direct: true, r.client(t, kgo.ClientID(migrate.CopierClientID())): false} {
+	for side, want := range map[*kgo.Client]bool{r.direct: true, r.client(t, kgo.ClientID("coordinatord-cli-copy-test")): false} {
 		names, err := groupinfo.Consuming(t.Context(), side)
 		require.NoError(t, err)
 		require.Equal(t, want, slices.Contains(names, group), "--all-groups imports it, and does not export it")
