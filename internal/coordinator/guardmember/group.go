@@ -49,7 +49,8 @@ var errGroupOmitted = errors.New("the coordinator's response omits the group")
 // Describe reads a group from Kafka.
 func (p *Pool) Describe(ctx context.Context, group string) (Group, error) {
 	g, err := p.describeClassic(ctx, group)
-	if err == nil && g.State == stateDead && !p.classicOnly() {
+	// Kafka reports a consumer group as dead; dev's fake Kafka gives its state, without members.
+	if err == nil && len(g.Members) == 0 && g.State != "Empty" && !p.classicOnly() {
 		g, err = p.describeConsumer(ctx, group)
 		if err == nil && g.State == stateDead { // it may have become classic in between
 			g, err = p.describeClassic(ctx, group)

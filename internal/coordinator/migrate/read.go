@@ -24,7 +24,7 @@ type Group struct {
 	Offsets    Offsets
 	Err        error // if set, only a true HasMembers is reliable; UNSTABLE_OFFSET_COMMIT while a transaction holds offsets
 
-	notClassic  bool           // DescribeGroups has said so
+	notClassic  bool           // by the response to DescribeGroups
 	coordinator kmsg.Requestor // set if it exists
 }
 
@@ -150,7 +150,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []stri
 	for _, name := range names {
 		g := groups[name]
 		g.coordinator = broker
-		if !g.Exists && (g.notClassic || len(g.Offsets) > 0 || errors.Is(g.Err, kerr.UnstableOffsetCommit)) {
+		if g.notClassic || !g.Exists && (len(g.Offsets) > 0 || errors.Is(g.Err, kerr.UnstableOffsetCommit)) {
 			others = append(others, name)
 			early[name] = g.Offsets
 		}
@@ -195,6 +195,7 @@ func setClassic(resp *kmsg.DescribeGroupsResponse, groups map[string]*Group) {
 			}
 			g.Err = nil
 			g.setState(d.State, clientIDs)
+			g.notClassic = g.HasMembers && clientIDs == nil // dev's fake Kafka describes a consumer group without its members
 		}
 	}
 }
