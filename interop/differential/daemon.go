@@ -83,11 +83,13 @@ func (d *daemons) unanswered() (sum int64) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	for _, n := range d.cluster.Nodes {
-		v, err := n.Metric(ctx, "coordinatord_topic_questions_failed_total")
-		if err != nil {
-			return -1
+		for _, name := range []string{"coordinatord_topic_questions_failed_total", "coordinatord_adoptions_postponed_total"} {
+			v, err := n.Metric(ctx, name)
+			if err != nil {
+				return -1
+			}
+			sum += int64(v)
 		}
-		sum += int64(v)
 	}
 	return sum
 }

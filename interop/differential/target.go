@@ -111,7 +111,7 @@ type Target struct {
 	ClusterID string
 	// Restart is what restarts the target, in the profile of that name.
 	Restart *restart
-	// Unanswered is how many questions of the daemon about topics its broker did not answer in time; nil for a broker.
+	// Unanswered is how many questions of the daemon about topics and groups its broker did not answer in time; nil for a broker.
 	Unanswered func() int64
 	// Side tells the two targets of a run apart in group names.
 	Side string

@@ -88,27 +88,37 @@ func (l *look) run(ctx context.Context, names []string) error {
 	return nil
 }
 
-// read returns Kafka's groups. A request that waits for Kafka blocks its connection, so after a timeout the next ones do not ask. Only the
-// join of a known group always does, because it would start without an answer.
+// patience is how long a look waits for Kafka, and for how long after a timeout the looks of its kind fail without asking.
+type patience struct{ timeout, backoff time.Duration }
+
+// patienceFor weighs the look against the other requests of the connection, which it blocks.
+func patienceFor(use coordinator.Use, groups []coordinator.Standing) patience {
+	switch {
+	case use.Joins(): // the timeout may have been another broker's
+		return patience{kafka.RequestTimeout, 0}
+	case slices.ContainsFunc(groups, func(g coordinator.Standing) bool { return !g.Known() }):
+		return patience{kafka.RequestTimeout, resolver.ShortBackoff}
+	case use == coordinator.ToCommit:
+		return patience{time.Second, outageBackoff}
+	}
+	return patience{kafka.RequestTimeout, outageBackoff}
+}
+
+// read returns Kafka's groups.
 func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[string]*Group {
 	var names []string
-	backoff, timeout := outageBackoff, time.Second
 	for _, g := range groups {
 		names = append(names, g.Name)
-		if !g.Known() {
-			backoff, timeout = resolver.ShortBackoff, kafka.RequestTimeout
-		} else if l.use.Joins() {
-			backoff, timeout = 0, kafka.RequestTimeout
-		}
 	}
-	if l.pace.sinceOutage(l.cfg.Clock.Now()) < backoff {
+	kind := patienceFor(l.use, groups)
+	if l.pace.backsOff(l.cfg.Clock.Now(), kind) {
 		failed := make(map[string]*Group)
 		for _, name := range names {
 			failed[name] = &Group{Err: errKafkaTimedOut}
 		}
 		return failed
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(timeout))
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kind.timeout))
 	defer cancel()
 	onKafka := reading{Client: l.client, stable: l.use != coordinator.ToRead, meanwhile: func(early map[string]Offsets) {
 		var topics []string
@@ -117,11 +127,7 @@ func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[stri
 		}
 		_ = l.refresh(ctx, topics) // repeated if the offsets are taken
 	}}.read(ctx, names)
-	if ctx.Err() != nil {
-		l.pace.setOutage(l.cfg.Clock.Now())
-	} else {
-		l.pace.setOutage(time.Time{})
-	}
+	l.pace.ended(l.cfg.Clock.Now(), kind, ctx.Err() != nil)
 	return onKafka
 }
 

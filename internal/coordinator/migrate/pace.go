@@ -27,10 +27,10 @@ const (
 
 // pace holds the leader's memory of recent looks. Its size follows the groups that clients have used in the last minutes.
 type pace struct {
-	mu      sync.Mutex
-	groups  map[string]*paced
-	flights map[string]*flight
-	outage  time.Time // of the last look, if Kafka did not answer it
+	mu       sync.Mutex
+	groups   map[string]*paced
+	flights  map[string]*flight
+	timeouts map[patience]time.Time // since the last look that Kafka has answered
 }
 
 type paced struct {
@@ -49,7 +49,7 @@ type flight struct {
 }
 
 func newPace() *pace {
-	return &pace{groups: make(map[string]*paced), flights: make(map[string]*flight)}
+	return &pace{groups: make(map[string]*paced), flights: make(map[string]*flight), timeouts: make(map[patience]time.Time)}
 }
 
 func (p *pace) update(now time.Time, name string, change func(*paced)) {
@@ -104,16 +104,20 @@ func (p *pace) admitted(now time.Time, name string, use coordinator.Use) {
 	})
 }
 
-func (p *pace) setOutage(at time.Time) {
+func (p *pace) ended(now time.Time, kind patience, timedOut bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.outage = at
+	if timedOut {
+		p.timeouts[kind] = now
+	} else {
+		clear(p.timeouts)
+	}
 }
 
-func (p *pace) sinceOutage(now time.Time) time.Duration {
+func (p *pace) backsOff(now time.Time, kind patience) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return now.Sub(p.outage)
+	return kind.backoff > 0 && now.Sub(p.timeouts[kind]) < kind.backoff
 }
 
 // waiting returns the groups whose last join or commit was refused, with the reasons.
