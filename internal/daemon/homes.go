@@ -11,7 +11,7 @@ func (p *process) openHomes() (err error) {
 		Upgraded:  func() bool { return p.allSupport(featureHomes) },
 		Selected:  p.takes,
 		Survey:    p.surveyMembers,
-		Pin:       p.pinOffsets,
+		Starts:    p.startOffsets,
 	})
 	return err
 }

@@ -2,17 +2,17 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // With auto.offset.reset=latest, a partition without a commit would lose the records that arrive during a hand-over. So it is pinned: the
@@ -22,15 +22,16 @@ import (
 // pinQuiet exceeds the usual pause between two fetches. The group's own members have stopped, so a reader that goes on is another's.
 const pinQuiet = 750 * time.Millisecond
 
-// pinOffsets pins the partitions of a group that is empty and closed, whose members have fetched through the daemons since a time.
-func (p *process) pinOffsets(ctx context.Context, group string, topics, clientIDs []string, since time.Time) error {
-	logs, err := p.uncommittedLogs(ctx, group, topics)
+// startOffsets is the Starts of homes.Config.
+func (p *process) startOffsets(ctx context.Context, group string, record home.Record, committed map[migrate.Partition]bool) (migrate.Offsets, error) {
+	logs, err := p.uncommittedLogs(ctx, record.Spec.Topics, committed)
 	if err != nil || len(logs) == 0 {
-		return err
+		return nil, err
 	}
+	clientIDs, since := record.Spec.ClientIDs, time.UnixMilli(record.Since)
 	shared, err := p.topicsOfNamesakes(ctx, group, clientIDs)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	reads := p.firstReads(ctx, logs, clientIDs, since)
 	if slices.ContainsFunc(reads, func(r firstRead) bool { return r.goesOn }) && await.Sleep(ctx, pinQuiet) {
@@ -38,56 +39,32 @@ func (p *process) pinOffsets(ctx context.Context, group string, topics, clientID
 	}
 	bounds := make([]watch.Bounds, len(logs))
 	p.watch.BoundsOf(ctx, logs, watch.Need{Since: time.Now(), Start: true}, func(i int, b watch.Bounds) { bounds[i] = b })
-	commit := &image.OffsetCommit{Group: group, Guard: image.Guard{Generation: -1, Simple: true}, CommitTime: time.Now().UnixMilli(), ExpireTime: -1}
+	starts := make(migrate.Offsets)
 	for i, log := range logs {
-		offset, ok := reads[i].pin(bounds[i], shared[log.Topic])
-		if !ok {
-			continue
+		if offset, ok := reads[i].pin(bounds[i], shared[log.Topic]); ok {
+			starts[migrate.Partition{Topic: log.Topic, Number: log.Partition}] = migrate.Offset{At: offset, LeaderEpoch: -1, TopicID: log.TopicID}
 		}
-		if n := len(commit.Topics); n == 0 || commit.Topics[n-1].Name != log.Topic {
-			commit.Topics = append(commit.Topics, image.OffsetTopic{Name: log.Topic, ID: log.TopicID})
-		}
-		t := &commit.Topics[len(commit.Topics)-1]
-		t.Partitions = append(t.Partitions, image.OffsetPartition{Partition: log.Partition, Offset: offset, LeaderEpoch: -1})
 	}
-	if commit.Topics == nil {
-		return ctx.Err()
-	}
-	return errors.Join(p.loop.Load().Replicate(ctx, []image.Record{commit})...)
+	return starts, ctx.Err()
 }
 
 // uncommittedLogs returns the partitions in which a group has no offset, topic by topic. It omits views.
-func (p *process) uncommittedLogs(ctx context.Context, group string, topics []string) (logs []fetch.Log, err error) {
+func (p *process) uncommittedLogs(ctx context.Context, topics []string, committed map[migrate.Partition]bool) (logs []fetch.Log, err error) {
 	if err := p.directory.RefreshTopics(ctx, topics, nil); err != nil {
 		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
-	}
-	linked, err := p.loop.Load().Linked(ctx, []string{group})
-	if err != nil {
-		return nil, err
 	}
 	for _, topic := range topics {
 		id, partitions, ok := p.directory.LookupName(topic)
 		if !ok || p.directory.Views().Named(topic) != nil {
 			continue
 		}
-		committed := committedIn(linked[0].Offsets, topic)
 		for number := range partitions {
-			if !committed[number] {
+			if !committed[migrate.Partition{Topic: topic, Number: number}] {
 				logs = append(logs, fetch.Log{Topic: topic, TopicID: id, Partition: number})
 			}
 		}
 	}
 	return logs, nil
-}
-
-func committedIn(offsets []event.FetchedTopic, topic string) map[int32]bool {
-	committed := make(map[int32]bool)
-	for _, t := range offsets {
-		for i := 0; t.Topic == topic && i < len(t.Partitions); i++ {
-			committed[t.Partitions[i].Partition] = t.Partitions[i].Offset >= 0
-		}
-	}
-	return committed
 }
 
 // topicsOfNamesakes returns the topics that members of the daemon's other groups read under any of the client ids.

@@ -51,6 +51,7 @@ type phaseState struct {
 	unsafe    time.Time // when the lease was first found to end
 	writing   time.Time // when the last offsets were first written
 	joined    time.Time // when the guard member replaced Kafka's members
+	abandoned string    // why the takeover ends; empty: it goes on
 	closed    bool      // the daemon's members have been removed
 	unguarded bool      // members may start without a guard member
 }

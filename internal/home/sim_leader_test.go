@@ -34,7 +34,7 @@ const (
 )
 
 func needsKafka(op Op) bool {
-	return slices.Contains([]Op{Describe, Probe, Join, Resume, Leave, Copy, Pin, Write}, op)
+	return slices.Contains([]Op{Describe, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write}, op)
 }
 
 func (l *leader) step() {
@@ -160,6 +160,10 @@ func (l *leader) perform() (r Result) {
 	case Pin:
 		if l.quietFetched {
 			l.daemon.offsets[quiet] = max(l.daemon.offsets[quiet], 0)
+		}
+	case PinAtKafka:
+		if l.quietFetched {
+			l.kafka.offsets[quiet] = max(l.kafka.offsets[quiet], 0)
 		}
 	case Write:
 		r.Outcome = l.write()

@@ -62,7 +62,10 @@ func (m *Machine) onKafka() Action {
 	return m.enter(TakingOver, "all members come through the daemons")
 }
 
-const notSelected = "--coordinate-groups does not name it"
+const (
+	notSelected   = "--coordinate-groups does not name it"
+	joinedAtKafka = "a member has joined at Kafka during the takeover"
+)
 
 func (m *Machine) takeOverEmpty() Action {
 	if m.now.Sub(m.settled) < kafkaPoll {
@@ -104,13 +107,17 @@ func (m *Machine) takingOver() Action {
 	m.spec = m.view.Record.Spec
 	wasEmpty := len(m.spec.ClientIDs) == 0
 	switch {
+	case m.last == PinAtKafka: // if it has failed, the revocation was like any eager rebalance
+		return m.enter(OnKafka, m.abandoned)
+	case m.abandoned != "":
+		return do(PinAtKafka)
 	case !m.joined.IsZero():
 		return m.copyOffsets(wasEmpty)
 	case m.did(Join), m.did(Describe) && wasEmpty && len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
 		m.joined = m.now
 		return do(Close)
 	case m.got(Join, InUse), m.did(Describe) && wasEmpty, m.did(Survey) && m.strangers() > 0:
-		return m.enter(OnKafka, "a member has joined at Kafka during the takeover")
+		return m.abandon(joinedAtKafka)
 	case m.result.Outcome != OK && m.last != Wait:
 		return m.retryTakeover(m.began)
 	case wasEmpty && m.now.Sub(m.began) < routeDelay:
@@ -126,7 +133,7 @@ func (m *Machine) takingOver() Action {
 		}
 		return a
 	case m.now.Sub(m.began) >= m.patience():
-		return m.abandon("a member did not give up its partitions in time")
+		return m.postpone("a member did not give up its partitions in time")
 	}
 	return wait(handOverPoll)
 }
@@ -147,9 +154,9 @@ func (m *Machine) copyOffsets(wasEmpty bool) Action {
 	case m.last != Write:
 		return do(Write)
 	case !m.leased():
-		return m.abandon("the guard member has lost its session")
+		return m.postpone("the guard member has lost its session")
 	case m.view.Guard.Contested:
-		return m.enter(OnKafka, "a member has joined at Kafka during the takeover")
+		return m.enter(OnKafka, joinedAtKafka)
 	}
 	m.failures = 0
 	return m.enter(Guarded, "")
@@ -157,13 +164,18 @@ func (m *Machine) copyOffsets(wasEmpty bool) Action {
 
 func (m *Machine) retryTakeover(since time.Time) Action {
 	if m.result.Outcome == Denied || m.now.Sub(since) >= m.patience() {
-		return m.abandon(m.result.Error)
+		return m.postpone(m.result.Error)
 	}
 	return m.stay(handOverPoll, m.result.Error)
 }
 
 // abandon is safe at any point of a takeover, because Kafka has all commits until the record says otherwise.
-func (m *Machine) abandon(cause string) Action {
+func (m *Machine) abandon(reason string) Action {
+	m.abandoned = reason
+	return do(PinAtKafka)
+}
+
+func (m *Machine) postpone(cause string) Action {
 	m.backOff()
-	return m.enter(OnKafka, "the takeover will be tried again: "+cause)
+	return m.abandon("the takeover will be tried again: " + cause)
 }

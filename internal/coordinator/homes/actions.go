@@ -55,7 +55,9 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.Copy:
 		err = r.copyOffsets(ctx, record.Spec.Topics)
 	case home.Pin:
-		err = r.cfg.Pin(ctx, r.group, record.Spec.Topics, record.Spec.ClientIDs, time.UnixMilli(record.Since))
+		err = r.pin(ctx, record)
+	case home.PinAtKafka:
+		err = r.pinAtKafka(ctx, record)
 	case home.Write:
 		err = r.mirror.Sync(ctx, r.group)
 	}
@@ -123,8 +125,16 @@ func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
 
 func (r *runner) copyOffsets(ctx context.Context, topics []string) error {
 	offsets, err := r.mirror.StableOffsets(ctx, r.group, topics)
-	if err != nil || len(offsets) == 0 {
+	if err != nil {
 		return err
+	}
+	return r.commit(ctx, offsets)
+}
+
+// commit stores offsets in the daemon's empty group.
+func (r *runner) commit(ctx context.Context, offsets []image.OffsetTopic) error {
+	if len(offsets) == 0 {
+		return nil
 	}
 	r.loop.SeeTopics(offsets)
 	adoption := image.OffsetAdopt{Group: r.group, CommitTime: time.Now().UnixMilli(), Topics: offsets}

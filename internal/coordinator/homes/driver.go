@@ -33,8 +33,8 @@ type Config struct {
 	Selected func(group string) bool
 	// Survey returns the gateways' notes of members, by group.
 	Survey func(ctx context.Context, groups []string) map[string][]transit.Member
-	// Pin carries out [home.Pin] for members that have fetched through the daemons since a time.
-	Pin func(ctx context.Context, group string, topics, clientIDs []string, since time.Time) error
+	// Starts returns the offsets at which the members of a record began in the partitions that are not committed, as far as they are known.
+	Starts func(ctx context.Context, group string, record home.Record, committed map[migrate.Partition]bool) (migrate.Offsets, error)
 }
 
 // Driver is safe for concurrent use after [Driver.Attach].

@@ -168,7 +168,7 @@ func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *im
 
 func (m *Mirror) write(ctx context.Context, j *job) (err error) {
 	if j.commit != nil {
-		err = m.client.commitAs(ctx, j.Name, j.sender, j.commit)
+		err = m.client.CommitAs(ctx, j.Name, j.sender, j.commit)
 	}
 	if err == nil && j.remove != nil {
 		err = m.client.deleteOffsets(ctx, j.Name, j.remove)

@@ -75,7 +75,7 @@ func (b *Bridge) withIDs(offsets Offsets) []image.OffsetTopic {
 		id, _ := b.topicID(name)
 		return id, true
 	})
-	return offsets.byTopic()
+	return offsets.ByTopic()
 }
 
 func (b *Bridge) topicID(name string) (image.TopicID, bool) {

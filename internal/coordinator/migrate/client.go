@@ -18,15 +18,15 @@ type Client struct{ *kgo.Client }
 
 // Commit stores offsets in a group, which must have no members. After an error some of the offsets may be stored.
 func (c Client) Commit(ctx context.Context, group string, offsets Offsets) error {
-	return c.commitAs(ctx, group, guardmember.Identity{Generation: -1}, offsets)
+	return c.CommitAs(ctx, group, guardmember.Identity{Generation: -1}, offsets)
 }
 
-// commitAs is like Commit, for a member of the group.
-func (c Client) commitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
+// CommitAs is like Commit, for a member of the group.
+func (c Client) CommitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	req.MemberID, req.Generation = member.MemberID, member.Generation
-	for _, t := range offsets.byTopic() {
+	for _, t := range offsets.ByTopic() {
 		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Name, TopicID: t.ID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{

@@ -27,7 +27,7 @@ func (c Client) Describe(ctx context.Context, name string) (d coordinator.Descri
 			fillDescription(&d.DescribedGroup, r.resp)
 		}
 	}
-	d.Offsets = coordinator.MergeOffsets(nil, g.Offsets.byTopic())
+	d.Offsets = coordinator.MergeOffsets(nil, g.Offsets.ByTopic())
 	return d, d.State != "", results[0].err
 }
 

@@ -42,7 +42,8 @@ func (o Offsets) Topics() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-func (o Offsets) byTopic() (topics []image.OffsetTopic) {
+// ByTopic lists the offsets by topic and partition.
+func (o Offsets) ByTopic() (topics []image.OffsetTopic) {
 	for _, p := range o.Sorted() {
 		at := o[p]
 		if len(topics) == 0 || topics[len(topics)-1].Name != p.Topic {

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -12,6 +13,27 @@ import (
 // Stable returns UNSTABLE_OFFSET_COMMIT if an open transaction holds an offset of the group in one of the topics. It names every
 // partition, because a fetch of all offsets omits a partition whose first offset is still in its transaction.
 func (c Client) Stable(ctx context.Context, group string, topics ...string) error {
+	return c.eachOffset(ctx, group, topics, func(_ Partition, _ int64, code int16) error {
+		if code == kerr.UnstableOffsetCommit.Code {
+			return kerr.UnstableOffsetCommit
+		}
+		return nil
+	})
+}
+
+// Committed returns the set of the topics' partitions in which a group has an offset, or may have one in an open transaction.
+func (c Client) Committed(ctx context.Context, group string, topics []string) (map[Partition]bool, error) {
+	committed := make(map[Partition]bool)
+	return committed, c.eachOffset(ctx, group, topics, func(p Partition, offset int64, code int16) error {
+		if offset >= 0 || code != 0 {
+			committed[p] = true
+		}
+		return nil
+	})
+}
+
+// eachOffset visits the stable offset of each partition, until visit fails.
+func (c Client) eachOffset(ctx context.Context, group string, topics []string, visit func(p Partition, offset int64, code int16) error) error {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -21,7 +43,9 @@ func (c Client) Stable(ctx context.Context, group string, topics ...string) erro
 	}
 	reqGroup := kmsg.NewOffsetFetchRequestGroup()
 	reqGroup.Group = group
+	names := make(map[[16]byte]string)
 	for _, t := range details {
+		names[t.ID] = t.Topic
 		if t.Err == nil {
 			reqGroup.Topics = append(reqGroup.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, TopicID: t.ID, Partitions: t.Partitions.Numbers()})
 		}
@@ -37,9 +61,9 @@ func (c Client) Stable(ctx context.Context, group string, topics ...string) erro
 			return err
 		}
 		for _, t := range g.Topics {
-			for i := range t.Partitions {
-				if t.Partitions[i].ErrorCode == kerr.UnstableOffsetCommit.Code {
-					return kerr.UnstableOffsetCommit
+			for _, p := range t.Partitions {
+				if err := visit(Partition{cmp.Or(t.Topic, names[t.TopicID]), p.Partition}, p.Offset, p.ErrorCode); err != nil {
+					return err
 				}
 			}
 		}

@@ -116,7 +116,10 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 		m.emptied = 0
 	}
 	if key.id != "" { // in version 0 the coordinator chooses the id
-		c.Members.update(key, func(n *note) { n.released = released })
+		c.Members.update(key, func(n *note) {
+			n.released = released
+			n.generation = resp.MemberEpoch
+		})
 	}
 	return resp, nil
 }

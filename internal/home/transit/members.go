@@ -21,6 +21,8 @@ type Member struct {
 	ID string `json:"id"`
 	// Released is the Route.Epoch in which the member has given up all partitions, with its commits answered; 0: it may own some.
 	Released uint64 `json:"released,omitempty"`
+	// Generation is its last generation or member epoch; 0: not known.
+	Generation int32 `json:"generation,omitempty"`
 	// Age is the time since the member's last request.
 	Age time.Duration `json:"age"`
 }
@@ -43,7 +45,7 @@ func (k memberKey) size() int { return noteOverhead + len(k.group) + len(k.id) }
 type note struct {
 	seenAt     time.Time
 	released   uint64 // see Member
-	generation int32  // of a classic member; 0: not known
+	generation int32  // see Member
 	emptied    bool   // the gateway has answered its last JoinGroup, so the home's assignment is not the member's
 	opaque     bool   // the gateway cannot write an assignment for it
 
@@ -67,7 +69,7 @@ func (m *Members) Report(group string) (members []Member) {
 	defer m.mu.RUnlock()
 	for id, n := range m.groups[group] {
 		if age := time.Since(n.seenAt); age < memberMemory {
-			members = append(members, Member{ID: id, Released: n.released, Age: age})
+			members = append(members, Member{ID: id, Released: n.released, Generation: n.generation, Age: age})
 		}
 	}
 	return members
