@@ -45,6 +45,7 @@ func FuzzSubscription(f *testing.F) {
 	f.Add([]byte{0, 0, 0x7f, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		require.Contains(t, string(b), ReadRack(b))
+		ReadGeneration(b)
 		held, _ := ReadAssignment(b)
 		again, ok := ReadAssignment(EncodeAssignment(held))
 		require.True(t, ok)
