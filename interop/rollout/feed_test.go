@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	keys     = 16 // of each partition
-	backlog  = 20 // records that the feed stays ahead of the pods, in each partition
-	feedTick = 400 * time.Millisecond
+	keys    = 16 // of each partition
+	backlog = 20 // records that the feed stays ahead of the pods, in each partition
 )
 
 // keyOf names the real partition, which a lane's number hides.
@@ -45,9 +44,9 @@ func (d *deployment) begin(s side) {
 
 func (d *deployment) startFeed() {
 	producer := d.Producer(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	ahead := int64(backlog)
+	ahead, tick := int64(backlog), time.Second
 	if d.app.timed {
-		ahead = 1
+		ahead, tick = 1, 250*time.Millisecond
 	}
 	ctx, cancel := context.WithCancel(d.T.Context())
 	done := make(chan struct{})
@@ -57,7 +56,7 @@ func (d *deployment) startFeed() {
 	}
 	d.background.Go(func() {
 		defer close(done)
-		for await.Sleep(ctx, feedTick) {
+		for await.Sleep(ctx, tick) {
 			if err := producer.ProduceSync(d.T.Context(), d.nextRecords(ahead)...).FirstErr(); ctx.Err() == nil {
 				assert.NoError(d.T, err)
 			}

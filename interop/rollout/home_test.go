@@ -72,12 +72,16 @@ func (d *deployment) split() {
 	d.await("a partition is split", func(a *lab.Attempt) {
 		var lanes struct {
 			Groups []struct {
+				Group string
 				Split int `json:"split_partitions"`
 			}
 		}
 		d.get(a, "/v1/lanes", &lanes)
-		require.Len(a, lanes.Groups, 1)
-		require.Positive(a, lanes.Groups[0].Split)
+		split := map[string]int{}
+		for _, g := range lanes.Groups {
+			split[g.Group] = g.Split
+		}
+		require.Positive(a, split[d.group])
 	})
 	d.awaitWork()
 }

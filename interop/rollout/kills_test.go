@@ -1,13 +1,16 @@
 package rollout
 
 import (
+	"context"
 	"flag"
 	"fmt"
-	"regexp"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
@@ -28,23 +31,20 @@ const (
 type victim func(*deployment) (kill, repair func())
 
 func TestKills(t *testing.T) {
-	victims := []struct {
-		name string
-		victim
-	}{{"coordinator", kafkaCoordinator}, {"pod", oldestPod}, {"leader", raftLeader}, {"gateway", followingGateway}, {"daemons", allDaemons}}
-	if testing.Short() {
-		victims = victims[1:] // there is only one broker
-	}
-	apps := applications()
-	var rows []row
-	for _, v := range victims {
+	apps, next := applications(), 8+*shift
+	rowsOf := func(name string, v victim, daemons int) (rows []row) {
 		for _, m := range []moment{atStart, atRevoked, atEnd} {
-			// The stride mixes libraries and protocols, and reaches each application.
-			app := apps[(4*len(rows)+8+*shift)%len(apps)]
-			rows = append(rows, row{story: fmt.Sprintf("kill-%s-at-%s", v.name, m), app: app, daemons: 3, play: tourWithKills(v.victim, m)})
+			rows = append(rows, row{story: fmt.Sprintf("kill-%s-at-%s", name, m), app: apps[next%len(apps)], daemons: daemons, play: tourWithKills(v, m)})
+			next += 4 // mixes libraries and protocols, and reaches each application
 		}
+		return rows
 	}
-	runRows(t, threeOfEach, rows)
+	brokers := rowsOf("coordinator", kafkaCoordinator, 0)
+	others := slices.Concat(rowsOf("pod", oldestPod, 0), rowsOf("leader", raftLeader, 3), rowsOf("gateway", followingGateway, 3), rowsOf("daemons", allDaemons, 1))
+	t.Run("beside Kafka", func(t *testing.T) { runRows(t, threeOfEach, others) })
+	if !testing.Short() { // which has only one broker
+		t.Run("of Kafka", func(t *testing.T) { runRows(t, threeOfEach, brokers) })
+	}
 }
 
 // tourWithKills kills once in a takeover, and once in a return from lanes.
@@ -54,15 +54,21 @@ func tourWithKills(v victim, m moment) func(*deployment) {
 		takeover, back = home.Guarded, home.OnKafka
 	}
 	return func(d *deployment) {
-		d.outage("other rows kill brokers at any time")
 		handOver := func(to side, phase home.Phase, trigger func()) {
 			kill, repair := v(d)
 			defer repair()
-			await := d.watchPhases()
+			ctx, cancel := context.WithTimeout(d.T.Context(), *patience)
+			defer cancel()
+			entered := d.watchPhase(ctx, phase)
 			trigger()
-			await(phase, func() bool { return m != atRevoked || len(d.held()) == 0 })
+			require.NoError(d.T, <-entered, "stalled before the phase")
+			for m == atRevoked && len(d.held()) > 0 {
+				require.True(d.T, await.Sleep(ctx, 5*time.Millisecond), "stalled before the revocation")
+			}
+			defer d.outage("the moment has come")()
 			kill()
 			d.awaitHome(to)
+			d.awaitAssigned()
 			d.awaitProgress()
 		}
 		d.begin(kafka)
@@ -76,22 +82,14 @@ func tourWithKills(v victim, m moment) func(*deployment) {
 	}
 }
 
-// watchPhases returns a function that waits until a daemon has logged a phase since this call, and a condition holds.
-func (d *deployment) watchPhases() func(home.Phase, func() bool) {
-	read := map[*lab.Node]int{}
+// watchPhase yields nil as soon as a daemon logs that the group enters a phase.
+func (d *deployment) watchPhase(ctx context.Context, phase home.Phase) <-chan error {
+	entered := make(chan error, len(d.Daemons.Nodes))
 	for _, n := range d.Daemons.Nodes {
-		read[n] = len(n.Log.String())
+		from := len(n.Log.String())
+		d.background.Go(func() { entered <- n.Log.Await(ctx, from, fmt.Sprintf(`"group": %q, "phase": %q`, d.group, phase)) })
 	}
-	return func(phase home.Phase, condition func() bool) {
-		line := regexp.MustCompile(fmt.Sprintf(`"phase": ?"%s"`, phase))
-		logged := false
-		for deadline := time.Now().Add(*patience); !logged || !condition(); time.Sleep(10 * time.Millisecond) {
-			require.True(d.T, time.Now().Before(deadline), "stalled before the kill in the phase %s", phase)
-			for n, from := range read {
-				logged = logged || line.MatchString(n.Log.String()[from:])
-			}
-		}
-	}
+	return entered
 }
 
 // oldestPod is replaced at once, as by a ReplicaSet.
@@ -155,6 +153,7 @@ func (d *deployment) coordinator() (broker int32) {
 var brokerKills sync.Mutex
 
 func kafkaCoordinator(d *deployment) (kill, repair func()) {
+	d.outages = append(d.outages, oracle.Span{To: open}) // other rows kill brokers at any time
 	brokerKills.Lock()
 	kill = func() {
 		broker := d.Kafka.Broker(int(d.coordinator()))

@@ -32,7 +32,7 @@ func TestMishaps(t *testing.T) {
 		{story: "recreate", app: plain(librdkafka, eager), play: recreate},
 		{story: "recreate", app: plain(franz, consumer), play: recreate},
 		{story: "mirrored", app: plain(librdkafka, cooperative), args: []string{"--mirror-offsets"}, play: beginsOnDaemon},
-		{story: "daemons-lost", app: plain(franz, cooperative), play: daemonsLost},
+		{story: "daemons-lost", app: plain(franz, cooperative), daemons: 1, play: daemonsLost},
 		{story: "no-quorum", app: plain(franz, eager), daemons: 3, args: []string{"--coordinate-groups=other"}, play: noQuorum},
 		{story: "old-follower", app: plain(librdkafka, eager), daemons: 3, prepare: withLastRelease, play: mixedCluster(1)},
 		{story: "old-leader", app: plain(franz, eager), daemons: 3, args: []string{"--adopt-offsets"}, prepare: withLastRelease, play: mixedCluster(0)},

@@ -35,13 +35,14 @@ func kafkaOptions(brokers int) realkafka.Options {
 	})}
 }
 
-// A row is one application and the deploys that it goes through. It has a topic and daemons of its own.
+// A row is one application and the deploys that it goes through. It has a topic of its own.
 type row struct {
 	story string // begins the row's name
 	app   application
 	play  func(*deployment)
 	quick bool // it runs with -short
 
+	// With any of these, it has daemons of its own too.
 	daemons int      // at least so many
 	args    []string // of each daemon
 	// prepare changes the bed's options. Of the deployment it may use only the fields that it sets.
@@ -63,15 +64,23 @@ func runRows(t *testing.T, setting func(*testing.T) testbed.Options, rows []row)
 	if len(rows) == 0 {
 		return
 	}
-	options := setting(t)
+	o := setting(t)
+	o.Producer = []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)}
+	o.Args = []string{fmt.Sprint("--group.consumer.session.timeout.ms=", sessionTimeout.Milliseconds())}
+	var shared *testbed.Bed
+	if slices.ContainsFunc(rows, row.sharesDaemons) {
+		shared = testbed.Start(t, o)
+	}
 	for _, r := range rows {
 		command := r.app.install(t)
 		t.Run(r.name(), func(t *testing.T) {
 			t.Parallel()
-			r.run(t, options, command)
+			r.run(t, o, shared, command)
 		})
 	}
 }
+
+func (r row) sharesDaemons() bool { return r.daemons == 0 && r.args == nil && r.prepare == nil }
 
 func oneBroker(*testing.T) testbed.Options { return testbed.Options{} }
 
@@ -82,16 +91,19 @@ func threeOfEach(t *testing.T) testbed.Options {
 	return testbed.Options{Kafka: testbed.StartKafka(t, kafkaOptions(3)), Daemons: 3}
 }
 
-func (r row) run(t *testing.T, o testbed.Options, command podCommand) {
+func (r row) run(t *testing.T, o testbed.Options, shared *testbed.Bed, command podCommand) {
 	d := &deployment{app: r.app, group: r.name(), command: command, history: newHistory(), authority: o.Authority, stopFeed: func() {}}
 	o.Topic.Partitions = partitions
 	o.Daemons = max(o.Daemons, r.daemons)
-	o.Producer = []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)}
-	o.Args = append([]string{fmt.Sprint("--group.consumer.session.timeout.ms=", sessionTimeout.Milliseconds())}, r.args...)
+	o.Args = slices.Concat(o.Args, r.args)
 	if r.prepare != nil {
 		r.prepare(t, d, &o)
 	}
-	d.Bed = testbed.Start(t, o)
+	if r.sharesDaemons() {
+		d.Bed = shared.WithOtherTopic(t, o)
+	} else {
+		d.Bed = testbed.Start(t, o)
+	}
 	t.Cleanup(d.background.Wait)
 	defer d.report()
 	if r.app.transactional {

@@ -63,6 +63,9 @@ func (d *deployment) daemonEvents() (events []event) {
 	for _, n := range d.Daemons.Nodes {
 		var at int64 // a line without a time follows its predecessor
 		for line := range strings.Lines(n.Log.String()) {
+			if strings.Contains(line, `"group": `) && !strings.Contains(line, `"`+d.group+`"`) {
+				continue
+			}
 			stamp := logTime.FindString(line)
 			if t, err := time.Parse("2006-01-02T15:04:05Z0700", stamp); err == nil {
 				at = t.UnixMicro()

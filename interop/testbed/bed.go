@@ -72,14 +72,13 @@ type Topic struct {
 // Start creates a topic and starts daemons.
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
-	b := &Bed{T: t, Kafka: o.Kafka, Topic: fmt.Sprint("t", topics.Add(1)), user: o.User, authority: o.Authority}
+	b := &Bed{T: t, Kafka: o.Kafka, user: o.User, authority: o.Authority}
 	if b.Kafka == nil {
 		var err error
 		b.Kafka, err = sharedKafka()
 		require.NoError(t, err)
 	}
-	b.Direct = b.Producer(append(slices.Clone(o.Producer), kgo.DisableIdempotentWrite())...)
-	b.CreateTopic(b.Topic, o.Topic)
+	b.addTopic(o)
 	b.startDaemons(o)
 	return b
 }
@@ -90,6 +89,23 @@ func (b *Bed) WithOtherDaemons(o Options) *Bed {
 	other := *b
 	other.startDaemons(o)
 	return &other
+}
+
+// WithOtherTopic returns a bed of a subtest with the same daemons, and a new topic.
+func (b *Bed) WithOtherTopic(t *testing.T, o Options) *Bed {
+	t.Helper()
+	other := *b
+	other.T = t
+	other.addTopic(o)
+	return &other
+}
+
+func (b *Bed) addTopic(o Options) {
+	b.T.Helper()
+	b.Topic = fmt.Sprint("t", topics.Add(1))
+	b.End = 0
+	b.Direct = b.Producer(append(slices.Clone(o.Producer), kgo.DisableIdempotentWrite())...)
+	b.CreateTopic(b.Topic, o.Topic)
 }
 
 func (b *Bed) startDaemons(o Options) {
