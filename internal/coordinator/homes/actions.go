@@ -128,6 +128,9 @@ func (r *runner) copyOffsets(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
+	if err := r.mirror.DropDeleted(ctx, r.group, offsets); err != nil {
+		return err
+	}
 	return r.commit(ctx, offsets)
 }
 

@@ -34,6 +34,46 @@ func (all linkedPartitions) unexplained(onKafka Offsets) Offsets {
 	return fresh
 }
 
+// deleted returns those of the daemon's offsets that Kafka has had, and has deleted or let expire.
+func (all linkedPartitions) deleted(own, onKafka Offsets) Offsets {
+	gone := maps.Clone(own)
+	maps.DeleteFunc(gone, func(p Partition, o Offset) bool {
+		_, present := onKafka[p]
+		l, ok := all[p]
+		return present || !ok || l.Seen != o.At
+	})
+	return gone
+}
+
+// wouldLoseProgress reports whether a group is ahead of Kafka's in a partition, at an offset that Kafka has never had.
+func wouldLoseProgress(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) bool {
+	stored, linked := ownOffsets(own), partitionsOf(own.Link)
+	for _, v := range views { // their consumers never pass through to Kafka
+		stored.dropTopic(v.Name)
+	}
+	for p, o := range stored {
+		theirs, present := onKafka[p]
+		if l, ok := linked[p]; (!ok || l.Seen != o.At) && (!present || theirs.At < o.At) {
+			return true
+		}
+	}
+	return false
+}
+
+// runningOnKafka returns the first baseline of an empty group with members on Kafka. All offsets there count as theirs, but those behind
+// the daemon's, which may be from before the group moved.
+func runningOnKafka(own *coordinator.LinkedGroup, onKafka Offsets) *image.Link {
+	behind := make(linkedPartitions)
+	for p, o := range ownOffsets(own) {
+		if theirs, ok := onKafka[p]; ok && theirs.At < o.At {
+			behind[p] = image.LinkedPartition{Seen: theirs.At, Sent: -1}
+		}
+	}
+	next := successor(own.Name, own.Link)
+	next.Looked, next.Topics = true, behind.link(own.Name).Topics
+	return next
+}
+
 func hasBaseline(l *image.Link) bool { return l != nil && l.Looked }
 
 // upToDate reports whether a link, which may be nil, accounts for all of Kafka's offsets.

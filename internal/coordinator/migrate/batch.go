@@ -126,7 +126,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 		case m.expired(j, g):
 			j.before = &image.Link{Group: j.Name, Drop: true}
 		case g == nil || !j.writing:
-		case g.Err != nil && (!g.HasMembers || j.standing != unguarded):
+		case g.Err != nil && (!g.HasMembers || j.standing >= guarded):
 			j.err = g.Err
 		default:
 			j.step = plan(j.LinkedGroup, j.want, g, j.standing)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,16 +14,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 )
 
-// standing is the mirror's claim to Kafka's group.
+// standing is the mirror's claim to Kafka's group, from the weakest to the strongest.
 type standing uint8
 
 const (
 	unguarded   standing = iota // members and other clients' commits stop the mirror
-	guarded                     // members have no partitions, so only commits stop it
-	handingOver                 // nothing does: Kafka's members are about to start at its offsets
+	followed                    // an empty group that is mirrored only because it came from Kafka: members stop it; see planChanges
+	guarded                     // members have no partitions, so only commits that are ahead stop it
+	handingOver                 // only those that are also known to be later, as after a restore: Kafka's members are about to start
 )
 
-// ErrInUse means that a group without a guard member has members on Kafka, or another client's commit.
+// ErrInUse means that Kafka's group has members and no guard member, or a commit that the mirror must not overwrite.
 var ErrInUse = errors.New("the group is in use on Kafka")
 
 func (b *Bridge) guardOf(group string) (guardmember.Identity, bool) {
@@ -39,6 +41,8 @@ func (m *Mirror) mirrors(group string) bool {
 
 func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
 	switch sender, held := m.guardOf(g.Name); {
+	case !held && !final && !m.writing && !g.HasMembers:
+		return &job{LinkedGroup: g, writing: m.mirrors(g.Name), standing: followed, sender: guardmember.Identity{Generation: -1}}
 	case !held:
 		return &job{LinkedGroup: g, writing: final || m.mirrors(g.Name), sender: guardmember.Identity{Generation: -1}}
 	case final:
@@ -124,4 +128,31 @@ func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []strin
 		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
 	return b.withIDs(g.Offsets), nil
+}
+
+// DropDeleted deletes those offsets of an empty group that Kafka has had, and that are missing from its present ones.
+func (b *Bridge) DropDeleted(ctx context.Context, group string, present []image.OffsetTopic) error {
+	groups, err := b.loop.Linked(ctx, []string{group})
+	if err != nil {
+		return err
+	}
+	onKafka := make(Offsets)
+	for _, t := range present {
+		for _, p := range t.Partitions {
+			onKafka[Partition{t.Name, p.Partition}] = Offset{At: p.Offset}
+		}
+	}
+	gone := partitionsOf(groups[0].Link).deleted(ownOffsets(&groups[0]), onKafka)
+	if len(gone) == 0 {
+		return nil
+	}
+	deletion := &image.OffsetDelete{Group: group}
+	for _, p := range slices.SortedFunc(maps.Keys(gone), comparePartitions) {
+		if n := len(deletion.Topics); n == 0 || deletion.Topics[n-1].Topic != p.Topic {
+			deletion.Topics = append(deletion.Topics, image.PartitionSet{Topic: p.Topic})
+		}
+		t := &deletion.Topics[len(deletion.Topics)-1]
+		t.Partitions = append(t.Partitions, p.Number)
+	}
+	return b.loop.Replicate(ctx, []image.Record{deletion})[0]
 }

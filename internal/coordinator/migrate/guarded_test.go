@@ -22,7 +22,9 @@ func TestPlanWithAGuardMember(t *testing.T) {
 		"progress":                      {mirrored, 9, 5, guarded, true},
 		"a rewind after the takeover":   {taken, 2, 5, guarded, true},
 		"a commit that was not taken":   {mirrored, 5, 8, guarded, false},
-		"a return after such a commit":  {mirrored, 5, 8, handingOver, true},
+		"a return after such a commit":  {taken, 5, 8, handingOver, true},
+		"a return after a restore":      {mirrored, 5, 8, handingOver, false},
+		"progress past such a commit":   {mirrored, 9, 8, guarded, true},
 	} {
 		own := &coordinator.LinkedGroup{Name: "g", Exists: true, LastCommit: 100, Link: c.link}
 		s := plan(own, at("t", c.want), &Group{Exists: true, HasMembers: true, Offsets: at("t", c.onKafka)}, c.as)

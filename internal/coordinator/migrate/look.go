@@ -163,27 +163,27 @@ func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Grou
 
 // besideMembers settles a request for a group that has members on Kafka.
 func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafka *Group) error {
-	if g.Known() && !hasBaseline(g.Link) {
-		if err := l.link(ctx, runningOnKafka(g)); err != nil {
+	groups, err := l.loop.Linked(ctx, []string{g.Name})
+	if err != nil {
+		return err
+	}
+	own := &groups[0]
+	if g.Known() && !hasBaseline(own.Link) {
+		if err := l.link(ctx, runningOnKafka(own, onKafka.Offsets)); err != nil {
 			return err
 		}
 	}
 	switch {
 	case l.use == coordinator.ToDelete: // it concerns only the daemon's group
 		return nil
+	case l.use != coordinator.ToResume && wouldLoseProgress(own, l.viewsOf(own), onKafka.Offsets):
+		return fmt.Errorf("%w, which lacks the daemon's offsets: stop them, or delete the daemon's group", errMembersOnKafka)
 	case !onKafka.Guarded && l.cfg.OnKafka != nil && l.cfg.OnKafka(g.Name):
 		return coordinator.ErrOnKafka
 	case l.use == coordinator.ToResume: // the member is unknown here, and its next join waits
 		return nil
 	}
 	return errMembersOnKafka
-}
-
-// runningOnKafka returns the first baseline of an empty group with members on Kafka. It is empty: all offsets there are theirs.
-func runningOnKafka(g coordinator.Standing) *image.Link {
-	next := successor(g.Name, g.Link)
-	next.Looked, next.Topics = true, nil
-	return next
 }
 
 // blindly settles a request for which Kafka's group could not be read.

@@ -99,7 +99,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 		switch g, theirs := standings[outdated[i]], onKafka[outdated[i]]; {
 		case groups[i].Link != g.Link:
 		case theirs.HasMembers && !g.HasMembers:
-			links = append(links, runningOnKafka(g))
+			links = append(links, runningOnKafka(&groups[i], theirs.Offsets))
 		default:
 			links = append(links, rebased(&groups[i], theirs.Offsets, false))
 		}

@@ -31,13 +31,17 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 	if !old.Mirrored {
 		inUse = own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want)
 	}
-	switch as {
-	case unguarded:
-		inUse = inUse || onKafka.HasMembers || onKafka.Guarded
+	hasMembers := onKafka.HasMembers || onKafka.Guarded
+	if as == followed && old.Mirrored && old.Looked && !old.Deleted && !hasMembers && (foreign || len(linked.deleted(want, onKafka.Offsets)) > 0) {
+		return planChanges(own.Name, linked, want, onKafka.Offsets)
+	}
+	switch overtaken := isAhead(linked.unexplained(onKafka.Offsets), want); as {
+	case unguarded, followed:
+		inUse = inUse || hasMembers
 	case guarded:
-		inUse = inUse && foreign
+		inUse = overtaken
 	case handingOver:
-		inUse = false
+		inUse = overtaken && old.Looked
 	}
 	if inUse {
 		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit), Looked: old.Looked, Topics: old.Topics}}
@@ -76,6 +80,32 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 		s.after = after.link(own.Name)
 	}
 	return s
+}
+
+// planChanges is for a group that clients have changed on Kafka. It writes only after a new commit on the daemon, so a group that has moved
+// back stays deleted. And it leaves out the others' partitions: consumers that assign partitions themselves move one at a time.
+func planChanges(group string, linked linkedPartitions, want, onKafka Offsets) step {
+	commit, theirs := make(Offsets), linked.unexplained(onKafka)
+	for p, o := range want {
+		_, foreign := theirs[p]
+		if l, ok := linked[p]; !foreign && (!ok || l.Seen != o.At || l.Sent != o.At) {
+			commit[p] = o
+		}
+	}
+	if len(commit) == 0 {
+		return step{}
+	}
+	maps.Copy(commit, linked.deleted(want, onKafka))
+	before, after := maps.Clone(linked), maps.Clone(linked)
+	for p, o := range commit {
+		seen, ok := onKafka[p]
+		if !ok {
+			seen.At = -1
+		}
+		before[p] = image.LinkedPartition{Seen: seen.At, Sent: o.At}
+		after[p] = image.LinkedPartition{Seen: o.At, Sent: o.At}
+	}
+	return step{before: before.link(group), commit: commit, after: after.link(group)}
 }
 
 // hasForeignCommit reports an offset on Kafka that neither the mirror nor an export has written.
