@@ -102,6 +102,8 @@ func (h *groupHomes) Route() transit.Route { return h.u.srv.route(h.group) }
 // Send implements transit.Homes.
 func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
 	switch {
+	case route.Expiring: // a client that looks for its coordinator sends no heartbeats
+		return h.u.srv.cfg.Homes.Refuse(msg, codeCoordinatorLoading)
 	case route.Unknown:
 		h.u.needsOtherDaemon.Store(true)
 		return h.u.srv.cfg.Homes.Refuse(msg, codeNotCoordinator)

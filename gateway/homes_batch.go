@@ -160,9 +160,13 @@ func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, un
 
 // nameKafkaCoordinators replaces the entries of a lookup whose groups have Kafka as their home by Kafka's own.
 func (u *upstream) nameKafkaCoordinators(clientID string, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {
+	needsNoLeader := func(group string) bool {
+		route := u.srv.route(group)
+		return route.Kafka || route.Expiring // a detour may lead to a dead daemon, which revokes nothing
+	}
 	part := *req
-	part.CoordinatorKeys = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return !u.srv.route(key).Kafka })
-	single := req.Version < findBatched && u.srv.route(req.CoordinatorKey).Kafka
+	part.CoordinatorKeys = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return !needsNoLeader(key) })
+	single := req.Version < findBatched && needsNoLeader(req.CoordinatorKey)
 	if req.CoordinatorType != coordinatorGroup || !single && len(part.CoordinatorKeys) == 0 {
 		return nil
 	}

@@ -60,10 +60,16 @@ func (a *advertiser) setLeaderKnown(known bool) {
 }
 
 // longLeaderless reports whether the cluster has had no leader for leaderTimeout.
-func (a *advertiser) longLeaderless() bool {
+func (a *advertiser) longLeaderless() bool { return a.leaderless() >= leaderTimeout }
+
+// leaderless returns for how long no leader has been known; 0: there is one.
+func (a *advertiser) leaderless() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !a.leaderlessSince.IsZero() && time.Since(a.leaderlessSince) >= leaderTimeout
+	if a.leaderlessSince.IsZero() {
+		return 0
+	}
+	return time.Since(a.leaderlessSince)
 }
 
 // isolate marks the daemon as isolated once there has been no leader for timeout, and reports whether it is isolated.

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/protocol"
 )
@@ -22,7 +24,11 @@ func (r routes) Route(group string) transit.Route {
 	p := r.p
 	if record := p.loop.Load().Home(group); record.Epoch != 0 {
 		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Epoch: record.Epoch}
-		if p.directory.Table().Isolated() && (route.Revoke || p.takes(group)) {
+		isolated, guarded := p.directory.Table().Isolated(), record.Phase == home.Guarded || record.Phase == home.Returning
+		if isolated && guarded && transit.Expires(p.advertiser.leaderless(), guardmember.DefaultSession) {
+			return transit.Route{Unknown: true, Expiring: true, Epoch: record.Epoch}
+		}
+		if isolated && (route.Revoke || p.takes(group)) {
 			return route.WhenIsolated(p.ownMembers(group))
 		}
 		return route

@@ -19,6 +19,9 @@ type Conn struct {
 // until ctx ends. An error is one of [Homes.Send].
 func (c *Conn) Serve(ctx context.Context, homes Homes, msg kmsg.Request) (kmsg.Response, error) {
 	route := homes.Route()
+	if route.Expiring {
+		return c.expire(homes, route, msg)
+	}
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
 		return c.join(ctx, homes, route, req)

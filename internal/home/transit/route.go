@@ -13,11 +13,12 @@ import (
 
 // Route says where the requests of a group go. The zero value is a group that has always been the daemon's.
 type Route struct {
-	Kafka   bool   // the home is Kafka
-	Revoke  bool   // members must give up their partitions, and none may join; Epoch is then above 0
-	Unknown bool   // this daemon cannot tell the home, so clients must retry; no other field is set
-	New     bool   // the daemon would take the group, but does not store it: Kafka may have one of that name; no other field is set
-	Epoch   uint64 // differs between any two hand-overs of the group; 0: the group has no record of its home
+	Kafka    bool   // the home is Kafka
+	Revoke   bool   // members must give up their partitions, and none may join; Epoch is then above 0
+	Unknown  bool   // this daemon cannot tell the home, so clients must retry; only Expiring and its Epoch may be set too
+	Expiring bool   // nothing may be keeping the guard member's session, so members must give up their partitions without a commit
+	New      bool   // the daemon would take the group, but does not store it: Kafka may have one of that name; no other field is set
+	Epoch    uint64 // differs between any two hand-overs of the group; 0: the group has no record of its home
 }
 
 // runningFor is how long a request that Kafka has accepted shows that its group runs there: a few heartbeat intervals.
