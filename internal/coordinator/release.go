@@ -29,7 +29,9 @@ func (l *Loop) RemoveMembers(ctx context.Context, group string, ids []string) er
 	for i, id := range ids {
 		members[i] = event.LeaveMember{MemberID: id, Reason: "the group returns to Kafka"}
 	}
-	leave := func(id event.ReqID) event.Event { return event.Leave{Req: id, Version: 5, Group: group, Members: members} }
+	leave := func(id event.ReqID) event.Event {
+		return event.Leave{Req: id, Version: 5, Group: group, Members: members}
+	}
 	_, err := l.query(ctx, leave, resultCode)
 	return err
 }

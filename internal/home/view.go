@@ -62,7 +62,7 @@ const (
 	Store                // replace the view's record by Action.Record, unless it has changed
 	Describe             // read Result.Kafka
 	Survey               // read Result.Seen
-	Probe                // check that the daemon may join Kafka's group
+	Probe                // wait for the group's turn, and check that the daemon may join Kafka's group
 	Join                 // replace Action.Remove at Kafka by a guard member for Action.Spec
 	Resume               // continue the session of a guard member for Action.Spec
 	Leave                // remove any guard member

@@ -69,16 +69,19 @@ func (p *Pool) classicOnly() bool {
 }
 
 func (p *Pool) describeClassic(ctx context.Context, group string) (Group, error) {
-	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{group}}).RequestWith(ctx, p.cfg.Directory.Client())
-	switch {
-	case err != nil:
+	msg, err := p.describer.request(ctx, kmsg.DescribeGroups, group)
+	if err != nil {
 		return Group{}, err
-	case len(resp.Groups) != 1:
+	}
+	resp := msg.(*kmsg.DescribeGroupsResponse)
+	i := slices.IndexFunc(resp.Groups, func(g kmsg.DescribeGroupsResponseGroup) bool { return g.Group == group })
+	switch {
+	case i < 0:
 		return Group{}, errGroupOmitted
-	case resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code:
+	case resp.Groups[i].ErrorCode == kerr.GroupIDNotFound.Code:
 		return Group{State: stateDead}, nil
 	}
-	d := &resp.Groups[0]
+	d := &resp.Groups[i]
 	g := Group{State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol}
 	for _, m := range d.Members {
 		topics := make(map[string]struct{})
@@ -95,19 +98,22 @@ func (p *Pool) describeClassic(ctx context.Context, group string) (Group, error)
 
 func (p *Pool) describeConsumer(ctx context.Context, group string) (Group, error) {
 	const classicMember = 0
-	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).RequestWith(ctx, p.cfg.Directory.Client())
-	switch {
-	case err != nil:
+	msg, err := p.describer.request(ctx, kmsg.ConsumerGroupDescribe, group)
+	if err != nil {
 		return Group{}, err
-	case len(resp.Groups) != 1:
+	}
+	resp := msg.(*kmsg.ConsumerGroupDescribeResponse)
+	i := slices.IndexFunc(resp.Groups, func(g kmsg.ConsumerGroupDescribeResponseGroup) bool { return g.Group == group })
+	switch {
+	case i < 0:
 		return Group{}, errGroupOmitted
-	case resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code, resp.Groups[0].ErrorCode == kerr.UnsupportedVersion.Code:
+	case resp.Groups[i].ErrorCode == kerr.GroupIDNotFound.Code, resp.Groups[i].ErrorCode == kerr.UnsupportedVersion.Code:
 		return Group{State: stateDead}, nil
 	}
-	d := &resp.Groups[0]
+	d := &resp.Groups[i]
 	g := Group{State: d.State, ProtocolType: consumerproto.Type, Protocol: d.AssignorName, Consumer: true}
 	for _, m := range d.Members {
-		topics, assigned := m.SubscribedTopics, make(assignment)
+		topics, assigned := slices.Clone(m.SubscribedTopics), make(assignment)
 		for _, t := range m.Assignment.TopicPartitions {
 			topics = append(topics, t.Topic)
 			assigned[t.TopicID] = len(t.Partitions)

@@ -55,9 +55,10 @@ type Status struct {
 // Pool runs the guard members of one daemon. Their heartbeats share one connection to each broker. It is safe for concurrent use, but
 // Join, Resume and Leave of one group must not overlap.
 type Pool struct {
-	cfg    Config
-	client *kgo.Client
-	joins  chan struct{} // a semaphore
+	cfg       Config
+	client    *kgo.Client
+	describer *describer
+	joins     chan struct{} // a semaphore
 
 	mu       sync.Mutex
 	sessions map[string]*session // nil: the pool is closed
@@ -69,7 +70,9 @@ func New(cfg Config) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Pool{cfg: cfg, client: client, joins: make(chan struct{}, maxJoins), sessions: make(map[string]*session)}, nil
+	return &Pool{
+		cfg: cfg, client: client, describer: newDescriber(cfg.Directory), joins: make(chan struct{}, maxJoins), sessions: make(map[string]*session),
+	}, nil
 }
 
 // Close stops all heartbeats. The guard members stay in their groups, for the next leader.
@@ -196,6 +199,7 @@ func (p *Pool) Forget(group string) {
 	if s != nil {
 		s.stop()
 	}
+	p.describer.forget(group)
 }
 
 // Leave removes the guard member from Kafka's group, also one of an earlier leader. It may be repeated.

@@ -108,6 +108,9 @@ func (r *runner) describe(ctx context.Context) (home.Group, error) {
 }
 
 func (r *runner) probe(ctx context.Context) error {
+	if err := r.awaitTurn(ctx); err != nil {
+		return err
+	}
 	may, err := r.client().MayJoin(ctx, r.group)
 	if err == nil && !may {
 		return kerr.GroupAuthorizationFailed

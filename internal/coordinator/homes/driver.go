@@ -45,6 +45,7 @@ type Driver struct {
 	mirror  *migrate.Mirror
 	surveys chan surveyRequest
 	elected chan struct{} // capacity 1
+	turns   chan struct{} // a semaphore of takeovers
 	leads   atomic.Bool
 	running sync.WaitGroup // the goroutines of a term
 
@@ -62,7 +63,7 @@ func New(cfg Config) (*Driver, error) {
 	}
 	return &Driver{
 		cfg: cfg, pool: pool, surveys: make(chan surveyRequest), elected: make(chan struct{}, 1), endTerm: func() {},
-		runners: make(map[string]*runner),
+		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
 	}, nil
 }
 

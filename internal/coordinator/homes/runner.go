@@ -2,6 +2,7 @@ package homes
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -20,6 +21,7 @@ type runner struct {
 
 	// Only run uses these:
 	machine home.Machine
+	hasTurn bool // it holds one of Driver.turns
 	own     home.Group
 	version groupVersion // of own
 }
@@ -54,6 +56,7 @@ func (r *runner) run(ctx context.Context) {
 // drive runs a new machine until it stops, or the term ends.
 func (r *runner) drive(ctx context.Context) {
 	defer r.pool.Forget(r.group)
+	defer r.endTurn()
 	r.machine = home.Machine{}
 	var result home.Result
 	for view := r.observe(); view != nil && ctx.Err() == nil; view = r.observe() {
@@ -61,8 +64,33 @@ func (r *runner) drive(ctx context.Context) {
 		if action.Op == home.Stop {
 			return
 		}
+		if view.Record.Phase != home.TakingOver && action.Record.Phase != home.TakingOver {
+			r.endTurn()
+		}
 		r.publish(view, action.Op)
 		result = r.perform(ctx, view.Record, &action)
+	}
+}
+
+// maxTakeovers bounds the running groups that are being taken over. Their requests share a connection, and their members pause.
+const maxTakeovers = 24
+
+var errNoTurn = errors.New("the takeover waits for those of other groups")
+
+func (r *runner) awaitTurn(ctx context.Context) error {
+	select {
+	case r.turns <- struct{}{}:
+		r.hasTurn = true
+		return nil
+	case <-ctx.Done():
+		return errNoTurn
+	}
+}
+
+func (r *runner) endTurn() {
+	if r.hasTurn {
+		<-r.turns
+		r.hasTurn = false
 	}
 }
 

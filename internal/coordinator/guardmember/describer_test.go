@@ -1,0 +1,43 @@
+package guardmember
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+func TestDescriptionsThatWaitShareTheNextRequest(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	defer cluster.Close()
+	directory, err := kafka.NewDirectory(kafka.DirectoryConfig{Seeds: cluster.ListenAddrs(), Ports: kafka.Ports{Host: "127.0.0.1", First: 1, Last: 1}}, zap.NewNop())
+	require.NoError(t, err)
+	directory.Start(t.Context())
+	defer directory.Close()
+	arrived, release := make(chan struct{}), make(chan struct{})
+	cluster.ControlKey(int16(kmsg.DescribeGroups), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.DropControl()
+		close(arrived)
+		<-release
+		return nil, nil, false
+	})
+
+	d := newDescriber(directory)
+	sent := d.enqueue(kmsg.DescribeGroups, "0")
+	<-arrived
+	next := d.enqueue(kmsg.DescribeGroups, "0")
+	for i := range maxDescribed + 1 {
+		d.enqueue(kmsg.DescribeGroups, fmt.Sprint(i))
+	}
+	close(release)
+	require.NotSame(t, sent, next, "the response to an earlier request may be outdated")
+	<-next.done
+	require.NoError(t, next.shards[0].Err)
+	require.Len(t, next.shards[0].Resp.(*kmsg.DescribeGroupsResponse).Groups, maxDescribed)
+}
