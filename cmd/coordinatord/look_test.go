@@ -182,7 +182,7 @@ func TestGroupsStartOnAKafkaThatCannotCreateItsOffsetsTopic(t *testing.T) {
 
 func TestTheFirstJoinSendsThreeRequestsToKafka(t *testing.T) {
 	t.Parallel()
-	cluster, d, _, _ := bothSides(t, "--group-authorization", "off")
+	cluster, d, _, _ := bothSides(t, "--group-authorization", "off", "--mirror-interval", "1h") // a round would add requests
 	var mu sync.Mutex
 	var sent []kmsg.Key
 	for _, key := range []kmsg.Key{kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ListGroups, kmsg.OffsetFetch} {

@@ -33,7 +33,7 @@ func TestOffsetsToTake(t *testing.T) {
 		"a view, exported":             {seen, at("v", 9, 9, 9, 9), at("t", 8, 9), nil},
 		"a view, exported, then a run": {seen, at("v", 9, 9, 9, 9), at("t", 12, 9), at("t", 12, 9)},
 	} {
-		own := &coordinator.LinkedGroup{Name: "g", Exists: c.stored != nil, Link: c.link, Offsets: coordinator.MergeOffsets(nil, c.stored.byTopic())}
+		own := &coordinator.LinkedGroup{Name: "g", Exists: c.stored != nil, Link: c.link, Offsets: coordinator.MergeOffsets(nil, c.stored.ByTopic())}
 		require.Equal(t, c.want, toTake(own, views, c.onKafka), name)
 		require.True(t, upToDate(rebased(own, c.onKafka, c.want != nil), c.onKafka), name)
 	}
