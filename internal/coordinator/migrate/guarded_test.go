@@ -31,3 +31,9 @@ func TestPlanWithAGuardMember(t *testing.T) {
 		require.Equal(t, c.commits, s.commit != nil, name)
 	}
 }
+
+func TestOldOffsetsOfAViewDoNotStopATakeover(t *testing.T) {
+	copied := at("t", 8)
+	own := &coordinator.LinkedGroup{Name: "g", Exists: true, Link: &image.Link{Looked: true}, Offsets: coordinator.MergeOffsets(nil, copied.ByTopic())}
+	require.True(t, plan(own, at("t", 5), &Group{Exists: true, Offsets: copied}, handingOver).before.Mirrored)
+}

@@ -35,13 +35,13 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 	if as == followed && old.Mirrored && old.Looked && !old.Deleted && !hasMembers && (foreign || len(linked.deleted(want, onKafka.Offsets)) > 0) {
 		return planChanges(own.Name, linked, want, onKafka.Offsets)
 	}
-	switch overtaken := isAhead(linked.unexplained(onKafka.Offsets), want); as {
+	switch as {
 	case unguarded, followed:
 		inUse = inUse || hasMembers
 	case guarded:
-		inUse = overtaken
+		inUse = foreign && linked.overtaken(own, want, onKafka.Offsets)
 	case handingOver:
-		inUse = overtaken && old.Looked
+		inUse = old.Looked && linked.overtaken(own, want, onKafka.Offsets)
 	}
 	if inUse {
 		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit), Looked: old.Looked, Topics: old.Topics}}
@@ -116,6 +116,15 @@ func hasForeignCommit(linked linkedPartitions, want, onKafka Offsets) bool {
 		}
 	}
 	return false
+}
+
+// overtaken reports another client's commit that is ahead of the daemon. One that a takeover has copied is not, even if the old offsets
+// of a view keep want below it.
+func (all linkedPartitions) overtaken(own *coordinator.LinkedGroup, want, onKafka Offsets) bool {
+	reached := make(Offsets)
+	maps.Copy(reached, want)
+	maps.Copy(reached, ownOffsets(own))
+	return isAhead(all.unexplained(onKafka), reached)
 }
 
 // isAhead reports a partition in which a is further than b.
