@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
@@ -22,28 +24,37 @@ import (
 // pinQuiet exceeds the usual pause between two fetches. The group's own members have stopped, so a reader that goes on is another's.
 const pinQuiet = 750 * time.Millisecond
 
+// fetchWait exceeds the clients' usual wait for records, which is 5 s for franz-go.
+const fetchWait = 10 * time.Second
+
 // startOffsets is the Starts of homes.Config.
 func (p *process) startOffsets(ctx context.Context, group string, record home.Record, committed map[migrate.Partition]bool) (migrate.Offsets, error) {
 	logs, err := p.uncommittedLogs(ctx, record.Spec.Topics, committed)
 	if err != nil || len(logs) == 0 {
 		return nil, err
 	}
-	clientIDs, since := record.Spec.ClientIDs, time.UnixMilli(record.Since)
-	shared, err := p.topicsOfNamesakes(ctx, group, clientIDs)
+	shared, err := p.topicsOfNamesakes(ctx, group, record.Spec.ClientIDs)
 	if err != nil {
 		return nil, err
 	}
-	reads := p.firstReads(ctx, logs, clientIDs, since)
+	reads := p.firstReads(ctx, logs, record)
 	if slices.ContainsFunc(reads, func(r firstRead) bool { return r.goesOn }) && await.Sleep(ctx, pinQuiet) {
-		reads = p.firstReads(ctx, logs, clientIDs, since)
+		reads = p.firstReads(ctx, logs, record)
 	}
 	bounds := make([]watch.Bounds, len(logs))
 	p.watch.BoundsOf(ctx, logs, watch.Need{Since: time.Now(), Start: true}, func(i int, b watch.Bounds) { bounds[i] = b })
-	starts := make(migrate.Offsets)
+	starts, unpinned := make(migrate.Offsets), make(map[string][]string)
 	for i, log := range logs {
-		if offset, ok := reads[i].pin(bounds[i], shared[log.Topic]); ok {
-			starts[migrate.Partition{Topic: log.Topic, Number: log.Partition}] = migrate.Offset{At: offset, LeaderEpoch: -1, TopicID: log.TopicID}
+		offset, doubt := reads[i].pin(bounds[i], shared[log.Topic])
+		if doubt != "" {
+			unpinned[doubt] = append(unpinned[doubt], fmt.Sprint(log.Topic, "-", log.Partition))
+			continue
 		}
+		starts[migrate.Partition{Topic: log.Topic, Number: log.Partition}] = migrate.Offset{At: offset, LeaderEpoch: -1, TopicID: log.TopicID}
+	}
+	for doubt, partitions := range unpinned {
+		p.log.Info("partitions without a commit will start by auto.offset.reset",
+			zap.String("group", group), zap.String("reason", doubt), zap.Int("count", len(partitions)), zap.String("first", partitions[0]))
 	}
 	return starts, ctx.Err()
 }
@@ -81,8 +92,9 @@ func (p *process) topicsOfNamesakes(ctx context.Context, group string, clientIDs
 }
 
 // firstReads asks all daemons for the fetches of each log.
-func (p *process) firstReads(ctx context.Context, logs []fetch.Log, clientIDs []string, since time.Time) []firstRead {
-	q, within := new(readers.Inquiry), time.Since(since)
+func (p *process) firstReads(ctx context.Context, logs []fetch.Log, record home.Record) []firstRead {
+	q, clientIDs := new(readers.Inquiry), record.Spec.ClientIDs
+	within, revoking := time.Since(time.UnixMilli(record.Since)), time.Since(time.UnixMilli(int64(record.Epoch)))
 	for _, log := range logs {
 		for _, id := range clientIDs {
 			q.Traces = append(q.Traces, readers.TraceQuery{ClientID: readers.ClientOf(id, ""), Topic: log.Topic, ID: log.TopicID, Number: log.Partition, Within: within})
@@ -99,7 +111,7 @@ func (p *process) firstReads(ctx context.Context, logs []fetch.Log, clientIDs []
 		reads[i].partial = someGone
 		for _, r := range replies {
 			for j := range clientIDs {
-				reads[i].add(r.Traces[i*len(clientIDs)+j], within)
+				reads[i].add(r.Traces[i*len(clientIDs)+j], within, revoking)
 			}
 		}
 	}
@@ -110,38 +122,44 @@ func (p *process) firstReads(ctx context.Context, logs []fetch.Log, clientIDs []
 type firstRead struct {
 	found   bool
 	lowest  int64 // the offset at which a connection began or resumed
-	open    bool  // such a connection is open, as those of waiting members are
+	lasted  bool  // such a connection has lasted until the revocation, as an owner's does
 	partial bool  // the first fetch may be missing
 	goesOn  bool  // a connection has fetched within pinQuiet
 }
 
-func (r *firstRead) add(trace readers.Trace, within time.Duration) {
+// add takes the ages of the members' stay and of their revocation.
+func (r *firstRead) add(trace readers.Trace, within, revoking time.Duration) {
 	r.partial = r.partial || trace.Covered < within
 	for _, run := range trace.Runs {
 		r.goesOn = r.goesOn || !run.Closed && run.Last.Age < pinQuiet
-		r.partial = r.partial || run.First.Age > within // a pause of its prefetch also counts as resuming
+		r.partial = r.partial || run.First.Age > within            // a pause of its prefetch also counts as resuming
+		lasted := !run.Closed || run.Last.Age < revoking+fetchWait // a client may close it to cancel its fetch
 		for _, mark := range []readers.Mark{run.First, run.Resumed} {
 			switch {
 			case mark.Age > within:
 			case !r.found || mark.Offset < r.lowest:
 				r.found = true
-				r.lowest, r.open = mark.Offset, !run.Closed
+				r.lowest, r.lasted = mark.Offset, lasted
 			case mark.Offset == r.lowest:
-				r.open = r.open || !run.Closed
+				r.lasted = r.lasted || lasted
 			}
 		}
 	}
 }
 
-// pin returns the offset to commit, if any. shared says that another group reads the topic under the same client id.
-func (r firstRead) pin(log watch.Bounds, shared bool) (offset int64, ok bool) {
+// pin returns the offset to commit, or why there is none. shared says that another group reads the topic under the same client id.
+func (r *firstRead) pin(log watch.Bounds, shared bool) (offset int64, doubt string) {
 	switch {
-	case !r.found || log.Code != 0:
-		return 0, false
+	case !r.found:
+		return 0, "no first fetch was seen"
+	case log.Code != 0:
+		return 0, "the log start offset is not known"
 	case log.Start == log.High: // every reader begins here
-		return log.Start, true
-	case shared || r.goesOn || !r.open || r.partial && r.lowest > log.Start:
-		return 0, false
+		return log.Start, ""
+	case shared || r.goesOn || !r.lasted:
+		return 0, "another reader may have the same client id"
+	case r.partial && r.lowest > log.Start:
+		return 0, "the first fetch may have been missed"
 	}
-	return max(r.lowest, log.Start), true
+	return max(r.lowest, log.Start), ""
 }

@@ -16,8 +16,10 @@ func TestOnlyTheGroupsOwnFirstFetchIsPinned(t *testing.T) {
 		first := readers.Mark{Offset: offset, Age: 30 * time.Second}
 		return readers.Run{First: first, Resumed: first, Last: readers.Mark{Offset: 90, Age: time.Second}}
 	}
-	closed, busy, paused := from(10), from(50), from(50)
-	closed.Closed = true
+	closed, canceled := from(10), from(50)
+	closed.Closed, canceled.Closed = true, true
+	closed.Last.Age = 25 * time.Second
+	busy, paused := from(50), from(50)
 	busy.Last.Age = 0
 	paused.First = readers.Mark{Offset: 10, Age: time.Hour}
 	for name, c := range map[string]struct {
@@ -26,6 +28,7 @@ func TestOnlyTheGroupsOwnFirstFetchIsPinned(t *testing.T) {
 		want              int64
 	}{
 		"no fetch":                     {want: none},
+		"closed at the revocation":     {runs: []readers.Run{canceled}, want: 50},
 		"two owners":                   {runs: []readers.Run{from(70), from(50)}, want: 50},
 		"deleted since":                {runs: []readers.Run{from(0)}, want: 10},
 		"a tool, or a reconnect":       {runs: []readers.Run{from(50), closed}, want: none},
@@ -41,9 +44,9 @@ func TestOnlyTheGroupsOwnFirstFetchIsPinned(t *testing.T) {
 			trace.Covered = within - time.Second
 		}
 		var r firstRead
-		r.add(trace, within)
-		got, ok := r.pin(watch.Bounds{Start: 10, High: 100}, c.shared)
-		if !ok {
+		r.add(trace, within, 3*time.Second)
+		got, doubt := r.pin(watch.Bounds{Start: 10, High: 100}, c.shared)
+		if doubt != "" {
 			got = none
 		}
 		require.Equal(t, c.want, got, name)
