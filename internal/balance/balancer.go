@@ -104,14 +104,14 @@ func (b *Balancer) Step(in *Input) *Decision {
 	}
 	b.cool(in)
 	if !due {
-		b.use = Use{}
+		b.noteUse(in, Use{})
 	}
 	if !due || in.Now < b.trialAt {
 		return nil
 	}
 	b.trialAt = in.Now + time.Duration(len(in.Members))*trialPause
 	d := b.newDivision(in)
-	b.use = d.use()
+	b.noteUse(in, d.use())
 	return b.decide(d)
 }
 
@@ -238,7 +238,7 @@ func (in *Input) lopsided() bool {
 			lag += l.Lag()
 		}
 		total += lag
-		if c.Splittable && slices.ContainsFunc(c.Logs, (*Log).Behind) {
+		if c.Splittable && c.behind() {
 			most = max(most, lag)
 		}
 	}
@@ -334,7 +334,7 @@ func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision 
 			h.search = search{}
 		}
 		for _, it := range h.items {
-			if it.Owner != h.Worker && it.load > 0 && (cause != Changed || it.Delay > LateAfter || slices.ContainsFunc(d.Columns[it.column].Logs, (*Log).Behind)) {
+			if it.Owner != h.Worker && it.load > 0 && (cause != Changed || it.Delay > LateAfter || d.Columns[it.column].behind()) {
 				d.Columns[it.column].heat(d.Now)
 			}
 		}

@@ -231,3 +231,20 @@ func TestUseNamesTheLimit(t *testing.T) {
 		})
 	}
 }
+
+// An autoscaler would answer each gap with more members, and so cause the next.
+func TestUseOutlastsARebalance(t *testing.T) {
+	play(t, "five keys", 1, 1, func(t *testing.T, m *model) {
+		m.write(0, 60_000, inTurn(0, 5))
+		m.add(2, recordTime)
+		m.run(time.Minute)
+		m.add(3, recordTime)
+		for range 30 {
+			m.run(time.Second)
+			require.Equal(t, 5, m.Use().Members)
+		}
+		m.drain()
+		m.run(10 * time.Second)
+		require.Equal(t, NoBacklog, m.Use().Limit)
+	})
+}

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -61,6 +62,8 @@ func (c *Column) records(p *Piece, now, within time.Duration) (pending, arriving
 	}
 	return pending, arriving
 }
+
+func (c *Column) behind() bool { return slices.ContainsFunc(c.Logs, (*Log).Behind) }
 
 // Loads returns the work in each of n equal ranges of slots, in hundredths of a record. n is a power of two.
 func (c *Column) Loads(now time.Duration, n int) []uint64 {

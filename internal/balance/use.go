@@ -2,6 +2,7 @@ package balance
 
 import (
 	"math"
+	"slices"
 
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -30,6 +31,13 @@ type Use struct {
 
 // Use returns the result of the last trial.
 func (b *Balancer) Use() Use { return b.use }
+
+// noteUse keeps the last result while a backlog lasts on which no member has shown its rate, as after each rebalance.
+func (b *Balancer) noteUse(in *Input, u Use) {
+	if u.Limit != NoBacklog || !slices.ContainsFunc(in.Columns, func(c Column) bool { return c.behind() }) {
+		b.use = u
+	}
+}
 
 // use divides all work by its largest part that only one member can do.
 func (d *division) use() (u Use) {

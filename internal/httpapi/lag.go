@@ -38,10 +38,14 @@ type GroupLag struct {
 	Topic string `json:"topic,omitempty"` // absent: all of the group's topics
 	RecordLag
 	laneconfig.Use // of the whole group
-	// WantedConsumers is the lag divided by the parameter per_consumer, rounded up, and at most UsefulConsumers. nil without that parameter.
+	// WantedConsumers is the lag divided by the parameter per_consumer, rounded up, and at most UsefulConsumers or 2. nil without that
+	// parameter.
 	WantedConsumers *int64    `json:"wanted_consumers,omitempty"`
 	MeasuredAt      time.Time `json:"measured_at"`
 }
+
+// measuredConsumers is the least size of a group whose backlog is measured. Scaled below it, a group would forget its limit and grow again.
+const measuredConsumers = 2
 
 // MaxViewReaders bounds [ViewUsage.Readers].
 const MaxViewReaders = 100
@@ -85,7 +89,7 @@ func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
 	if err == nil && perConsumer > 0 {
 		wanted := (*lag.LagRecords + perConsumer - 1) / perConsumer
 		if lag.UsefulConsumers > 0 {
-			wanted = min(wanted, int64(lag.UsefulConsumers))
+			wanted = min(wanted, int64(max(lag.UsefulConsumers, measuredConsumers)))
 		}
 		lag.WantedConsumers = &wanted
 	}

@@ -13,9 +13,9 @@ func (s *fakeSource) GroupLag(_ context.Context, group, topic string) (GroupLag,
 	switch group {
 	case "none":
 		return GroupLag{}, fmt.Errorf("%w group none", ErrNotFound)
-	case "late":
+	case "late", "one":
 		lag := GroupLag{RecordLag: RecordLag{LagRecords: new(int64(2500))}}
-		lag.UsefulConsumers = 4
+		lag.UsefulConsumers = map[string]int{"late": 4, "one": 1}[group]
 		return lag, nil
 	case "unknown":
 		return GroupLag{RecordLag: RecordLag{LagError: "no leader"}}, nil
@@ -38,6 +38,7 @@ func TestLag(t *testing.T) {
 		"/v1/groups/unknown/lag":               {503, `{"error":"the lag is not available now: no leader"}`},
 		"/v1/groups/late/lag?per_consumer=999": {200, `"useful_consumers":4,"wanted_consumers":3`},
 		"/v1/groups/late/lag?per_consumer=10":  {200, `"wanted_consumers":4`},
+		"/v1/groups/one/lag?per_consumer=10":   {200, `"useful_consumers":1,"wanted_consumers":2`},
 		"/v1/groups/g/lag?per_consumer=10":     {200, `"wanted_consumers":0`},
 		"/v1/groups/g/lag?per_consumer=0":      {400, "per_consumer must be"},
 		"/v1/groups/g/lag?per_consumer=1e3":    {400, "per_consumer must be"},
