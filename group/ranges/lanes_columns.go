@@ -35,7 +35,7 @@ func (g *Group) newClass(co *cohort, p *plan) *class {
 		}
 	}
 	for _, at := range places {
-		col := column{class: c, size: int(at.size), crowded: c.wantsLanes && co.owners > int(at.size)}
+		col := column{class: c, size: int(at.size), crowded: co.crowded && c.wantsLanes}
 		if co.joins {
 			g.addPromised(col, joined[at])
 		} else {

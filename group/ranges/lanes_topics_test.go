@@ -145,7 +145,7 @@ func (w *topicsWorld) holders(topics ...string) int {
 }
 
 func TestAQuietTopicDoesNotKeepBusyOnesWhole(t *testing.T) {
-	for _, quiet := range []subscribedTopic{{"q", topicQuiet, 1}, {"q", topicQuiet, 12}, {"q", topicCommitted, 3}, {"q", topicWithheld, 1}} {
+	for _, quiet := range []subscribedTopic{{"q", topicQuiet, 1}, {"q", topicQuiet, 5}, {"q", topicCommitted, 3}, {"q", topicWithheld, 1}} {
 		w := newTopicsWorld(t, "roundrobin", []subscribedTopic{{"a", topicCommitted, 1}, {"b", topicCommitted, 1}, quiet})
 		w.resize(3)
 		w.resize(6)
@@ -153,6 +153,12 @@ func TestAQuietTopicDoesNotKeepBusyOnesWhole(t *testing.T) {
 		require.Equal(t, 6, w.holders("a"), quiet)
 		require.Equal(t, w.owners("a"), w.owners("b"), quiet)
 	}
+}
+
+func TestASmallQuietTopicStaysWholeWhileEachMemberHasAPartition(t *testing.T) {
+	w := newTopicsWorld(t, "range", []subscribedTopic{{"orders", topicCommitted, 6}, {"retries", topicCommitted, 1}})
+	w.resize(6)
+	require.False(t, w.image().IsRange())
 }
 
 func TestNoFewerMembersWorkThanUnderKafkasAssignors(t *testing.T) {
@@ -182,14 +188,15 @@ func TestNoFewerMembersWorkThanUnderKafkasAssignors(t *testing.T) {
 // requireWork compares the members at work with the most that the group's assignor could employ.
 func (w *topicsWorld) requireWork(t require.TestingT) {
 	members, onKafka := len(w.members), 0
+	crowded := !slices.ContainsFunc(w.topics, func(t subscribedTopic) bool { return int(t.Partitions) >= members })
 	if !w.image().IsRange() {
-		require.False(t, slices.ContainsFunc(w.topics, func(t subscribedTopic) bool { return int(t.Partitions) < members }), "no lanes")
+		require.False(t, crowded, "no lanes")
 		return
 	}
 	var busy []string
 	for _, topic := range w.topics {
 		require.NotContains(t, slices.Collect(maps.Values(w.owners(topic.Name))), keyrange.Worker(0), topic.Name)
-		splits := topic.State == topicCommitted
+		splits := crowded && topic.State == topicCommitted
 		for _, other := range w.topics {
 			if w.assignor == "range" && other.Partitions == topic.Partitions {
 				require.Equal(t, w.owners(topic.Name), w.owners(other.Name), "joined topics")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
@@ -14,9 +15,9 @@ import (
 )
 
 // wideWorld has four consumers of 50 records a second on 12 partitions, of which only the first gets records.
-func wideWorld(t *testing.T) *laneWorld {
+func wideWorld(t *testing.T, options ...func(*group.Config)) *laneWorld {
 	t.Helper()
-	w := newLaneWorld(t)
+	w := newLaneWorld(t, options...)
 	w.topic("t", 1, 12)
 	for p := range int32(12) {
 		w.logOf("t", p)[1] = 0
@@ -63,6 +64,28 @@ func TestAHotPartitionIsSplitAmongFewerMembersAndMergedWhenItHasCooled(t *testin
 	require.Zero(t, w.describe().Lanes.Split, w.notes())
 	require.Equal(t, 5, w.working())
 	require.Zero(t, w.finish())
+}
+
+func TestABacklogIsSharedBesideALargeIdleTopic(t *testing.T) {
+	w := newLaneWorld(t)
+	w.topic("u", 2, 20)
+	for p := range int32(20) {
+		w.logOf("u", p)[1] = 0
+	}
+	w.topics = []string{"t", "u"}
+	w.rate, w.batchTime = 1, time.Second
+	w.add(8)
+	w.burst(20_000)
+	w.run(35 * time.Second)
+	require.Equal(t, 8, w.atWork(3*time.Second), w.picture())
+	require.Equal(t, 1, w.describe().Lanes.Split)
+}
+
+func TestABacklogSplitsNothingIfCountsDecide(t *testing.T) {
+	w := wideWorld(t, func(c *group.Config) { c.SplitByCounts = true })
+	w.burst(10_000)
+	w.run(time.Minute)
+	require.False(t, w.image().IsRange())
 }
 
 func TestALongPollIsNotAwaitedTwice(t *testing.T) {

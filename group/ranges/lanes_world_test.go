@@ -40,6 +40,7 @@ type laneWorld struct {
 	denied        bool
 	batchTime     time.Duration // that a poll with any records takes
 	rebalance     time.Duration // the rebalance timeout; 0: a minute
+	topics        []string      // of the subscription, sorted; only t has records
 	spreads       bool          // a classic leader assigns in turns
 	compactedTo   int64         // no record is left below
 	endedKey      int           // its records get the next key instead; 0: none
@@ -79,7 +80,7 @@ func newLaneWorld(t *testing.T, options ...func(*group.Config)) *laneWorld {
 	t.Helper()
 	cfg := rangeConfig()
 	cfg.Lanes.Ready = func() bool { return true }
-	w := &laneWorld{refresh: lane.RefreshOnDemand, rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
+	w := &laneWorld{topics: []string{"t"}, refresh: lane.RefreshOnDemand, rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
 	cfg.Lanes.Upgraded = func() bool { return !w.mixed }
 	for _, option := range options {
 		option(&cfg)
@@ -128,6 +129,9 @@ func (w *laneWorld) lookUp() {
 func (w *laneWorld) findBacklog(b *event.Backlog) {
 	if w.denied && b.CheckRead {
 		b.Code = image.TopicAuthorizationFailed
+		return
+	}
+	if b.Topic != "t" {
 		return
 	}
 	if b.WantsProfile && b.Partition == 0 {
@@ -204,8 +208,8 @@ func (c *plainConsumer) join() {
 	c.readMetadata()
 	w.do(event.Join{
 		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
-		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: []string{"t"}},
-		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, "t")}},
+		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: w.topics},
+		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, w.topics...)}},
 	})
 }
 
@@ -250,10 +254,10 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 	}
 	c.waitsFor, c.positions, c.beatAt = 0, make(map[int32]int64), c.w.Now.Add(time.Second)
 	var numbers []int32
-	if sets, _ := consumerproto.ReadAssignment(r.Assignment); len(sets) > 0 {
+	if sets, _ := consumerproto.ReadAssignment(r.Assignment); len(sets) > 0 && sets[0].Topic == "t" {
 		numbers = sets[0].Partitions
 	}
-	for i := 0; r.Shared != nil && len(r.Shared.Topics) > 0 && i < len(r.Shared.Topics[0].Partitions); i++ {
+	for i := 0; r.Shared != nil && len(r.Shared.Topics) > 0 && r.Shared.Topics[0].Topic == "t" && i < len(r.Shared.Topics[0].Partitions); i++ {
 		numbers = append(numbers, r.Shared.Topics[0].Partitions[i].Partition)
 	}
 	for _, n := range numbers {

@@ -43,7 +43,7 @@ func forgetLoads(g *kind.Group) {
 
 // ListLogEnds adds the lookups of a classic or consumer group with lanes switched on to the effects.
 func ListLogEnds(g *kind.Group) {
-	if g.Now-g.Loads.ListedAt < laneInterval/2 {
+	if g.Config.SplitByCounts || g.Now-g.Loads.ListedAt < laneInterval/2 {
 		return
 	}
 	g.Loads.ListedAt = g.Now
@@ -74,7 +74,7 @@ func NoteLoads(g *kind.Group, results []event.Backlog) (behind bool) {
 		}
 		behind = behind || l.Behind()
 	}
-	if behind && g.Loads.UnevenUntil < g.Now+unevenFor/2 && isUneven(g) {
+	if behind && !g.Config.SplitByCounts && g.Loads.UnevenUntil < g.Now+unevenFor/2 && isUneven(g) {
 		g.Loads.UnevenUntil = g.Now + unevenFor
 	}
 	return behind
@@ -99,7 +99,7 @@ func isUneven(g *kind.Group) bool {
 
 // isHot reports whether any of some partitions is divided by its work, or has a backlog for which it may be.
 func (g *Group) isHot(c *class, keys ...partKey) bool {
-	return c.owners > 1 && g.lanes.mode.Enabled() && slices.ContainsFunc(keys, func(key partKey) bool {
+	return c.owners > 1 && !g.Config.SplitByCounts && g.lanes.mode.Enabled() && slices.ContainsFunc(keys, func(key partKey) bool {
 		l := g.loadOf(key)
 		return l.Hot() || l.Behind() && g.Now < g.Loads.UnevenUntil
 	})

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/internal/balance"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -30,9 +29,9 @@ type workerBalance struct {
 	nextAt time.Duration
 }
 
-// balancesWorkers reports whether a group has only workers, all with the same topics, and has not been switched off.
+// balancesWorkers reports whether a group has only workers, all with the same topics, and is to be divided by work.
 func (g *Group) balancesWorkers() bool {
-	return g.Config.Lanes.Ready != nil && len(g.workers) > 1 && g.Durable.LaneMode(g.Name) != lane.Off &&
+	return g.Config.Lanes.Ready != nil && len(g.workers) > 1 && !g.Config.SplitByCounts &&
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.plain || !slices.Equal(mb.topics, g.Members[0].topics) })
 }
 

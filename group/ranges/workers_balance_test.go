@@ -6,9 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -25,11 +23,11 @@ func (c *client) works(partition int32, records int64) {
 }
 
 func TestWorkersShareABacklogByTheirRates(t *testing.T) {
-	for _, mode := range []lane.Mode{lane.Default, lane.Off} {
+	for _, byCounts := range []bool{false, true} {
 		cfg := rangeConfig()
+		cfg.SplitByCounts = byCounts
 		cfg.Lanes.Ready = func() bool { return true }
 		w := newRangeWorld(t, cfg, 2)
-		w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: mode})
 		*w.logOf("t", 0), *w.logOf("t", 1) = [2]int64{0, 40_000}, [2]int64{}
 		clients := []*client{w.worker("a"), w.worker("b")}
 		for _, c := range clients {
@@ -51,7 +49,7 @@ func TestWorkersShareABacklogByTheirRates(t *testing.T) {
 		}
 		before := share()
 		run(45)
-		if mode == lane.Off {
+		if byCounts {
 			require.InDelta(t, before, share(), 0)
 			continue
 		}

@@ -22,7 +22,7 @@ import (
 // GroupSettings returns the settings that all daemons must share, because the leader applies its own. They are sorted by key.
 func (c *Config) GroupSettings() (s []nodes.Setting) {
 	for _, row := range setting.Group(&c.Group) {
-		if row.Key != setting.LaneScope && row.Key != setting.LanesShownTo {
+		if row.Key != setting.LaneScope && row.Key != setting.LanesShownTo && row.Key != setting.SplitBy {
 			s = append(s, nodes.Setting{Key: row.Key, Value: row.Value.String()})
 		}
 	}

@@ -50,6 +50,7 @@ type Config struct {
 	ReadCommitted   bool            // group.keyrange.isolation=read_committed; default read_uncommitted
 	HotSlotPerMille int             // group.keyrange.hot.slot.permille, default 300: the share of its worker's time beyond which a slot gets a range of its own; 0: never
 	RebalancePause  time.Duration   // group.keyrange.rebalance.pause.ms, default 3000: least time between two decisions that take ranges from live workers
+	SplitByCounts   bool            // group.keyrange.split.by=counts; default work: a backlog splits a partition, and weighs workers
 	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often log start and end offsets are looked up
 
 	Consumer ConsumerConfig

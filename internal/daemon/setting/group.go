@@ -19,10 +19,11 @@ type Setting struct {
 // minLogCheck is in milliseconds. Each check costs every partition leader a request.
 const minLogCheck = 100
 
-// The keys of the settings in which the daemons of a cluster may differ. The leader stores their effect in the lane tables.
+// The keys of the settings in which the daemons of a cluster may differ. The leader's values apply.
 const (
 	LaneScope    = "group.lanes.scope"
 	LanesShownTo = "group.lanes.shown.to"
+	SplitBy      = "group.keyrange.split.by"
 )
 
 // Group returns the table in the order of the help text. Its values read and write the fields of g.
@@ -103,6 +104,10 @@ func Group(g *group.Config) []Setting {
 		{
 			"group.keyrange.log.check.ms", Millis(&g.LogCheck, minLogCheck),
 			"milliseconds between checks of the start and end offsets of the partitions that range groups read",
+		},
+		{
+			SplitBy, either(&g.SplitByCounts, "work", "counts"),
+			"work: members share a partition that has a backlog; counts: only the numbers of members and partitions decide",
 		},
 		{
 			LaneScope, either(&g.Lanes.AnyHost, "client-and-host", "client-id"),

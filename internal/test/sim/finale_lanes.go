@@ -141,7 +141,7 @@ func (l *laneWorld) unbalanced() string {
 		if share == 0 && !outsiders && (!workers || split) {
 			return m.String() + " has no work"
 		}
-		if t := m.unreadTopic(); t != nil && split && !workers && !outsiders && !l.byWork {
+		if t := m.unreadTopic(); t != nil && split && l.crowded(members) && !workers && !outsiders && !l.byWork {
 			return m.String() + " has no work in topic " + t.name
 		}
 		if m.eager && split && !workers && !m.coPartitioned() {
