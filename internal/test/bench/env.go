@@ -31,15 +31,17 @@ type env struct {
 	authority *testca.Authority
 	table     table
 	quick     bool
-	topics    int // how many were made for speed
-	shrink    int // divides the topics, caches and durations of the rows of views
+	topics    int    // how many were made for speed
+	shrink    int    // divides the topics, caches and durations of the rows of views
+	trace     string // the directory for logs and timelines; "": none are kept
+	measuring string // the name of the current measurement
 
 	filledTopics map[topicShape]*filledTopic
 	closers      []func()
 }
 
-func newEnv(ctx context.Context, quick bool, shrink int) (*env, error) {
-	e := &env{quick: quick, shrink: shrink, filledTopics: map[topicShape]*filledTopic{}}
+func newEnv(ctx context.Context, quick bool, shrink int, trace string) (*env, error) {
+	e := &env{quick: quick, shrink: shrink, trace: trace, filledTopics: map[topicShape]*filledTopic{}}
 	if err := e.open(ctx); err != nil {
 		e.close()
 		return nil, err
@@ -48,6 +50,11 @@ func newEnv(ctx context.Context, quick bool, shrink int) (*env, error) {
 }
 
 func (e *env) open(ctx context.Context) (err error) {
+	if e.trace != "" {
+		if err := os.MkdirAll(e.trace, 0o755); err != nil {
+			return err
+		}
+	}
 	if e.dir, err = os.MkdirTemp("", "coordinatord-bench-"); err != nil {
 		return err
 	}
@@ -200,11 +207,15 @@ func (e *env) server(args ...string) (*lab.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, err := os.Create(filepath.Join(dir, "log.txt"))
+	path, level := filepath.Join(dir, "log.txt"), "warn"
+	if e.trace != "" {
+		path, level = filepath.Join(e.trace, e.measuring+".log"), "info"
+	}
+	log, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	args = append([]string{"--group.initial.rebalance.delay.ms", "0", "--log-level", "warn"}, args...)
+	args = append([]string{"--group.initial.rebalance.delay.ms", "0", "--log-level", level}, args...)
 	s, err := lab.NewServer(e.bin, dir, e.kafka, 1, log, args...)
 	if err != nil {
 		return nil, err

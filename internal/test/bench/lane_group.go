@@ -25,7 +25,6 @@ func laneDaemon(ctx context.Context, e *env) (*lab.Daemon, error) {
 type plainGroup struct {
 	addr, topic string
 	handle      func(ctx context.Context, member int, r *kgo.Record) error
-	read        reading
 
 	// These may be changed before the first member is added.
 	options []kgo.Opt                                  // override the defaults
@@ -73,7 +72,7 @@ func (g *plainGroup) add(n int) error {
 		}
 		client, err := kgo.NewClient(append([]kgo.Opt{
 			kgo.SeedBrokers(g.addr), kgo.ConsumerGroup(g.topic), kgo.ConsumeTopics(g.topic),
-			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(&g.read),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 			kgo.OnPartitionsAssigned(count(1)), kgo.OnPartitionsRevoked(count(-1)), kgo.OnPartitionsLost(count(-1)),
 		}, g.options...)...)
 		if err != nil {
@@ -92,18 +91,24 @@ func (g *plainGroup) add(n int) error {
 }
 
 func (g *plainGroup) consume(member int, client *kgo.Client) error {
+	err := pollAndCommit(g.life, client, func(r *kgo.Record) error { return g.handle(g.life, member, r) })
+	return fmt.Errorf("member %d: %w", member, err)
+}
+
+// pollAndCommit handles one record at a time and commits after each poll, until an error or the end of ctx.
+func pollAndCommit(ctx context.Context, client *kgo.Client, handle func(*kgo.Record) error) error {
 	for {
-		fetches := client.PollRecords(g.life, maxPollRecords)
-		if err := errors.Join(g.life.Err(), fetches.Err()); err != nil {
-			return fmt.Errorf("member %d: %w", member, err)
+		fetches := client.PollRecords(ctx, maxPollRecords)
+		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {
+			return err
 		}
 		for _, r := range fetches.Records() {
-			if err := errors.Join(g.life.Err(), g.handle(g.life, member, r)); err != nil {
+			if err := errors.Join(ctx.Err(), handle(r)); err != nil {
 				return err
 			}
 		}
-		// A refused commit shows as repeated records.
-		_ = client.CommitUncommittedOffsets(g.life)
+		// A refused commit shows as repeated records. A share group acknowledges by its next poll instead.
+		_ = client.CommitUncommittedOffsets(ctx)
 		client.AllowRebalance()
 	}
 }
@@ -146,9 +151,9 @@ func (g *plainGroup) close() error {
 	return err
 }
 
-// produceSteadily writes one record a second for each of the keys "key-0", "key-1" and so on, evenly spread, until ctx ends. It calls
-// sent, unless nil, before each. keys must be a multiple of 20.
-func produceSteadily(ctx context.Context, addr, topic string, keys int, sent func(key string)) error {
+// produceSteadily writes one record a second for each of the keys "key-0", "key-1" and so on, evenly spread, until ctx ends.
+// keys must be a multiple of 20.
+func produceSteadily(ctx context.Context, addr, topic string, keys int) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ClientID("bench-producer"), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
 	if err != nil {
 		return err
@@ -160,12 +165,8 @@ func produceSteadily(ctx context.Context, addr, topic string, keys int, sent fun
 	for n := 0; ; <-tick.C {
 		var records []*kgo.Record
 		for range keys / ticks {
-			key := fmt.Sprint("key-", n%keys)
+			records = append(records, &kgo.Record{Key: []byte(keyName(n % keys))})
 			n++
-			if sent != nil {
-				sent(key)
-			}
-			records = append(records, &kgo.Record{Key: []byte(key)})
 		}
 		if err := client.ProduceSync(ctx, records...).FirstErr(); ctx.Err() != nil {
 			return nil // it was told to end

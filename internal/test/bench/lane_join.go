@@ -62,7 +62,7 @@ func joinTimes(ctx context.Context, e *env, side laneSide) (times spread, err er
 		return nil
 	})
 	defer func() { err = errors.Join(err, g.close()) }()
-	g.running.Go(func() { g.end(produceSteadily(g.life, e.kafka, side.topic, joinKeys, nil)) })
+	g.running.Go(func() { g.end(produceSteadily(g.life, e.kafka, side.topic, joinKeys)) })
 	dice := rand.New(rand.NewPCG(1, 2))
 	for member := range joinMembers {
 		begin := time.Now()

@@ -2,132 +2,93 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync"
+	"strings"
+	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/errgroup"
-
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 const (
-	slowKey     = "key-0"
-	slowCost    = 2 * time.Second // for each record of slowKey
-	slowKeys    = 200
-	slowMembers = 4
-	lateAfter   = 2 * time.Second
-	onTimeGoal  = 0.95 // of the other keys
-	recoverGoal = 30 * time.Second
+	slowCost = 2 * time.Second // for each record of the slow key
+	slowKeys = 200             // all keys; each has a record a second
 )
 
-// laneSlowKey measures how long a slow key delays many others, on lanes and on Kafka with a partition for each member.
-func laneSlowKey(ctx context.Context, e *env) error {
-	d, err := laneDaemon(ctx, e)
-	if err != nil {
+// slowTurns is a load in which one key after another is slow.
+type slowTurns struct {
+	members, turns int
+	seconds        int // of a turn
+	// In each turn this share of the records must be on time from the time goal on.
+	share float64
+	goal  time.Duration
+}
+
+var (
+	oneSlowKey  = slowTurns{members: 4, turns: 1, seconds: 50, share: 0.95 * (slowKeys - 1) / slowKeys, goal: 30 * time.Second}
+	sixSlowKeys = slowTurns{members: 6, turns: 6, seconds: 80, share: 0.9, goal: 50 * time.Second}
+)
+
+// measure runs the load on lanes, and on Kafka with a partition for each member.
+func (s slowTurns) measure(ctx context.Context, r *laneRig) error {
+	span := r.seconds(s.seconds)
+	var times, shares [2][]string
+	var worst [2]time.Duration
+	err := atOnce([]*trial{r.lanes("turns", 1), r.control("turns", s.members)}, func(side int, t *trial) error {
+		starts, err := s.run(ctx, r.env, t, span)
+		for _, from := range starts {
+			// The last records of a turn are on time only because the key has become fast.
+			judged := span - lateAfter
+			after := t.recovery(from, judged, s.share)
+			worst[side] = max(worst[side], after)
+			times[side] = append(times[side], recoveryText(after, judged))
+			shares[side] = append(shares[side], fmt.Sprintf("%.0f", 100*t.onTime(from+s.goal, from+judged)))
+		}
 		return err
-	}
-	defer d.Kill()
-	sides, err := laneSides(ctx, e, d, slowMembers)
-	if err != nil {
-		return err
-	}
-	watch := e.seconds(50)
-	var results [2]slowKeyOutcome
-	both, ctx := errgroup.WithContext(ctx)
-	for i, side := range sides {
-		both.Go(func() (err error) {
-			results[i], err = watchSlowKey(ctx, e, side, watch)
-			return err
-		})
-	}
-	if err := both.Wait(); err != nil {
-		return err
-	}
-	ours, theirs := results[0], results[1]
-	e.table.add(row{
-		what: "lanes: a slow key, until 95 % of the others are on time, s", ours: ours.String(), theirs: theirs.String(),
-		target: fmt.Sprintf("<= %.0f", recoverGoal.Seconds()), holds: verdictIf(ours.onTime >= onTimeGoal && ours.after <= recoverGoal),
 	})
-	e.table.add(row{what: "  other keys on time at the end, %", ours: fmt.Sprintf("%.1f", 100*ours.onTime), theirs: fmt.Sprintf("%.1f", 100*theirs.onTime)})
-	e.table.note("slow key: %d keys with a record a second each, %d members; one key takes %v for a record. A key is on time while its oldest unprocessed record is younger than %v. The figure is the last moment of %v at which too few were. On Kafka the topic has %d partitions.",
-		slowKeys, slowMembers, slowCost, lateAfter, watch, slowMembers)
+	if err != nil {
+		return err
+	}
+	r.table.add(row{
+		what: fmt.Sprintf("lanes: slow keys in turn, %d members, until %.0f %% are on time, s", s.members, 100*s.share),
+		ours: strings.Join(times[0], " "), theirs: strings.Join(times[1], " "),
+		target: fmt.Sprintf("<= %.0f", s.goal.Seconds()), holds: verdictIf(worst[0] <= s.goal),
+	})
+	r.table.add(row{what: fmt.Sprintf("  records on time after %v, %%", s.goal), ours: strings.Join(shares[0], " "), theirs: strings.Join(shares[1], " ")})
 	return nil
 }
 
-// slowKeyOutcome is the outcome of a slow key for the other keys.
-type slowKeyOutcome struct {
-	after  time.Duration // from the first slow record until the last moment at which too few were on time
-	onTime float64       // their share at the end
-}
-
-func (r slowKeyOutcome) String() string {
-	if r.onTime < onTimeGoal {
-		return "never"
-	}
-	return fmt.Sprintf("%.1f", r.after.Seconds())
-}
-
-func watchSlowKey(ctx context.Context, e *env, side laneSide, watch time.Duration) (r slowKeyOutcome, err error) {
-	delays := keyDelays{waiting: map[string][]time.Time{}, next: map[string]int64{}}
-	g := newPlainGroup(ctx, side.addr, side.topic, func(ctx context.Context, _ int, r *kgo.Record) error {
-		if string(r.Key) == slowKey {
-			lab.Pause(ctx, slowCost)
+// run returns the start of each turn.
+func (s slowTurns) run(ctx context.Context, e *env, t *trial, span time.Duration) (starts []time.Duration, err error) {
+	var slow atomic.Value
+	t.extraCost = func(key string) time.Duration {
+		if slow.Load() == key {
+			return slowCost
 		}
-		delays.processed(string(r.Key), r.Offset)
+		return 0
+	}
+	err = t.run(ctx, e, func() error {
+		defer slow.Store("")
+		if err := t.add(s.members, 0); err != nil {
+			return err
+		}
+		if err := t.settle(); err != nil {
+			return err
+		}
+		for turn := range s.turns {
+			slow.Store(keyName(turn))
+			starts = append(starts, monotonic())
+			if err := t.feed(slowKeys, span, inTurn(0, slowKeys)); err != nil {
+				return err
+			}
+		}
 		return nil
 	})
-	defer func() { err = errors.Join(err, g.close()) }()
-	if err := g.add(slowMembers); err != nil {
-		return r, err
-	}
-	if err := g.settle(ctx); err != nil {
-		return r, err
-	}
-	g.running.Go(func() { g.end(produceSteadily(g.life, e.kafka, side.topic, slowKeys, delays.sent)) })
-	for begin := time.Now(); time.Since(begin) < watch; {
-		if err := pause(g.life); err != nil {
-			return r, err
-		}
-		if r.onTime = delays.onTime(); r.onTime < onTimeGoal {
-			r.after = time.Since(begin)
-		}
-	}
-	return r, nil
+	return starts, err
 }
 
-// keyDelays knows the unprocessed records of each key.
-type keyDelays struct {
-	mu      sync.Mutex
-	waiting map[string][]time.Time // when they were sent
-	next    map[string]int64       // lower offsets are repeats
-}
-
-func (d *keyDelays) sent(key string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.waiting[key] = append(d.waiting[key], time.Now())
-}
-
-func (d *keyDelays) processed(key string, offset int64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if offset >= d.next[key] {
-		d.next[key], d.waiting[key] = offset+1, d.waiting[key][1:]
+// recoveryText formats a result of [history.recovery] in seconds.
+func recoveryText(after, span time.Duration) string {
+	if after >= span {
+		return "never"
 	}
-}
-
-// onTime returns the share of the keys other than slowKey that are not late.
-func (d *keyDelays) onTime() float64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	late := 0
-	for key, times := range d.waiting {
-		if key != slowKey && len(times) > 0 && time.Since(times[0]) >= lateAfter {
-			late++
-		}
-	}
-	return 1 - float64(late)/(slowKeys-1)
+	return fmt.Sprintf("%.0f", after.Seconds())
 }

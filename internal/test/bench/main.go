@@ -11,7 +11,6 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
-	"time"
 )
 
 func main() {
@@ -26,13 +25,14 @@ func main() {
 	quick := flag.Bool("quick", false, "short runs, to try the benchmark itself: the figures mean nothing")
 	out := flag.String("out", "", "also write the table to this file")
 	shrink := flag.Int("shrink", 1, "divide the topics, caches and durations of the rows of views by this, from 1 to 10")
+	trace := flag.String("trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
 	flag.Parse()
 	if *shrink < 1 || *shrink > 10 {
 		fmt.Fprintln(os.Stderr, "bench: -shrink is a number from 1 to 10")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	held, err := run(ctx, *only, *quick, *shrink, *out)
+	held, err := run(ctx, *only, *quick, *shrink, *out, *trace)
 	stop()
 	switch {
 	case err != nil:
@@ -49,7 +49,24 @@ type measurement struct {
 	run  func(ctx context.Context, e *env) error
 }
 
-var measurements = []measurement{
+// laneLoads have handlers that sleep, so they run side by side. The longest come first.
+var laneLoads = []measurement{
+	{"lane-steady", onLanes(franz, laneSteady)},
+	{"lane-slow-keys", onLanes(franz, sixSlowKeys.measure)},
+	{"lane-catch-up", onLanes(franz, laneCatchUp)},
+	{"lane-unequal", onLanes(franz, laneUnequal)},
+	{"lane-hot", onLanes(franz, laneHot)},
+	{"lane-hot-java", onLanes(java, laneHot)},
+	{"lane-hot-librdkafka", onLanes(librdkafka, laneHot)},
+	{"lane-catch-up-librdkafka", onLanes(librdkafka, laneCatchUp)},
+	{"lane-grow", onLanes(franz, laneGrow)},
+	{"lane-grow-java", onLanes(java, laneGrow)},
+	{"lane-grow-librdkafka", onLanes(librdkafka, laneGrow)},
+	{"lane-zipf", onLanes(franz, laneZipf)},
+	{"lane-slow-key", onLanes(franz, oneSlowKey.measure)},
+}
+
+var measurements = slices.Concat([]measurement{
 	{"disk", disk},
 	{"single-commits", commits},
 	{"transactions", transactions},
@@ -63,9 +80,8 @@ var measurements = []measurement{
 	{"range-decide", rangeDecide},
 	{"range-join", rangeJoin},
 	{"range-size", rangeSize},
-	{"lane-speed", laneSpeed},
+}, laneLoads, []measurement{
 	{"lane-join", laneJoin},
-	{"lane-slow-key", laneSlowKey},
 	{"lane-batches", laneBatches},
 	{"fast-lanes", fastLanes},
 	{"fast-views", fastViews},
@@ -95,14 +111,15 @@ var measurements = []measurement{
 	{"view-tail", viewTail},
 	{"view-read", viewRead},
 	{"view-connections", viewConnections},
-}
+})
 
 // alsoSelects has the measurements that a name selects beside its own.
 var alsoSelects = map[string][]string{
 	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
 	"view-conditions": {"view-memory", "view-read", "view-connections"},
 	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
-	"lanes":           {"lane-speed", "lane-join", "lane-slow-key", "lane-batches"},
+	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches"),
+	"lane-loads":      namesOf(laneLoads),
 	"fast":            {"fast-lanes", "fast-views"},
 	"idle":            {"idle-requests", "idle-partitions"},
 	"streams":         {"streams-join", "streams-pause", "streams-speed"},
@@ -121,29 +138,18 @@ func selected(match *regexp.Regexp, name string) bool {
 	return match.MatchString(name)
 }
 
-func run(ctx context.Context, only string, quick bool, shrink int, out string) (held bool, err error) {
+func run(ctx context.Context, only string, quick bool, shrink int, out, trace string) (held bool, err error) {
 	match, err := regexp.Compile(only)
 	if err != nil {
 		return false, err
 	}
-	e, err := newEnv(ctx, quick, shrink)
+	e, err := newEnv(ctx, quick, shrink, trace)
 	if err != nil {
 		return false, err
 	}
 	defer e.close()
-	var failed []error // the others are worth their minutes all the same
-	for _, m := range measurements {
-		if !selected(match, m.name) || ctx.Err() != nil {
-			continue
-		}
-		begin := time.Now()
-		e.say("%s …", m.name)
-		if err := m.run(ctx, e); err != nil {
-			e.say("%s: %v", m.name, err)
-			failed = append(failed, fmt.Errorf("%s: %w", m.name, err))
-		}
-		e.say("%s took %v", m.name, time.Since(begin).Round(time.Second))
-	}
+	chosen := slices.DeleteFunc(slices.Clone(measurements), func(m measurement) bool { return !selected(match, m.name) })
+	failed := []error{e.measureAll(ctx, chosen)}
 	text := e.table.String()
 	fmt.Print(text)
 	if out != "" {

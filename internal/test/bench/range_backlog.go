@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"sort"
@@ -48,6 +47,13 @@ func (l keyLaw) top() float64 {
 	return upTo[0] / upTo[len(upTo)-1]
 }
 
+// draw returns a source of keys, which gives the same ones each time.
+func (l keyLaw) draw() func() int {
+	dice := rand.New(rand.NewPCG(1, 2))
+	upTo := l.upTo()
+	return func() int { return sort.SearchFloat64s(upTo, dice.Float64()*upTo[len(upTo)-1]) }
+}
+
 // backlog writes so many records to a topic of one partition, in one transaction: a read_committed consumer finds all
 // of them at once. They are the same each time.
 func backlog(ctx context.Context, addr, topic string, law keyLaw, records int) error {
@@ -58,13 +64,11 @@ func backlog(ctx context.Context, addr, topic string, law keyLaw, records int) e
 		return err
 	}
 	defer client.Close()
-	dice := rand.New(rand.NewPCG(1, 2))
-	upTo := law.upTo()
+	nextKey := law.draw()
 	value := make([]byte, backlogValue)
 	batch := make([]*kgo.Record, records)
 	for i := range batch {
-		at := dice.Float64() * upTo[len(upTo)-1]
-		batch[i] = &kgo.Record{Key: fmt.Appendf(nil, "key-%d", sort.SearchFloat64s(upTo, at)), Value: value}
+		batch[i] = &kgo.Record{Key: []byte(keyName(nextKey())), Value: value}
 	}
 	if err := client.BeginTransaction(); err != nil {
 		return err

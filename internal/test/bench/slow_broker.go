@@ -105,7 +105,7 @@ func (e *env) readBesideSlowBroker(ctx context.Context, sides []*tailSide) (err 
 				return err
 			}
 		}
-		producers.Go(func() error { return produceSteadily(producing, e.kafka, s.topic, 200, nil) })
+		producers.Go(func() error { return produceSteadily(producing, e.kafka, s.topic, 200) })
 		s.seen = map[string]bool{}
 		s.group = newPlainGroup(ctx, d.Bootstrap, b.topic, s.handle)
 		defer func() { err = errors.Join(err, s.group.close()) }()

@@ -27,7 +27,7 @@ func streamsSides(ctx context.Context, e *env, topic string, partitions int, mea
 	}
 	producing, stop := context.WithCancel(ctx)
 	produced := make(chan error, 1)
-	go func() { produced <- produceSteadily(producing, e.kafka, topic, 400, nil) }()
+	go func() { produced <- produceSteadily(producing, e.kafka, topic, 400) }()
 	for side, addr := range []string{d.Bootstrap, e.kafka} {
 		if err == nil {
 			err = measure(side, streamsSpec{addr: addr, topic: topic, id: fmt.Sprint(topic, "-", side), threads: 1})

@@ -48,6 +48,13 @@ type table struct {
 func (t *table) add(r row)                    { t.rows = append(t.rows, r) }
 func (t *table) note(format string, a ...any) { t.notes = append(t.notes, fmt.Sprintf(format, a...)) }
 
+func (t *table) extend(others ...table) {
+	for _, o := range others {
+		t.rows = append(t.rows, o.rows...)
+		t.notes = append(t.notes, o.notes...)
+	}
+}
+
 // addCondition adds a figure that fails the run if it is above the limit.
 func (t *table) addCondition(what string, figure, limit float64) {
 	t.add(row{what: what, ours: fmt.Sprintf("%.3g", figure), target: fmt.Sprintf("<= %v", limit), holds: verdictIf(figure <= limit)})

@@ -1,0 +1,48 @@
+"""The librdkafka consumers of the lane benchmarks; lane_clients.go describes the input and the output."""
+
+import os
+import sys
+import threading
+import time
+
+from confluent_kafka import Consumer, KafkaException
+
+INDEX_DIGITS = 9
+stopped: set[str] = set()
+
+
+def consume(group: str, bootstrap: str, member: str, cost_ms: str) -> None:
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"})
+    consumer.subscribe([group])
+    while group not in stopped:
+        record = consumer.poll(1)
+        if record is None:
+            continue
+        if record.error():
+            raise KafkaException(record.error())
+        begin = time.monotonic_ns()
+        time.sleep(int(cost_ms) / 1000)
+        end = time.monotonic_ns()
+        index = int(record.value()[:INDEX_DIGITS])
+        os.write(1, f"call {group} {member} {record.partition()} {index} {record.key().decode()} {begin} {end}\n".encode())
+    consumer.close()
+
+
+def fail(failure: threading.ExceptHookArgs) -> None:
+    threading.__excepthook__(failure)
+    os._exit(1)
+
+
+def main() -> None:
+    threading.excepthook = fail
+    for line in sys.stdin:
+        command, group, *rest = line.split()
+        if command == "stop":
+            stopped.add(group)
+        else:
+            threading.Thread(target=consume, args=(group, *rest), name=group).start()
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main()
