@@ -14,7 +14,7 @@ OPERATIONS ?= 100000
 DISRUPTIONS ?= 24
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
-LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit fall_back_past_commit
+LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit fall_back_past_commit backlog_ignored
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
 
 # Under three minutes: tasks and counts of an application on a view, one that goes over with its state, and a streams group under kills.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -145,7 +146,7 @@ func (b *Balancer) decide(d *division) *Decision {
 			return b.adopt(d, SlowKey, h.Worker)
 		}
 	}
-	if h := b.relieve(d); h != nil {
+	if h := b.relieve(d); h != nil && !plant.BacklogIgnored {
 		d.suspect(h)
 		return b.adopt(d, Backlog, h.Worker)
 	}

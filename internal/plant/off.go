@@ -37,6 +37,7 @@ const (
 	ChildBeforeParent  = false // takes a lane for released as soon as it is to be halved, and grants its halves
 	LateLaneCommit     = false // accepts a lane's commit above the offset at which the log was truncated
 	FallBackPastCommit = false // takes lanes back although committed records come again
+	BacklogIgnored     = false // leaves a backlog to its member while others are idle
 	MergeAboveLowest   = false // merges lanes at their highest offset, although one has records below it
 	NumberReused       = false // gives the numbers of lanes to new partitions while members hold them
 )

@@ -28,6 +28,7 @@ var (
 	ChildBeforeParent  = named("child_before_parent")
 	LateLaneCommit     = named("late_lane_commit")
 	FallBackPastCommit = named("fall_back_past_commit")
+	BacklogIgnored     = named("backlog_ignored")
 	MergeAboveLowest   = named("merge_above_lowest")
 	NumberReused       = named("number_reused")
 
