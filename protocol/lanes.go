@@ -45,7 +45,9 @@ func (c *offsetCommit) readLanes() {
 					c.ev.Ranges = make([]event.PartitionRanges, c.partitionCount())
 				}
 				position := keyrange.Position{Offset: p.Offset, LeaderEpoch: max(p.LeaderEpoch, keyrange.NoLeaderEpoch)}
-				c.ev.Ranges[at] = event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: l.Range, Position: position}}}
+				c.ev.Ranges[at] = event.PartitionRanges{
+					Lane: true, Number: p.Partition, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: l.Range, Position: position}},
+				}
 				p.Partition = l.Partition
 			}
 			at++

@@ -43,7 +43,7 @@ func TestCommitsOfLaneNumbers(t *testing.T) {
 	require.Equal(t, map[int32]image.Code{0: 0, 50: unknown, 100: 0, 101: unknown}, codes, "blanks were never handed out")
 	require.EqualValues(t, 2, ev.Topics[0].Partitions[1].Partition)
 	require.Equal(t, []event.PartitionRanges{{}, {
-		Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: half, Position: keyrange.Position{Offset: 7, LeaderEpoch: 4}}},
+		Lane: true, Number: 100, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: half, Position: keyrange.Position{Offset: 7, LeaderEpoch: 4}}},
 	}}, ev.Ranges)
 
 	ev, _ = commit(false, Topic{"t", id, 3}, 0, 100)

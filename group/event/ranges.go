@@ -41,6 +41,7 @@ type RangeSubscription struct {
 type PartitionRanges struct {
 	Form     image.CommitForm
 	Lane     bool                   // there is no frame: the request names a lane's number, which is the only entry of the fine form
+	Number   int32                  // with Lane: that number
 	Bad      string                 // why the frame cannot be read; the partition is refused with INVALID_REQUEST
 	Entries  []keyrange.CommitRange // fine
 	Worker   string                 // coarse

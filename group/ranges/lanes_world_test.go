@@ -371,7 +371,7 @@ func (c *plainConsumer) commitEvent(offsets map[int32]int64) *event.Commit {
 		}
 		if l, ok := w.table().Lane(n); ok {
 			entry := keyrange.CommitRange{Range: l.Range, Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch}}
-			p.Partition, ranges = l.Partition, event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
+			p.Partition, ranges = l.Partition, event.PartitionRanges{Lane: true, Number: n, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
 			ranges.LogEnd = keyrange.Position{Offset: int64(len(w.keys)), LeaderEpoch: w.epochs["t-0"]}
 		}
 		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, w.end)

@@ -91,11 +91,12 @@ func (l *laneWorld) translate(c *event.Commit) bool {
 			if m.part == nil || m.isLane() && !l.w.cluster.observer.Image().Group(c.Group).IsRange() {
 				continue
 			}
-			if p.Partition = m.part.number; m.isLane() {
+			if m.isLane() {
 				entry := keyrange.CommitRange{Range: m.slots, Position: position(p.Offset, p.LeaderEpoch)}
-				frame = event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
+				frame = event.PartitionRanges{Lane: true, Number: p.Partition, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
 				frame.LogEnd = position(m.part.end(), m.part.epoch())
 			}
+			p.Partition = m.part.number
 			kept, frames = append(kept, p), append(frames, frame)
 		}
 		if t.Partitions = kept; len(kept) > 0 {

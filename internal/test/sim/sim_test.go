@@ -53,6 +53,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"a transaction undoes an advance":         11055850601208866983,
 		"a member of joined topics produces":      18376966058826085596,
 		"OffsetFetch precedes the conversion":     12868541172672220533,
+		"a map has both numbers of a lane":        5197039298975939176,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := WalkLanes(seed)
