@@ -54,6 +54,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"a member of joined topics produces":      18376966058826085596,
 		"OffsetFetch precedes the conversion":     12868541172672220533,
 		"a map has both numbers of a lane":        5197039298975939176,
+		"a conversion follows an election":        1842336696770658665,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := WalkLanes(seed)
