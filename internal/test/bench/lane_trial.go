@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type trial struct {
 	name, addr string
 	partitions int
 	client     laneClient
+	valueBytes int                            // 0: backlogValue
 	share      bool                           // a share group, which promises no order; franz-go only
 	extraCost  func(key string) time.Duration // may be nil; franz-go only
 	place      func(key int) int32            // the partition of a key; nil: by its hash
@@ -107,7 +109,7 @@ func (t *trial) write(n int, nextKey func() int) error {
 	now := monotonic()
 	for i := range records {
 		key := nextKey()
-		value := make([]byte, backlogValue)
+		value := make([]byte, cmp.Or(t.valueBytes, backlogValue))
 		copy(value, fmt.Sprintf("%0*d", indexDigits, t.send(keyName(key), now)))
 		records[i] = kgo.KeySliceRecord([]byte(keyName(key)), value)
 		if t.place != nil {

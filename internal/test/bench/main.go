@@ -62,6 +62,7 @@ var laneLoads = []measurement{
 	{"lane-grow", onLanes(franz, laneGrow)},
 	{"lane-grow-java", onLanes(java, laneGrow)},
 	{"lane-grow-librdkafka", onLanes(librdkafka, laneGrow)},
+	{"lane-read", laneRead},
 	{"lane-zipf", onLanes(franz, laneZipf)},
 	{"lane-slow-key", onLanes(franz, oneSlowKey.measure)},
 }
