@@ -80,7 +80,7 @@ func (d drain) run(ctx context.Context, e *env, t *trial, records int) (drained,
 // begin starts the first members and writes the backlog.
 func (d drain) begin(t *trial, records int) error {
 	if !d.hot {
-		return errors.Join(t.write(records, d.keys.draw()), t.add(1, drainCost))
+		return errors.Join(t.fill(records, d.keys.draw()), t.add(1, drainCost))
 	}
 	if err := t.add(hotPartitions, drainCost); err != nil {
 		return err
@@ -88,7 +88,8 @@ func (d drain) begin(t *trial, records int) error {
 	if err := t.settle(); err != nil {
 		return err
 	}
-	return t.write(records, d.keys.draw())
+	t.write(records, d.keys.draw())
+	return nil
 }
 
 // drainSides are the outcomes of one drain.

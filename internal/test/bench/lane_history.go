@@ -94,6 +94,15 @@ func (h *history) judge() *oracle.Verdict {
 	return evidence.Judge()
 }
 
+// oversleep returns the mean time that a call took beyond its member's cost.
+func (h *history) oversleep() time.Duration {
+	var sum time.Duration
+	for _, c := range h.calls {
+		sum += c.end - c.begin - h.members[c.member].cost
+	}
+	return sum / time.Duration(max(1, len(h.calls)))
+}
+
 // drainTimes describes the part of a drain after an instant. The times are in seconds.
 type drainTimes struct {
 	records int
@@ -112,14 +121,11 @@ func (h *history) drainAfter(from time.Duration) (d drainTimes) {
 		}
 	}
 	busy := make([]time.Duration, len(h.members))
-	var slept, asked time.Duration
 	for _, c := range h.calls {
 		busy[c.member] += max(0, c.end-max(c.begin, from))
-		slept += c.end - c.begin
-		asked += h.members[c.member].cost
 	}
 	d.busiest = slices.Max(busy).Seconds()
-	oversleep := (slept - asked) / time.Duration(len(h.calls))
+	oversleep := h.oversleep()
 
 	// Solves records = Σ rate × (ideal - start) over the members that start before the ideal end.
 	work, rates := float64(d.records), 0.0

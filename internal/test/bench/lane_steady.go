@@ -35,7 +35,7 @@ func laneCatchUp(ctx context.Context, r *laneRig) error {
 		keys := inTurn(100*run, 20*(1+run/2)) // two runs each with 20, 40, … 100 keys
 		var from time.Duration
 		err := t.run(ctx, r.env, func() error {
-			if err := errors.Join(t.write(r.few(catchUpBacklog), keys), t.add(catchUpMembers, catchUpCost)); err != nil {
+			if err := errors.Join(t.fill(r.few(catchUpBacklog), keys), t.add(catchUpMembers, catchUpCost)); err != nil {
 				return err
 			}
 			from = monotonic()
@@ -77,7 +77,7 @@ type steadyLoad struct {
 	place               func(key int) int32
 }
 
-// laneSteady counts the rebalances of settled groups in ten minutes.
+// laneSteady requires that settled groups keep their generation for ten minutes.
 func laneSteady(ctx context.Context, r *laneRig) error {
 	halfInOne := func(key int) int32 {
 		if key%2 == 0 {
@@ -115,7 +115,7 @@ func (l steadyLoad) measure(ctx context.Context, r *laneRig, out *table) error {
 	if err != nil {
 		return err
 	}
-	out.addCondition(fmt.Sprintf("lanes: steady Zipf keys, %s, rebalances in %v", l.what, span), float64(after-before), 0)
+	out.addCondition(fmt.Sprintf("lanes: steady Zipf keys, %s, new generations in %v", l.what, span), float64(after-before), 0)
 	out.add(row{what: "  counted from second; records on time, %", ours: fmt.Sprintf("%.0f; %.1f", (from - t.records[0].sent).Seconds(), 100*t.onTime(from, from+span))})
 	return nil
 }

@@ -19,6 +19,8 @@ import (
 const (
 	// trialLimit bounds each wait of a trial.
 	trialLimit = 8 * time.Minute
+	// maxUnsent is more records than any backlog has.
+	maxUnsent = 200_000
 	// indexDigits is the length of the record's index, with which each value begins.
 	indexDigits = 9
 	// shareHeartbeat is Kafka's default for share groups.
@@ -51,6 +53,9 @@ func (t *trial) run(ctx context.Context, e *env, load func() error) error {
 	if !t.share || len(t.verdict.Lost) > 0 {
 		err = errors.Join(err, t.verdict.Err())
 	}
+	if over := t.oversleep(); t.extraCost == nil && over > drainCost/10 {
+		e.say("%s: the machine is too busy for this figure: handlers overslept by %v on average", t.name, over.Round(time.Millisecond))
+	}
 	if e.trace != "" {
 		err = errors.Join(err, os.WriteFile(filepath.Join(e.trace, t.name+".txt"), []byte(t.timeline()), 0o644))
 	}
@@ -73,6 +78,7 @@ func (t *trial) consume(ctx context.Context, e *env, load func() error) (err err
 	}
 	options := []kgo.Opt{
 		kgo.SeedBrokers(e.kafka), kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(backlogBatch),
+		kgo.MaxBufferedRecords(maxUnsent),
 	}
 	if t.place != nil {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -103,35 +109,42 @@ func (t *trial) add(n int, cost time.Duration) error {
 
 func keyName(key int) string { return fmt.Sprint("key-", key) }
 
-// write produces n records, straight to Kafka.
-func (t *trial) write(n int, nextKey func() int) error {
-	records := make([]*kgo.Record, n)
+// write produces n records, straight to Kafka. It does not wait for them, so a slow broker neither thins a feed nor delays added members.
+func (t *trial) write(n int, nextKey func() int) {
 	now := monotonic()
-	for i := range records {
+	for range n {
 		key := nextKey()
 		value := make([]byte, cmp.Or(t.valueBytes, backlogValue))
 		copy(value, fmt.Sprintf("%0*d", indexDigits, t.send(keyName(key), now)))
-		records[i] = kgo.KeySliceRecord([]byte(keyName(key)), value)
+		r := kgo.KeySliceRecord([]byte(keyName(key)), value)
 		if t.place != nil {
-			records[i].Partition = t.place(key)
+			r.Partition = t.place(key)
 		}
+		t.producer.Produce(t.life, r, func(_ *kgo.Record, err error) {
+			if err != nil {
+				t.fail(fmt.Errorf("produce: %w", err))
+			}
+		})
 	}
-	return t.producer.ProduceSync(t.life, records...).FirstErr()
+}
+
+// fill is write that waits until Kafka has the records.
+func (t *trial) fill(n int, nextKey func() int) error {
+	t.write(n, nextKey)
+	return errors.Join(t.producer.Flush(t.life), context.Cause(t.life))
 }
 
 // feed writes perSecond records a second, in five batches, for the time span.
 func (t *trial) feed(perSecond int, span time.Duration, nextKey func() int) error {
 	const tick = 200 * time.Millisecond
 	begin, written := monotonic(), 0
-	for at := tick; at <= span; at += tick {
+	for at := tick; at <= span && t.life.Err() == nil; at += tick {
 		due := int(at * time.Duration(perSecond) / time.Second)
-		if err := errors.Join(t.write(due-written, nextKey), context.Cause(t.life)); err != nil {
-			return err
-		}
+		t.write(due-written, nextKey)
 		written = due
 		lab.Pause(t.life, begin+at-monotonic())
 	}
-	return nil
+	return context.Cause(t.life)
 }
 
 // inTurn returns the keys from first to first+n-1, over and over.
