@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -29,17 +28,18 @@ func decoyID(id [16]byte) [16]byte {
 }
 
 // decoySubscription returns a franz-go member's subscription with a decoy, or nil if it needs none. franz-go asks a random broker for
-// Metadata, and beside a producer few of its connections are shown lanes. As a leader it adds its group's topics to each request.
+// Metadata, and in a narrow scope few of its connections are shown lanes; each miss costs 5 s. As a leader it adds its group's topics to
+// each request.
 func (u *upstream) decoySubscription(clientID, group string, subscription []byte) []byte {
 	var m kmsg.ConsumerMemberMetadata
 	if len(group) > maxDecoyGroup || m.ReadFrom(subscription) != nil {
 		return nil
 	}
-	besideProducer := slices.ContainsFunc(m.Topics, func(topic string) bool {
+	narrow := slices.ContainsFunc(m.Topics, func(topic string) bool {
 		reach, _ := u.srv.laneTables().ByName(topic).ReachOf(u.sender(clientID))
-		return reach.Has(lane.HasProducer)
+		return reach != 0
 	})
-	if !besideProducer {
+	if !narrow {
 		return nil
 	}
 	m.Topics = append(m.Topics, decoyPrefix+group)
