@@ -132,8 +132,12 @@ func (g *Group) rearm() {
 	}
 	due = min(due, g.nextStart(), g.nextBackoffEnd(), g.nextHandover(), g.nextDrain())
 	for _, mb := range g.Members {
-		if mb.Sync != 0 && mb.syncAt+syncTimeout > g.Now {
+		switch {
+		case mb.Sync == 0:
+		case mb.syncAt+syncTimeout > g.Now:
 			due = min(due, mb.syncAt+syncTimeout)
+		case mb.syncAt+mb.laneWait() > g.Now:
+			due = min(due, mb.syncAt+mb.laneWait())
 		}
 	}
 	g.Timers.Arm(&g.timer, max(due, g.Now))
