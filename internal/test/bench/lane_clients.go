@@ -37,6 +37,9 @@ type franzGroup struct {
 	running sync.WaitGroup
 }
 
+// trialPollRecords bounds a poll, for which franz-go has no default. A cooperative hand-over waits for two polls, on Kafka too.
+const trialPollRecords = 100
+
 func franzClient(t *trial) trialGroup { return &franzGroup{trial: t} }
 
 func (g *franzGroup) start(member int, cost time.Duration) error {
@@ -50,7 +53,7 @@ func (g *franzGroup) start(member int, cost time.Duration) error {
 	}
 	g.running.Go(func() {
 		defer client.CloseAllowingRebalance()
-		err := pollAndCommit(g.life, client, func(r *kgo.Record) error { return g.handle(member, cost, r) })
+		err := pollAndCommit(g.life, client, trialPollRecords, func(r *kgo.Record) error { return g.handle(member, cost, r) })
 		g.fail(fmt.Errorf("member %d: %w", member, err))
 	})
 	return nil

@@ -91,14 +91,14 @@ func (g *plainGroup) add(n int) error {
 }
 
 func (g *plainGroup) consume(member int, client *kgo.Client) error {
-	err := pollAndCommit(g.life, client, func(r *kgo.Record) error { return g.handle(g.life, member, r) })
+	err := pollAndCommit(g.life, client, maxPollRecords, func(r *kgo.Record) error { return g.handle(g.life, member, r) })
 	return fmt.Errorf("member %d: %w", member, err)
 }
 
 // pollAndCommit handles one record at a time and commits after each poll, until an error or the end of ctx.
-func pollAndCommit(ctx context.Context, client *kgo.Client, handle func(*kgo.Record) error) error {
+func pollAndCommit(ctx context.Context, client *kgo.Client, poll int, handle func(*kgo.Record) error) error {
 	for {
-		fetches := client.PollRecords(ctx, maxPollRecords)
+		fetches := client.PollRecords(ctx, poll)
 		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {
 			return err
 		}
