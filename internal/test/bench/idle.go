@@ -96,7 +96,13 @@ func idlePartitions(ctx context.Context, e *env) (err error) {
 		fmt.Sprintf("%d idle partitions in %v lanes: cores", partitions*len(topics), lanes), fmt.Sprintf("%.4f", cores[0].median()),
 		fmt.Sprintf("%.4f (no lanes)", cores[1].median()), ratio.String(), "<= 3 x", verdictIf(ratio.median() <= 3),
 	})
-	return e.compareCommits(ctx, daemons)
+	end := time.Now().Add(e.seconds(10))
+	took, err := commitInTurns(ctx, daemons, func() bool { return time.Now().Before(end) })
+	if err != nil {
+		return err
+	}
+	e.table.addCommitTimes(&took, 0.5, 1.2)
+	return nil
 }
 
 func cpuOf(daemons [2]*viewDaemon) (used [2]time.Duration, err error) {
@@ -108,41 +114,44 @@ func cpuOf(daemons [2]*viewDaemon) (used [2]time.Duration, err error) {
 	return used, err
 }
 
-// compareCommits sends single commits to two daemons in turns.
-func (e *env) compareCommits(ctx context.Context, daemons [2]*viewDaemon) (err error) {
+// commitInTurns sends single commits to two daemons while more is true.
+func commitInTurns(ctx context.Context, daemons [2]*viewDaemon, more func() bool) (took [2]load.Latencies, err error) {
 	var conns [2]*load.Conn
 	for i, d := range daemons {
 		if conns[i], err = load.Dial(d.Bootstrap); err != nil {
-			return err
+			return took, err
 		}
 		defer conns[i].Close()
 		conns[i].Retry = true
 	}
-	var took [2]load.Latencies
-	for n, end := 0, time.Now().Add(e.seconds(10)); time.Now().Before(end); n++ {
+	for n := 0; more(); n++ {
 		lab.Pause(ctx, 7*time.Millisecond)
 		begin := time.Now()
 		resp, err := conns[n%2].Request(load.CommitRequest("other", "warm-up", 1, int64(n)))
 		if err != nil {
-			return err
+			return took, err
 		}
 		took[n%2].Record(time.Since(begin))
 		if err := errors.Join(ctx.Err(), load.CheckCommit(resp)); err != nil {
-			return err
+			return took, err
 		}
 	}
+	return took, nil
+}
+
+// addCommitTimes adds the median and the p99 of commitInTurns. The ratio of the judged one must not exceed the limit.
+func (t *table) addCommitTimes(took *[2]load.Latencies, judged, limit float64) {
 	for _, q := range []float64{0.5, 0.99} {
 		ours, theirs := took[0].Quantile(q).Seconds()*1000, took[1].Quantile(q).Seconds()*1000
 		r := row{
 			what: fmt.Sprintf("… ms for a commit of another group, p%.0f", 100*q),
 			ours: fmt.Sprintf("%.2f", ours), theirs: fmt.Sprintf("%.2f", theirs), ratio: fmt.Sprintf("%.2f", ours/theirs),
 		}
-		if q == 0.5 {
-			r.target, r.holds = "<= 1.2 x", verdictIf(ours <= 1.2*theirs)
+		if q == judged {
+			r.target, r.holds = fmt.Sprintf("<= %v x", limit), verdictIf(ours <= limit*theirs)
 		}
-		e.table.add(r)
+		t.add(r)
 	}
-	return nil
 }
 
 // idleRequests counts the daemon's own requests to Kafka for one idle group on the lanes of a partition, and for ten.

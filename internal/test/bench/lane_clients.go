@@ -47,7 +47,7 @@ func (g *franzGroup) start(member int, cost time.Duration) error {
 	if g.share {
 		options = []kgo.Opt{kgo.ShareGroup(g.name), kgo.ShareMaxRecords(shareDrainBatch), kgo.ShareMaxRecordsStrict()}
 	}
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(g.addr), kgo.ConsumeTopics(g.name), kgo.ClientID(fmt.Sprint(g.name, "-m", member)))...)
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(g.addr), kgo.ConsumeTopics(g.topic), kgo.ClientID(fmt.Sprint(g.name, "-m", member)))...)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,10 +37,12 @@ type trial struct {
 	share      bool                           // a share group, which promises no order; franz-go only
 	extraCost  func(key string) time.Duration // may be nil; franz-go only
 	place      func(key int) int32            // the partition of a key; nil: by its hash
+	others     []*trial                       // further groups on its topic, which run and end with it; franz-go only
 
 	history
 	verdict *oracle.Verdict // set by run
 
+	topic    string
 	life     context.Context // ends with the first error of a member or the producer
 	fail     context.CancelCauseFunc
 	group    trialGroup
@@ -55,6 +58,9 @@ func (t *trial) run(ctx context.Context, e *env, load func() error) error {
 	}
 	if over := t.oversleep(); t.extraCost == nil && over > drainCost/10 {
 		e.say("%s: the machine is too busy for this figure: handlers overslept by %v on average", t.name, over.Round(time.Millisecond))
+	}
+	for _, o := range t.others {
+		err = errors.Join(err, o.judge().Err())
 	}
 	if e.trace != "" {
 		err = errors.Join(err, os.WriteFile(filepath.Join(e.trace, t.name+".txt"), []byte(t.timeline()), 0o644))
@@ -88,12 +94,23 @@ func (t *trial) consume(ctx context.Context, e *env, load func() error) (err err
 		return err
 	}
 	defer t.producer.Close()
-	t.group = t.client(t)
-	defer func() { err = errors.Join(err, t.group.close()) }()
+	for _, g := range t.groups() {
+		g.topic = t.name
+		g.life, g.fail = t.life, t.fail
+		g.group = g.client(g)
+		defer func() { err = errors.Join(err, g.group.close()) }()
+	}
 	if err := load(); err != nil {
 		return err
 	}
-	return t.await("the last record", func() bool { return t.delay() == 0 })
+	return t.await("the last record", func() bool { return !t.later(0) })
+}
+
+func (t *trial) groups() []*trial { return append([]*trial{t}, t.others...) }
+
+// later reports whether the delay of any group exceeds a limit.
+func (t *trial) later(limit time.Duration) bool {
+	return slices.ContainsFunc(t.groups(), func(g *trial) bool { return g.delay() > limit })
 }
 
 // add starts n members that sleep for cost with each record.
@@ -116,6 +133,9 @@ func (t *trial) write(n int, nextKey func() int) {
 		key := nextKey()
 		value := make([]byte, cmp.Or(t.valueBytes, backlogValue))
 		copy(value, fmt.Sprintf("%0*d", indexDigits, t.send(keyName(key), now)))
+		for _, o := range t.others {
+			o.send(keyName(key), now)
+		}
 		r := kgo.KeySliceRecord([]byte(keyName(key)), value)
 		if t.place != nil {
 			r.Partition = t.place(key)

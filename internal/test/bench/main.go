@@ -108,6 +108,8 @@ var measurements = slices.Concat([]measurement{
 	// These come last, as they leave Kafka with many partitions.
 	{"consumer", consumerProtocol},
 	{"large-groups", largeGroups},
+	{"lane-many-groups", manyGroupsOnLanes.measure},
+	{"lane-many-members", manyMembersOnLanes.measure},
 	{"idle-partitions", idlePartitions},
 	{"view-tail", viewTail},
 	{"view-read", viewRead},
@@ -119,7 +121,7 @@ var alsoSelects = map[string][]string{
 	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
 	"view-conditions": {"view-memory", "view-read", "view-connections"},
 	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
-	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches"),
+	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-many-groups", "lane-many-members"),
 	"lane-loads":      namesOf(laneLoads),
 	"fast":            {"fast-lanes", "fast-views"},
 	"idle":            {"idle-requests", "idle-partitions"},
