@@ -2,12 +2,10 @@ package balance
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -43,12 +41,13 @@ const (
 type Balancer struct {
 	state     State
 	members   map[keyrange.Worker]*member
-	typical   float64       // the rate of an ordinary member at the last trial; 0: there was none
-	movedAt   time.Duration // of the last division
-	cause     Cause         // likewise
-	settledAt time.Duration // when the members had it
-	moveTime  time.Duration // between the two
-	trialAt   time.Duration // the earliest time for the next trial
+	typical   float64         // the rate of an ordinary member at the last trial; 0: there was none
+	movedAt   time.Duration   // of the last division
+	cause     Cause           // likewise
+	settledAt time.Duration   // when the members had it
+	moveTime  time.Duration   // between the two
+	trialAt   time.Duration   // the earliest time for the next trial
+	recent    []time.Duration // of the divisions for a backlog within the horizon, since the members last changed
 	use       Use
 }
 
@@ -130,91 +129,7 @@ func (b *Balancer) admit(in *Input) {
 		members[m.Worker] = cmp.Or(b.members[m.Worker], new(member))
 	}
 	b.members = members
-}
-
-func (b *Balancer) decide(d *division) *Decision {
-	for _, h := range d.holders {
-		if !d.NoSearch && h.slow() && !h.fragile() && d.narrow(h) {
-			b.assumeRates(d)
-			d.rearrange()
-			if !slices.ContainsFunc(d.holders, (*holder).received) {
-				return nil
-			}
-			if h.role == isolated {
-				return b.adopt(d, Isolated, h.Worker)
-			}
-			return b.adopt(d, SlowKey, h.Worker)
-		}
-	}
-	if h := b.relieve(d); h != nil && !plant.BacklogIgnored {
-		d.suspect(h)
-		return b.adopt(d, Backlog, h.Worker)
-	}
-	for _, h := range d.holders {
-		if h.starved(d.Now) {
-			d.rearrange()
-			return b.adopt(d, Idle, h.Worker)
-		}
-	}
-	return nil
-}
-
-func (d *division) rearrange() {
-	pool := d.sharing()
-	d.deal(pool)
-	d.level(pool)
-	d.employ(pool)
-}
-
-// relieve levels a division, and returns the member that gains most; nil if the division does not pay.
-func (b *Balancer) relieve(d *division) (relieved *holder) {
-	cost, pool := b.cost().Seconds(), d.sharing()
-	late := slices.DeleteFunc(slices.Clone(pool), func(h *holder) bool { return !h.behind(h.pending) || d.drain(h) < (payoff+1)*cost })
-	if len(late) == 0 || slices.ContainsFunc(pool, func(h *holder) bool { return h.awaited(d.Now, b.settledAt) }) {
-		return nil
-	}
-	d.rearrange()
-	longest, spare := 0.0, false
-	for _, h := range pool {
-		if h.received() {
-			longest = max(longest, h.time())
-			spare = spare || h.keepsUp() || d.drain(h) < (payoff+1)*cost
-		}
-	}
-	best := payoff * cost
-	for _, h := range late {
-		after := max(h.time(), longest)
-		if gain := h.before - after; gain > best && (spare || after < urgent*h.before) {
-			best, relieved = gain, h
-		}
-	}
-	return relieved
-}
-
-// awaited reports whether a member is about to show its rate with the pieces of the last division.
-func (m *member) awaited(now, settledAt time.Duration) bool {
-	return !m.onTime() && m.busy.rate() == 0 && settledAt > 0 && now < settledAt+2*(minWindow+m.gap)
-}
-
-// drain returns the seconds after which a holder would have caught up without the division.
-func (d *division) drain(h *holder) float64 {
-	net := cmp.Or(h.busy.rate(), h.speed) - h.arriving/d.horizon.Seconds()
-	if net <= 0 {
-		return math.Inf(1)
-	}
-	return h.pending / net
-}
-
-// cost returns the time that a rebalance takes from a member. For about half of a move the members still work, unaware of it. A move that
-// has waited for long polls says nothing once they are short.
-func (b *Balancer) cost() time.Duration {
-	var poll time.Duration
-	for _, m := range b.members { // the order is not seen
-		if m.busy.span > 0 {
-			poll = max(poll, m.lastSpan)
-		}
-	}
-	return max(minCost, min(b.moveTime/2, 2*poll, maxCost))
+	b.recent = nil
 }
 
 // Redivide is for a change of members or pieces, which causes a rebalance anyway. It returns nil if the caller is to divide by slots.
@@ -310,12 +225,10 @@ func (b *Balancer) assumeRates(d *division) {
 		}
 	}
 	typical := median(rates)
-	switch {
-	case 2*len(rates) > len(d.holders):
-		typical = max(typical, shown)
-	case shown > 0.9*typical:
-		typical = 3 * shown
+	if 2*len(rates) <= len(d.holders) && collapse*shown > typical { // the others' capacity is unknown, and likely far above their load
+		shown *= 3
 	}
+	typical = max(typical, shown)
 	b.typical = cmp.Or(typical, b.typical)
 	for _, h := range d.holders {
 		h.speed = h.assumedRate(d.Now, cmp.Or(b.typical, 1))
@@ -331,7 +244,7 @@ func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision 
 		if h.Worker == w {
 			out.Gain = time.Duration((h.before - h.time()) * float64(time.Second))
 		}
-		if h.role == cleared || h.role == sharing {
+		if h.role == sharing || h.role == cleared && cause != SlowKey && cause != Isolated {
 			h.search = search{}
 		}
 		for _, it := range h.items {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const recordTime = 30 * time.Millisecond
@@ -247,4 +249,35 @@ func TestUseOutlastsARebalance(t *testing.T) {
 		m.run(10 * time.Second)
 		require.Equal(t, NoBacklog, m.Use().Limit)
 	})
+}
+
+// A shared database makes all members slow, by a factor that keeps changing, so no two measure the same rate.
+func TestACommonSlowdownCausesFewRebalances(t *testing.T) {
+	play(t, "database", 4, 1, func(t *testing.T, m *model) {
+		m.produce(0, 185, m.zipf(1000, 0.8))
+		m.add(8, recordTime)
+		m.run(3 * time.Minute)
+		before, searched := m.divisions, false
+		for range 60 {
+			factor := 1 + m.dice.Float64()
+			for _, c := range m.consumers {
+				c.cost = time.Duration(float64(recordTime) * factor * (0.85 + 0.3*m.dice.Float64()))
+			}
+			m.run(5 * time.Second)
+			searched = searched || m.Searching()
+		}
+		require.False(t, searched, "no key is slow")
+		require.LessOrEqual(t, m.divisions-before, 7, "at the limit of their capacity, some members do fall behind")
+	})
+}
+
+func TestAMemberThatIsDoneBeforeEachLookIsNotIdle(t *testing.T) {
+	var l Log
+	m := member{search: search{role: cleared}}
+	for i := range int64(20) {
+		now := time.Duration(i+1) * time.Second
+		l.Note(now, i, i)
+		m.observe(now, Member{CommittedAt: now}, reading{cursors: []cursor{{place{&l, keyrange.Whole()}, i}}})
+		require.False(t, m.starved(now))
+	}
 }

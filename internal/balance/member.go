@@ -134,6 +134,7 @@ func (m *member) observe(now time.Duration, of Member, r reading) {
 	}
 	if of.CommittedAt > m.at && done > 0 {
 		m.commit(of.CommittedAt, done, r)
+		m.workedAt = now
 	}
 	if !r.pending {
 		m.busy = window{}
@@ -234,7 +235,7 @@ func (m *member) assumedRate(now time.Duration, typical float64) float64 {
 	if !m.rated() {
 		return typical
 	}
-	rate, noise := m.rate, min(1.1+2.5/math.Sqrt(m.busy.records), 1/collapse)
+	rate, noise := m.rate, min(1+2.5/math.Sqrt(m.busy.records)+minWindow.Seconds()/m.busy.span.Seconds(), 2)
 	if lives := min((now-m.ratedAt)/rateLife, 3); m.busy.span == 0 && rate < typical && lives > 0 {
 		rate = min(typical, max(rate, typical/8)*float64(int(1)<<lives))
 	}

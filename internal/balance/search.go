@@ -22,8 +22,8 @@ const (
 	confined
 	// isolated: its backlog is slow and cannot be divided. It is cleared once it is on time, and confined if further keys appear.
 	isolated
-	// cleared: it has less than a share. It is sharing after the next division, which comes at the latest when another member is behind,
-	// or when it has had no record for idleLimit. It may keep up with a slow key only because it has nothing else.
+	// cleared: it has less than a share. It is sharing after the next division outside a search, which comes at the latest when another
+	// member is behind, or when it has had no record for idleLimit. It may keep up with a slow key only because it has nothing else.
 	cleared
 )
 
@@ -31,9 +31,11 @@ func (r role) apart() bool { return r == confined || r == isolated }
 
 const (
 	// collapse is the part of the expected rate below which a member counts as slow.
-	collapse  = 0.7
-	testTime  = 30 * time.Second
-	idleLimit = 10 * time.Second
+	collapse = 0.7
+	// suddenCollapse is that part without a test, which has only seconds of evidence. A milder case is relieved and tested first.
+	suddenCollapse = 0.6
+	testTime       = 30 * time.Second
+	idleLimit      = 10 * time.Second
 	// maxProbes bounds the members over which suspect pieces are spread.
 	maxProbes = 8
 )
@@ -47,7 +49,14 @@ type search struct {
 	expected float64 // records a second without a slow key; 0: not known
 }
 
-func (h *holder) slow() bool { return h.behind(h.pending) && h.busy.rate() < collapse*h.expected }
+// slow reports whether the rate of a holder has collapsed, and not with those of most others.
+func (d *division) slow(h *holder) bool {
+	if !h.behind(h.pending) || h.busy.rate() >= collapse*h.expected {
+		return false
+	}
+	alike := d.where(func(o *holder) bool { return o.busy.rate() > 0 && o.busy.rate() < h.busy.rate()/collapse/collapse })
+	return h.role.apart() || len(alike) <= max(1, len(d.holders)/4)
+}
 
 // keepsUp is onTime also for a backlog that was first seen only lately.
 func (h *holder) keepsUp() bool { return h.onTime() && !h.behind(h.pending) }
@@ -152,7 +161,7 @@ func (d *division) narrow(h *holder) bool {
 // aloneSlow reports whether a holder falls further behind while most others are on time, so that the cause is not one that all share.
 func (d *division) aloneSlow(h *holder, others []*holder) bool {
 	late := slices.DeleteFunc(slices.Clone(others), func(o *holder) bool { return o.keepsUp() })
-	return len(others) > 1 && 2*len(late) < len(others) && d.drain(h) > d.horizon.Seconds()
+	return h.busy.rate() < suddenCollapse*h.expected && len(others) > 1 && 2*len(late) < len(others) && d.drain(h) > d.horizon.Seconds()
 }
 
 // acquit ends the test of a member whose slowness has turned out to be that of a key.
