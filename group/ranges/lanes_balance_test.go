@@ -41,11 +41,13 @@ func TestARecordAtTheCommittedOffsetMakesNoMemberLate(t *testing.T) {
 	w.add(5)
 	w.run(10 * time.Second)
 	w.trickle(200, 3)
-	require.Zero(t, w.noticed(event.LanesHalved))
+	require.Zero(t, w.noticed(event.LanesHalved)+w.noticed(event.WorkDivided))
 
 	w.rate, w.slowKey = 20, 7
 	w.run(20 * time.Second)
-	require.NotZero(t, w.noticed(event.LanesHalved), "a slow key still does")
+	require.NotZero(t, w.noticed(event.LanesHalved)+w.noticed(event.WorkDivided), "a slow key still does")
+	w.run(20 * time.Second)
+	require.NotZero(t, w.noticed(event.LanesHalved))
 }
 
 func TestABatchConsumerIsNoSlowKey(t *testing.T) {

@@ -120,7 +120,7 @@ func (g *Group) noticeDivision(d *balance.Decision) {
 	case balance.Isolated:
 		n.Kind, n.Reason = event.LanesHalved, "it keeps only the lane of a slow key, which cannot be halved further"
 	case balance.Idle, balance.Changed:
-		n.Reason = "it has no records, and gets a share again"
+		n.Reason = "it has hardly any records, and gets a share again"
 	}
 	g.Notice(n)
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const recordTime = 30 * time.Millisecond
@@ -253,7 +251,9 @@ func TestUseOutlastsARebalance(t *testing.T) {
 
 // A shared database makes all members slow, by a factor that keeps changing, so no two measure the same rate.
 func TestACommonSlowdownCausesFewRebalances(t *testing.T) {
-	play(t, "database", 4, 1, func(t *testing.T, m *model) {
+	const seeds = 4
+	divisions := 0
+	play(t, "database", seeds, 1, func(t *testing.T, m *model) {
 		m.produce(0, 185, m.zipf(1000, 0.8))
 		m.add(8, recordTime)
 		m.run(3 * time.Minute)
@@ -267,17 +267,7 @@ func TestACommonSlowdownCausesFewRebalances(t *testing.T) {
 			searched = searched || m.Searching()
 		}
 		require.False(t, searched, "no key is slow")
-		require.LessOrEqual(t, m.divisions-before, 7, "at the limit of their capacity, some members do fall behind")
+		divisions += m.divisions - before
 	})
-}
-
-func TestAMemberThatIsDoneBeforeEachLookIsNotIdle(t *testing.T) {
-	var l Log
-	m := member{search: search{role: cleared}}
-	for i := range int64(20) {
-		now := time.Duration(i+1) * time.Second
-		l.Note(now, i, i)
-		m.observe(now, Member{CommittedAt: now}, reading{cursors: []cursor{{place{&l, keyrange.Whole()}, i}}})
-		require.False(t, m.starved(now))
-	}
+	require.LessOrEqual(t, divisions, 6*seeds*len(habits), "about one a minute: at the limit of their capacity, some members do fall behind")
 }

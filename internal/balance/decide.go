@@ -33,7 +33,7 @@ func (b *Balancer) decide(d *division) *Decision {
 		return b.adopt(d, Backlog, h.Worker)
 	}
 	for _, h := range d.holders {
-		if h.starved(d.Now) {
+		if h.starved(d.Now) && (h.load == 0 || !b.Searching()) { // the next step of a search can use it as it is
 			d.rearrange()
 			return b.adopt(d, Idle, h.Worker)
 		}

@@ -134,7 +134,6 @@ func (m *member) observe(now time.Duration, of Member, r reading) {
 	}
 	if of.CommittedAt > m.at && done > 0 {
 		m.commit(of.CommittedAt, done, r)
-		m.workedAt = now
 	}
 	if !r.pending {
 		m.busy = window{}

@@ -23,7 +23,8 @@ const (
 	// isolated: its backlog is slow and cannot be divided. It is cleared once it is on time, and confined if further keys appear.
 	isolated
 	// cleared: it has less than a share. It is sharing after the next division outside a search, which comes at the latest when another
-	// member is behind, or when it has had no record for idleLimit. It may keep up with a slow key only because it has nothing else.
+	// member is behind, or when the search is over and it has had no pending record for idleLimit.
+	// It may keep up with a slow key only because it has nothing else.
 	cleared
 )
 
