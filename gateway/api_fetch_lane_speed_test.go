@@ -3,15 +3,18 @@ package gateway_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 func TestFastReadersOfLanesWaitForNoTimer(t *testing.T) {
@@ -88,6 +91,41 @@ func TestTheLimitsOfALaneCountCompressedBytes(t *testing.T) {
 				}
 			}
 			require.Greater(t, sent/fetches, limit*2/3)
+		})
+	}
+}
+
+// A lane far ahead of another of its consumer waits for it, but not for long, and not if that one is stuck.
+func TestALaneYieldsToALowerOneForAWhile(t *testing.T) {
+	const responses = 40
+	for _, tt := range []struct {
+		name        string
+		retries     bool
+		least, most int // responses with records of the higher lane
+	}{{"the lower lane advances", false, 3, 5}, {"the lower lane is retried", true, responses - 2, responses}} {
+		inBubble(t, func(t *testing.T) {
+			lanes := new(fetchedLanes)
+			s := newStand(t, 1, localFunc(echo), func(c *gateway.Config) { c.Lanes, c.ViewCacheBytes = lanes, 2<<20 }, kfake.SeedTopics(1, "orders"))
+			lanes.cut(s, "orders", 0, 2)
+			for range 4 {
+				s.writeMany("orders", 0, 4000, lanes.key(100), lanes.key(101))
+			}
+			f, served := s.fetcher(), 0
+			both := []at{{"orders", 100, 0}, {"orders", 101, 16_000}}
+			for range responses {
+				got := f.fetch(both...)
+				low, high := recordOffsets(t, got["orders-100"]), recordOffsets(t, got["orders-101"])
+				if len(low) > 0 && !tt.retries {
+					both[0].offset = slices.Max(low) + 1
+				}
+				if len(high) > 0 {
+					both[1].offset = slices.Max(high) + 1
+					served++
+				}
+				bubble.Advance(time.Duration(len(low)+len(high)) * 50 * time.Millisecond)
+			}
+			require.GreaterOrEqual(t, served, tt.least, tt.name)
+			require.LessOrEqual(t, served, tt.most, tt.name)
 		})
 	}
 }

@@ -143,6 +143,9 @@ func (c *Cache) evict(n int64) bool {
 	slices.SortFunc(victims, func(a, b victim) int { return cmp.Or(cmp.Compare(b.due, a.due), cmp.Compare(a.used, b.used)) })
 	horizon, excess := never, c.arena.held()+n-c.cfg.CacheBytes+c.cfg.CacheBytes/16
 	dropped := make(map[*logCache]map[*segment]bool)
+	if c.cfg.Spill == nil {
+		excess -= thinVictims(victims, excess, now)
+	}
 	for _, v := range victims {
 		if excess <= 0 {
 			break
@@ -174,6 +177,9 @@ func (l *logCache) appendVictims(victims []victim, now time.Time) []victim {
 			due := l.dueIn(i, s.first, s.next, now)
 			if s.spilled != nil && due == never {
 				return true
+			}
+			if due != never { // a thinned segment frees less, and costs the same read
+				due = time.Duration(float64(due) * (1 - s.thinned))
 			}
 			if s.memory != nil && s.pins == 0 {
 				victims = append(victims, victim{l, s, due, s.used})

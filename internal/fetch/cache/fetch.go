@@ -42,6 +42,7 @@ type Fetch struct {
 	Request
 	cache      *Cache
 	order      []int // see orderOf
+	pools      []pool
 	arrived    time.Time
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
@@ -63,6 +64,7 @@ func (c *Cache) Begin(req Request) *Fetch {
 			p.log = f.logOf(p) // all of them first: the first read must know with how many it shares the cache
 		}
 	}
+	f.pools = poolsOf(f.Parts)
 	f.quiet = f.allQuiet()
 	return f
 }
@@ -179,6 +181,9 @@ func later(a, b time.Time) time.Time {
 func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.unpin()
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
+	for i := range f.pools {
+		f.pools[i].level(total, now)
+	}
 	var verifying time.Time
 	for p := range f.inTurn {
 		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0, total.laneRecords, total.compressed}

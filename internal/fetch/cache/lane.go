@@ -21,6 +21,9 @@ type Lane struct {
 	End int64
 	// MaxRecords bounds the records of the result; at least 1.
 	MaxRecords int
+	// Pooled lets the lane share MaxRecords with others of its log (lane_level.go). While those are further behind it yields: it gets no
+	// record, or one if it is Due.
+	Pooled, Due bool
 }
 
 // laneState is what is known of one lane in the log of a leader epoch.
@@ -30,6 +33,13 @@ type laneState struct {
 	shrinks   float64
 	unread    map[uint64]unread // by reader
 	deletions map[deletionKey]*deletion
+}
+
+func (s *laneState) expectedShrinking(limit limits) float64 {
+	if !limit.compressed {
+		return 1
+	}
+	return max(s.shrinks, 1)
 }
 
 // maxLaneStates bounds the key ranges of a log that have a state. Those of workers are cut anew at each rebalance.
@@ -61,11 +71,8 @@ func (l *logCache) skipEmpty(s *laneState, at position) position {
 
 // collectLane is [logCache.collect] for a lane.
 func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
-	state, records := l.lane(p.Ranges[0]), min(p.Lane.MaxRecords, limit.laneRecords)
-	from, shrinks := p.reached.offset, 1.0
-	if limit.compressed {
-		shrinks = max(state.shrinks, 1)
-	}
+	state, records := l.lane(p.Ranges[0]), min(p.maxRecords, limit.laneRecords)
+	from, shrinks := p.reached.offset, state.expectedShrinking(limit)
 	for p.reached.offset < p.Lane.End {
 		s := l.buckets[0].find(p.reached.offset, l.readAfter(now))
 		if s == nil || s.memory == nil {
@@ -75,7 +82,12 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 		window := split.Window{From: p.reached.offset, Before: p.Lane.End, Records: records - p.LaneRecords}
 		selection := s.index.SelectWithin(p.Ranges, window, int(float64(limit.bytes-p.Size)*shrinks), limit.first && p.Size == 0)
 		p.addSelection(s, selection, int(math.Ceil(float64(selection.Size)/shrinks)))
-		if p.LaneRecords += selection.Records; !selection.Whole {
+		p.LaneRecords += selection.Records
+		if selection.Missing {
+			l.dropSegment(s) // so that it is read again
+			break
+		}
+		if !selection.Whole {
 			p.full, p.Cut = true, p.LaneRecords == records
 			break
 		}
@@ -91,7 +103,7 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 
 // withheld reports whether a lane's result ends where no read can add to it.
 func (p *Part) withheld(b *bounds) bool {
-	return p.Lane != nil && (p.reached.offset >= p.Lane.End || p.reached.offset > b.high)
+	return p.Lane != nil && (p.maxRecords == 0 || p.reached.offset >= p.Lane.End || p.reached.offset > b.high)
 }
 
 // reads reports whether a part has a log.

@@ -3,11 +3,15 @@ package cache
 import (
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
 	// readerTimeout is how long a reader that does not fetch again is expected to come back.
 	readerTimeout = 2 * time.Minute
+	// minSilence is the least time without a fetch after which a lane is taken to have moved to another reader.
+	minSilence = 5 * time.Second
 	// joinWindow is how long all buckets are encoded after a reader has arrived: the other members of its group follow soon.
 	joinWindow  = 5 * time.Second
 	speedWindow = 10 * time.Second
@@ -24,6 +28,8 @@ type reader struct {
 	offset  int64 // from which it needs records next
 	behind  bool  // the log has more for it
 	at      time.Time
+	pause   time.Duration  // the longest between two of its fetches
+	slots   keyrange.Range // of a lane
 	// Its speed is measured from older; newer replaces that when it is speedWindow old.
 	older, newer milestone
 }
@@ -33,10 +39,15 @@ type milestone struct {
 	at     time.Time
 }
 
-// timeTo estimates the nanoseconds until the reader needs an offset. They grow while it does not fetch.
+// timeTo estimates the nanoseconds until the reader needs an offset. They grow while it does not fetch, also for its next offset: each
+// rebalance leaves readers that never return.
 func (r *reader) timeTo(offset int64, now time.Time) float64 {
-	return float64(max(offset-r.offset, 0)) * float64(now.Sub(r.older.at)+time.Millisecond) / float64(max(r.offset-r.older.offset, 1))
+	perOffset := float64(now.Sub(r.older.at)+time.Millisecond) / float64(max(r.offset-r.older.offset, 1))
+	return float64(now.Sub(r.at)) + float64(max(offset-r.offset, 0))*perOffset
 }
+
+// active reports whether the reader's silence is no longer than its habit explains.
+func (r *reader) active(now time.Time) bool { return now.Sub(r.at) < minSilence+2*r.pause }
 
 // readers is the consumers of one bucket.
 type readers struct {
@@ -54,13 +65,17 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 			oldest := slices.MinFunc(r.list, func(a, b reader) int { return a.at.Compare(b.at) })
 			r.list = slices.DeleteFunc(r.list, func(r reader) bool { return r.id == oldest.id })
 		}
-		i, r.list = len(r.list), append(r.list, reader{id: id})
+		i, r.list = len(r.list), append(r.list, reader{id: id, at: now})
 	}
 	own, here := &r.list[i], milestone{p.Offset, now}
 	if !known {
 		l.joined, own.older, own.newer = now, here, here
 	} else if now.Sub(own.newer.at) >= speedWindow {
 		own.older, own.newer = own.newer, here
+	}
+	own.pause = max(own.pause, now.Sub(own.at))
+	if p.Lane != nil {
+		own.slots = p.Ranges[0]
 	}
 	own.fetched, own.offset, own.behind, own.at = p.Offset, p.reached.offset, p.reached.offset < l.bounds.end, now
 	if own.behind {

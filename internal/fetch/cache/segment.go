@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
-// segment has all records of a bucket between two offsets, at least one. The lock of its logCache guards it.
+// segment has all records of a bucket between two offsets, at least one, unless it is thinned. The lock of its logCache guards it.
 type segment struct {
 	first, next int64 // the offsets that it covers, from first up to, but not including, next
 	epoch       int32 // under which the batch before next was written
@@ -18,6 +18,7 @@ type segment struct {
 	// One of the two describes the records.
 	batches []split.Batch
 	index   *split.Index
+	thinned float64 // the share of all slots whose records it lacks; see thin.go
 
 	// At least one of the two has the records.
 	memory    *region

@@ -38,6 +38,8 @@ type Part struct {
 	log   *logCache
 	since time.Time // see logCache.arrival
 	rest  rest
+	// maxRecords is Lane.MaxRecords, or the lane's part of a pool; 0: it yields.
+	maxRecords int
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
 	behind, ended bool
 	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its stretches for that.

@@ -82,6 +82,9 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 	return Limit{Total: factor * p.limit, PerLane: factor * max(minRecords, (p.limit+lanes-1)/lanes)}
 }
 
+// HasOverhead reports whether small responses, or those with many lanes, would slow the consumer down.
+func (p *Pace) HasOverhead() bool { return p.overhead > 0 }
+
 // measure takes the time from the last response to the next fetch.
 func (p *Pace) measure(took time.Duration) {
 	if len(p.recent) == samples {

@@ -65,6 +65,7 @@ type Selection struct {
 	Size    int   // at least the bytes of their batches; 0: there is no record
 	Last    int64 // offset of the last record
 	Whole   bool  // no later record of the index lies in the ranges and the window
+	Missing bool  // the next such record was left out by [Index.Thin]
 	Records int
 
 	from, to int // in Index.records
@@ -94,6 +95,10 @@ func (x *Index) SelectWithin(ranges []keyrange.Range, w Window, limit int, atLea
 		}
 		size := int(r.end-x.start(i)) + recordOverhead
 		if s.Records == w.Records || s.Size+size > limit && (s.Size > 0 || !atLeastOne) {
+			return s
+		}
+		if size == recordOverhead {
+			s.Missing = true
 			return s
 		}
 		if s.Size == 0 {

@@ -118,6 +118,10 @@ func TestSelectionsAreTheInput(t *testing.T) {
 				}
 				pieces, x := s.Index()
 				pieces = slices.Collect(slices.Chunk(bytes.Join(pieces, nil), 1+random.IntN(3000)))
+				if x != nil && round%3 == 0 {
+					records, thinned := x.Thin(ranges, pieces)
+					pieces, x = [][]byte{records}, thinned
+				}
 				for whole := x == nil; !whole; {
 					limit := random.IntN(20_000)
 					selection := x.Select(ranges, offset, limit, true)

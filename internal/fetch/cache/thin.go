@@ -1,0 +1,92 @@
+package cache
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Members are seldom in step. Between the first and the last, a segment is needed only for some lanes, so it is thinned to those before
+// anything is evicted that a reader needs. Its index stays whole: searches are not affected, and a lane notices a missing record.
+
+const (
+	// thinTo is the part of its slots that a segment must at least come down to. It bounds the copies of a record.
+	thinTo = 0.75
+	// minThinBytes spares the many small segments at the end of a log, which are mostly overhead.
+	minThinBytes = 16 << 10
+)
+
+// thinVictims thins segments, in their order, until they free so many bytes together with those that no reader needs. It returns the
+// bytes that it has freed. Cache.evicting is held, which guards the size and index of a victim beside the lock of its log.
+func thinVictims(victims []victim, excess int64, now time.Time) (freed int64) {
+	for _, v := range victims {
+		switch {
+		case freed >= excess:
+			return freed
+		case v.due == never:
+			excess -= regionBytes(v.segment.size) + v.segment.overhead()
+		default:
+			freed += v.log.thin(v.segment, now)
+		}
+	}
+	return freed
+}
+
+// thin frees the records of a segment that no active lane has ahead, if they are many, and returns their bytes. The lock is not held.
+func (l *logCache) thin(s *segment, now time.Time) (freed int64) {
+	if !l.key.lanes {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.memory == nil || s.pins > 0 || s.size < minThinBytes || s.size > split.ScratchBytes {
+		return 0
+	}
+	ranges, share := l.slotsBefore(s.next, now)
+	if share > thinTo*(1-s.thinned) {
+		return 0
+	}
+	records, index := s.index.Thin(ranges, s.memory.pieces)
+	freed = regionBytes(s.size) - regionBytes(len(records))
+	if len(records) == 0 {
+		l.dropSegment(s)
+		s.size = 0 // it is still a victim
+		return freed
+	}
+	arena := l.cache.arena
+	arena.free(s.memory)
+	arena.adjust(regionBytes(len(records)))
+	s.memory = arena.store([][]byte{records}, len(records))
+	s.index, s.size = index, len(records)
+	s.thinned = 1 - share
+	return freed
+}
+
+// slotsBefore returns the slots of the active lanes that have last fetched below an offset, and their share of all slots.
+func (l *logCache) slotsBefore(offset int64, now time.Time) (ranges []keyrange.Range, share float64) {
+	var all []keyrange.Range
+	for i := range l.readers[0].list {
+		if r := &l.readers[0].list[i]; r.fetched < offset && r.active(now) {
+			all = append(all, r.slots)
+		}
+	}
+	slices.SortFunc(all, func(a, b keyrange.Range) int { return cmp.Compare(a.Lo, b.Lo) })
+	for _, r := range all {
+		if last := len(ranges) - 1; last >= 0 && uint64(r.Lo) <= uint64(ranges[last].Hi)+1 {
+			ranges[last].Hi = max(ranges[last].Hi, r.Hi)
+		} else {
+			ranges = append(ranges, r)
+		}
+	}
+	for _, r := range ranges {
+		share += float64(r.Size()) / float64(keyrange.Whole().Size())
+	}
+	return ranges, share
+}
+
+func (l *logCache) dropSegment(s *segment) {
+	l.drop(func(other *segment) bool { return other == s })
+}
