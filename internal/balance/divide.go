@@ -118,7 +118,8 @@ func (d *division) firstToFinish(pool []*holder, it *item) (best *holder) {
 // level moves work from the busiest holder to the least busy one that can take any. Each move narrows the gap between the two, so it ends.
 func (d *division) level(pool []*holder) {
 	pool = slices.Clone(pool)
-	for len(pool) > 1 {
+	limited := false // the busiest holder cannot be relieved further, so only a strained one gains by a move
+	for len(pool) > 1 && (!limited || slices.ContainsFunc(pool, d.strained)) {
 		var load, speed float64
 		for _, h := range pool {
 			load += h.load
@@ -128,11 +129,38 @@ func (d *division) level(pool []*holder) {
 		if from.time() <= levelAbove*mean && least.time() >= levelBelow*mean {
 			return
 		}
-		finest := max(1, grain*min(load/float64(len(pool)), 2*mean*from.speed))
-		if !d.move(from, least, mean, finest) && !d.move(from, d.partner(pool, from), mean, finest) {
+		// With more members than may share a partition, the mean is out of reach. Aiming at it would cut the partition into crumbs.
+		aim := max(mean, d.leastTime(pool, from))
+		finest := max(1, grain*aim*min(speed/float64(len(pool)), 2*from.speed))
+		done := aim > mean && from.time() <= levelAbove*aim || limited && !d.strained(from)
+		if done || !d.move(from, least, aim, finest) && !d.move(from, d.partner(pool, from), aim, finest) {
 			pool = slices.DeleteFunc(pool, func(h *holder) bool { return h == from })
+			limited = true
 		}
 	}
+}
+
+// leastTime estimates the mean time of the owners of a holder's heaviest column, once that has as many as it may; 0 if all may have a part.
+func (d *division) leastTime(pool []*holder, from *holder) float64 {
+	if len(d.holders) <= d.MaxOwners || len(from.items) == 0 {
+		return 0
+	}
+	owners := d.owners[slices.MinFunc(from.items, heavierFirst).column]
+	var load, speed, all float64
+	for _, h := range pool {
+		all += h.speed
+		if owners[h] > 0 {
+			load += h.load
+			speed += h.speed
+		}
+	}
+	return load / (speed + float64(d.MaxOwners-len(owners))*all/float64(len(pool)))
+}
+
+// strained reports whether a holder has a backlog, or arrivals for more than half of its time.
+func (d *division) strained(h *holder) bool {
+	return 2*h.time() > d.horizon.Seconds() ||
+		slices.ContainsFunc(h.items, func(it *item) bool { return it.Delay > LateAfter || d.Columns[it.column].behind() })
 }
 
 // partner returns the holder that would first finish the heaviest item of another, and may have a part of it; the other itself if none may.
