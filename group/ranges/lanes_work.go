@@ -33,15 +33,21 @@ func (g *Group) balanceOf(c *class, former []*class) *classBalance {
 func (g *Group) divideByWork(c *class, b *budget) bool {
 	pool := slices.SortedFunc(slices.Values(c.pool), func(a, b lane.Member) int { return int(a.Worker) - int(b.Worker) })
 	divisible, orphans := 0, false
+	employed := make([]bool, len(pool))
 	for _, col := range c.columns {
 		divisible += btoi(c.splits && col.crowded && col.splittable)
 		for _, p := range col.pieces {
-			_, owned := slices.BinarySearchFunc(pool, p.Owner, func(m lane.Member, w keyrange.Worker) int { return int(m.Worker) - int(w) })
+			i, owned := slices.BinarySearchFunc(pool, p.Owner, func(m lane.Member, w keyrange.Worker) int { return int(m.Worker) - int(w) })
 			orphans = orphans || !owned
+			if owned {
+				employed[i] = true
+			}
 		}
 	}
 	sameMembers := c.balance.pool == nil || slices.EqualFunc(pool, c.balance.pool, func(a, b lane.Member) bool { return a.Worker == b.Worker })
-	rebalances := !sameMembers || divisible > c.balance.divisible
+	// Each first commit of a quiet partition makes it divisible, which is no reason to give up a division by work.
+	awaited := c.balance.State() == balance.BySlots || slices.Contains(employed, false)
+	rebalances := !sameMembers || awaited && divisible > c.balance.divisible
 	changed := rebalances || orphans || !slices.Equal(pool, c.balance.pool)
 	c.balance.pool, c.balance.divisible = pool, divisible
 	if !changed || c.balance.State() == balance.BySlots && (!rebalances || g.Now >= g.Loads.UnevenUntil) {

@@ -1,0 +1,32 @@
+package ranges_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group"
+)
+
+// A partition that was split empty may be split further after its first commit. With hundreds of quiet ones, that happens all the time.
+func TestFirstCommitsOfQuietPartitionsKeepADivisionByWork(t *testing.T) {
+	w := newLaneWorld(t, func(c *group.Config) { c.MaxOwners = 4 })
+	w.topic("t", 1, 6)
+	for p := range int32(6) {
+		w.logOf("t", p)[1] = 0
+	}
+	w.rate, w.batchTime = 0, time.Second
+	w.add(12)
+	w.run(20 * time.Second)
+	w.burst(6000)
+	w.run(25 * time.Second)
+	require.Equal(t, 4, w.atWork(3*time.Second), w.picture())
+	w.run(time.Minute)
+	joins := w.joins
+	for _, c := range w.consumers {
+		c.commitOffsets(c.positions)
+		w.run(time.Second)
+	}
+	require.Equal(t, joins, w.joins)
+}
