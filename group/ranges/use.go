@@ -46,7 +46,7 @@ func ownersText(g *kind.Group) string {
 
 // describeMeasuredUse replaces the figure by that of the present backlog, if there is one.
 func (g *Group) describeMeasuredUse(d *event.LaneDescription) {
-	use, others := g.work.Use(), 0
+	use, others := g.work.use, 0
 	for i := 0; g.lanes != nil && i < len(g.lanes.classes); i++ {
 		c := g.lanes.classes[i]
 		if u := c.balance.Use(); u.Members > 0 && u.Members-c.owners+len(g.workers) > use.Members+others {

@@ -1,6 +1,7 @@
 package ranges
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ type workerBalance struct {
 	loads  map[partKey][]uint64        // nil: even
 	speeds map[keyrange.Worker]float64 // see balance.Decision.Speeds
 	nextAt time.Duration
+	use    balance.Use // as of the last measurement
 }
 
 // balancesWorkers reports whether a group has only workers, all with the same topics, and is to be divided by work.
@@ -52,6 +54,7 @@ func (g *Group) balanceWorkers() bool {
 		return false
 	}
 	d := b.Step(in)
+	b.use = cmp.Or(g.useOfHotSlots(in, keys), b.Use())
 	if d == nil {
 		cooled := b.loads != nil && b.State() == balance.Cooled
 		if cooled { // fewer workers in a partition read it less often
@@ -91,7 +94,7 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
 			}
 			p := balance.Piece{Range: r, Owner: owner.Worker}
 			g.addProgress(&p, key, &balance.Member{CommittedAt: g.Now})
-			if h := g.hot[hotKey{key, r.Lo}]; h != nil && r.Size() == 1 { // its worker's weight allows for it
+			if g.isHotSlot(key, r) { // its worker's weight allows for it
 				p.Next[0], p.Delay = c.Logs[0].End(), 0
 			}
 			c.Pieces = append(c.Pieces, p)
@@ -99,6 +102,25 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
 		in.Columns, keys = append(in.Columns, c), append(keys, key)
 	}
 	return in, keys
+}
+
+func (g *Group) isHotSlot(key partKey, r keyrange.Range) bool {
+	return r.Size() == 1 && g.hot[hotKey{key, r.Lo}] != nil
+}
+
+// useOfHotSlots says that no further worker is of use if only hot slots, which the balancer does not see, have a backlog. Else it is zero.
+func (g *Group) useOfHotSlots(in *balance.Input, keys []partKey) (use balance.Use) {
+	for i, c := range in.Columns {
+		for _, p := range c.Pieces {
+			if p.Delay > lateAfter+onTime { // onTime allows for the commit interval
+				return balance.Use{}
+			}
+			if c.Logs[0].Behind() && g.isHotSlot(keys[i], p.Range) {
+				use = balance.Use{Limit: balance.Slow, Members: len(in.Members), Log: c.Logs[0], Range: p.Range}
+			}
+		}
+	}
+	return use
 }
 
 // weigh replaces the even loads and declared weights of the assignor's input by the measured ones.

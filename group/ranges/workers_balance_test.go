@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -56,5 +57,29 @@ func TestWorkersShareABacklogByTheirRates(t *testing.T) {
 		require.InDelta(t, 0.75, share(), 0.1, w.picture())
 		run(150)
 		require.InEpsilon(t, clients[0].slots(0)+clients[0].slots(1), keyrange.Whole().Size(), 0.3, "shares are even again")
+	}
+}
+
+func TestABacklogInAHotSlotLimitsTheWorkersOfUse(t *testing.T) {
+	for _, othersKeepUp := range []bool{true, false} {
+		cfg := rangeConfig()
+		cfg.Lanes.Ready = func() bool { return true }
+		w, a, b := pair(t, cfg)
+		w.logOf("t", 0)[1] = 40_000
+		hot := keyrange.SlotLoad{Slot: a.entries(0, 0, false, all)[0].Range.Lo + 12345, PerMille: 1000}
+		rests(w, []keyrange.SlotLoad{hot}, a, b)
+		for i := range int64(10) {
+			w.pass(time.Second)
+			a.reports(20+i, hot)
+			if othersKeepUp {
+				b.reports(40_000)
+			} else {
+				b.reports(100 * (1 + i))
+			}
+		}
+		lanes := &laneWorld{rangeWorld: w}
+		lanes.setMode(lane.Off)
+		d := lanes.describe().Lanes
+		require.Equal(t, othersKeepUp, d.Useful == 2, d.UsefulWhy)
 	}
 }
