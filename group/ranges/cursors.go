@@ -29,7 +29,7 @@ func (g *Group) ListBacklogs() {
 		}
 		b := event.Backlog{
 			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition},
-			AskedAt:        g.Now, CheckRead: w != nil,
+			AskedAt:        g.Now, CheckRead: w != nil, WantsIsolation: measures && g.loadOf(key).Deep(),
 		}
 		l.offered = true
 		g.addEvidence(&b, pi, l)

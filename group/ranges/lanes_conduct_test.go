@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -21,6 +22,9 @@ type application struct {
 	careless   bool                    // it does not commit when it gives its numbers up
 	loadTime   time.Duration           // from an assignment of lanes to its OffsetFetch
 	store      map[int32]int64         // its own offsets, from which it resumes; nil: none
+
+	onlyProgress bool // it commits no number in which it has processed nothing
+	transacts    bool // it commits in transactions
 
 	neverAsks bool // it sends no OffsetFetch
 	oldFetch  bool
@@ -110,7 +114,14 @@ func (c *plainConsumer) commitAtPoll() {
 			}
 		}
 	}
-	c.commitOffsets(offsets)
+	maps.DeleteFunc(offsets, func(n int32, offset int64) bool { return app.onlyProgress && offset == c.starts[n] })
+	switch {
+	case len(offsets) == 0:
+	case app.transacts:
+		require.Equal(w.T, image.None, c.transact(offsets, image.TxnCommitted))
+	default:
+		c.commitOffsets(offsets)
+	}
 }
 
 func (c *plainConsumer) mustRejoin() bool {

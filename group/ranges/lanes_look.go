@@ -225,7 +225,7 @@ func (g *Group) looksFit(c *class, key partKey) bool {
 			others++
 		}
 	}
-	return others == 0 || readers > int(g.Durable.Topic(key.topic).Partitions)
+	return others == 0 || readers > int(g.Durable.Topic(key.topic).Partitions) || readers > 1 && !c.crowded
 }
 
 // keptOut reports whether a plain member must stay out of the scope of its class's topics, and whether that is so only until its

@@ -53,7 +53,9 @@ func ListLogEnds(g *kind.Group) {
 		offsets.Each(func(partition int32, _ image.Offset) {
 			if t.Exists() && partition < t.Partitions && followsEnd(g, partKey{t.Name, t.ID, partition}) {
 				of := event.GroupPartition{Group: g.Name, Topic: t.Name, ID: t.ID, Partition: partition}
-				g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, event.Backlog{GroupPartition: of, AskedAt: g.Now, EndOnly: true})
+				b := event.Backlog{GroupPartition: of, AskedAt: g.Now, EndOnly: true}
+				b.WantsIsolation = g.Loads.Of(partKey{t.Name, t.ID, partition}.load()).Deep()
+				g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
 			}
 		})
 	}

@@ -61,7 +61,7 @@ type member struct {
 	reminder     reminder
 	noLanes      string        // why a plain member gets no lanes
 	fetchedLanes bool          // this leader has seen it fetch a lane
-	committedAt  time.Duration // when its last commit was applied
+	committedAt  time.Duration // when its last commit was applied, or staged in a transaction
 
 	addedAt      time.Duration // when this leader first had it in the range group
 	syncAt       time.Duration // when its last sync came

@@ -35,6 +35,9 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	if pc != nil && len(pc.entries) > 0 {
 		pc.remember(nil)()
 	}
+	if pc != nil {
+		mb.committedAt = g.Now
+	}
 	g.Stage(c, r, nil)
 }
 

@@ -34,6 +34,7 @@ type Log struct {
 	mark      point  // a former end
 	markFrom  int64  // the committed offset at that time
 	behind    bool
+	deep      bool // see [Log.Deep]
 
 	lateAt time.Duration // when the group last missed a mark, or the first note
 	coped  float64       // the growth with which the group last kept up for calmSpan, while the log was not hot
@@ -51,9 +52,11 @@ type point struct {
 
 // Note takes the log end offset and the group's lowest committed offset.
 func (l *Log) Note(now time.Duration, end, committed int64) {
-	if end < l.End() { // truncated
+	deep := end-committed >= silentLag || l.deep && committed == l.committed
+	if end < l.End() { // truncated, or now the last stable offset
 		*l = Log{hot: l.hot, warmAt: l.warmAt}
 	}
+	l.deep = deep
 	l.judge(now, end, committed)
 	if committed != l.committed {
 		l.stepLag = end - committed
@@ -122,6 +125,10 @@ func (l *Log) Next(committed int64) int64 {
 
 // Behind reports whether the offsets alone show a backlog. That costs no read, and decides which partitions get a closer look.
 func (l *Log) Behind() bool { return l.behind }
+
+// Deep reports whether the lag at the present committed offset has been so large that silence alone would make it a backlog. It may be
+// an open transaction instead.
+func (l *Log) Deep() bool { return l.deep }
 
 // Hot reports whether a [Balancer] has divided the partition by its work, and it has not cooled since.
 func (l *Log) Hot() bool { return l.hot }

@@ -41,10 +41,11 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 	for i := range backlogs {
 		b := &backlogs[i]
 		key := [2]string{b.Group, b.Topic}
-		if _, known := committed[key]; !known && len(b.Ranges) > 0 {
+		isolated := len(b.Ranges) > 0 || b.WantsIsolation
+		if _, known := committed[key]; !known && isolated {
 			committed[key] = c.p.readsCommitted(b.Group, b.Topic)
 		}
-		queries[i] = queryOf(b, len(b.Ranges) > 0 && committed[key])
+		queries[i] = queryOf(b, isolated && committed[key])
 	}
 	return queries, func(indexes []int, results []cursor.Result) {
 		found := make([]event.Backlog, 0, len(indexes))
