@@ -51,25 +51,35 @@ func (g *franzGroup) start(member int, cost time.Duration) error {
 	if err != nil {
 		return err
 	}
+	m := &franzMember{index: member, cost: cost}
 	g.running.Go(func() {
 		defer client.CloseAllowingRebalance()
-		err := pollAndCommit(g.life, client, trialPollRecords, func(r *kgo.Record) error { return g.handle(member, cost, r) })
+		err := pollAndCommit(g.life, client, trialPollRecords, func(r *kgo.Record) error { return g.handle(m, r) })
 		g.fail(fmt.Errorf("member %d: %w", member, err))
 	})
 	return nil
 }
 
-func (g *franzGroup) handle(member int, cost time.Duration, r *kgo.Record) error {
+type franzMember struct {
+	index int
+	cost  time.Duration
+	// overslept, at most cost, shortens the next sleep. Late timers would otherwise take much of a group's spare capacity.
+	overslept time.Duration
+}
+
+func (g *franzGroup) handle(m *franzMember, r *kgo.Record) error {
 	index, err := strconv.Atoi(string(r.Value[:min(indexDigits, len(r.Value))]))
 	if err != nil {
 		return err
 	}
-	c := call{member: member, partition: r.Partition, record: index, key: string(r.Key), begin: monotonic()}
+	c := call{member: m.index, partition: r.Partition, record: index, key: string(r.Key), begin: monotonic()}
+	cost := m.cost - m.overslept
 	if g.extraCost != nil {
 		cost += g.extraCost(c.key)
 	}
 	time.Sleep(cost)
 	c.end = monotonic()
+	m.overslept = min(c.end-c.begin-cost, m.cost)
 	g.note(c)
 	return nil
 }
