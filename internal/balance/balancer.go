@@ -191,9 +191,16 @@ func (b *Balancer) newDivision(in *Input) *division {
 		}
 	}
 	b.assumeRates(d)
+	var arriving, capacity float64
 	for _, h := range d.holders {
 		h.discount(in.Now)
 		h.before = h.time()
+		arriving += h.arriving
+		capacity += h.speed * d.horizon.Seconds()
+	}
+	d.tolerance = tolerance
+	if nearCapacity*capacity < arriving && arriving < capacity {
+		d.tolerance = fineTolerance
 	}
 	return d
 }

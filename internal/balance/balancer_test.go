@@ -135,7 +135,7 @@ func TestSkewedKeysAreDividedByTheirRecords(t *testing.T) {
 func TestAGroupNearItsCapacityCatchesUp(t *testing.T) {
 	play(t, "85 %", 10, 1, func(t *testing.T, m *model) {
 		keys := inTurn(m.even(), 20+20*m.dice.IntN(5))
-		m.write(0, 600, keys)
+		m.write(0, 1100, keys) // at 9 records a second, that takes two minutes
 		m.produce(0, 51, keys)
 		m.add(3, 50*time.Millisecond)
 		m.run(3 * time.Minute)

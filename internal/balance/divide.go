@@ -10,11 +10,14 @@ import (
 )
 
 const (
-	// A division is level once each member's time is between these multiples of the mean.
-	levelAbove = 1.08
-	levelBelow = 0.75
-	// grain is the part of a mean share below which a piece is not halved.
-	grain = 0.1
+	// A division is level once no member's time exceeds the mean by more than a tolerance, or is below levelBelow of it. Near the members'
+	// capacity a few percent decide whether one catches up, so the tolerance is then the fine one.
+	tolerance     = 0.08
+	fineTolerance = 0.025
+	nearCapacity  = 0.75
+	levelBelow    = 0.75
+	// grain is the multiple of the tolerated excess below which a piece is not halved.
+	grain = 1.25
 	// oneKey is the part of a piece's records above which its heaviest key counts as the only one.
 	oneKey = 0.999
 )
@@ -50,10 +53,11 @@ func heavierFirst(a, b *item) int { return cmp.Compare(b.load, a.load) }
 // division is a new assignment in the making. It does not change its input.
 type division struct {
 	*Input
-	horizon time.Duration
-	holders []*holder
-	free    []*item
-	owners  []map[*holder]int // by column: the items of each holder that has any
+	horizon   time.Duration
+	tolerance float64
+	holders   []*holder
+	free      []*item
+	owners    []map[*holder]int // by column: the items of each holder that has any
 }
 
 func (d *division) give(h *holder, it *item) {
@@ -126,13 +130,13 @@ func (d *division) level(pool []*holder) {
 			speed += h.speed
 		}
 		mean, from, least := load/speed, slices.MaxFunc(pool, byTime), slices.MinFunc(pool, byTime)
-		if from.time() <= levelAbove*mean && least.time() >= levelBelow*mean {
+		if from.time() <= (1+d.tolerance)*mean && least.time() >= levelBelow*mean {
 			return
 		}
 		// With more members than may share a partition, the mean is out of reach. Aiming at it would cut the partition into crumbs.
 		aim := max(mean, d.leastTime(pool, from))
-		finest := max(1, grain*aim*min(speed/float64(len(pool)), 2*from.speed))
-		done := aim > mean && from.time() <= levelAbove*aim || limited && !d.strained(from)
+		finest := max(1, grain*d.tolerance*aim*min(speed/float64(len(pool)), 2*from.speed))
+		done := aim > mean && from.time() <= (1+d.tolerance)*aim || limited && !d.strained(from)
 		if done || !d.move(from, least, aim, finest) && !d.move(from, d.partner(pool, from), aim, finest) {
 			pool = slices.DeleteFunc(pool, func(h *holder) bool { return h == from })
 			limited = true
@@ -180,7 +184,7 @@ func (d *division) partner(pool []*holder, from *holder) *holder {
 func (d *division) move(from, to *holder, mean, finest float64) bool {
 	slices.SortStableFunc(from.items, heavierFirst)
 	gap := (0.99*from.time() - to.time()) * to.speed // a smaller load leaves the receiver less busy than the giver was
-	room := min(levelAbove*mean*to.speed-to.load, from.load-mean*from.speed+finest)
+	room := min((1+d.tolerance)*mean*to.speed-to.load, from.load-mean*from.speed+finest)
 	movable := func(it *item) bool { return it.load > finest/16 && it.load < gap && d.accepts(to, it) }
 	if i := slices.IndexFunc(from.items, func(it *item) bool { return movable(it) && it.load <= room }); i >= 0 {
 		d.give(to, d.take(from, from.items[i]))
