@@ -85,6 +85,14 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 // HasOverhead reports whether small responses, or those with many lanes, would slow the consumer down.
 func (p *Pace) HasOverhead() bool { return p.overhead > 0 }
 
+// Restart is for a further lane. Its backlog may be that of a slow key, of which one large response would take minutes.
+func (p *Pace) Restart() {
+	if p.overhead == 0 && !p.trial.running() {
+		p.limit = min(p.limit, firstRecords)
+		p.records = 0
+	}
+}
+
 // measure takes the time from the last response to the next fetch.
 func (p *Pace) measure(took time.Duration) {
 	if len(p.recent) == samples {

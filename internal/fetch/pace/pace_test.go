@@ -56,6 +56,13 @@ func TestASlowKeyShrinksResponsesAtOnce(t *testing.T) {
 	require.Greater(t, slices.Max(consume(p, 20, false, each(time.Microsecond))), 50_000)
 }
 
+func TestAFurtherLaneBeginsWithSmallResponses(t *testing.T) {
+	p := new(Pace)
+	consume(p, 6, false, each(time.Microsecond))
+	p.Restart()
+	require.Equal(t, firstRecords, slices.Max(consume(p, 3, false, each(time.Second/4))))
+}
+
 // fullBatch is the number of records with which Kafka fills a partition's part of a response.
 const fullBatch = 10_000
 
