@@ -17,6 +17,11 @@ func (a *app) printRanges(s *httpapi.RangeGroup, verbose bool) error {
 		s.Epoch, plural(len(s.Workers), "worker"), s.ReadAmplification); err != nil {
 		return err
 	}
+	for _, note := range s.Notes {
+		if _, err := fmt.Fprintln(a.stdout, prefixed("note: ", note)); err != nil {
+			return err
+		}
+	}
 	var tables []*table
 	if verbose {
 		tables = append(tables, workerTable(s), frontierTable(s))

@@ -176,4 +176,5 @@ type RangeDescription struct {
 	Epoch      keyrange.Lease
 	Workers    []DescribedWorker
 	Partitions []DescribedPartition
+	Notes      []string // why more members would not end a backlog sooner
 }

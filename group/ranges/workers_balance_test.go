@@ -78,6 +78,7 @@ func TestABacklogInAHotSlotLimitsTheWorkersOfUse(t *testing.T) {
 			}
 		}
 		lanes := &laneWorld{rangeWorld: w}
+		require.Equal(t, othersKeepUp, len(lanes.describe().Shared.Notes) == 1, "without lanes")
 		lanes.setMode(lane.Off)
 		d := lanes.describe().Lanes
 		require.Equal(t, othersKeepUp, d.Useful == 2, d.UsefulWhy)

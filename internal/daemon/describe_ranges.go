@@ -17,6 +17,7 @@ func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup
 		Epoch:      uint64(d.Epoch),
 		Workers:    make([]httpapi.Worker, len(d.Workers)),
 		Partitions: make([]httpapi.RangePartition, len(d.Partitions)),
+		Notes:      d.Notes,
 	}
 	for i, w := range d.Workers {
 		s.Workers[i] = httpapi.Worker{Worker: w.Worker, MemberID: w.MemberID, Weight: w.Weight, Plain: w.Plain}

@@ -9,6 +9,8 @@ type RangeGroup struct {
 	Partitions []RangePartition `json:"partitions"` // by topic and partition
 	// ReadAmplification is how many members read a partition on average, each of them all of it, once for all its workers.
 	ReadAmplification float64 `json:"read_amplification"`
+	// Notes say why more members would not end a backlog sooner.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Worker is one worker of a range group.

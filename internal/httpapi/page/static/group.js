@@ -63,10 +63,10 @@ function summary(group) {
 }
 
 /** @param {Group} group */
-function laneNotices({ lanes }) {
-  return (lanes?.notes ?? []).map((note) => {
+function laneNotices({ lanes, shared }) {
+  return ((lanes ?? shared)?.notes ?? []).map((note) => {
     const kind = lanes?.findings?.find((finding) => finding.text === note)?.kind;
-    return notice(kind && kind !== "withheld" ? "bad" : "warn", "Lanes:", name(kind ? `${kind.replace("_", " ")}: ${note}` : note));
+    return notice(kind && kind !== "withheld" ? "bad" : "warn", lanes ? "Lanes:" : "Workers:", name(kind ? `${kind.replace("_", " ")}: ${note}` : note));
   });
 }
 

@@ -61,7 +61,7 @@ export interface Task {
 export interface Offset extends Lag { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64 }
 export interface Lanes { mode: string; split_partitions: number; lanes: number; useful_consumers?: number; notes?: string[]; findings?: Finding[] }
 export interface Finding { kind: string; text: string }
-export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number }
+export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number; notes?: string[] }
 export interface Owner { worker?: string; member_id?: string }
 
 export interface Partition extends Lag {
