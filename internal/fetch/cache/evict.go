@@ -23,9 +23,11 @@ const (
 // is for readers that are not in step.
 func (c *Cache) share() int64 { return c.cfg.CacheBytes / (4 * max(c.lagging.Load(), 2)) }
 
+func (c *Cache) nearlyFull() bool { return c.arena.held() >= c.cfg.CacheBytes/4*3 }
+
 // horizon returns how soon a new segment must be due to stay in the cache until then; never if there is space for all.
 func (c *Cache) horizon() time.Duration {
-	if c.arena.held() < c.cfg.CacheBytes/4*3 {
+	if !c.nearlyFull() {
 		return never
 	}
 	return time.Duration(c.evictedAt.Load())
@@ -178,11 +180,8 @@ func (l *logCache) appendVictims(victims []victim, now time.Time) []victim {
 			if s.spilled != nil && due == never {
 				return true
 			}
-			if due != never { // a thinned segment frees less, and costs the same read
-				due = time.Duration(float64(due) * (1 - s.thinned))
-			}
 			if s.memory != nil && s.pins == 0 {
-				victims = append(victims, victim{l, s, due, s.used})
+				victims = append(victims, victim{l, s, s.weigh(due), s.used})
 			}
 			return false
 		})

@@ -80,7 +80,7 @@ func TestADeepBacklogIsReadAboutOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, cacheBytes, func(r *rig) {
-				r.cache.cfg.ReadBytes, r.valueBytes = cacheBytes/32, 6*cacheBytes/records
+				r.valueBytes = 6 * cacheBytes / records
 				r.deleteOnly = true
 				lanes, polls := r.unevenLanes(records), 0
 				var owned [][]*drainedLane

@@ -11,6 +11,8 @@ const (
 	// minBatches is the least number of batches for which a read requests any size. A broker cuts the last batch of a response off, and
 	// it is read again; a smaller read requests whole batches.
 	minBatches = 8
+	// laneReads is how many reads for lanes a full cache holds at least. Each member that is out of step has some of its own ahead.
+	laneReads = 64
 	// maxPlainBytes bounds the uncompressed records of one read, and so the time until the first is served.
 	maxPlainBytes = 32 << 20
 	anyOffsets    = math.MaxInt64
@@ -47,6 +49,9 @@ func (s *sizes) perOffset() float64 {
 func (l *logCache) plan(offsets int64) (maxBytes int32, takes int64) {
 	s, cfg := &l.sizes, &l.cache.cfg
 	budget := l.cache.share() / 2
+	if l.key.lanes && l.cache.nearlyFull() {
+		budget = min(budget, cfg.CacheBytes/laneReads)
+	}
 	if s.batches == 0 {
 		size := min(int64(cfg.ReadBytes), max(budget/2, 1))
 		return int32(size), max(size, cfg.CacheBytes/256) // the first batch comes whole, and may be large

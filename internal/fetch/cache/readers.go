@@ -28,7 +28,7 @@ type reader struct {
 	offset  int64 // from which it needs records next
 	behind  bool  // the log has more for it
 	at      time.Time
-	pause   time.Duration  // the longest between two of its fetches
+	pause   time.Duration  // the longest recent one between two of its fetches
 	slots   keyrange.Range // of a lane
 	// Its speed is measured from older; newer replaces that when it is speedWindow old.
 	older, newer milestone
@@ -60,6 +60,10 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	r := &l.readers[p.Bucket.Index]
 	i := slices.IndexFunc(r.list, func(r reader) bool { return r.id == id })
 	known := i >= 0 && p.Offset >= r.list[i].fetched
+	if i < 0 && p.Lane != nil {
+		i = r.succeed(id, p)
+		known = i >= 0
+	}
 	if i < 0 {
 		if len(r.list) == maxLaneReaders || len(r.list) == maxReaders && !l.key.lanes {
 			oldest := slices.MinFunc(r.list, func(a, b reader) int { return a.at.Compare(b.at) })
@@ -73,7 +77,7 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	} else if now.Sub(own.newer.at) >= speedWindow {
 		own.older, own.newer = own.newer, here
 	}
-	own.pause = max(own.pause, now.Sub(own.at))
+	own.pause = max(own.pause-now.Sub(own.at)/2, now.Sub(own.at))
 	if p.Lane != nil {
 		own.slots = p.Ranges[0]
 	}
@@ -81,6 +85,18 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	if own.behind {
 		l.setLagging(true)
 	}
+}
+
+// succeed lets a new reader of a lane replace one that was lately sent the same records, and returns its index; -1 if there is none. That
+// follows each hand-over and each new connection. If the other is of a second group instead, it returns with its next fetch.
+func (r *readers) succeed(id uint64, p *Part) int {
+	i := slices.IndexFunc(r.list, func(o reader) bool {
+		return o.slots.Covers(p.Ranges[0]) && o.older.offset <= p.Offset && p.Offset < o.offset
+	})
+	if i >= 0 {
+		r.list[i].id = id
+	}
+	return i
 }
 
 // rewind takes a reader back to the first segment of a result that is not delivered.

@@ -19,6 +19,7 @@ type segment struct {
 	batches []split.Batch
 	index   *split.Index
 	thinned float64 // the share of all slots whose records it lacks; see thin.go
+	freed   int64   // the bytes of those records
 
 	// At least one of the two has the records.
 	memory    *region

@@ -16,7 +16,7 @@ const (
 	// thinTo is the part of its slots that a segment must at least come down to. It bounds the copies of a record.
 	thinTo = 0.75
 	// minThinBytes spares the many small segments at the end of a log, which are mostly overhead.
-	minThinBytes = 16 << 10
+	minThinBytes = 4 << 10
 )
 
 // thinVictims thins segments, in their order, until they free so many bytes together with those that no reader needs. It returns the
@@ -51,7 +51,7 @@ func (l *logCache) thin(s *segment, now time.Time) (freed int64) {
 	}
 	records, index := s.index.Thin(ranges, s.memory.pieces)
 	freed = regionBytes(s.size) - regionBytes(len(records))
-	if len(records) == 0 {
+	if len(ranges) == 0 {
 		l.dropSegment(s)
 		s.size = 0 // it is still a victim
 		return freed
@@ -59,22 +59,34 @@ func (l *logCache) thin(s *segment, now time.Time) (freed int64) {
 	arena := l.cache.arena
 	arena.free(s.memory)
 	arena.adjust(regionBytes(len(records)))
-	s.memory = arena.store([][]byte{records}, len(records))
+	s.memory = new(region) // without a record, the index still spares the lanes a read
+	if len(records) > 0 {
+		s.memory = arena.store([][]byte{records}, len(records))
+	}
 	s.index, s.size = index, len(records)
 	s.thinned = 1 - share
+	s.freed += freed
 	return freed
+}
+
+// weigh brings the time forward at which a thinned segment is due: its eviction frees less, and costs the same read.
+func (s *segment) weigh(due time.Duration) time.Duration {
+	if due == never || s.freed == 0 {
+		return due
+	}
+	held := regionBytes(s.size) + s.overhead()
+	return time.Duration(float64(due) * float64(held) / float64(held+s.freed))
 }
 
 // slotsBefore returns the slots of the active lanes that have last fetched below an offset, and their share of all slots.
 func (l *logCache) slotsBefore(offset int64, now time.Time) (ranges []keyrange.Range, share float64) {
-	var all []keyrange.Range
-	for i := range l.readers[0].list {
-		if r := &l.readers[0].list[i]; r.fetched < offset && r.active(now) {
-			all = append(all, r.slots)
+	list := l.readers[0].list
+	slices.SortFunc(list, func(a, b reader) int { return cmp.Compare(a.slots.Lo, b.slots.Lo) }) // in place, for the next segment
+	for i := range list {
+		if list[i].fetched >= offset || !list[i].active(now) {
+			continue
 		}
-	}
-	slices.SortFunc(all, func(a, b keyrange.Range) int { return cmp.Compare(a.Lo, b.Lo) })
-	for _, r := range all {
+		r := list[i].slots
 		if last := len(ranges) - 1; last >= 0 && uint64(r.Lo) <= uint64(ranges[last].Hi)+1 {
 			ranges[last].Hi = max(ranges[last].Hi, r.Hi)
 		} else {

@@ -14,7 +14,7 @@ import (
 func TestUnequalMembersShareTheirReads(t *testing.T) {
 	const cacheBytes, records = 4 << 20, 12_000
 	run(t, cacheBytes, func(r *rig) {
-		r.cache.cfg.ReadBytes, r.valueBytes = cacheBytes/32, 6*cacheBytes/records
+		r.valueBytes = 6 * cacheBytes / records
 		owned := dealLanes(r.unevenLanes(records), 16)
 		for left := records; left > 0; {
 			for member, own := range owned {
@@ -61,4 +61,23 @@ func TestAThinnedSegmentHidesNoRecord(t *testing.T) {
 			require.Equal(r.t, want, readAll(parent))
 		})
 	}
+}
+
+func TestTheNextOwnerOfALaneReplacesItsReader(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.writeLanes(100, 1, 2)
+		readersAfter := func(reader uint64, lane int, offset int64) int {
+			parts := []Part{r.lanePart(lane, offset)}
+			r.request(Request{Parts: parts, Reader: reader, MaxLaneRecords: 10}, maxWait)
+			l := parts[0].log
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			return len(l.readers[0].list)
+		}
+		require.Equal(r.t, 1, readersAfter(1, 1, 50))
+		require.Equal(r.t, 1, readersAfter(2, 1, 60), "it resumes within the last response")
+		require.Equal(r.t, 2, readersAfter(3, 2, 60), "another lane")
+		require.Equal(r.t, 3, readersAfter(4, 1, 0), "another group, behind")
+		require.Equal(r.t, 4, readersAfter(5, 1, 150), "another group, ahead")
+	})
 }
