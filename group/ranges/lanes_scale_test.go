@@ -19,11 +19,13 @@ func TestFirstCommitsOfQuietPartitionsKeepADivisionByWork(t *testing.T) {
 	w.rate, w.batchTime = 0, time.Second
 	w.add(12)
 	w.run(20 * time.Second)
+	w.burst(20) // the first commit of the partition that gets the backlog
+	w.run(20 * time.Second)
 	w.burst(6000)
 	w.run(25 * time.Second)
 	require.Equal(t, 4, w.atWork(3*time.Second), w.picture())
-	w.run(time.Minute)
 	joins := w.joins
+	w.run(time.Minute)
 	for _, c := range w.consumers {
 		c.commitOffsets(c.positions)
 		w.run(time.Second)
