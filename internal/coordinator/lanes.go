@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -109,11 +111,47 @@ func (l *Loop) Backlogs() (lookups []event.Backlog, deliver func([]event.Backlog
 		})
 	}
 	return lookups, func(results []event.Backlog) {
+		slices.SortStableFunc(results, func(a, b event.Backlog) int { return strings.Compare(a.Group, b.Group) })
 		l.do(func(now time.Time) {
-			if l.core.term == term { // each term has a clock of its own
-				l.core.LanesLookedUp(now, &event.LanesLookedUp{Backlogs: results})
+			l.found = append(l.found, foundBacklogs{term, results})
+			if len(l.found) == 1 {
+				l.deliverBacklogs(now)
 			}
 		})
+	}
+}
+
+// foundBacklogs is results that the machine has yet to get, sorted by group.
+type foundBacklogs struct {
+	term    uint64
+	results []event.Backlog
+}
+
+// Each group is reconciled for its results. So beyond backlogsAtOnce of them, further groups wait behind the other inputs, unless more
+// than maxFound deliveries do.
+const (
+	backlogsAtOnce = 8
+	maxFound       = 16
+)
+
+// deliverBacklogs gives the machine the oldest results, and stays in the inbox while there are more.
+func (l *Loop) deliverBacklogs(now time.Time) {
+	for due := true; due; due = len(l.found) > maxFound {
+		f := &l.found[0]
+		n := min(backlogsAtOnce, len(f.results))
+		for n < len(f.results) && f.results[n].Group == f.results[n-1].Group {
+			n++
+		}
+		if l.core.term == f.term { // each term has a clock of its own
+			l.core.LanesLookedUp(now, &event.LanesLookedUp{Backlogs: f.results[:n]})
+		}
+		f.results = f.results[n:]
+		if len(f.results) == 0 {
+			l.found = slices.Delete(l.found, 0, 1)
+		}
+	}
+	if len(l.found) > 0 {
+		l.do(l.deliverBacklogs)
 	}
 }
 

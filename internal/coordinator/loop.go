@@ -32,7 +32,8 @@ type Loop struct {
 	isRange  func(group string) bool // bound once, so that a commit does not allocate it
 	unready  sync.Map                // the names of the streams groups whose last response had NotReady
 
-	backlogsDue func() // see [Loop.OnBacklogsDue]; may be nil
+	backlogsDue func()          // see [Loop.OnBacklogsDue]; may be nil
+	found       []foundBacklogs // oldest first
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc

@@ -98,6 +98,12 @@ func (t *TopicLanes) reachOutdated() bool {
 	return table != nil && slices.ContainsFunc(table.Viewers, func(v lane.Viewer) bool { return v.Reach != t.dueReach(v.Client, v.Reach) })
 }
 
+// lacksReach is reachOutdated for one client.
+func (t *TopicLanes) lacksReach(c lane.Client) bool {
+	reach, shown := t.Table().ReachOf(c)
+	return shown && reach != t.dueReach(c, reach) && t.reachOutdated() // its reach may be that of a viewer for any host
+}
+
 // updateReach gives the viewers of a successor their due reach, and returns it.
 func (t *TopicLanes) updateReach(next *lane.Table) *lane.Table {
 	for i, v := range next.Viewers {
