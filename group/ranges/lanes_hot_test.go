@@ -90,3 +90,19 @@ func TestAnOpenTransactionIsNoBacklog(t *testing.T) {
 	w.run(30 * time.Second)
 	require.False(t, w.image().IsRange())
 }
+
+func TestNoLaneMovesWhileGatewaysWithholdATruncatedLog(t *testing.T) {
+	w := wideWorld(t)
+	w.burst(40_000)
+	w.run(25 * time.Second)
+	w.epochs["t-0"] = 1
+	w.epochEnd, w.served = int64(len(w.keys))-20, int64(len(w.keys))
+	w.run(5 * time.Second)
+	require.Equal(t, 1, w.noticed(event.LogTruncated))
+	joins := w.joins
+	w.slowKey = 7
+	w.run(50 * time.Second)
+	require.Equal(t, joins, w.joins)
+	w.run(40 * time.Second)
+	require.Greater(t, w.joins, joins)
+}

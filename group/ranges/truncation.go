@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -115,6 +116,9 @@ func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
 		w.ends = nil
 		clear(w.backlogs)
 		clear(w.advanced)
+		if b.Split { // a lane that moves would get no records until then
+			g.lanes.balanceAt = g.Now + lane.WithholdFor
+		}
 	}
 	return l.truncation != nil
 }

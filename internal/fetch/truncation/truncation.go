@@ -27,7 +27,7 @@ import (
 const (
 	// WithholdFor is how long after a truncation is found its readers get no records, unless they go back. The coordinator revokes
 	// their lanes within seconds.
-	WithholdFor = time.Minute
+	WithholdFor = lane.WithholdFor
 
 	checkTimeout = 10 * time.Second
 	// retryPause is the least time between two checks of a log that fail.
