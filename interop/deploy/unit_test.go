@@ -27,8 +27,11 @@ func TestUnit(t *testing.T) {
 
 	command := strings.Fields(regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindStringSubmatch(string(text))[1])
 	require.Equal(t, "serve", command[1])
-	config, err := filepath.Abs("../../deploy/coordinatord.yaml")
+	settings, err := os.ReadFile("../../deploy/coordinatord.yaml")
 	require.NoError(t, err)
+	config := filepath.Join(t.TempDir(), "coordinatord.yaml")
+	onLoopback := regexp.MustCompile(`\w+-(\d)\.example\.com`).ReplaceAll(settings, []byte("127.0.9.$1"))
+	require.NoError(t, os.WriteFile(config, onLoopback, 0o600))
 	args := strings.ReplaceAll(strings.Join(command[2:], " "), "/etc/coordinatord/coordinatord.yaml", config)
 	// check takes all that serve takes, and then looks for the hosts, which are not there.
 	cmd := exec.CommandContext(t.Context(), bin, append([]string{"check", "--timeout", "1s"}, strings.Fields(args)...)...)
@@ -36,5 +39,5 @@ func TestUnit(t *testing.T) {
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	require.True(t, ok, "%v: %s", err, out)
 	require.Equal(t, 1, exit.ExitCode(), "2 would be a setting that is wrong: %s", out)
-	require.Contains(t, string(out), "kafka-1.example.com")
+	require.Contains(t, string(out), "127.0.9.1:9092")
 }
