@@ -35,7 +35,7 @@ var (
 // A consumer commits seldom and resets to the log's end. So a lost commit at a revocation repeats records, and a lost offset skips them.
 const (
 	handlerTime    = 100 * time.Millisecond
-	commitInterval = 2 * time.Second
+	commitInterval = 5 * time.Second
 	sessionTimeout = 20 * time.Second
 )
 

@@ -46,7 +46,7 @@ type deployment struct {
 
 	pods       []*pod // running, oldest first
 	started    int
-	lastExit   time.Time // of a pod
+	lastExit   time.Time // of a member; a static one stays until its successor has work
 	stopFeed   func()
 	background sync.WaitGroup // ends with the test's context
 	figures    []string       // for the row's line of the table
@@ -134,7 +134,7 @@ func (d *deployment) watchTransactions(p *pod, cmd *exec.Cmd) {
 		d.note(p.name, "%s", text)
 		if bytes.HasPrefix(text, []byte("staged")) {
 			p.work.Add(1)
-			lab.Pause(d.T.Context(), 700*time.Millisecond)
+			lab.Pause(d.T.Context(), 1500*time.Millisecond)
 			io.WriteString(stdin, "\n")
 		}
 	})
@@ -222,9 +222,13 @@ func (d *deployment) replace(to side) {
 	n := len(d.pods)
 	if d.app.static {
 		d.stop(d.pods[0])
-	} else {
-		d.scale(to, n+1)
+		p := d.start(to)
+		d.await("the successor works", func(a *lab.Attempt) { require.Positive(a, p.work.Load()) })
+		d.lastExit = time.Now()
+		d.awaitWork()
+		return
 	}
+	d.scale(to, n+1)
 	d.scale(to, n)
 }
 

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
@@ -67,6 +69,7 @@ func runRows(t *testing.T, setting func(*testing.T) testbed.Options, rows []row)
 	o := setting(t)
 	o.Producer = []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)}
 	o.Args = []string{fmt.Sprint("--group.consumer.session.timeout.ms=", sessionTimeout.Milliseconds())}
+	var turn sync.Mutex
 	var shared *testbed.Bed
 	if slices.ContainsFunc(rows, row.sharesDaemons) {
 		shared = testbed.Start(t, o)
@@ -75,9 +78,20 @@ func runRows(t *testing.T, setting func(*testing.T) testbed.Options, rows []row)
 		command := r.app.install(t)
 		t.Run(r.name(), func(t *testing.T) {
 			t.Parallel()
+			r.awaitTurn(&turn)
 			r.run(t, o, shared, command)
 		})
 	}
+}
+
+// awaitTurn staggers the rows. Many JVMs that start at once starve the brokers until sessions expire.
+func (r row) awaitTurn(turn *sync.Mutex) {
+	gap := time.Second
+	if r.app.library == java && !r.quick {
+		gap = 6 * time.Second
+	}
+	turn.Lock()
+	time.AfterFunc(gap, turn.Unlock)
 }
 
 func (r row) sharesDaemons() bool { return r.daemons == 0 && r.args == nil && r.prepare == nil }
