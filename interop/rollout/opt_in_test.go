@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"syscall"
 	"testing"
 
@@ -27,9 +28,11 @@ func TestOptIn(t *testing.T) {
 func optIn(d *deployment) {
 	d.begin(daemon)
 	d.awaitHome(kafka)
-	await := d.watchPhases()
+	ctx, cancel := context.WithTimeout(d.T.Context(), *patience)
+	defer cancel()
+	entered := d.watchPhase(ctx, home.TakingOver)
 	d.Command(d.T, "lanes", "enable", d.group)
-	await(home.TakingOver, func() bool { return true })
+	require.NoError(d.T, <-entered)
 	frozen, other := d.pods[0], d.pods[1]
 	require.NoError(d.T, frozen.process.Signal(syscall.SIGSTOP))
 	end := d.outage("a pod is frozen")
