@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -51,6 +52,34 @@ func TestAGroupReturnsAndIsTakenOverAfterARestart(t *testing.T) {
 	d.awaitDescribed("g", `"phase": ?"guarded"`)
 	daemon.awaitMembers("g", 1)
 	require.EqualValues(t, 4, daemon.offset("g"))
+}
+
+func TestAnAbandonedTakeoverPinsAPartitionWithoutACommit(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, _ := bothSides(t)
+	ends, err := kafka.ListEndOffsets(testContext(t), "t")
+	require.NoError(t, err)
+	_, err = kafka.DeleteRecords(testContext(t), ends.Offsets()) // the start of an empty log is never in doubt
+	require.NoError(t, err)
+	join := func(addr string, opts ...kgo.Opt) *kgo.Client {
+		return kafkaClient(t, addr, append(opts, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.HeartbeatInterval(200*time.Millisecond))...)
+	}
+	old := join(kafka.addr)
+	kafka.awaitMembers("g", 1)
+	revoking, revoke := context.WithCancel(testContext(t))
+	defer revoke()
+	join(d.Bootstrap, kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, revoked map[string][]int32) {
+		if len(revoked) > 0 {
+			revoke()
+			<-t.Context().Done()
+		}
+	}))
+	kafka.awaitMembers("g", 2)
+	old.Close()
+	<-revoking.Done()
+	join(kafka.addr)
+	kafka.await("g", ends["t"][0].Offset)
 }
 
 // streamsBalancer passes for the assignor of Kafka Streams.
