@@ -11,7 +11,8 @@ import (
 
 func TestGuardedGroupsWithoutAQuorum(t *testing.T) {
 	var rows []row
-	for _, app := range []application{plain(java, cooperative), plain(java, consumer), plain(librdkafka, consumer), plain(franz, eager)} {
+	// With KIP-848, Java blocks in its commit: it handles no records, but reports the revocation only afterwards.
+	for _, app := range []application{plain(java, cooperative), plain(librdkafka, consumer), plain(franz, eager)} {
 		rows = append(rows, row{story: "guard-expires", app: app, daemons: 3, play: guardExpires})
 	}
 	runRows(t, func(t *testing.T) testbed.Options {
