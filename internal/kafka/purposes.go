@@ -18,6 +18,7 @@ type Purpose int
 const (
 	forTopics Purpose = iota
 	ForACLs
+	ForGroups  // the look at Kafka's group before a group starts
 	ForClients // any other request that serves one of a client
 	purposes
 )

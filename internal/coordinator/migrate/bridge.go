@@ -49,6 +49,7 @@ type Bridge struct {
 	warnings  *zap.Logger       // sampled, since clients and the mirror retry without end
 	loop      *coordinator.Loop // set by [Bridge.Mirror], before the first request
 	pace      *pace
+	queues    queues                          // of looks
 	bothSides atomic.Pointer[map[string]bool] // never nil
 }
 

@@ -20,7 +20,7 @@ func (c Client) Describe(ctx context.Context, name string) (d coordinator.Descri
 		return d, false, g.Err
 	}
 	d.Group, d.Generation = name, -1
-	results := pipeline(ctx, g.coordinator,
+	results := pipeline(ctx, c.Broker(int(g.broker)),
 		&kmsg.DescribeGroupsRequest{Groups: names}, &kmsg.ConsumerGroupDescribeRequest{Groups: names}, &kmsg.StreamsGroupDescribeRequest{Groups: names})
 	for _, r := range results {
 		if r.err == nil { // older brokers lack two of the APIs

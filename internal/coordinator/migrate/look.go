@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,9 +29,8 @@ var (
 // look is one request's comparison of its empty groups with Kafka's groups of the same names.
 type look struct {
 	*Bridge
-	use       coordinator.Use
-	found     map[string][]image.OffsetTopic // for a read: Kafka's offsets that replace the daemon's
-	refreshed sync.Map                       // names of the topics that this look has looked up
+	use   coordinator.Use
+	found map[string][]image.OffsetTopic // for a read: Kafka's offsets that replace the daemon's
 }
 
 // Skips implements [coordinator.Adopter].
@@ -120,26 +118,17 @@ func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kind.timeout))
 	defer cancel()
-	onKafka := reading{Client: l.client, stable: l.use != coordinator.ToRead, meanwhile: func(early map[string]Offsets) {
-		var topics []string
-		for _, offsets := range early {
-			topics = append(topics, offsets.Topics()...)
-		}
-		_ = l.refresh(ctx, topics) // repeated if the offsets are taken
-	}}.read(ctx, names)
+	client := Client{l.cfg.Directory.ClientFor(kafka.ForGroups)}
+	onKafka := reading{Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh}.read(ctx, names)
 	l.pace.ended(l.cfg.Clock.Now(), kind, ctx.Err() != nil)
 	return onKafka
 }
 
 func (l *look) refresh(ctx context.Context, topics []string) error {
-	topics = slices.DeleteFunc(topics, func(name string) bool { _, done := l.refreshed.Load(name); return done })
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kafka.RequestTimeout))
 	defer cancel()
 	if err := l.cfg.Directory.RefreshTopics(ctx, topics, nil); err != nil {
 		return fmt.Errorf("cannot look up the group's topics: %w", err)
-	}
-	for _, name := range topics {
-		l.refreshed.Store(name, nil)
 	}
 	return nil
 }
@@ -154,7 +143,7 @@ func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Grou
 	case l.use == coordinator.ToResume, upToDate(g.Link, onKafka.Offsets):
 		return nil
 	case g.Known() || len(onKafka.Offsets) > 0:
-		return l.take(ctx, g, onKafka.Offsets)
+		return l.take(ctx, g, onKafka.Offsets, onKafka.lookedUp)
 	case l.use.Starts():
 		return l.link(ctx, &image.Link{Group: g.Name, Sequence: 1, Looked: true})
 	}
@@ -220,7 +209,7 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 
 // take stores the offsets that clients have committed on Kafka, and then the new baseline. After a crash in between, the next look finds
 // them equal on both sides. A read only returns them.
-func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka Offsets) error {
+func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka Offsets, lookedUp []string) error {
 	groups, err := l.loop.Linked(ctx, []string{g.Name})
 	if err != nil {
 		return err
@@ -230,7 +219,8 @@ func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka Offsets
 		return errLinkChanged
 	}
 	taken := toTake(own, l.viewsOf(own), onKafka)
-	if err := l.refresh(ctx, taken.Topics()); err != nil {
+	unknown := slices.DeleteFunc(taken.Topics(), func(name string) bool { return slices.Contains(lookedUp, name) })
+	if err := l.refresh(ctx, unknown); err != nil {
 		return err
 	}
 	topics := l.withIDs(taken)

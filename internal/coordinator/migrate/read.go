@@ -24,9 +24,14 @@ type Group struct {
 	Offsets    Offsets
 	Err        error // if set, only a true HasMembers is reliable; UNSTABLE_OFFSET_COMMIT while a transaction holds offsets
 
-	notClassic  bool           // by the response to DescribeGroups
-	coordinator kmsg.Requestor // set if it exists
+	notClassic bool     // by the response to DescribeGroups
+	broker     int32    // its coordinator, or noBroker
+	lookedUp   []string // topics for which reading.lookUp has succeeded
 }
+
+const noBroker = -1
+
+func unread() *Group { return &Group{Err: errGroupOmitted, Offsets: make(Offsets), broker: noBroker} }
 
 var errGroupOmitted = errors.New("the coordinator's response omits the group")
 
@@ -53,9 +58,10 @@ func (c Client) Read(ctx context.Context, names ...string) map[string]*Group {
 // reading is [Client.Read] with options.
 type reading struct {
 	Client
-	stable bool // offsets in an open transaction are an error
-	// meanwhile, if set, runs beside the third round trip, with the offsets of the second. Calls may be concurrent.
-	meanwhile func(map[string]Offsets)
+	stable bool    // offsets in an open transaction are an error
+	queues *queues // may be nil
+	// lookUp, if set, runs beside the third round trip, with the topics of the second. Calls may be concurrent.
+	lookUp func(ctx context.Context, topics []string) error
 }
 
 func (r reading) read(ctx context.Context, names []string) map[string]*Group {
@@ -63,19 +69,31 @@ func (r reading) read(ctx context.Context, names []string) map[string]*Group {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	for attempt := range readAttempts {
 		for _, name := range names {
-			groups[name] = &Group{Err: errGroupOmitted, Offsets: make(Offsets)}
+			groups[name] = unread()
 		}
-		var running sync.WaitGroup
-		for broker, names := range r.findCoordinators(ctx, names, groups) {
-			running.Go(func() { r.readAt(ctx, r.Broker(int(broker)), names, groups) })
-		}
-		running.Wait()
+		r.readOnce(ctx, names, groups)
 		names = slices.DeleteFunc(names, func(name string) bool { return groups[name].HasMembers || !unavailable(groups[name].Err) })
 		if len(names) == 0 || !await.Sleep(ctx, min(firstBackoff<<attempt, maxBackoff)) {
 			break
 		}
 	}
 	return groups
+}
+
+func (r reading) readOnce(ctx context.Context, names []string, groups map[string]*Group) {
+	r.queues.run(ctx, queueKey{broker: noBroker}, r.findCoordinators, names, groups)
+	byBroker := make(map[int32][]string)
+	for _, name := range names {
+		if id := groups[name].broker; id != noBroker {
+			byBroker[id] = append(byBroker[id], name)
+		}
+	}
+	var running sync.WaitGroup
+	for id, names := range byBroker {
+		readAt := func(ctx context.Context, names []string, groups map[string]*Group) { r.readAt(ctx, id, names, groups) }
+		running.Go(func() { r.queues.run(ctx, queueKey{id, r.stable}, readAt, names, groups) })
+	}
+	running.Wait()
 }
 
 // unavailable reports whether an error means that the coordinator could not be asked.
@@ -86,10 +104,8 @@ func unavailable(err error) bool {
 	return err != nil
 }
 
-// findCoordinators returns the names by broker, and sets the error of the other groups. The client's own lookup would cache each name
-// for ever.
-func (c Client) findCoordinators(ctx context.Context, names []string, groups map[string]*Group) map[int32][]string {
-	byBroker := make(map[int32][]string)
+// findCoordinators sets the broker of each group, or its error. The client's own lookup would cache each name for ever.
+func (c Client) findCoordinators(ctx context.Context, names []string, groups map[string]*Group) {
 	noGroups := sync.OnceValue(func() bool { return c.hasNoGroups(ctx) })
 	for len(names) > 0 {
 		msg, err := c.Request(ctx, verbatim{&kmsg.FindCoordinatorRequest{CoordinatorKey: names[0], CoordinatorKeys: names}})
@@ -106,7 +122,7 @@ func (c Client) findCoordinators(ctx context.Context, names []string, groups map
 			switch g := groups[found.Key]; {
 			case g == nil:
 			case found.ErrorCode == 0:
-				byBroker[found.NodeID] = append(byBroker[found.NodeID], found.Key)
+				g.broker = found.NodeID
 			case found.ErrorCode == kerr.CoordinatorNotAvailable.Code && noGroups():
 				g.Err = nil
 			default:
@@ -115,7 +131,6 @@ func (c Client) findCoordinators(ctx context.Context, names []string, groups map
 		}
 		names = names[answered:]
 	}
-	return byBroker
 }
 
 // hasNoGroups reports a Kafka without an offsets topic, which it may be unable to create. Some services only hide that topic.
@@ -135,7 +150,8 @@ func failAll(names []string, groups map[string]*Group, err error) {
 }
 
 // readAt reads the groups of one coordinator.
-func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []string, groups map[string]*Group) {
+func (r reading) readAt(ctx context.Context, id int32, names []string, groups map[string]*Group) {
+	broker := r.Broker(int(id))
 	results := pipeline(ctx, broker, &kmsg.DescribeGroupsRequest{Groups: names}, r.fetchRequest(names))
 	if err := results[0].err; err != nil {
 		failAll(names, groups, err)
@@ -145,14 +161,13 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []stri
 	r.setOffsets(ctx, broker, results[1], names, groups)
 
 	// DescribeGroups reports the groups of KIP-848 and KIP-1071 as missing.
-	var others []string
-	early := make(map[string]Offsets)
+	var others, topics []string
 	for _, name := range names {
 		g := groups[name]
-		g.coordinator = broker
+		g.broker = id
 		if g.notClassic || !g.Exists && (len(g.Offsets) > 0 || errors.Is(g.Err, kerr.UnstableOffsetCommit)) {
 			others = append(others, name)
-			early[name] = g.Offsets
+			topics = append(topics, g.Offsets.Topics()...)
 		}
 	}
 	if others == nil {
@@ -160,9 +175,13 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, names []stri
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	if r.meanwhile != nil {
-		running.Go(func() { r.meanwhile(early) })
-	}
+	running.Go(func() {
+		if r.lookUp != nil && r.lookUp(ctx, topics) == nil {
+			for _, name := range others {
+				groups[name].lookedUp = topics
+			}
+		}
+	})
 	results = pipeline(ctx, broker, new(kmsg.ListGroupsRequest), &kmsg.ConsumerGroupDescribeRequest{Groups: others}, r.fetchRequest(others))
 	setListed(results[0], others, groups)
 	if results[1].err == nil { // older brokers lack the API

@@ -4,13 +4,18 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
@@ -62,13 +67,33 @@ func TestRoundTripsOfARead(t *testing.T) {
 		for range 3 {
 			far.Read(t.Context(), "opens the connections")
 		}
+		lookUp := func(context.Context, []string) error { time.Sleep(roundTrip); return nil }
 		for group, most := range map[string]int{"new": 2, "classic": 2, "consumer": 3} {
 			began := time.Now()
-			g := reading{Client: far, meanwhile: func(map[string]Offsets) { time.Sleep(roundTrip) }}.read(t.Context(), []string{group})[group]
+			g := reading{Client: far, queues: new(queues), lookUp: lookUp}.read(t.Context(), []string{group})[group]
 			require.NoError(t, g.Err)
 			require.Equal(t, group != "new", g.HasMembers && len(g.Offsets) == 1, group)
 			require.LessOrEqual(t, int(time.Since(began)/roundTrip), most, group)
 		}
+
+		// Groups that start together share their requests.
+		var describes atomic.Int32
+		cluster.ControlKey(int16(kmsg.DescribeGroups), func(kmsg.Request) (kmsg.Response, error, bool) {
+			describes.Add(1)
+			return nil, nil, false
+		})
+		shared := reading{Client: far, queues: new(queues)}
+		var readers sync.WaitGroup
+		for i := range 500 {
+			name := []string{"classic", strconv.Itoa(i)}[i%2]
+			readers.Go(func() {
+				g := shared.read(t.Context(), []string{name})[name]
+				assert.NoError(t, g.Err)
+				assert.Equal(t, name == "classic", g.HasMembers)
+			})
+		}
+		readers.Wait()
+		require.LessOrEqual(t, int(describes.Load()), 3*batchesInFlight)
 
 		old := connect(kgo.MaxVersions(kversion.V2_8_0())) // one group in each request
 		defer old.Close()
