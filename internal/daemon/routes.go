@@ -38,7 +38,7 @@ func (r routes) Route(group string) transit.Route {
 		return transit.Route{}
 	}
 	if p.takes(group) {
-		return transit.Route{New: true}
+		return transit.Route{New: group != ""} // the group without a name adopts nothing
 	}
 	if !p.cfg.clustered() {
 		return transit.Route{Kafka: true}
