@@ -186,7 +186,10 @@ func TestTheFirstJoinSendsThreeRequestsToKafka(t *testing.T) {
 	var mu sync.Mutex
 	var sent []kmsg.Key
 	for _, key := range []kmsg.Key{kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ListGroups, kmsg.OffsetFetch} {
-		cluster.ControlKey(int16(key), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.ControlKey(int16(key), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			if find, ok := req.(*kmsg.FindCoordinatorRequest); ok && !slices.Contains(find.CoordinatorKeys, "g") {
+				return nil, nil, false // the daemon's check of transactions
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			sent = append(sent, key)

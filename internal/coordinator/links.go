@@ -116,6 +116,16 @@ func lastCommit(im *image.Group) (newest int64) {
 	return newest
 }
 
+// Propose is [Loop.Replicate] without a wait for the result. The record precedes those of later requests.
+func (l *Loop) Propose(record image.Record) {
+	q := &internalRequest{
+		event: func(id event.ReqID) event.Event { return event.Replicate{Req: id, Records: []image.Record{record}} },
+		read:  resultCode,
+		done:  make(chan struct{}),
+	}
+	l.push(input{req: &Request{Request: q, Key: internalKey, To: q}})
+}
+
 // Replicate proposes the records of an [event.Replicate] and returns an error, or nil, for each. After an error the record was stale,
 // or may still be applied.
 func (l *Loop) Replicate(ctx context.Context, records []image.Record) []error {

@@ -144,7 +144,9 @@ func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Grou
 		return nil
 	case g.Known() || len(onKafka.Offsets) > 0:
 		return l.take(ctx, g, onKafka.Offsets, onKafka.lookedUp)
-	case l.use.Starts():
+	case l.use == coordinator.ToCommit && l.cfg.Upgraded() == nil: // it shares the commit's sync; the patrol replaces a lost link
+		l.loop.Propose(&image.Link{Group: g.Name, Sequence: 1, Looked: true})
+	case l.use.Joins():
 		return l.link(ctx, &image.Link{Group: g.Name, Sequence: 1, Looked: true})
 	}
 	return nil
