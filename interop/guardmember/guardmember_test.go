@@ -290,8 +290,13 @@ func (s *scene) changedTopics() {
 func TestNewcomersWait(t *testing.T) {
 	k := startKafka(t, 1, "bidirectional")
 	for _, pair := range [][2]string{
-		{"eager", "cooperative"}, {"cooperative", "eager"}, {"static", "static"}, {"eager", "consumer"},
-		{"consumer", "consumer"}, {"consumer", "eager"}, {"consumer-static", "consumer-static"},
+		{"eager", "cooperative"},
+		{"cooperative", "eager"},
+		{"static", "static"},
+		{"eager", "consumer"},
+		{"consumer", "consumer"},
+		{"consumer", "eager"},
+		{"consumer-static", "consumer-static"},
 	} {
 		t.Run(pair[0]+" then "+pair[1], func(t *testing.T) {
 			t.Parallel()

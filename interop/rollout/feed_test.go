@@ -96,7 +96,8 @@ func (d *deployment) drain() {
 	d.stopFeed()
 	d.await("the backlog is gone", func(a *lab.Attempt) {
 		if !d.restsAtEnd(now() - sessionTimeout.Microseconds()) {
-			require.Zero(a, len(d.verdict().Lost), "records are left")
+			left := len(d.verdict().Lost)
+			require.Zero(a, left, "records are left")
 		}
 	})
 }
@@ -113,7 +114,9 @@ func (d *deployment) readOutput() {
 		for d.T.Context().Err() == nil {
 			client.PollFetches(d.T.Context()).EachRecord(func(r *kgo.Record) {
 				offset, err := strconv.ParseInt(string(r.Value[1:]), 10, 64)
-				assert.NoError(d.T, err)
+				if !assert.NoError(d.T, err) {
+					return
+				}
 				at = max(at+1, now())
 				key := string(r.Key)
 				d.add(output, member.Line{Time: at, Event: "record", Partition: partitionOf(key), Offset: offset, Key: &key})

@@ -94,7 +94,7 @@ func (d *deployment) report() {
 	for _, e := range events {
 		text = fmt.Appendf(text, "%s %-13s %s\n", clock(e.at), e.source, e.text)
 	}
-	dir := cmp.Or(*traceDir, filepath.Join(os.TempDir(), fmt.Sprint("interop-rollout-", os.Getpid()))) //nolint:usetesting // It outlives a failed run.
+	dir := cmp.Or(*traceDir, filepath.Join(os.TempDir(), fmt.Sprint("interop-rollout-", os.Getpid()))) // it outlives a failed run
 	file := filepath.Join(dir, d.group+".txt")
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	require.NoError(t, os.WriteFile(file, text, 0o644))

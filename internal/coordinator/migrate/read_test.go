@@ -88,8 +88,9 @@ func TestRoundTripsOfARead(t *testing.T) {
 			name := []string{"classic", strconv.Itoa(i)}[i%2]
 			readers.Go(func() {
 				g := shared.read(t.Context(), []string{name})[name]
-				assert.NoError(t, g.Err)
-				assert.Equal(t, name == "classic", g.HasMembers)
+				if assert.NoError(t, g.Err) {
+					assert.Equal(t, name == "classic", g.HasMembers)
+				}
 			})
 		}
 		readers.Wait()
