@@ -17,19 +17,20 @@ import (
 // daemons hold all lanes at one offset, the members release them, and a lookup decides. If it fails they get the lanes back.
 
 const (
-	holdLeast     = time.Second      // for members to process the records below the hold
-	holdMost      = 3 * time.Second  // for the log to reach it
-	mergeTimeout  = 15 * time.Second // also ends the hold
-	checkTimeout  = 5 * time.Second  // for the lookup, once all lanes are released
-	maxSlack      = time.Minute
-	minMergeDelay = 5 * time.Second
-	maxMergeDelay = 5 * time.Minute
+	holdLeast      = time.Second     // for members to process the records below the hold
+	holdMost       = 3 * time.Second // for the log to reach it
+	releaseTimeout = 9 * time.Second // after the patience; also ends the hold
+	checkTimeout   = 5 * time.Second // for the lookup, once all lanes are released
+	maxSlack       = time.Minute
+	minMergeDelay  = 5 * time.Second
+	maxMergeDelay  = 5 * time.Minute
 )
 
 // merge is an attempt to make the partitions of a column whole.
 type merge struct {
 	keys       []partKey
 	since      time.Duration
+	patience   time.Duration     // see [Group.levelPatience]
 	slack      time.Duration     // a slow broker's addition to each timeout
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
@@ -78,14 +79,14 @@ func (g *Group) endMerge(m *merge) {
 
 func (g *Group) beginMerge(col *column) {
 	l := g.lanes
-	m := &merge{keys: col.keys, since: g.Now, slack: min(3*g.lookupTime(col.keys...), maxSlack)}
+	m := &merge{keys: col.keys, since: g.Now, patience: g.levelPatience(), slack: min(3*g.lookupTime(col.keys...), maxSlack)}
 	switch caughtUp := g.caughtUp(col, nil); {
 	case col.mustMerge == "" && g.Now < l.mergeAt:
 		return
 	case !g.holdsLanes(col.keys):
 		m.revoking = true
 	case caughtUp && (l.settled || col.mustMerge != "") || g.returns():
-		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(mergeTimeout+2*m.slack).Milliseconds()
+		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(m.patience+releaseTimeout+2*m.slack).Milliseconds()
 		for _, key := range col.keys {
 			if caughtUp && g.hasLanes(key) {
 				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
@@ -137,11 +138,11 @@ func (w *watch) endSoon(now time.Duration) int64 {
 }
 
 func (g *Group) continueMerge(m *merge, col *column) {
+	late := g.Now >= m.since+m.patience+m.slack
 	if !m.revoking {
 		if g.returns() {
 			g.raiseHolds(m)
 		}
-		late := g.Now >= m.since+2*holdMost+m.slack
 		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != ""
 		m.revokedAt = g.Now
 		if late && !m.revoking {
@@ -150,7 +151,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 		return
 	}
 	if g.holdsLanes(m.keys) {
-		if m.released = false; col.mustMerge == "" && g.Now >= m.since+mergeTimeout+2*m.slack {
+		if m.released = false; col.mustMerge == "" && g.Now >= m.since+m.patience+releaseTimeout+2*m.slack {
 			g.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return
@@ -167,6 +168,9 @@ func (g *Group) continueMerge(m *merge, col *column) {
 	}
 	switch {
 	case !known && g.Now < m.releasedAt+checkTimeout+m.slack:
+	case known && !level && g.returns() && !late && m.holds != nil && !m.decided: // the last commits have passed the holds
+		m.revoking, m.released = false, false
+		m.heldAt = 0
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
 	case known:

@@ -1,9 +1,30 @@
 package ranges
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"time"
 
-// A group that returns to Kafka cannot wait for the end of a backlog. Its lanes are held at the foremost one, and the others get the usual
-// time of a hold to come level with it.
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A group that returns to Kafka cannot wait for the end of a backlog. Its lanes are held at the foremost one, and the others get some time to
+// come level with it.
+
+const (
+	returnPatience = 15 * time.Second
+	// txnReturnPatience is longer, since a repeated record would be in the output of two committed transactions.
+	txnReturnPatience = 2 * time.Minute
+)
+
+// levelPatience returns for how long a merge holds lanes that are not level.
+func (g *Group) levelPatience() time.Duration {
+	switch {
+	case !g.returns():
+		return 2 * holdMost
+	case g.lanes.transacts || len(g.Image.Staged) > 0:
+		return txnReturnPatience
+	}
+	return returnPatience
+}
 
 func (g *Group) returns() bool { return g.Releases[g.Name] != nil }
 

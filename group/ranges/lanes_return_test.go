@@ -23,7 +23,7 @@ func (w *laneWorld) mergeForReturn() int64 {
 	w.T.Helper()
 	require.False(w.T, w.returnStep(event.ReleaseMerge).Merged)
 	for began := w.Now; !w.returnStep(event.ReleaseMerge).Merged; w.run(laneStep) {
-		require.Less(w.T, w.Now.Sub(began), 12*time.Second, w.picture())
+		require.Less(w.T, w.Now.Sub(began), 21*time.Second, w.picture())
 	}
 	return w.returnStep(event.ReleaseMerge).Repeated
 }
@@ -179,5 +179,21 @@ func TestRepeatsOfAReturnAreReportedOnce(t *testing.T) {
 		w.returnStep(event.ReleaseOff)
 		w.returnStep(event.ReleaseClose) // as the next takeover does
 		require.Equal(t, 1, w.noticed(event.LanesRepeat))
+	}
+}
+
+func TestReturnWaitsLongerForTheLanesOfTransactions(t *testing.T) {
+	for transacts, pause := range map[bool]time.Duration{false: 9 * time.Second, true: 35 * time.Second} {
+		w := splitWorld(t, 4)
+		if c := w.consumers[0]; transacts {
+			require.Equal(t, image.None, c.transact(c.positions, image.TxnCommitted))
+		}
+		w.batchTime = time.Second / 2
+		w.consumers[1].busyUntil = w.Now.Add(pause)
+		w.returnStep(event.ReleaseMerge)
+		w.run(pause)
+		require.Zero(t, w.mergeForReturn())
+		w.batchTime = 0
+		require.Zero(t, w.finish())
 	}
 }

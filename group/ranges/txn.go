@@ -35,8 +35,9 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	if pc != nil && len(pc.entries) > 0 {
 		pc.remember(nil)()
 	}
-	if pc != nil {
+	if pc != nil && g.lanes != nil {
 		mb.committedAt = g.Now
+		g.lanes.transacts = true
 	}
 	g.Stage(c, r, nil)
 }

@@ -11,8 +11,8 @@ const (
 	// arrivalTime is how long the guard member waits for the first member after a takeover, and lingerTime after the last has left.
 	arrivalTime = 15 * time.Second
 	lingerTime  = time.Second
-	// mergeTime bounds the levelling of lanes, during which only the newcomer waits.
-	mergeTime = 20 * time.Second
+	// mergeTime bounds the merge of lanes, during which the newcomer waits. It exceeds the longest time that the group gives them to get level.
+	mergeTime = 150 * time.Second
 )
 
 // withoutGuard gets a guard member for a group of the daemon that has members.
