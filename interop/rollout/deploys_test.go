@@ -87,14 +87,19 @@ func (d *deployment) startRollback() {
 
 var repeatsReported = regexp.MustCompile(`returns to Kafka; processed records .* come again`)
 
+// excuseReported allows the repeats of lanes in a return since a time, if a daemon has reported them.
+func (d *deployment) excuseReported(since int64) {
+	if slices.ContainsFunc(d.daemonEvents(), func(e event) bool { return e.at > since && repeatsReported.MatchString(e.text) }) {
+		d.unmerged = append(d.unmerged, oracle.Span{From: since, To: now()})
+	}
+}
+
 // rollBackFromLanes starts the first pod on Kafka while the partitions are split, and then scales in.
 func (d *deployment) rollBackFromLanes() {
 	began := now()
 	d.startRollback()
 	d.awaitHome(kafka)
-	if slices.ContainsFunc(d.daemonEvents(), func(e event) bool { return e.at > began && repeatsReported.MatchString(e.text) }) {
-		d.unmerged = append(d.unmerged, oracle.Span{From: began, To: now()})
-	}
+	d.excuseReported(began)
 	for len(d.pods) > replicas {
 		d.awaitAssigned()
 		d.awaitProgress()

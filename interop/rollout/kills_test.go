@@ -78,6 +78,7 @@ func tourWithKills(v victim, m moment) func(*deployment) {
 			d.start(daemon)
 		})
 		d.split()
+		defer d.excuseReported(now())
 		handOver(kafka, back, d.startRollback)
 	}
 }
