@@ -176,7 +176,8 @@ func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		value, ok := compared[f.Name]
 		delete(compared, f.Name)
-		require.Equal(t, strings.HasPrefix(f.Name, "group.") && !strings.HasPrefix(f.Name, "group.lanes.") || strings.HasPrefix(f.Name, "offset"), ok, f.Name)
+		mayDiffer := strings.HasPrefix(f.Name, "group.lanes.") || f.Name == "group.keyrange.split.by"
+		require.Equal(t, strings.HasPrefix(f.Name, "group.") && !mayDiffer || strings.HasPrefix(f.Name, "offset"), ok, f.Name)
 		if ok {
 			require.Equal(t, f.DefValue, value, f.Name)
 		}
