@@ -110,9 +110,10 @@ func (g *Group) caughtUp(col *column, holds map[partKey]int64) bool {
 			continue
 		}
 		for r := range g.partitionOf(key).Cut() {
-			delay, known := g.delayOf(key, r)
-			hold, held := holds[key]
-			if !known || delay > lateAfter && (!held || g.watchAt(key).backlogs[r].Next.Offset < hold) {
+			if hold, held := holds[key]; held && g.lanes.watchOf(key).backlogs[r].Next.Offset >= hold {
+				continue // its delay may be unknown: a new owner has nothing to commit
+			}
+			if delay, known := g.delayOf(key, r); !known || delay > lateAfter {
 				return false
 			}
 		}

@@ -197,3 +197,16 @@ func TestReturnWaitsLongerForTheLanesOfTransactions(t *testing.T) {
 		require.Zero(t, w.finish())
 	}
 }
+
+func TestReturnNeedsNoCommitOfALaneThatIsGrantedAtItsHold(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.batchTime = time.Second / 2
+	w.consumers[1].busyUntil = w.Now.Add(6 * time.Second)
+	w.returnStep(event.ReleaseMerge)
+	w.run(4 * time.Second)
+	c := w.consumers[2]
+	c.silent = true // it gets no further record
+	c.join()
+	w.run(8 * time.Second)
+	require.True(t, w.returnStep(event.ReleaseMerge).Merged)
+}
