@@ -171,7 +171,7 @@ interop-guard-member: ## kafka: the guard member holds off newcomers of each pro
 .PHONY: interop-rollout
 interop-rollout: ## kafka: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
-		-daemon '$(abspath $(DAEMON))' -trace '$(abspath $(TRACE))' -rows '$(ROWS)'
+		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
 
 .PHONY: interop-lag
 interop-lag: ## kafka: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)

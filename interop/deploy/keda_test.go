@@ -130,7 +130,7 @@ func TestKEDA(t *testing.T) {
 		require.True(t, slices.Contains(examples, text), "docs/lag.md differs from %s", file)
 	}
 	for right, wrong := range map[string]string{
-		"v1alpha1": "v1", "maxReplicaCount": "maxReplicas", "stabilizationWindowSeconds": "window", `"1000"`: "1000",
+		"v1alpha1": "v1", "maxReplicaCount": "maxReplicas", "stabilizationWindowSeconds": "window", `"1"`: "1",
 		"valueLocation": "location", "metrics-api": "metrics",
 	} {
 		require.NotEmpty(t, problems(strings.Replace(examples[0], right, wrong, 1)), wrong)

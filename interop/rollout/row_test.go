@@ -18,7 +18,7 @@ import (
 
 var (
 	only     = flag.String("rows", "", "a regular expression of the rows to run; with -short they run on one broker")
-	traceDir = flag.String("trace", "", "a directory for the timeline of each row; by default failed rows leave theirs in a temporary one")
+	traceDir = flag.String("timelines", "", "a directory for the timeline of each row; by default failed rows leave theirs in a temporary one")
 	patience = flag.Duration("patience", testbed.Patience, "how long a group may take for one step before it counts as stalled")
 )
 
