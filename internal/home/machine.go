@@ -11,6 +11,7 @@ const (
 	handOverPoll = 100 * time.Millisecond // while members pause
 	retryPoll    = 500 * time.Millisecond
 	guardPoll    = 500 * time.Millisecond // costs no request
+	boundPoll    = 500 * time.Millisecond // a group that is stopped and started may be empty for only a second
 	kafkaPoll    = 2 * time.Second
 
 	// routeDelay is the usual time in which all gateways act on a new record. It saves rebalances; no offset depends on it.
@@ -52,6 +53,7 @@ type phaseState struct {
 	writing   time.Time // when the last offsets were first written
 	joined    time.Time // when the guard member replaced Kafka's members
 	abandoned string    // why the takeover ends; empty: it goes on
+	wasBound  bool      // Kafka's group has had members that cannot change their home
 	closed    bool      // the daemon's members have been removed
 	unguarded bool      // members may start without a guard member
 }

@@ -50,7 +50,8 @@ func (m *Machine) onKafka() Action {
 	case len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
 		return m.takeOverEmpty()
 	case m.kafka.Bound != "":
-		return m.stay(kafkaPoll, "it stays on Kafka until it is next empty: "+m.kafka.Bound)
+		m.wasBound = true
+		return m.stay(boundPoll, "it stays on Kafka until it is next empty: "+m.kafka.Bound)
 	case m.now.Before(m.retryAt):
 		return wait(kafkaPoll)
 	case m.last == Describe:
@@ -68,7 +69,7 @@ const (
 )
 
 func (m *Machine) takeOverEmpty() Action {
-	if m.now.Sub(m.settled) < kafkaPoll {
+	if !m.wasBound && m.now.Sub(m.settled) < kafkaPoll {
 		return wait(kafkaPoll)
 	}
 	m.spec = Spec{}
