@@ -37,6 +37,8 @@ func readSettings() (s settings, err error) {
 			s.maxPoll = number(value)
 		case "session.timeout.ms":
 			s.options = append(s.options, kgo.SessionTimeout(millis(value)))
+		case "metadata.max.age.ms":
+			s.options = append(s.options, kgo.MetadataMaxAge(millis(value)))
 		case "heartbeat.interval.ms":
 			s.options = append(s.options, kgo.HeartbeatInterval(millis(value)))
 		case "max.poll.interval.ms":
