@@ -39,6 +39,7 @@ type merge struct {
 	revokedAt  time.Duration // when the revocation after a hold began
 	released   bool
 	releasedAt time.Duration
+	retried    bool // the members have got their lanes back, to reach higher holds
 	decided    bool
 }
 
@@ -144,7 +145,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 		if g.returns() {
 			g.raiseHolds(m)
 		}
-		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != ""
+		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != "" || g.triesEarly(m)
 		m.revokedAt = g.Now
 		if late && !m.revoking {
 			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
@@ -172,6 +173,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 	case known && !level && g.returns() && !late && m.holds != nil && !m.decided: // the last commits have passed the holds
 		m.revoking, m.released = false, false
 		m.heldAt = 0
+		m.retried = true
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
 	case known:

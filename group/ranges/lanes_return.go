@@ -28,6 +28,12 @@ func (g *Group) levelPatience() time.Duration {
 
 func (g *Group) returns() bool { return g.Releases[g.Name] != nil }
 
+// triesEarly reports whether a return revokes the lanes although their commits do not show them level. A client without further records
+// may commit only then.
+func (g *Group) triesEarly(m *merge) bool {
+	return m.patience == returnPatience && !m.retried && g.Now >= m.since+2*holdMost+m.slack
+}
+
 // raiseHolds follows the commits of records that a member had fetched before the hold.
 func (g *Group) raiseHolds(m *merge) {
 	for _, key := range m.keys {

@@ -210,3 +210,13 @@ func TestReturnNeedsNoCommitOfALaneThatIsGrantedAtItsHold(t *testing.T) {
 	w.run(8 * time.Second)
 	require.True(t, w.returnStep(event.ReleaseMerge).Merged)
 }
+
+func TestReturnDoesNotAwaitCommitsThatOnlyARevocationBrings(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.consumers[1].app = &application{interval: time.Hour}
+	began := w.Now
+	require.Zero(t, w.mergeForReturn())
+	require.Less(t, w.Now.Sub(began), 12*time.Second)
+	w.consumers[1].app = nil
+	require.Zero(t, w.finish())
+}
