@@ -11,7 +11,7 @@ import (
 
 // decide returns the division of a trial if it pays, or nil.
 func (b *Balancer) decide(d *division) *Decision {
-	if d.slowingTogether() {
+	if d.slowingTogether() || d.mayPayForBatches() {
 		return nil
 	}
 	for _, h := range d.holders {

@@ -59,6 +59,7 @@ type cursor struct {
 // member is the measurement of one member.
 type member struct {
 	search
+	batching
 
 	// As of its last commit with progress, or of its last assignment:
 	cursors []cursor
@@ -133,6 +134,7 @@ func (m *member) observe(now time.Duration, of Member, r reading) {
 		done += c.log.Profile.Count(c.r, c.next, r.cursors[i].next)
 	}
 	if of.CommittedAt > m.at && done > 0 {
+		m.noteBatch(of.CommittedAt, done, r)
 		m.commit(of.CommittedAt, done, r)
 	}
 	if !r.pending {

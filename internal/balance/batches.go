@@ -1,0 +1,73 @@
+package balance
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// An application that pays for each batch, as for a bulk insert, has no rate: it does as many records as a response holds, and each further
+// lane costs it another batch. Its commits are seconds apart, like automatic ones. It shows itself when the responses for its lanes grow.
+
+const (
+	// batchRounds is the number of responses within which a gateway has tried a larger one.
+	batchRounds = 6
+	// smallBatch exceeds the records of a lane in a response before that.
+	smallBatch = 20
+	// batchJump is the rise of a busy member's rate that such a response causes at least.
+	batchJump = 2.5
+	// batchMemory is for how long one such rise counts.
+	batchMemory = 10 * time.Minute
+)
+
+// batching is a member's evidence of that.
+type batching struct {
+	rounds   float64       // commits of all its pending lanes, since it has been busy with them
+	jumpedAt time.Duration // 0: never
+}
+
+func isLane(c cursor) bool { return c.r != keyrange.Whole() }
+
+// noteBatch takes a commit before the member's windows and cursors do.
+func (m *member) noteBatch(at time.Duration, done float64, r reading) {
+	var pending, advanced float64
+	for i, c := range m.cursors {
+		if isLane(c) && c.next < c.log.End() {
+			pending++
+			if r.cursors[i].next > c.next {
+				advanced++
+			}
+		}
+	}
+	if advanced == 0 {
+		return
+	}
+	m.rounds += advanced / pending
+	if m.busy.span == 0 {
+		m.rounds = 1
+	} else if rate := m.busy.rate(); rate > 0 && done > batchJump*rate*(at-m.at).Seconds() {
+		m.jumpedAt = at
+	}
+	if done > smallBatch*advanced && m.busy.span > 0 {
+		m.rounds = batchRounds
+	}
+}
+
+// mayPayForBatches reports whether the rates on lanes say nothing, or nothing yet. All members run one application, so one that has shown
+// short polls speaks for all.
+func (d *division) mayPayForBatches() bool {
+	var rounds float64
+	onLanes, jumped := false, false
+	for _, h := range d.holders {
+		if h.gap > 0 && h.batchTime() == 0 {
+			return false
+		}
+		jumped = jumped || h.jumpedAt > 0 && d.Now-h.jumpedAt < batchMemory
+		if h.busy.span > 0 && slices.ContainsFunc(h.cursors, isLane) {
+			onLanes = true
+			rounds = max(rounds, h.rounds)
+		}
+	}
+	return onLanes && (jumped || rounds < batchRounds)
+}
