@@ -114,7 +114,8 @@ func (d *deployment) readOutput() {
 		for d.T.Context().Err() == nil {
 			client.PollFetches(d.T.Context()).EachRecord(func(r *kgo.Record) {
 				offset, err := strconv.ParseInt(string(r.Value[1:]), 10, 64)
-				if !assert.NoError(d.T, err) {
+				if err != nil {
+					d.T.Error(err)
 					return
 				}
 				at = max(at+1, now())
