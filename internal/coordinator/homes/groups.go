@@ -11,11 +11,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
-
-// streamsAssignor is that of Kafka Streams under the classic protocol.
-const streamsAssignor = "stream"
 
 // classify completes a group that has members. It alone decides which groups can change their home while they run. userData says that an
 // assignment has some.
@@ -28,7 +26,7 @@ func (d *Driver) classify(g home.Group, protocolType string, userData bool) home
 	isView := func(topic string) bool { return d.cfg.Directory.Views().Named(topic) != nil }
 	isCustom := func(assignor string) bool { return !guardmember.IsStandard(assignor) }
 	switch {
-	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, streamsAssignor):
+	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, transit.StreamsAssignor):
 		g.Bound, g.Foreign = "it is a Kafka Streams application", true
 	case protocolType != consumerproto.Type:
 		g.Bound, g.Foreign = "its members are not consumers", true
