@@ -28,6 +28,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.trimLaneGuard(r.Group)
 	case *Home:
 		o = st.applyHome(r)
+	case *ScaledApp:
+		o = st.applyScaledApp(r)
 	case *Link:
 		o = st.applyLink(r)
 	case *OffsetAdopt:

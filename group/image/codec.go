@@ -28,6 +28,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return codec.AppendString(append(dst, codec.Format, codec.KindGroupDelete), r.Group)
 	case *Home:
 		return appendHome(append(dst, codec.Format, codec.KindHome), r)
+	case *ScaledApp:
+		return appendScaledApp(append(dst, codec.Format, codec.KindScaledApp), r)
 	case *Link:
 		return appendLink(append(dst, codec.Format, codec.KindLink), r)
 	case *OffsetAdopt:
@@ -147,6 +149,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = &GroupDelete{Group: r.Name()}
 	case codec.KindHome:
 		rec = readHome(&r)
+	case codec.KindScaledApp:
+		rec = readScaledApp(&r)
 	case codec.KindLink:
 		rec = readLink(&r)
 	case codec.KindOffsetAdopt:
@@ -233,7 +237,7 @@ func DecodeKey(b []byte) (Key, error) {
 		return Key{}, fmt.Errorf("cannot decode a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
-	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneGuard, KindHome:
+	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneGuard, KindHome, KindScaledApp:
 		return Key{Kind: k, Name: string(b[1:])}, nil
 	default:
 		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])

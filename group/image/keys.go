@@ -6,7 +6,7 @@ type Key struct {
 	Name string
 }
 
-// KeyKind distinguishes groups, topics, links, homes, and the tables, modes and guards of lanes.
+// KeyKind distinguishes groups, topics, links, homes, scaled applications, and the tables, modes and guards of lanes.
 type KeyKind uint8
 
 // The kinds of [Key].
@@ -19,5 +19,6 @@ const (
 	KindLaneSwitch KeyKind = 8
 	KindLaneGuard  KeyKind = 9 // after the groups and their modes
 
-	KindHome KeyKind = 10
+	KindHome      KeyKind = 10
+	KindScaledApp KeyKind = 11
 )

@@ -4,6 +4,8 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 // State is the replicated state of all groups of a shard. It is not safe for concurrent use.
@@ -30,6 +32,8 @@ type State struct {
 	dirtyLinks []string
 	homes      map[string]*Home
 	dirtyHomes []string
+	apps       scale.Apps
+	dirtyApps  []string
 	lanes      laneState
 	changes    uint64 // counts the changes of groups on this node
 
@@ -99,6 +103,9 @@ func (st *State) dropImage(im *Group) int {
 func (st *State) MarkAllDirty() {
 	st.dirtyLinks = append(st.dirtyLinks, st.linkNames()...)
 	st.dirtyHomes = append(st.dirtyHomes, st.HomeNames()...)
+	for _, a := range st.apps {
+		st.dirtyApps = append(st.dirtyApps, a.Name)
+	}
 	st.lanes.dirty = append(st.lanes.dirty, st.laneKeys()...)
 	for _, im := range st.order {
 		st.markDirty(im)
@@ -146,6 +153,7 @@ func (st *State) TakeDirty(f func(key Key, r Record)) {
 	st.takeDirtyLinks(f)
 	st.takeDirtyLanes(f)
 	st.takeDirtyHomes(f)
+	st.takeDirtyApps(f)
 	clear(st.dirty)
 	clear(st.dirtyTopics)
 	st.dirty, st.dirtyTopics = st.dirty[:0], st.dirtyTopics[:0]
@@ -170,6 +178,9 @@ func (st *State) Hash() uint64 {
 	}
 	for _, name := range st.linkNames() {
 		h.bytes(appendLink(nil, st.links[name]))
+	}
+	for _, a := range st.apps {
+		h.bytes(appendScaledApp(nil, &ScaledApp{App: a}))
 	}
 	for _, name := range st.HomeNames() {
 		h.bytes(appendHome(nil, st.homes[name]))

@@ -51,6 +51,8 @@ const (
 	KindLaneCommitImage = 35 // a GroupImage with verbatim commits of lanes
 
 	KindHome = 36 // whether Kafka or the daemon coordinates a group
+
+	KindScaledApp = 37 // a Kafka Streams application that is scaled in place; may change committed offsets
 )
 
 // ErrFormat means that a record was written by a newer release.

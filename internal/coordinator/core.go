@@ -9,6 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -22,7 +24,8 @@ type Core struct {
 	assigned   *assignedGroups
 	known      knownGroups
 	homes      knownHomes
-	lanes      laneTables
+	apps       published[scale.Apps]
+	lanes      published[*lane.Tables]
 	laneSource LaneSource      // may be nil
 	staged     func(image.Txn) // is called for each TxnStage; may be nil
 
@@ -79,6 +82,7 @@ type heldRead struct {
 func NewCore(cfg group.Config) *Core {
 	c := &Core{m: group.New(cfg), topics: resolver.NewImageTopics(), assigned: newAssignedGroups(), seenTopics: make(map[string]seenTopic)}
 	c.lanes.publish(nil)
+	c.apps.publish(nil)
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // Apply applies a committed batch. took, if not nil, is called with the latency of each proposal of this node. An error is fatal: this
@@ -47,7 +48,10 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	laneChanges := c.m.Image().LaneChanges()
 	out := c.m.ApplyAt(index, rec)
 	if st := c.m.Image(); st.LaneChanges() != laneChanges {
-		c.lanes.publish(st.LaneTables())
+		c.lanes.publish(lane.NewTables(st.LaneTables()))
+	}
+	if _, ok := rec.(*image.ScaledApp); ok {
+		c.apps.publish(c.m.Image().Apps())
 	}
 	c.topics.Applied(rec)
 	if stage, ok := rec.(*image.TxnStage); ok && c.staged != nil {

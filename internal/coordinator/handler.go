@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -95,7 +96,8 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		}
 		l.core.m, l.core.index = m, index
 		l.core.topics.Load(m)
-		l.core.lanes.publish(m.Image().LaneTables())
+		l.core.lanes.publish(lane.NewTables(m.Image().LaneTables()))
+		l.core.apps.publish(m.Image().Apps())
 		l.core.assigned.load(m)
 		l.core.homes.load(m.Image())
 		l.core.known.load(m.Image())
@@ -120,6 +122,10 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 	case *image.Home:
 		if key != (image.Key{Kind: image.KindHome, Name: r.Group}) {
 			return fmt.Errorf("coordinator: the key %q holds the home of %q", key.Name, r.Group)
+		}
+	case *image.ScaledApp:
+		if key != (image.Key{Kind: image.KindScaledApp, Name: r.Name}) {
+			return fmt.Errorf("coordinator: the key %q holds the scaled application %q", key.Name, r.Name)
 		}
 	case *image.Link:
 		if key != (image.Key{Kind: image.KindLink, Name: r.Group}) {

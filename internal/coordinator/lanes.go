@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -21,27 +20,10 @@ type LaneSource interface {
 	LogEnd(p event.GroupPartition) keyrange.Position
 }
 
-// laneTables publishes the lane tables of the image to other goroutines. The loop writes it.
-type laneTables struct {
-	current atomic.Pointer[publishedTables]
-}
-
-type publishedTables struct {
-	tables   *lane.Tables
-	replaced chan struct{}
-}
-
-func (t *laneTables) publish(all []*lane.Table) {
-	if old := t.current.Swap(&publishedTables{lane.NewTables(all), make(chan struct{})}); old != nil {
-		close(old.replaced)
-	}
-}
-
 // LaneTables returns the lane tables that this node has applied, nil if there are none, and a channel that is closed when they are
 // replaced. Any goroutine may call it; it does not block.
 func (c *Core) LaneTables() (tables *lane.Tables, replaced <-chan struct{}) {
-	p := c.lanes.current.Load()
-	return p.tables, p.replaced
+	return c.lanes.load()
 }
 
 // LaneTables is [Core.LaneTables].

@@ -1,0 +1,111 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// ScaledApp is the record of a Kafka Streams application that is scaled in place. It replaces the record with the sequence Previous, and
+// with 0 a missing one. The phase None removes the record. If the factor of an input changes, the group's offsets change with it.
+type ScaledApp struct {
+	Previous uint64
+	*scale.App
+}
+
+func (*ScaledApp) record() {}
+
+// Apps returns the scaled applications. The list and its records never change, so other goroutines may read them.
+func (st *State) Apps() scale.Apps { return st.apps }
+
+// App returns the record of a scaled application, or nil.
+func (st *State) App(group string) *scale.App { return st.apps.Named(group) }
+
+func (st *State) applyScaledApp(r *ScaledApp) Outcome {
+	old, im := st.App(r.Name), st.groups[r.Name]
+	if old == nil && r.Previous != 0 || old != nil && r.Previous != old.Sequence {
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
+	// Without an old record this is the first one, with the factor 1, or a restored one, whose group has its offsets already.
+	if old != nil && im != nil {
+		if im.Staged != nil && (r.Phase == scale.Cut || r.Factor != old.Factor) {
+			return Outcome{Code: UnstableOffsetCommit, Stale: true}
+		}
+		st.renumberOffsets(im, old, r.App)
+	}
+	app := r.Clone()
+	st.apps = st.apps.With(app)
+	st.dirtyApps = append(st.dirtyApps, app.Name)
+	return Outcome{}
+}
+
+func (st *State) renumberOffsets(im *Group, old, next *scale.App) {
+	for _, o := range slices.Clone(im.Topics) {
+		before, after := inputOf(old, o), inputOf(next, o)
+		switch {
+		case before != nil && after != nil:
+			st.inheritOffsets(o, before.Partitions*old.Factor, after.Partitions*next.Factor)
+		case after != nil:
+			st.inheritOffsets(o, after.Partitions, after.Partitions*next.Factor)
+		case before != nil && old.Scaled():
+			st.foldOffsets(o, before.Partitions, before.Partitions*old.Factor)
+		}
+		st.dropIfNone(im, o)
+	}
+	st.markDirty(im)
+}
+
+// inputOf returns the input to which offsets belong, or nil.
+func inputOf(a *scale.App, o *Offsets) *scale.Input {
+	if in := a.Input(o.Topic.Name); in != nil && (in.ID == o.ID || o.ID == TopicID{}) {
+		return in
+	}
+	return nil
+}
+
+// inheritOffsets gives each new partition the offset of the one that had its keys. The metadata holds the task's stream time.
+func (st *State) inheritOffsets(o *Offsets, before, after int32) {
+	count := o.count
+	o.grow(int(after), int(after-before))
+	for partition := before; partition < after; partition++ {
+		o.copyOffset(partition%before, partition)
+	}
+	st.offsets += o.count - count
+}
+
+// foldOffsets gives each real partition the lowest offset of its virtual partitions, and none if one of them has none.
+func (st *State) foldOffsets(o *Offsets, partitions, size int32) {
+	count := o.count
+	for partition := partitions; partition < size; partition++ {
+		lowest, has := o.Get(partition % partitions)
+		if p, ok := o.Get(partition); has && (!ok || p.Offset < lowest.Offset) {
+			o.copyOffset(partition, partition%partitions)
+		}
+		o.remove(partition)
+	}
+	st.offsets += o.count - count
+}
+
+// copyOffset makes one partition's offset, or its lack, that of another.
+func (o *Offsets) copyOffset(from, to int32) {
+	p, ok := o.Get(from)
+	if !ok {
+		o.remove(to)
+		return
+	}
+	metadata, expire := o.Extra(p)
+	o.put(&OffsetPartition{Partition: to, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata}, p.CommitTime, expire)
+	o.setAdvance(to, o.Advance(p))
+}
+
+func (st *State) takeDirtyApps(f func(key Key, r Record)) {
+	slices.Sort(st.dirtyApps)
+	for _, name := range slices.Compact(st.dirtyApps) {
+		if key, a := (Key{Kind: KindScaledApp, Name: name}), st.App(name); a != nil {
+			f(key, &ScaledApp{App: a})
+		} else {
+			f(key, nil)
+		}
+	}
+	st.dirtyApps = nil
+}

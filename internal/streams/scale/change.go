@@ -1,0 +1,192 @@
+package scale
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/codec/topicname"
+)
+
+// The errors after which a change is certainly not stored.
+var (
+	ErrRefused = errors.New("refused")
+	// ErrStale means that the record has changed since it was read: the lease has ended, or another command runs.
+	ErrStale = errors.New("the application's record has changed meanwhile")
+	// ErrWaiting means that the same change can succeed later. It has renewed the lease.
+	ErrWaiting = errors.New("waiting")
+)
+
+// Limits of the records.
+const (
+	MaxApps       = 10_000
+	MaxPartitions = 10_000 // of one topic, at the target
+	maxClientIDs  = 100
+)
+
+// Change is a compare-and-set of a record.
+type Change struct {
+	// App is the record as it was read, with the fields that are to change; Sequence is 0 if there was none. The leader sets Sequence,
+	// Since and Factor. The phase None removes the record.
+	App
+	// Renew only renews the lease. It needs no field but Name, and may be sent beside other changes.
+	Renew bool `json:"renew,omitempty"`
+	// Check only checks the change.
+	Check bool `json:"check,omitempty"`
+}
+
+// Refusef returns an error that wraps [ErrRefused].
+func Refusef(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrRefused, fmt.Sprintf(format, args...))
+}
+
+// Successor returns the record that follows from the App of a [Change] at a time in Unix milliseconds. The error wraps [ErrStale] or
+// [ErrRefused].
+func (as Apps) Successor(wanted *App, now int64) (*App, error) {
+	old := as.Named(wanted.Name)
+	if old == nil {
+		old = &App{Factor: 1, Target: 1}
+	}
+	if wanted.Sequence != old.Sequence {
+		return nil, ErrStale
+	}
+	if !old.Phase.leadsTo(wanted.Phase) {
+		return nil, Refusef("the phase %s cannot follow %s", wanted.Phase, old.Phase)
+	}
+	next := old.followedBy(wanted, now)
+	if next.Phase == None {
+		return next, nil
+	}
+	if err := errors.Join(next.Validate(), old.admits(next), as.admit(next)); err != nil {
+		return nil, Refusef("%v", err)
+	}
+	return next, nil
+}
+
+func (p Phase) leadsTo(next Phase) bool {
+	switch {
+	case p == None:
+		return next.Leased()
+	case p == Open:
+		return next <= Draining
+	case p.Leased():
+		return next == Open || next.Leased() || p == Draining && next == Cut
+	case p == Shown:
+		return next == Open
+	}
+	return next == p || next == p+1
+}
+
+// followedBy returns a copy of wanted, with the fields that the leader sets.
+func (a *App) followedBy(wanted *App, now int64) *App {
+	next := wanted.Clone()
+	next.Sequence = max(a.Sequence+1, uint64(max(now, 0)))
+	next.Since = a.Since
+	if next.Phase != a.Phase {
+		next.Since = now
+	}
+	next.Factor = a.Factor
+	switch next.Phase { //nolint:exhaustive // the other phases keep the factor
+	case None:
+		return &App{Name: next.Name, Sequence: next.Sequence, Since: now, Factor: 1, Target: 1}
+	case Shown:
+		next.Factor = next.Target
+	}
+	slices.SortFunc(next.Inputs, func(a, b Input) int { return strings.Compare(a.Topic, b.Topic) })
+	slices.SortFunc(next.Changelogs, func(a, b Changelog) int { return strings.Compare(a.Topic, b.Topic) })
+	if !next.Phase.AwaitsCommand() {
+		for i := range next.Changelogs {
+			next.Changelogs[i].Ends = nil
+		}
+	}
+	return next
+}
+
+// admits returns why next would change the meaning of stored offsets or of the cut.
+func (a *App) admits(next *App) error {
+	if next.Target%a.Target != 0 {
+		return fmt.Errorf("the factor %d is no multiple of %d, to which the changelogs were grown", next.Target, a.Target)
+	}
+	for _, in := range a.Inputs {
+		if now := next.Input(in.Topic); a.Scaled() && now != nil && now.ID == in.ID && now.Partitions != in.Partitions {
+			return fmt.Errorf("the input %s was scaled with %d partitions, and cannot go on with %d", in.Topic, in.Partitions, now.Partitions)
+		}
+	}
+	if a.Phase < Cut && next.Phase < Cut {
+		return nil
+	}
+	// The daemons have acknowledged the record of the phase Draining, and no other scope or input.
+	same := func(x, y Changelog) bool {
+		return x.Topic == y.Topic && x.ID == y.ID && x.Partitions == y.Partitions && (x.Ends == nil || y.Ends == nil || slices.Equal(x.Ends, y.Ends))
+	}
+	if next.Target != a.Target || !slices.Equal(next.Inputs, a.Inputs) || !slices.Equal(next.ClientIDs, a.ClientIDs) ||
+		!slices.EqualFunc(next.Changelogs, a.Changelogs, same) {
+		return fmt.Errorf("from the cut on, the scaling to the factor %d can only be finished as it began", a.Target)
+	}
+	return nil
+}
+
+func (as Apps) admit(next *App) error {
+	if len(as) >= MaxApps && as.Named(next.Name) == nil {
+		return fmt.Errorf("the limit of %d scaled applications is reached", MaxApps)
+	}
+	for _, other := range as {
+		if other.Name != next.Name && other.overlaps(next) {
+			return fmt.Errorf("its client ids cannot be told from those of the scaled application %q", other.Name)
+		}
+	}
+	return nil
+}
+
+// Validate returns why a record cannot be stored.
+func (a *App) Validate() error {
+	switch {
+	case !a.Phase.Valid():
+		return errors.New("the phase is unknown")
+	case a.Target < 1 || a.Target > MaxFactor:
+		return fmt.Errorf("the factor %d is not between 1 and %d", a.Target, MaxFactor)
+	case a.Factor < 1 || a.Target%a.Factor != 0:
+		return fmt.Errorf("the factor %d is no multiple of the present one, %d", a.Target, a.Factor)
+	case len(a.Inputs) == 0 && a.Phase != None:
+		return errors.New("the application has no input")
+	case len(a.ClientIDs) > maxClientIDs || slices.Contains(a.ClientIDs, ""):
+		return fmt.Errorf("an application has at most %d prefixes of client ids, and no empty one", maxClientIDs)
+	}
+	previous := ""
+	for _, in := range a.Inputs {
+		if err := a.validateTopic(previous, in.Topic, in.ID, in.Partitions); err != nil {
+			return err
+		}
+		previous = in.Topic
+	}
+	return a.validateChangelogs()
+}
+
+func (a *App) validateChangelogs() error {
+	previous := ""
+	for _, c := range a.Changelogs {
+		switch err := a.validateTopic(previous, c.Topic, c.ID, c.Partitions); {
+		case err != nil:
+			return err
+		case a.Input(c.Topic) != nil:
+			return fmt.Errorf("%s is both an input and a changelog", c.Topic)
+		case a.Phase.AwaitsCommand() && len(c.Ends) != int(c.Partitions*a.Factor):
+			return fmt.Errorf("the cut has %d end offsets of %s, which has %d partitions", len(c.Ends), c.Topic, c.Partitions*a.Factor)
+		}
+		previous = c.Topic
+	}
+	return nil
+}
+
+func (a *App) validateTopic(previous, name string, id [16]byte, partitions int32) error {
+	switch size := int64(partitions) * int64(a.Target); {
+	case !topicname.Legal(name) || id == [16]byte{}:
+		return fmt.Errorf("%.250q is no topic", name)
+	case name <= previous:
+		return fmt.Errorf("the topic %s is named twice, or out of order", name)
+	case size < 1 || size > MaxPartitions:
+		return fmt.Errorf("%s would have %d partitions, and can have 1 to %d", name, size, MaxPartitions)
+	}
+	return nil
+}

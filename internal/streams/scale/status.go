@@ -1,0 +1,19 @@
+package scale
+
+// Config is the group config by which the command reads a [Status] and sets a [Change], both in JSON. Kafka's ACLs on the group apply.
+const Config = "coordinatord.streams.scale"
+
+// Status is the leader's knowledge of an application.
+type Status struct {
+	App *App `json:"app,omitempty"` // nil: the application has no record
+	Group
+}
+
+// Group is the coordinator's knowledge of an application's group, with or without a record.
+type Group struct {
+	Members int `json:"members"`
+	// Undrained says why the changelogs may still be written, such as a member with a task; "" if the group is drained.
+	Undrained string `json:"undrained,omitempty"`
+	// ColdTasks counts the future tasks that no member has caught up with, in the phase Warming. It is 0 if the group cannot warm up.
+	ColdTasks int `json:"cold_tasks,omitempty"`
+}
