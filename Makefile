@@ -23,6 +23,8 @@ STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestSta
 VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds|TestQuotaHoldsOnAView
 # About a minute: four rows of the table, side by side.
 LOGS_QUICK = TestTable/one_broker/^(retention|aborted_tail|open_transaction|recreated_topic)$$
+# Under a minute: a running application of each protocol.
+SCALE_QUICK = TestJudge|TestCount/running/^(streams|classic)$$
 # The oldest broker that is tested: OldVersion in internal/test/realkafka.
 OLD_KAFKA = 3.7.2
 
@@ -96,6 +98,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
 	$(MAKE) interop-streams INTEROP=quick
+	$(MAKE) interop-scale
 	$(MAKE) interop-views
 	$(MAKE) interop-lane-logs
 	$(MAKE) interop-lane-producers
@@ -190,6 +193,11 @@ interop-lane-producers: ## kafka: producers of all libraries with the client id 
 .PHONY: interop-streams
 interop-streams: ## kafka: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
 	cd interop && $(GO) test -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
+
+.PHONY: interop-scale
+interop-scale: ## kafka: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 1h ./scale -daemon '$(abspath $(DAEMON))' \
+		-brokers $(or $(BROKERS),$(if $(filter quick,$(INTEROP)),1,3)) -run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(SCALE_QUICK)))'
 
 .PHONY: interop-views
 interop-views: ## kafka: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)

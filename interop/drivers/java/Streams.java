@@ -6,11 +6,13 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.Properties;
 import java.util.TreeSet;
+import java.util.function.Function;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serde;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.KeyQueryMetadata;
 import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
@@ -48,17 +50,10 @@ public final class Streams {
   private static final Serde<String> STRING = Serdes.String();
 
   public static void main(String[] args) throws Exception {
-    PrintStream answers = System.out;
-    System.setOut(System.err); // the log would fill the pipe between two questions
-    Properties settings = new Properties();
-    settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every result is written, not only the last one
-    settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 200);
-    settings.put(StreamsConfig.ACCEPTABLE_RECOVERY_LAG_CONFIG, Long.MAX_VALUE); // tasks move at once
-    settings.put("auto.offset.reset", "earliest");
-    for (int i = 1; i < args.length; i++) {
-      String[] setting = args[i].split("=", 2);
-      settings.put(setting[0], setting[1]);
-    }
+    run(args, settings -> topology(args[0], settings));
+  }
+
+  private static StreamsBuilder topology(String kind, Properties settings) {
     String topic = settings.remove("topic").toString();
     String table = settings.getOrDefault("table", "").toString();
     long millis = Long.parseLong(settings.getOrDefault("handler.ms", "0").toString());
@@ -75,7 +70,7 @@ public final class Streams {
       orders = orders.peek((customer, order) -> sleep(millis));
     }
     String results = settings.get(StreamsConfig.APPLICATION_ID_CONFIG) + "-results";
-    switch (args[0]) {
+    switch (kind) {
       case "count" -> count(orders, results);
       case "repartition" -> count(byDigit(orders), results);
       case "fixed-repartition" -> count(byDigit(orders).repartition(Repartitioned.with(STRING, STRING).withName("digits").withNumberOfPartitions(1)), results);
@@ -107,10 +102,25 @@ public final class Streams {
         number(builder, byDigit, "digits").to(results, Produced.with(STRING, STRING));
       }
       case "copy" -> orders.to(results, Produced.with(STRING, STRING));
-      default -> throw new IllegalArgumentException(args[0]);
+      default -> throw new IllegalArgumentException(kind);
     }
+    return builder;
+  }
 
-    KafkaStreams streams = new KafkaStreams(builder.build(settings), settings);
+  /** Runs an instance with the settings of a command line, and answers questions. */
+  static void run(String[] args, Function<Properties, StreamsBuilder> topology) throws Exception {
+    PrintStream answers = System.out;
+    System.setOut(System.err); // the log would fill the pipe between two questions
+    Properties settings = new Properties();
+    settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every result is written, not only the last one
+    settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 200);
+    settings.put(StreamsConfig.ACCEPTABLE_RECOVERY_LAG_CONFIG, Long.MAX_VALUE); // tasks move at once
+    settings.put("auto.offset.reset", "earliest");
+    for (int i = 1; i < args.length; i++) {
+      String[] setting = args[i].split("=", 2);
+      settings.put(setting[0], setting[1]);
+    }
+    KafkaStreams streams = new KafkaStreams(topology.apply(settings).build(settings), settings);
     Brake.rate = Long.parseLong(settings.getOrDefault("warmup.rate", "0").toString());
     streams.setStandbyUpdateListener(new Brake());
     Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(20))));
@@ -146,7 +156,7 @@ public final class Streams {
   }
 
   /** Passes each order of a customer once. */
-  private static final class Dedupe extends ContextualFixedKeyProcessor<String, String, String> {
+  static final class Dedupe extends ContextualFixedKeyProcessor<String, String, String> {
     @Override
     public void process(FixedKeyRecord<String, String> order) {
       KeyValueStore<String, String> seen = context().getStateStore("seen");
@@ -203,6 +213,7 @@ public final class Streams {
         case "counts" -> keys(streams, true);
         case "threads" -> logThreads(streams);
         case "owners" -> owners(streams, question);
+        case "lookup" -> lookup(streams, question);
         case "release" -> Brake.release();
         default -> "unknown question";
       };
@@ -243,6 +254,19 @@ public final class Streams {
       ports.append(i > 1 ? " " : "").append(streams.queryMetadataForKey("counts", question[i], STRING.serializer()).activeHost().port());
     }
     return ports.toString();
+  }
+
+  /** For "lookup PORT KEY...": KEY=COUNT of the keys that the metadata places at this port, each from the partition that it names. */
+  private static String lookup(KafkaStreams streams, String[] question) {
+    TreeSet<String> counts = new TreeSet<>();
+    for (String key : Arrays.copyOfRange(question, 2, question.length)) {
+      KeyQueryMetadata place = streams.queryMetadataForKey("counts", key, STRING.serializer());
+      if (place.activeHost().port() == Integer.parseInt(question[1])) {
+        counts.add(key + "=" + streams.store(
+            StoreQueryParameters.fromNameAndType("counts", QueryableStoreTypes.<String, Long>keyValueStore()).withPartition(place.partition())).get(key));
+      }
+    }
+    return String.join(" ", counts);
   }
 
   private static void sleep(long millis) {

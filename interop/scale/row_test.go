@@ -1,0 +1,124 @@
+package scale
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+var (
+	brokers  = flag.Int("brokers", 3, "the number of brokers, and of daemons unless a row needs a cluster")
+	patience = flag.Duration("patience", testbed.Patience, "the longest wait for an application or a command")
+)
+
+// partitions is the real size of every input.
+const partitions = 2
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	testbed.Main(m, kafkaOptions(*brokers))
+}
+
+func kafkaOptions(brokers int) realkafka.Options {
+	return realkafka.Options{Brokers: brokers, OneController: true, Heap: "512m", Properties: testbed.Properties(map[string]string{
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+		"log.cleaner.backoff.ms":         "1000",
+		"log.cleaner.dedupe.buffer.size": "4194304",
+	})}
+}
+
+// A client is a release of Kafka Streams with a group protocol.
+type client string
+
+const (
+	streamsProtocol client = "streams"
+	classic         client = "classic"
+	classic39       client = "classic-3.9"
+)
+
+var protocols = []client{streamsProtocol, classic}
+
+// forEach runs a parallel subtest for each client.
+func forEach(t *testing.T, clients []client, test func(*testing.T, client)) {
+	t.Parallel()
+	for _, c := range clients {
+		t.Run(string(c), func(t *testing.T) {
+			t.Parallel()
+			test(t, c)
+		})
+	}
+}
+
+// A row has daemons, and inputs under load.
+type row struct {
+	*testbed.Bed
+	topology *topology
+	user     string // see testbed.Options
+	dir      string // of logs and state
+	load     *load
+}
+
+func newRow(t *testing.T, topology *topology, o testbed.Options) *row {
+	t.Helper()
+	o.Topic.Partitions = partitions
+	o.Daemons = cmp.Or(o.Daemons, *brokers)
+	o.Args = append(o.Args, "--group.streams.session.timeout.ms=10000", "--group.streams.initial.rebalance.delay.ms=0",
+		fmt.Sprint("--group.streams.num.standby.replicas=", topology.standbys))
+	r := &row{Bed: testbed.Start(t, o), topology: topology, user: o.User}
+	var err error
+	r.dir, err = os.MkdirTemp("", "interop-scale-")
+	require.NoError(t, err)
+	t.Cleanup(r.keepLogs)
+	r.load = newLoad(r)
+	r.load.resume()
+	return r
+}
+
+func (r *row) keepLogs() {
+	if !r.T.Failed() {
+		assert.NoError(r.T, os.RemoveAll(r.dir))
+		return
+	}
+	for _, n := range r.Daemons.Nodes {
+		r.logFile(fmt.Sprint("daemon-", n.ID)).WriteString(n.Log.String())
+	}
+	for _, b := range r.Kafka.Brokers() {
+		text, _ := os.ReadFile(filepath.Join(r.Kafka.Dir(), fmt.Sprint(b.ID), "console.log"))
+		r.logFile(fmt.Sprint("broker-", b.ID)).Write(text)
+	}
+	r.T.Log("the logs are in", r.dir)
+}
+
+// logFile opens a log for appending, until the test ends.
+func (r *row) logFile(name string) *os.File {
+	file, err := os.OpenFile(filepath.Join(r.dir, name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	require.NoError(r.T, err)
+	r.T.Cleanup(func() { file.Close() })
+	return file
+}
+
+// note logs a step with the time of day, by which it is found in the other logs.
+func (r *row) note(format string, args ...any) {
+	r.T.Helper()
+	r.T.Log(time.Now().Format("15:04:05.0"), fmt.Sprintf(format, args...))
+}
+
+// until repeats a check until it returns nil. Unlike with Await, the check may fail the test at once.
+func (r *row) until(event string, check func() error) {
+	r.T.Helper()
+	deadline := time.Now().Add(*patience)
+	for err := check(); err != nil; err = check() {
+		require.True(r.T, time.Now().Before(deadline), "waited in vain until %s: %v", event, err)
+		time.Sleep(testbed.Interval)
+	}
+}
