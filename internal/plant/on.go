@@ -75,6 +75,15 @@ var (
 	WipedVotes  = named("wiped")
 )
 
+// Faults of the fence around scaled applications.
+var (
+	BlindServes       = named("blind_serves")
+	DrainingServes    = named("draining_serves")
+	PositionUnchecked = named("position_unchecked")
+	PurgeUncapped     = named("purge_uncapped")
+	WitnessIgnored    = named("witness_ignored")
+)
+
 var known bool
 
 func named(name string) bool {

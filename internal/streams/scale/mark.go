@@ -4,24 +4,21 @@ package scale
 // application and daemon, also after a restore.
 const (
 	epochBits = 21
-	// MaxEpoch is the highest leader epoch that can be marked.
-	MaxEpoch = 1<<epochBits - 1
+	// MaxEpoch is the highest leader epoch that can be marked. The next number is the unknown epoch of the next factor.
+	MaxEpoch = 1<<epochBits - 2
 	// MaxFactor is the highest factor that a mark can name.
 	MaxFactor = 1 << (31 - epochBits)
 )
 
-// Mark returns a leader epoch of at most [MaxEpoch] as an application with this factor sees it. An unknown epoch stays unknown.
-func Mark(epoch, factor int32) int32 {
-	if epoch < 0 {
-		return epoch
-	}
-	return (factor-1)<<epochBits | epoch
-}
+// Mark returns a leader epoch of at most [MaxEpoch] as an application with this factor sees it. The unknown epoch, -1, is marked too:
+// a consumer validates only a position that has an epoch, and that request shows the mark to a stale daemon.
+func Mark(epoch, factor int32) int32 { return (factor-1)<<epochBits + max(epoch, -1) }
 
-// Unmark is the inverse of [Mark]. An unknown or unmarked epoch has the factor 1.
+// Unmark is the inverse of [Mark]. An epoch without a mark has the factor 1.
 func Unmark(marked int32) (epoch, factor int32) {
 	if marked < 0 {
 		return marked, 1
 	}
-	return marked & MaxEpoch, marked>>epochBits + 1
+	mark := (int64(marked) + 1) >> epochBits
+	return int32(int64(marked) - mark<<epochBits), int32(mark) + 1
 }

@@ -6,25 +6,48 @@ import (
 	"strings"
 )
 
-var (
-	// scopedClient matches the client ids that Kafka Streams derives for its consumers and its admin client, and captures their base.
-	// Producers and the global consumer see real partitions.
-	scopedClient = regexp.MustCompile(`^(.*)-(?:StreamThread-\d+-consumer|(?:StreamThread|StateUpdater)-\d+-restore-consumer|admin)$`)
-	processID    = regexp.MustCompile(`^-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+// Role is the task of a client within Kafka Streams, as its client id shows it.
+type Role uint8
+
+// The roles. All but Outside are in the scope of their application.
+const (
+	Outside  Role = iota // a producer, the global consumer, or no client of Kafka Streams
+	Consumer             // the member of the group, which reads the inputs
+	Restorer             // reads changelogs
+	Admin
 )
+
+// RoleOf returns the role of a client, and the client.id from which Kafka Streams has derived its id. It is cheap enough for each request.
+func RoleOf(clientID string) (role Role, base string) {
+	if base, ok := strings.CutSuffix(clientID, "-admin"); ok {
+		return Admin, base
+	}
+	thread, consumes := strings.CutSuffix(clientID, "-consumer")
+	if !consumes {
+		return Outside, ""
+	}
+	thread, restores := strings.CutSuffix(thread, "-restore")
+	unnumbered := strings.TrimRight(thread, "0123456789")
+	base, ok := strings.CutSuffix(unnumbered, "-StreamThread-")
+	if !ok && restores {
+		base, ok = strings.CutSuffix(unnumbered, "-StateUpdater-")
+	}
+	switch {
+	case !ok || unnumbered == thread:
+		return Outside, ""
+	case restores:
+		return Restorer, base
+	}
+	return Consumer, base
+}
+
+var processID = regexp.MustCompile(`^-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // InScope reports whether a client belongs to the application, and is shown its virtual partitions.
 func (a *App) InScope(clientID string) bool {
-	rest, named := strings.CutPrefix(clientID, a.Name)
-	if !named && !a.hasPrefixOf(clientID) {
-		return false
-	}
-	match := scopedClient.FindStringSubmatch(clientID)
-	if match == nil {
-		return false
-	}
-	base := match[1]
-	return a.hasPrefixOf(base) || named && processID.MatchString(strings.TrimSuffix(rest, clientID[len(base):]))
+	role, base := RoleOf(clientID)
+	rest, named := strings.CutPrefix(base, a.Name)
+	return role != Outside && (a.hasPrefixOf(base) || named && processID.MatchString(rest))
 }
 
 func (a *App) hasPrefixOf(clientID string) bool {
