@@ -171,6 +171,19 @@ groups:
         annotations:
           summary: A group has members on the daemon and on Kafka, which handle the same records. See coordinatord groups list.
 
+      - alert: CoordinatordScalingAbandoned
+        expr: max by (job, group, phase) (coordinatord_streams_scale_abandoned) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The Kafka Streams application {{ $labels.group }} is down in the phase {{ $labels.phase }}. Run coordinatord streams scale again."
+
+      - alert: CoordinatordScalingPaused
+        expr: count by (job, group) (coordinatord_streams_scale_factor{phase=~"draining|cut|copied|shown"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A scaling has paused the Kafka Streams application {{ $labels.group }} for ten minutes. See coordinatord groups describe."
+
       - alert: CoordinatordGroupWaiting
         expr: max by (job) (coordinatord_groups_waiting) > 0
         for: 5m

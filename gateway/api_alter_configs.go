@@ -16,6 +16,9 @@ func (u *upstream) alterConfigs(h wire.Header, body []byte) (wire.Verdict, error
 	if err != nil {
 		return wire.Verdict{}, err
 	}
+	if resp, err := u.changeScale(h.ClientID, req); resp != nil || err != nil {
+		return wire.Verdict{Resp: resp}, err
+	}
 	views := u.srv.dir.metadata.Views()
 	var served []kmsg.AlterConfigsResponseResource
 	forward := false

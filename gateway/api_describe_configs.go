@@ -18,6 +18,9 @@ func (u *upstream) describeConfigs(h wire.Header, body []byte) (wire.Verdict, er
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeConfigsRequest)
+	if resp, err := u.describeScale(h.ClientID, req); resp != nil || err != nil {
+		return wire.Verdict{Resp: resp}, err
+	}
 	views := u.srv.dir.metadata.Views()
 	topics, forwarded := *req, *req // the views' source topics get a request of their own, without duplicates
 	topics.Resources, forwarded.Resources = nil, nil

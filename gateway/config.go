@@ -49,6 +49,8 @@ type Config struct {
 	Views Views
 	// Lanes has the lane tables. nil: no topic has lanes.
 	Lanes Lanes
+	// ScaleAdmin serves the group config of streams scale. nil: it is forwarded to Kafka.
+	ScaleAdmin ScaleAdmin
 	// LaneSwitch serves the group configs of lanes. nil: they are forwarded to Kafka, which rejects them.
 	LaneSwitch LaneSwitch
 	// Truncations withholds lanes after an unclean election. It must be set if both Cache and Lanes are.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -139,7 +140,7 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 		number = "?"
 	}
 	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %s, %s, %s %s, lag %d%s\n%s%s", printable(g.Group), g.State,
-		generation, number, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag), homeLine(g.GroupHome)); err != nil {
+		generation, number, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag), homeLine(g.GroupHome)+scalingLine(g.Scaling)); err != nil {
 		return err
 	}
 	if g.Streams != nil {
@@ -175,6 +176,21 @@ func homeLine(h httpapi.GroupHome) string {
 	}
 	if h.Reason != "" {
 		line += " (" + h.Reason + ")"
+	}
+	return printable(line) + "\n"
+}
+
+func scalingLine(s *httpapi.Scaling) string {
+	if s == nil {
+		return ""
+	}
+	line := fmt.Sprintf("scaling: factor %d", s.Factor)
+	if s.Target != s.Factor {
+		line += fmt.Sprintf(" to %d", s.Target)
+	}
+	line += fmt.Sprintf(", phase %s since %s", s.Phase, s.Since.Format(time.RFC3339))
+	if s.Note != "" {
+		line += "; " + s.Note
 	}
 	return printable(line) + "\n"
 }

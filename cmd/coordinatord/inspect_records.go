@@ -24,6 +24,8 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("GroupDelete group=%q", r.Group)
 	case *image.TopicUpsert:
 		return fmt.Sprintf("TopicUpsert topic=%q id=%x partitions=%d", r.Name, r.ID, r.Partitions)
+	case *image.ScaledApp:
+		return fmt.Sprintf("ScaledApp group=%q sequence=%d phase=%s factor=%d target=%d", r.Name, r.Sequence, r.Phase, r.Factor, r.Target)
 	case *image.Home:
 		return fmt.Sprintf("Home group=%q epoch=%d phase=%s from_kafka=%t", r.Group, r.Epoch, r.Phase, r.FromKafka)
 	case *image.Link:

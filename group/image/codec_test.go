@@ -96,6 +96,7 @@ func samples() map[string]Record {
 			},
 		}, {Name: "empty"}}},
 	}
+	all["scaled_app"] = scaledAppSample()
 	all["home"] = homeSample()
 	maps.Copy(all, sharedSamples(id, &meta))
 	maps.Copy(all, txnSamples(id, all))

@@ -11,7 +11,7 @@ import (
 )
 
 // Home says whether Kafka or the daemon coordinates a group. The group need not exist here. As a record it replaces the home with the
-// epoch Previous, or a missing one. The phase None removes the home.
+// epoch Previous, or a missing one. The phase None removes the home. Kafka is never the home of a [ScaledApp].
 type Home struct {
 	Group    string
 	Previous uint64
@@ -27,7 +27,7 @@ func (st *State) Home(group string) *Home { return st.homes[group] }
 func (st *State) HomeNames() []string { return slices.Sorted(maps.Keys(st.homes)) }
 
 func (st *State) applyHome(r *Home) Outcome {
-	if old := st.homes[r.Group]; old != nil && old.Epoch != r.Previous {
+	if old := st.homes[r.Group]; old != nil && old.Epoch != r.Previous || r.Phase.AtKafka() && st.App(r.Group) != nil {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	h := *r

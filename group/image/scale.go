@@ -26,6 +26,9 @@ func (st *State) applyScaledApp(r *ScaledApp) Outcome {
 	if old == nil && r.Previous != 0 || old != nil && r.Previous != old.Sequence {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
+	if h := st.homes[r.Name]; h != nil && h.Phase.AtKafka() {
+		return Outcome{Code: NotCoordinator, Stale: true}
+	}
 	// Without an old record this is the first one, with the factor 1, or a restored one, whose group has its offsets already.
 	if old != nil && im != nil {
 		if im.Staged != nil && (r.Phase == scale.Cut || r.Factor != old.Factor) {

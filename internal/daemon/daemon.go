@@ -18,6 +18,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/homes"
+	"github.com/coordinatord/coordinatord/internal/coordinator/scaling"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
@@ -93,7 +94,8 @@ type process struct {
 	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration
-	homes            *homes.Driver // ready once loop is set
+	homes            *homes.Driver   // ready once loop is set
+	scaling          *scaling.Driver // likewise
 	laneGroups       groupPatterns
 	advertiser       advertiser // which daemon for which broker
 	reach            reach
@@ -203,6 +205,7 @@ func (p *process) start(ctx context.Context) error {
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(func() { p.migration.mirror.Patrol(p.ctx) })
 	p.workers.Go(func() { p.homes.Run(p.ctx) })
+	p.workers.Go(func() { p.scaling.Run(p.ctx) })
 	p.workers.Go(p.growViews)
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.saveCachesLoop)

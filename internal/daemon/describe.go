@@ -36,6 +36,7 @@ func (p *process) EachGroup(ctx context.Context, visit func(httpapi.GroupSummary
 		}
 		summary := httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange}
 		summary.GroupHome = p.homeOf(g.Group, false)
+		summary.Scaling = p.scalingOf(g.Group)
 		if measured := round.Group(g.Group); measured != nil {
 			summary.RecordLag = lagJSON(&measured.Amount, measured.Time)
 		}
@@ -66,6 +67,7 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 		measured = p.measure(ctx, &d, topics)
 	}
 	g := groupJSON(&d, logEndsOf(&measured))
+	g.Scaling = p.scalingOf(name)
 	g.GroupHome = p.homeOf(name, onKafka)
 	addUncommitted(&g, &measured, topics)
 	addRecordLag(&g, &measured, p.lastLag().History(name))

@@ -147,6 +147,8 @@ func (p *process) homeOf(group string, onKafka bool) httpapi.GroupHome {
 		h.Phase, h.Reason = httpapi.PhaseWaiting, waits.Error()
 	case !onKafka && mirror.Stopped(group):
 		h.Phase, h.Reason = httpapi.PhaseMirrorStopped, "another client has used its group on Kafka, whose offsets are no longer the daemon's"
+	case p.loop.Load().HasApp(group):
+		h.Reason = "it is scaled in place, and returns to Kafka only by streams export"
 	case h.Reason != "" || !p.adopts():
 	case onKafka && !p.takes(group):
 		h.Reason = "--coordinate-groups does not name it; lanes enable would add it"

@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/coordinator/scaling"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -62,7 +63,9 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	p.cursors.Add(advancer.Round, coordinator.AdvanceRounds)
 	p.migration.mirror = bridge.Mirror(loop)
 	p.homes.Attach(loop, p.migration.mirror)
+	p.scaling = &scaling.Driver{Loop: loop, Cluster: scaler{p}, Logger: p.log.Named("scaling")}
 	p.loop.Store(loop)
+	registry.MustRegister(scalingCollector{p})
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {
 		peers[i] = raftstore.Peer{ID: peer.ID, Addr: peer.Addr}
@@ -146,6 +149,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Views:        p.views,
 		Lanes:        p.loop.Load(),
 		UnpacedLanes: !p.cfg.LanePacing,
+		ScaleAdmin:   scaleAdmin{p},
 		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
 		Homes:        routes{p},

@@ -34,7 +34,7 @@ func (r routes) Route(group string) transit.Route {
 		return route
 	}
 	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
-	if !p.adopts() || p.loop.Load().Stores(group) {
+	if !p.adopts() || p.loop.Load().Stores(group) || p.loop.Load().HasApp(group) {
 		return transit.Route{}
 	}
 	if p.takes(group) {

@@ -95,6 +95,7 @@ type GroupSummary struct {
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
 	RecordLag           // at the last measurement of all groups; absent if the home is Kafka
 	GroupHome
+	Scaling *Scaling `json:"scaling,omitempty"`
 }
 
 // Group is the response to GET /v1/groups/{group}.
@@ -118,6 +119,7 @@ type Group struct {
 	LagHistory []LagPoint `json:"lag_history,omitempty"` // oldest first
 
 	GroupHome
+	Scaling *Scaling `json:"scaling,omitempty"`
 
 	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges

@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -70,6 +71,8 @@ type request struct {
 	Summaries []byte `json:"summaries,omitempty"`
 	// Survey is a survey of lanes.
 	Survey *Survey `json:"survey,omitempty"`
+	// Scale concerns a scaled application.
+	Scale *scaleRequest `json:"scale,omitempty"`
 	// WaitMs shortens the time for which the node waits for a leader or a table, so that its response arrives before the caller gives up.
 	WaitMs int64 `json:"wait_ms,omitempty"`
 	// Forwarded marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.
@@ -98,6 +101,7 @@ type response struct {
 	Code     string              `json:"code,omitempty"`
 	Error    string              `json:"error,omitempty"`
 	Standing *raftstore.Standing `json:"standing,omitempty"`
+	Scale    scale.Status        `json:"scale,omitzero"`
 	Members  *Members            `json:"members,omitempty"`
 	Report   *nodes.Report       `json:"said,omitempty"`
 	Next     []fetch.NextRecord  `json:"seen,omitempty"`

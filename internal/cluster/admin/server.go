@@ -63,6 +63,8 @@ type Server struct {
 	Addresses func() []byte
 	// Survey responds to a survey of lanes, by the end of ctx. May be nil.
 	Survey func(ctx context.Context, s *Survey) Surveyed
+	// Scaler serves the requests about scaled applications.
+	Scaler Scaler
 
 	founding atomic.Pointer[raftstore.Standing]
 	store    atomic.Pointer[raftstore.Store]
@@ -149,6 +151,8 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	case opStanding:
 		st := store.Standing()
 		return &response{Standing: &st}
+	case opScaleSeal:
+		return s.serveScale(ctx, req.Op, req.Scale)
 	case opSnapshot:
 		return outcome(store.TakeSnapshot(ctx))
 	case opMembers, opAdd, opPromote, opRemove, opTransfer:
@@ -163,7 +167,7 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 			return &response{Code: codeRefused, Error: "an announcement without a node"}
 		}
 		return s.toLeader(ctx, store, req)
-	case opSummaries, opLaneSwitch, opLanesPassed:
+	case opSummaries, opLaneSwitch, opLanesPassed, opScale:
 		return s.toLeader(ctx, store, req)
 	case opViews:
 		if req.Views == nil {
@@ -232,6 +236,8 @@ func (s *Server) serveAsLeader(ctx context.Context, store *raftstore.Store, req 
 		return s.switchLanes(ctx, req.LaneSwitch)
 	case opLanesPassed:
 		return s.lanesPassed(ctx, store, req.Deletion)
+	case opScale:
+		return s.serveScale(ctx, req.Op, req.Scale)
 	case opMembers:
 		return &response{Members: s.members(ctx, store)}
 	case opAdd:

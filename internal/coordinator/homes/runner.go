@@ -123,6 +123,7 @@ func (r *runner) observe() (v *home.View) {
 	}
 	r.loop.ReadImage(func(st *image.State) {
 		v = &home.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
+		v.Enabled = v.Enabled && st.App(r.group) == nil
 		im := st.Group(r.group)
 		v.Stored = im != nil
 		if im == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 )
 
 // Side is one of the two coordinators of a [Copier].
@@ -70,6 +71,9 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	if err := cmp.Or(c.From.stopped(from), c.To.stopped(to)); err != nil {
 		return report, err
 	}
+	if err := c.refuseScaled(ctx, group); err != nil {
+		return report, err
+	}
 	offsets := maps.Clone(from.Offsets)
 	if err := c.resolve(ctx, offsets); err != nil {
 		return report, err
@@ -88,6 +92,19 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	}
 	report.Copied = true
 	return report, nil
+}
+
+// refuseScaled refuses an application that is scaled in place: its state fits only the daemon's offsets. An older daemon has none, and a
+// copy needs no right to the group's configs.
+func (c *Copier) refuseScaled(ctx context.Context, group string) error {
+	daemon := c.From
+	if daemon.IsKafka {
+		daemon = c.To
+	}
+	if status, _ := (scaleclient.Client{Daemon: daemon.Client.Client}).Status(ctx, group); status.App != nil {
+		return errors.New("the application is scaled in place: coordinatord streams export takes it to Kafka")
+	}
+	return nil
 }
 
 // read returns both sides of a group. If the group has just stopped, it waits for the guard member to write the offsets and leave.

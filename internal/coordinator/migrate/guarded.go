@@ -35,6 +35,9 @@ func (b *Bridge) guardOf(group string) (guardmember.Identity, bool) {
 }
 
 func (m *Mirror) mirrors(group string) bool {
+	if m.loop.HasApp(group) {
+		return false
+	}
 	_, held := m.guardOf(group)
 	return m.writing || held || m.cfg.Follows != nil && m.cfg.Follows(group)
 }

@@ -62,7 +62,7 @@ func (l *look) run(ctx context.Context, names []string) error {
 	}
 	var empty []coordinator.Standing
 	for _, g := range groups {
-		if _, guarded := l.guardOf(g.Name); g.HasMembers || guarded {
+		if _, guarded := l.guardOf(g.Name); g.HasMembers || guarded || l.loop.HasApp(g.Name) {
 			l.pace.admitted(l.cfg.Clock.Now(), g.Name, l.use)
 		} else {
 			empty = append(empty, g)

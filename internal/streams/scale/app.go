@@ -69,6 +69,19 @@ func (a *App) Changelog(topic string) *Changelog {
 	return find(a.Changelogs, topic, changelogTopic)
 }
 
+// InternalTopics lists the repartition topics and the changelogs.
+func (a *App) InternalTopics() (names []string) {
+	for _, in := range a.Inputs {
+		if in.Repartition {
+			names = append(names, in.Topic)
+		}
+	}
+	for _, c := range a.Changelogs {
+		names = append(names, c.Topic)
+	}
+	return names
+}
+
 func inputTopic(in Input) string        { return in.Topic }
 func changelogTopic(c Changelog) string { return c.Topic }
 

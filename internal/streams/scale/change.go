@@ -68,6 +68,8 @@ func (p Phase) leadsTo(next Phase) bool {
 	switch {
 	case p == None:
 		return next.Leased()
+	case next == None:
+		return true
 	case p == Open:
 		return next <= Draining
 	case p.Leased():

@@ -18,12 +18,12 @@ const (
 	Draining              // members give up their tasks
 	Cut                   // the changelogs have ended, and the command copies their tails; from here only forward
 	Copied                // the command writes tombstones
-	Shown                 // the new factor holds; the leader waits for the daemons, and goes on to Open
+	Shown                 // the new factor holds; the change to Open waits for the daemons
 )
 
 var phaseNames = []string{"none", "open", "copying", "warming", "draining", "cut", "copied", "shown"}
 
-// Lease is how long a phase for which [Phase.Leased] holds lasts without a [Change]. Then the leader returns to Open.
+// Lease is how long Shown, or a phase for which [Phase.Leased] holds, lasts without a [Change]. Then the leader returns to Open.
 const Lease = 20 * time.Second
 
 // Leased reports whether the phase can be abandoned.

@@ -5,6 +5,9 @@ const Config = "coordinatord.streams.scale"
 
 // Status is the leader's knowledge of an application.
 type Status struct {
+	// Offsets are those of [Query.OffsetsOf], by partition.
+	Offsets []Offset `json:"offsets,omitempty"`
+
 	App *App `json:"app,omitempty"` // nil: the application has no record
 	Group
 }

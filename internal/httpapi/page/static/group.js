@@ -6,6 +6,7 @@ import { assignColors, ownerChip } from "./colors.js";
 import { h } from "./dom.js";
 import { count, duration, number, partitionName, runs } from "./format.js";
 import { homeBadges, homeNote } from "./home.js";
+import { scalingBadge, scalingNote } from "./scaling.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
@@ -19,9 +20,10 @@ export function groupScreen() {
   const { data, previous, time = 0 } = resource;
   assignColors(data?.shared?.workers ?? []);
   return [
-    heading(name(param("name")), data && stateBadge(data.state), kindBadge(data), ...homeBadges(data ?? {})),
+    heading(name(param("name")), data && stateBadge(data.state), kindBadge(data), scalingBadge(data?.scaling), ...homeBadges(data ?? {})),
     ...loaded(resource, (group) => [
       summary(group),
+      scalingNote(group.scaling),
       homeNote(group),
       ...laneNotices(group),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),

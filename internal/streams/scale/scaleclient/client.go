@@ -24,9 +24,19 @@ var Codes = map[*kerr.Error]error{
 type Client struct{ Daemon kmsg.Requestor }
 
 // Status returns the leader's knowledge of an application. It includes every change that succeeded before the call.
-func (c Client) Status(ctx context.Context, app string) (status scale.Status, err error) {
+func (c Client) Status(ctx context.Context, app string) (scale.Status, error) {
+	return c.describe(ctx, app, scale.Config)
+}
+
+// Offsets returns the committed offsets of all tasks in an input of the application's record.
+func (c Client) Offsets(ctx context.Context, app, input string) ([]scale.Offset, error) {
+	status, err := c.describe(ctx, app, scale.OffsetsConfig+input)
+	return status.Offsets, err
+}
+
+func (c Client) describe(ctx context.Context, app, config string) (status scale.Status, err error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: app, ConfigNames: []string{scale.Config}},
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: app, ConfigNames: []string{config}},
 	}}
 	resp, err := req.RequestWith(ctx, c.Daemon)
 	if err != nil {

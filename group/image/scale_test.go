@@ -1,0 +1,81 @@
+package image
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+func scaledAppSample() *ScaledApp {
+	return &ScaledApp{Previous: 1764442700000, App: &scale.App{
+		Name: "billing", Sequence: 1764442800123, Phase: scale.Cut, Since: 1764442800000, Factor: 1, Target: 2, ClientIDs: []string{"bill"}, Note: "n",
+		Inputs:     []scale.Input{{Topic: "orders", ID: TopicID{1}, Partitions: 2, Repartition: true}},
+		Changelogs: []scale.Changelog{{Topic: "billing-sums-changelog", ID: TopicID{2}, Partitions: 2, Ends: []int64{300, 0}}},
+	}}
+}
+
+func scaleBilling(st *State, phase scale.Phase, factor int32) Outcome {
+	r := scaledAppSample()
+	r.Previous = 0
+	if old := st.App("billing"); old != nil {
+		r.Previous = old.Sequence
+	}
+	r.Sequence = r.Previous + 1
+	r.Phase = phase
+	r.Factor = factor
+	r.Target = factor
+	if phase == scale.None {
+		r.Inputs = nil
+	}
+	return st.Apply(r)
+}
+
+func TestTasksInheritOffsets(t *testing.T) {
+	st := New(nil)
+	put := func(partition int32, offset int64) {
+		topic := &OffsetTopic{Name: "orders", ID: TopicID{1}, Partitions: []OffsetPartition{{Partition: partition, Offset: offset, Metadata: "time"}}}
+		st.putTopic(st.imageOf("billing"), topic, 1, -1, false)
+	}
+	offsets := func() map[int32]int64 {
+		all, o := make(map[int32]int64), st.Group("billing").Topics[0]
+		o.Each(func(partition int32, p Offset) {
+			all[partition] = p.Offset
+			metadata, _ := o.Extra(p)
+			require.Equal(t, "time", metadata)
+		})
+		return all
+	}
+	put(0, 10)
+	scaleBilling(st, scale.Draining, 1)
+	scaleBilling(st, scale.Shown, 2)
+	require.Equal(t, map[int32]int64{0: 10, 2: 10}, offsets())
+
+	put(0, 30)
+	put(1, 5)
+	scaleBilling(st, scale.Shown, 4)
+	require.Equal(t, map[int32]int64{0: 30, 1: 5, 2: 10, 4: 30, 5: 5, 6: 10}, offsets())
+
+	put(4, 40)
+	restored := New(nil)
+	st.TakeDirty(func(_ Key, r Record) { require.False(t, restored.Apply(r).Stale) })
+	require.Equal(t, st.Hash(), restored.Hash(), "a restore must not inherit again")
+
+	scaleBilling(st, scale.None, 1)
+	require.Nil(t, st.App("billing"))
+	require.Equal(t, map[int32]int64{0: 10}, offsets(), "partition 3 has processed nothing of partition 1")
+	require.True(t, st.Apply(scaledAppSample()).Stale, "a late record must not bring the application back")
+}
+
+func TestKafkaIsNeverTheHomeOfAScaledApp(t *testing.T) {
+	onKafka := &Home{Group: "billing", Record: home.Record{Phase: home.OnKafka, Epoch: 1}}
+	st := New(nil)
+	require.False(t, scaleBilling(st, scale.Copying, 1).Stale)
+	require.True(t, st.Apply(onKafka).Stale)
+
+	st = New(nil)
+	require.False(t, st.Apply(onKafka).Stale)
+	require.True(t, scaleBilling(st, scale.Copying, 1).Stale)
+}

@@ -1,0 +1,160 @@
+// Package scaling is the leader's part in scaling a Kafka Streams application in place. It checks and stores the command's changes, waits
+// for the daemons, and reopens an application whose command has gone.
+package scaling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// Loop is the part of coordinator.Loop that a [Driver] uses.
+type Loop interface {
+	Apps() (scale.Apps, <-chan struct{})
+	ScaleStatus(ctx context.Context, q scale.Query) (scale.Status, error)
+	CheckScale(ctx context.Context, next *scale.App) error
+	Replicate(ctx context.Context, records []image.Record) []error
+}
+
+// Cluster is the daemons and Kafka, as a [Driver] needs them.
+type Cluster interface {
+	// Leads reports whether this daemon is the leader. It does not block.
+	Leads() bool
+	// Acknowledge has every daemon apply and store an application's record up to a sequence, within a few seconds. With the sequence 0 they
+	// only respond. The error names those that did not.
+	Acknowledge(ctx context.Context, app string, sequence uint64) error
+	// Claim returns why the daemon cannot keep a group for good. Unless check is set, a stopped group takes up its newer offsets on Kafka.
+	Claim(ctx context.Context, group string, check bool) error
+	// TopicGone reports whether Kafka has deleted a topic.
+	TopicGone(ctx context.Context, id [16]byte) (bool, error)
+}
+
+// Driver is safe for concurrent use. It holds no lock during a change: the image's compare-and-set decides between two.
+type Driver struct {
+	Loop    Loop
+	Cluster Cluster
+	Logger  *zap.Logger
+
+	renewed sync.Map // by application: the time.Time of its command's last sign of life in this term
+}
+
+// Change makes a change for a user. See package scale for the errors.
+func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error {
+	status, err := d.Loop.ScaleStatus(ctx, scale.Query{Name: c.Name})
+	if err != nil {
+		return err
+	}
+	if status.App != nil && !c.Check {
+		d.renewed.Store(c.Name, time.Now())
+	}
+	if c.Renew {
+		return nil
+	}
+	apps, _ := d.Loop.Apps()
+	if apps.Named(c.Name) != status.App {
+		return scale.ErrStale
+	}
+	next, err := apps.Successor(&c.App, time.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	if err := d.admit(ctx, &status, next, c.Check); err != nil || c.Check {
+		return err
+	}
+	if err := d.store(ctx, status.App, next, zap.String("by", user)); err != nil {
+		return err
+	}
+	if next.Phase == scale.Copying { // the gateways must hide the changelogs' new partitions
+		return d.Cluster.Acknowledge(ctx, next.Name, next.Sequence)
+	}
+	return nil
+}
+
+// admit returns why the groups or the daemons forbid a record, now or for good.
+func (d *Driver) admit(ctx context.Context, status *scale.Status, next *scale.App, check bool) error {
+	switch old := status.App; {
+	case next.Phase == scale.None:
+		return d.admitRemoval(ctx, status)
+	case next.Phase.Leased():
+		return d.admitAttempt(ctx, old, next, check)
+	case next.Phase == scale.Cut && old.Phase == scale.Draining:
+		return d.admitCut(ctx, status, next)
+	case old.Phase == scale.Shown:
+		d.show(ctx, old)
+	}
+	return nil
+}
+
+func (d *Driver) admitAttempt(ctx context.Context, old, next *scale.App, check bool) error {
+	if err := d.Cluster.Acknowledge(ctx, next.Name, 0); err != nil {
+		return scale.Refusef("a scaling needs every daemon: %v", err)
+	}
+	if old == nil {
+		if err := d.Cluster.Claim(ctx, next.Name, check); err != nil {
+			return err
+		}
+	}
+	return d.Loop.CheckScale(ctx, next)
+}
+
+func (d *Driver) admitCut(ctx context.Context, status *scale.Status, next *scale.App) error {
+	if status.Undrained != "" {
+		return fmt.Errorf("%w: %s", scale.ErrWaiting, status.Undrained)
+	}
+	// A daemon that lacks the phase Draining could serve a whole partition to its first task after the switch.
+	if err := d.Cluster.Acknowledge(ctx, next.Name, status.App.Sequence); err != nil {
+		return fmt.Errorf("%w: %w", scale.ErrWaiting, err)
+	}
+	return d.Loop.CheckScale(ctx, next)
+}
+
+func (d *Driver) admitRemoval(ctx context.Context, status *scale.Status) error {
+	app := status.App
+	if status.Members > 0 && (app.Scaled() || app.Phase >= scale.Cut) {
+		return scale.Refusef("the application runs: stop all its instances first")
+	}
+	if !app.Phase.AwaitsCommand() {
+		return nil
+	}
+	for _, c := range app.Changelogs {
+		switch gone, err := d.Cluster.TopicGone(ctx, c.ID); {
+		case err != nil:
+			return fmt.Errorf("cannot look up %s: %w", c.Topic, err)
+		case !gone:
+			return scale.Refusef("the state in %s is half moved: finish the scaling, or reset the application", c.Topic)
+		}
+	}
+	return nil
+}
+
+// show waits for the daemons to serve the new factor. The application need not wait for one that fails: it serves no input until it does.
+func (d *Driver) show(ctx context.Context, app *scale.App) {
+	if err := d.Cluster.Acknowledge(ctx, app.Name, app.Sequence); err != nil {
+		d.Logger.Warn("a scaled application goes on without all daemons", zap.String("group", app.Name), zap.Error(err))
+	}
+}
+
+// store replaces old, which may be nil.
+func (d *Driver) store(ctx context.Context, old, next *scale.App, cause zap.Field) error {
+	record := &image.ScaledApp{App: next}
+	if old != nil {
+		record.Previous = old.Sequence
+	}
+	d.renewed.Store(next.Name, time.Now())
+	if err := errors.Join(d.Loop.Replicate(ctx, []image.Record{record})...); err != nil {
+		return err
+	}
+	if next.Phase == scale.None {
+		d.renewed.Delete(next.Name)
+	}
+	d.Logger.Info("the scaling of an application has changed", zap.String("group", next.Name), zap.Stringer("phase", next.Phase),
+		zap.Int32("factor", next.Factor), zap.Int32("target", next.Target), cause)
+	return nil
+}

@@ -1,0 +1,171 @@
+package scaling
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// world is a real image, with a group and a cluster that the test sets.
+type world struct {
+	*Driver
+	mu            sync.Mutex
+	image         *image.State
+	group         scale.Group
+	down          error
+	follows, gone bool
+	acknowledged  uint64
+}
+
+func (w *world) with(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *world) Apps() (apps scale.Apps, _ <-chan struct{}) {
+	w.with(func() { apps = w.image.Apps() })
+	return apps, nil
+}
+
+func (w *world) ScaleStatus(_ context.Context, q scale.Query) (s scale.Status, _ error) {
+	w.with(func() { s = scale.Status{App: w.image.App(q.Name), Group: w.group} })
+	return s, nil
+}
+
+func (w *world) Replicate(_ context.Context, records []image.Record) (errs []error) {
+	w.with(func() {
+		if w.image.Apply(records[0]).Stale {
+			errs = []error{scale.ErrStale}
+		}
+	})
+	return errs
+}
+
+func (w *world) Acknowledge(_ context.Context, _ string, sequence uint64) (err error) {
+	w.with(func() {
+		w.acknowledged = sequence
+		err = w.down
+	})
+	return err
+}
+
+func (w *world) Leads() (leads bool) {
+	w.with(func() { leads = !w.follows })
+	return leads
+}
+
+func (*world) CheckScale(context.Context, *scale.App) error        { return nil }
+func (*world) Claim(context.Context, string, bool) error           { return nil }
+func (w *world) TopicGone(context.Context, [16]byte) (bool, error) { return w.gone, nil }
+
+func (w *world) app() *scale.App {
+	apps, _ := w.Apps()
+	return apps.Named("billing")
+}
+
+func (w *world) enter(phases ...scale.Phase) error {
+	for _, phase := range phases {
+		c := &scale.Change{App: scale.App{
+			Name: "billing", Phase: phase, Target: 2, Inputs: []scale.Input{{Topic: "orders", ID: [16]byte{1}, Partitions: 1}},
+			Changelogs: []scale.Changelog{{Topic: "sums", ID: [16]byte{2}, Partitions: 1, Ends: []int64{1}}},
+		}}
+		if old := w.app(); old != nil {
+			c.Sequence = old.Sequence
+		}
+		if err := w.Change(context.Background(), c, "operator"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func inWorld(t *testing.T, test func(*testing.T, *world)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{image: image.New(nil)}
+		w.Driver = &Driver{Loop: w, Cluster: w, Logger: zap.NewNop()}
+		go w.Run(t.Context())
+		test(t, w)
+	})
+}
+
+var errDown = errors.New("node 3 is down")
+
+func TestTheCutWaitsForTheGroupAndEveryDaemon(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.with(func() { w.down = errDown })
+		require.ErrorIs(t, w.enter(scale.Copying), scale.ErrRefused)
+		require.Nil(t, w.app())
+
+		w.with(func() { w.down = nil })
+		require.NoError(t, w.enter(scale.Draining))
+		draining := w.app().Sequence
+		w.with(func() { w.group.Undrained = "a member has a task" })
+		require.ErrorIs(t, w.enter(scale.Cut), scale.ErrWaiting)
+		w.with(func() { w.group, w.down = scale.Group{}, errDown })
+		require.ErrorIs(t, w.enter(scale.Cut), scale.ErrWaiting)
+		w.with(func() { w.down = nil })
+		require.NoError(t, w.enter(scale.Cut))
+		require.Equal(t, draining, w.acknowledged)
+
+		w.with(func() { w.down = errDown })
+		require.NoError(t, w.enter(scale.Copied, scale.Shown, scale.Open), "after the cut no daemon may hold the application up")
+	})
+}
+
+func TestALeaseEndsWithoutItsCommand(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		require.NoError(t, w.enter(scale.Draining))
+		for range 5 {
+			time.Sleep(scale.Lease / 2)
+			require.NoError(t, w.Change(t.Context(), &scale.Change{App: scale.App{Name: "billing"}, Renew: true}, ""))
+		}
+		w.with(func() { w.follows = true })
+		time.Sleep(2 * scale.Lease)
+		w.with(func() { w.follows = false })
+		time.Sleep(scale.Lease / 2)
+		require.Equal(t, scale.Draining, w.app().Phase, "a new leader grants a whole lease")
+		time.Sleep(scale.Lease)
+		require.Equal(t, scale.Open, w.app().Phase)
+		require.False(t, w.app().Scaled())
+	})
+}
+
+func TestHalfMovedStateIsNeverReopened(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		require.NoError(t, w.enter(scale.Draining))
+		for _, phase := range []scale.Phase{scale.Cut, scale.Copied} {
+			require.NoError(t, w.enter(phase))
+			require.False(t, w.Abandoned("billing"))
+			time.Sleep(time.Hour)
+			require.Equal(t, phase, w.app().Phase)
+			require.True(t, w.Abandoned("billing"))
+			require.ErrorContains(t, w.enter(scale.None), "half moved")
+		}
+		require.NoError(t, w.enter(scale.Shown))
+		time.Sleep(2 * scale.Lease)
+		require.Equal(t, scale.Open, w.app().Phase)
+		require.True(t, w.app().Scaled())
+	})
+}
+
+func TestAResetApplicationIsForgottenOnceItHasStopped(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		require.NoError(t, w.enter(scale.Draining, scale.Cut))
+		w.with(func() { w.group.Members, w.gone = 1, true })
+		require.ErrorContains(t, w.enter(scale.None), "stop all")
+		w.with(func() { w.group.Members = 0 })
+		require.NoError(t, w.enter(scale.None))
+		require.Nil(t, w.app())
+	})
+}

@@ -1,0 +1,144 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/raftstore"
+)
+
+// sealTimeout bounds the wait for a daemon to store the record of an application.
+const sealTimeout = 4 * time.Second
+
+// scaleAdmin implements gateway.ScaleAdmin on any node.
+type scaleAdmin struct{ p *process }
+
+// ScaleStatus implements gateway.ScaleAdmin.
+func (s scaleAdmin) ScaleStatus(ctx context.Context, q scale.Query) (scale.Status, error) {
+	if !s.p.cfg.clustered() {
+		return scaler(s).ScaleStatus(ctx, q)
+	}
+	if err := s.p.allKnowScale(); err != nil && !s.p.loop.Load().HasApp(q.Name) { // an older leader could not name the nodes
+		return scale.Status{}, err
+	}
+	return s.p.admin.ScaleStatus(ctx, q)
+}
+
+// ChangeScale implements gateway.ScaleAdmin.
+func (s scaleAdmin) ChangeScale(ctx context.Context, c *scale.Change, user string) error {
+	if !s.p.cfg.clustered() {
+		return scaler(s).ChangeScale(ctx, c, user)
+	}
+	return s.p.admin.ChangeScale(ctx, c, user)
+}
+
+func (p *process) allKnowScale() error {
+	if behind := p.membersWithout(featureScale); behind != nil {
+		return scale.Refusef("every daemon must know streams scale: upgrade or remove %s first", strings.Join(behind, " and "))
+	}
+	return nil
+}
+
+// scaler implements admin.Scaler and scaling.Cluster, once the log is open.
+type scaler struct{ p *process }
+
+// ScaleStatus implements admin.Scaler.
+func (s scaler) ScaleStatus(ctx context.Context, q scale.Query) (scale.Status, error) {
+	status, err := s.p.loop.Load().ScaleStatus(ctx, q)
+	return status, asNotLeader(err)
+}
+
+// ChangeScale implements admin.Scaler.
+func (s scaler) ChangeScale(ctx context.Context, c *scale.Change, user string) error {
+	return asNotLeader(s.p.scaling.Change(ctx, c, user))
+}
+
+// asNotLeader turns the loop's loss of leadership into the error after which a request goes to the next leader.
+func asNotLeader(err error) error {
+	if errors.Is(err, coordinator.ErrNotLeading) || errors.Is(err, coordinator.ErrClosed) {
+		return raftstore.ErrNotLeader
+	}
+	return err
+}
+
+// SealScale implements admin.Scaler.
+func (s scaler) SealScale(ctx context.Context, name string, sequence uint64) error {
+	for sequence > 0 {
+		apps, replaced := s.p.loop.Load().Apps()
+		if app := apps.Named(name); app != nil && app.Sequence >= sequence {
+			return s.p.sealScaling(ctx, name)
+		}
+		select {
+		case <-replaced:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// Leads implements scaling.Cluster.
+func (s scaler) Leads() bool { return s.p.leads.Load() }
+
+// TopicGone implements scaling.Cluster.
+func (s scaler) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
+	return s.p.directory.TopicGone(ctx, id)
+}
+
+// Acknowledge implements scaling.Cluster. Unlike a survey, it also asks the daemons that are known to be down.
+func (s scaler) Acknowledge(ctx context.Context, app string, sequence uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	defer cancel()
+	if !s.p.cfg.clustered() {
+		return s.SealScale(ctx, app, sequence)
+	}
+	_, members := s.p.membership()
+	failures := make([]string, len(members))
+	var requests sync.WaitGroup
+	for i, m := range members {
+		seal := s.SealScale
+		if m.ID != s.p.cfg.NodeID {
+			seal = s.p.clientOf(m.ID).SealScale
+		}
+		requests.Go(func() {
+			if err := seal(ctx, app, sequence); err != nil {
+				failures[i] = fmt.Sprintf("node %d is down or behind (%s)", m.ID, strings.ReplaceAll(err.Error(), "\n", "; "))
+			}
+		})
+	}
+	requests.Wait()
+	if failed := slices.DeleteFunc(failures, func(text string) bool { return text == "" }); len(failed) > 0 {
+		return errors.New(strings.Join(failed, ", and "))
+	}
+	return nil
+}
+
+// Claim implements scaling.Cluster.
+func (s scaler) Claim(ctx context.Context, group string, check bool) error {
+	p, loop := s.p, s.p.loop.Load()
+	if err := p.allKnowScale(); err != nil {
+		return err
+	}
+	onKafka := scale.Refusef("the group's home is Kafka: stop all instances, and start them with the daemon in bootstrap.servers")
+	switch phase := loop.Home(group).Phase; {
+	case phase.AtKafka(), !loop.Stores(group), p.migration.mirror.OnBothSides(group):
+		return onKafka
+	case phase != home.None && phase != home.Unguarded:
+		return scale.Refusef("the group is being handed over from Kafka: try again in a minute")
+	case check || !p.adopts():
+		return nil
+	}
+	_, err := p.migration.mirror.Look(ctx, []string{group}, coordinator.ToJoin)
+	if errors.Is(err, coordinator.ErrOnKafka) {
+		return onKafka
+	}
+	return err
+}

@@ -1,0 +1,18 @@
+// A Kafka Streams application that is scaled in place.
+
+/** @import { Scaling } from "./types.js" */
+import { h } from "./dom.js";
+import { badge, name, notice } from "./widgets.js";
+
+/** @param {Scaling | undefined} scaling */
+export function scalingBadge(scaling) {
+  if (!scaling) return false;
+  if (scaling.phase === "open") return badge("plain", `factor ${scaling.factor}`);
+  return badge(scaling.abandoned ? "bad" : "info", `scaling to ${scaling.target}: ${scaling.phase}`);
+}
+
+/** @param {Scaling | undefined} scaling */
+export function scalingNote(scaling) {
+  if (!scaling?.note) return false;
+  return scaling.paused ? notice("bad", "Scaling:", name(scaling.note)) : h("p.muted", {}, "Scaling: ", name(scaling.note));
+}
