@@ -65,6 +65,9 @@ func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.V
 
 // changesDescription reports whether the response to a request may differ from Kafka's.
 func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPartitionsRequest) bool {
+	if u.srv.scopeOf(clientID).App != nil {
+		return true
+	}
 	views, tables := u.srv.dir.metadata.Views(), u.srv.laneTables()
 	changes := func(t *lane.Table) bool {
 		return t != nil && (t.CountOf(u.sender(clientID)) > 0 || u.srv.topicOfTable(t).partitions > t.First)
@@ -122,13 +125,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: topic, Partition: resp.NextCursor.Partition}
 	}
 	if v == nil {
-		if t := u.srv.laneTables().ByID(out.TopicID); t != nil {
-			count, _ := u.srv.countFor(u.adminRequester(clientID), t)
-			out.Partitions = shownPartitions(out.Partitions, t, count, func(p *kmsg.DescribeTopicPartitionsResponseTopicPartition) (number, epoch *int32, leader int32) {
-				return &p.Partition, &p.LeaderEpoch, p.LeaderID
-			})
-		}
-		return out, nil
+		return u.showDescribed(clientID, name, out)
 	}
 	out.Topic = &v.Name
 	if out.ErrorCode != 0 {
@@ -152,4 +149,21 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 	}
 	out.Partitions = shown
 	return out, nil
+}
+
+// showDescribed gives a real topic the partitions that a client is shown.
+func (u *upstream) showDescribed(clientID, name string, out kmsg.DescribeTopicPartitionsResponseTopic) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
+	type partition = kmsg.DescribeTopicPartitionsResponseTopicPartition
+	scope, err := u.confirmedScope(clientID)
+	if scope.App != nil {
+		out.Partitions = scopedPartitions(u.srv, scope, name, out.TopicID, out.Partitions, func(p *partition) partitionFields {
+			return partitionFields{&p.Partition, &p.LeaderID, &p.LeaderEpoch, &p.ErrorCode}
+		})
+	} else if t := u.srv.laneTables().ByID(out.TopicID); t != nil {
+		count, _ := u.srv.countFor(u.adminRequester(clientID), t)
+		out.Partitions = shownPartitions(out.Partitions, t, count, func(p *partition) (number, epoch *int32, leader int32) {
+			return &p.Partition, &p.LeaderEpoch, p.LeaderID
+		})
+	}
+	return out, err
 }

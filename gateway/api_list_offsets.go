@@ -20,7 +20,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
 	var targets []offsetTarget
-	resolver := u.fetch.Resolver()
+	resolver := u.fetch.Resolver(h.ClientID)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
 			targets = append(targets, offsetTarget{resolver.Resolve(req.Topics[i].Topic, p.Partition), p})
@@ -76,6 +76,8 @@ func (t *offsetTarget) response(atBroker, atLeaders *offsetQueries) kmsg.ListOff
 	switch {
 	case t.Kind == serve.Lane && needsLeader(p.ErrorCode):
 		p = atLeaders.result(t, codeNotLeader)
+	case t.Kind == serve.Scaled && p.ErrorCode == codeNone && p.Offset >= 0:
+		p.LeaderEpoch = t.ShownEpoch(p.LeaderEpoch)
 	case t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
 		// An empty log. If the number becomes a partition, or is a lane that this daemon does not know yet, 0 skips no record.
 		p = kmsg.ListOffsetsResponseTopicPartition{Timestamp: -1, Offset: -1}
@@ -111,6 +113,7 @@ type offsetQueries struct {
 
 func (a *offsetQueries) add(t *offsetTarget) {
 	topic, p := t.Topic, t.requested
+	p.CurrentLeaderEpoch = t.RealEpoch(p.CurrentLeaderEpoch)
 	if p.Partition = t.Partition; t.Numbered() {
 		p.CurrentLeaderEpoch = -1
 	}

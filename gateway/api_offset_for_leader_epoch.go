@@ -5,9 +5,12 @@ import (
 	"math"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -20,13 +23,15 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
 	var targets, atLeaders []*epochTarget
-	resolver := u.fetch.Resolver()
+	resolver := u.fetch.Resolver(h.ClientID)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			targets = append(targets, &epochTarget{Target: resolver.Resolve(req.Topics[i].Topic, p.Partition), requested: p})
+			t := &epochTarget{Target: resolver.Resolve(req.Topics[i].Topic, p.Partition), requested: p}
+			t.fenced = t.otherFactor(resolver.Scope)
+			targets = append(targets, t)
 		}
 	}
-	if !slices.ContainsFunc(targets, func(t *epochTarget) bool { return t.Kind != serve.Real }) {
+	if !slices.ContainsFunc(targets, func(t *epochTarget) bool { return t.Kind != serve.Real || t.fenced }) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	switch brokerResp, err := u.roundTrip(h.ClientID, epochRequest(*req, targets)); {
@@ -62,14 +67,33 @@ type epochTarget struct {
 	serve.Target
 	requested kmsg.OffsetForLeaderEpochRequestTopicPartition
 	result    kmsg.OffsetForLeaderEpochResponseTopicPartition
+	fenced    bool
+}
+
+// otherFactor reports whether an epoch of the request has a mark that the daemon must not confirm. Kafka would take it for a
+// truncation, after which the consumer resets its offset.
+func (t *epochTarget) otherFactor(scope fence.Client) bool {
+	_, current := scale.Unmark(t.requested.CurrentLeaderEpoch)
+	if t.Kind != serve.Scaled {
+		scope.App = nil
+	} else if current != scope.Factor() && t.requested.CurrentLeaderEpoch >= 0 {
+		return true
+	}
+	return !scope.MayValidate(t.requested.LeaderEpoch)
 }
 
 func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	p := t.result
-	unknown := t.Numbered() && p.ErrorCode == codeNone && p.EndOffset < 0
-	if unknown || t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)) {
+	onlyMark := t.Kind == serve.Scaled && t.RealEpoch(t.requested.LeaderEpoch) < 0
+	unknown := p.ErrorCode == codeNone && (onlyMark || t.Numbered() && p.EndOffset < 0)
+	switch {
+	case t.fenced:
+		p = kmsg.OffsetForLeaderEpochResponseTopicPartition{ErrorCode: kerr.FencedLeaderEpoch.Code, LeaderEpoch: -1, EndOffset: -1}
+	case unknown || t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
 		// No position is truncated. After an unknown end, a client would reset its offset, and might skip records.
 		p = kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: t.requested.LeaderEpoch, EndOffset: math.MaxInt64}
+	case p.ErrorCode == codeNone && p.LeaderEpoch >= 0:
+		p.LeaderEpoch = t.ShownEpoch(p.LeaderEpoch)
 	}
 	p.Partition = t.requested.Partition
 	return p
@@ -84,6 +108,8 @@ func epochRequest(req kmsg.OffsetForLeaderEpochRequest, targets []*epochTarget) 
 			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Topic})
 		}
 		p, last := t.requested, &req.Topics[len(req.Topics)-1]
+		p.CurrentLeaderEpoch = t.RealEpoch(p.CurrentLeaderEpoch)
+		p.LeaderEpoch = t.RealEpoch(p.LeaderEpoch)
 		if p.Partition = t.Partition; t.Numbered() {
 			p.CurrentLeaderEpoch = -1
 		}

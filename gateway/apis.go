@@ -43,6 +43,7 @@ type api struct {
 	// merge adds Kafka's share and streams groups to the daemon's own response, in place.
 	merge func(u *upstream, req *wire.Request, resp kmsg.Response) error
 
+	scoped      bool // also inspected for the clients of a scaled application
 	share       bool // offered only while share groups are passed through
 	discovery   bool // clients send this after a lost connection, so the response must not name a dead daemon
 	brokerLocal bool // the request is about the broker that receives it, so it must not go to a fallback broker
@@ -62,11 +63,11 @@ func init() {
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
-			maxVersion: 18, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectFetch,
+			maxVersion: 18, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectFetch,
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {
-			maxVersion: 13, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectMetadata,
+			maxVersion: 13, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectMetadata,
 			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editMetadata, refuse: refuseMetadata, discovery: true,
 		},
 		kmsg.FindCoordinator: {
@@ -83,8 +84,8 @@ func init() {
 		kmsg.SASLHandshake:    {maxVersion: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 		kmsg.SASLAuthenticate: {maxVersion: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 
-		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectListOffsets, refuse: refuseListOffsets},
-		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
+		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectListOffsets, refuse: refuseListOffsets},
+		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
 		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectAddPartitions, refuse: refuseAddPartitionsToTxn},
 		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
 		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
@@ -92,8 +93,8 @@ func init() {
 		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: always, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectCreatePartitions},
-		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectDeleteRecords},
-		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectDescribePartitions},
+		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: always, inspect: (*upstream).inspectDeleteRecords},
+		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectDescribePartitions},
 
 		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
 		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},

@@ -47,6 +47,8 @@ type Config struct {
 	UnpacedLanes bool
 	// Views creates, updates and deletes views. nil: such requests are forwarded to Kafka, which rejects them.
 	Views Views
+	// Scaling has the scaled applications. nil: there is none.
+	Scaling Scaling
 	// Lanes has the lane tables. nil: no topic has lanes.
 	Lanes Lanes
 	// ScaleAdmin serves the group config of streams scale. nil: it is forwarded to Kafka.

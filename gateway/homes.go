@@ -46,6 +46,10 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	if !ok {
 		return u.permitBatch(req)
 	}
+	if u.srv.joinsLost(group, req.Msg) {
+		resp, err := u.srv.cfg.Homes.Refuse(req.Msg, codeCoordinatorLoading)
+		return wire.Permission{Resp: resp}, err
+	}
 	if route := u.srv.route(group); !ofMember && !route.Kafka && !route.Unknown {
 		return u.permitOwn(req)
 	}

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"context"
 	"os"
 	"time"
 )
@@ -43,4 +44,22 @@ func (s *Store) copyIsDue() bool {
 	budget := bytes*copyBytesPerLogByte + s.fsm.uncollectedTicks.Add(1)*copyPagesPerTick*uint64(os.Getpagesize())
 	size, err := s.files.state.size()
 	return err != nil || size <= budget
+}
+
+// Materialise updates the materialised copy now. Once it has returned nil, a restart has all that the handler had applied before the
+// call, also without a leader.
+func (s *Store) Materialise(ctx context.Context) error {
+	done := make(chan error, 1)
+	go func() {
+		written := &fsmSnapshot{checkpoint: make(chan checkpoint, 1)}
+		s.fsm.collectInto(written.checkpoint)
+		written.Release()
+		done <- written.wait().err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

@@ -93,6 +93,7 @@ type process struct {
 	cursors          *cursor.Loop
 	spill            *cache.Spill // nil: none
 	summaries        summaries
+	fence            scaleFence
 	migration        migration
 	homes            *homes.Driver   // ready once loop is set
 	scaling          *scaling.Driver // likewise
@@ -189,6 +190,9 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	p.enter("opening the log")
+	if err := p.noteNewReplica(); err != nil {
+		return err
+	}
 	if err := p.openStore(ctx, registry, clusterID); err != nil {
 		return err
 	}
@@ -207,6 +211,8 @@ func (p *process) start(ctx context.Context) error {
 	p.workers.Go(func() { p.homes.Run(p.ctx) })
 	p.workers.Go(func() { p.scaling.Run(p.ctx) })
 	p.workers.Go(p.growViews)
+	p.workers.Go(p.settleNewReplica)
+	p.workers.Go(p.watchInputs)
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.saveCachesLoop)
 	p.workers.Go(p.watchKafka)
@@ -217,6 +223,10 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.awaitLeader(ctx); err != nil {
 		return err
 	}
+	if reachable {
+		p.readWitnesses()
+	}
+	p.workers.Go(p.watchWitnesses)
 	if err := p.startServer(ctx, registry); err != nil {
 		return err
 	}

@@ -147,6 +147,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Readers:      &p.fetches,
 		Truncations:  p.truncations,
 		Views:        p.views,
+		Scaling:      scopes{p},
 		Lanes:        p.loop.Load(),
 		UnpacedLanes: !p.cfg.LanePacing,
 		ScaleAdmin:   scaleAdmin{p},

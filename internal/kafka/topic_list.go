@@ -31,26 +31,34 @@ func (d *Directory) TopicList(fresh bool) *TopicList {
 	return l.list.Load()
 }
 
+// AllTopics requests the names of all topics that the daemon's user may describe.
+func (d *Directory) AllTopics(ctx context.Context) ([]string, error) {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, d.client)
+	if err != nil {
+		return nil, err
+	}
+	names := make([]string, 0, len(resp.Topics))
+	for i := range resp.Topics {
+		if name := resp.Topics[i].Topic; name != nil && LegalTopic(*name) {
+			names = append(names, *name)
+		}
+	}
+	return names, kerr.ErrorForCode(resp.ErrorCode)
+}
+
 func (d *Directory) listTopics(ctx context.Context, _ bool) error {
 	l := &d.lister
 	if !l.used.Within(pollIdle, time.Now()) {
 		l.list.Store(nil)
 		return nil
 	}
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, d.client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	names, err := d.AllTopics(ctx)
 	if err != nil {
 		l.list.Store(nil) // a stale list would revoke newer topics from a member that comes from another daemon
 		return err
 	}
-	names, views := make([]string, 0, len(resp.Topics)), d.Views()
-	for i := range resp.Topics {
-		if name := resp.Topics[i].Topic; name != nil && LegalTopic(*name) && views.Named(*name) == nil {
-			names = append(names, *name)
-		}
-	}
+	views := d.Views()
+	names = slices.DeleteFunc(names, func(name string) bool { return views.Named(name) != nil })
 	slices.Sort(names)
 	topics := names
 	for i := range views.Views {

@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/quota"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -29,6 +30,8 @@ type cachedFetch struct {
 	session  *session.Session // has all partitions, also those that an incremental request omits
 	filter   *rackFilter      // nil: none
 	arrived  time.Time
+	scope    fence.Client
+	fenced   bool // a part is refused because of the scope
 
 	topics     map[unique.Handle[session.Topic]]fetchTopic
 	failed     map[fetch.Log]bool // filtered partitions that the cache could not serve
@@ -51,6 +54,7 @@ type cachedPartition struct {
 	*session.Partition
 	lane             *cachedLane // nil: none
 	preferredReplica int32       // -1: none
+	marked           bool        // its batches get the mark of the scope
 	listed           bool        // in the response
 }
 
@@ -83,6 +87,7 @@ func (c *Conn) serveFetch(h wire.Header, req *kmsg.FetchRequest, s *session.Sess
 		f.release()
 		return wire.Verdict{Resp: resp}, nil
 	}
+	f.paceFenced()
 	f.report()
 	if f.fromBroker == nil {
 		return wire.Verdict{Parts: &wire.Parts{Pieces: f.encode(), Done: f.release}}, nil

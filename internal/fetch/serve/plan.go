@@ -27,17 +27,22 @@ type fetchTopic struct {
 
 // resolveTopics fills f.topics, and returns the real topics that the cache would read.
 func (f *cachedFetch) resolveTopics() (names []string) {
-	resolver := f.conn.Resolver()
+	resolver := f.conn.Resolver(f.clientID)
+	f.scope = resolver.Scope
 	clear(f.topics)
 	for _, p := range f.session.Partitions {
 		if _, ok := f.topics[p.Topic]; ok {
 			continue
 		}
 		t := fetchTopic{numbering: resolver.topic(p.Topic.Value())}
-		if t.view != nil {
+		switch {
+		case t.scaled:
+			t.name, t.id = t.view.Topic, t.view.TopicID
+			t.stopped = f.cfg.Metadata.InputState(f.conn.service.ctx, t.view) != nil
+		case t.view != nil:
 			t.name, t.id = t.view.Topic, t.view.TopicID
 			t.stopped = f.cfg.Metadata.ViewState(t.view) != nil
-		} else if f.filter != nil {
+		case f.filter != nil:
 			t.name, t.id = f.filteredTopic(t.requested)
 		}
 		f.topics[p.Topic] = t
@@ -71,6 +76,9 @@ func (f *cachedFetch) plan() error {
 		c := cachedPartition{Partition: p}
 		target := f.conn.resolve(t.numbering, r.Partition)
 		switch {
+		case target.Kind == Scaled || f.scope.Confined():
+			f.scaledPart(&part, t, &target, denied[target.Topic])
+			c.marked = true
 		case target.Kind == Virtual:
 			f.viewPart(&part, t, target.Bucket, denied[target.Topic])
 		case target.Numbered():

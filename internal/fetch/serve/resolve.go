@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -26,6 +27,8 @@ const (
 	Lane
 	// Blank is a number of a lane table without a lane. Its real partition serves only for the check of the client's ACLs.
 	Blank
+	// Scaled is any number of an input, for a client of its scaled application. It is a virtual partition with marked leader epochs.
+	Scaled
 )
 
 // Target is the meaning of a partition number.
@@ -46,11 +49,13 @@ type Resolver struct {
 	conn   *Conn
 	views  *view.Image
 	tables *lane.Tables
+	Scope  fence.Client
 }
 
 // Resolver returns a resolver for a request that has just arrived.
-func (c *Conn) Resolver() Resolver {
-	return Resolver{conn: c, views: c.service.cfg.Metadata.Views(), tables: c.service.cfg.LaneTables()}
+func (c *Conn) Resolver(clientID string) Resolver {
+	cfg := &c.service.cfg
+	return Resolver{conn: c, views: cfg.Metadata.Views(), tables: cfg.LaneTables(), Scope: cfg.Scope(clientID)}
 }
 
 // Resolve returns the meaning of a partition number. It may wait for the topic's metadata.
@@ -63,9 +68,13 @@ type numbering struct {
 	requested session.Topic
 	view      *view.View
 	lanes     *lane.Table
+	scaled    bool // view is that of a scaled application
 }
 
 func (r Resolver) topic(t session.Topic) numbering {
+	if v := r.Scope.View(t.Name, t.ID); v != nil {
+		return numbering{requested: t, view: v, scaled: true}
+	}
 	n := numbering{requested: t}
 	if t.Name == "" {
 		n.view, n.lanes = r.views.WithID(t.ID), r.tables.ByID(t.ID)
@@ -84,7 +93,11 @@ func (c *Conn) resolve(n numbering, number int32) Target {
 		if v.Has(number) {
 			bucket = v.Bucket(number)
 		}
-		return Target{Kind: Virtual, Bucket: bucket, shownAs: bucket.Partition}
+		kind := Virtual
+		if n.scaled {
+			kind = Scaled
+		}
+		return Target{Kind: kind, Bucket: bucket, shownAs: bucket.Partition}
 	}
 	if t := n.lanes; t != nil && number >= t.Partitions {
 		inKafka, exists := c.partitionsInKafka(t, number)

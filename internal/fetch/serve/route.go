@@ -56,7 +56,8 @@ func (c *Conn) Fetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	}
 	req := msg.(*kmsg.FetchRequest)
 	filter := c.filterOf(req.Rack)
-	needsCache := filter != nil || c.namesCached(req)
+	resolver := c.Resolver(h.ClientID)
+	needsCache := filter != nil || resolver.Scope.Confined() || c.namesCached(resolver, req)
 	if session.Incremental(req) {
 		return c.incrementalFetch(h, req, filter, needsCache)
 	}
@@ -80,7 +81,7 @@ func (c *Conn) incrementalFetch(h wire.Header, req *kmsg.FetchRequest, filter *r
 	}
 	s := c.session
 	code := s.Update(req)
-	if code == 0 && !needsCache && len(s.Partitions) > 0 && !c.hasCached(s) {
+	if code == 0 && !needsCache && len(s.Partitions) > 0 && !c.hasCached(c.Resolver(h.ClientID), s) {
 		c.closeSession()
 		code = codeNoFetchSession
 	}
@@ -96,8 +97,7 @@ func (c *Conn) closeSession() {
 }
 
 // namesCached reports whether a request names a virtual partition, a lane or a blank.
-func (c *Conn) namesCached(req *kmsg.FetchRequest) bool {
-	resolver := c.Resolver()
+func (c *Conn) namesCached(resolver Resolver, req *kmsg.FetchRequest) bool {
 	c.strayLane = c.strayLane && session.Incremental(req)
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -114,8 +114,7 @@ func (c *Conn) namesCached(req *kmsg.FetchRequest) bool {
 }
 
 // hasCached is namesCached for a session.
-func (c *Conn) hasCached(s *session.Session) bool {
-	resolver := c.Resolver()
+func (c *Conn) hasCached(resolver Resolver, s *session.Session) bool {
 	var topic numbering
 	for i, p := range s.Partitions {
 		if i == 0 || p.Topic != s.Partitions[i-1].Topic {

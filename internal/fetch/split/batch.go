@@ -144,3 +144,12 @@ func cut(records []byte) (batch, error) {
 	}
 	return b, nil
 }
+
+// MapEpochs replaces the leader epoch of each batch, in place; the CRC does not cover it. The batches must be of this package's making.
+func MapEpochs(batches []byte, replace func(epoch int32) int32) {
+	be := binary.BigEndian
+	for len(batches) > 0 {
+		be.PutUint32(batches[epochAt:], uint32(replace(int32(be.Uint32(batches[epochAt:])))))
+		batches = batches[lengthOver+int(be.Uint32(batches[lengthAt:])):]
+	}
+}

@@ -1,0 +1,110 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+const (
+	scaleWatchEvery   = 2 * time.Second
+	scaleWatchTimeout = 10 * time.Second
+	witnessRetry      = 250 * time.Millisecond // until Kafka first lists its topics
+	lostLogEvery      = time.Minute
+)
+
+// watchWitnesses looks for applications whose scaling the replica lacks, until there is none. A replica goes back only while its
+// daemon is down.
+func (p *process) watchWitnesses() {
+	for p.fence.witnessed.Load() == nil && !p.readWitnesses() {
+		if !await.Sleep(p.ctx, witnessRetry) {
+			return
+		}
+	}
+	var loggedAt time.Time
+	for len(*p.fence.witnessed.Load()) > 0 && await.Sleep(p.ctx, scaleWatchEvery) {
+		caughtUp, _ := p.caughtUp()
+		if !p.readWitnesses() || !caughtUp || time.Since(loggedAt) < lostLogEvery {
+			continue
+		}
+		loggedAt = time.Now()
+		for _, w := range *p.fence.witnessed.Load() {
+			p.log.Error("the daemons have lost the scaling of an application, as after a restore of an older backup; it is stopped, "+
+				"because its state does not fit its tasks and offsets: see docs/recovery.md",
+				zap.String("application", w.Name), zap.Int32("factor", w.Factor), zap.String("witness", fence.Witness(w.Name, w.Factor)))
+		}
+	}
+}
+
+// readWitnesses reports whether Kafka has listed its topics.
+func (p *process) readWitnesses() bool {
+	ctx, cancel := context.WithTimeout(p.ctx, p.directory.Patience(scaleWatchTimeout))
+	defer cancel()
+	topics, err := p.directory.AllTopics(ctx)
+	if err != nil {
+		p.log.Debug("cannot list Kafka's topics to find scaled applications", zap.Error(err))
+		return false
+	}
+	lost, before := fence.Witnessed(topics), scopes{p}.Knowledge().Witnessed
+	p.loop.Load().ReadImage(func(st *image.State) {
+		lost = slices.DeleteFunc(lost, func(w *scale.App) bool { return !fence.Lost(st.App(w.Name), w.Factor) })
+		for _, w := range lost {
+			w.ClientIDs = clientIDsOf(st.Group(w.Name))
+			if known := before.Named(w.Name); known != nil { // its members expire
+				w.ClientIDs = known.ClientIDs
+			}
+		}
+	})
+	p.fence.witnessed.Store(&lost)
+	return true
+}
+
+// clientIDsOf returns the client.id of each member of a group, which may be nil. They stand in for the scope of a lost record.
+func clientIDsOf(group *image.Group) (ids []string) {
+	if group == nil {
+		return nil
+	}
+	for i := range group.Members {
+		if _, base := scale.RoleOf(group.Members[i].Client.ID); base != "" {
+			ids = append(ids, base)
+		}
+	}
+	return ids
+}
+
+// watchInputs keeps the metadata of scaled inputs fresh, by which the gateway stops them, and logs each stop.
+func (p *process) watchInputs() {
+	var stopped map[string]bool
+	for await.Sleep(p.ctx, scaleWatchEvery) {
+		stopped = p.checkInputs(stopped)
+	}
+}
+
+func (p *process) checkInputs(logged map[string]bool) (stopped map[string]bool) {
+	views := scopes{p}.Knowledge().Views()
+	var topics []string
+	for i := range views {
+		topics = append(topics, views[i].Topic)
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, scaleWatchTimeout)
+	defer cancel()
+	if topics == nil || p.directory.RefreshTopics(ctx, topics, nil) != nil {
+		return logged
+	}
+	stopped = map[string]bool{}
+	for i, topic := range topics {
+		err := p.directory.InputState(ctx, &views[i])
+		if err != nil && !logged[topic] {
+			p.log.Error("an input of a scaled application is stopped: its tasks wait", zap.String("topic", topic), zap.Error(err))
+		}
+		stopped[topic] = stopped[topic] || err != nil
+	}
+	return stopped
+}

@@ -1,0 +1,64 @@
+package serve
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// fencedWait delays a response with nothing but refusals, which a Java consumer follows with its next fetch at once.
+const fencedWait = 100 * time.Millisecond
+
+// scaledPart completes a part of a scaled application's client. denied is the error code of the client's ACLs.
+func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target, denied int16) {
+	switch {
+	case target.Kind != Scaled || f.scope.Held || t.stopped:
+		part.Refused = codeNotLeader
+		f.fenced = true
+	case !f.scope.MayFetch(part.LeaderEpoch):
+		part.Refused = kerr.FencedLeaderEpoch.Code
+		f.fenced = true
+	default:
+		part.LeaderEpoch = target.RealEpoch(part.LeaderEpoch)
+		f.viewPart(part, t, target.Bucket, denied)
+	}
+}
+
+// markBatches puts the mark into the leader epochs of the batches, from which a consumer takes the epoch of its position. The cache's own
+// batches are shared with other readers.
+func (f *cachedFetch) markBatches(part *cache.Part) {
+	batches, factor := slices.Concat(part.Records...), f.scope.Factor()
+	split.MapEpochs(batches, func(epoch int32) int32 { return scale.Mark(epoch, factor) })
+	part.Records = [][]byte{batches}
+}
+
+func (f *cachedFetch) paceFenced() {
+	if !f.fenced || f.fromCache.HasRecords() {
+		return
+	}
+	ctx, cancel := f.conn.client.UntilClosed()
+	defer cancel()
+	await.Sleep(ctx, min(fencedWait, time.Duration(f.req.MaxWaitMillis)*time.Millisecond))
+}
+
+// RealEpoch returns a leader epoch of a request as Kafka knows it.
+func (t *Target) RealEpoch(epoch int32) int32 {
+	if t.Kind == Scaled {
+		epoch, _ = scale.Unmark(epoch)
+	}
+	return epoch
+}
+
+// ShownEpoch is the inverse of [Target.RealEpoch], for a partition that exists.
+func (t *Target) ShownEpoch(epoch int32) int32 {
+	if t.Kind == Scaled {
+		return scale.Mark(epoch, t.Rule.Factor)
+	}
+	return epoch
+}
