@@ -20,7 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-var update = flag.Bool("update", false, "write testdata/records anew")
+var update = flag.Bool("update", false, "write the files that testdata/records lacks")
 
 const goldenDir = "../../testdata/records"
 
@@ -151,7 +151,7 @@ func newOfKind(kind string) Record {
 	case "LaneTable":
 		return new(LaneTable)
 	case "Home":
-		return new(Home)
+		return new(Home), new(ScaledApp)
 	case "LaneGuard":
 		return new(LaneGuard)
 	case "LaneSwitch":
@@ -192,6 +192,9 @@ func kindOf(r Record) string {
 func TestGoldenRecords(t *testing.T) {
 	if *update {
 		for name, rec := range samples() {
+			if _, err := os.Stat(filepath.Join(goldenDir, name+".json")); err == nil {
+				continue // a release may have written these bytes
+			}
 			js, err := json.Marshal(toJSON(rec))
 			require.NoError(t, err)
 			out, err := json.MarshalIndent(golden{kindOf(rec), js, hex.EncodeToString(AppendRecord(nil, rec))}, "", "  ")

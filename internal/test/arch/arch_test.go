@@ -41,7 +41,7 @@ var allowed = map[string][]string{
 	"protocol":                           {"group/event", "group/image", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange", "wire/krframe"},
 	"worker":                             {"keyrange", "wire/krframe", "worker/internal/scheduler", "worker/internal/engine"},
 	"worker/internal/scheduler":          {"keyrange", "wire/krframe"},
-	"worker/internal/engine":             {"internal/plant", "keyrange", "wire/krframe", "worker/internal/scheduler"},
+	"worker/internal/engine":             {"keyrange", "wire/krframe", "worker/internal/scheduler"},
 	"worker/internal/exactlyonce":        {"worker"},
 	"worker/internal/example":            {"worker"},
 	"worker/workertest":                  {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
