@@ -68,6 +68,9 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	if err := d.admit(ctx, &status, next, c.Check); err != nil || c.Check {
 		return err
 	}
+	if next.Phase == scale.None && status.App.Scaled() {
+		return d.remove(ctx, status.App, zap.String("by", user))
+	}
 	if err := d.store(ctx, status.App, next, zap.String("by", user)); err != nil {
 		return err
 	}
@@ -92,9 +95,16 @@ func (d *Driver) admit(ctx context.Context, status *scale.Status, next *scale.Ap
 	return nil
 }
 
+func (d *Driver) needAll(ctx context.Context, app string) error {
+	if err := d.Cluster.Acknowledge(ctx, app, 0); err != nil {
+		return scale.Refusef("the change needs every daemon: %v", err)
+	}
+	return nil
+}
+
 func (d *Driver) admitAttempt(ctx context.Context, old, next *scale.App, check bool) error {
-	if err := d.Cluster.Acknowledge(ctx, next.Name, 0); err != nil {
-		return scale.Refusef("a scaling needs every daemon: %v", err)
+	if err := d.needAll(ctx, next.Name); err != nil {
+		return err
 	}
 	if old == nil {
 		if err := d.Cluster.Claim(ctx, next.Name, check); err != nil {
@@ -120,6 +130,9 @@ func (d *Driver) admitRemoval(ctx context.Context, status *scale.Status) error {
 	if status.Members > 0 && (app.Scaled() || app.Phase >= scale.Cut) {
 		return scale.Refusef("the application runs: stop all its instances first")
 	}
+	if err := d.needAll(ctx, app.Name); err != nil {
+		return err
+	}
 	if !app.Phase.AwaitsCommand() {
 		return nil
 	}
@@ -132,6 +145,31 @@ func (d *Driver) admitRemoval(ctx context.Context, status *scale.Status) error {
 		}
 	}
 	return nil
+}
+
+// remove forgets a scaled application. As before a cut, every daemon must first know it as paused: one that missed the removal would go
+// on dividing its partitions.
+func (d *Driver) remove(ctx context.Context, app *scale.App, cause zap.Field) (err error) {
+	if !app.Paused() || app.Phase == scale.Shown {
+		if app, err = d.enter(ctx, app, scale.Draining, cause); err != nil {
+			return err
+		}
+	}
+	if err = d.Cluster.Acknowledge(ctx, app.Name, app.Sequence); err == nil {
+		_, err = d.enter(ctx, app, scale.None, cause)
+	}
+	return err
+}
+
+// enter stores a record in another phase, and returns it.
+func (d *Driver) enter(ctx context.Context, app *scale.App, phase scale.Phase, cause zap.Field) (*scale.App, error) {
+	wanted := *app
+	wanted.Phase = phase
+	next, err := scale.Apps{app}.Successor(&wanted, time.Now().UnixMilli())
+	if err != nil {
+		return nil, err
+	}
+	return next, d.store(ctx, app, next, cause)
 }
 
 // show waits for the daemons to serve the new factor. The application need not wait for one that fails: it serves no input until it does.

@@ -169,3 +169,13 @@ func TestAResetApplicationIsForgottenOnceItHasStopped(t *testing.T) {
 		require.Nil(t, w.app())
 	})
 }
+
+func TestEveryDaemonPausesAScaledApplicationBeforeItsRemoval(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		require.NoError(t, w.enter(scale.Draining, scale.Cut, scale.Copied, scale.Shown, scale.Open))
+		open := w.app().Sequence
+		require.NoError(t, w.enter(scale.None))
+		require.Greater(t, w.acknowledged, open)
+		require.Nil(t, w.app())
+	})
+}

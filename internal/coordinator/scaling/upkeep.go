@@ -35,17 +35,8 @@ func (d *Driver) keep(ctx context.Context, app *scale.App) error {
 	if app.Phase == scale.Shown {
 		d.show(ctx, app)
 	}
-	wanted := app.Clone()
-	wanted.Phase = scale.Open
-	return d.advance(ctx, app, wanted, "its command has gone")
-}
-
-func (d *Driver) advance(ctx context.Context, app, wanted *scale.App, reason string) error {
-	next, err := scale.Apps{app}.Successor(wanted, time.Now().UnixMilli())
-	if err != nil {
-		return err
-	}
-	return d.store(ctx, app, next, zap.String("reason", reason))
+	_, err := d.enter(ctx, app, scale.Open, zap.String("reason", "its command has gone"))
+	return err
 }
 
 // Abandoned reports whether no command has worked on an application for a [scale.Lease]. A new leader counts from its first call.
