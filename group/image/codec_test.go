@@ -151,7 +151,9 @@ func newOfKind(kind string) Record {
 	case "LaneTable":
 		return new(LaneTable)
 	case "Home":
-		return new(Home), new(ScaledApp)
+		return new(Home)
+	case "ScaledApp":
+		return new(ScaledApp)
 	case "LaneGuard":
 		return new(LaneGuard)
 	case "LaneSwitch":
