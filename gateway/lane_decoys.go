@@ -6,18 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 // A decoy is a topic that does not exist. The gateway mentions one to a member so that its library asks for it in Metadata: at the right
 // time (librdkafka), or in a request that no producer would send (franz-go). It never reaches the application's assignment.
-
-const (
-	// decoyPrefix is followed by a group's name. Kafka allows no such topic, so it creates none if a request gets through.
-	decoyPrefix = "(member of) "
-	// maxDecoyGroup keeps the name within a string of the protocol.
-	maxDecoyGroup = 1 << 14
-)
 
 // decoyID maps a topic's id to that of its decoy, and back.
 func decoyID(id [16]byte) [16]byte {
@@ -32,7 +26,7 @@ func decoyID(id [16]byte) [16]byte {
 // each request.
 func (u *upstream) decoySubscription(clientID, group string, subscription []byte) []byte {
 	var m kmsg.ConsumerMemberMetadata
-	if len(group) > maxDecoyGroup || m.ReadFrom(subscription) != nil {
+	if m.ReadFrom(subscription) != nil {
 		return nil
 	}
 	narrow := slices.ContainsFunc(m.Topics, func(topic string) bool {
@@ -42,8 +36,7 @@ func (u *upstream) decoySubscription(clientID, group string, subscription []byte
 	if !narrow {
 		return nil
 	}
-	m.Topics = append(m.Topics, decoyPrefix+group)
-	return m.AppendTo(nil)
+	return consumerproto.WithDecoy(subscription, group)
 }
 
 // decoyedAssignment is the last assignment on a connection, if it was sent with decoys. It belongs to the goroutine that reads from the
@@ -98,8 +91,8 @@ func (s *Server) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (de
 func (u *upstream) takeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataResponseTopic, found bool) {
 	tables, kept := u.srv.laneTables(), req.Topics[:0]
 	for _, t := range req.Topics {
-		if t.Topic != nil && strings.HasPrefix(*t.Topic, decoyPrefix) {
-			u.role.noteGroup(strings.TrimPrefix(*t.Topic, decoyPrefix))
+		if t.Topic != nil && strings.HasPrefix(*t.Topic, consumerproto.DecoyPrefix) {
+			u.role.noteGroup(strings.TrimPrefix(*t.Topic, consumerproto.DecoyPrefix))
 			entry := kmsg.NewMetadataResponseTopic()
 			entry.Topic = t.Topic
 			named = append(named, entry)

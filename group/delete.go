@@ -92,7 +92,7 @@ func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Partitions: codes})
 		return
 	}
-	m.proposeOffsetDelete(d.Req, &image.OffsetDelete{Group: im.Name, Topics: topics}, codes)
+	m.proposeOffsetDelete(d.Req, &image.OffsetDelete{Group: im.Name, Topics: spreadDeletion(m.image.App(im.Name), topics)}, codes)
 }
 
 // deleteOne handles one group of a DeleteGroups, or queues it while the group is busy.
@@ -104,7 +104,7 @@ func (m *Machine) deleteOne(call *deleteCall, entry int) {
 		g.Queue = append(g.Queue, kind.Queued{Retry: func() { m.deleteOne(call, entry) }, Refuse: respond})
 	case im == nil:
 		respond(image.GroupIDNotFound)
-	case m.stateOf(im) != kind.StateEmpty:
+	case m.stateOf(im) != kind.StateEmpty || m.pastCut(name):
 		respond(image.NonEmptyGroup)
 	default:
 		if g == nil {

@@ -26,7 +26,7 @@ func (m *Machine) describe(names []string, version int16) event.DescribeResult {
 }
 
 // describeType answers ConsumerGroupDescribe (key 69) or StreamsGroupDescribe (key 89), each of which knows one group type.
-func (m *Machine) describeType(req event.ReqID, names []string, groupType string, hasType func(*event.DescribedGroup) bool) {
+func (m *Machine) describeType(names []string, groupType string, hasType func(*event.DescribedGroup) bool) event.DescribeResult {
 	r := m.describe(names, reportsMissing)
 	for i, g := range r.Groups {
 		switch {
@@ -38,7 +38,7 @@ func (m *Machine) describeType(req event.ReqID, names []string, groupType string
 			r.Groups[i] = event.DescribedGroup{Group: g.Group, Code: image.GroupIDNotFound, Message: "Group " + g.Group + " is not a " + groupType + " group."}
 		}
 	}
-	m.reign.Reply(req, r)
+	return r
 }
 
 // reportsMissing is the version of DescribeGroups from which a missing group is an error (KIP-1043).

@@ -163,7 +163,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 func (m *Machine) fetchLanes(im *image.Group, topics []event.FetchedTopic, requireStable bool) {
 	for _, t := range topics {
 		table := m.image.LaneTable(t.Topic)
-		if table == nil || im == nil || table.ID != t.ID {
+		if table == nil || im == nil || table.ID != t.ID || m.image.App(im.Name).Scaled() {
 			continue
 		}
 		for i := range t.Partitions {

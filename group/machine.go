@@ -93,7 +93,7 @@ func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 
 // dispatch passes an event to its handler.
 func (m *Machine) dispatch(ev event.Event) {
-	if len(m.reign.Releases) > 0 && m.refuseIfClosed(ev) {
+	if len(m.reign.Releases) > 0 && m.refuseIfClosed(ev) || len(m.image.Apps()) > 0 && m.refuseIfScaled(ev) {
 		return
 	}
 	switch ev := ev.(type) {
@@ -125,11 +125,12 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.deleteOffsets(&ev)
 	case event.Describe:
 		m.noteDescriber(&ev)
-		m.reign.Reply(ev.Req, m.describe(ev.Groups, ev.Version))
+		m.reign.Reply(ev.Req, m.showReal(m.describe(ev.Groups, ev.Version), ev.Client))
 	case event.DescribeConsumers:
-		m.describeType(ev.Req, ev.Groups, "consumer", func(g *event.DescribedGroup) bool { return g.Consumer != nil })
+		m.reign.Reply(ev.Req, m.describeType(ev.Groups, "consumer", func(g *event.DescribedGroup) bool { return g.Consumer != nil }))
 	case event.DescribeStreams:
-		m.describeType(ev.Req, ev.Groups, "streams", func(g *event.DescribedGroup) bool { return g.Streams != nil })
+		r := m.describeType(ev.Groups, "streams", func(g *event.DescribedGroup) bool { return g.Streams != nil })
+		m.reign.Reply(ev.Req, m.showReal(r, ev.Client))
 	case event.List:
 		m.list(&ev)
 	case event.OffsetsListed:

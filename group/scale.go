@@ -1,27 +1,110 @@
 package group
 
-import "github.com/coordinatord/coordinatord/internal/streams/scale"
+import (
+	"slices"
 
-// ScaleStatus describes the group of a Kafka Streams application, on the leader.
-func (m *Machine) ScaleStatus(group string) (g scale.Group) {
-	im := m.image.Group(group)
-	if im == nil {
-		return g
-	}
-	g.Members = len(im.Members)
-	switch {
-	case g.Members > 0:
-		g.Undrained = "the group has members"
-	case im.Staged != nil:
-		g.Undrained = "a transaction of the group is open"
-	}
-	return g
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// scalable is a kind of group that a Kafka Streams application can have.
+type scalable interface {
+	// DescribeScaling adds the kind's own knowledge, and returns the inputs of the members that need the factor.
+	DescribeScaling(*scale.Group) []string
+	// CheckScaling returns why the group forbids the next record; the error wraps [scale.ErrRefused].
+	CheckScaling(next *scale.App) error
 }
 
-// CheckScale returns why the groups forbid an application's next record, before the cut. The error wraps [scale.ErrRefused].
+// ScaleStatus describes the group of a Kafka Streams application, on the leader.
+func (m *Machine) ScaleStatus(group string) scale.Group {
+	im, app := m.image.Group(group), m.image.App(group)
+	if im == nil {
+		return scale.Group{}
+	}
+	s := scale.Group{Members: len(im.Members), Undrained: im.Undrained(), Inputs: knownInputs(im)}
+	k, ok := m.reader(im).(scalable)
+	if !ok {
+		return s
+	}
+	inputs := k.DescribeScaling(&s)
+	s.Withheld = m.image.Withheld(app, inputs)
+	if s.Withheld != "" && s.Undrained == "" {
+		s.Unlisted = m.unlisted(app, inputs)
+	}
+	return s
+}
+
+func knownInputs(im *image.Group) (topics []string) {
+	switch {
+	case im.IsStreams():
+		return im.Streams.Topology.Inputs()
+	case len(im.Members) > 0:
+		return im.Subscribed().Topics()
+	}
+	for _, o := range im.Topics {
+		topics = append(topics, o.Topic.Name)
+	}
+	return slices.Compact(topics)
+}
+
+// unlisted returns the existing topics among inputs that a record lacks.
+func (m *Machine) unlisted(app *scale.App, inputs []string) (list []scale.Input) {
+	layout := m.reign.Config.Streams.Layout
+	for _, name := range inputs {
+		if t := m.image.Topic(name); app.Input(name) == nil && t.Exists() && (layout == nil || layout(name) == "") {
+			list = append(list, scale.Input{Topic: t.Name, ID: t.ID, Partitions: t.Partitions, Repartition: image.IsRepartitionTopic(app.Name, name)})
+		}
+	}
+	return list
+}
+
+// CheckScale returns why the groups forbid an application's next record, up to the cut. The error wraps [scale.ErrRefused].
 func (m *Machine) CheckScale(next *scale.App) error {
-	if im := m.image.Group(next.Name); im.IsRange() || im.IsConsumer() {
-		return scale.Refusef("the group is not that of a Kafka Streams application")
+	if im := m.image.Group(next.Name); im != nil {
+		if err := m.checkOwnGroup(im, next); err != nil {
+			return err
+		}
+	}
+	for _, im := range m.image.Groups() {
+		for _, id := range m.clientIDs(im) {
+			if why := outOfPlace(next, im.Name, id); why != "" {
+				return scale.Refusef("%s", why)
+			}
+		}
 	}
 	return nil
+}
+
+func (m *Machine) checkOwnGroup(im *image.Group, next *scale.App) error {
+	reader := m.reader(im)
+	if reader == nil {
+		reader = newKind(new(m.reign.NewGroup(im.Name)))
+	}
+	k, ok := reader.(scalable)
+	if !ok {
+		return scale.Refusef("the group is not that of a Kafka Streams application")
+	}
+	if err := k.CheckScaling(next); err != nil {
+		return err
+	}
+	for _, topic := range im.Subscribed().Topics() {
+		if next.Input(topic) == nil {
+			return scale.Refusef("the application also reads %q, which the scaling does not cover", topic)
+		}
+	}
+	return nil
+}
+
+// clientIDs returns those of a group's members, also of the ones that wait for their first generation.
+func (m *Machine) clientIDs(im *image.Group) (ids []string) {
+	for i := range im.Members {
+		ids = append(ids, im.Members[i].Client.ID)
+	}
+	if m.stateOf(im) == kind.StatePreparing {
+		for _, mb := range m.described(im.Name, reportsMissing).Members {
+			ids = append(ids, mb.Client.ID)
+		}
+	}
+	return ids
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 const (
@@ -42,11 +43,13 @@ type offsetCommit struct {
 	places  []*kmsg.OffsetCommitResponseTopicPartition
 	sources [][3]int
 
-	inRangeGroup bool
-	lanes        *lane.Tables
-	framed       bool         // some partition may have a frame
-	allTagged    bool         // every partition has a frame in a tagged field
-	frames       FramedCommit // nil: they are in the unknown tags
+	inRangeGroup  bool
+	lanes         *lane.Tables
+	app           *scale.App // nil: the group is not that of a scaled application
+	transactional bool
+	framed        bool         // some partition may have a frame
+	allTagged     bool         // every partition has a frame in a tagged field
+	frames        FramedCommit // nil: they are in the unknown tags
 
 	topic     [1]image.OffsetTopic
 	respTopic [1]kmsg.OffsetCommitResponseTopic
@@ -96,6 +99,9 @@ func (c *offsetCommit) lookup(metadata Lookup, t *kmsg.OffsetCommitRequestTopic)
 // Question implements [Questioner].
 func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
 	c.inRangeGroup, c.lanes = isRange(c.msg.Group), q.Lanes
+	if app := q.Apps.Named(c.msg.Group); app.Scaled() {
+		c.app, c.lanes = app, nil
+	}
 	q.Purpose = ToStore
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
@@ -104,8 +110,13 @@ func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
 			if ref.ID != noTopicID {
 				table = c.lanes.ByID(ref.ID)
 			}
+			in := c.inputOf(&ref)
 			for j := range t.Partitions {
-				ref.include(realPartition(table, t.Partitions[j].Partition))
+				partition := realPartition(table, t.Partitions[j].Partition)
+				if in != nil {
+					partition %= in.Partitions
+				}
+				ref.include(partition)
 			}
 			q.Topics = append(q.Topics, ref)
 		}
@@ -121,7 +132,7 @@ func (c *offsetCommit) topicRef(t *kmsg.OffsetCommitRequestTopic) (TopicRef, boo
 }
 
 func (c *offsetCommit) allExist(topic Topic, partitions []kmsg.OffsetCommitRequestTopicPartition) bool {
-	if c.lanes == nil {
+	if c.lanes == nil && c.app == nil {
 		return allWithin(partitions, topic.Partitions)
 	}
 	return !slices.ContainsFunc(partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool { return !c.exists(topic, p.Partition) })
@@ -163,6 +174,9 @@ func (c *offsetCommit) Accept(a Answer) {
 	}
 	if c.lanes != nil {
 		c.readLanes()
+	}
+	if c.app != nil {
+		c.unmark()
 	}
 	if c.inRangeGroup && a.Ends != nil && len(c.ev.Topics) > 0 { // a classic group may commit beyond the log end, as in Kafka
 		c.ev.Ends = c.highestOffsets()

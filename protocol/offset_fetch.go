@@ -22,6 +22,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -39,6 +40,9 @@ type offsetFetch struct {
 	unknown  [][]fetchedByID // v10, by group: topics whose id does not exist
 	metadata Lookup          // topic metadata from Kafka; nil: none
 	refused  map[int]string  // by group index: why its progress request frame is invalid
+
+	apps  scale.Apps
+	named map[[2]int][]int32 // by index of group and topic: the real partitions for which the event has virtual ones
 }
 
 type fetchedByID struct {
@@ -95,6 +99,7 @@ func partitionSet(topic string, partitions []int32) image.PartitionSet {
 // Question implements [Questioner].
 func (f *offsetFetch) Question(q *Question, _ func(group string) bool) {
 	q.Purpose = ToFetch
+	f.apps = q.Apps
 	for i := range f.ev.Groups {
 		g := &f.ev.Groups[i]
 		if g.All {
@@ -122,8 +127,14 @@ func (f *offsetFetch) Accept(a Answer) {
 	f.metadata = a.Topics
 	if f.version < offsetFetchTopicIDs {
 		f.resolveNames(a.Topics)
-		return
+	} else {
+		f.resolveIDs(a)
 	}
+	f.askForTasks()
+}
+
+// resolveIDs adds the topics that the request names by id.
+func (f *offsetFetch) resolveIDs(a Answer) {
 	f.unknown = make([][]fetchedByID, len(f.msg.Groups))
 	for i, g := range f.msg.Groups {
 		for _, t := range g.Topics {
@@ -178,6 +189,7 @@ func (f *offsetFetch) Answer(res event.Result) kmsg.Response {
 		default:
 			hideDeleted(r.Groups[i].Topics, f.metadata)
 		}
+		f.showScaled(i, &r.Groups[i])
 	}
 	if f.version < offsetFetchBatched {
 		return f.single(&r.Groups[0])

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 // Questioner is a [Request] that needs topic metadata from Kafka. Its Question is the metadata lookup and its Answer the result; its
@@ -28,6 +29,8 @@ type Question struct {
 
 	// Lanes is set by the caller, before the request fills the rest; nil: no topic has lanes.
 	Lanes *lane.Tables
+	// Apps is set likewise: the applications that are scaled in place.
+	Apps scale.Apps
 }
 
 // Purpose is the use that a request makes of its topics. It decides how fresh the metadata must be.

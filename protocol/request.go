@@ -53,7 +53,7 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return newStreamsHeartbeat(m, client), nil
 	case *kmsg.StreamsGroupDescribeRequest:
-		return newStreamsDescribe(m), nil
+		return newStreamsDescribe(m, client), nil
 	case *kmsg.OffsetFetchRequest:
 		return newOffsetFetch(m, client), nil
 	case *kmsg.JoinGroupRequest:

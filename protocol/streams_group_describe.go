@@ -8,6 +8,7 @@ package protocol
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,17 +28,22 @@ type streamsDescribe struct {
 	description bool
 	stored      bool // see [streamsproto.RequestStored]
 	groups      []string
+	client      image.Client
 }
 
-func newStreamsDescribe(msg *kmsg.StreamsGroupDescribeRequest) *streamsDescribe {
+func newStreamsDescribe(msg *kmsg.StreamsGroupDescribeRequest, client image.Client) *streamsDescribe {
 	return &streamsDescribe{
 		version: msg.Version, operations: msg.IncludeAuthorizedOperations, description: msg.IncludeTopologyDescription,
-		stored: streamsproto.RequestsStored(msg), groups: cloneAll(msg.Groups),
+		stored: streamsproto.RequestsStored(msg), groups: cloneAll(msg.Groups), client: image.Client{ID: strings.Clone(client.ID), Host: client.Host},
 	}
 }
 
 func (d *streamsDescribe) Event(id event.ReqID) event.Event {
-	return event.DescribeStreams{Req: id, Groups: d.groups}
+	ev := event.DescribeStreams{Req: id, Groups: d.groups}
+	if !d.stored {
+		ev.Client = d.client
+	}
+	return ev
 }
 
 func (d *streamsDescribe) Answer(res event.Result) kmsg.Response {

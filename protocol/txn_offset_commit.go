@@ -49,7 +49,9 @@ func newTxnOffsetCommit(msg *kmsg.TxnOffsetCommitRequest) *TxnOffsetCommit {
 		}
 		plain.Topics[i] = kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: partitions}
 	}
-	return &TxnOffsetCommit{Msg: msg, commit: newOffsetCommit(plain)}
+	commit := newOffsetCommit(plain)
+	commit.transactional = true
+	return &TxnOffsetCommit{Msg: msg, commit: commit}
 }
 
 // Question implements [Questioner].

@@ -35,7 +35,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 // committer returns the member that sends a commit, or refuses the commit and returns nil.
 func (g *Group) committer(c *event.Commit) *member {
 	mb, code := g.Find(c.MemberID, c.InstanceID)
-	if code == image.None && c.Generation != g.Generation && !mb.stillUses(c.Generation) {
+	if code == image.None && (c.Generation != g.Generation && !mb.stillUses(c.Generation) || g.drained(mb)) {
 		code = image.IllegalGeneration
 	}
 	if code != image.None {

@@ -29,6 +29,9 @@ type Group struct {
 	answerType     *string // the protocol type and name of the generation; responses point to them
 	answerProtocol *string
 
+	paused   bool        // the generation is a paused one; see scale.go
+	followed pauseInputs // when that was last compared with the application's record
+
 	joinEnd      kind.Deadline
 	syncEnd      kind.Deadline
 	proposed     proposalKind  // the purpose of the GroupMeta proposal in flight
@@ -42,6 +45,7 @@ func (g *Group) vote() string {
 
 // adopt copies the group-level fields of a committed GroupMeta.
 func (g *Group) adopt(im *image.Group) {
+	g.paused = im.Paused()
 	if im == nil { // deleted meanwhile by a proposal that was reported as failed
 		g.protocol, g.leader = "", ""
 		return
@@ -165,5 +169,6 @@ func (g *Group) joinMembers() []event.JoinMember {
 	for i, mb := range g.Members {
 		out[i] = event.JoinMember{MemberID: mb.ID, InstanceID: mb.Instance, Metadata: mb.metadata(g.protocol)}
 	}
+	g.refreshLeader(out)
 	return out
 }

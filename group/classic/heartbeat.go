@@ -18,6 +18,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return image.IllegalGeneration
 	}
 	g.Renew(&mb.Member)
+	g.followScaling()
 	if g.State == kind.StatePreparing || plant.HeartbeatCompleting && g.State == kind.StateCompleting {
 		return image.RebalanceInProgress
 	}

@@ -11,9 +11,11 @@ import (
 
 // Join answers JoinGroup (key 11) or parks it. A range member is not taken: it needs a range group.
 func (g *Group) Join(j *event.Join) bool {
+	g.followScaling()
 	switch {
 	case g.Busy:
 		g.EnqueueJoin(j)
+	case g.holdBack(j):
 	case !g.belowMaxSize(j.MemberID):
 		if mb := g.ByID[j.MemberID]; mb != nil {
 			// As in Kafka, the join phase ends by its timer even if it waited for this member alone.
@@ -130,6 +132,9 @@ func (g *Group) rejoin(mb *member, j *event.Join) {
 			g.Reply(j.Req, g.joined(mb, false, false))
 			return
 		}
+		if g.rejoinPaused(mb, j) {
+			return
+		}
 		g.updateMember(mb, j)
 		g.prepare("member " + mb.ID + " joined again: " + kind.Reason(j.Reason))
 	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
@@ -176,7 +181,9 @@ func (g *Group) joined(mb *member, withMembers, skipAssignment bool) event.JoinR
 		SkipAssignment: skipAssignment,
 		MemberID:       mb.ID,
 	}
-	if withMembers {
+	if g.paused {
+		r.Leader, r.SkipAssignment = pausedLeader, false
+	} else if withMembers {
 		r.Members = g.joinMembers()
 	}
 	return r

@@ -15,7 +15,7 @@ import (
 // and host with a member of a group with lanes, and would have each record read twice: in its lane and in its whole partition. The real
 // partitions that remain are divided anew, since they may all be with one member.
 func (g *Group) withoutLanes(members []image.MemberImage) {
-	if g.Durable.LaneChanges() == 0 || g.ProtocolType != consumerproto.Type {
+	if g.Durable.LaneChanges() == 0 || g.ProtocolType != consumerproto.Type || g.Durable.App(g.Name).Scaled() {
 		return
 	}
 	leader := g.ByID[g.leader].Client

@@ -17,7 +17,7 @@ const (
 	proposalGeneration              // a generation begins
 	proposalEmptied                 // a generation begins without members
 	proposalAssignment              // the leader's assignment
-	proposalReplace                 // a static member is replaced in Stable
+	proposalReplace                 // a member is replaced in Stable
 )
 
 // propose proposes a GroupMeta to Raft; was belongs to proposalReplace. If the group changes its kind meanwhile, Retire has answered all

@@ -83,6 +83,10 @@ func (g *Group) complete() {
 			return true
 		})
 	}
+	pause := g.pauseReason()
+	if pause != "" {
+		g.removeUnpausable(pause)
+	}
 	next := &image.GroupMeta{
 		Group:        g.Name,
 		Sequence:     g.Image.NextSequence(),
@@ -102,6 +106,9 @@ func (g *Group) complete() {
 	next.Protocol = g.vote()
 	next.Leader = g.leader
 	next.Members = g.memberImages()
+	if pause != "" {
+		g.pause(next, pause)
+	}
 	g.propose(proposalGeneration, next, nil)
 }
 
@@ -140,6 +147,9 @@ func (g *Group) generationBegun() {
 	g.adopt(g.Image)
 	g.shareImageMemory(g.Image)
 	g.setState(kind.StateCompleting)
+	if g.paused {
+		g.setState(kind.StateStable)
+	}
 	g.initial = false
 	g.Notice(event.Notice{Kind: event.GenerationBegun, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: len(g.Members)})
 	for _, mb := range g.Members {

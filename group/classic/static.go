@@ -9,7 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// replacement is the state of a static member before a restarted process replaced it (KIP-345).
+// replacement is the state of a static member before a restarted process replaced it (KIP-345), or of a paused member before it
+// joined again.
 type replacement struct {
 	member           *member
 	oldID            string
@@ -21,10 +22,7 @@ type replacement struct {
 
 // replaceStatic gives the place of a static member, with its assignment, to a new member id.
 func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
-	was := &replacement{
-		member: mb, oldID: mb.ID, oldLeader: g.leader,
-		protocols: mb.Protocols, sessionTimeout: mb.Session, rebalanceTimeout: mb.Rebalance,
-	}
+	was := g.beforeReplacement(mb)
 	g.answerJoin(mb, kind.RefusedJoin(image.FencedInstanceID, mb.ID))
 	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.FencedInstanceID})
 	g.rename(mb, strings.Clone(id))
@@ -37,22 +35,34 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 			g.prepare("static member " + mb.ID + " changed the protocol of the group")
 			return
 		}
-		g.propose(proposalReplace, &image.GroupMeta{
-			Group:        g.Name,
-			Sequence:     g.Image.NextSequence(),
-			Phase:        image.PhaseStable,
-			Generation:   g.Generation,
-			ProtocolType: g.ProtocolType,
-			Protocol:     g.protocol,
-			Leader:       g.leader,
-			StateTime:    g.Image.StateTime,
-			Members:      g.memberImages(),
-		}, was)
+		g.proposeReplacement(was)
 	case kind.StateCompleting:
 		g.prepare("static member " + mb.ID + " came back while assignments were awaited")
 	case kind.StatePreparing, kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
 		g.maybeComplete()
 	}
+}
+
+func (g *Group) beforeReplacement(mb *member) *replacement {
+	return &replacement{
+		member: mb, oldID: mb.ID, oldLeader: g.leader,
+		protocols: mb.Protocols, sessionTimeout: mb.Session, rebalanceTimeout: mb.Rebalance,
+	}
+}
+
+// proposeReplacement stores the members within their generation.
+func (g *Group) proposeReplacement(was *replacement) {
+	g.propose(proposalReplace, &image.GroupMeta{
+		Group:        g.Name,
+		Sequence:     g.Image.NextSequence(),
+		Phase:        image.PhaseStable,
+		Generation:   g.Generation,
+		ProtocolType: g.ProtocolType,
+		Protocol:     g.protocol,
+		Leader:       g.leader,
+		StateTime:    g.Image.StateTime,
+		Members:      g.memberImages(),
+	}, was)
 }
 
 // rename gives a member another id; if it was the group leader, it stays so.
@@ -76,7 +86,7 @@ func (g *Group) replaced(was *replacement) {
 		if g.leader == mb.ID {
 			r = g.joined(mb, true, true)
 		}
-	} else {
+	} else if !g.paused {
 		// An older client that finds itself the leader would assign again; with the old leader id it acts as a follower.
 		r.Leader = was.oldLeader
 	}

@@ -10,6 +10,7 @@ import (
 
 // Sync answers SyncGroup (key 14) or parks it until the leader's assignment is committed.
 func (g *Group) Sync(s *event.Sync) {
+	g.followScaling()
 	mb, code := g.checkSync(s)
 	if code != image.None {
 		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
@@ -64,6 +65,11 @@ func (g *Group) assign(given []image.Assignment) {
 		if i, ok := place[a.MemberID]; ok {
 			images[i].Assignment = slices.Clone(a.Bytes)
 		}
+	}
+	if why := g.miscounted(images); why != "" {
+		g.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: g.Generation, Member: g.leader, Reason: why})
+		g.prepare(why)
+		return
 	}
 	g.withoutLanes(images)
 	g.propose(proposalAssignment, &image.GroupMeta{

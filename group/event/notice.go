@@ -41,6 +41,7 @@ const (
 	TopologyNotReady      NoticeKind = "topology does not fit its topics"
 	InternalTopicsMissing NoticeKind = "internal topics missing"
 	TasksWillStall        NoticeKind = "tasks wait for partitions that do not exist"
+	TasksWithheld         NoticeKind = "tasks of a scaled application withheld"
 	ShutdownRequested     NoticeKind = "shutdown of the application requested"
 
 	RangeGroupBegun     NoticeKind = "group is shared" // the text is the value of a metric's label

@@ -124,6 +124,7 @@ type StreamsHeartbeatResult struct {
 type DescribeStreams struct {
 	Req    ReqID
 	Groups []string
+	Client image.Client // zero: the daemon or its commands ask, and are shown all tasks of a scaled application
 }
 
 // StreamsDescription has the fields that a streams group adds to a [DescribedGroup], whose Generation is the group epoch and whose Protocol

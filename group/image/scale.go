@@ -31,7 +31,7 @@ func (st *State) applyScaledApp(r *ScaledApp) Outcome {
 	}
 	// Without an old record this is the first one, with the factor 1, or a restored one, whose group has its offsets already.
 	if old != nil && im != nil {
-		if im.Staged != nil && (r.Phase == scale.Cut || r.Factor != old.Factor) {
+		if im.Staged != nil && r.Factor != old.Factor || r.Phase == scale.Cut && im.Undrained() != "" {
 			return Outcome{Code: UnstableOffsetCommit, Stale: true}
 		}
 		st.renumberOffsets(im, old, r.App)

@@ -142,15 +142,16 @@ func (g *Group) check(h *event.StreamsHeartbeat, mb *member) *kind.Refusal {
 	return checkOffsets(h)
 }
 
-// mayHaveLostTasks reports whether an input was recreated, maybe with fewer partitions. A member may report its former tasks, even one
-// that it started too late to hold, and a refusal would stop the application.
+// mayHaveLostTasks reports whether an input was recreated, maybe with fewer partitions, or a scaling may have been abandoned. A member may
+// report its former tasks, even one that it started too late to hold, and a refusal would stop the application.
 func (g *Group) mayHaveLostTasks() bool {
-	return g.resolve().hash != g.TopicsHash || slices.ContainsFunc(g.state.Inputs, func(in image.StreamsInput) bool { return in.Since > 0 })
+	r := g.resolve()
+	return r.app != nil || r.hash != g.TopicsHash || slices.ContainsFunc(g.state.Inputs, func(in image.StreamsInput) bool { return in.Since > 0 })
 }
 
 // checkFirstJoin checks a join to an empty group, which takes its topology.
 func checkFirstJoin(r *kind.Reign, h *event.StreamsHeartbeat) *kind.Refusal {
-	if refusal := resolveTopology(r, h.Topology).refusal; refusal != nil {
+	if refusal := resolveFor(r, r.Durable.App(h.Group), h.Topology).refusal; refusal != nil {
 		return refusalOf(refusal)
 	}
 	return checkOffsets(h)

@@ -11,7 +11,7 @@ import (
 // subscription and assignment, for operators' tools.
 func (g *Group) Describe(d *event.DescribedGroup) {
 	s, reconciling := g.Image.Streams, 0
-	resolved := resolveTopology(g.Reign, s.Topology)
+	resolved := resolveFor(g.Reign, g.Durable.App(g.Name), s.Topology)
 	d.Protocol = g.Image.Protocol
 	d.Streams = &event.StreamsDescription{AssignmentEpoch: s.TargetEpoch, Topology: s.Topology, Plan: resolved.plan, Settings: s.Settings, Ends: g.recentEnds()}
 	if len(s.Members) > 0 { // the topics of an empty group are not followed

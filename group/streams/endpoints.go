@@ -101,6 +101,9 @@ func (g *Group) listEndpoints() (list []event.EndpointPartitions) {
 		}
 		active := g.listedAsActive(m)
 		standby := m.Assigned[tasks.Standby].Union(m.Assigned[tasks.Warmup]).Minus(active)
+		if g.resolve().paused() { // their entries are moving, and the client would count partitions from them
+			standby = nil
+		}
 		list = append(list, event.EndpointPartitions{Endpoint: *m.Endpoint, Active: g.partitionsOf(active, inputs), Standby: g.partitionsOf(standby, inputs)})
 	}
 	return list
@@ -119,7 +122,7 @@ func inputsOf(t *topology.Topology) map[string][]string {
 func (g *Group) partitionsOf(set tasks.Set, inputs map[string][]string) (topics []event.TopicPartitions) {
 	for subtopology, partitions := range set.BySubtopology() {
 		for _, name := range inputs[subtopology] {
-			if n, _ := slices.BinarySearch(partitions, partitionCount(g.Reign, name)); n > 0 {
+			if n, _ := slices.BinarySearch(partitions, shownCount(g.Reign, g.Durable.App(g.Name), name)); n > 0 {
 				topics = append(topics, event.TopicPartitions{Topic: name, Partitions: partitions[:n]})
 			}
 		}

@@ -116,7 +116,7 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 	}
 	g.Renew(&mb.Member)
 	g.updateEndpoints()
-	if len(mb.state.Target[tasks.Warmup]) > 0 {
+	if len(mb.state.Target[tasks.Warmup]) > 0 && !g.resolve().paused() {
 		g.askForEnds()
 	}
 
@@ -168,7 +168,7 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	if len(m.Assigned[tasks.Warmup]) > 0 {
 		r.TaskOffsetInterval = min(r.TaskOffsetInterval, warmupOffsetInterval)
 	}
-	eager := !m.Reconciled(g.Epoch) || len(m.Assigned[tasks.Warmup]) > 0
+	eager := !m.Reconciled(g.Epoch) || len(m.Assigned[tasks.Warmup]) > 0 || resolved.preparing()
 	if r.NotReady {
 		eager = g.Now < g.unreadySince+eagerFor
 	}

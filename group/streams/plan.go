@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
@@ -13,7 +14,11 @@ import (
 type resolution struct {
 	plan    *topology.Plan
 	refusal *topology.Refusal
-	hash    uint64 // of those topics
+	hash    uint64 // of those topics, and of the stage of a scaling
+
+	app      *scale.App // nil: the application has no record of a scaling
+	scaled   []string   // the inputs that need its factor, sorted
+	withheld string     // see [image.State.Withheld]
 }
 
 func (r *resolution) ready() bool { return r.plan != nil && r.plan.Status == topology.Ready }
@@ -33,31 +38,32 @@ func partitionCount(r *kind.Reign, topic string) int32 {
 	return 0
 }
 
-func resolveTopology(r *kind.Reign, t *topology.Topology) *resolution {
-	plan, refusal := t.Resolve(func(name string) topology.Topic {
-		return topology.Topic{Partitions: partitionCount(r, name), Layout: layoutOf(r, name)}
-	})
-	return &resolution{plan: plan, refusal: refusal}
-}
-
 func (g *Group) setTopology(t *topology.Topology) {
 	g.topology, g.topics, g.resolved, g.newTopology, g.unreadySince = t, t.Topics(), nil, true, g.Now
 }
 
 // resolve returns the group's topology, resolved against the present topics of the image.
 func (g *Group) resolve() *resolution {
-	if !g.TopicsDue() && g.resolved != nil {
+	app := g.Durable.App(g.Name)
+	if !g.TopicsDue() && g.resolved != nil && g.resolved.app == app {
 		return g.resolved
 	}
 	layouts := fnv.New64a()
 	for _, name := range g.topics {
 		_, _ = layouts.Write([]byte(layoutOf(g.Reign, name) + "/")) // a hash never fails
 	}
-	if hash := g.Durable.TopicsHash(g.topics) + layouts.Sum64(); g.resolved == nil || g.resolved.hash != hash {
-		g.resolved, g.unreadySince = resolveTopology(g.Reign, g.topology), g.Now
-		g.resolved.hash, g.endpointsStale = hash, true
+	topics := g.Durable.TopicsHash(g.topics)
+	if g.resolved != nil && g.resolved.app == nil && app == nil && g.resolved.hash == topics+layouts.Sum64() {
+		return g.resolved
 	}
-	return g.resolved
+	r := resolveFor(g.Reign, app, g.topology)
+	_, _ = layouts.Write([]byte(r.stage()))
+	r.hash = topics + layouts.Sum64()
+	if g.resolved == nil || g.resolved.hash != r.hash {
+		g.unreadySince, g.endpointsStale = g.Now, true
+	}
+	g.resolved = r
+	return r
 }
 
 // agrees reports whether the image has the partition counts that Kafka has answered. It may not: the record of a topic can fail, or be
@@ -75,7 +81,7 @@ func (g *Group) agrees(topics []string, counts map[string]int32) bool {
 // topics one by one, and may be out of date. So a change that would take all tasks away is accepted only if Kafka has confirmed it.
 func (g *Group) acceptTopics(confirmed bool) bool {
 	r := g.resolve()
-	if r.hash == g.TopicsHash || !r.ready() && !confirmed {
+	if r.hash == g.TopicsHash || !r.ready() && !confirmed && !r.paused() {
 		return false
 	}
 	g.TopicsHash = r.hash
@@ -93,6 +99,9 @@ func (g *Group) acceptTopics(confirmed bool) bool {
 		}
 	}
 	g.state.Inputs = inputs
+	if r.withheld != "" {
+		g.Report(event.TasksWithheld, "", r.withheld)
+	}
 	if r.ready() {
 		for _, warning := range r.plan.Warnings {
 			g.Report(event.TasksWillStall, "", warning)

@@ -53,16 +53,23 @@ func (g *Group) bumpEpoch(reason string, confirmed bool) {
 
 // retarget computes the targets for the group epoch, unless a delay has yet to pass or a change of topics awaits confirmation.
 func (g *Group) retarget() {
-	if g.delay.Armed() || !g.TargetDue(g.timing().AssignmentInterval) || g.resolve().hash != g.TopicsHash {
+	r, interval := g.resolve(), g.timing().AssignmentInterval
+	if r.paused() { // no member may reach an older target
+		interval = 0
+	}
+	if g.delay.Armed() || !g.TargetDue(interval) || r.hash != g.TopicsHash {
 		return
 	}
+	if r.paused() {
+		g.releaseAway()
+	}
 	targets := make([]tasks.Roles, len(g.Members))
-	if r := g.resolve(); r.ready() {
+	if r.ready() {
 		members := make([]tasks.Member, len(g.Members))
 		for i, mb := range g.Members {
 			members[i] = mb.forAssignor()
 		}
-		targets = tasks.Assign(r.plan.Subtopologies, members, g.assignorConfig())
+		targets = g.assign(r, members)
 	}
 	for i, mb := range g.Members {
 		if !mb.state.Target.Equal(targets[i]) {

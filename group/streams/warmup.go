@@ -43,14 +43,14 @@ func (g *Group) recentEnds() tasks.Offsets {
 	return g.ends.sums
 }
 
-// eachStatefulTask calls f with each stateful task of a ready topology and the partitions of its changelogs.
+// eachStatefulTask calls f with each stateful task of a ready topology, future ones too, and the partitions of its changelogs.
 func (g *Group) eachStatefulTask(f func(tasks.ID, []changelogPartition)) {
 	r := g.resolve()
 	if !r.ready() {
 		return
 	}
 	var changelogs []changelogPartition
-	for i, s := range r.plan.Subtopologies {
+	for i, s := range r.future() {
 		for partition := int32(0); s.Stateful && partition < s.Tasks; partition++ {
 			changelogs = changelogs[:0]
 			for _, t := range g.topology.Subtopologies[i].Changelogs {
@@ -120,12 +120,17 @@ func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
 	if len(mb.state.Target[tasks.Warmup]) == 0 || g.TargetEpoch != g.Epoch {
 		return false
 	}
-	return tasks.WarmedUp(new(mb.forAssignor()), cfg)
+	m := mb.forAssignor()
+	if r := g.resolve(); r.app != nil {
+		m.Target[tasks.Warmup] = m.Target[tasks.Warmup].Filter(r.runs)
+	}
+	return tasks.WarmedUp(&m, cfg)
 }
 
 // lacksProgress reports whether a new leader has to ask a member for its task offsets. A client reports them only when they change, so
 // state that it has restored before the election would count for nothing.
 func (g *Group) lacksProgress(mb *member, h *event.StreamsHeartbeat) bool {
 	has := &mb.state.Assigned
-	return !mb.heard && h.Offsets == nil && g.state.Settings.Warmups > 0 && len(has[tasks.Standby])+len(has[tasks.Warmup]) > 0
+	return !mb.heard && h.Offsets == nil && len(has[tasks.Standby])+len(has[tasks.Warmup]) > 0 &&
+		(g.state.Settings.Warmups > 0 || g.resolve().preparing())
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -19,6 +20,8 @@ const AdvanceRounds = 5
 // of other virtual partitions follow it. The leader advances such offsets up to the next record of their own, or to the end of the log.
 type Advancer struct {
 	Views func() *view.Image
+	// Apps returns the applications that are scaled in place, whose inputs are views too. It may be nil.
+	Apps func() scale.Apps
 	// Read calls a function with the replicated state, and waits for it.
 	Read func(func(*image.State))
 	// Ready reports whether this node leads and every daemon knows reversible records. Propose replicates them without waiting.
@@ -47,6 +50,30 @@ type groupPartition struct {
 type groupOffset struct {
 	groupPartition
 	viewOffset
+	of *view.View
+}
+
+// groupViews has the views of all groups at one time.
+type groupViews struct {
+	named *view.Image
+	apps  scale.Apps
+}
+
+func (a *Advancer) views() groupViews {
+	if a.Apps == nil {
+		return groupViews{named: a.Views()}
+	}
+	return groupViews{a.Views(), a.Apps()}
+}
+
+func (vs groupViews) empty() bool { return len(vs.named.Views) == 0 && len(vs.apps) == 0 }
+
+// find returns the view that a group reads under a name, or nil.
+func (vs groupViews) find(group, name string) *view.View {
+	if v := vs.apps.Named(group).View(name); v != nil {
+		return v
+	}
+	return vs.named.Named(name)
 }
 
 // offsetIn returns the offset of a partition; noOffset if there is none.
@@ -60,18 +87,17 @@ func offsetIn(offsets *image.Offsets, partition int32) viewOffset {
 
 // offsetsOfViews lists the offsets of views in all but range groups. A group whose members are, or were, assigned the whole view is also
 // listed for the partitions of which it has no offset.
-func offsetsOfViews(st *image.State, views *view.Image) (all []groupOffset) {
+func offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
 	for _, im := range st.Groups() {
-		for i := range views.Views {
-			v := &views.Views[i]
-			offsets := im.PlainOffsets(v.Name, v.ID)
-			if offsets == nil {
+		for _, offsets := range im.Topics {
+			v := views.find(im.Name, offsets.Topic.Name)
+			if v == nil || v.ID != offsets.ID || im.IsRange() {
 				continue
 			}
 			whole := im.WholeTopics().Has(v.Name)
 			for partition := range v.Size() {
 				if o := offsetIn(offsets, partition); o.stored.Offset >= 0 || whole && o.stored == noOffset {
-					all = append(all, groupOffset{groupPartition{im.Name, v.ID, partition}, o})
+					all = append(all, groupOffset{groupPartition{im.Name, v.ID, partition}, o, v})
 				}
 			}
 		}
@@ -81,9 +107,9 @@ func offsetsOfViews(st *image.State, views *view.Image) (all []groupOffset) {
 
 // Round is a [cursor.Client]. Offsets that a client has changed since the round before are left to that client.
 func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Result)) {
-	views, before := a.Views(), a.commits
+	views, before := a.views(), a.commits
 	var all, idle []groupOffset
-	if len(views.Views) > 0 && a.Ready() {
+	if !views.empty() && a.Ready() {
 		a.Read(func(st *image.State) { all = offsetsOfViews(st, views) })
 	}
 	a.commits = make(map[groupPartition]int64, len(all))
@@ -91,7 +117,7 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 	committed, now := false, a.Now()
 	for i, o := range all {
 		if i == 0 || o.group != all[i-1].group || o.view != v.ID {
-			v = views.WithID(o.view)
+			v = o.of
 			committed = a.ReadsCommitted(o.group, v.Name)
 		}
 		a.commits[o.groupPartition] = o.commit().Offset
@@ -118,11 +144,12 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 type decision func(viewOffset, *cursor.Result) (image.RestedPartition, bool)
 
 // propose decides on offsets by their results, and proposes one record for each group and view with a change.
-func (a *Advancer) propose(views *view.Image, offsets []groupOffset, results []cursor.Result, decide decision) {
+func (a *Advancer) propose(views groupViews, offsets []groupOffset, results []cursor.Result, decide decision) {
 	var records []*image.OffsetRest
 	topics := make(map[groupPartition]*image.RestedTopic)
+	apps := a.views().apps
 	for i, o := range offsets {
-		if results[i].Code != 0 {
+		if results[i].Code != 0 || apps.Named(o.group) != views.apps.Named(o.group) { // the partition may have other records now
 			continue
 		}
 		m, moved := decide(o.viewOffset, &results[i])
@@ -132,7 +159,7 @@ func (a *Advancer) propose(views *view.Image, offsets []groupOffset, results []c
 		k := groupPartition{group: o.group, view: o.view}
 		if topics[k] == nil {
 			r := &image.OffsetRest{Group: o.group, Set: true, Reversible: true}
-			r.Topics = []image.RestedTopic{{Name: views.WithID(o.view).Name, ID: o.view}}
+			r.Topics = []image.RestedTopic{{Name: o.of.Name, ID: o.view}}
 			topics[k] = &r.Topics[0]
 			records = append(records, r)
 		}

@@ -34,7 +34,7 @@ type VerifiedOffsets struct {
 // concurrent use.
 func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *VerifiedOffsets {
 	out := &VerifiedOffsets{advancer: a, groups: groups, indexes: make(map[groupPartition]int)}
-	views := a.Views()
+	views := a.views()
 	var logs []fetch.Log
 	add := func(group string, v *view.View, offsets *image.Offsets, partition int32) {
 		k := groupPartition{group, v.ID, partition}
@@ -43,7 +43,7 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *Verif
 			return
 		}
 		out.indexes[k] = len(logs)
-		out.offsets = append(out.offsets, groupOffset{k, o})
+		out.offsets = append(out.offsets, groupOffset{k, o, v})
 		logs = append(logs, v.Bucket(partition).Log)
 	}
 	a.Read(func(st *image.State) {
@@ -55,7 +55,7 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *Verif
 			}
 			listed[g.Group] = g.All
 			for i := 0; g.All && i < len(im.Topics); i++ {
-				if v := views.WithID(im.Topics[i].ID); v != nil {
+				if v := views.find(im.Name, im.Topics[i].Topic.Name); v != nil && v.ID == im.Topics[i].ID {
 					im.Topics[i].Each(func(partition int32, _ image.Offset) { add(im.Name, v, im.Topics[i], partition) })
 				}
 			}
@@ -82,8 +82,11 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *Verif
 }
 
 // offsetsOfView returns the offsets that a group, which may be nil, has of the view with a name; nil if there are none.
-func offsetsOfView(views *view.Image, im *image.Group, name string) (*view.View, *image.Offsets) {
-	if v := views.Named(name); v != nil && im != nil {
+func offsetsOfView(views groupViews, im *image.Group, name string) (*view.View, *image.Offsets) {
+	if im == nil {
+		return nil, nil
+	}
+	if v := views.find(im.Name, name); v != nil {
 		if at, ok := im.TopicIndex(name, v.ID); ok {
 			return v, im.Topics[at]
 		}
@@ -93,7 +96,7 @@ func offsetsOfView(views *view.Image, im *image.Group, name string) (*view.View,
 
 // Rewrite replaces the advanced offsets in the request's result, which was made from st, by those that its sender is to get.
 func (f *VerifiedOffsets) Rewrite(st *image.State, result event.FetchResult, sender image.Client) {
-	views, requesters := f.advancer.Views(), make(map[*image.Offsets]requester)
+	views, requesters := f.advancer.views(), make(map[*image.Offsets]requester)
 	for i, g := range result.Groups {
 		im := st.Group(g.Group)
 		for _, t := range g.Topics {
@@ -154,12 +157,12 @@ func (a *Advancer) requester(im *image.Group, v *view.View, offsets *image.Offse
 // verifyAdvances prepares an OffsetFetch request that may ask for offsets of views.
 func (l *Loop) verifyAdvances(r *Request, sender image.Client) {
 	a := l.cfg.Advancer
-	if a == nil || len(a.Views().Views) == 0 {
+	if a == nil || a.views().empty() {
 		return
 	}
-	views := a.Views()
+	views := a.views()
 	namesView := func(g event.FetchGroup) bool {
-		return g.All || slices.ContainsFunc(g.Topics, func(t image.PartitionSet) bool { return views.Named(t.Topic) != nil })
+		return g.All || slices.ContainsFunc(g.Topics, func(t image.PartitionSet) bool { return views.find(g.Group, t.Topic) != nil })
 	}
 	if ev, ok := r.Event(0).(event.Fetch); ok && slices.ContainsFunc(ev.Groups, namesView) {
 		r.Request = &verifiedFetch{r.Request, l.core, sender, a.Verify(l.ctx, ev.Groups)}

@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// assignedGroups are the groups whose partitions the coordinator assigns (range, consumer and streams groups) or may soon (lanes), with their subscribed
-// topics. The loop writes them. The connections read them to decide how to parse a request before it reaches the loop. A reader may
+// assignedGroups are the groups whose partitions the coordinator assigns (range, consumer and streams groups) or may soon (lanes, a scaling), with their
+// subscribed topics. The loop writes them. The connections read them to decide how to parse a request before it reaches the loop. A reader may
 // lag slightly, which is safe: the state machine validates each request against its own image.
 type assignedGroups struct {
 	some   atomic.Bool // groups is not empty; lets readers skip the lock otherwise
@@ -83,7 +83,7 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	case *image.StreamsUpdate:
 		name = r.Group
 	case *image.GroupMeta:
-		if name = r.Group; !s.has(name) && !m.LanesOn(name) {
+		if name = r.Group; !s.has(name) && !m.LanesOn(name) && m.Image().App(name) == nil {
 			return
 		}
 	case *image.OffsetDelete: // it may drop an empty group
@@ -92,6 +92,8 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 		}
 	case *image.LaneSwitch:
 		name = r.Group
+	case *image.ScaledApp:
+		name = r.Name
 	case *image.GroupDelete:
 		if name = r.Group; !s.has(name) {
 			return
@@ -117,8 +119,8 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 
 func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
 	topics, byRanges, ok := m.Image().AssignedTopics(name)
-	if im := m.Image().Group(name); !ok && im != nil && len(im.Members) > 0 && m.LanesOn(name) {
-		return assignedGroup{topics: im.Subscribed().Topics()}, true // their partition counts decide whether it needs lanes
+	if im := m.Image().Group(name); !ok && im != nil && (len(im.Members) > 0 && m.LanesOn(name) || m.Image().App(name) != nil) {
+		return assignedGroup{topics: im.Subscribed().Topics()}, true // their partition counts decide whether it needs lanes, or a pause
 	}
 	return assignedGroup{topics, byRanges}, ok
 }

@@ -34,7 +34,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	for _, k := range []event.NoticeKind{
 		event.RequestRefused, event.CommitStale, event.MemberFenced, event.MemberIDIssued, event.MemberIDExpired,
 		event.WorkerFenced, event.ResetPoliciesDiffer, event.SlotIsHot, event.LanesWithheld, event.LanesUnassigned,
-		event.TopologyNotReady, event.InternalTopicsMissing, event.TasksWillStall, event.LanesFellBack, event.LanesWarning,
+		event.TopologyNotReady, event.InternalTopicsMissing, event.TasksWillStall, event.LanesFellBack, event.LanesWarning, event.TasksWithheld,
 	} {
 		n.limits[k] = new(limit)
 	}
@@ -49,7 +49,7 @@ func level(k event.NoticeKind) zapcore.Level {
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
 		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned,
-		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning:
+		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning, event.TasksWithheld:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

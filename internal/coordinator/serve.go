@@ -89,6 +89,7 @@ const maxPooledTopics = 4096
 func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 	q := lookups.Get().(*protocol.Question)
 	q.Lanes, _ = l.core.LaneTables()
+	q.Apps, _ = l.Apps()
 	if r.Key == int16(kmsg.JoinGroup) {
 		req.Question(q, l.core.assigned.has)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 // newAdvancer returns the advancer of the offsets of views. It is used only once p.loop is set.
@@ -20,6 +21,10 @@ func (p *process) newAdvancer() *coordinator.Advancer {
 		LeaderEpoch: func(log fetch.Log) int32 {
 			_, epoch := p.source.Leader(log)
 			return epoch
+		},
+		Apps: func() scale.Apps {
+			apps, _ := p.loop.Load().Apps()
+			return apps
 		},
 		Now:    time.Now,
 		LookUp: p.cursors.LookUp,

@@ -44,7 +44,9 @@ func (p *process) progress(ctx context.Context, names ...string) ([]lag.Group, e
 	var groups []lag.Group
 	read := func(st *image.State, im *image.Group) {
 		if !(routes{p}).Route(im.Name).Kafka { // or its offsets here are old
-			groups = append(groups, lag.GroupOf(im, im.Ranges != nil && p.lanesOn(st, im.Name)))
+			g := lag.GroupOf(im, im.Ranges != nil && p.lanesOn(st, im.Name))
+			g.App = st.App(im.Name)
+			groups = append(groups, g)
 		}
 	}
 	if err := p.readGroups(ctx, read, names...); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -14,8 +15,9 @@ import (
 type Group struct {
 	Name    string
 	Members int
-	Active  time.Time // its last commit or change of state
-	Topics  []Topic   // by name
+	Active  time.Time  // its last commit or change of state
+	Topics  []Topic    // by name
+	App     *scale.App // nil: the group is not that of an application that is scaled in place
 }
 
 // Topic is the progress of a group in a topic or view.

@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -110,7 +111,7 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 		g := &all[i]
 		g.Name, g.Members, g.active = groups[i].Name, groups[i].Members, groups[i].Active
 		for j := range groups[i].Topics {
-			if t := s.addTopic(g, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
+			if t := s.addTopic(g, groups[i].App, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
 				g.Topics = append(g.Topics, t)
 			}
 		}
@@ -200,11 +201,13 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 }
 
 // addTopic divides a group's topic into parts, and adds them to their logs.
-func (s *measurement) addTopic(g *GroupLag, t *Topic, metadataErr error) TopicLag {
+func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataErr error) TopicLag {
 	out := TopicLag{Name: t.Name}
 	id, partitions, ok := s.Directory.LookupName(t.Name)
 	v := s.Directory.Views().Named(t.Name)
-	switch {
+	switch scaled := app.View(t.Name); {
+	case scaled != nil && ok && scaled.ID == id:
+		v, partitions = scaled, scaled.Size()
 	case v != nil:
 		id, partitions = v.ID, v.Size()
 		if err := s.Directory.ViewState(v); err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 	"github.com/coordinatord/coordinatord/internal/home"
-	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -26,7 +25,7 @@ func (d *Driver) classify(g home.Group, protocolType string, userData bool) home
 	isView := func(topic string) bool { return d.cfg.Directory.Views().Named(topic) != nil }
 	isCustom := func(assignor string) bool { return !guardmember.IsStandard(assignor) }
 	switch {
-	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, transit.StreamsAssignor):
+	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, consumerproto.StreamsAssignor):
 		g.Bound, g.Foreign = "it is a Kafka Streams application", true
 	case protocolType != consumerproto.Type:
 		g.Bound, g.Foreign = "its members are not consumers", true

@@ -25,12 +25,9 @@ const (
 	gatewayLeader = "coordinatord-hand-over"
 )
 
-// StreamsAssignor is that of Kafka Streams under the classic protocol.
-const StreamsAssignor = "stream"
-
 var (
 	// opaqueProtocols have assignments whose user data the member depends on: Kafka Streams, and workers.
-	opaqueProtocols = []string{StreamsAssignor, krframe.ProtocolName}
+	opaqueProtocols = []string{consumerproto.StreamsAssignor, krframe.ProtocolName}
 	// eagerProtocols are never cooperative. Some clients list their former partitions under them.
 	eagerProtocols = []string{"range", "roundrobin", "sticky"}
 )

@@ -19,4 +19,11 @@ type Group struct {
 	Undrained string `json:"undrained,omitempty"`
 	// ColdTasks counts the future tasks that no member has caught up with, in the phase Warming. It is 0 if the group cannot warm up.
 	ColdTasks int `json:"cold_tasks,omitempty"`
+	// Inputs are the topics of the topology or the subscriptions, sorted. For a stopped classic group they are the topics with offsets:
+	// any other source has left no state, and gets the factor when the application starts.
+	Inputs []string `json:"inputs,omitempty"`
+	// Withheld says why the members of a scaled application get no tasks outside a scaling, such as an input that has grown.
+	Withheld string `json:"withheld,omitempty"`
+	// Unlisted are the new inputs that the record has to list before the members get tasks. It is set only while the group is drained.
+	Unlisted []Input `json:"unlisted,omitempty"`
 }

@@ -111,6 +111,13 @@ func (t *Topology) Inputs() []string {
 	return t.collect(func(names []string, s *Subtopology) []string { return append(names, s.Inputs()...) })
 }
 
+// StatesSize reports whether the application fixes the partition count of a repartition topic.
+func (t *Topology) StatesSize(topic string) bool {
+	return slices.ContainsFunc(t.Subtopologies, func(s Subtopology) bool {
+		return slices.ContainsFunc(s.RepartitionSources, func(r InternalTopic) bool { return r.Name == topic && r.Partitions > 0 })
+	})
+}
+
 // Topics returns every topic that the topology names, sorted. [Topology.Resolve] looks up no others.
 func (t *Topology) Topics() []string { return t.collect(appendTopics) }
 

@@ -1,0 +1,203 @@
+package classic
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// This file pauses a Kafka Streams application that is scaled in place. A paused generation is stored with its assignments, which have no
+// tasks, and no member is told that it leads. Members then revoke, report that by a JoinGroup, and send heartbeats for as long as need be.
+
+// pausedLeader is the leader's id in the JoinGroup responses of a paused generation.
+const pausedLeader = "coordinatord-scaling"
+
+// pauseInputs are the values on which [Group.pauseReason] depends between two rebalances.
+type pauseInputs struct {
+	app              *scale.App
+	topics, sequence uint64
+}
+
+// scaledInputs returns the subscribed topics that need the factor. A new repartition topic does not: the group leader creates it with a
+// partition for each task.
+func (g *Group) scaledInputs(app *scale.App) []string {
+	topics := make(map[string]struct{})
+	for _, mb := range g.Members {
+		consumerproto.ReadTopics(mb.metadata(consumerproto.StreamsAssignor), topics)
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), func(name string) bool {
+		return app.Input(name) == nil && image.IsRepartitionTopic(g.Name, name)
+	})
+}
+
+// pauseReason says why the members must have no tasks; "" if they may.
+func (g *Group) pauseReason() string {
+	switch app := g.Durable.App(g.Name); {
+	case app.Paused():
+		return "the application is being scaled"
+	case app.Scaled():
+		return g.Durable.Withheld(app, g.scaledInputs(app))
+	}
+	return ""
+}
+
+// followScaling begins a rebalance if the generation is paused and need not be, or the reverse.
+func (g *Group) followScaling() {
+	if g.protocol != consumerproto.StreamsAssignor || g.Busy || g.State != kind.StateStable && g.State != kind.StateCompleting {
+		return
+	}
+	now := pauseInputs{g.Durable.App(g.Name), g.Durable.TopicChanges(), g.Image.NextSequence()}
+	if now == g.followed {
+		return
+	}
+	g.followed = now
+	switch why := g.pauseReason(); {
+	case why != "" && !g.paused:
+		g.prepare(why)
+	case why == "" && g.paused:
+		g.prepare("the application goes on")
+	}
+}
+
+// pausable reports whether the member can read a paused assignment.
+func (mb *member) pausable() bool {
+	_, ok := image.StreamsSubscription(mb.Protocols)
+	return ok
+}
+
+// holdBack keeps a client out of a paused group if it cannot be paused, and reports whether it has answered the join.
+func (g *Group) holdBack(j *event.Join) bool {
+	if !g.paused && !g.Durable.App(g.Name).Paused() {
+		return false
+	}
+	_, ok := image.StreamsSubscription(j.Protocols)
+	if !ok {
+		g.RefuseJoin(j, image.CoordinatorLoadInProgress, j.MemberID)
+	}
+	return !ok
+}
+
+// removeUnpausable removes the members that have joined before the pause, and cannot take part in it.
+func (g *Group) removeUnpausable(why string) {
+	for _, mb := range slices.Clone(g.Members) {
+		if !mb.pausable() {
+			g.remove(mb)
+			g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
+		}
+	}
+}
+
+// pause makes the next generation a paused one.
+func (g *Group) pause(next *image.GroupMeta, why string) {
+	if !g.Durable.App(g.Name).Paused() {
+		g.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: next.Generation, Reason: why})
+	}
+	shutdown := slices.ContainsFunc(g.Members, func(mb *member) bool {
+		s, _ := image.StreamsSubscription(mb.Protocols)
+		return s.Shutdown
+	})
+	next.Phase = image.PhaseStable
+	for i := range next.Members {
+		s, _ := image.StreamsSubscription(next.Members[i].Protocols)
+		s.Shutdown = shutdown
+		next.Members[i].Assignment = s.PausedAssignment()
+	}
+}
+
+// rejoinPaused stores the subscription of a member in its paused generation, and reports whether it did. A rebalance would wait for the
+// next heartbeat of each member that had nothing to revoke.
+func (g *Group) rejoinPaused(mb *member, j *event.Join) bool {
+	if !g.paused {
+		return false
+	}
+	s, _ := image.StreamsSubscription(j.Protocols)
+	if !slices.Equal(s.PausedAssignment(), mb.assignment) {
+		return false
+	}
+	was := g.beforeReplacement(mb)
+	g.updateMember(mb, j)
+	g.proposeReplacement(was)
+	return true
+}
+
+// drained reports whether a member has given up its tasks in a paused generation. A later commit was delayed, and the numbers of its
+// partitions may have changed their meaning.
+func (g *Group) drained(mb *member) bool {
+	if !g.paused {
+		return false
+	}
+	s, _ := image.StreamsSubscription(mb.Protocols)
+	return !s.Owns
+}
+
+// refreshLeader adds a decoy to one subscription of a scaled application. A group leader reads Metadata before it assigns if a member has
+// a topic that it does not. With the counts of before a scaling it would find its changelogs invalid, and stop.
+func (g *Group) refreshLeader(members []event.JoinMember) {
+	if !g.Durable.App(g.Name).Scaled() {
+		return
+	}
+	if subscription := consumerproto.WithDecoy(members[0].Metadata, g.Name); subscription != nil {
+		members[0].Metadata = subscription
+	}
+}
+
+// miscounted says why an assignment of a scaled application was not made with the counts of its record; "" if it was. Partitions that
+// change their owner are in no assignment, and no partition is if the group leader reports an error.
+func (g *Group) miscounted(members []image.MemberImage) string {
+	app := g.Durable.App(g.Name)
+	if !app.Scaled() {
+		return ""
+	}
+	counts, topics := make(map[string]int32), make(map[string]struct{})
+	for i, mb := range g.Members {
+		assigned, _ := consumerproto.ReadAssignment(members[i].Assignment)
+		for _, set := range assigned {
+			topics[set.Topic] = struct{}{}
+		}
+		for _, set := range slices.Concat(assigned, consumerproto.ReadOwned(mb.metadata(g.protocol))) {
+			for _, partition := range set.Partitions {
+				counts[set.Topic] = max(counts[set.Topic], partition+1)
+			}
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		switch in := app.Input(topic); {
+		case in == nil && !image.IsRepartitionTopic(g.Name, topic):
+			return fmt.Sprintf("the group leader has assigned %q, which is not scaled", topic)
+		case in != nil && counts[topic] != in.Partitions*app.Factor:
+			return fmt.Sprintf("the group leader has assigned %d of the %d partitions of %q", counts[topic], in.Partitions*app.Factor, topic)
+		}
+	}
+	return ""
+}
+
+// DescribeScaling returns the inputs that need the factor.
+func (g *Group) DescribeScaling(*scale.Group) []string { return g.scaledInputs(g.Durable.App(g.Name)) }
+
+// CheckScaling returns why the group forbids its application's next record.
+func (g *Group) CheckScaling(next *scale.App) error {
+	for _, mb := range g.Members {
+		switch {
+		case g.ProtocolType != consumerproto.Type || mb.metadata(consumerproto.StreamsAssignor) == nil:
+			return scale.Refusef("the member %q does not use the Kafka Streams library", mb.ID)
+		case !mb.pausable():
+			return scale.Refusef("the member %q does not use version %d of Kafka Streams' assignment protocol, so it cannot be paused; "+
+				"remove upgrade.from, or stop the application first", mb.ID, consumerproto.StreamsVersion)
+		}
+	}
+	app, subscribed := g.Durable.App(g.Name), g.Image.Subscribed()
+	for _, in := range next.Inputs {
+		if app.Scaled() && app.Input(in.Topic) == nil && image.IsRepartitionTopic(g.Name, in.Topic) &&
+			(subscribed.Has(in.Topic) || g.Image.PlainOffsets(in.Topic, in.ID) != nil) {
+			return scale.Refusef("the repartition topic %q was created after the last scaling, with a partition for each task; let the application "+
+				"catch up, stop it, and recreate the topic with %d partitions", in.Topic, max(in.Partitions/app.Factor, 1))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package image
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// Paused reports whether the group, which may be nil, is a classic one whose generation got no tasks from the coordinator.
+func (im *Group) Paused() bool {
+	return im != nil && im.Protocol == consumerproto.StreamsAssignor && im.Phase == PhaseStable && consumerproto.IsPaused(im.Members[0].Assignment)
+}
+
+// StreamsSubscription reads the protocols of a classic member. False: the coordinator cannot pause it.
+func StreamsSubscription(protocols []Protocol) (consumerproto.StreamsSubscription, bool) {
+	if len(protocols) != 1 || protocols[0].Name != consumerproto.StreamsAssignor {
+		return consumerproto.StreamsSubscription{}, false
+	}
+	return consumerproto.ReadStreams(protocols[0].Metadata)
+}
+
+// Undrained says why the application of a group, which may be nil, may still write its changelogs or commit; "" if it may not.
+func (im *Group) Undrained() string {
+	if im == nil {
+		return ""
+	}
+	for i := range im.Members {
+		if im.mayProcess(i) {
+			return fmt.Sprintf("the member %q has not given up its tasks", im.Members[i].MemberID)
+		}
+	}
+	if len(im.Staged) > 0 {
+		return fmt.Sprintf("a transaction of %q is open", im.Staged[0].Txn.TransactionalID)
+	}
+	return ""
+}
+
+func (im *Group) mayProcess(member int) bool {
+	if im.IsStreams() {
+		return im.Streams.Members[member].MayProcess()
+	}
+	s, _ := StreamsSubscription(im.Members[member].Protocols)
+	return !im.Paused() || s.Owns
+}
+
+// MayProcess reports whether the member may be running an active task. One that is away has closed its tasks.
+func (m *StreamsMember) MayProcess() bool { return !m.Away && len(m.ActiveTasks()) > 0 }
+
+// Withheld says why a scaled application that reads these topics can have no task; "" if it can, or is not scaled. It may be nil.
+func (st *State) Withheld(app *scale.App, inputs []string) string {
+	for i := 0; app.Scaled() && i < len(inputs); i++ {
+		switch in, t := app.Input(inputs[i]), st.Topic(inputs[i]); {
+		case in == nil:
+			return fmt.Sprintf("the new input %q does not have the factor %d yet; it must exist, and be no view", inputs[i], app.Factor)
+		case !t.Exists():
+		case t.ID != in.ID:
+			return fmt.Sprintf("the input %q was recreated after the application was scaled", in.Topic)
+		case t.Partitions > in.Partitions:
+			return fmt.Sprintf("the input %q has grown from %d to %d partitions after the application was scaled", in.Topic, in.Partitions, t.Partitions)
+		}
+	}
+	return ""
+}
+
+// IsRepartitionTopic reports whether a topic has the name that Kafka Streams gives to a repartition topic of an application.
+func IsRepartitionTopic(application, topic string) bool {
+	return strings.HasPrefix(topic, application+"-") && (strings.HasSuffix(topic, "-repartition") ||
+		strings.HasSuffix(topic, "-topic") && strings.Contains(strings.ToLower(topic), "-subscription-re")) // of a foreign-key join
+}

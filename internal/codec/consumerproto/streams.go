@@ -1,0 +1,90 @@
+package consumerproto
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"strconv"
+	"strings"
+)
+
+const (
+	// StreamsAssignor is that of Kafka Streams under the classic protocol.
+	StreamsAssignor = "stream"
+	// StreamsVersion is the only version of its user data that this package knows.
+	StreamsVersion = 11
+
+	shutdownRequested = 4 // an error code of that assignor
+	// pausedSuffix follows the fields of the user data, where the client no longer reads.
+	pausedSuffix = "paused by coordinatord"
+)
+
+// StreamsSubscription is the metadata of a Kafka Streams member.
+type StreamsSubscription struct {
+	Endpoint string // application.server; "": none
+	Owns     bool   // the member has partitions while it joins
+	Shutdown bool   // it asks all members to stop
+}
+
+// ReadStreams returns false for metadata that cannot be read, or has another version than [StreamsVersion].
+func ReadStreams(metadata []byte) (s StreamsSubscription, ok bool) {
+	outer := reader{b: metadata}
+	subscription := outer.subscription(MaxTopics, math.MaxInt32)
+	for _, set := range subscription.Owned {
+		s.Owns = s.Owns || len(set.Partitions) > 0
+	}
+	r := reader{b: subscription.UserData}
+	if outer.failed || r.int32() != StreamsVersion {
+		return s, false
+	}
+	r.next(4 + 16) // the latest version, the process id
+	s.Endpoint = string(r.nullableBytes())
+	for range r.count(math.MaxInt32, 18) {
+		r.next(16)                     // a task and its offset
+		r.next(max(int(r.int16()), 0)) // the name of its topology
+	}
+	r.next(1) // a counter
+	s.Shutdown = r.int32() == shutdownRequested
+	return s, !r.failed && len(s.Endpoint) <= math.MaxInt16
+}
+
+// PausedAssignment returns an assignment without tasks. It lists the member's endpoint, or the member would ask for another rebalance.
+func (s StreamsSubscription) PausedAssignment() []byte {
+	var data []byte
+	put := func(numbers ...int) {
+		for _, n := range numbers {
+			data = binary.BigEndian.AppendUint32(data, uint32(n))
+		}
+	}
+	put(StreamsVersion, StreamsVersion, 0, 0, 0) // no active task, standby task or topic
+	if host, port, ok := splitEndpoint(s.Endpoint); ok {
+		put(1)
+		data = append(binary.BigEndian.AppendUint16(data, uint16(len(host))), host...)
+		put(port, 0)
+	} else {
+		put(0)
+	}
+	code := 0
+	if s.Shutdown {
+		code = shutdownRequested
+	}
+	put(0, code)                                              // no host with standby tasks
+	data = binary.BigEndian.AppendUint64(data, math.MaxInt64) // the time of the next rebalance
+	data = append(data, pausedSuffix...)
+	b := EncodeAssignment(nil)
+	binary.BigEndian.PutUint32(b[len(b)-4:], uint32(len(data)))
+	return append(b, data...)
+}
+
+// splitEndpoint drops a scheme and the brackets of an IPv6 address, as the client does.
+func splitEndpoint(endpoint string) (host string, port int, ok bool) {
+	if _, rest, found := strings.Cut(endpoint, "://"); found {
+		endpoint = rest
+	}
+	at := strings.LastIndexByte(endpoint, ':')
+	port, err := strconv.Atoi(endpoint[at+1:])
+	return strings.Trim(endpoint[:max(at, 0)], "[]"), port, at >= 0 && err == nil
+}
+
+// IsPaused reports whether an assignment is a [StreamsSubscription.PausedAssignment].
+func IsPaused(assignment []byte) bool { return bytes.HasSuffix(assignment, []byte(pausedSuffix)) }

@@ -1,0 +1,131 @@
+package protocol
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// The offsets of an application that is scaled in place are stored by virtual partition, without marks. Its own clients use virtual
+// partitions with marks, and tools real partitions.
+
+// byTool reports whether a commit is no member's. The first version of exactly-once has no generation either.
+func (c *offsetCommit) byTool() bool { return c.msg.Generation < 0 && !c.transactional }
+
+// scaledSize returns how many partitions of an input a commit may name.
+func (c *offsetCommit) scaledSize(in *scale.Input) int32 {
+	if c.byTool() {
+		return in.Partitions
+	}
+	return in.Partitions * c.app.Factor
+}
+
+// inputOf returns the scaled input that a commit names, or nil.
+func (c *offsetCommit) inputOf(ref *TopicRef) *scale.Input {
+	if c.app == nil || ref.ID == noTopicID {
+		return c.app.Input(ref.Name)
+	}
+	for i := range c.app.Inputs {
+		if in := &c.app.Inputs[i]; in.ID == ref.ID {
+			return in
+		}
+	}
+	return nil
+}
+
+// unmark removes the marks from the event. A member's offsets keep the id of the input, should the topic have been recreated.
+func (c *offsetCommit) unmark() {
+	for i, t := range c.ev.Topics {
+		in := c.app.Input(t.Name)
+		if in == nil {
+			continue
+		}
+		if !c.byTool() {
+			c.ev.Topics[i].ID = in.ID
+		}
+		for j, p := range t.Partitions {
+			t.Partitions[j].LeaderEpoch, _ = scale.Unmark(p.LeaderEpoch)
+		}
+	}
+}
+
+// askForTasks makes the event of a tool ask for the virtual partitions of the real ones that it names.
+func (f *offsetFetch) askForTasks() {
+	total := 0
+	for i, g := range f.ev.Groups {
+		app := f.apps.Named(g.Group)
+		if !app.Scaled() || app.InScope(*f.ev.ClientID) {
+			continue
+		}
+		for j, t := range g.Topics {
+			in := app.Input(t.Topic)
+			if in == nil {
+				continue
+			}
+			if f.named == nil {
+				f.named = make(map[[2]int][]int32)
+			}
+			f.named[[2]int{i, j}] = t.Partitions
+			g.Topics[j].Partitions = in.Virtual(t.Partitions, app.Factor)
+			if total += len(g.Topics[j].Partitions); total > maxPartitions {
+				f.failed = image.InvalidRequest
+				return
+			}
+		}
+	}
+}
+
+// showScaled adapts the offsets of the request's group i to its sender.
+func (f *offsetFetch) showScaled(i int, g *event.FetchedGroup) {
+	app := f.apps.Named(g.Group)
+	if !app.Scaled() {
+		return
+	}
+	for j, t := range f.ev.Groups[i].Topics {
+		if named, ok := f.named[[2]int{i, j}]; ok {
+			t.Partitions = named // the first version lists them beside an error
+			f.ev.Groups[i].Topics[j] = t
+		}
+	}
+	inScope := app.InScope(*f.ev.ClientID)
+	for j := range g.Topics {
+		t := &g.Topics[j]
+		switch in := app.Input(t.Topic); {
+		case in == nil:
+		case inScope:
+			for k, p := range t.Partitions {
+				if p.Offset >= 0 {
+					t.Partitions[k].LeaderEpoch = scale.Mark(p.LeaderEpoch, app.Factor)
+				}
+			}
+		default:
+			t.Partitions = lowestOffsets(t.Partitions, in, app.Factor, f.named[[2]int{i, j}])
+		}
+	}
+}
+
+// lowestOffsets gives each real partition the lowest offset of its tasks, and none if one of them has none. It returns the named
+// partitions, or with nil all that have an offset.
+func lowestOffsets(virtual []event.FetchedPartition, in *scale.Input, factor int32, named []int32) (out []event.FetchedPartition) {
+	lowest, tasks := make(map[int32]event.FetchedPartition), make(map[int32]int32)
+	all := named == nil
+	for _, p := range virtual {
+		p.Partition %= in.Partitions
+		low, seen := lowest[p.Partition]
+		if !seen || p.Code != image.None || low.Code == image.None && p.Offset < low.Offset {
+			lowest[p.Partition] = p
+		}
+		tasks[p.Partition]++
+		if all && tasks[p.Partition] == factor {
+			named = append(named, p.Partition)
+		}
+	}
+	for _, partition := range named {
+		p, ok := lowest[partition]
+		if !ok {
+			p = event.FetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1}
+		}
+		out = append(out, p)
+	}
+	return out
+}
