@@ -7,7 +7,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,10 +45,16 @@ func (r *row) application(name string, c client, settings ...string) *applicatio
 			fmt.Sprintf("sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%[1]q;", r.user))
 	}
 	a.settings = append(a.settings, settings...)
-	for _, store := range r.topology.stores {
-		a.flags = append(a.flags, "--store="+store)
-	}
+	a.flags = append(a.flags, a.declarations()...)
 	return a
+}
+
+// declarations returns the flags that say how the stores are keyed.
+func (a *application) declarations() (flags []string) {
+	for _, store := range a.topology.stores {
+		flags = append(flags, "--store="+store)
+	}
+	return flags
 }
 
 // run starts instances, and waits until they work.
@@ -161,8 +169,22 @@ func (a *application) ends() {
 	a.catchesUp()
 	a.stop()
 	a.judgeToEnd()
-	a.requireEntriesInPlace()
+	for _, changelog := range a.changelogs() {
+		a.entries(changelog)
+	}
 	a.note("%s: all %d results are those of plain Kafka", a.id, len(a.judge.seen))
+}
+
+// staysDown requires that there is no result of a round or of later ones, and no wrong one. Since no event shows that, it watches for longer
+// than a lease and a session. Instances may wait or fail.
+func (a *application) staysDown(round int) {
+	a.T.Helper()
+	time.Sleep(scale.Lease + 10*time.Second)
+	a.judgeToEnd()
+	require.Greater(a.T, a.load.rounds(), round, "there is no input")
+	for r := range a.judge.seen {
+		require.Less(a.T, r.round, round, "the application runs: %+v", r)
+	}
 }
 
 func (a *application) judgeToEnd() {
@@ -196,7 +218,7 @@ func (a *application) changelogs() (topics []string) {
 
 func (a *application) repartitionTopic() string { return a.id + "-accounts-repartition" }
 
-// readAll returns the committed records of topics that are not empty.
+// readAll returns the committed records of partitions, at least up to their ends.
 func (r *row) readAll(ends kadm.ListedOffsets) (records []*kgo.Record) {
 	r.T.Helper()
 	unread := ends.Offsets()
@@ -223,18 +245,21 @@ func (r *row) readAll(ends kadm.ListedOffsets) (records []*kgo.Record) {
 // recordKey finds the record's key in the key of any store.
 var recordKey = regexp.MustCompile(`(account-of-)?customer-\d+`)
 
-// requireEntriesInPlace requires that a restore would give no task an entry of another one.
-func (a *application) requireEntriesInPlace() {
+// entries returns the entries of a changelog by key. It requires that a restore would give no task an entry of another one.
+func (a *application) entries(changelog string) map[string][]byte {
 	a.T.Helper()
-	ends := a.endOffsets(a.changelogs()...)
+	ends := a.endOffsets(changelog)
 	partitioner := kgo.StickyKeyPartitioner(nil).ForTopic("")
-	stale := map[string]bool{}
+	entries, stale := map[string][]byte{}, map[string]bool{}
 	for _, r := range a.readAll(ends) {
-		if partitioner.Partition(&kgo.Record{Key: recordKey.Find(r.Key)}, len(ends[r.Topic])) != int(r.Partition) {
-			stale[fmt.Sprintf("%q in %s/%d", r.Key, r.Topic, r.Partition)] = r.Value != nil
+		if partitioner.Partition(&kgo.Record{Key: recordKey.Find(r.Key)}, len(ends[changelog])) == int(r.Partition) {
+			entries[string(r.Key)] = r.Value
+		} else {
+			stale[fmt.Sprintf("%q in partition %d", r.Key, r.Partition)] = r.Value != nil
 		}
 	}
 	for entry, alive := range stale {
-		require.False(a.T, alive, "%s belongs to another task, and has no tombstone", entry)
+		require.False(a.T, alive, "%s: %s belongs to another task, and has no tombstone", changelog, entry)
 	}
+	return entries
 }

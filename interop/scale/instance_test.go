@@ -113,3 +113,11 @@ func (i *instance) kill() {
 	i.Kill()
 	delete(i.app.instances, i.number)
 }
+
+// rebalances returns how often the instance has logged the beginning of a rebalance.
+func (i *instance) rebalances() int {
+	log, err := os.ReadFile(i.app.logFile(i.String()).Name())
+	require.NoError(i.app.T, err)
+	require.Contains(i.app.T, string(log), " to REBALANCING")
+	return strings.Count(string(log), " to REBALANCING")
+}

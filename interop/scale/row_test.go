@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 }
 
 func kafkaOptions(brokers int) realkafka.Options {
-	return realkafka.Options{Brokers: brokers, OneController: true, Heap: "512m", Properties: testbed.Properties(map[string]string{
+	return realkafka.Options{Brokers: brokers, Heap: "512m", Properties: testbed.Properties(map[string]string{
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 		"log.cleaner.backoff.ms":         "1000",
 		"log.cleaner.dedupe.buffer.size": "4194304",
@@ -56,6 +56,14 @@ func forEach(t *testing.T, clients []client, test func(*testing.T, client)) {
 			t.Parallel()
 			test(t, c)
 		})
+	}
+}
+
+// table runs each row with each protocol.
+func table(t *testing.T, rows map[string]func(*testing.T, client)) {
+	t.Parallel()
+	for name, test := range rows {
+		t.Run(name, func(t *testing.T) { forEach(t, protocols, test) })
 	}
 }
 
@@ -121,4 +129,12 @@ func (r *row) until(event string, check func() error) {
 		require.True(r.T, time.Now().Before(deadline), "waited in vain until %s: %v", event, err)
 		time.Sleep(testbed.Interval)
 	}
+}
+
+// unless returns an error unless a condition holds.
+func unless(holds bool, format string, args ...any) error {
+	if holds {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
 }

@@ -56,6 +56,7 @@ type Options struct {
 	Racks    []string  // a cluster with one daemon in each
 	User     string    // the daemons, commands and the bed's clients log in as this user; see [Login]
 
+	Faults     []lab.Fault     // for which the daemons are prepared
 	Prepare    func(*lab.Node) // changes each daemon before its first start; may be nil
 	DaemonUser string          // the daemons' user, if it is not User
 	// Authority has signed Kafka's keystore. With it and User, the daemons use SASL_SSL on both sides.
@@ -113,7 +114,7 @@ func (b *Bed) startDaemons(o Options) {
 	t.Helper()
 	daemons := lab.Options{
 		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: b.Kafka.Brokers()[0].ID,
-		Args: slices.Concat(o.Args, b.loginFlags(cmp.Or(o.DaemonUser, b.user)), []string{lab.NoInitialDelay}), Stopped: true,
+		Args: slices.Concat(o.Args, b.loginFlags(cmp.Or(o.DaemonUser, b.user)), []string{lab.NoInitialDelay}), Stopped: true, Faults: o.Faults,
 	}
 	if n := max(o.Daemons, len(o.Racks)); n > 1 {
 		daemons.Mode, daemons.Nodes = lab.Replicated, n
