@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,54 +19,62 @@ type classifier struct {
 	*Move
 	client  *kgo.Client
 	topics  []Topic
-	samples map[string]*sample // by topic or view
+	samples map[string]*sample  // by topic or view
+	sampled map[string]bool     // in this call of classify
+	report  func(offsets int64) // gets the progress of the surveys
 }
 
-// classify sets kind, size and retention of each copy, and leaves the records that the application has read out of the extents of
-// repartition topics.
-func (m *Move) classify(ctx context.Context, client *kgo.Client, topics []Topic, now time.Time) error {
-	c := classifier{m, client, topics, map[string]*sample{}}
-	var objections []string
-	for i := range topics {
-		t := &topics[i]
+func (m *Move) classifier(client *kgo.Client, topics []Topic) *classifier {
+	return &classifier{m, client, topics, map[string]*sample{}, map[string]bool{}, func(int64) {}}
+}
+
+// classify sets kind, size and retention of each copy, or its refusal. It can be called again when the extents have grown, and then reads
+// only the new records.
+func (c *classifier) classify(ctx context.Context, now time.Time) error {
+	clear(c.sampled)
+	var refusals []error
+	for i := range c.topics {
+		t := &c.topics[i]
 		if t.repartition {
-			for p := range t.before() {
-				e := &t.extents[p]
-				e.start = min(e.end, max(e.start, m.committed(t.Name, p)))
-			}
+			c.omitRead(t)
 		}
 		samples, err := c.sources(ctx, t)
 		if err != nil {
 			return err
 		}
-		s, err := t.survey(ctx, client, samples)
-		if err != nil {
+		if err := t.survey(ctx, c.client, samples, c.report); err != nil {
 			return err
 		}
-		if t.Kind, err = c.kind(t, s, samples); err == nil {
-			err = c.refuseExpired(t, s, now)
-		}
-		if err != nil {
-			objections = append(objections, err.Error())
+		t.Kind, t.Refusal = c.kind(t, t.evidence, samples)
+		t.Refusal = cmp.Or(t.Refusal, c.refuseExpired(t, t.evidence, now))
+		if t.Refusal != nil {
+			refusals = append(refusals, t.Refusal)
 			continue
 		}
 		if t.Partitions = t.before(); t.Kind != Keep {
 			t.Partitions = t.size
 		}
-		t.unread = s.records
-		t.outliveRestore(s.partitions, now)
+		t.outliveRestore(t.evidence.partitions, now)
 	}
-	if len(objections) > 0 {
-		return errors.New(strings.Join(objections, "\n"))
-	}
-	return nil
+	return errors.Join(refusals...)
 }
 
+// omitRead leaves the records that the application has read out of a repartition topic.
+func (m *Move) omitRead(t *Topic) {
+	v := t.view()
+	for p := range t.before() {
+		e := &t.extents[p]
+		e.start = min(e.end, max(e.start, m.unreadFrom(v, p)))
+	}
+	t.obsolete = func(r *kgo.Record) bool { return m.hasRead(v, r) }
+}
+
+// declared returns the kind that is known without evidence, or "".
 func (m *Move) declared(t *Topic) Kind {
 	if t.repartition {
 		return m.Repartitions[t.stem]
 	}
-	return m.Stores[t.stem]
+	return cmp.Or(m.Stores[t.stem], t.scaledAs)
 }
 
 // namesake returns the repartition topic with the name of a store, or the changelog with that of a repartition topic; nil if there is none.
@@ -75,7 +84,7 @@ func (c *classifier) namesake(t *Topic) *Topic {
 	if t.repartition {
 		suffix = changelog
 	}
-	if namesake := find(c.topics, c.From+"-"+t.stem+suffix); namesake != nil && namesake.before() == t.before() {
+	if namesake := find(c.topics, c.From+"-"+t.stem+suffix); namesake != nil && namesake.tasks() == t.tasks() {
 		return namesake
 	}
 	return nil
@@ -84,7 +93,7 @@ func (c *classifier) namesake(t *Topic) *Topic {
 // repartitions returns the repartition topics that the tasks of t may read.
 func (c *classifier) repartitions(t *Topic) (all []*Topic) {
 	for i := range c.topics {
-		if other := &c.topics[i]; other.repartition && other.before() == t.before() && other.subtopology == t.subtopology {
+		if other := &c.topics[i]; other.repartition && other.tasks() == t.tasks() && other.subtopology == t.subtopology {
 			all = append(all, other)
 		}
 	}
@@ -98,7 +107,7 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 	}
 	var sources []*view.View
 	if namesake := c.namesake(t); namesake != nil && t.subtopology == nil {
-		sources = append(sources, view.Whole(namesake.Name, namesake.before()))
+		sources = append(sources, namesake.view())
 	} else {
 		for _, in := range c.Inputs {
 			if slices.Contains(sizesOf(in.From), t.before()) && (t.subtopology == nil || slices.Contains(t.subtopology.Sources, in.From.Name)) {
@@ -106,12 +115,14 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 			}
 		}
 		for _, r := range c.repartitions(t) {
-			sources = append(sources, view.Whole(r.Name, r.before()))
+			sources = append(sources, r.view())
 		}
 	}
 	for _, v := range sources {
-		if c.samples[v.Name] == nil {
-			if c.samples[v.Name], err = c.takeSample(ctx, c.client, v); err != nil {
+		if !c.sampled[v.Name] {
+			c.sampled[v.Name] = true
+			c.samples[v.Name], err = c.extendSample(ctx, c.client, v, c.samples[v.Name])
+			if err != nil {
 				return nil, fmt.Errorf("cannot compare the keys of the store %s with those of %s (--store skips this check): %w", t.stem, v.Topic, err)
 			}
 		}
@@ -122,6 +133,11 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 
 func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) {
 	declared := c.declared(t)
+	if t.inPlace() {
+		if err := c.refuseInPlace(t); err != nil {
+			return "", err
+		}
+	}
 	switch {
 	case declared == Keep, t.size == 0:
 		return Keep, nil
@@ -192,6 +208,14 @@ func needsFlag(t *Topic, reason string) error {
 	if t.repartition && t.subtopology != nil { // the topology has its size
 		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: it may come from repartition(), which can have a partitioner of its own. "+
 			"If it has the default partitioner, add --repartition %[1]s=resize. With another partitioner it cannot be resized", t.stem)
+	}
+	if t.repartition && t.inPlace() {
+		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
+			"add --repartition %[1]s=resize. With a fixed size (withNumberOfPartitions) the application would not start again", t.stem, reason)
+	}
+	if t.inPlace() {
+		return fmt.Errorf("cannot tell how the store %s is keyed: %s. If its keys are those of the records that its tasks read, with the same serde, "+
+			"add --store %[1]s=key-value, =window or =session. With other keys it cannot be divided, and that flag would damage it", t.stem, reason)
 	}
 	if t.repartition {
 		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+

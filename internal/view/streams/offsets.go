@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,6 +30,20 @@ func (m *Move) readUpTo(v *view.View, partition int32) int64 {
 		}
 	}
 	return highest
+}
+
+// unreadFrom returns the lowest offset that the application has committed within a real partition of v; -1 if a task has none.
+func (m *Move) unreadFrom(v *view.View, partition int32) int64 {
+	lowest := int64(math.MaxInt64)
+	for bucket := range v.RuleOf(partition).Factor {
+		lowest = min(lowest, m.committed(v.Name, v.Virtual(partition, bucket)))
+	}
+	return lowest
+}
+
+// hasRead reports whether the application has committed a record of the topic behind v.
+func (m *Move) hasRead(v *view.View, r *kgo.Record) bool {
+	return r.Partition < v.RealPartitions() && r.Offset < m.committed(v.Name, v.Place(r.Partition, r.Key, r.Offset))
 }
 
 // offsets sets the offsets of the new id.
@@ -76,13 +91,13 @@ func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 
 // repartitionOffsets commits the start of the copy, which holds the unread records only.
 func (m *Move) repartitionOffsets(p *Plan, t *Topic) error {
-	classes := view.Classes(t.before(), t.Partitions)
+	classes := view.Classes(t.tasks(), t.Partitions)
 	windowed := slices.ContainsFunc(p.Topics, func(t Topic) bool { return t.Kind == Window || t.Kind == Session })
-	if windowed && classes < t.before() && t.unread > 0 {
+	if windowed && classes < t.tasks() && t.evidence.records > 0 {
 		return fmt.Errorf("%s has %d unread records, and windows would drop some as late once its partitions are merged: "+
-			"let the application read them, or use a view whose number of partitions is a multiple of %d", t.Name, t.unread, t.before())
+			"let the application read them, or use a view whose number of partitions is a multiple of %d", t.Name, t.evidence.records, t.tasks())
 	}
-	inherited, err := m.inherit(t.Name, t.before(), classes)
+	inherited, err := m.inherit(t.Name, t.tasks(), classes)
 	if err != nil {
 		return err
 	}
@@ -163,7 +178,7 @@ func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 func (a *aligner) visit(r *kgo.Record) error {
 	from, to := a.in.From, a.in.To
 	v := to.Place(r.Partition, r.Key, r.Offset)
-	read := r.Partition < from.RealPartitions() && r.Offset < a.committed(from.Name, from.Place(r.Partition, r.Key, r.Offset))
+	read := a.hasRead(from, r)
 	first, blocked := a.unread[v]
 	if read && !blocked {
 		if begin := &a.begins[v]; r.Offset >= begin.At {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -31,6 +32,10 @@ type Move struct {
 	AcceptExpired bool
 	// AcceptMisplaced moves from a view that has grown although records will reach another task than the state of their key.
 	AcceptMisplaced bool
+	// AssumePlain declares, for a scaling in place, that the topology has no source by pattern, no input as a changelog and no versioned store.
+	AssumePlain bool
+	// Record is that of an application for which a scaling in place has begun, or nil. Committed then has the offsets of its tasks.
+	Record *scale.App
 
 	topology *topology.Topology // as the daemon has stored it; nil: the application uses the classic protocol
 }
@@ -44,26 +49,47 @@ type Input struct {
 
 // Topic is an internal topic of the application, and its copy.
 type Topic struct {
-	Name, Copy string
+	Name, Copy string // the same for a scaling in place
+	Refusal    error  // why it cannot be divided
 	Kind       Kind
 	Partitions int32 // the partition count of the copy
 	Records    int64 // copied
+	Tombstones int64 // written
 	// Retention is retention.ms of the original, and CopyRetention that of the copy, which is longer if the records are old. -1: no
 	// record is deleted for its age.
 	Retention, CopyRetention int64
 
 	stem        string // the store or operation
 	repartition bool
+	ambiguous   bool                  // its name also fits another application
 	subtopology *topology.Subtopology // whose tasks have the store or read the topic; nil: not known
 	size        int32                 // of the copy if its records are divided by key; 0: the move does not concern the topic
 	leftOver    bool                  // an unfinished earlier copy exists
 	replicas    int16
 	settings    settings
 	extents     []extent // to be copied, by partition
-	unread      int64    // records in the extents
+	evidence    *survey  // of the extents
+	written     []int64  // the offset behind the last record that was read back, by partition of the copy
+
+	id       [16]byte
+	factor   int32                  // tasks for each partition: above 1 for a repartition topic of a scaled application
+	scaledAs Kind                   // by which a scaling in place has divided it; "": none has
+	obsolete func(*kgo.Record) bool // the records that are no part of the state; may be nil
 }
 
 func (t *Topic) before() int32 { return int32(len(t.extents)) }
+
+func (t *Topic) tasks() int32 { return t.before() * t.factor }
+
+func (t *Topic) inPlace() bool { return t.Name == t.Copy }
+
+// view returns the topic as its tasks read it.
+func (t *Topic) view() *view.View { return TasksOf(t.Name, t.before(), t.factor) }
+
+// TasksOf returns an input as an application reads it that is scaled in place by a factor.
+func TasksOf(topic string, partitions, factor int32) *view.View {
+	return &view.View{Name: topic, Topic: topic, Partitions: partitions, Factor: factor}
+}
 
 // Plan is a move that has passed all checks.
 type Plan struct {
@@ -115,7 +141,7 @@ func (m *Move) plan(ctx context.Context, client *kgo.Client, stored *topology.To
 	if err := configure(ctx, admin, topics); err != nil {
 		return nil, err
 	}
-	if err := m.classify(ctx, client, topics, time.Now()); err != nil {
+	if err := m.classifier(client, topics).classify(ctx, time.Now()); err != nil {
 		return nil, err
 	}
 	p := &Plan{Topics: topics, Skipped: skipped, ByTopology: m.topology != nil, from: m.From, to: m.To}
@@ -140,7 +166,7 @@ func (m *Move) sizeByCounts(ctx context.Context, admin *kadm.Client, topics []To
 		return err
 	}
 	for i := range topics {
-		topics[i].size = sizes[topics[i].before()]
+		topics[i].size = sizes[topics[i].tasks()]
 	}
 	if !slices.ContainsFunc(topics, func(t Topic) bool { return t.size != 0 }) {
 		return fmt.Errorf("none of its changelogs has as many partitions as its input (%s has %d)", topics[0].Name, topics[0].before())
@@ -170,6 +196,43 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot list the topics: %w", unwrapShards(err))
 	}
+	// The name does not show which application owns such a topic.
+	ofNewID := func(name string) bool {
+		return strings.HasPrefix(m.To, m.From+"-") && internal(name, m.To) && (m.topology == nil || !slices.Contains(m.topology.Topics(), name))
+	}
+	candidates := maps.Clone(details)
+	for _, name := range details.Names() {
+		if ofNewID(name) && !unfinished {
+			return nil, nil, exists(name)
+		}
+		if ofNewID(name) {
+			delete(candidates, name)
+		}
+	}
+	if topics, skipped, err = m.own(ctx, admin, candidates); err != nil {
+		return nil, nil, err
+	}
+	if len(topics) == 0 {
+		return nil, nil, fmt.Errorf("the application has no changelogs (%s-…%s): an application without state keeps its id, and moves as other groups do", m.From, changelog)
+	}
+	if err := m.afterScaling(ctx, client, details, topics); err != nil {
+		return nil, nil, err
+	}
+	for i := range topics {
+		t := &topics[i]
+		t.Copy = m.rename(t.Name)
+		if t.leftOver = details.Has(t.Copy); t.leftOver && !unfinished {
+			return nil, nil, exists(t.Copy)
+		}
+		if t.extents, err = stableExtents(ctx, client, t.Name, t.before()); err != nil {
+			return nil, nil, fmt.Errorf("cannot copy the topic %s: %w", t.Name, err)
+		}
+	}
+	return topics, skipped, m.refuseStrayFlags(topics)
+}
+
+// own picks the internal topics of the application, by name. Their extents are empty.
+func (m *Move) own(ctx context.Context, admin *kadm.Client, details kadm.TopicDetails) (topics []Topic, skipped []string, err error) {
 	var others []string
 	var internals map[string]Topic
 	if m.topology != nil {
@@ -178,47 +241,53 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 		return nil, nil, err
 	}
 	for _, d := range details.Sorted() {
-		t, inTopology := internals[d.Topic]
-		ofNewID := !inTopology && strings.HasPrefix(m.To, m.From+"-") && internal(d.Topic, m.To)
-		if ofNewID && !unfinished {
-			return nil, nil, exists(d.Topic) // the name does not show which application owns the topic
-		}
-		if ofNewID || !inTopology && !internal(d.Topic, m.From) {
+		t, own := internals[d.Topic]
+		if !own && !internal(d.Topic, m.From) {
 			continue
 		}
-		t.Name, t.Copy, t.replicas = d.Topic, m.rename(d.Topic), int16(d.Partitions.NumReplicas())
+		t.Name, t.id = d.Topic, d.ID
+		t.replicas = int16(d.Partitions.NumReplicas())
+		t.extents = make([]extent, len(d.Partitions))
 		var bySuffix bool
 		if t.stem, bySuffix = strings.CutSuffix(strings.TrimPrefix(t.Name, m.From+"-"), repartition); !bySuffix {
 			t.stem = strings.TrimSuffix(t.stem, changelog)
 		}
-		own := inTopology
 		if m.topology == nil {
 			t.repartition = bySuffix
-			own = m.declared(&t) != "" || len(m.Committed[t.Name]) > 0 || !slices.ContainsFunc(others, func(id string) bool { return internal(t.Name, id) })
+			t.ambiguous = len(m.Committed[t.Name]) == 0 && m.Record.Changelog(t.Name) == nil &&
+				slices.ContainsFunc(others, func(id string) bool { return internal(t.Name, id) })
+			own = m.declared(&t) != "" || !t.ambiguous
 		}
 		if !own {
 			skipped = append(skipped, t.Name)
 			continue
 		}
-		if t.leftOver = details.Has(t.Copy); t.leftOver && !unfinished {
-			return nil, nil, exists(t.Copy)
-		}
-		if t.extents, err = stableExtents(ctx, client, t.Name, int32(len(d.Partitions))); err != nil {
-			return nil, nil, fmt.Errorf("cannot copy the topic %s: %w", t.Name, err)
+		t.factor = 1
+		if t.repartition {
+			t.factor = m.factor()
 		}
 		topics = append(topics, t)
 	}
-	if len(topics) == 0 {
-		return nil, nil, fmt.Errorf("the application has no changelogs (%s-…%s): an application without state keeps its id, and moves as other groups do", m.From, changelog)
+	return topics, skipped, nil
+}
+
+// factor returns the application's tasks for each partition.
+func (m *Move) factor() int32 {
+	if m.Record == nil {
+		return 1
 	}
+	return m.Record.Factor
+}
+
+func (m *Move) refuseStrayFlags(topics []Topic) error {
 	for suffix, declared := range map[string]map[string]Kind{changelog: m.Stores, repartition: m.Repartitions} {
 		for _, stem := range slices.Sorted(maps.Keys(declared)) {
 			if !slices.ContainsFunc(topics, func(t Topic) bool { return t.stem == stem && t.repartition == (suffix == repartition) }) {
-				return nil, nil, fmt.Errorf("a flag names %q, but the application has no topic %q", stem, m.From+"-"+stem+suffix)
+				return fmt.Errorf("a flag names %q, but the application has no topic %q", stem, m.From+"-"+stem+suffix)
 			}
 		}
 	}
-	return topics, skipped, nil
+	return nil
 }
 
 func find(topics []Topic, name string) *Topic {

@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -17,7 +18,15 @@ type settings struct {
 	compacted, deleted bool               // the cleanup policy
 	appendTime         bool               // the broker replaces timestamps
 	maxBatchBytes      int64
+	// In milliseconds: how long records and tombstones are kept, how long records stay uncompacted, and how old a new record's timestamp may be.
+	retention, deleteRetention, compactionLag, maxAge int64
+	limited                                           bool // by retention.bytes
 }
+
+const (
+	deleteRetentionConfig = "delete.retention.ms"
+	compactionLagConfig   = "min.compaction.lag.ms"
+)
 
 // defaultBatchBytes is below Kafka's default of max.message.bytes.
 const defaultBatchBytes = 1_000_000
@@ -57,12 +66,14 @@ func configure(ctx context.Context, admin *kadm.Client, topics []Topic) error {
 		t.settings = settings{
 			own: own, compacted: strings.Contains(values["cleanup.policy"], "compact"), deleted: strings.Contains(values["cleanup.policy"], "delete"),
 			appendTime: values["message.timestamp.type"] == "LogAppendTime", maxBatchBytes: number("max.message.bytes", defaultBatchBytes),
+			deleteRetention: number(deleteRetentionConfig, 0), compactionLag: number(compactionLagConfig, 0), limited: number("retention.bytes", -1) >= 0,
+			maxAge: min(number("message.timestamp.before.max.ms", math.MaxInt64), number("message.timestamp.difference.max.ms", math.MaxInt64)),
 		}
 		t.Retention = -1
 		if t.settings.deleted {
 			t.Retention = number("retention.ms", -1)
 		}
-		t.CopyRetention = t.Retention
+		t.CopyRetention, t.settings.retention = t.Retention, t.Retention
 	}
 	return nil
 }

@@ -7,15 +7,14 @@ import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 )
 
 // A survey is the result of reading all of an internal topic.
 type survey struct {
-	records    int64
-	partitions []times
-	fits       map[Kind]*fit
+	next           []int64 // the first offset that was not read, by partition
+	records, bytes int64
+	partitions     []times
+	fits           map[Kind]*fit
 	// values counts the records that are not tombstones, and suppressed counts those with the header of suppress().
 	values, suppressed int64
 }
@@ -55,26 +54,38 @@ func (f *fit) placementProves(partitions int32) bool {
 // crossedOften tolerates timestamps that are equal by chance.
 func (f *fit) crossedOften(records int64) bool { return f.crossed.n*10 > records }
 
-func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sample) (*survey, error) {
-	s := &survey{partitions: make([]times, t.before()), fits: map[Kind]*fit{}}
-	for _, kind := range keyedKinds {
-		s.fits[kind] = &fit{keys: map[uint64]struct{}{}}
-	}
-	for p := range t.before() {
-		err := eachRecord(ctx, client, t.Name, p, t.extents[p], scan.ReadCommitted, func(r *kgo.Record) error {
-			s.add(r, samples)
-			return nil
-		})
-		if err != nil {
-			return nil, err
+// survey reads the part of the extents that t.evidence lacks. report gets the number of offsets of each page.
+func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sample, report func(offsets int64)) error {
+	if t.evidence == nil {
+		t.evidence = &survey{next: make([]int64, t.before()), partitions: make([]times, t.before()), fits: map[Kind]*fit{}}
+		for _, kind := range keyedKinds {
+			t.evidence.fits[kind] = &fit{keys: map[uint64]struct{}{}}
 		}
 	}
-	return s, nil
+	s := t.evidence
+	for p := range t.before() {
+		err := overRetained(ctx, client, t.Name, p, t.extents[p], func(e extent) error {
+			s.next[p] = max(s.next[p], e.start)
+			return t.eachPage(ctx, client, p, extent{s.next[p], e.end}, func(records []*kgo.Record, next int64) error {
+				for _, r := range records {
+					s.add(r, samples)
+				}
+				report(next - s.next[p])
+				s.next[p] = next
+				return nil
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *survey) add(r *kgo.Record, samples []*sample) {
 	timestamp := r.Timestamp.UnixMilli()
 	s.records++
+	s.bytes += sizeOf(r)
 	s.partitions[r.Partition].add(timestamp)
 	if r.Value != nil {
 		s.values++

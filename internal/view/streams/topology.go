@@ -41,6 +41,7 @@ func (m *Move) useTopology(stored *topology.Topology) error {
 	sources, back := stored.Sources(), &Move{From: m.From, To: m.From}
 	for _, in := range m.Inputs {
 		switch from, to := slices.Contains(sources, in.From.Name), slices.Contains(sources, in.To.Name); {
+		case from && in.From.Name == in.To.Name: // it was scaled in place
 		case from && to:
 			return fmt.Errorf("its topology reads both %s and %s", in.From.Name, in.To.Name)
 		case to:
@@ -103,7 +104,7 @@ func (m *Move) sizeByTopology(ctx context.Context, admin *kadm.Client, topics []
 		t := &topics[i]
 		size := plan.Partitions[t.Name]
 		readsMoving := !t.repartition && slices.ContainsFunc(t.subtopology.Sources, func(name string) bool { return m.moving(name) != nil })
-		if size == t.before() && !readsMoving {
+		if size == t.tasks() && !readsMoving {
 			continue
 		}
 		if m.declared(t) == Keep && size != t.before() {

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/maphash"
@@ -13,9 +14,9 @@ import (
 // blockRecords is how many records share a checksum.
 const blockRecords = 1024
 
-// A ledger has the checksums of the records that were written to one partition. The copy is new and has no transactions, so the nth
-// record has the offset n.
+// A ledger has the checksums of the records that one step has written to one partition. They have consecutive offsets.
 type ledger struct {
+	first   *kgo.Record // has its offset after a flush
 	records int64
 	blocks  []block
 }
@@ -29,7 +30,8 @@ func (b *block) add(digest uint64) {
 	b.records, b.sum = b.records+1, maphash.Comparable(seed, [2]uint64{b.sum, digest})
 }
 
-func (l *ledger) add(digest uint64) {
+func (l *ledger) add(r *kgo.Record, digest uint64) {
+	l.first = cmp.Or(l.first, r)
 	if l.records%blockRecords == 0 {
 		l.blocks = append(l.blocks, block{})
 	}
@@ -60,33 +62,54 @@ func (t *Topic) digest(r *kgo.Record) uint64 {
 	return h.Sum64()
 }
 
-// verify reads the copy back. Each partition must have all offsets that were written and no others, and each record must be in its key's
-// partition and be unchanged. Of a block that the log cleaner has compacted meanwhile, only the partitions can be checked.
+// verify reads a step back. Each partition must have all offsets that were written and no others, with unchanged records.
 func (t *Topic) verify(ctx context.Context, client *kgo.Client, ledgers []ledger) error {
 	logs, err := extents(ctx, client, t.Copy, t.Partitions)
 	if err != nil {
 		return fmt.Errorf("cannot read back %s: %w", t.Copy, err)
 	}
-	for p := range t.Partitions {
-		written := &ledgers[p]
-		if logs[p].end != written.records || logs[p].start > 0 && t.settings.deleted {
-			return fmt.Errorf("%d records were written to partition %d of %s, but its log reaches from offset %d to %d", written.records, p, t.Copy, logs[p].start, logs[p].end)
-		}
-		read := make([]block, len(written.blocks))
-		err := eachRecord(ctx, client, t.Copy, p, logs[p], scan.ReadCommitted, func(r *kgo.Record) error {
-			if partition, ok := t.place(r); !ok || r.Key != nil && partition != p {
-				return fmt.Errorf("the record at offset %d of partition %d of %s is not in its key's partition", r.Offset, p, t.Copy)
+	for p, written := range ledgers {
+		start := t.written[p]
+		if t.inPlace() {
+			if written.first == nil {
+				continue
 			}
-			read[r.Offset/blockRecords].add(t.digest(r))
-			return nil
-		})
-		if err != nil {
+			start = written.first.Offset // behind the markers of earlier transactions
+		}
+		t.written[p] = start + written.records
+		if logs[p].end != t.written[p] || t.settings.deleted && (logs[p].start > start || logs[p].start > 0 && !t.inPlace()) {
+			return fmt.Errorf("%d records were written to partition %d of %s from offset %d on, but its log reaches from offset %d to %d",
+				written.records, p, t.Copy, start, logs[p].start, logs[p].end)
+		}
+		if err := t.compare(ctx, client, int32(p), extent{max(start, logs[p].start), logs[p].end}, written); err != nil {
 			return err
 		}
-		for i, want := range written.blocks {
-			if compacted := t.settings.compacted && read[i].records < want.records; read[i] != want && !compacted {
-				return fmt.Errorf("the offsets %d to %d of partition %d of %s do not hold the records that were written", i*blockRecords, i*blockRecords+want.records-1, p, t.Copy)
-			}
+	}
+	return nil
+}
+
+// compare checks the records that are left of a ledger. The log cleaner leaves an open transaction alone. In a new topic it may have
+// compacted a block meanwhile, of which only the partitions can then be checked.
+func (t *Topic) compare(ctx context.Context, client *kgo.Client, p int32, left extent, written ledger) error {
+	start := left.end - written.records
+	read := make([]block, len(written.blocks))
+	err := eachRecord(ctx, client, t.Copy, p, left, scan.ReadUncommitted, func(r *kgo.Record) error {
+		read[(r.Offset-start)/blockRecords].add(t.digest(r))
+		if t.inPlace() {
+			return nil
+		}
+		if partition, ok := t.place(r); !ok || r.Key != nil && partition != p {
+			return fmt.Errorf("the record at offset %d of partition %d of %s is not in its key's partition", r.Offset, p, t.Copy)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for i, want := range written.blocks {
+		if compacted := t.settings.compacted && !t.inPlace() && read[i].records < want.records; read[i] != want && !compacted {
+			from := start + int64(i)*blockRecords
+			return fmt.Errorf("the offsets %d to %d of partition %d of %s do not hold the records that were written", from, from+int64(want.records)-1, p, t.Copy)
 		}
 	}
 	return nil

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/view/streams"
+)
+
+// scaleFlags are the flags of streams scale.
+type scaleFlags struct {
+	clientFlags
+	request     streams.Request
+	state       stateFlags
+	dryRun, yes bool
+}
+
+// scaleReport is the JSON output of streams scale.
+type scaleReport struct {
+	Executed bool `json:"executed"`
+	streams.Report
+}
+
+func (a *app) streamsScaleCommand() *cobra.Command {
+	var f scaleFlags
+	cmd := &cobra.Command{
+		Use:   "scale APP --factor N",
+		Short: "Give an application N tasks for each partition, with its state",
+		Long: `The application keeps its code, its topics and its application.id, and may run
+meanwhile. Its changelogs grow, and each entry moves to its new task. Processing
+pauses for the last step.
+
+This cannot be undone, so begin with --dry-run. If the command cannot prove how
+a store is keyed, it refuses, and names the flag that declares it. After any
+failure, run the same command again.`,
+		Args: oneApplication,
+		RunE: a.body(func(cmd *cobra.Command, args []string) error {
+			if err := f.check(); err != nil {
+				return err
+			}
+			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				if err := a.scale(ctx, streams.NewApplication(client, args[0]), &f); err != nil {
+					return fmt.Errorf("cannot scale %s: %w", args[0], err)
+				}
+				return nil
+			})
+		}),
+	}
+	fs := cmd.Flags()
+	fs.Int32Var(&f.request.Factor, "factor", 0, "`N` tasks for each real partition; a multiple of the present factor")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "check everything and show the plan, without a change")
+	fs.BoolVar(&f.yes, "yes", false, "do not ask on a terminal")
+	fs.StringArrayVar(&f.state.stores, "store", nil, "`NAME=KIND` of a store. key-value, window or session: it has the same keys as its tasks' input; "+
+		"keep: the application does not have it. A wrong kind damages the state. Can be repeated")
+	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner. Can be repeated")
+	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,
+		"declare that there is no source by pattern, no versioned store and no input as a changelog; needed with the classic protocol")
+	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
+	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
+	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
+	onlyOnCommandLine(cmd, "factor", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "accept-expired-windows", "client-id", "warm-up-timeout")
+	f.kafkaFlags(cmd)
+	f.unlimitedTime(cmd)
+	return cmd
+}
+
+func (f *scaleFlags) check() error {
+	switch q := &f.request; {
+	case q.Factor < 2 || q.Factor > scale.MaxFactor:
+		return usagef("--factor is needed, from 2 to %d", scale.MaxFactor)
+	case slices.Contains(q.ClientIDs, ""):
+		return usagef("--client-id: the prefix is empty")
+	case q.WarmUpTimeout < 0:
+		return usagef("--warm-up-timeout must not be negative")
+	}
+	return f.state.parse()
+}
+
+func (a *app) scale(ctx context.Context, application streams.Application, f *scaleFlags) error {
+	bar := &progressBar{w: a.stderr, redraw: isTerminal(a.stderr), printedAt: time.Now()}
+	f.request.Declared, f.request.Observer = f.state.move, bar
+	scaling, err := application.Plan(ctx, f.request)
+	bar.clear()
+	if scaling == nil {
+		return err
+	}
+	plan := scaling.Report()
+	if err != nil || f.dryRun {
+		return errors.Join(err, a.printScaling(f.output, scaleReport{false, plan}))
+	}
+	if scaling.Begins() && !f.yes {
+		question := fmt.Sprintf("Scale %s from factor %d to %d?", plan.Application, plan.PreviousFactor, plan.Factor)
+		if err := a.ask(ctx, question, func(a *app) error { return a.printScaling(formatText, scaleReport{false, plan}) }); err != nil {
+			return err
+		}
+	}
+	err = scaling.Run(ctx)
+	bar.clear()
+	if err != nil {
+		return err
+	}
+	return a.printScaling(f.output, scaleReport{true, scaling.Report()})
+}
+
+func (a *app) printScaling(output format, r scaleReport) error {
+	if output == formatJSON {
+		return a.printJSON(r)
+	}
+	if r.Factor == r.PreviousFactor {
+		_, err := fmt.Fprintf(a.stdout, "%s has the factor %d already.\n", r.Application, r.Factor)
+		return err
+	}
+	if err := errors.Join(a.printInputs(r.Inputs), a.printStores(r.Stores)); err != nil {
+		return err
+	}
+	a.printList("Note", r.Warnings)
+	summary := fmt.Sprintf("%s has %d tasks for each partition.", r.Application, r.Factor)
+	if r.Pause > 0 {
+		summary += fmt.Sprintf(" Its tasks were held for %.1f s.", float64(r.Pause)/1000)
+	}
+	if !r.Executed {
+		a.printList("This cannot be undone", r.Irreversible)
+		summary = fmt.Sprintf("Expected pause: about %.0f s. Nothing has been changed.", float64(r.ExpectedPause)/1000)
+	}
+	_, err := fmt.Fprintf(a.stdout, "\n%s\n", summary)
+	return err
+}
+
+func (a *app) printStores(stores []streams.StoreReport) error {
+	if len(stores) == 0 {
+		return nil
+	}
+	t := table{heading: []string{"STORE", "VERDICT", "RECORDS", "SIZE", "TASKS"}}
+	for _, s := range stores {
+		if s.Declared && s.Refusal == "" {
+			s.Verdict += " (declared)"
+		}
+		t.add(s.Name, s.Verdict, s.Records, byteSize(s.Bytes), s.Tasks)
+	}
+	fmt.Fprintln(a.stdout)
+	return a.printTable(&t)
+}
+
+// progressBar implements [streams.Observer]. A terminal gets one line that is redrawn; a log gets a line every five seconds.
+type progressBar struct {
+	w         io.Writer
+	redraw    bool
+	printedAt time.Time
+}
+
+func (b *progressBar) Phase(phase scale.Phase) {
+	b.clear()
+	fmt.Fprintln(b.w, "phase:", phase)
+}
+
+func (b *progressBar) Progress(activity string, done, total int64) {
+	// A line that wraps could not be erased.
+	layout, interval := eraseLine+"%.79s", 100*time.Millisecond
+	if !b.redraw {
+		layout, interval = "%s\n", 5*time.Second
+	}
+	if time.Since(b.printedAt) < interval {
+		return
+	}
+	b.printedAt = time.Now()
+	if total > 0 {
+		const width = 30
+		done = min(done, total)
+		activity += fmt.Sprintf(" [%-*s] %d %%", width, strings.Repeat("=", int(width*done/total)), 100*done/total)
+	}
+	fmt.Fprintf(b.w, layout, printable(activity))
+}
+
+func (b *progressBar) clear() {
+	if b.redraw {
+		fmt.Fprint(b.w, eraseLine)
+	}
+}

@@ -1,0 +1,300 @@
+package streams
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// Request asks for a scaling in place.
+type Request struct {
+	Factor int32 // tasks for each real partition
+	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired and AssumePlain.
+	Declared      Move
+	ClientIDs     []string      // prefixes, besides those of the record
+	WarmUpTimeout time.Duration // 0: no warm-ups
+	Observer      Observer
+}
+
+// Observer follows a scaling, on the caller's goroutine.
+type Observer interface {
+	// Phase reports a phase that was stored, or is resumed.
+	Phase(scale.Phase)
+	// Progress reports how many of the offsets of an activity are done. With a total of 0 the activity is a wait.
+	Progress(activity string, done, total int64)
+}
+
+// Scaling is a scaling in place.
+type Scaling struct {
+	Application
+	snapshot
+	request Request
+	token   string // marks the records of this run
+
+	move       Move
+	topics     []Topic    // the changelogs, and before the cut the repartition topics
+	wanted     *scale.App // the record, but for phase and sequence
+	classifier *classifier
+
+	writer        *writer
+	inTransaction bool
+	pause         time.Duration
+}
+
+// Plan checks a scaling, or finds where an earlier command has left it, and changes nothing. If it refuses stores, it also returns a
+// Scaling, of which only [Scaling.Report] may be used.
+func (a Application) Plan(ctx context.Context, q Request) (*Scaling, error) {
+	found, err := a.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Scaling{Application: a, snapshot: found, request: q, token: rand.Text()}
+	err = s.plan(ctx)
+	if err != nil && !slices.ContainsFunc(s.topics, func(t Topic) bool { return t.Refusal != nil }) {
+		return nil, err
+	}
+	return s, err
+}
+
+// Begins reports whether [Scaling.Run] will pause the application. Otherwise it finishes an earlier scaling, or has none to do.
+func (s *Scaling) Begins() bool { return !s.pastCut() && s.request.Factor != s.move.factor() }
+
+func (s *snapshot) pastCut() bool { return s.App != nil && s.App.Phase >= scale.Cut }
+
+func (s *Scaling) plan(ctx context.Context) error {
+	s.move, s.topics = s.request.Declared, nil
+	s.move.From, s.move.Record = s.name, s.App
+	if err := s.readTopology(ctx); err != nil {
+		return err
+	}
+	if err := s.refuseFactor(); err != nil {
+		return err
+	}
+	if !s.Begins() {
+		return s.resume(ctx)
+	}
+	if err := s.discover(ctx); err != nil {
+		return err
+	}
+	check := s.change(scale.Copying)
+	check.Check = true
+	if err := s.checkChange(ctx, check); err != nil {
+		return err
+	}
+	if err := s.refuseUndeclared(); err != nil {
+		return err
+	}
+	if err := s.refuseRights(); err != nil {
+		return err
+	}
+	if err := s.configure(ctx); err != nil {
+		return err
+	}
+	s.classifier = s.move.classifier(s.client, s.topics)
+	if err := s.survey(ctx); err != nil {
+		return err
+	}
+	return s.validate(ctx)
+}
+
+// checkChange has the daemons check a change. The lease of a dead command may end meanwhile.
+func (s *Scaling) checkChange(ctx context.Context, check *scale.Change) error {
+	return retry(ctx, func() error {
+		now, err := s.daemon.Status(ctx, s.name)
+		if err != nil {
+			return err
+		}
+		check.Sequence = sequenceOf(now.App)
+		return s.daemon.Change(ctx, check)
+	})
+}
+
+func (s *Scaling) readTopology(ctx context.Context) error {
+	return retry(ctx, func() (err error) {
+		s.move.topology, err = s.daemon.Topology(ctx, s.name)
+		return err
+	})
+}
+
+func (s *Scaling) clientIDs() []string {
+	ids := slices.Clone(s.request.ClientIDs)
+	if s.App != nil {
+		ids = append(ids, s.App.ClientIDs...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// resume takes the topics from the record and the journal: from the cut on, nothing is decided again.
+func (s *Scaling) resume(ctx context.Context) error {
+	s.wanted = s.App.Clone()
+	if !s.App.Phase.AwaitsCommand() {
+		return nil
+	}
+	for _, c := range s.App.Changelogs {
+		p := s.journal.store(c.Topic)
+		if p == nil || s.details[c.Topic].ID != c.ID || int(p.Before) != len(c.Ends) {
+			return fmt.Errorf("its changelog %s was deleted during the scaling: reset the application, and run streams forget", c.Topic)
+		}
+		t := Topic{Name: c.Topic, Copy: c.Topic, Kind: p.Kind, Partitions: p.After, size: p.After, factor: 1, extents: make([]extent, p.Before)}
+		t.stem = strings.TrimSuffix(strings.TrimPrefix(t.Name, s.name+"-"), changelog)
+		s.journal.describe(&t)
+		s.topics = append(s.topics, t)
+	}
+	return s.configure(ctx)
+}
+
+// discover finds the inputs and internal topics, and sets the wanted record.
+func (s *Scaling) discover(ctx context.Context) (err error) {
+	m := &s.move
+	m.Inputs = nil
+	if len(s.Inputs) == 0 && m.topology == nil {
+		return errors.New("the daemon knows no Kafka Streams application with this id, or its home is Kafka: start it with the daemon in bootstrap.servers first")
+	}
+	m.Committed, err = s.TaskOffsets(ctx, m.Record)
+	if err != nil {
+		return err
+	}
+	var skipped []string
+	err = retry(ctx, func() error {
+		s.topics, skipped, err = m.own(ctx, s.admin, s.details)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	names := s.inputNames()
+	if err := s.refuseInputs(ctx, names); err != nil {
+		return err
+	}
+	if err := errors.Join(m.refuseStrayFlags(s.topics), s.refuseTopology(), s.refuseAmbiguous(skipped, names)); err != nil {
+		return err
+	}
+	s.wanted = &scale.App{Name: s.name, Target: s.request.Factor, ClientIDs: s.clientIDs()}
+	for _, name := range names {
+		d, t := s.details[name], find(s.topics, name)
+		in := scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Repartition: t != nil && t.repartition}
+		s.wanted.Inputs = append(s.wanted.Inputs, in)
+		if !in.Repartition {
+			m.Inputs = append(m.Inputs, Input{From: TasksOf(name, in.Partitions, m.factor())})
+		}
+	}
+	return s.sizeTopics()
+}
+
+// inputNames returns the source and repartition topics, sorted. Of a classic group that has stopped, perhaps since the plan, the daemon
+// names only those with offsets.
+func (s *Scaling) inputNames() []string {
+	if s.move.topology != nil {
+		return s.move.topology.Inputs()
+	}
+	names := slices.Clone(s.Inputs)
+	for i := range s.topics {
+		if s.topics[i].repartition {
+			names = append(names, s.topics[i].Name)
+		}
+	}
+	if s.wanted != nil {
+		for _, in := range s.wanted.Inputs {
+			names = append(names, in.Topic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// sizeTopics drops the changelogs that are declared not to be the application's, and gives the other topics their new number of tasks.
+func (s *Scaling) sizeTopics() error {
+	var used []Topic
+	for _, t := range s.topics {
+		t.Copy = t.Name
+		s.journal.describe(&t)
+		t.size = t.tasks() / s.move.factor() * s.request.Factor
+		unfit := s.refuseSize(&t)
+		foreign := !t.repartition && s.move.topology == nil && s.move.declared(&t) == Keep && (t.ambiguous || unfit != nil) && s.App.Changelog(t.Name) == nil
+		if foreign {
+			continue
+		}
+		if unfit != nil {
+			return unfit
+		}
+		used = append(used, t)
+		if !t.repartition {
+			s.wanted.Changelogs = append(s.wanted.Changelogs, scale.Changelog{Topic: t.Name, ID: t.id, Partitions: t.before() / s.move.factor()})
+		}
+	}
+	s.topics = used
+	return nil
+}
+
+func (s *Scaling) stores() (stores []*Topic) {
+	for i := range s.topics {
+		if !s.topics[i].repartition {
+			stores = append(stores, &s.topics[i])
+		}
+	}
+	return stores
+}
+
+// configure reads the settings of the topics. A retention that an earlier attempt has raised says nothing about the store.
+func (s *Scaling) configure(ctx context.Context) error {
+	if len(s.topics) == 0 {
+		return nil
+	}
+	if err := retry(ctx, func() error { return configure(ctx, s.admin, s.topics) }); err != nil {
+		return err
+	}
+	for _, t := range s.stores() {
+		if p := s.journal.store(t.Name); p != nil && p.Retention >= 0 && (s.journal.Stage == copying || s.pastCut()) {
+			t.Retention = min(t.Retention, p.Retention)
+		}
+	}
+	return nil
+}
+
+// survey judges the topics by all that is committed in them now. It reads only the records that it has not seen.
+func (s *Scaling) survey(ctx context.Context) (err error) {
+	var done, total int64
+	for i := range s.topics {
+		t := &s.topics[i]
+		logs, err := committedExtents(ctx, s.client, t.Name, t.before())
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", t.Name, err)
+		}
+		t.extents = logs
+		next := starts(logs)
+		if t.evidence != nil {
+			next = t.evidence.next
+		}
+		total += remaining(logs, next)
+	}
+	s.move.Committed, err = s.TaskOffsets(ctx, s.move.Record)
+	if err != nil {
+		return err
+	}
+	s.classifier.report = func(offsets int64) {
+		done += offsets
+		s.request.Observer.Progress("Checking", done, total)
+	}
+	err = s.classifier.classify(ctx, time.Now())
+	for _, t := range s.stores() {
+		if t.evidence != nil && t.evidence.records == 0 && t.scaledAs == "" {
+			t.Kind = "" // its first entries decide
+		}
+	}
+	return err
+}
+
+// remaining counts the offsets of logs from the positions on.
+func remaining(logs []extent, positions []int64) (offsets int64) {
+	for p, e := range logs {
+		offsets += max(0, e.end-max(e.start, positions[p]))
+	}
+	return offsets
+}

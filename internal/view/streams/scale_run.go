@@ -1,0 +1,341 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+const (
+	// drainTimeout outlasts the default session of a dead instance and its transaction.
+	drainTimeout          = 2 * time.Minute
+	drainPoll, warmUpPoll = 50 * time.Millisecond, 500 * time.Millisecond
+	// The pause begins after a round of copying as short as shortRound, or after maxRounds if the application writes as fast.
+	shortRound, maxRounds = time.Second, 5
+	abandonTimeout        = 5 * time.Second
+)
+
+// Run scales the application. After an error before the cut the application runs as it did, and after a later one it waits; the error
+// says which. A new [Application.Plan] and Run go on from there.
+func (s *Scaling) Run(ctx context.Context) (err error) {
+	if !s.Begins() && !s.pastCut() {
+		return s.addClientIDs(ctx)
+	}
+	s.writer, err = newWriter(s.client, transactionalID(s.name))
+	if err != nil {
+		return err
+	}
+	defer s.writer.producer.Close()
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	renewing.Go(func() { s.renew(ctx) })
+	if err := s.run(ctx); err != nil {
+		return s.abandon(ctx, err)
+	}
+	return nil
+}
+
+func (s *Scaling) run(ctx context.Context) error {
+	if err := s.takeOver(ctx); err != nil || !s.Begins() && !s.pastCut() {
+		return err
+	}
+	if s.pastCut() {
+		s.request.Observer.Phase(s.App.Phase)
+		return inOrder(ctx, s.checkCopies, s.finish)
+	}
+	if err := inOrder(ctx, s.prepare, s.copyAhead, s.warmUp); err != nil {
+		return err
+	}
+	paused := time.Now()
+	err := inOrder(ctx, s.drain, s.finish)
+	s.pause = time.Since(paused)
+	return err
+}
+
+func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// advance stores and reports a phase.
+func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
+	if err := s.enter(ctx, phase); err != nil {
+		return err
+	}
+	s.request.Observer.Phase(phase)
+	return nil
+}
+
+// addClientIDs widens the scope of an application that has its factor. The phase Copying waits for all daemons.
+func (s *Scaling) addClientIDs(ctx context.Context) error {
+	s.wanted.ClientIDs = s.clientIDs()
+	if len(s.wanted.ClientIDs) == len(s.App.ClientIDs) {
+		return nil
+	}
+	if err := s.enter(ctx, scale.Copying); err != nil {
+		return err
+	}
+	return s.enter(ctx, scale.Open)
+}
+
+// takeOver fences any earlier command. Only a record and a journal that are read after that can be relied on.
+func (s *Scaling) takeOver(ctx context.Context) error {
+	if len(s.wanted.Changelogs) > 0 || s.journal != nil {
+		err := retry(ctx, func() error {
+			_, _, err := s.writer.producer.ProducerID(ctx)
+			if errors.Is(err, kerr.ConcurrentTransactions) {
+				return errOpenTransaction
+			}
+			if err == nil && s.details.Has(journalTopic(s.name)) {
+				_, err = stableExtents(ctx, s.client, journalTopic(s.name), 1)
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("cannot take over %s: %w", journalTopic(s.name), err)
+		}
+	}
+	planned := s.snapshot
+	found, err := s.look(ctx)
+	if err != nil {
+		return err
+	}
+	s.snapshot = found
+	if sequenceOf(found.App) == sequenceOf(planned.App) && reflect.DeepEqual(found.journal, planned.journal) {
+		return nil
+	}
+	return s.plan(ctx)
+}
+
+// prepare grows the changelogs, once the daemons hide the new partitions and the journal accounts for them.
+func (s *Scaling) prepare(ctx context.Context) error {
+	if err := inOrder(ctx, s.unchanged, s.survey, s.openJournal, s.createJournal); err != nil {
+		return err
+	}
+	if err := s.enter(ctx, scale.Copying); err != nil {
+		return err
+	}
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	for _, t := range s.stores() {
+		if err := s.hold(ctx, t, execute); err != nil {
+			return err
+		}
+		if err := s.grow(ctx, s.details[t.Name], t.size, execute); err != nil {
+			return err
+		}
+	}
+	s.request.Observer.Phase(scale.Copying)
+	return nil
+}
+
+// unchanged fails if the application has other topics than were planned, as after a deployment.
+func (s *Scaling) unchanged(ctx context.Context) (err error) {
+	now := *s
+	now.details, err = s.listTopics(ctx)
+	if err != nil {
+		return err
+	}
+	if err := inOrder(ctx, now.readTopology, now.discover); err != nil {
+		return err
+	}
+	if !now.move.topology.Equal(s.move.topology) || !slices.Equal(now.wanted.Inputs, s.wanted.Inputs) ||
+		!slices.EqualFunc(now.wanted.Changelogs, s.wanted.Changelogs, func(a, b scale.Changelog) bool { return a.ID == b.ID && a.Partitions == b.Partitions }) {
+		return errors.New("its topology or its topics have changed meanwhile")
+	}
+	return nil
+}
+
+// catchUp checks and copies the entries that were committed since its last call.
+func (s *Scaling) catchUp(ctx context.Context) error {
+	if err := s.survey(ctx); err != nil {
+		return err
+	}
+	for _, t := range s.stores() {
+		if err := s.hold(ctx, t, execute); err != nil {
+			return err
+		}
+	}
+	return s.copyStores(ctx)
+}
+
+func (s *Scaling) copyAhead(ctx context.Context) error {
+	for range maxRounds {
+		began := time.Now()
+		if err := s.catchUp(ctx); err != nil || time.Since(began) < shortRound {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Scaling) warmsUp() bool {
+	return s.move.topology != nil && s.Members > 0 && len(s.stores()) > 0 && s.request.WarmUpTimeout > 0
+}
+
+func (s *Scaling) warmUp(ctx context.Context) error {
+	if !s.warmsUp() {
+		return nil
+	}
+	if err := s.advance(ctx, scale.Warming); err != nil {
+		return err
+	}
+	for began := time.Now(); s.ColdTasks > 0 && time.Since(began) < s.request.WarmUpTimeout; {
+		s.request.Observer.Progress(fmt.Sprintf("Warming up, tasks left: %d", s.ColdTasks), 0, 0)
+		if !await.Sleep(ctx, warmUpPoll) {
+			return ctx.Err()
+		}
+		if err := inOrder(ctx, s.poll, s.catchUp); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// drain pauses the application, and ends with the cut.
+func (s *Scaling) drain(ctx context.Context) error {
+	if err := s.advance(ctx, scale.Draining); err != nil {
+		return err
+	}
+	for began := time.Now(); ; {
+		err := s.cut(ctx)
+		if !errors.Is(err, scale.ErrWaiting) {
+			return err
+		}
+		s.request.Observer.Progress(err.Error(), 0, 0)
+		if time.Since(began) > drainTimeout || !await.Sleep(ctx, drainPoll) {
+			return fmt.Errorf("gave up after %v of %w", time.Since(began).Round(time.Second), err)
+		}
+		if err := s.poll(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// cut copies the tails before it stores the phase, so that the application can still go on if one of their entries is refused.
+func (s *Scaling) cut(ctx context.Context) error {
+	if s.Undrained != "" {
+		return fmt.Errorf("%w: %s", scale.ErrWaiting, s.Undrained)
+	}
+	if err := inOrder(ctx, s.unchanged, s.catchUp); err != nil {
+		return err
+	}
+	for _, t := range s.stores() {
+		p := s.journal.Stores[t.Name]
+		logs, err := stableExtents(ctx, s.client, t.Name, p.After)
+		switch {
+		case errors.Is(err, errOpenTransaction):
+			return fmt.Errorf("%w: a transaction in %s is open", scale.ErrWaiting, t.Name)
+		case err != nil:
+			return err
+		case p.truncated(logs) || t.settings.deleted && p.expired(logs):
+			return errLostRecords(t)
+		case remaining(logs[:p.Before], p.Read) > 0:
+			return fmt.Errorf("%w: %s is still written to", scale.ErrWaiting, t.Name)
+		}
+		s.wanted.Changelog(t.Name).Ends = slices.Clone(p.Read)
+	}
+	return s.advance(ctx, scale.Cut)
+}
+
+// checkCopies makes sure that the new partitions are as an earlier command left them after the cut.
+func (s *Scaling) checkCopies(ctx context.Context) error {
+	for _, t := range s.stores() {
+		p := s.journal.Stores[t.Name]
+		logs, err := s.untouched(ctx, t, p)
+		if err != nil {
+			return err
+		}
+		if p.Spoilt || len(logs) != int(p.After) || p.truncated(logs) {
+			return fmt.Errorf("%s has lost records since the cut: %w", t.Name, errRestored)
+		}
+		for v, cut := range s.App.Changelog(t.Name).Ends {
+			if s.journal.Stage == copying && (p.Read[v] > cut || max(p.Read[v], logs[v].start) < cut) {
+				return fmt.Errorf("the copy of %s does not end at the cut: %w", t.Name, errRestored)
+			}
+		}
+		if err := s.hold(ctx, t, execute); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish leads from the cut, or a later phase, to the end.
+func (s *Scaling) finish(ctx context.Context) error {
+	for s.App.Phase != scale.Open {
+		work, next := s.noteShown, scale.Open
+		switch s.App.Phase { //nolint:exhaustive // the earlier phases are over
+		case scale.Cut:
+			work, next = s.endCopy, scale.Copied
+		case scale.Copied:
+			work, next = s.writeTombstones, scale.Shown
+		}
+		if err := work(ctx); err != nil {
+			return err
+		}
+		if err := s.advance(ctx, next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Scaling) endCopy(ctx context.Context) error {
+	for _, t := range s.stores() {
+		clear(s.journal.Stores[t.Name].Read)
+	}
+	return s.commitStage(ctx, deleting)
+}
+
+func (s *Scaling) writeTombstones(ctx context.Context) error {
+	if err := s.create(ctx, fence.Witness(s.name, s.App.Target), execute); err != nil || s.journal == nil || s.journal.Stage != deleting {
+		return err
+	}
+	return s.deleteMoved(ctx)
+}
+
+func (s *Scaling) noteShown(ctx context.Context) error {
+	if s.journal == nil || s.journal.Stage != moved { // the daemons also pass through Shown when they add an input
+		return nil
+	}
+	return s.commitStage(ctx, shown)
+}
+
+// abandon lets the application go on at once if it can, and adds its state to the cause.
+func (s *Scaling) abandon(ctx context.Context, cause error) error {
+	if errors.Is(cause, kerr.ProducerFenced) || errors.Is(cause, kerr.InvalidProducerEpoch) {
+		return fmt.Errorf("%w\nThis command was fenced: another one has taken over, or it has stood still for %v. Unless one runs, run it again", cause, transactionTimeout)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
+	defer cancel()
+	if s.App != nil && s.App.Note == s.token && s.App.Phase.Leased() {
+		_ = s.enter(ctx, scale.Open) // otherwise the lease ends
+	}
+	switch now, err := s.status(ctx); {
+	case errors.Is(cause, errRestored):
+		return cause
+	case err != nil:
+		return fmt.Errorf("%w\nThe application may be paused: run the same command again", cause)
+	case now.App != nil && now.App.Phase.AwaitsCommand():
+		return fmt.Errorf("%w\nThe application is DOWN until the scaling is finished: run the same command again", cause)
+	}
+	return fmt.Errorf("%w\nThe application can run. The same command resumes the scaling", cause)
+}
