@@ -290,7 +290,7 @@ durability: ## faults: count the syncs of a serial client's commits (needs strac
 .PHONY: sim
 sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
-	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer sim-homes)
+	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer sim-homes sim-fence)
 	$(if $(EPISODE),,$(MAKE) sim-streams STEPS=$$(($(STEPS) / 5)))
 
 .PHONY: sim-homes
@@ -304,6 +304,17 @@ sim-homes-selftest: ## faults: plant faults in the hand-over (part of make sim-s
 	@set -eu; for plant in $(HOME_PLANTS); do \
 		echo "== $$plant"; \
 		{ $(GO) test -vet=off -failfast -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/home || true; } | grep violation:; \
+	done
+
+# Stale, new and restored daemons before a scaled application; parts of make sim and make sim-selftest.
+.PHONY: sim-fence sim-fence-selftest
+sim-fence:
+	$(GO) test ./internal/streams/fence -run TestRandomScalings -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
+
+sim-fence-selftest:
+	@set -eu; for plant in blind_serves draining_serves position_unchecked purge_uncapped witness_ignored; do \
+		echo "== $$plant"; \
+		{ $(GO) test -vet=off -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/streams/fence -run TestRandomScalings || true; } | grep violation:; \
 	done
 
 .PHONY: sim-lanes
@@ -336,7 +347,7 @@ sim-selftest: ## faults: plant faults in range groups, transactions, lanes, cons
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -streams -expect-violation -seed $(SEED); \
 	done
-	$(MAKE) sim-homes-selftest twin-selftest worker-selftest
+	$(MAKE) sim-homes-selftest sim-fence-selftest twin-selftest worker-selftest
 
 .PHONY: worker-selftest
 worker-selftest: ## faults: plant a fault in the worker library's filtered fetch: its test has to find it (part of make sim-selftest)

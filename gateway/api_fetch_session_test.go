@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -26,9 +27,10 @@ import (
 // fetcher sends Fetch v12 on one connection, and continues the session of each response.
 type fetcher struct {
 	*rawClient
-	id, epoch int32
-	maxBytes  int32
-	rack      string
+	id, epoch   int32
+	maxBytes    int32
+	rack        string
+	leaderEpoch int32 // 0: none
 }
 
 // at is a partition with a fetch offset.
@@ -49,6 +51,7 @@ func (f *fetcher) request(partitions ...at) *kmsg.FetchRequest {
 	for _, a := range partitions {
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = a.partition, a.offset, 1<<20
+		p.CurrentLeaderEpoch = cmp.Or(f.leaderEpoch, -1)
 		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: a.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}})
 	}
 	return req

@@ -10,12 +10,11 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
-	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectOffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, a lane or a blank, with the leader epochs of the
-// real partitions. Lanes show no leader epoch, but their batches have one, which a client may ask about.
+// inspectOffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, a scaled input, a lane or a blank, with the epochs
+// of the real partitions. Lanes show no leader epoch, but their batches have one, which a client may ask about.
 func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -73,13 +72,10 @@ type epochTarget struct {
 // otherFactor reports whether an epoch of the request has a mark that the daemon must not confirm. Kafka would take it for a
 // truncation, after which the consumer resets its offset.
 func (t *epochTarget) otherFactor(scope fence.Client) bool {
-	_, current := scale.Unmark(t.requested.CurrentLeaderEpoch)
 	if t.Kind != serve.Scaled {
-		scope.App = nil
-	} else if current != scope.Factor() && t.requested.CurrentLeaderEpoch >= 0 {
-		return true
+		scope.App = nil // the topic is shown as it is
 	}
-	return !scope.MayValidate(t.requested.LeaderEpoch)
+	return !scope.MayValidate(t.requested.CurrentLeaderEpoch, t.requested.LeaderEpoch)
 }
 
 func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition {

@@ -19,20 +19,21 @@ const testTimeout = time.Minute
 
 // rawClient sends requests with the correlation ids that a test chooses, so that the test sees the order of responses and the close.
 type rawClient struct {
-	t  testing.TB
-	nc *load.Conn
+	t        testing.TB
+	nc       *load.Conn
+	clientID string
 }
 
 func dialRaw(t testing.TB, addr string) *rawClient {
 	t.Helper()
 	nc, err := gateway.Dial(t, addr)
 	require.NoError(t, err)
-	return &rawClient{t: t, nc: load.NewConn(nc)}
+	return &rawClient{t: t, nc: load.NewConn(nc), clientID: "load"}
 }
 
 func (c *rawClient) send(corr int32, req kmsg.Request) {
 	c.t.Helper()
-	_, err := c.nc.Write(load.Frame(req, corr))
+	_, err := c.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, corr))
 	require.NoError(c.t, err)
 }
 

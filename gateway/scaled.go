@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -50,7 +49,7 @@ func (u *upstream) concernsScaling(h wire.Header) bool {
 // noteConsumer notes the sender of a fetch before it looks at its scope, so that either the fetch is held or ResetHeld finds it.
 func (u *upstream) noteConsumer(clientID string) fence.Client {
 	if noted := u.streamsConsumer.Load(); noted == nil || *noted != clientID {
-		id := strings.Clone(clientID)
+		id := clientID // only this copy escapes
 		u.streamsConsumer.Store(&id)
 	}
 	return u.srv.scopeOf(clientID)

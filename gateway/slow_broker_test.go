@@ -59,12 +59,14 @@ func TestASlowBrokerSlowsViewsAndLanesLikePartitions(t *testing.T) {
 // compareOnSlowBroker has each consumer read a busy partition and a silent one. The broker becomes slow under a running daemon.
 func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int8) {
 	brake, lanes := new(bubble.Brake), new(fetchedLanes)
+	scaled := new(scaledApps)
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders", "plain"),
 		kfake.ListenFn(func(_, addr string) (net.Listener, error) { return brake.Listener(gateway.Listen(t, addr)), nil }))
 	require.NoError(t, err)
 	t.Cleanup(cluster.Close)
 	s := newStandAt(t, cluster.ListenAddrs(), 1, localFunc(echo), func(c *gateway.Config) {
 		lanes.install(c)
+		c.Scaling = scaled
 		c.Rights.Cache = 30 * time.Second // the daemon's default
 	})
 	s.cluster = cluster
@@ -75,6 +77,7 @@ func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int
 		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: key}, &kgo.Record{Topic: "plain", Key: key}).FirstErr())
 	}
 	produce()
+	scaled.set(s.app("app", 2, "orders"))
 	brake.Set(delay)
 	defer brake.Set(0)
 
@@ -85,11 +88,15 @@ func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int
 		{{v.Name, v.Virtual(0, v.RuleOf(0).Bucket(key, 0)), 0}, {v.Name, v.Virtual(1, 0), 0}},
 		{{"orders", 100, 0}, {"plain", 1, 0}},
 		{{"plain", 0, 0}, {"orders", 101, 0}},
+		{{"orders", v.Place(0, key, 0), 0}, {"orders", 1, 0}},
 	}
 	late, records := make([]time.Duration, len(consumers)), make([]int, len(consumers))
 	var running sync.WaitGroup
 	for i, partitions := range consumers {
 		f := s.fetcher()
+		if i == len(consumers)-1 {
+			f = s.task("app", 2)
+		}
 		running.Go(func() { late[i], records[i] = f.follow(from, until, 500*time.Millisecond, isolation, partitions...) })
 	}
 	for time.Now().Before(until) {
@@ -97,7 +104,7 @@ func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int
 		produce()
 	}
 	running.Wait()
-	t.Logf("partitions, lanes, view, a lane beside a partition and the reverse: %v records, %v late", records, late)
+	t.Logf("partitions, lanes, view, a lane beside a partition and the reverse, scaled input: %v records, %v late", records, late)
 	require.NotZero(t, records[0])
 	for i := 1; i < len(consumers); i++ {
 		assert.GreaterOrEqual(t, records[i], records[0]*8/10)

@@ -105,6 +105,9 @@ func (d *directory) identify(cfg *Config) error {
 		if _, err := os.Stat(filepath.Join(d.path, raftDir)); err == nil {
 			return fmt.Errorf("%w: %s holds a Raft log but its file %q is missing", ErrDamaged, d.path, metaFile)
 		}
+		if err := d.markNew(cfg); err != nil {
+			return fmt.Errorf("raftstore: cannot write to %s: %w", d.path, err)
+		}
 		orDefault(&cfg.LogStore, LogStoreSegments)
 		d.id = Identity{
 			Format: logLayouts[cfg.LogStore].format, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: cfg.LogStore, Incarnation: rand.Text(), ClosedPorts: true,

@@ -121,3 +121,13 @@ func TestRemovedCopyIsNoticedWhileWritesAreDeferred(t *testing.T) {
 		require.ErrorContains(t, <-fatal, "state.db")
 	})
 }
+
+func TestMaterialiseDoesNotWaitForTheLogToGrow(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s, m := openLarge(t, testConfig(t, t.TempDir()))
+		index := m.touch(t, s, 0)
+		require.Less(t, s.Status().Materialised, index)
+		require.NoError(t, s.Materialise(t.Context()))
+		require.Equal(t, index, s.Status().Materialised)
+	})
+}

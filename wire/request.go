@@ -88,6 +88,9 @@ func (c *Conn) take(h Header) error {
 	if err := c.checkVersion(h); err != nil {
 		return err
 	}
+	if err := c.peekClientID(&h); err != nil {
+		return err
+	}
 	route, err := c.up.Route(h)
 	if err != nil {
 		return err
@@ -102,6 +105,28 @@ func (c *Conn) take(h Header) error {
 	case Forward:
 	}
 	return c.forward(h)
+}
+
+// peekClientID completes the header of a request that may be forwarded, but for Produce. A malformed id is left to the request's reader.
+func (c *Conn) peekClientID(h *Header) error {
+	const idAt = sizeLen + fixedHeader + 2
+	size := sizeLen + int(h.Size)
+	if ClassOf(h.Key) != Passed || h.Key == keyProduce || size < idAt {
+		return nil
+	}
+	b, err := c.rd.Peek(idAt)
+	if err != nil {
+		return unfinished(err)
+	}
+	end := idAt + int(int16(binary.BigEndian.Uint16(b[idAt-2:])))
+	if end <= idAt || end > size {
+		return nil
+	}
+	if b, err = c.rd.Peek(end); err != nil {
+		return unfinished(err)
+	}
+	h.ClientID = c.clientID(b[idAt:end])
+	return nil
 }
 
 // peek shows a request to the upstream while it is still in the read buffer.

@@ -76,7 +76,7 @@ type Permission struct {
 // Every error closes the client's connection, after the responses to earlier requests, except an error of Connect for a request that
 // is Refusable.
 type Upstream interface {
-	// Route decides on a request by its header.
+	// Route decides on a request by its header. That has the client id if the API is of the class Passed, and not Produce.
 	Route(h Header) (Route, error)
 	// Look inspects a request's body, which it may keep or change in place, and decides on the request. It may block: nothing more is
 	// read from the client meanwhile, as Kafka reads nothing from a connection whose request it works on.

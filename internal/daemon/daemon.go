@@ -190,9 +190,6 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	p.enter("opening the log")
-	if err := p.noteNewReplica(); err != nil {
-		return err
-	}
 	if err := p.openStore(ctx, registry, clusterID); err != nil {
 		return err
 	}
@@ -211,6 +208,7 @@ func (p *process) start(ctx context.Context) error {
 	p.workers.Go(func() { p.homes.Run(p.ctx) })
 	p.workers.Go(func() { p.scaling.Run(p.ctx) })
 	p.workers.Go(p.growViews)
+	p.fence.newReplica.Store(p.store.Load().CatchingUp())
 	p.workers.Go(p.settleNewReplica)
 	p.workers.Go(p.watchInputs)
 	p.workers.Go(p.probeMarkers)

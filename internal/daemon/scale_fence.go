@@ -1,13 +1,7 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -16,18 +10,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
-
-// newReplicaFile is an empty file that exists until the replica of a new node has first caught up. No scaling has waited for that node.
-const newReplicaFile = "catching-up"
 
 // confirmFactorTimeout outlasts an election.
 const confirmFactorTimeout = 3 * time.Second
 
 // scaleFence is the part of a [fence.Knowledge] that is not replicated.
 type scaleFence struct {
-	newReplica atomic.Bool
+	newReplica atomic.Bool                // it has never caught up, and no scaling has waited for it
 	witnessed  atomic.Pointer[scale.Apps] // those that were lost at the last look; nil: Kafka has not listed its topics yet
 }
 
@@ -61,13 +51,13 @@ func (s scopes) Processed(app *scale.App, in *scale.Input) []int64 {
 		if group == nil || now == nil {
 			return
 		}
-		at, ok := group.TopicIndex(in.Topic, in.ID)
-		if !ok {
+		offsets := group.PlainOffsets(in.Topic, in.ID)
+		if offsets == nil {
 			return
 		}
 		for task := range in.Partitions * now.Factor {
 			var offset int64
-			if committed, ok := group.Topics[at].Get(task); ok {
+			if committed, ok := offsets.Get(task); ok {
 				offset = max(committed.Offset, 0)
 			}
 			if partition := task % in.Partitions; partition == task || offset < lowest[partition] {
@@ -93,22 +83,6 @@ func (p *process) divides() func(fetch.Log, fetch.Rule) bool {
 	return all.Divides()
 }
 
-// noteNewReplica runs before the store opens, which syncs the directory.
-func (p *process) noteNewReplica() error {
-	if !p.cfg.clustered() {
-		return nil
-	}
-	path := filepath.Join(p.cfg.DataDir, newReplicaFile)
-	if !raftstore.Used(p.cfg.DataDir) {
-		if err := cmp.Or(os.MkdirAll(p.cfg.DataDir, 0o750), os.WriteFile(path, nil, 0o640)); err != nil {
-			return fmt.Errorf("cannot create the data directory: %w", err)
-		}
-	}
-	_, err := os.Stat(path)
-	p.fence.newReplica.Store(!errors.Is(err, fs.ErrNotExist))
-	return nil
-}
-
 // caughtUp reports whether the replica has all that was committed before the daemon's start. The channel is closed when that may change.
 func (p *process) caughtUp() (bool, <-chan struct{}) {
 	im, changed := p.nodes.Image()
@@ -128,9 +102,9 @@ func (p *process) settleNewReplica() {
 			return
 		}
 	}
-	if p.store.Load().Materialise(p.ctx) != nil {
-		return // the daemon is stopping
+	if err := p.store.Load().CaughtUp(p.ctx); err != nil {
+		p.fail(err)
+		return
 	}
-	_ = os.Remove(filepath.Join(p.cfg.DataDir, newReplicaFile)) // if it stays, the next start waits for a leader once more
 	p.fence.newReplica.Store(false)
 }

@@ -20,8 +20,8 @@ const (
 	lostLogEvery      = time.Minute
 )
 
-// watchWitnesses looks for applications whose scaling the replica lacks, until there is none. A replica goes back only while its
-// daemon is down.
+// watchWitnesses looks for applications whose scaling the replica lacks. A replica goes back only while its daemon is down, and a
+// scaling passes it by only if its node was removed from the cluster. So a daemon with a leader stops looking once none is lost.
 func (p *process) watchWitnesses() {
 	for p.fence.witnessed.Load() == nil && !p.readWitnesses() {
 		if !await.Sleep(p.ctx, witnessRetry) {
@@ -29,13 +29,16 @@ func (p *process) watchWitnesses() {
 		}
 	}
 	var loggedAt time.Time
-	for len(*p.fence.witnessed.Load()) > 0 && await.Sleep(p.ctx, scaleWatchEvery) {
+	for await.Sleep(p.ctx, scaleWatchEvery) {
+		if len(*p.fence.witnessed.Load()) == 0 && !p.directory.Table().Isolated() {
+			continue
+		}
 		caughtUp, _ := p.caughtUp()
 		if !p.readWitnesses() || !caughtUp || time.Since(loggedAt) < lostLogEvery {
 			continue
 		}
-		loggedAt = time.Now()
 		for _, w := range *p.fence.witnessed.Load() {
+			loggedAt = time.Now()
 			p.log.Error("the daemons have lost the scaling of an application, as after a restore of an older backup; it is stopped, "+
 				"because its state does not fit its tasks and offsets: see docs/recovery.md",
 				zap.String("application", w.Name), zap.Int32("factor", w.Factor), zap.String("witness", fence.Witness(w.Name, w.Factor)))

@@ -72,11 +72,13 @@ func (c Client) MayFetch(currentEpoch int32) bool {
 	return !c.Held && factor == c.Factor()
 }
 
-// MayValidate reports whether a position with this leader epoch may be confirmed. A consumer that has forgotten the epochs of its
-// metadata still has that of its position, and fetches only after the confirmation.
-func (c Client) MayValidate(positionEpoch int32) bool {
-	_, factor := scale.Unmark(positionEpoch)
-	return c.Role != scale.Consumer || factor <= c.Factor() || plant.PositionUnchecked
+// MayValidate reports whether OffsetForLeaderEpoch may confirm a position in an input. A consumer that has forgotten the epochs of its
+// metadata still has that of its position, and fetches only after the confirmation. It may fetch from another daemon then, so the current
+// epoch must be of this daemon's factor.
+func (c Client) MayValidate(currentEpoch, positionEpoch int32) bool {
+	_, current := scale.Unmark(currentEpoch)
+	_, position := scale.Unmark(positionEpoch)
+	return c.Role != scale.Consumer || current == c.Factor() && (position <= current || plant.PositionUnchecked)
 }
 
 // View returns the view that the client is shown in the place of a topic, which is named by its id if name is empty; nil if there is none.
