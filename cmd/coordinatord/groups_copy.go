@@ -72,14 +72,12 @@ func (a *app) copyCommand(flag string, cmd *cobra.Command) *cobra.Command {
 		return a.copyGroups(cmd.Context(), &f)
 	})
 	fs := cmd.Flags()
-	fs.Var(&hostsValue{&f.brokers}, flag, "Kafka's own brokers: host:port,...")
-	fs.StringVar(&f.protocol, flag+"-security-protocol", "", "Kafka's security protocol, if it differs from --kafka-security-protocol; the login is the same")
-	fs.StringVar(&f.ca, flag+"-tls-ca", "", "PEM file with the CA of Kafka's certificates, if it differs from --kafka-tls-ca")
+	f.brokerFlags(cmd)
 	fs.StringArrayVar(&f.groups, "group", nil, "a group, which must have no members; can be repeated")
 	fs.BoolVar(&f.all, "all-groups", false, "every consumer group and streams group that has offsets")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the offsets")
-	for _, name := range []string{flag, flag + "-security-protocol", flag + "-tls-ca", "group", "all-groups", "dry-run", "execute"} {
+	for _, name := range []string{"group", "all-groups", "dry-run", "execute"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	f.kafkaFlags(cmd)
@@ -101,6 +99,15 @@ func (f *copyFlags) check() error {
 		return usagef("--execute and --dry-run are mutually exclusive")
 	}
 	return nil
+}
+
+// brokerFlags registers the flags of brokerClient.
+func (f *copyFlags) brokerFlags(cmd *cobra.Command) {
+	fs, flag := cmd.Flags(), f.flag
+	fs.Var(&hostsValue{&f.brokers}, flag, "Kafka's own brokers: host:port,...")
+	fs.StringVar(&f.protocol, flag+"-security-protocol", "", "Kafka's security protocol, if it differs from --kafka-security-protocol; the login is the same")
+	fs.StringVar(&f.ca, flag+"-tls-ca", "", "PEM file with the CA of Kafka's certificates, if it differs from --kafka-tls-ca")
+	onlyOnCommandLine(cmd, flag, flag+"-security-protocol", flag+"-tls-ca")
 }
 
 // brokerClient connects to Kafka itself; the caller closes it.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -27,6 +28,8 @@ type moveFlags struct {
 	application string // its new id
 	state       stateFlags
 	dryRun      bool
+
+	record *scale.App // nil unless the group is that of an application that is scaled in place
 }
 
 func (a *app) viewsMoveCommand() *cobra.Command {
@@ -124,6 +127,9 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 		return err
 	}
 	committed, err := f.stableOffsets(ctx, client)
+	if err == nil {
+		committed, err = f.taskOffsets(ctx, client, committed)
+	}
 	if err != nil {
 		return err
 	}
@@ -244,6 +250,9 @@ func (f *moveFlags) source(of map[string]string, to string, committed kadm.Offse
 		}
 		return f.from, nil
 	}
+	if f.record.Input(topic) != nil {
+		return topic, nil
+	}
 	var sources []string
 	for _, name := range slices.Sorted(maps.Keys(committed)) {
 		if name != to && of[name] == topic {
@@ -286,6 +295,9 @@ func (f *moveFlags) realTopics(ctx context.Context, admin *kadm.Client, names []
 // relocate computes the group's new offset in each partition of in.To.
 func (f *moveFlags) relocate(ctx context.Context, client *kgo.Client, in *input, committed kadm.OffsetResponses) error {
 	from, _, err := migrate.Client{Client: client}.View(ctx, in.From)
+	if scaled := f.record.View(in.From); err == nil && scaled != nil {
+		*from, err = scaled.Grow(from.Partitions)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot move a group from %s: %w", printable(in.From), err)
 	}

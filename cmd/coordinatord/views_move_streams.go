@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/view/streams"
 )
@@ -116,6 +117,21 @@ func (f *moveFlags) checkApplication() error {
 	return f.state.parse()
 }
 
+// taskOffsets sets f.record. For a scaled application it replaces the offsets of real partitions by those of the tasks.
+func (f *moveFlags) taskOffsets(ctx context.Context, client *kgo.Client, committed kadm.OffsetResponses) (_ kadm.OffsetResponses, err error) {
+	application := streams.NewApplication(client, f.group)
+	f.record, err = application.Record(ctx)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("cannot tell whether %s is scaled: %w", printable(f.group), err)
+	case f.record == nil:
+		return committed, nil
+	case !f.streams:
+		return nil, fmt.Errorf("%s is scaled in place: add --streams, or if it has no state, run streams forget first", printable(f.group))
+	}
+	return application.TaskOffsets(ctx, f.record)
+}
+
 // moveApplication copies the state of the application, and commits the offsets of its new id. It updates inputs to these offsets.
 func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committed kadm.OffsetResponses) (report applicationReport, err error) {
 	client, err := f.client()
@@ -124,6 +140,7 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 	}
 	defer client.Close()
 	m := f.state.move
+	m.Record = f.record
 	m.From, m.To, m.Committed = f.group, f.application, committed
 	for _, in := range inputs {
 		begins := make([]kadm.Offset, len(in.Partitions))

@@ -165,18 +165,8 @@ func (j *journal) agrees(record *scale.App, details kadm.TopicDetails) bool {
 	if j == nil {
 		return !record.Phase.AwaitsCommand() || len(record.Changelogs) == 0
 	}
-	for name, tasks := range j.Inputs {
-		partitions := int32(len(details[name].Partitions))
-		if in := record.Input(name); in != nil {
-			partitions = in.Partitions
-		}
-		want := tasks.After
-		if j.Stage == copying || record.Phase.AwaitsCommand() {
-			want = tasks.Before
-		}
-		if partitions > 0 && partitions*record.Factor != want || record.Phase.AwaitsCommand() && partitions*record.Target != tasks.After {
-			return false
-		}
+	if !j.hasFactorOf(record, details) {
+		return false
 	}
 	switch j.Stage {
 	case copying:
@@ -188,6 +178,26 @@ func (j *journal) agrees(record *scale.App, details kadm.TopicDetails) bool {
 	case moved:
 	}
 	return record.Phase != scale.Cut
+}
+
+// hasFactorOf compares numbers of tasks, which an export keeps. One input decides, since the application may have given up the others.
+func (j *journal) hasFactorOf(record *scale.App, details kadm.TopicDetails) bool {
+	compared := false
+	for name, tasks := range j.Inputs {
+		partitions := int32(len(details[name].Partitions))
+		if in := record.Input(name); in != nil {
+			partitions = in.Partitions
+		}
+		want := tasks.After
+		if j.Stage == copying || record.Phase.AwaitsCommand() {
+			want = tasks.Before
+		}
+		if partitions*record.Factor == want && (!record.Phase.AwaitsCommand() || partitions*record.Target == tasks.After) {
+			return true
+		}
+		compared = compared || partitions > 0
+	}
+	return !compared
 }
 
 // afterScaling prepares the move to a new id of an application that may have been scaled in place.
@@ -204,6 +214,11 @@ func (m *Move) afterScaling(ctx context.Context, client *kgo.Client, details kad
 	}
 	for i := range topics {
 		j.describe(&topics[i])
+	}
+	for _, in := range m.Inputs {
+		if scaled := m.Record.View(in.From.Name); scaled != nil && scaled.TopicID != details[scaled.Topic].ID {
+			return fmt.Errorf("its input %s was recreated", scaled.Topic)
+		}
 	}
 	for _, name := range m.staying(topics) {
 		if m.Record.Scaled() && m.Record.Input(name) != nil {

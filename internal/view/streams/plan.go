@@ -84,11 +84,8 @@ func (t *Topic) tasks() int32 { return t.before() * t.factor }
 func (t *Topic) inPlace() bool { return t.Name == t.Copy }
 
 // view returns the topic as its tasks read it.
-func (t *Topic) view() *view.View { return TasksOf(t.Name, t.before(), t.factor) }
-
-// TasksOf returns an input as an application reads it that is scaled in place by a factor.
-func TasksOf(topic string, partitions, factor int32) *view.View {
-	return &view.View{Name: topic, Topic: topic, Partitions: partitions, Factor: factor}
+func (t *Topic) view() *view.View {
+	return &view.View{Name: t.Name, Topic: t.Name, Partitions: t.before(), Factor: t.factor}
 }
 
 // Plan is a move that has passed all checks.
@@ -263,7 +260,7 @@ func (m *Move) own(ctx context.Context, admin *kadm.Client, details kadm.TopicDe
 			continue
 		}
 		t.factor = 1
-		if t.repartition {
+		if m.Record.Input(t.Name) != nil {
 			t.factor = m.factor()
 		}
 		topics = append(topics, t)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // Request asks for a scaling in place.
@@ -90,7 +91,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 	if err := s.refuseUndeclared(); err != nil {
 		return err
 	}
-	if err := s.refuseRights(); err != nil {
+	if err := errors.Join(s.refuseHidden(ctx), s.refuseRights()); err != nil {
 		return err
 	}
 	if err := s.configure(ctx); err != nil {
@@ -182,7 +183,7 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 		in := scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Repartition: t != nil && t.repartition}
 		s.wanted.Inputs = append(s.wanted.Inputs, in)
 		if !in.Repartition {
-			m.Inputs = append(m.Inputs, Input{From: TasksOf(name, in.Partitions, m.factor())})
+			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: m.factor()}})
 		}
 	}
 	return s.sizeTopics()

@@ -85,12 +85,12 @@ func (a Application) Record(ctx context.Context) (*scale.App, error) {
 // TaskOffsets returns the committed offsets of all tasks. record may be nil.
 func (a Application) TaskOffsets(ctx context.Context, record *scale.App) (committed kadm.OffsetResponses, err error) {
 	err = retry(ctx, func() error {
-		if !record.Scaled() {
-			committed, err = a.admin.FetchOffsets(ctx, a.name)
-			return errors.Join(err, committed.Error())
+		committed, err = a.admin.FetchOffsets(ctx, a.name)
+		if err = errors.Join(err, committed.Error()); err != nil || !record.Scaled() {
+			return err
 		}
-		committed = kadm.OffsetResponses{}
 		for _, in := range record.Inputs {
+			delete(committed, in.Topic) // those of real partitions
 			offsets, err := a.daemon.Offsets(ctx, a.name, in.Topic)
 			if err != nil {
 				return err

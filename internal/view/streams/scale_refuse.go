@@ -57,7 +57,7 @@ func (s *Scaling) refuseInputs(ctx context.Context, names []string) error {
 	for _, name := range names {
 		switch d, in := s.details[name], s.App.Input(name); {
 		case len(d.Partitions) == 0:
-			return fmt.Errorf("its input %s does not exist, or this user may not describe it", name)
+			return fmt.Errorf("its input %s does not exist, or this user is not authorized to describe it", name)
 		case s.App.Scaled() && in != nil && (in.ID != d.ID || int(in.Partitions) != len(d.Partitions)):
 			return fmt.Errorf("its input %s has grown or was recreated since the last scaling", name)
 		}
@@ -82,7 +82,7 @@ func (s *Scaling) refuseTopology() error {
 			case slices.Contains(stored.Inputs(), t.Name):
 				refusals = append(refusals, fmt.Errorf("its input %s serves as a changelog (topology.optimization), and cannot get tombstones for the entries that move", t.Name))
 			case !s.details.Has(t.Name):
-				refusals = append(refusals, fmt.Errorf("its changelog %s does not exist, or this user may not describe it", t.Name))
+				refusals = append(refusals, fmt.Errorf("its changelog %s does not exist, or this user is not authorized to describe it", t.Name))
 			}
 		}
 	}
@@ -181,6 +181,18 @@ func (t *Topic) compactionLag() (lag int64) {
 		}
 	}
 	return lag
+}
+
+// refuseHidden makes sure that the list of topics lacks no changelog, journal or witness. Kafka omits those that a user may not describe.
+func (a Application) refuseHidden(ctx context.Context) error {
+	err := retry(ctx, func() error {
+		_, err := a.admin.ListTopics(ctx, a.name+"-any"+changelog)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("cannot describe all topics with the prefix %s-: %w", a.name, err)
+	}
+	return nil
 }
 
 func (s *Scaling) refuseRights() error {
