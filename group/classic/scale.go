@@ -73,7 +73,7 @@ func (mb *member) pausable() bool {
 
 // holdBack keeps a client out of a paused group if it cannot be paused, and reports whether it has answered the join.
 func (g *Group) holdBack(j *event.Join) bool {
-	if !g.paused && !g.Durable.App(g.Name).Paused() {
+	if app := g.Durable.App(g.Name); !app.Paused() && (!g.paused || g.State != kind.StateStable) {
 		return false
 	}
 	_, ok := image.StreamsSubscription(j.Protocols)

@@ -10,7 +10,8 @@ import (
 
 // Paused reports whether the group, which may be nil, is a classic one whose generation got no tasks from the coordinator.
 func (im *Group) Paused() bool {
-	return im != nil && im.Protocol == consumerproto.StreamsAssignor && im.Phase == PhaseStable && consumerproto.IsPaused(im.Members[0].Assignment)
+	return im != nil && im.Protocol == consumerproto.StreamsAssignor && im.Phase == PhaseStable && len(im.Members) > 0 &&
+		consumerproto.IsPaused(im.Members[0].Assignment)
 }
 
 // StreamsSubscription reads the protocols of a classic member. False: the coordinator cannot pause it.

@@ -168,7 +168,7 @@ func (c *thread) send(fields ...field) event.ReqID {
 	c.w.t.Helper()
 	h := &event.StreamsHeartbeat{
 		Req: c.w.Request(c.id), Version: 1, Group: "g", MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, EndpointEpoch: c.endpointEpoch,
-		RebalanceTimeout: -1, Lists: event.NoLists(), Config: c.w.config, Confirmed: !c.w.away, Partitions: maps.Clone(c.w.counts),
+		Client: inScope, RebalanceTimeout: -1, Lists: event.NoLists(), Config: c.w.config, Confirmed: !c.w.away, Partitions: maps.Clone(c.w.counts),
 	}
 	if c.w.away {
 		h.Config = nil

@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -131,6 +132,30 @@ func TestAdvancedOffsetsInOffsetFetch(t *testing.T) {
 		require.Equal(t, []int{600, 600, 600}, offsets(), "the member has committed an offset without a record")
 		w.compacted = true
 		require.Equal(t, []int{599, 600, 600}, offsets())
+	})
+}
+
+func TestTheTasksOfAScaledApplicationAdvanceLikeAView(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newViewWorld(t)
+		w.advancer.Views = func() *view.Image { return new(view.Image) }
+		w.advancer.Apps = func() scale.Apps {
+			apps, _ := w.loop.Apps()
+			return apps
+		}
+		app := &scale.App{
+			Name: "g", Sequence: 1, Phase: scale.Open, Factor: 3, Target: 3,
+			Inputs: []scale.Input{{Topic: orders.Name, ID: orders.ID, Partitions: orders.Partitions}},
+		}
+		require.NoError(t, w.loop.Replicate(t.Context(), []image.Record{&image.ScaledApp{App: app}})[0])
+		require.Zero(t, commitCode(t, w.commit("g", "", -1, 200)))
+		require.Zero(t, commitCode(t, w.commit("plain", "", -1, 200)))
+		w.rounds(2)
+		queries, _ := w.advancer.Round()
+		require.Len(t, queries, 3)
+		require.Equal(t, []int{500, 500}, []int{w.offsetFor("monitor"), w.offsetFor("tool")})
+		w.truncated = true
+		require.Equal(t, 200, w.offsetFor("monitor"))
 	})
 }
 

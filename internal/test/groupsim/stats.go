@@ -30,6 +30,7 @@ var streamsCases = []string{
 	"classic client", "empty to classic", "empty to streams", "warm-up", "warm move", "move within a process", "role changed in place",
 	"owner's commit", "owner's commit in an older epoch", "transactional commit", "former owner's commit refused", "list of endpoints",
 	"start overtaken by a report", "settled as streams", "quiet election",
+	"scaling done", "scaling abandoned", "wait for future tasks", "wait for a drain",
 }
 
 func (w *world) count(what string) {

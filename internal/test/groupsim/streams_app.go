@@ -90,6 +90,9 @@ func (w *world) setUpStreams() {
 		w.topics = append(w.topics, &topic{name: name, id: image.TopicID{0, byte(3 + i)}})
 	}
 	a.noteTopics()
+	if a.steady && w.chance(60) {
+		a.runCommand()
+	}
 }
 
 func (a *application) drawSettings() {
@@ -100,7 +103,7 @@ func (a *application) kafkaAway() bool { return a.now < a.awayUntil }
 
 // plan resolves the topology against Kafka's topics.
 func (a *application) plan() *topology.Plan {
-	p, _ := a.topology.Resolve(func(name string) topology.Topic { return topology.Topic{Partitions: a.topic(name).partitions} })
+	p, _ := a.topology.Resolve(func(name string) topology.Topic { return topology.Topic{Partitions: a.shown(name)} })
 	return p
 }
 

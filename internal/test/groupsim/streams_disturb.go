@@ -83,7 +83,7 @@ func (a *application) startInstance() {
 		}
 	}
 	a.count("instance started")
-	name := fmt.Sprint("P", len(a.instances)+1)
+	name := fmt.Sprint(clientPrefix, len(a.instances)+1)
 	in := &instance{name: name, process: name, static: a.chance(35), version: 1, size: pick(a.world, 1, 1, 2, 3), state: map[tasks.ID]int64{}}
 	if a.chance(10) {
 		in.version = 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -56,6 +57,9 @@ func (a *application) checkQuietElection() {
 
 // unsettled returns what has yet to happen; "" if nothing.
 func (a *application) unsettled() string {
+	if app := a.record(); app != nil && app.Phase != scale.Open {
+		return fmt.Sprintf("a scaling is in the phase %s: %+v", app.Phase, a.leader.ScaleStatus(groupName))
+	}
 	var d event.DescribedGroup
 	a.step(event.DescribeStreams{Req: a.expect(func(r event.Result) { d = r.(event.DescribeResult).Groups[0] }), Groups: []string{groupName}})
 	plan := a.plan()
@@ -147,7 +151,7 @@ func (a *application) routes() map[route]bool {
 		all[route{host: t.in.name}] = true
 		for _, id := range t.runs.All() {
 			for _, name := range a.topology.Subtopology(id.Subtopology).Inputs() {
-				if id.Partition < a.topic(name).partitions {
+				if id.Partition < a.shown(name) {
 					all[route{t.in.name, name, id.Partition, t.runs[tasks.Active].Has(id)}] = true
 				}
 			}

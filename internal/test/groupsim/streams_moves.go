@@ -28,6 +28,11 @@ func (a *application) checkTargets() {
 	if a.foreign {
 		a.foreign, a.replacedAt = false, a.now
 	}
+	a.checkPause()
+	if a.record() != nil && a.assigned {
+		a.checkResumption(before, a.targets)
+	}
+	a.assigned = im.Streams.TargetEpoch == im.Streams.Epoch
 	warmups := 0
 	for i := range a.targets {
 		to := &a.targets[i]
@@ -38,7 +43,9 @@ func (a *application) checkTargets() {
 		for range to.Target[tasks.Warmup].Minus(had[tasks.Warmup]) {
 			a.count("warm-up")
 		}
-		warmups += len(to.Target[tasks.Warmup])
+		warmups += len(to.Target[tasks.Warmup].Filter(func(id tasks.ID) bool { // those of a scaling have no limit
+			return a.record() == nil || slices.ContainsFunc(a.targets, func(m image.StreamsMember) bool { return m.Target[tasks.Active].Has(id) })
+		}))
 		for _, id := range to.Target[tasks.Active].Minus(had[tasks.Active]).Filter(a.isStateful) {
 			if warmly {
 				a.checkMove(id, before, to)

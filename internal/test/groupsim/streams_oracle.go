@@ -24,6 +24,7 @@ type streamsOracle struct {
 	faultless     bool                  // the finale has begun
 	targets       []image.StreamsMember // of the image, as of the last record
 	warmly        bool                  // warm-ups were allowed as of that record
+	assigned      bool                  // the targets were those of the group epoch
 	lists         map[int32]string      // of endpoints, by epoch
 }
 
@@ -90,6 +91,7 @@ func (a *application) checkRun(t *thread, before tasks.Roles) {
 		}
 	}
 	a.checkOneProtocol()
+	a.checkPause()
 	for _, id := range before[tasks.Active].Minus(t.runs[tasks.Active]) {
 		delete(t.tenures, id)
 	}
@@ -204,6 +206,7 @@ func (a *application) checkHeard(t *thread, r *event.StreamsHeartbeatResult, sen
 type commitClaim struct {
 	thread   *thread
 	epoch    int32
+	factor   int32
 	at       time.Duration
 	tasks    []tasks.ID
 	tenures  []int
@@ -221,6 +224,9 @@ func (a *application) checkCommit(c *commitClaim, r *event.CommitResult) {
 	t, code := c.thread, r.Code
 	if code == image.None && len(r.Partitions) > 0 && !slices.Contains(r.Partitions, image.None) {
 		code = r.Partitions[0]
+	}
+	if code == image.None && c.factor != a.factor() {
+		a.violate("a commit of %s from before the switch to the factor %d passes", t.name, a.factor())
 	}
 	if c.doubtful && c.staged {
 		a.checkDoubtfulStage(c, code)
@@ -274,7 +280,7 @@ func (a *application) checkRoutes(list []event.EndpointPartitions) {
 	}
 	for _, name := range a.topology.Inputs() {
 		partitions := slices.Sorted(slices.Values(listed[name]))
-		if n := int(a.topic(name).partitions); len(listed) > 0 && (len(partitions) != n || len(slices.Compact(partitions)) != n) {
+		if n := int(a.shown(name)); len(listed) > 0 && (len(partitions) != n || len(slices.Compact(partitions)) != n) {
 			a.violate("a list of endpoints has the partitions %v of %s, which has %d", listed[name], name, n)
 		}
 	}

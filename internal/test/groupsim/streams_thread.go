@@ -54,7 +54,7 @@ func (a *application) startThread(in *instance, n int) {
 func (t *thread) request(epoch int32) *event.StreamsHeartbeat {
 	return &event.StreamsHeartbeat{
 		Version: t.in.version, Group: groupName, MemberID: t.id, InstanceID: t.instance, Epoch: epoch, EndpointEpoch: t.endpointEpoch,
-		RebalanceTimeout: -1, Lists: event.NoLists(), Shutdown: t.shutdown,
+		RebalanceTimeout: -1, Lists: event.NoLists(), Shutdown: t.shutdown, Client: image.Client{ID: t.in.name + "-StreamThread-1-consumer"},
 	}
 }
 
@@ -226,12 +226,12 @@ func (t *thread) autoCommit() {
 func (t *thread) commit() {
 	a := t.app
 	request := event.Commit{Version: 9, Group: groupName, MemberID: t.id, InstanceID: t.instance, Generation: t.epoch, Retention: -1}
-	claim := commitClaim{thread: t, epoch: t.epoch, at: a.now}
+	claim := commitClaim{thread: t, epoch: t.epoch, at: a.now, factor: a.factor()}
 	for subtopology, partitions := range t.runs[tasks.Active].BySubtopology() {
 		topic := a.topic(pick(a.world, a.topology.Subtopology(subtopology).Inputs()...))
 		offsets := image.OffsetTopic{Name: topic.name, ID: topic.id}
 		for _, p := range partitions {
-			if p < topic.partitions && a.chance(70) {
+			if p < a.shown(topic.name) && a.chance(70) {
 				offsets.Partitions = append(offsets.Partitions, image.OffsetPartition{Partition: p})
 				claim.add(tasks.ID{Subtopology: subtopology, Partition: p})
 			}

@@ -1,0 +1,201 @@
+package streams_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// classicThread is a cooperative member of Kafka Streams under the classic protocol.
+type classicThread struct {
+	w                  *world
+	name, id, assignor string
+	instance           *string
+	topics             []string
+	owned              []int32 // of t
+	generation         int32
+	version, joins     byte
+	errorCode          byte
+	assignment         []byte
+}
+
+func (w *world) classic(name string) *classicThread {
+	return &classicThread{w: w, name: name, assignor: "stream", topics: []string{"t"}, version: 11}
+}
+
+func (c *classicThread) join() event.ReqID {
+	c.joins++
+	data := [41]byte{3: c.version, 7: 11, 32: c.joins, 36: c.errorCode}
+	m := kmsg.ConsumerMemberMetadata{
+		Version: 1, Topics: c.topics, UserData: data[:], OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: c.owned}},
+	}
+	j := event.Join{
+		Req: c.w.Request(c.name), Version: 3, Group: "g", MemberID: c.id, InstanceID: c.instance, FreshID: c.name, Client: inScope,
+		SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
+		ProtocolType: "consumer", Protocols: []image.Protocol{{Name: c.assignor, Metadata: m.AppendTo(nil)}},
+	}
+	c.w.Step(j)
+	c.w.Advance(0)
+	return j.Req
+}
+
+func (c *classicThread) joined(req event.ReqID) event.JoinResult {
+	c.w.t.Helper()
+	require.Contains(c.w.t, c.w.replies, req)
+	r := c.w.replies[req].(event.JoinResult)
+	if r.Code == image.None {
+		c.id, c.generation = r.MemberID, r.Generation
+	}
+	return r
+}
+
+// sync assigns partitions of t to the member itself, if it leads.
+func (c *classicThread) sync(partitions ...int32) image.Code {
+	c.w.t.Helper()
+	own := image.Assignment{MemberID: c.id, Bytes: consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: "t", Partitions: partitions}})}
+	r := ask[event.SyncResult](c.w, func(req event.ReqID) event.Event {
+		return event.Sync{Req: req, Group: "g", MemberID: c.id, InstanceID: c.instance, Generation: c.generation, Assignments: []image.Assignment{own}}
+	})
+	if r.Code == image.None {
+		c.owned, c.assignment = partitions, r.Assignment
+	}
+	return r.Code
+}
+
+func (c *classicThread) beat(want image.Code) {
+	c.w.t.Helper()
+	require.Equal(c.w.t, want, ask[event.HeartbeatResult](c.w, func(req event.ReqID) event.Event {
+		return event.Heartbeat{Req: req, Group: "g", MemberID: c.id, InstanceID: c.instance, Generation: c.generation}
+	}).Code)
+}
+
+func (c *classicThread) lead(partitions ...int32) {
+	c.w.t.Helper()
+	require.NotEmpty(c.w.t, c.joined(c.join()).Members)
+	require.Equal(c.w.t, image.None, c.sync(partitions...))
+}
+
+// paused demands that a join leads to a paused assignment.
+func (c *classicThread) paused(join event.ReqID) {
+	c.w.t.Helper()
+	r := c.joined(join)
+	require.NotEqual(c.w.t, r.MemberID, r.Leader)
+	require.Equal(c.w.t, image.None, c.sync())
+	require.True(c.w.t, consumerproto.IsPaused(c.assignment))
+}
+
+// drain pauses the only member.
+func (c *classicThread) drain() {
+	c.w.t.Helper()
+	c.beat(image.RebalanceInProgress)
+	c.paused(c.join())
+	c.paused(c.join())
+}
+
+func TestAClassicScalingPausesAndResumes(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.classic("a"), w.classic("b")
+	a.lead(0, 1)
+	require.NoError(t, w.Leader.CheckScale(w.record()))
+	w.enter(scale.Draining)
+	a.beat(image.RebalanceInProgress)
+	waiting := b.join()
+	a.paused(a.join())
+	b.paused(waiting)
+	w.Failover(false)
+	require.Contains(t, w.status().Undrained, a.id)
+	require.Equal(t, image.None, w.commit(a.id, a.generation, 0, 1), "while it revokes")
+	a.paused(a.join())
+	w.enter(scale.Cut)
+	for range 20 {
+		w.Advance(30 * time.Second)
+		a.beat(image.None)
+		b.beat(image.None)
+	}
+	w.finish()
+	w.Failover(false)
+	require.Equal(t, image.IllegalGeneration, w.commit(a.id, a.generation, 0), "from before the switch")
+	b.beat(image.RebalanceInProgress)
+	b.join()
+	subscription, err := consumerproto.ReadSubscription(a.joined(a.join()).Members[0].Metadata, 0)
+	require.NoError(t, err)
+	require.Equal(t, []string{"t", "(member of) g"}, subscription.Topics, "the leader has to read Metadata")
+	require.Equal(t, image.RebalanceInProgress, a.sync(0, 1), "the counts of before the scaling")
+	b.join()
+	a.lead(0, 1, 2, 3)
+	require.Equal(t, image.None, w.commit(a.id, a.generation, 3))
+
+	shown, _ := consumerproto.ReadAssignment(ask[event.DescribeResult](w, func(req event.ReqID) event.Event {
+		return event.Describe{Req: req, Groups: []string{"g"}, Client: image.Client{ID: "tool"}}
+	}).Groups[0].Members[0].Assignment)
+	require.Equal(t, []int32{0, 1}, shown[0].Partitions)
+	b.join()
+	a.lead(0, 1) // the others are on their way to b
+}
+
+func TestAClassicScalingStopsAnAssignmentUnderWayAndCanBeAbandoned(t *testing.T) {
+	w := newWorld(t)
+	a := w.classic("a")
+	a.joined(a.join())
+	w.enter(scale.Draining)
+	require.NotEmpty(t, w.status().Undrained)
+	require.Equal(t, image.RebalanceInProgress, a.sync(0, 1))
+	a.paused(a.join())
+	w.enter(scale.Open, scale.None)
+	w.Failover(false)
+	a.beat(image.RebalanceInProgress)
+	a.lead(0, 1)
+}
+
+func TestAStaticMemberRestartsDuringAClassicScaling(t *testing.T) {
+	w := newWorld(t)
+	restart := func(name string) *classicThread {
+		c := w.classic(name)
+		c.instance = new("i")
+		return c
+	}
+	restart("a").lead(0, 1)
+	w.enter(scale.Draining)
+	for _, c := range []*classicThread{restart("b"), restart("c")} {
+		c.paused(c.join())
+	}
+	old := restart("old")
+	old.version = 10
+	require.Equal(t, image.CoordinatorLoadInProgress, old.joined(old.join()).Code)
+	w.finish()
+	old.lead(0, 1, 2, 3)
+}
+
+func TestAShutdownRequestReachesAllMembersDuringAClassicScaling(t *testing.T) {
+	w := newWorld(t)
+	w.enter(scale.Draining)
+	a, b := w.classic("a"), w.classic("b")
+	a.paused(a.join())
+	b.errorCode = 4
+	b.join()
+	a.paused(a.join())
+	require.Equal(t, consumerproto.StreamsSubscription{Shutdown: true}.PausedAssignment(), a.assignment)
+}
+
+func TestANewSourceOfAScaledClassicApplicationGetsItsFactorFirst(t *testing.T) {
+	w := scaledWorld(t)
+	w.topic("u", 3, 2)
+	a := w.classic("a")
+	a.topics = []string{"t", "u", "g-new-repartition"}
+	a.paused(a.join())
+	require.Equal(t, []scale.Input{{Topic: "u", ID: image.TopicID{15: 3}, Partitions: 2}}, w.status().Unlisted)
+	w.listInputs()
+	a.beat(image.RebalanceInProgress)
+	a.lead(0, 1, 2, 3)
+
+	next := w.record()
+	next.Inputs = append([]scale.Input{{Topic: "g-new-repartition", Partitions: 4}}, next.Inputs...)
+	require.ErrorContains(t, w.Leader.CheckScale(next), "recreate the topic with 2 partitions")
+}
