@@ -271,6 +271,9 @@ func TestAPurgeStopsAtTheSlowestTask(t *testing.T) {
 			}
 			for i, p := range s.clientNamed(clientID).ask(1, req).(*kmsg.DeleteRecordsResponse).Topics[0].Partitions {
 				require.Equal(t, numbers[i], p.Partition)
+				if p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+					p.LowWatermark = -1
+				}
 				starts = append(starts, p.LowWatermark)
 			}
 			return starts

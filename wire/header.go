@@ -15,7 +15,7 @@ type Header struct {
 	Key, Version int16
 	Corr         int32 // correlation id, repeated in the response
 	Size         int32 // the size of the frame, without the length prefix itself
-	// ClientID is the client.id. It is set only for Upstream.Look and Peeker.Inspects.
+	// ClientID is the client.id. It is set only for Upstream.Look, Peeker.Inspects, and some calls of Upstream.Route.
 	ClientID string
 }
 
