@@ -120,7 +120,7 @@ func (k Knowledge) Purge(c Client, topic string) (readers scale.Apps, ok bool) {
 	}
 	for _, a := range k.Apps {
 		switch in := a.Input(topic); {
-		case in == nil && a == c.App && a.Scaled():
+		case in == nil && repartition && a == c.App && a.Scaled(): // a newer record may have this input
 			return nil, false
 		case in == nil || !repartition && !in.Repartition && a != c.App:
 		case k.holds(a):

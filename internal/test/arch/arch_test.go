@@ -135,7 +135,7 @@ const everywhere = "internal/plant"
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
-	"internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
+	"internal/streams/fence", "internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
 	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
