@@ -83,7 +83,7 @@ func TestStreamsDescribeHasTheStoredTopologyOnRequest(t *testing.T) {
 			}
 			return topology.Topic{Partitions: 4}
 		})
-		resp := newStreamsDescribe(req).Answer(event.DescribeResult{Groups: []event.DescribedGroup{{Streams: &event.StreamsDescription{Topology: joinedTopology, Plan: plan}}}})
+		resp := newStreamsDescribe(req, image.Client{}).Answer(event.DescribeResult{Groups: []event.DescribedGroup{{Streams: &event.StreamsDescription{Topology: joinedTopology, Plan: plan}}}})
 		return &transmitted[*kmsg.StreamsGroupDescribeResponse](t, resp).Groups[0]
 	}
 	var req kmsg.StreamsGroupDescribeRequest

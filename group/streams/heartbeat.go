@@ -174,7 +174,10 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	}
 	r.Interval = kind.Interval(timing.HeartbeatInterval, g.Config.Streams.RebalanceInterval, eager)
 	if plan := resolved.plan; plan != nil && (h.Confirmed || !r.NotReady) {
-		if r.Missing = plan.Create; plan.Status == topology.MissingSourceTopics {
+		if !resolved.app.Paused() { // their sizes are about to change
+			r.Missing = plan.Create
+		}
+		if plan.Status == topology.MissingSourceTopics {
 			r.Interval = max(timing.HeartbeatInterval, min(missingSourceInterval, mb.Session*5/6))
 		}
 		g.logStatus(plan)

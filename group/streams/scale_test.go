@@ -220,3 +220,14 @@ func TestToolsChangeAllTasksOfAScaledPartitionAndNoneDuringTheSwitch(t *testing.
 		return event.DescribeStreams{Req: req, Groups: []string{"g"}, Client: image.Client{ID: "tool"}}
 	}).Groups[0].Streams.Members[0].Assigned))
 }
+
+func TestNoInternalTopicIsCreatedForAFactorThatAScalingReplaces(t *testing.T) {
+	w, later := newWorld(t), reads("t")
+	later.Subtopologies[0].Changelogs = []topology.InternalTopic{{Name: "c"}, {Name: "d"}}
+	w.enter(scale.Draining, scale.Cut)
+	a := w.thread("a").join("e=2 {} status 3", with(later))
+	require.Empty(t, a.last.Missing)
+	w.finish()
+	a.beat("e=3 status 3")
+	require.EqualValues(t, 4, a.last.Missing[0].Partitions)
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 // forKinds runs a test for each kind of reader, with a model and a meter of its own.
@@ -54,6 +55,21 @@ func TestASmallBacklogIsCounted(t *testing.T) {
 		requireCounted(t, meter.Measure(t.Context(), readerAt(kind, 5040).group()), 60, 0)
 		requireCounted(t, meter.Measure(t.Context(), readerAt(kind, 5100).group()), 0, 0)
 		require.Equal(t, fetches, m.fetches, "records were read twice")
+	})
+}
+
+func TestAScaledApplicationHasTheLagOfAView(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, r := newModel(), readerAt("view", 10)
+		m.write(100, 7, evenKeys)
+		r.offsets[0] = 100
+		g := r.group()
+		g.App = &scale.App{Factor: factor, Inputs: []scale.Input{{Topic: topicName, ID: topicID, Partitions: 1}}}
+		g.Topics[0].Name = topicName
+		for i := range g.Topics[0].Positions {
+			g.Topics[0].Positions[i].ID = topicID
+		}
+		requireCounted(t, m.meter(t).Measure(t.Context(), g), m.truth(r), 0)
 	})
 }
 
