@@ -171,11 +171,12 @@ groups:
         annotations:
           summary: A group has members on the daemon and on Kafka, which handle the same records. See coordinatord groups list.
 
-      - alert: CoordinatordScalingAbandoned
-        expr: max by (job, group, phase) (coordinatord_streams_scale_abandoned) > 0
+      - alert: CoordinatordScaledAppStopped
+        expr: max by (job, group, phase) (coordinatord_streams_scale_stopped) > 0
+        for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The Kafka Streams application {{ $labels.group }} is down in the phase {{ $labels.phase }}. Run coordinatord streams scale again."
+          summary: "The Kafka Streams application {{ $labels.group }} is down in the phase {{ $labels.phase }}. See coordinatord groups describe."
 
       - alert: CoordinatordScalingPaused
         expr: count by (job, group) (coordinatord_streams_scale_factor{phase=~"draining|cut|copied|shown"}) > 0

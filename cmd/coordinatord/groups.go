@@ -188,7 +188,10 @@ func scalingLine(s *httpapi.Scaling) string {
 	if s.Target != s.Factor {
 		line += fmt.Sprintf(" to %d", s.Target)
 	}
-	line += fmt.Sprintf(", phase %s since %s", s.Phase, s.Since.Format(time.RFC3339))
+	line += ", phase " + s.Phase
+	if !s.Since.IsZero() {
+		line += " since " + s.Since.Format(time.RFC3339)
+	}
 	if s.Note != "" {
 		line += "; " + s.Note
 	}

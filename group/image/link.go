@@ -99,7 +99,7 @@ func (st *State) putLink(l *Link) {
 }
 
 func (st *State) applyAdopt(r *OffsetAdopt) Outcome {
-	if st.groups[r.Group] != nil || st.links[r.Group] != nil {
+	if st.groups[r.Group] != nil || st.links[r.Group] != nil || st.App(r.Group) != nil {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	l := Link{Group: r.Group, Sequence: 1, Mirrored: true}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,22 +13,32 @@ import (
 
 // scalingOf describes the scaling of a group on the leader; nil if it has none. It does not block.
 func (p *process) scalingOf(group string) *httpapi.Scaling {
-	apps, _ := p.loop.Load().Apps()
-	app := apps.Named(group)
+	known := scopes{p}.Knowledge()
+	if known.Lost(group) {
+		factor := known.Witnessed.Named(group).Factor
+		return &httpapi.Scaling{
+			Phase: "lost", Factor: factor, Target: factor, Paused: true, Stopped: true,
+			Note: "the application is down, because the daemons were restored to a state from before its scaling: see docs/recovery.md",
+		}
+	}
+	app := known.Apps.Named(group)
 	if app == nil {
 		return nil
 	}
 	s := &httpapi.Scaling{Phase: app.Phase.String(), Since: time.UnixMilli(app.Since).UTC(), Factor: app.Factor, Target: app.Target, Paused: app.Paused()}
 	command := fmt.Sprintf("coordinatord streams scale %s --factor %d", app.Name, app.Target)
-	switch {
+	switch withheld := p.scaling.Withheld(app); {
+	case withheld != "":
+		s.Paused = true
+		s.Stopped = true
+		s.Note = "the application gets no tasks: " + withheld
+	case app.Phase.AwaitsCommand() && p.scaling.Abandoned(app.Name):
+		s.Stopped = true
+		s.Note = "the application is down, and its command has gone; run it again: " + command
 	case app.Phase.AwaitsCommand():
-		s.Abandoned = p.scaling.Abandoned(app.Name)
 		s.Note = "the application is down until this command has finished: " + command
-		if s.Abandoned {
-			s.Note = "the application is down, and its command has gone; run: " + command
-		}
 	case app.Phase == scale.Open && app.Target > app.Factor:
-		s.Note = "an attempt was abandoned, and the application runs as before; to finish it, run: " + command
+		s.Note = "an attempt was abandoned, and the application runs as before; to finish it, run again: " + command
 	}
 	return s
 }
@@ -38,14 +49,14 @@ type scalingCollector struct{ p *process }
 var (
 	scaleFactorDesc = prometheus.NewDesc("coordinatord_streams_scale_factor",
 		"Tasks for each real partition of a scaled Kafka Streams application.", []string{"group", "phase"}, nil)
-	scaleAbandonedDesc = prometheus.NewDesc("coordinatord_streams_scale_abandoned",
-		"1 while an application is down after the cut, and no command works on it.", []string{"group", "phase"}, nil)
+	scaleStoppedDesc = prometheus.NewDesc("coordinatord_streams_scale_stopped",
+		"1 while an application that is scaled in place is down until an operator acts.", []string{"group", "phase"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (scalingCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- scaleFactorDesc
-	out <- scaleAbandonedDesc
+	out <- scaleStoppedDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -53,13 +64,19 @@ func (c scalingCollector) Collect(out chan<- prometheus.Metric) {
 	if !c.p.leads.Load() {
 		return
 	}
-	apps, _ := c.p.loop.Load().Apps()
-	for _, app := range apps {
-		abandoned := 0.0
-		if app.Phase.AwaitsCommand() && c.p.scaling.Abandoned(app.Name) {
-			abandoned = 1
+	known, names := scopes(c).Knowledge(), make(map[string]bool)
+	for _, app := range slices.Concat(known.Apps, known.Witnessed) {
+		names[app.Name] = true
+	}
+	for name := range names {
+		s, stopped := c.p.scalingOf(name), 0.0
+		if s == nil {
+			continue
 		}
-		out <- prometheus.MustNewConstMetric(scaleFactorDesc, prometheus.GaugeValue, float64(app.Factor), app.Name, app.Phase.String())
-		out <- prometheus.MustNewConstMetric(scaleAbandonedDesc, prometheus.GaugeValue, abandoned, app.Name, app.Phase.String())
+		if s.Stopped {
+			stopped = 1
+		}
+		out <- prometheus.MustNewConstMetric(scaleFactorDesc, prometheus.GaugeValue, float64(s.Factor), name, s.Phase)
+		out <- prometheus.MustNewConstMetric(scaleStoppedDesc, prometheus.GaugeValue, stopped, name, s.Phase)
 	}
 }

@@ -4,11 +4,11 @@ import "time"
 
 // Scaling is the state of a Kafka Streams application that is scaled in place.
 type Scaling struct {
-	Phase     string    `json:"phase"` // open, copying, warming, draining, cut, copied or shown
-	Since     time.Time `json:"since"`
-	Factor    int32     `json:"factor"` // tasks for each real partition
-	Target    int32     `json:"target"` // the factor after the scaling
-	Paused    bool      `json:"paused"`
-	Abandoned bool      `json:"abandoned"`      // the application is down until the command is run again
-	Note      string    `json:"note,omitempty"` // for people
+	Phase   string    `json:"phase"` // open, copying, warming, draining, cut, copied or shown; lost after a restore
+	Since   time.Time `json:"since,omitzero"`
+	Factor  int32     `json:"factor"` // tasks for each real partition
+	Target  int32     `json:"target"` // the factor after the scaling
+	Paused  bool      `json:"paused"`
+	Stopped bool      `json:"stopped"`        // the application is down until an operator acts
+	Note    string    `json:"note,omitempty"` // for people
 }

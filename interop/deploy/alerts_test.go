@@ -39,7 +39,7 @@ var sick = map[string]string{
 	"CoordinatordLanesFellBack":        `coordinatord_lane_findings{job="coordinatord",instance="a",kind="fell_back",cause="unfetched"} 1x400`,
 	"CoordinatordLanesWarning":         `coordinatord_lane_findings{job="coordinatord",instance="a",kind="warning",cause="rewind"} 1x400`,
 	"CoordinatordGroupOnBothSides":     `coordinatord_groups_on_both_sides{job="coordinatord",instance="a"} 1x400`,
-	"CoordinatordScalingAbandoned":     `coordinatord_streams_scale_abandoned{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
+	"CoordinatordScaledAppStopped":     `coordinatord_streams_scale_stopped{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
 	"CoordinatordScalingPaused":        `coordinatord_streams_scale_factor{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
 	"CoordinatordGroupWaiting":         `coordinatord_groups_waiting{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordMirrorStopped":        `coordinatord_mirror_delay_seconds{job="coordinatord",instance="a"} 0+5x400`,

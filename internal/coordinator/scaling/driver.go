@@ -42,7 +42,8 @@ type Driver struct {
 	Cluster Cluster
 	Logger  *zap.Logger
 
-	renewed sync.Map // by application: the time.Time of its command's last sign of life in this term
+	renewed  sync.Map // by application: the time.Time of its command's last sign of life in this term
+	withheld sync.Map // by application: the last scale.Group.Withheld
 }
 
 // Change makes a change for a user. See package scale for the errors.
@@ -191,6 +192,7 @@ func (d *Driver) store(ctx context.Context, old, next *scale.App, cause zap.Fiel
 	}
 	if next.Phase == scale.None {
 		d.renewed.Delete(next.Name)
+		d.withheld.Delete(next.Name)
 	}
 	d.Logger.Info("the scaling of an application has changed", zap.String("group", next.Name), zap.Stringer("phase", next.Phase),
 		zap.Int32("factor", next.Factor), zap.Int32("target", next.Target), cause)

@@ -179,3 +179,18 @@ func TestEveryDaemonPausesAScaledApplicationBeforeItsRemoval(t *testing.T) {
 		require.Nil(t, w.app())
 	})
 }
+
+func TestANewInputGetsThePresentFactor(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		require.NoError(t, w.enter(scale.Draining, scale.Cut, scale.Copied, scale.Shown, scale.Open))
+		abandoned := scale.Change{App: *w.app()}
+		abandoned.Target = 4
+		require.NoError(t, w.Change(t.Context(), &abandoned, ""))
+		w.with(func() { w.group.Unlisted = []scale.Input{{Topic: "audits", ID: [16]byte{3}, Partitions: 1}} })
+		time.Sleep(upkeepInterval)
+		synctest.Wait()
+		require.NotNil(t, w.app().Input("audits"))
+		require.Equal(t, scale.Open, w.app().Phase)
+		require.EqualValues(t, 2, w.app().Factor)
+	})
+}

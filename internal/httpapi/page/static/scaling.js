@@ -7,8 +7,8 @@ import { badge, name, notice } from "./widgets.js";
 /** @param {Scaling | undefined} scaling */
 export function scalingBadge(scaling) {
   if (!scaling) return false;
-  if (scaling.phase === "open") return badge("plain", `factor ${scaling.factor}`);
-  return badge(scaling.abandoned ? "bad" : "info", `scaling to ${scaling.target}: ${scaling.phase}`);
+  if (scaling.phase === "open") return badge(scaling.stopped ? "bad" : "plain", `factor ${scaling.factor}`);
+  return badge(scaling.stopped ? "bad" : "info", `scaling to ${scaling.target}: ${scaling.phase}`);
 }
 
 /** @param {Scaling | undefined} scaling */
