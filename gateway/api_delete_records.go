@@ -127,7 +127,8 @@ func realDeletions(deletions []deletion) (partitions []kmsg.DeleteRecordsRequest
 type deletionResults map[int32]kmsg.DeleteRecordsResponseTopicPartition
 
 func (r deletionResults) of(deletions []deletion) (partitions []kmsg.DeleteRecordsResponseTopicPartition) {
-	for _, d := range deletions {
+	refusedLast := func(a, b deletion) int { return cmp.Compare(a.refused, b.refused) }
+	for _, d := range slices.SortedStableFunc(slices.Values(deletions), refusedLast) {
 		p, ok := r[d.partition]
 		if !ok || d.refused != 0 {
 			p = kmsg.DeleteRecordsResponseTopicPartition{LowWatermark: -1, ErrorCode: cmp.Or(d.refused, codeUnknownTopic)}

@@ -193,6 +193,7 @@ func (w *world) restore() {
 
 func (w *world) disturb(d *daemon, c *consumer) {
 	switch n := w.IntN(100); {
+	case n < 60 && d.removed && w.IntN(10) > 0: // nobody looks after it
 	case n < 25:
 		d.cutOff = w.IntN(3) == 0
 	case n < 45:
@@ -273,6 +274,9 @@ func simulate(seed uint64, omits omission, seen map[string]int) (violation strin
 	w := &world{
 		Rand: rand.New(rand.NewPCG(seed, 0)), omits: omits, removals: seed%3 == 0, seen: seen,
 		log: []scale.Apps{nil}, daemons: []*daemon{{}, {}, {}}, stateFactor: 1,
+	}
+	if w.removals && w.IntN(2) == 0 {
+		w.daemons[2].removed = true
 	}
 	for range 500 {
 		w.step()
