@@ -34,7 +34,7 @@ func (t *Topic) eachPage(ctx context.Context, client *kgo.Client, partition int3
 
 // copy copies the records of a topic to a new one, keeping the order of each key, and reads them back.
 func (t *Topic) copy(ctx context.Context, client *kgo.Client) error {
-	w, err := newWriter(client, "")
+	w, err := newWriter(client, "", stepBytes)
 	if err != nil {
 		return err
 	}

@@ -40,10 +40,11 @@ func (d daemonClient) Topology(ctx context.Context, app string) (*topology.Topol
 
 // Application is a Kafka Streams application on the daemons.
 type Application struct {
-	name   string
-	client *kgo.Client
-	admin  *kadm.Client
-	daemon daemon
+	name      string
+	client    *kgo.Client
+	admin     *kadm.Client
+	daemon    daemon
+	stepBytes int64
 }
 
 // FreshMetadata is an option that the client of an [Application] needs, since topics grow under it.
@@ -51,7 +52,7 @@ func FreshMetadata() kgo.Opt { return kgo.MetadataMinAge(10 * time.Millisecond) 
 
 // NewApplication returns the application with this id. client is connected to the daemons.
 func NewApplication(client *kgo.Client, id string) Application {
-	return Application{id, client, kadm.NewClient(client), daemonClient{scaleclient.Client{Daemon: client}, client}}
+	return Application{id, client, kadm.NewClient(client), daemonClient{scaleclient.Client{Daemon: client}, client}, stepBytes}
 }
 
 // retry repeats a request across elections and restarts.

@@ -31,7 +31,7 @@ func (s *Scaling) Run(ctx context.Context) (err error) {
 	if !s.Begins() && !s.pastCut() {
 		return s.addClientIDs(ctx)
 	}
-	s.writer, err = newWriter(s.client, transactionalID(s.name))
+	s.writer, err = newWriter(s.client, transactionalID(s.name), s.stepBytes)
 	if err != nil {
 		return err
 	}

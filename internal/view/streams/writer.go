@@ -26,9 +26,10 @@ const (
 
 // A writer writes records in steps, and reads each step back. After an error it must not be used again.
 type writer struct {
-	producer *kgo.Client
-	codec    codecSwitch
-	failure  atomic.Pointer[error] // the first of the producer
+	producer  *kgo.Client
+	codec     codecSwitch
+	stepBytes int64
+	failure   atomic.Pointer[error] // the first of the producer
 
 	topic    *Topic  // of the buffered records
 	batches  []int64 // their bytes, by partition
@@ -40,8 +41,8 @@ type writer struct {
 }
 
 // newWriter returns a writer with the options of client. transactionalID may be empty. The caller closes its producer.
-func newWriter(client *kgo.Client, transactionalID string) (*writer, error) {
-	w := &writer{ledgers: map[*Topic][]ledger{}}
+func newWriter(client *kgo.Client, transactionalID string, stepBytes int64) (*writer, error) {
+	w := &writer{stepBytes: stepBytes, ledgers: map[*Topic][]ledger{}}
 	for i, codec := range []kgo.CompressionCodec{kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 		compressor, err := kgo.DefaultCompressor(codec)
 		if err != nil {
@@ -86,7 +87,7 @@ func (w *writer) count(records []*kgo.Record) {
 
 // due reports whether the step should end.
 func (w *writer) due() bool {
-	return w.read >= stepBytes || w.read > 0 && time.Since(w.began) >= stepTime
+	return w.read >= w.stepBytes || w.read > 0 && time.Since(w.began) >= stepTime
 }
 
 // write buffers a record of t for a partition of t.Copy.
