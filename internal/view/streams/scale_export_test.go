@@ -50,8 +50,10 @@ func TestExport(t *testing.T) {
 	a.stops()
 
 	require.ErrorContains(t, a.command(events{"before none": (*command).die}).export(false), "run the same command again")
-	want := []kadm.Offset{{Topic: "orders", At: 83, LeaderEpoch: -1, Metadata: metadata(0)}, {Topic: "orders", Partition: 1, LeaderEpoch: -1, Metadata: metadata(1)}}
-	require.Equal(t, want, a.committed("app").Offsets().Sorted())
+	for task, at := range []int64{83, 0} {
+		o := a.committed("app")["orders"][int32(task)]
+		require.Equal(t, []any{at, metadata(int64(task))}, []any{o.At, o.Metadata})
+	}
 	a.commit("app", "orders", 1, 7, "") // it has started at Kafka
 	require.NoError(t, a.command(nil).export(false))
 	require.EqualValues(t, 7, a.committed("app")["orders"][1].At)

@@ -66,8 +66,7 @@ func (s *Scaling) step(ctx context.Context, write func() error) error {
 
 // openJournal sets the journal of this attempt, in memory. It keeps the copies of an earlier attempt that are still good.
 func (s *Scaling) openJournal(ctx context.Context) error {
-	if len(s.stores()) == 0 {
-		s.journal = nil
+	if len(s.stores()) == 0 && s.journal == nil {
 		return nil
 	}
 	j := &journal{journalVersion, copying, map[string]growth{}, map[string]*progress{}}

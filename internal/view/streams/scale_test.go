@@ -235,6 +235,15 @@ func TestAnApplicationWithoutStateIsScaled(t *testing.T) {
 	require.NotContains(t, a.topics(), journalTopic("app"))
 }
 
+func TestAnApplicationThatHasGivenUpItsStoresIsScaledAgain(t *testing.T) {
+	a := newScaled(t, 1)
+	a.scales(2)
+	a.storeTopology(topology.Subtopology{Sources: []string{"orders"}})
+	a.state = nil
+	a.diesAt("cut", 4)
+	a.scales(4)
+}
+
 func TestScalingRefusals(t *testing.T) {
 	classic := func(a *scaled) { a.stored, a.declared.AssumePlain = nil, true }
 	for says, prepare := range map[string]func(*scaled){
