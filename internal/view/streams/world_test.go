@@ -38,7 +38,7 @@ func newWorld(t *testing.T) *world {
 	require.NoError(t, err)
 	t.Cleanup(kafka.Close)
 	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(8<<20), kgo.ProducerLinger(0))
+		kgo.ProducerBatchMaxBytes(8<<20), kgo.ProducerLinger(0), kgo.DisableClientMetrics())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return &world{t, kafka, client, kadm.NewClient(client), nil}
@@ -212,8 +212,11 @@ func written(n int, suffix func(n int) []byte) []keyed {
 	return all
 }
 
+// byKey has no state for records with a key.
+var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
+
 func partitionOf(key string, partitions int32) int32 {
-	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, int(partitions)))
+	return int32(byKey.Partition(&kgo.Record{Key: []byte(key)}, int(partitions)))
 }
 
 func (w *world) write(topic string, partitions int32, all []keyed) {
