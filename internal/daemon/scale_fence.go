@@ -2,8 +2,11 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/fetch"
@@ -77,10 +80,28 @@ func (p *process) sealScaling(ctx context.Context, app string) error {
 	return p.store.Load().Materialise(ctx)
 }
 
-// divides reports whether a view or a scaled application divides a real partition by a rule.
-func (p *process) divides() func(fetch.Log, fetch.Rule) bool {
-	all := view.Image{Views: append(scopes{p}.Knowledge().Views(), p.views.Image().Views...)}
-	return all.Divides()
+// allViews returns the named views and those of scaled applications. Their names and ids may repeat.
+func (p *process) allViews() *view.Image {
+	return &view.Image{Views: append(scopes{p}.Knowledge().Views(), p.views.Image().Views...)}
+}
+
+// CheckAccess implements scaling.Cluster.
+func (s scaler) CheckAccess(ctx context.Context, app *scale.App) error {
+	for _, in := range app.Inputs {
+		switch code := s.p.watch.Readable(ctx, fetch.Log{Topic: in.Topic, TopicID: in.ID}); code {
+		case 0:
+		case kerr.TopicAuthorizationFailed.Code:
+			return scale.Refusef("the daemon's user needs READ on %s, to divide it among the tasks", in.Topic)
+		default:
+			return fmt.Errorf("the daemon cannot read %s: %w", in.Topic, kerr.ErrorForCode(code))
+		}
+	}
+	witness := fence.Witness(app.Name, app.Target)
+	hidden, err := s.p.directory.Hidden(ctx, witness)
+	if hidden {
+		return scale.Refusef("the daemon's user needs DESCRIBE on %s, to notice a restore of an older backup", witness)
+	}
+	return err
 }
 
 // caughtUp reports whether the replica has all that was committed before the daemon's start. The channel is closed when that may change.

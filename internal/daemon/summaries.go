@@ -56,7 +56,7 @@ func (p *process) keepSummaries() {
 	}()
 	for pause, refreshed := publishEvery, time.Now(); await.Sleep(ctx, pause); {
 		if p.leads.Load() && time.Since(refreshed) >= refreshEvery {
-			p.dropSummaries(ctx, p.cache.Refresh(ctx, p.divides()))
+			p.dropSummaries(ctx, p.cache.Refresh(ctx, p.allViews().Divides()))
 			refreshed = time.Now()
 		}
 		if err := p.publishSummaries(ctx, publishTimeout); err != nil {
@@ -99,7 +99,7 @@ func (p *process) publishSummaries(ctx context.Context, timeout time.Duration) e
 	if p.cfg.clustered() {
 		replicate = p.admin.PublishSummaries
 	}
-	return p.cache.Publish(ctx, p.divides(), replicate)
+	return p.cache.Publish(ctx, p.allViews().Divides(), replicate)
 }
 
 // mergeSummaries commits updates, on the node that leads.
@@ -108,7 +108,7 @@ func (p *process) mergeSummaries(ctx context.Context, updates []*summary.Summary
 		return errors.New("not every daemon of the cluster knows summaries")
 	}
 	return p.summaries.value.Change(ctx, func(now *summary.Image) (*summary.Image, error) {
-		next, dropped := now.With(updates, p.divides())
+		next, dropped := now.With(updates, p.allViews().Divides())
 		if dropped > 0 {
 			p.summaries.full.Do(func() {
 				p.log.Warn("the summaries of views' logs exceed their limit; after a restart some readers below the log start count as unverified",

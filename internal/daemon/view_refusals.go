@@ -53,11 +53,10 @@ func showsLog(v *view.View, r *cache.Refusal) bool {
 
 // ownRefusals returns the batches that this daemon's cache has refused, of the topics that have a view now.
 func (p *process) ownRefusals() []cache.Refusal {
-	directory := p.sharedDirectory.Load()
-	if directory == nil || p.server.Load() == nil { // the cache is opened before the server
+	if p.server.Load() == nil { // the cache is opened before the server
 		return nil
 	}
-	views := directory.Views().Views
+	views := p.allViews().Views
 	refusals := slices.DeleteFunc(p.cache.Refusals(), func(r cache.Refusal) bool {
 		return !slices.ContainsFunc(views, func(v view.View) bool { return showsLog(&v, &r) })
 	})

@@ -46,6 +46,12 @@ func (d *Directory) AllTopics(ctx context.Context) ([]string, error) {
 	return names, kerr.ErrorForCode(resp.ErrorCode)
 }
 
+// Hidden reports whether Kafka's ACLs keep a topic, which need not exist, out of [Directory.AllTopics].
+func (d *Directory) Hidden(ctx context.Context, topic string) (bool, error) {
+	resp, err := d.metadata(ctx, d.client, []string{topic}, nil)
+	return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code, err
+}
+
 func (d *Directory) listTopics(ctx context.Context, _ bool) error {
 	l := &d.lister
 	if !l.used.Within(pollIdle, time.Now()) {

@@ -32,6 +32,8 @@ type Cluster interface {
 	Acknowledge(ctx context.Context, app string, sequence uint64) error
 	// Claim returns why the daemon cannot keep a group for good. Unless check is set, a stopped group takes up its newer offsets on Kafka.
 	Claim(ctx context.Context, group string, check bool) error
+	// CheckAccess returns why the daemon's own user could not serve an application.
+	CheckAccess(ctx context.Context, app *scale.App) error
 	// TopicGone reports whether Kafka has deleted a topic.
 	TopicGone(ctx context.Context, id [16]byte) (bool, error)
 }
@@ -105,6 +107,9 @@ func (d *Driver) needAll(ctx context.Context, app string) error {
 
 func (d *Driver) admitAttempt(ctx context.Context, old, next *scale.App, check bool) error {
 	if err := d.needAll(ctx, next.Name); err != nil {
+		return err
+	}
+	if err := d.Cluster.CheckAccess(ctx, next); err != nil {
 		return err
 	}
 	if old == nil {

@@ -66,6 +66,7 @@ func (w *world) Leads() (leads bool) {
 
 func (*world) CheckScale(context.Context, *scale.App) error        { return nil }
 func (*world) Claim(context.Context, string, bool) error           { return nil }
+func (*world) CheckAccess(context.Context, *scale.App) error       { return nil }
 func (w *world) TopicGone(context.Context, [16]byte) (bool, error) { return w.gone, nil }
 
 func (w *world) app() *scale.App {

@@ -88,14 +88,10 @@ func (c Client) View(name string, id [16]byte) *view.View {
 	}
 	for _, in := range c.App.Inputs {
 		if in.Topic == name || name == "" && in.ID == id {
-			return viewOf(in, c.App.Factor)
+			return c.App.View(in.Topic)
 		}
 	}
 	return nil
-}
-
-func viewOf(in scale.Input, factor int32) *view.View {
-	return &view.View{Name: in.Topic, ID: in.ID, Topic: in.Topic, TopicID: in.ID, Partitions: in.Partitions, Factor: factor}
 }
 
 // Views returns the views of all scaled applications. They have the names and ids of their topics.
@@ -103,7 +99,7 @@ func (k Knowledge) Views() (views []view.View) {
 	for _, a := range k.Apps {
 		for _, in := range a.Inputs {
 			if a.Scaled() {
-				views = append(views, *viewOf(in, a.Factor))
+				views = append(views, *a.View(in.Topic))
 			}
 		}
 	}
