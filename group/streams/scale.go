@@ -130,7 +130,9 @@ func (g *Group) assign(r *resolution, members []tasks.Member) []tasks.Roles {
 	if !r.paused() && !r.preparing() {
 		return targets
 	}
-	cfg.Warmups = 0
+	if !r.paused() { // there is still time to restore a future task elsewhere
+		cfg.Warmups = 0
+	}
 	for i, future := range tasks.Assign(r.future(), promoted(members, active), cfg) {
 		waiting := future[tasks.Active].Filter(func(id tasks.ID) bool { return !r.runs(id) && g.restorable(id) })
 		targets[i][tasks.Warmup] = targets[i][tasks.Warmup].Union(waiting)

@@ -199,3 +199,15 @@ func TestANewSourceOfAScaledClassicApplicationGetsItsFactorFirst(t *testing.T) {
 	next.Inputs = append([]scale.Input{{Topic: "g-new-repartition", Partitions: 4}}, next.Inputs...)
 	require.ErrorContains(t, w.Leader.CheckScale(next), "recreate the topic with 2 partitions")
 }
+
+func TestAClassicScalingNoticesMembersThatAreStillJoining(t *testing.T) {
+	w := newWorld(t)
+	a, old := w.classic("a"), w.classic("old")
+	a.lead(0, 1)
+	old.version = 10
+	waiting := old.join()
+	require.ErrorContains(t, w.Leader.CheckScale(w.record()), "version 11")
+	w.enter(scale.Draining)
+	a.drain()
+	require.Equal(t, image.UnknownMemberID, old.joined(waiting).Code, "it could not read a paused assignment")
+}

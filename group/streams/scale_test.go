@@ -231,3 +231,15 @@ func TestNoInternalTopicIsCreatedForAFactorThatAScalingReplaces(t *testing.T) {
 	a.beat("e=3 status 3")
 	require.EqualValues(t, 4, a.last.Missing[0].Partitions)
 }
+
+func TestATaskStaysWithItsStateWhenAMemberJoinsDuringAScaling(t *testing.T) {
+	w := newWorld(t, func(c *group.Config) { c.Streams.Warmups = 2 })
+	a := w.thread("a").join("e=2 {a0 a1}")
+	w.topic("c", 2, 4)
+	w.enter(scale.Draining)
+	a.beat("e=2 {w0 w1}")
+	a.beat("e=3 {w0 w1 w2 w3}", runs("w0 w1"))
+	w.thread("b").join("e=4 {}")
+	w.finish()
+	a.beat("e=5 {a0 a1 a2 a3}")
+}

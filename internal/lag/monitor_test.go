@@ -86,7 +86,7 @@ func TestActiveGroupsAndOldRecordsRankFirst(t *testing.T) {
 		stuck.offsets[stuck.share(modelRecord{key: oneKey(0)})] = 0
 		var groups []Group
 		add := func(name string, r reader, members int, active time.Time) {
-			groups = append(groups, Group{name, members, active, r.group().Topics})
+			groups = append(groups, Group{Name: name, Members: members, Active: active, Topics: r.group().Topics})
 		}
 		add("abandoned", readerAt("topic", 0), 0, time.Time{})
 		add("at rest", readerAt("topic", m.end), 1, time.Time{})

@@ -29,10 +29,6 @@ func (a *application) checkTargets() {
 		a.foreign, a.replacedAt = false, a.now
 	}
 	a.checkPause()
-	if a.record() != nil && a.assigned {
-		a.checkResumption(before, a.targets)
-	}
-	a.assigned = im.Streams.TargetEpoch == im.Streams.Epoch
 	warmups := 0
 	for i := range a.targets {
 		to := &a.targets[i]
@@ -57,7 +53,7 @@ func (a *application) checkTargets() {
 	}
 }
 
-// checkMove demands that a stateful task that is processing goes to another process only if that has its state.
+// checkMove demands that a stateful task that is processing, or paused, goes to another process only if that has its state.
 func (a *application) checkMove(id tasks.ID, before []image.StreamsMember, to *image.StreamsMember) {
 	thread := func(m *image.StreamsMember) *thread {
 		if i := slices.IndexFunc(a.threads, func(t *thread) bool { return t.id == m.Member.MemberID }); i >= 0 {
@@ -65,14 +61,16 @@ func (a *application) checkMove(id tasks.ID, before []image.StreamsMember, to *i
 		}
 		return nil
 	}
-	i := slices.IndexFunc(before, func(m image.StreamsMember) bool {
-		return m.Target[tasks.Active].Has(id) && m.Assigned[tasks.Active].Has(id)
-	})
+	role := tasks.Active
+	if a.record() != nil && !slices.ContainsFunc(before, func(m image.StreamsMember) bool { return len(m.Target[tasks.Active]) > 0 }) {
+		role = tasks.Warmup // the pause of a scaling ends
+	}
+	i := slices.IndexFunc(before, func(m image.StreamsMember) bool { return m.Target[role].Has(id) && m.Assigned[role].Has(id) })
 	if i < 0 {
 		return
 	}
 	owner, next, c := thread(&before[i]), thread(to), a.store(id)
-	if owner == nil || next == nil || !owner.rightful()[tasks.Active].Has(id) || owner.in.state[id] < c.end {
+	if owner == nil || next == nil || !owner.rightful()[role].Has(id) || owner.in.state[id] < c.end {
 		return
 	}
 	end := c.end

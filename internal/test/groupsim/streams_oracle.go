@@ -24,7 +24,6 @@ type streamsOracle struct {
 	faultless     bool                  // the finale has begun
 	targets       []image.StreamsMember // of the image, as of the last record
 	warmly        bool                  // warm-ups were allowed as of that record
-	assigned      bool                  // the targets were those of the group epoch
 	lists         map[int32]string      // of endpoints, by epoch
 }
 

@@ -115,28 +115,3 @@ func (a *application) checkPause() {
 		}
 	}
 }
-
-// checkResumption demands that the members of a pause get the tasks that their processes have warmed up.
-func (a *application) checkResumption(before, after []image.StreamsMember) {
-	works := func(m image.StreamsMember) bool { return len(m.Target[tasks.Active]) > 0 }
-	same := func(x, y image.StreamsMember) bool {
-		return x.Member.MemberID == y.Member.MemberID && x.Process == y.Process
-	}
-	stateful := 0
-	for _, s := range a.plan().Subtopologies {
-		if s.Stateful {
-			stateful += int(s.Tasks)
-		}
-	}
-	for i := range before {
-		stateful -= len(before[i].Target[tasks.Warmup])
-	}
-	if stateful != 0 || slices.ContainsFunc(before, works) || !slices.ContainsFunc(after, works) || !slices.EqualFunc(before, after, same) {
-		return
-	}
-	for i, m := range before {
-		if lost := m.Target[tasks.Warmup].Minus(after[i].Target[tasks.Active]); len(lost) > 0 {
-			a.violate("%s has warmed up %s in vain", m.Member.MemberID, lost)
-		}
-	}
-}
