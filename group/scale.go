@@ -1,8 +1,6 @@
 package group
 
 import (
-	"slices"
-
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -22,7 +20,7 @@ func (m *Machine) ScaleStatus(group string) scale.Group {
 	if im == nil {
 		return scale.Group{}
 	}
-	s := scale.Group{Members: len(im.Members), Undrained: im.Undrained(), Inputs: knownInputs(im)}
+	s := scale.Group{Members: len(im.Members), Undrained: im.Undrained(), Inputs: im.KnownInputs()}
 	k, ok := m.reader(im).(scalable)
 	if !ok {
 		return s
@@ -33,19 +31,6 @@ func (m *Machine) ScaleStatus(group string) scale.Group {
 		s.Unlisted = m.unlisted(app, inputs)
 	}
 	return s
-}
-
-func knownInputs(im *image.Group) (topics []string) {
-	switch {
-	case im.IsStreams():
-		return im.Streams.Topology.Inputs()
-	case len(im.Members) > 0:
-		return im.Subscribed().Topics()
-	}
-	for _, o := range im.Topics {
-		topics = append(topics, o.Topic.Name)
-	}
-	return slices.Compact(topics)
 }
 
 // unlisted returns the existing topics among inputs that a record lacks.

@@ -2,6 +2,7 @@ package image
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
@@ -48,6 +49,20 @@ func (im *Group) mayProcess(member int) bool {
 
 // MayProcess reports whether the member may be running an active task. One that is away has closed its tasks.
 func (m *StreamsMember) MayProcess() bool { return !m.Away && len(m.ActiveTasks()) > 0 }
+
+// KnownInputs returns the topics for [scale.Group.Inputs].
+func (im *Group) KnownInputs() (topics []string) {
+	switch {
+	case im.IsStreams():
+		return im.Streams.Topology.Inputs()
+	case len(im.Members) > 0:
+		return im.Subscribed().Topics()
+	}
+	for _, o := range im.Topics {
+		topics = append(topics, o.Topic.Name)
+	}
+	return slices.Compact(topics)
+}
 
 // Withheld says why a scaled application that reads these topics can have no task; "" if it can, or is not scaled. It may be nil.
 func (st *State) Withheld(app *scale.App, inputs []string) string {

@@ -91,7 +91,7 @@ func offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
 	for _, im := range st.Groups() {
 		for _, offsets := range im.Topics {
 			v := views.find(im.Name, offsets.Topic.Name)
-			if v == nil || v.ID != offsets.ID || im.IsRange() {
+			if v == nil || im.PlainOffsets(v.Name, v.ID) != offsets {
 				continue
 			}
 			whole := im.WholeTopics().Has(v.Name)

@@ -1,7 +1,6 @@
 package consumerproto
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 	"strconv"
@@ -87,4 +86,6 @@ func splitEndpoint(endpoint string) (host string, port int, ok bool) {
 }
 
 // IsPaused reports whether an assignment is a [StreamsSubscription.PausedAssignment].
-func IsPaused(assignment []byte) bool { return bytes.HasSuffix(assignment, []byte(pausedSuffix)) }
+func IsPaused(assignment []byte) bool {
+	return string(assignment[max(len(assignment)-len(pausedSuffix), 0):]) == pausedSuffix
+}
