@@ -17,6 +17,18 @@ const streamsHeartbeat = 5 * time.Second
 
 // streamsSides measures an application through the daemon and then one on Kafka, each with default settings. Their topic gets steady input.
 func streamsSides(ctx context.Context, e *env, topic string, partitions int, measure func(side int, s streamsSpec) error) error {
+	return e.withSteadyInput(ctx, topic, partitions, func(d *viewDaemon) error {
+		for side, addr := range []string{d.Bootstrap, e.kafka} {
+			if err := measure(side, streamsSpec{addr: addr, topic: topic, id: fmt.Sprint(topic, "-", side), threads: 1}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// withSteadyInput creates a topic, and writes 400 records a second to it while f runs with a new daemon.
+func (e *env) withSteadyInput(ctx context.Context, topic string, partitions int, f func(*viewDaemon) error) error {
 	d, err := e.viewDaemon(ctx)
 	if err != nil {
 		return err
@@ -28,11 +40,7 @@ func streamsSides(ctx context.Context, e *env, topic string, partitions int, mea
 	producing, stop := context.WithCancel(ctx)
 	produced := make(chan error, 1)
 	go func() { produced <- produceSteadily(producing, e.kafka, topic, 400) }()
-	for side, addr := range []string{d.Bootstrap, e.kafka} {
-		if err == nil {
-			err = measure(side, streamsSpec{addr: addr, topic: topic, id: fmt.Sprint(topic, "-", side), threads: 1})
-		}
-	}
+	err = f(d)
 	stop()
 	return errors.Join(err, <-produced)
 }
@@ -138,18 +146,12 @@ func streamsSpeed(ctx context.Context, e *env) error {
 	var rates [2]spread
 	for side, s := range []streamsSpec{{addr: d.Bootstrap, topic: view.topic}, {addr: e.kafka, topic: topic}} {
 		s.id, s.threads, s.work, s.stateful = fmt.Sprint(topic, "-", side), factor, work, true
-		err := e.withStreamsApp(ctx, s, func(app *streamsApp) error {
+		err := e.withStreamsApp(ctx, s, func(app *streamsApp) (err error) {
 			if _, err := app.add([]int{factor, 1}[side], 0); err != nil {
 				return err
 			}
-			for range e.rounds(3) {
-				rate, err := app.rate(e.seconds(5))
-				if err != nil {
-					return err
-				}
-				rates[side] = append(rates[side], rate)
-			}
-			return nil
+			rates[side], err = app.rates(e)
+			return err
 		})
 		if err != nil {
 			return err
@@ -173,9 +175,9 @@ func (e *env) spreadRecords(ctx context.Context, topic string, partitions, recor
 		return err
 	}
 	defer client.Close()
-	all := make([]*kgo.Record, records)
-	for n := range all {
-		all[n] = &kgo.Record{Key: fmt.Append(nil, "entry-", n), Value: []byte("value"), Partition: int32(n % partitions)}
+	produced := kgo.AbortingFirstErrPromise(client)
+	for n := range records {
+		client.Produce(ctx, &kgo.Record{Key: fmt.Append(nil, "entry-", n), Value: []byte("value"), Partition: int32(n % partitions)}, produced.Promise())
 	}
-	return client.ProduceSync(ctx, all...).FirstErr()
+	return produced.Err()
 }

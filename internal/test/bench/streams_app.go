@@ -92,8 +92,19 @@ func (a *streamsApp) add(tasks, restoreRate int) (r addition, err error) {
 	return r, err
 }
 
-// rate returns the records a second that are processed from now on.
-func (a *streamsApp) rate(during time.Duration) (rate float64, err error) {
-	err = a.ask(fmt.Sprint("rate ", during.Milliseconds()), &rate)
-	return rate, err
+// rates returns the records a second that are processed in a few periods from now on.
+func (a *streamsApp) rates(e *env) (spread, error) {
+	rates := make(spread, e.rounds(3))
+	for i := range rates {
+		if err := a.ask(fmt.Sprint("rate ", e.seconds(5).Milliseconds()), &rates[i]); err != nil {
+			return nil, err
+		}
+	}
+	return rates, nil
+}
+
+// resumed waits until so many tasks work, and returns in seconds how long the last of them had to wait.
+func (a *streamsApp) resumed(tasks int) (pause float64, err error) {
+	err = a.ask(fmt.Sprint("resumed ", tasks), &pause)
+	return pause, err
 }

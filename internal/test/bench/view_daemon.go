@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -48,9 +47,8 @@ func cacheFlag(bytes int) string { return fmt.Sprintf("--view-cache-bytes=%d", b
 // createView creates a view of a topic, and returns it with a share for each bucket: that bucket of every real partition.
 func (d *viewDaemon) createView(ctx context.Context, t *filledTopic, factor int) (workload, error) {
 	b := workload{topic: fmt.Sprintf("%s.x%d", t.name, factor), shares: make([]share, factor)}
-	out, err := exec.CommandContext(ctx, d.server.Bin, "views", "create", b.topic, "--of", t.name, "--factor", fmt.Sprint(factor), "--bootstrap", d.Bootstrap).CombinedOutput()
-	if err != nil {
-		return b, fmt.Errorf("views create: %w: %s", err, out)
+	if _, err := d.command(ctx, "views", "create", b.topic, "--of", t.name, "--factor", fmt.Sprint(factor)); err != nil {
+		return b, err
 	}
 	v, err := view.ParseLayout(fmt.Sprintf("%dx%d", t.partitions, factor))
 	if err != nil {

@@ -2,12 +2,15 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.processor.StandbyUpdateListener;
@@ -27,6 +30,9 @@ import org.apache.kafka.streams.state.Stores;
  *   <li>{@code add TASKS RATE} starts an instance that restores at most RATE records a second (0: no limit), and waits until it processes
  *       TASKS tasks. Figures, in seconds: that wait, the longest pause of any task meanwhile, and the time spent restoring.
  *   <li>{@code rate MILLIS}: records a second, during that time.
+ *   <li>{@code stop} closes all instances. {@code rename TOPIC ID} applies to later ones.
+ *   <li>{@code watch} begins to look for the longest standstill of all tasks. {@code resumed TASKS} waits until the newest instance
+ *       processes TASKS tasks. Figure: seconds from the beginning of that standstill until the last task's first record after it.
  * </ul>
  */
 public final class Instances {
@@ -34,6 +40,8 @@ public final class Instances {
 
   private static final Object LOCK = new Object();
   private static final Map<Integer, Progress> TASKS = new HashMap<>();
+  private static final List<KafkaStreams> INSTANCES = new ArrayList<>();
+  private static Standstill standstill = new Standstill();
   private static long processed;
   private static long longestPause;
   private static long restoring;
@@ -42,13 +50,55 @@ public final class Instances {
     PrintStream answers = System.out;
     System.setOut(System.err); // the log would fill the pipe between two questions
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-    int instances = 0;
     for (String line; (line = input.readLine()) != null;) {
-      String[] words = line.split(" ");
-      int number = Integer.parseInt(words[1]);
-      answers.println("answer " + (words[0].equals("add") ? add(args, ++instances, number, Integer.parseInt(words[2])) : rate(number)));
+      answers.println("answer " + answer(args, line.split(" ")));
     }
     Runtime.getRuntime().halt(0);
+  }
+
+  private static String answer(String[] args, String[] words) throws InterruptedException {
+    String figures = "";
+    switch (words[0]) {
+      case "add" -> figures = add(args, INSTANCES.size() + 1, Integer.parseInt(words[1]), Integer.parseInt(words[2]));
+      case "rate" -> figures = rate(Integer.parseInt(words[1]));
+      case "resumed" -> figures = resumed(Integer.parseInt(words[1]), Integer.parseInt(args[4]));
+      case "stop" -> INSTANCES.forEach(streams -> streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP)));
+      case "rename" -> System.arraycopy(words, 1, args, 1, 2);
+      case "watch" -> {
+        synchronized (LOCK) {
+          standstill = new Standstill();
+        }
+      }
+      default -> throw new IllegalArgumentException(words[0]);
+    }
+    return figures;
+  }
+
+  /** The longest time without any record, and when each task had its first record afterwards. */
+  private static final class Standstill {
+    final Map<Integer, Long> resumed = new HashMap<>();
+    long lastRecord = System.nanoTime();
+    long begin;
+    long length;
+
+    void processed(int task, long now) {
+      if (now - lastRecord > length) {
+        begin = lastRecord;
+        length = now - lastRecord;
+        resumed.clear();
+      }
+      lastRecord = now;
+      resumed.putIfAbsent(task, now);
+    }
+  }
+
+  private static String resumed(int tasks, int threads) throws InterruptedException {
+    synchronized (LOCK) {
+      while (!processes(INSTANCES.size(), tasks, threads) || standstill.resumed.size() < tasks) {
+        LOCK.wait(100);
+      }
+      return String.valueOf((Collections.max(standstill.resumed.values()) - standstill.begin) / 1e9);
+    }
   }
 
   private static String add(String[] args, int instance, int tasks, int restoreRate) throws InterruptedException {
@@ -71,6 +121,7 @@ public final class Instances {
       longestPause = 0;
       restoring = 0;
     }
+    INSTANCES.add(streams);
     streams.start();
     synchronized (LOCK) {
       while (!processes(instance, tasks, threads)) {
@@ -115,6 +166,7 @@ public final class Instances {
           Progress now = new Progress(instance, Thread.currentThread(), System.nanoTime());
           Progress before = TASKS.put(context().taskId().partition(), now);
           processed++;
+          standstill.processed(context().taskId().partition(), now.nanos);
           if (before != null) {
             longestPause = Math.max(longestPause, now.nanos - before.nanos);
           }

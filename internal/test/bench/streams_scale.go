@@ -1,0 +1,163 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+)
+
+const (
+	scaleFactor  = 8
+	scaleEntries = 1_000_000
+	scaleStore   = "--store=store=key-value"
+)
+
+// streamsScaleSpeed measures one process with a slow step on one partition, before and after it is scaled in place.
+func streamsScaleSpeed(ctx context.Context, e *env) error {
+	const topic = "streams-scale-speed"
+	d, err := e.viewDaemon(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.close()
+	if err := e.spreadRecords(ctx, topic, 1, 100_000); err != nil {
+		return err
+	}
+	s := streamsSpec{addr: d.Bootstrap, topic: topic, id: topic + ".app", threads: scaleFactor, work: 20 * time.Millisecond, stateful: true}
+	return e.withStreamsApp(ctx, s, func(app *streamsApp) error {
+		if _, err := app.add(1, 0); err != nil {
+			return err
+		}
+		before, err := app.rates(e)
+		if err != nil {
+			return err
+		}
+		if _, err := d.scale(ctx, s.id); err != nil {
+			return err
+		}
+		if _, err := app.resumed(scaleFactor); err != nil {
+			return err
+		}
+		after, err := app.rates(e)
+		if err != nil {
+			return err
+		}
+		ratio := after.over(before)
+		e.table.add(row{
+			what: "streams scale: records/s of one partition at factor 8, against the same process before", ours: after.String(), theirs: before.String(),
+			ratio: ratio.String(), target: ">= 7.5 x", holds: verdictIf(ratio.median() >= 7.5),
+		})
+		return nil
+	})
+}
+
+// streamsScalePause measures the pause of an application with large state: scaled in place, and moved to a view under a new id.
+func streamsScalePause(ctx context.Context, e *env) error {
+	inPlace := func(d *viewDaemon, s streamsSpec, _ *streamsApp) error {
+		_, err := d.scale(ctx, s.id)
+		return err
+	}
+	moved := func(d *viewDaemon, s streamsSpec, app *streamsApp) error {
+		view, err := d.createView(ctx, &filledTopic{name: s.topic, topicShape: topicShape{partitions: 1}}, scaleFactor)
+		if err := errors.Join(err, app.ask("stop"), app.ask("rename "+view.topic+" "+s.id+"2")); err != nil {
+			return err
+		}
+		if _, err := d.command(ctx, "views", "move", "--streams", "--group", s.id, "--application-id", s.id+"2", "--to", view.topic, scaleStore); err != nil {
+			return err
+		}
+		_, err = app.add(scaleFactor, 0)
+		return err
+	}
+	var pauses [2]float64
+	for side, change := range []func(*viewDaemon, streamsSpec, *streamsApp) error{inPlace, moved} {
+		err := e.withState(ctx, fmt.Sprint("streams-scale-pause", side), scaleEntries, func(d *viewDaemon, s streamsSpec, app *streamsApp) (err error) {
+			if _, err := app.add(1, 0); err != nil {
+				return err
+			}
+			lab.Pause(ctx, streamsHeartbeat) // the backlog is processed
+			if err := errors.Join(app.ask("watch"), change(d, s, app)); err != nil {
+				return err
+			}
+			pauses[side], err = app.resumed(scaleFactor)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	ratio := pauses[0] / pauses[1]
+	e.table.add(row{
+		what: "streams scale: pause with a million entries, against stop, views move and start, s", ours: fmt.Sprintf("%.3g", pauses[0]), theirs: fmt.Sprintf("%.3g", pauses[1]),
+		ratio: fmt.Sprintf("%.2f", ratio), target: "<= 0.5 x", holds: verdictIf(ratio <= 0.5),
+	})
+	e.table.note("streams scale, pause: from the last record of the old task until each of the %d new ones has processed one. No JVM starts.", scaleFactor)
+	return nil
+}
+
+// streamsScaleMemory compares the command's peak memory for two sizes of state.
+func streamsScaleMemory(ctx context.Context, e *env) error {
+	var peaks [2]float64
+	for side, entries := range []int{4 * scaleEntries, scaleEntries} {
+		err := e.withState(ctx, fmt.Sprint("streams-scale-memory", side), entries, func(d *viewDaemon, s streamsSpec, _ *streamsApp) (err error) {
+			peaks[side], err = d.scale(ctx, s.id)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	ratio := peaks[0] / peaks[1]
+	e.table.add(row{
+		what: "streams scale: the command's peak memory with four million entries, against one, MiB", ours: fmt.Sprintf("%.0f", peaks[0]), theirs: fmt.Sprintf("%.0f", peaks[1]),
+		ratio: fmt.Sprintf("%.2f", ratio), target: "<= 1.25 x", holds: verdictIf(ratio <= 1.25),
+	})
+	return nil
+}
+
+// withState calls f with a stopped application whose changelog has so many entries. Its topic has one partition, and gets steady input.
+func (e *env) withState(ctx context.Context, topic string, entries int, f func(*viewDaemon, streamsSpec, *streamsApp) error) error {
+	return e.withSteadyInput(ctx, topic, 1, func(d *viewDaemon) error {
+		s := streamsSpec{addr: d.Bootstrap, topic: topic, id: topic + ".app", threads: scaleFactor, stateful: true}
+		return e.withStreamsApp(ctx, s, func(app *streamsApp) error {
+			_, err := app.add(1, 0) // it creates the changelog
+			if err := errors.Join(err, app.ask("stop"), e.spreadRecords(ctx, s.id+"-store-changelog", 1, entries)); err != nil {
+				return err
+			}
+			return f(d, s, app)
+		})
+	})
+}
+
+func (d *viewDaemon) scale(ctx context.Context, app string) (peakMiB float64, err error) {
+	return d.command(ctx, "streams", "scale", app, "--factor", fmt.Sprint(scaleFactor), scaleStore)
+}
+
+// command runs an operator's command, and returns its peak resident memory. That of wait4 would include this process's.
+func (d *viewDaemon) command(ctx context.Context, args ...string) (peakMiB float64, err error) {
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, d.server.Bin, append(args, "--bootstrap", d.Bootstrap)...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	p, err := realkafka.StartProcess(cmd)
+	if err != nil {
+		return 0, err
+	}
+	for {
+		select {
+		case <-time.After(20 * time.Millisecond):
+			if kb, err := procNumber(p.Pid(), "status", "VmHWM:"); err == nil {
+				peakMiB = kb / 1024
+			}
+		case <-p.Done():
+			if p.Err() != nil {
+				return 0, fmt.Errorf("%s %s: %w: %s", args[0], args[1], p.Err(), &out)
+			}
+			return peakMiB, nil
+		}
+	}
+}
