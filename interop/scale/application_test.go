@@ -33,6 +33,8 @@ func (r *row) application(name string, c client, settings ...string) *applicatio
 	a.settings = []string{
 		"bootstrap.servers=" + r.Daemons.Bootstrap(), "topic=" + r.Topic, "results=" + a.output.topic, "application.server=127.0.0.1:{n}",
 		"processing.guarantee=exactly_once_v2", "commit.interval.ms=1000", "repartition.purge.interval.ms=2000",
+		// A busy broker refuses a transaction's first batch, and the producer takes very long to sort out those behind it.
+		"producer.max.in.flight.requests.per.connection=1", "producer.batch.size=131072",
 	}
 	if c == streamsProtocol {
 		a.settings = append(a.settings, "group.protocol=streams")
@@ -94,7 +96,6 @@ func (a *application) judgeOutput() {
 // await is until for an application that must stay alive and right meanwhile.
 func (a *application) await(event string, check func() error) {
 	a.T.Helper()
-	a.judgeOutput() // the first one waits for the reference
 	a.until(a.id+" "+event, func() error {
 		a.judgeOutput()
 		a.requireAlive()
@@ -183,7 +184,7 @@ func (a *application) staysDown(round int) {
 	a.judgeToEnd()
 	require.Greater(a.T, a.load.rounds(), round, "there is no input")
 	for r := range a.judge.seen {
-		require.Less(a.T, r.round, round, "the application runs: %+v", r)
+		require.Less(a.T, r.Round, round, "the application runs: %+v", r)
 	}
 }
 

@@ -15,7 +15,7 @@ func TestBack(t *testing.T) {
 		"export": func(t *testing.T, c client) {
 			a := newRow(t, shop, testbed.Options{}).application("shop", c).run(1)
 			a.grows(4)
-			export := []string{"streams", "export", a.id, "--kafka-brokers", a.Kafka.Bootstrap()}
+			export := []string{"streams", "export", a.id, "--to", a.Kafka.Bootstrap()}
 			a.refuses("member", export...)
 			a.catchesUp()
 			a.stop()

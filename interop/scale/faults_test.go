@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -271,7 +272,11 @@ func killsHalfway(t *testing.T, c client) {
 
 // The daemon returns to a backup from just before the cut, and then to one without any record. Neither fits the changelogs.
 func restoredBackup(t *testing.T, c client) {
-	a := newRow(t, count, testbed.Options{Daemons: 1}).application("count", c, "group.instance.id=static-{n}").run(1)
+	a := newRow(t, count, testbed.Options{Daemons: 1}).application("count", c, "group.instance.id=static-{n}")
+	if c == classic {
+		a.settings = append(a.settings, "processing.guarantee=at_least_once") // it writes results without the daemon's consent
+	}
+	a.run(1)
 	daemon := a.Daemons.Nodes[0]
 	backUp := func() {
 		require.NoError(t, daemon.Backup())
@@ -297,4 +302,24 @@ func restoredBackup(t *testing.T, c client) {
 	restore(2)
 	require.NoError(t, os.Rename(daemon.Dir+".unscaled", daemon.Dir+".backup"))
 	restore(3)
+	a.rebuilds()
+}
+
+// rebuilds takes the steps of docs/recovery.md, after which the application processes its input from the beginning.
+func (a *application) rebuilds() {
+	t := a.T
+	for _, i := range a.instances {
+		i.kill()
+		require.NoError(t, os.RemoveAll(a.disk(i.number)))
+	}
+	deleted, err := a.Admin().DeleteTopics(t.Context(), append(a.changelogs(), a.repartitionTopic())...)
+	require.NoError(t, errors.Join(err, deleted.Error()))
+	a.awaitEmpty()
+	a.must("streams", "forget", a.id)
+	_, err = a.DaemonAdmin().DeleteGroup(t.Context(), a.id)
+	require.NoError(t, err)
+	a.judge = newJudge()
+	a.Direct.PurgeTopicsFromClient(a.changelogs()...)
+	a.run(1).grows(3)
+	a.ends()
 }

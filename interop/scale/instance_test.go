@@ -58,7 +58,7 @@ type instance struct {
 func (a *application) start(number int) *instance {
 	a.T.Helper()
 	require.NoError(a.T, os.MkdirAll(a.disk(number), 0o755))
-	jvm := []string{"-Djava.io.tmpdir=" + a.disk(number), "-Dlog4j2.configurationFile=testdata/log4j2.properties", "-Xms96m"}
+	jvm := []string{"-Djava.io.tmpdir=" + a.disk(number), "-Dlog4j2.configurationFile=testdata/log4j2.properties", "-Xms96m", "-Xverify:none"}
 	args := slices.Concat(jvm, a.javaArgs(), []string{a.topology.name, "application.id=" + a.id})
 	for _, setting := range a.settings {
 		args = append(args, strings.ReplaceAll(setting, "{n}", fmt.Sprint(number)))

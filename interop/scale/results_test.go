@@ -51,8 +51,8 @@ var (
 
 // A result is a committed output record.
 type result struct {
-	round      int // whose input causes it
-	key, value string
+	Round      int // whose input causes it
+	Key, Value string
 }
 
 func resultOf(r *kgo.Record) result {
@@ -61,38 +61,6 @@ func resultOf(r *kgo.Record) result {
 		round++ // it has the time of the window's last record
 	}
 	return result{round, string(r.Key), string(r.Value)}
-}
-
-// onPlainKafka returns the results of at least so many rounds, from an application that never meets a daemon. Rows share them.
-func (r *row) onPlainKafka(rounds int) [][]result {
-	top := r.topology
-	top.mu.Lock()
-	defer top.mu.Unlock()
-	if rounds <= len(top.reference) {
-		return top.reference
-	}
-	rounds = max(2*rounds, 300)
-	plain := *r
-	plain.Bed = r.WithOtherTopic(r.T, testbed.Options{Topic: testbed.Topic{Partitions: partitions}})
-	plain.load = newLoad(&plain)
-	plain.load.write(plain.Producer(), rounds)
-	a := plain.application("reference", classic, "bootstrap.servers="+r.Kafka.Bootstrap(), "producer.transaction.timeout.ms=60000")
-	defer a.start(1).Kill()
-	reference := make([][]result, rounds)
-	r.until("the application on plain Kafka has all results", func() error {
-		a.requireAlive()
-		for _, result := range a.output.take() {
-			reference[result.round] = append(reference[result.round], result)
-		}
-		for round, results := range reference {
-			if want := top.results(round) * len(customers); len(results) != want {
-				return fmt.Errorf("round %d has %d of %d", round, len(results), want)
-			}
-		}
-		return nil
-	})
-	top.reference = reference
-	return reference
 }
 
 // An output reads the committed records of a topic of one partition from Kafka itself.
@@ -117,7 +85,7 @@ func (r *row) newOutput(topic string) *output {
 				if !record.Attrs.IsControl() {
 					result := resultOf(record)
 					o.results = append(o.results, result)
-					r.load.newest.Store(int64(result.round))
+					r.load.newest.Store(int64(result.Round))
 				}
 			})
 		}
@@ -159,14 +127,14 @@ func (j *judge) add(reference [][]result, r result) error {
 	switch {
 	case j.seen[r]:
 		return fmt.Errorf("repeated result %+v", r)
-	case r.round < 0 || r.round >= len(reference):
+	case r.Round < 0 || r.Round >= len(reference):
 		return fmt.Errorf("wrong result %+v: there is no such round", r)
-	case !slices.Contains(reference[r.round], r):
-		ofKey := slices.DeleteFunc(slices.Clone(reference[r.round]), func(other result) bool { return other.key != r.key })
+	case !slices.Contains(reference[r.Round], r):
+		ofKey := slices.DeleteFunc(slices.Clone(reference[r.Round]), func(other result) bool { return other.Key != r.Key })
 		return fmt.Errorf("wrong result %+v: plain Kafka has %+v", r, ofKey)
 	}
 	j.seen[r] = true
-	j.newest[r.key] = r.round + 1
+	j.newest[r.Key] = r.Round + 1
 	return nil
 }
 
@@ -174,7 +142,7 @@ func (j *judge) add(reference [][]result, r result) error {
 func (j *judge) complete(reference [][]result) error {
 	for _, results := range reference {
 		for _, r := range results {
-			if replaced := j.cached && j.newest[r.key] > r.round; !replaced && !j.seen[r] {
+			if replaced := j.cached && j.newest[r.Key] > r.Round; !replaced && !j.seen[r] {
 				return fmt.Errorf("missing result %+v, of %d rounds", r, len(reference))
 			}
 		}

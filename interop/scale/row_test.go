@@ -87,6 +87,7 @@ func newRow(t *testing.T, topology *topology, o testbed.Options) *row {
 	r.dir, err = os.MkdirTemp("", "interop-scale-")
 	require.NoError(t, err)
 	t.Cleanup(r.keepLogs)
+	r.onPlainKafka(1)
 	r.load = newLoad(r)
 	r.load.resume()
 	return r

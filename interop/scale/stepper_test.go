@@ -41,7 +41,7 @@ func (a *application) phases() []scale.Phase {
 	if a.client == streamsProtocol {
 		return append([]scale.Phase{scale.Copying, scale.Warming}, paused...)
 	}
-	return paused
+	return append([]scale.Phase{scale.Copying}, paused...)
 }
 
 func (s *stepper) start() {

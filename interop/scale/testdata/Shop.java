@@ -101,7 +101,7 @@ public final class Shop {
   private void writeWindows(String kind, KTable<Windowed<String>, Long> counts) {
     write(kind, counts.toStream()
         .filter((window, count) -> count != null) // the session that a longer one replaces
-        .mapValues((window, count) -> count + " since " + window.window().start())
+        .mapValues((window, count) -> count + " since second " + window.window().start() / 1000 % 60)
         .selectKey((window, count) -> window.key()));
   }
 
