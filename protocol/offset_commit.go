@@ -101,6 +101,7 @@ func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
 	c.inRangeGroup, c.lanes = isRange(c.msg.Group), q.Lanes
 	if app := q.Apps.Named(c.msg.Group); app.Scaled() {
 		c.app, c.lanes = app, nil
+		q.Uncached = c.transactional // see inputChanged
 	}
 	q.Purpose = ToStore
 	for i := range c.msg.Topics {

@@ -26,6 +26,7 @@ type Question struct {
 	Topics      []TopicRef
 	WholeGroups []string  // groups whose offsets are fetched for all topics
 	Refused     []Refusal // parts of the request that cannot be read, for the log
+	Uncached    bool      // with ToStore: Kafka is asked even for topics that it has just confirmed
 
 	// Lanes is set by the caller, before the request fills the rest; nil: no topic has lanes.
 	Lanes *lane.Tables

@@ -20,6 +20,13 @@ func (c *offsetCommit) scaledSize(in *scale.Input) int32 {
 	return in.Partitions * c.app.Factor
 }
 
+// inputChanged reports whether a transaction has to abort because an input has grown or was recreated. Producers then send keys to tasks
+// that lack their state, before the coordinator can stop those.
+func (c *offsetCommit) inputChanged(topic Topic) bool {
+	in := c.app.Input(topic.Name)
+	return c.transactional && in != nil && (topic.ID != in.ID || topic.Partitions > in.Partitions)
+}
+
 // inputOf returns the scaled input that a commit names, or nil.
 func (c *offsetCommit) inputOf(ref *TopicRef) *scale.Input {
 	if c.app == nil || ref.ID == noTopicID {

@@ -46,6 +46,13 @@ func TestCommitsOfAScaledApplication(t *testing.T) {
 		Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 5, LeaderEpoch: scale.Mark(-1, 2)}},
 	}}}
 	require.Equal(t, stored[1:], resolveScaled(t, txn, "producer", 2).Event(1).(*event.TxnCommit).Topics[0].Partitions)
+
+	for _, changed := range []soleTopic{{"t", scaledInput.ID, 4}, {"t", image.TopicID{2}, 3}} {
+		req := resolveScaled(t, txn, "producer", 2)
+		req.(Questioner).Accept(Answer{Topics: changed})
+		require.Nil(t, req.Event(1))
+		require.EqualValues(t, image.IllegalGeneration, req.Answer(nil).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+	}
 }
 
 func TestOffsetFetchOfAScaledApplication(t *testing.T) {

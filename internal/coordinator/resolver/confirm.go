@@ -221,7 +221,11 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 		}
 		return r.confirmHeld(Backoff, held, names, ids)
 	case protocol.ToStore:
-		if names, ids := q.Stale(r.metadata, r.isFresh); names != nil || ids != nil {
+		fresh := r.isFresh
+		if q.Uncached {
+			fresh = func(string) bool { return false }
+		}
+		if names, ids := q.Stale(r.metadata, fresh); names != nil || ids != nil {
 			r.confirmCommit(names, ids)
 		}
 	case protocol.ToDelete:
