@@ -75,6 +75,7 @@ func (m *Machine) described(name string, version int16) event.DescribedGroup {
 	}
 	d := event.DescribedGroup{Group: name, State: kind.StateEmpty.String(), ProtocolType: im.ProtocolType, Generation: im.Generation}
 	d.Lanes = m.describeLanes(name)
+	d.Parked = im.Parked()
 	for i := range im.Staged {
 		d.Staged = append(d.Staged, im.Staged[i].Clone())
 	}

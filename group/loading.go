@@ -68,6 +68,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, event.ReleaseResult{Code: code})
 	case event.SetLanes:
 		m.reign.Reply(ev.Req, event.SetLanesResult{Code: code})
+	case event.ChangePark:
+		m.reign.Reply(ev.Req, event.ChangeParkResult{Code: code})
 	case event.ListLanes:
 		m.reign.Reply(ev.Req, event.ListLanesResult{Code: code})
 	case event.List:

@@ -71,4 +71,10 @@ const (
 	LanesHalved     NoticeKind = "lanes of a late member halved"
 	LanesRenumbered NoticeKind = "lanes renumbered for a grown topic"
 	LanesUnassigned NoticeKind = "lane numbers removed from an assignment"
+
+	KeyParked         NoticeKind = "key parked"
+	KeyRetried        NoticeKind = "parked key retried"
+	KeySkipped        NoticeKind = "parked records skipped"
+	ParkEnded         NoticeKind = "key can no longer be parked"
+	ParkedRecordsGone NoticeKind = "log start passed parked records"
 )

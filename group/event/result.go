@@ -126,6 +126,7 @@ type DescribedGroup struct {
 	Members      []DescribedMember
 	Shared       *RangeDescription    // set for a range group; for operators
 	Lanes        *LaneDescription     // set if lanes are on, or a partition is split; likewise
+	Parked       []image.ParkedSlot   // likewise
 	Staged       []image.Staged       // offsets of undecided transactions; likewise
 	Consumer     *ConsumerDescription // set for a consumer group, which DescribeGroups must not show to clients
 	Streams      *StreamsDescription  // set for a streams group, likewise

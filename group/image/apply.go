@@ -47,6 +47,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.trimLaneGuard(r.Group)
 	case *LaneGuard:
 		st.applyLaneGuard(r)
+	case *ParkUpdate:
+		o = st.applyParkUpdate(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
 	case *ViewGrowth:

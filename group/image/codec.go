@@ -48,6 +48,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
 	case *LaneGuard:
 		return appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuard), r)
+	case *ParkUpdate:
+		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
 	case *LaneSwitch:
 		return appendLaneSwitch(dst, r)
 	case *GroupImage:
@@ -81,13 +83,21 @@ func AppendRecord(dst []byte, rec Record) []byte {
 
 // appendImage appends a group without its advances, as the oldest kind that can hold it.
 func appendImage(dst []byte, r *GroupImage) []byte {
+	if r.hasParks() {
+		return appendParks(appendUnparkedImage(append(dst, codec.Format, codec.KindParkImage), r), r)
+	}
+	return appendUnparkedImage(dst, r)
+}
+
+// appendUnparkedImage is appendImage without the parks.
+func appendUnparkedImage(dst []byte, r *GroupImage) []byte {
 	if r.hasLaneCommits() {
 		return appendLaneCommits(appendBareImage(append(dst, codec.Format, codec.KindLaneCommitImage), r), r)
 	}
 	return appendBareImage(dst, r)
 }
 
-// appendBareImage is appendImage without the verbatim commits of lanes.
+// appendBareImage is appendUnparkedImage without the verbatim commits of lanes.
 func appendBareImage(dst []byte, r *GroupImage) []byte {
 	if r.Streams != nil {
 		return appendStreamsImage(append(dst, codec.Format, codec.KindStreamsImage), r)
@@ -177,8 +187,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneSwitch(&r)
 	case codec.KindLaneGuard:
 		rec = readLaneGuard(&r)
-	case codec.KindLaneOptions:
-		rec = readLaneOptions(&r)
+	case codec.KindLaneOptions, codec.KindParkOptions:
+		rec = readLaneOptions(&r, kind)
+	case codec.KindParkUpdate:
+		rec = readParkUpdate(&r)
 	case codec.KindOffsetRest, codec.KindOffsetSet:
 		rec = readOffsetRest(&r, kind)
 	case codec.KindAdvance:
@@ -218,6 +230,8 @@ func readImage(r *reader, kind byte) *GroupImage {
 		return readSplitImage(r)
 	case codec.KindLaneCommitImage:
 		return readLaneCommitImage(r)
+	case codec.KindParkImage:
+		return readParkImage(r)
 	}
 	return nil
 }

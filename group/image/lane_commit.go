@@ -132,6 +132,9 @@ func (c *rangeCommitter) moveVerbatim(p *PartitionImage, to keyrange.Position) b
 		}
 		foreign = true
 	}
+	if p.HasParks() {
+		defer p.keepParked(new(p.Frontier.Clone()))
+	}
 	switch {
 	case foreign:
 		p.Frontier.Raise(keyrange.Whole(), to)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -62,6 +63,8 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 	kind := byte(codec.KindLaneOptions)
 	if r.Options == nil {
 		kind = codec.KindLaneSwitch
+	} else if r.Options.ParkAfter != 0 {
+		kind = codec.KindParkOptions
 	}
 	dst = append(codec.AppendString(append(dst, codec.Format, kind), r.Group), byte(r.Mode))
 	if o := r.Options; o != nil {
@@ -71,16 +74,22 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 			dst = codec.AppendString(dst, topic)
 		}
 	}
+	if kind == codec.KindParkOptions {
+		dst = codec.AppendVarint(dst, int64(r.Options.ParkAfter))
+	}
 	return dst
 }
 
-func readLaneOptions(r *reader) *LaneSwitch {
+func readLaneOptions(r *reader, kind byte) *LaneSwitch {
 	s := readLaneSwitch(r)
 	s.Options = &lane.Options{Force: r.flag(), Merge: r.flag()}
 	for range r.Count(2) {
 		s.Options.DeadLetterTopics = append(s.Options.DeadLetterTopics, r.Name())
 	}
-	if s.Options.Validate() != nil {
+	if kind == codec.KindParkOptions {
+		s.Options.ParkAfter = time.Duration(r.Varint())
+	}
+	if s.Options.Validate() != nil || kind == codec.KindParkOptions && s.Options.ParkAfter == 0 {
 		r.Fail(codec.ErrRange)
 	}
 	return s

@@ -73,7 +73,7 @@ func (im *Group) beginRanges(r *RangeUpdate) {
 	}
 }
 
-// endRanges makes a range group a classic one. It drops ownership, drains, and every frontier with a single step and no lanes. The clock and the worker
+// endRanges makes a range group a classic one. It drops ownership, drains, and every bare frontier. The clock and the worker
 // numbers are kept, so that no lease or number is ever reused.
 func (im *Group) endRanges(r *RangeUpdate) {
 	s := im.Ranges
@@ -97,7 +97,7 @@ func (im *Group) endRanges(r *RangeUpdate) {
 
 func (s *Ranges) deactivate() {
 	s.active, s.Members, s.Holders = false, nil, nil
-	s.Partitions = slices.DeleteFunc(s.Partitions, func(p *PartitionImage) bool { return p.Frontier.Len() == 1 && p.Lanes == nil })
+	s.Partitions = slices.DeleteFunc(s.Partitions, (*PartitionImage).isBare)
 	for _, p := range s.Partitions {
 		p.Owners, p.Drains, p.PlainAt = keyrange.Ownership{}, nil, -1
 	}

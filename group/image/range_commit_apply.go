@@ -160,7 +160,7 @@ func afterPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int)
 	if im.Staged != nil && mb.Plain && p.Lanes == nil { // raises of ranges need no order among themselves
 		overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
 	}
-	p.Frontier.Cap(maxSteps)
+	p.capSteps(maxSteps)
 }
 
 // unopenedPartition stands for a partition without a frontier: it has no owner, so it is never written to.

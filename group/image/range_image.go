@@ -19,6 +19,8 @@ type Ranges struct {
 	Members    []RangeMember              // parallel to Group.Members, which holds the fields of RangeMember.Member
 	Holders    map[keyrange.Worker]Holder // worker number → its member, and its index there
 	Partitions []*PartitionImage          // by topic, id and partition
+
+	parkChanges uint64
 }
 
 // Holder locates a worker: indexes of Ranges.Members and of the member's Workers.

@@ -65,7 +65,7 @@ func (s *Ranges) checkPartition(p *PartitionImage) error {
 		return fmt.Errorf("invariant I19 (cut): the slots %x do not start lanes", p.Lanes.Starts)
 	}
 	if !s.active {
-		if p.Owners.Len() > 0 || p.Drains != nil || p.Frontier.Len() == 1 && p.Lanes == nil {
+		if p.Owners.Len() > 0 || p.Drains != nil || p.isBare() {
 			return fmt.Errorf("invariant I14 (classic group without ranges): a partition of an inactive range group has %d ranges, %d drains and %d steps",
 				p.Owners.Len(), len(p.Drains), p.Frontier.Len())
 		}

@@ -100,7 +100,7 @@ func (im *Group) moveFrontier(topic string, partition int32, id TopicID) {
 
 // raiseLeftFrontier applies a classic commit to a frontier that is left from an earlier range group. Ranges that are ahead stay ahead, and
 // a commit below the last one rewinds all of them. It returns no code, since a classic commit is not validated. A frontier with a single
-// step is dropped.
+// step is dropped, unless it has parks.
 func (s *Ranges) raiseLeftFrontier(topic string, id TopicID, at *OffsetPartition, commitTime int64, rewind bool) {
 	i, ok := s.search(topic, id, at.Partition)
 	if !ok {
@@ -116,6 +116,13 @@ func (s *Ranges) raiseLeftFrontier(topic string, id TopicID, at *OffsetPartition
 			}
 			return
 		}
+	}
+	if p.HasParks() {
+		*p = PartitionImage{
+			Topic: p.Topic, ID: p.ID, Partition: p.Partition, LowSince: commitTime, PlainAt: -1, Parks: p.Parks,
+			Frontier: keyrange.NewFrontier(keyrange.Position{Offset: at.Offset, LeaderEpoch: at.LeaderEpoch}),
+		}
+		return
 	}
 	s.Partitions = slices.Delete(s.Partitions, i, i+1)
 }

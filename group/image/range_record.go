@@ -41,7 +41,7 @@ const (
 
 	ChangeOpenUncommitted // as ChangeOpen, but a partition without a committed offset stays without one
 	ChangeAdvance         // a lane without records from Until up to Position goes up to Position, unless it is below Until
-	ChangeMerge           // the partition is no longer split, unless a plain member holds a lane of it
+	ChangeMerge           // the partition is no longer split, or Range becomes one lane, unless a plain member holds a lane of it
 	ChangeVerify          // Position becomes [LaneImage.Verified]
 	ChangeSplitEmpty      // a free partition without a commit, whose log was empty at Position, gets the lane Range and stays without a commit
 )
@@ -140,9 +140,10 @@ type PartitionImage struct {
 	PlainAt   int64              // the last commit of the plain member that holds it; -1: none yet
 	Lanes     *LaneImage         // nil: the partition is not split
 	Commits   []LaneCommit       // of lanes with metadata or a negative offset; not overlapping
+	Parks     []Park             `json:",omitempty"` // ascending by slot; nil: none
 }
 
-// RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions whose frontier has several steps,
+// RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions that have several steps, lanes or parks,
 // with Active false.
 type RangeImage struct {
 	Active     bool

@@ -214,7 +214,7 @@ func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime
 		}
 	}
 	st.storeLowWatermark(im, p, commitTime, "")
-	if !im.IsRange() && p.Frontier.Len() == 1 && p.Lanes == nil {
+	if !im.IsRange() && p.isBare() {
 		im.dropFrontier(from.Topic, id, from.Partition)
 	}
 }

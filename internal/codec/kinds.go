@@ -51,6 +51,10 @@ const (
 	KindLaneCommitImage = 35 // a GroupImage with verbatim commits of lanes
 
 	KindHome = 36 // whether Kafka or the daemon coordinates a group
+
+	KindParkUpdate  = 39 // parks, retries or skips slots of a group
+	KindParkImage   = 40 // a GroupImage with parked slots
+	KindParkOptions = 41 // as KindLaneOptions, with the time after which a stalled group is probed
 )
 
 // ErrFormat means that a record was written by a newer release.

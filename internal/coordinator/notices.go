@@ -39,6 +39,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 		n.limits[k] = new(limit)
 	}
 	m.notices.WithLabelValues(string(event.RecordsGone)) // an alert on its increase would miss the first one
+	m.notices.WithLabelValues(string(event.ParkedRecordsGone))
 	return n
 }
 
@@ -49,7 +50,8 @@ func level(k event.NoticeKind) zapcore.Level {
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
 		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned,
-		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning:
+		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning,
+		event.KeyParked, event.KeySkipped, event.ParkEnded, event.ParkedRecordsGone:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

@@ -49,6 +49,8 @@ const (
 	featureLanes2 feature = "feature.lanes.2"
 	// featureHomes: the records and peer messages by which a group moves between Kafka and the daemon.
 	featureHomes feature = "feature.homes"
+	// featureParks: the records and peer messages of parked keys and of the probe.
+	featureParks feature = "feature.parks"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -62,6 +64,7 @@ func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
 		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins, featureLanes2, featureHomes,
+		featureParks,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

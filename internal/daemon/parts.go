@@ -30,6 +30,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
 	groups.Lanes.Inspects = true
 	groups.Lanes.Upgraded = func() bool { return p.allSupport(featureLanes2) }
+	groups.Lanes.Parks = func() bool { return p.allSupport(featureParks) }
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
 	groups.Streams.Layout = p.viewLayout

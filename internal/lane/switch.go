@@ -5,12 +5,19 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/codec/topicname"
 )
 
 // MaxDeadLetterTopics bounds [Options.DeadLetterTopics].
 const MaxDeadLetterTopics = 64
+
+// The bounds of [Options.ParkAfter].
+const (
+	MinParkAfter = time.Second
+	MaxParkAfter = 24 * time.Hour
+)
 
 // Options are an operator's choices for a group's lanes, beside the mode.
 type Options struct {
@@ -21,13 +28,22 @@ type Options struct {
 	// DeadLetterTopics get records that are addressed to the partition number of a lane. They are sorted and distinct, and shared
 	// between copies.
 	DeadLetterTopics []string `json:"dead_letter_topics,omitempty"`
+	// ParkAfter is how long a position may stand still before the group is probed for a stuck key; 0: it never is.
+	ParkAfter time.Duration `json:"park_after,omitempty"`
 }
 
 // IsZero reports whether no option is set.
-func (o Options) IsZero() bool { return !o.Force && !o.Merge && len(o.DeadLetterTopics) == 0 }
+func (o Options) IsZero() bool { return !o.Merge && o.fitMode() }
 
-// Validate returns an error unless the dead-letter topics are legal names, sorted, distinct, and at most [MaxDeadLetterTopics].
+// fitMode reports whether a mode can stand for the options.
+func (o Options) fitMode() bool { return !o.Force && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0 }
+
+// Validate returns an error unless the dead-letter topics are legal names, sorted, distinct, and at most [MaxDeadLetterTopics], and
+// ParkAfter is 0 or within its bounds.
 func (o Options) Validate() error {
+	if o.ParkAfter != 0 && (o.ParkAfter < MinParkAfter || o.ParkAfter > MaxParkAfter) {
+		return fmt.Errorf("the time after which a key is parked must be between %v and %v, or 0 for never", MinParkAfter, MaxParkAfter)
+	}
 	if len(o.DeadLetterTopics) > MaxDeadLetterTopics {
 		return fmt.Errorf("a group can have at most %d dead-letter topics", MaxDeadLetterTopics)
 	}
@@ -59,7 +75,7 @@ func ModeOnly(group string, mode Mode) Switch {
 
 // IsModeOnly reports whether [ModeOnly] restores the switch from its mode.
 func (s Switch) IsModeOnly(group string) bool {
-	return !s.Force && len(s.DeadLetterTopics) == 0 && s.Merge == ModeOnly(group, s.Mode).Merge
+	return s.fitMode() && s.Merge == ModeOnly(group, s.Mode).Merge
 }
 
 // AsMode returns the mode with which v0.3.0 splits and merges as the switch asks. ok is false if the switch has other options.
@@ -67,7 +83,7 @@ func (s Switch) AsMode(group string) (mode Mode, ok bool) {
 	if s.Mode == On && !s.Merge && !MergesByDefault(group) {
 		s.Mode = NoMerge
 	}
-	return s.Mode, !s.Force && len(s.DeadLetterTopics) == 0
+	return s.Mode, s.fitMode()
 }
 
 // Fields is a set of the fields of a [Switch]. Its values are sent between daemons.
@@ -79,8 +95,9 @@ const (
 	FieldForce
 	FieldMerge
 	FieldDeadLetterTopics
+	FieldParkAfter
 
-	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics
+	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics | FieldParkAfter
 )
 
 // Update replaces the fields of a group's switch, except those in Keep.
@@ -102,6 +119,9 @@ func (u Update) Apply(s Switch) Switch {
 	}
 	if u.Keep&FieldMerge == 0 {
 		s.Merge = u.Merge
+	}
+	if u.Keep&FieldParkAfter == 0 {
+		s.ParkAfter = u.ParkAfter
 	}
 	if u.Keep&FieldDeadLetterTopics == 0 {
 		s.DeadLetterTopics = slices.Clone(u.DeadLetterTopics)

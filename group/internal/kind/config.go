@@ -70,12 +70,17 @@ type LaneConfig struct {
 	AllRequests bool
 	// Upgraded reports whether every daemon knows the records of lanes that v0.3.0 lacks; nil: they do.
 	Upgraded func() bool
+	// Parks reports whether every daemon knows the records of parked keys; nil: they do.
+	Parks func() bool
 	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.
 	Inspects bool
 }
 
 // AllUpgraded is the result of [LaneConfig.Upgraded].
 func (c *LaneConfig) AllUpgraded() bool { return c.Upgraded == nil || c.Upgraded() }
+
+// AllPark is the result of [LaneConfig.Parks].
+func (c *LaneConfig) AllPark() bool { return c.AllUpgraded() && (c.Parks == nil || c.Parks()) }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
 const NewMemberJoinTimeout = 5 * time.Minute

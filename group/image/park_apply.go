@@ -1,0 +1,175 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// ParkOp is the type of a [ParkChange]. Its values are stored, and sent between daemons.
+type ParkOp uint8
+
+// The operations.
+const (
+	OpPark  ParkOp = iota + 1 // parks a slot of a partition that has a commit or a frontier
+	OpRetry                   // ends a park
+	OpSkip                    // raises a parked and released slot to To, if its offset is at least From and below To
+	OpLose                    // the same for records that the log has deleted, which Lost counts
+)
+
+// ParkChange is one change of a parked slot.
+type ParkChange struct {
+	Op        ParkOp
+	Topic     string
+	ID        TopicID
+	Partition int32
+	Slot      uint32
+	Cause     ParkCause // with OpPark
+	Offset    int64     // with OpPark: see [Park.Offset]
+	From, To  int64
+	Lost      int64
+}
+
+// ParkUpdate changes the parked slots of a group of any kind. It is stale, and has no effect, unless the image allows each change.
+type ParkUpdate struct {
+	Group   string
+	Time    int64 // Unix milliseconds
+	Changes []ParkChange
+}
+
+func (*ParkUpdate) record() {}
+
+// ParkChanges grows on this node with each [ParkUpdate] of the group.
+func (s *Ranges) ParkChanges() uint64 { return s.parkChanges }
+
+// ParkAt returns the frontier of a change's partition, and the park of its slot. Either may be nil.
+func (im *Group) ParkAt(c *ParkChange) (*PartitionImage, *Park) {
+	if im.Ranges == nil {
+		return nil, nil
+	}
+	p := im.Ranges.Partition(c.Topic, c.ID, c.Partition)
+	if parks := p.ParksIn(Park{Slot: c.Slot}.Range()); len(parks) > 0 {
+		return p, &parks[0]
+	}
+	return p, nil
+}
+
+func (im *Group) allowsPark(c *ParkChange) bool {
+	p, k := im.ParkAt(c)
+	switch {
+	case c.Op == OpPark:
+		_, committed := im.Committed(c.Topic, c.ID, c.Partition)
+		return committed || p != nil
+	case k == nil:
+		return false
+	case c.Op == OpRetry:
+		return true
+	}
+	at := p.Frontier.At(c.Slot).Offset
+	return c.From <= at && at < c.To && im.Released(p, *k) && !im.Uncommitted(p)
+}
+
+func (st *State) applyParkUpdate(r *ParkUpdate) Outcome {
+	im := st.groups[r.Group]
+	if im == nil || len(r.Changes) == 0 || slices.ContainsFunc(r.Changes, func(c ParkChange) bool { return !im.allowsPark(&c) }) {
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
+	if im.Ranges == nil {
+		im.Ranges = &Ranges{im: im}
+	}
+	for i := range r.Changes {
+		st.applyParkChange(im, &r.Changes[i], r.Time)
+	}
+	im.Ranges.dropJoinedParks()
+	if !im.IsRange() {
+		im.Ranges.deactivate()
+	}
+	im.Ranges.parkChanges++
+	st.markDirty(im)
+	return Outcome{}
+}
+
+func (st *State) applyParkChange(im *Group, c *ParkChange, now int64) {
+	st.openFrontier(im, c.Topic, c.ID, c.Partition, logBeginning, now)
+	switch p, k := im.ParkAt(c); {
+	case c.Op == OpPark && k == nil:
+		i, _ := p.findPark(c.Slot)
+		p.Parks = slices.Insert(p.Parks, i, Park{Slot: c.Slot, Cause: c.Cause, Offset: c.Offset, Since: now})
+	case k == nil:
+	case c.Op == OpPark && k.Cause == ParkedWithJoined:
+		k.Cause, k.Offset = c.Cause, c.Offset
+	case c.Op == OpRetry:
+		p.dropParks(func(k Park) bool { return k.Slot == c.Slot })
+	case c.Op == OpSkip, c.Op == OpLose:
+		k.Lost += c.Lost
+		p.Frontier.Raise(k.Range(), keyrange.Position{Offset: c.To, LeaderEpoch: keyrange.NoLeaderEpoch})
+		st.storeLowWatermark(im, p, now, "")
+	}
+}
+
+func (p *PartitionImage) dropParks(drop func(Park) bool) {
+	p.Parks = slices.DeleteFunc(p.Parks, drop)
+	if len(p.Parks) == 0 {
+		p.Parks = nil
+	}
+}
+
+// ParkOrigin returns the first topic in which an operator or the probe has parked a slot of a partition number; "" if there is none.
+func (s *Ranges) ParkOrigin(partition int32, slot uint32) string {
+	for _, p := range s.Partitions {
+		if i, found := p.findPark(slot); found && p.Partition == partition && p.Parks[i].Cause != ParkedWithJoined {
+			return p.Topic
+		}
+	}
+	return ""
+}
+
+// dropJoinedParks ends the parks that have lost their origin.
+func (s *Ranges) dropJoinedParks() {
+	for _, p := range s.Partitions {
+		for _, k := range slices.Clone(p.Parks) {
+			if k.Cause == ParkedWithJoined && s.ParkOrigin(p.Partition, k.Slot) == "" {
+				p.dropParks(func(other Park) bool { return other == k })
+			}
+		}
+	}
+}
+
+// isBare reports whether the committed offset says all that a group without owners has to know of a partition.
+func (p *PartitionImage) isBare() bool {
+	return p.Frontier.Len() == 1 && p.Lanes == nil && !p.HasParks()
+}
+
+// capSteps bounds the steps of the frontier. A parked slot is far behind, so no neighbour is merged with it.
+func (p *PartitionImage) capSteps(maxSteps int) {
+	if !p.HasParks() || p.Frontier.Len() <= maxSteps {
+		p.Frontier.Cap(maxSteps)
+		return
+	}
+	capped := p.UnparkedFrontier()
+	capped.Cap(max(1, maxSteps-2*len(p.Parks)))
+	for _, k := range p.Parks {
+		capped.Reset(k.Range(), p.Frontier.At(k.Slot))
+	}
+	p.Frontier = capped.Clone()
+}
+
+// keepParked takes the parked slots without an owner back to a former frontier. A member's offset for the whole partition says nothing
+// of records that it was not given.
+func (p *PartitionImage) keepParked(former *keyrange.Frontier) {
+	for _, k := range p.Parks {
+		if p.FreeIn(k.Range()) {
+			p.Frontier.Lower(k.Range(), former.At(k.Slot))
+		}
+	}
+}
+
+// cutOutParks makes a lane of each parked slot in a free lane of a split partition, other than one that is being granted.
+func (p *PartitionImage) cutOutParks(granted keyrange.Range) {
+	for _, k := range p.Parks {
+		if !granted.Has(k.Slot) && p.FreeIn(p.LaneAt(k.Slot)) {
+			p.Lanes.cutAt(k.Slot)
+			p.Lanes.cutAt(k.Slot + 1)
+		}
+	}
+}
