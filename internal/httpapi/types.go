@@ -126,6 +126,8 @@ type Group struct {
 	Streams  *StreamsGroup  `json:"streams,omitempty"`  // absent: its type is not streams
 
 	Lanes *laneconfig.Group `json:"lanes,omitempty"` // absent: lanes are off, and no partition is split
+
+	Stalls []laneconfig.Stall `json:"stalls,omitempty"` // the longest first; parked keys are none
 }
 
 // ConsumerGroup has the additional fields of a [Group] of the type consumer (KIP-848), whose Generation is the group epoch.

@@ -45,6 +45,8 @@ type Group struct {
 	Notes    []string  `json:"notes,omitempty"` // why partitions are not split, or not further, each with its cure
 	Findings []Finding `json:"findings,omitempty"`
 
+	Probe *lane.Probe `json:"probe,omitempty"` // absent: none is running
+
 	Use
 	lane.Options
 	NoMergeByDefault bool `json:"no_merge_by_default,omitempty"` // Mode is no-merge because of the group's name

@@ -1,0 +1,12 @@
+package laneconfig
+
+// Stall is a committed offset that has stood still before unprocessed records, as operators see it.
+type Stall struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"` // real, or of a view
+	// Offset is the first unprocessed one. The record that fails may lie anywhere in the batch that begins here.
+	Offset  int64 `json:"offset"`
+	Seconds int64 `json:"seconds"` // at least so long
+	// Uncommitted says that the group has no commit of the partition, which therefore cannot be split.
+	Uncommitted bool `json:"uncommitted,omitempty"`
+}
