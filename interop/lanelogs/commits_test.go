@@ -26,7 +26,7 @@ func TestAStaleEpochInATransactionRewindsNothing(t *testing.T) {
 	require.NoError(t, r.Kafka.Broker(1).Stop(t.Context()))
 	r.startBrokers()
 	log = append(log, r.write("k", 10, 10)...)
-	require.Positive(t, r.partition(t).LeaderEpoch)
+	require.Positive(t, r.FirstPartition(t).LeaderEpoch)
 
 	g := &group{name: "g"}
 	r.groups = append(r.groups, g)

@@ -27,7 +27,7 @@ func TestElections(t *testing.T) {
 	var log []*kgo.Record
 	for _, replicas := range [][]int32{{3, 2}, {2, 3}} {
 		log = append(log, r.write("clean", spread, 20)...)
-		r.elect(kadm.ElectPreferredReplica, replicas, 2)
+		r.Elect(kadm.ElectPreferredReplica, replicas, 2)
 		log = append(log, r.write("clean", spread, 20)...)
 		for _, g := range r.groups {
 			assert.Zero(t, r.expectIn(g, log), "repeats of %s", g.name)
@@ -37,7 +37,7 @@ func TestElections(t *testing.T) {
 
 	t.Log("after an unclean election the log regrows past the members before any daemon looks")
 	require.NoError(t, kafka.Broker(3).Stop(t.Context()))
-	r.awaitLeader(2, 1)
+	r.AwaitLeader(2, 1)
 	truncatedTo := r.End
 	r.expect(r.write("lost", spread, 5))
 	r.awaitLowWatermark()
@@ -46,7 +46,7 @@ func TestElections(t *testing.T) {
 	for _, n := range r.Daemons.Nodes {
 		require.NoError(t, n.Hang())
 	}
-	r.elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
+	r.Elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
 	regrown := r.write("new", spread, 10)
 	require.Equal(t, truncatedTo, regrown[0].Offset, "the log was not truncated")
 	for _, n := range r.Daemons.Nodes {
@@ -62,7 +62,7 @@ func (r *rig) loseLeader() {
 	r.T.Helper()
 	r.Kafka.Broker(2).Kill()
 	require.NoError(r.T, r.Kafka.Broker(3).Start(r.T.Context()))
-	r.awaitLeader(-1, 0)
+	r.AwaitLeader(-1, 0)
 	r.Direct = r.plainProducer() // the old one would first try the dead broker
 }
 
@@ -73,43 +73,6 @@ func (r *rig) startBrokers() {
 		if !broker.Running() {
 			require.NoError(r.T, broker.Start(r.T.Context()))
 		}
-	}
-}
-
-// elect makes the first of the replicas the leader.
-func (r *rig) elect(how kadm.ElectLeadersHow, replicas []int32, inSync int) {
-	r.T.Helper()
-	r.Await("the election", func(c *assert.CollectT) {
-		if how == kadm.ElectPreferredReplica {
-			_, err := r.Admin().AlterPartitionAssignments(r.T.Context(), kadm.AlterPartitionAssignmentsReq{r.Topic: {0: replicas}})
-			require.NoError(c, err)
-		}
-		req := kmsg.ElectLeadersRequest{ElectionType: int8(how), TimeoutMillis: 5000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: r.Topic, Partitions: []int32{0}}}}
-		_, err := req.RequestWith(r.T.Context(), r.Direct.Broker(1))
-		require.NoError(c, err)
-		r.requireLeader(c, replicas[0], inSync)
-	})
-}
-
-func (r *rig) awaitLeader(leader int32, inSync int) {
-	r.T.Helper()
-	r.Await("the leader", func(c *assert.CollectT) { r.requireLeader(c, leader, inSync) })
-}
-
-// partition asks broker 1, which always runs, for partition 0.
-func (r *rig) partition(c require.TestingT) kmsg.MetadataResponseTopicPartition {
-	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}
-	resp, err := req.RequestWith(r.T.Context(), r.Direct.Broker(1))
-	require.NoError(c, err)
-	require.NotEmpty(c, resp.Topics[0].Partitions)
-	return resp.Topics[0].Partitions[0]
-}
-
-// requireLeader checks the leader and, if there is one, the number of in-sync replicas.
-func (r *rig) requireLeader(c require.TestingT, leader int32, inSync int) {
-	p := r.partition(c)
-	if require.Equal(c, leader, p.Leader); leader >= 0 {
-		require.Len(c, p.ISR, inSync)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
@@ -57,14 +56,6 @@ func (r *rig) plainProducer() *kgo.Client {
 
 func (r *rig) transactionalProducer() *kgo.Client {
 	return r.Producer(append(producerOptions, kgo.TransactionalID(r.Topic), kgo.TransactionTimeout(5*testbed.Patience))...)
-}
-
-// configure sets a config of the topic.
-func (r *rig) configure(name, value string) {
-	r.T.Helper()
-	altered, err := r.Admin().AlterTopicConfigs(r.T.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, r.Topic)
-	require.NoError(r.T, err)
-	require.NoError(r.T, altered[0].Err)
 }
 
 // lanes runs a subcommand of `coordinatord lanes`. The daemons of a new cluster may not have announced the feature yet.

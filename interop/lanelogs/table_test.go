@@ -87,7 +87,7 @@ func compaction(t *testing.T, o testbed.Options) {
 		}
 		kept := r.send(r.Direct, spread, 1)
 		setFate(kept[:1], optional) // its key rolls the segments
-		r.configure("cleanup.policy", "compact")
+		r.Configure("cleanup.policy", "compact")
 		r.Await("the log is compacted", func(c *assert.CollectT) {
 			setFate(r.send(r.Direct, 1, 1), optional)
 			require.Equal(c, kept[1].Offset, r.readLog()[0].Offset)
@@ -95,7 +95,7 @@ func compaction(t *testing.T, o testbed.Options) {
 		r.send(r.Direct, 1, 1)
 	})
 	r.rest("compacted")
-	r.configure("cleanup.policy", "delete") // further records must not erase unread ones
+	r.Configure("cleanup.policy", "delete") // further records must not erase unread ones
 	r.end()
 }
 
@@ -187,14 +187,14 @@ func shrunkenLog(t *testing.T, o testbed.Options) {
 	require.NoError(t, broker.Start(t.Context()))
 	r.send(r.Direct, spread, 10)
 	r.begin()
-	formerEnd, formerEpoch := r.End, r.partition(t).LeaderEpoch
+	formerEnd, formerEpoch := r.End, r.FirstPartition(t).LeaderEpoch
 	r.change(func() {
 		broker.Kill()
 		require.NoError(t, os.RemoveAll(data))
 		require.NoError(t, os.CopyFS(data, os.DirFS(snapshot)))
 		require.NoError(t, broker.Start(t.Context()))
 		r.replace(restoredEnd, 2)
-		require.Equal(t, formerEpoch, r.partition(t).LeaderEpoch)
+		require.Equal(t, formerEpoch, r.FirstPartition(t).LeaderEpoch)
 	})
 	r.rest("while the log is shorter")
 	r.send(r.Direct, spread, int(formerEnd)/spread)
@@ -208,7 +208,7 @@ func cleanElection(t *testing.T, o testbed.Options) {
 		idempotent := r.Producer(producerOptions...) // a batch that meets an election is sent again
 		for _, replicas := range [][]int32{{3, 2}, {2, 3}, {3, 2}} {
 			r.send(idempotent, spread, 2)
-			r.elect(kadm.ElectPreferredReplica, replicas, 2)
+			r.Elect(kadm.ElectPreferredReplica, replicas, 2)
 		}
 		r.send(idempotent, 1, 100)
 	})
@@ -221,7 +221,7 @@ func uncleanElection(t *testing.T, o testbed.Options) {
 	replicated := r.outrunFollower()
 	r.change(func() {
 		r.loseLeader()
-		r.elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
+		r.Elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
 		r.replace(replicated, 1)
 	})
 	r.rest("while the log is shorter")
@@ -236,7 +236,7 @@ func regrownLog(t *testing.T, o testbed.Options) {
 	r.change(func() {
 		r.loseLeader()
 		require.NoError(t, r.Daemons.Nodes[0].Hang())
-		r.elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
+		r.Elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
 		r.replace(replicated, 10)
 		require.NoError(t, r.Daemons.Nodes[0].Wake())
 	})
@@ -247,10 +247,10 @@ func regrownLog(t *testing.T, o testbed.Options) {
 // get there by their own records, and the others by an advance.
 func (r *row) outrunFollower() (replicated int64) {
 	r.startBrokers()
-	r.elect(kadm.ElectPreferredReplica, []int32{2, 3}, 2)
+	r.Elect(kadm.ElectPreferredReplica, []int32{2, 3}, 2)
 	r.begin()
 	require.NoError(r.T, r.Kafka.Broker(3).Stop(r.T.Context()))
-	r.awaitLeader(2, 1)
+	r.AwaitLeader(2, 1)
 	replicated = r.End
 	r.send(r.Direct, 2, 150)
 	r.rest("without the follower")

@@ -43,8 +43,8 @@ func TestTieredStorageOfAnOldBroker(t *testing.T) {
 	r.change(func() {
 		r.send(r.Direct, spread, 16)
 		backlogEnd := r.End
-		r.configure("segment.ms", "5000")
-		r.configure("local.retention.ms", "1")
+		r.Configure("segment.ms", "5000")
+		r.Configure("local.retention.ms", "1")
 		r.Await("the backlog is remote only", func(c *assert.CollectT) {
 			r.send(r.Direct, 1, 1) // rolls the segment
 			starts, err := r.Admin().ListLocalLogStartOffsets(t.Context(), r.Topic)

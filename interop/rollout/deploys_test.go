@@ -9,6 +9,8 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/assert"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // takeoverLimit is the promised time from the exit of the last pod on Kafka until the daemon is the home.
@@ -89,7 +91,7 @@ var repeatsReported = regexp.MustCompile(`returns to Kafka; processed records .*
 
 // excuseReported allows the repeats of lanes in a return since a time, if a daemon has reported them.
 func (d *deployment) excuseReported(since int64) {
-	if slices.ContainsFunc(d.daemonEvents(), func(e event) bool { return e.at > since && repeatsReported.MatchString(e.text) }) {
+	if slices.ContainsFunc(d.DaemonEvents(d.group), func(e testbed.Event) bool { return e.At > since && repeatsReported.MatchString(e.Text) }) {
 		d.unmerged = append(d.unmerged, oracle.Span{From: since, To: now()})
 	}
 }

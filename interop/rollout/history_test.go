@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // now returns the time as drivers print it, in microseconds since 1970.
@@ -27,7 +28,7 @@ type history struct {
 	calls    []oracle.HandlerCall // Worker is the partition number that the pod saw
 	tenures  []tenure
 	realOf   map[int32]int32 // the partition of each number that has had a record
-	events   []event
+	events   []testbed.Event
 }
 
 type progress struct {
@@ -64,7 +65,7 @@ func (h *history) add(p *pod, line member.Line) {
 	case "committed":
 		detail = line.Offsets
 	}
-	h.events = append(h.events, event{line.Time, p.name, fmt.Sprint(line.Event, " ", detail)})
+	h.events = append(h.events, testbed.Event{At: line.Time, Source: p.name, Text: fmt.Sprint(line.Event, " ", detail)})
 }
 
 func (h *history) addCall(p *pod, line member.Line) {
@@ -143,7 +144,7 @@ func (h *history) doubleOwners() (found []string) {
 		for _, b := range h.tenures {
 			partition, known := h.realOf[b.number]
 			if a.pod.side == kafka && b.pod.side == daemon && known && partition == a.number && a.From < b.To && b.From < a.To {
-				found = append(found, fmt.Sprintf("%s: %s holds %d, and %s holds %d", clock(max(a.From, b.From)), a.pod.name, a.number, b.pod.name, b.number))
+				found = append(found, fmt.Sprintf("%s: %s holds %d, and %s holds %d", testbed.Clock(max(a.From, b.From)), a.pod.name, a.number, b.pod.name, b.number))
 			}
 		}
 	}

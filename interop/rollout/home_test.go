@@ -1,24 +1,12 @@
 package rollout
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 )
-
-// get decodes a response of the leader's HTTP port.
-func (d *deployment) get(t require.TestingT, path string, into any) {
-	leader, err := d.Daemons.Leader(d.T.Context())
-	require.NoError(t, err)
-	status, body, err := leader.Get(d.T.Context(), path)
-	require.NoError(t, err)
-	require.Equal(t, http.StatusOK, status, "%s", body)
-	require.NoError(t, json.Unmarshal(body, into))
-}
 
 // membersOnKafka counts the members of Kafka's own group.
 func (d *deployment) membersOnKafka(t require.TestingT) (pods, guards int) {
@@ -76,7 +64,7 @@ func (d *deployment) split() {
 				Split int `json:"split_partitions"`
 			}
 		}
-		d.get(a, "/v1/lanes", &lanes)
+		d.Get(a, "/v1/lanes", &lanes)
 		split := map[string]int{}
 		for _, g := range lanes.Groups {
 			split[g.Group] = g.Split

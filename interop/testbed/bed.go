@@ -3,7 +3,9 @@ package testbed
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -229,8 +231,23 @@ func (b *Bed) AwaitPartitions(admin *kadm.Client, topic string, n int) {
 // Command runs a command of the daemon's binary against the daemons. A failure is reported to t.
 func (b *Bed) Command(t require.TestingT, args ...string) {
 	b.T.Helper()
-	out, err := exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, b.loginFlags(b.user), []string{"--bootstrap", b.Daemons.Bootstrap()})...).CombinedOutput()
+	out, err := b.Cmd(args...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
+}
+
+// Cmd returns the process of [Bed.Command], which is not started.
+func (b *Bed) Cmd(args ...string) *exec.Cmd {
+	return exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, b.loginFlags(b.user), []string{"--bootstrap", b.Daemons.Bootstrap()})...)
+}
+
+// Get decodes a response of the leader's HTTP port.
+func (b *Bed) Get(t require.TestingT, path string, into any) {
+	leader, err := b.Daemons.Leader(b.T.Context())
+	require.NoError(t, err)
+	status, body, err := leader.Get(b.T.Context(), path)
+	require.NoError(t, err)
+	require.Equal(t, http.StatusOK, status, "%s", body)
+	require.NoError(t, json.Unmarshal(body, into))
 }
 
 // Produce writes records with a client, and returns them with their offsets.

@@ -1,0 +1,54 @@
+package testbed
+
+import (
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Configure sets a config of the topic.
+func (b *Bed) Configure(name, value string) {
+	b.T.Helper()
+	altered, err := b.Admin().AlterTopicConfigs(b.T.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, b.Topic)
+	require.NoError(b.T, err)
+	require.NoError(b.T, altered[0].Err)
+}
+
+// Elect makes the first of the replicas the leader.
+func (b *Bed) Elect(how kadm.ElectLeadersHow, replicas []int32, inSync int) {
+	b.T.Helper()
+	b.Await("the election", func(c *assert.CollectT) {
+		if how == kadm.ElectPreferredReplica {
+			_, err := b.Admin().AlterPartitionAssignments(b.T.Context(), kadm.AlterPartitionAssignmentsReq{b.Topic: {0: replicas}})
+			require.NoError(c, err)
+		}
+		req := kmsg.ElectLeadersRequest{ElectionType: int8(how), TimeoutMillis: 5000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: b.Topic, Partitions: []int32{0}}}}
+		_, err := req.RequestWith(b.T.Context(), b.Direct.Broker(1))
+		require.NoError(c, err)
+		b.requireLeader(c, replicas[0], inSync)
+	})
+}
+
+// AwaitLeader waits until partition 0 has a leader (-1: none) and so many in-sync replicas.
+func (b *Bed) AwaitLeader(leader int32, inSync int) {
+	b.T.Helper()
+	b.Await("the leader", func(c *assert.CollectT) { b.requireLeader(c, leader, inSync) })
+}
+
+// FirstPartition asks broker 1, which always runs, for partition 0.
+func (b *Bed) FirstPartition(c require.TestingT) kmsg.MetadataResponseTopicPartition {
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}}
+	resp, err := req.RequestWith(b.T.Context(), b.Direct.Broker(1))
+	require.NoError(c, err)
+	require.NotEmpty(c, resp.Topics[0].Partitions)
+	return resp.Topics[0].Partitions[0]
+}
+
+// requireLeader checks the leader and, if there is one, the number of in-sync replicas.
+func (b *Bed) requireLeader(c require.TestingT, leader int32, inSync int) {
+	p := b.FirstPartition(c)
+	if require.Equal(c, leader, p.Leader); leader >= 0 {
+		require.Len(c, p.ISR, inSync)
+	}
+}
