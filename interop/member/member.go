@@ -103,7 +103,7 @@ type Line struct {
 	// Time is when it happened, in microseconds since 1970; 0 if the client
 	// cannot say, then the time of reading counts.
 	Time       int64           `json:"t,omitempty"`
-	Event      string          `json:"event"` // record, start, end, assigned, revoked, committed.
+	Event      string          `json:"event"` // record, start, end, assigned, revoked, committed, failed.
 	Topic      string          `json:"topic,omitempty"`
 	Partition  int32           `json:"partition"`
 	Offset     int64           `json:"offset"`

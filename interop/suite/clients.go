@@ -266,7 +266,7 @@ func (p program) String() string { return p.program + " (Debian: " + p.debian + 
 
 func needs(client string) []program {
 	switch {
-	case strings.HasPrefix(client, "java"), strings.HasPrefix(client, "kafka-streams"):
+	case strings.HasPrefix(client, "java"), strings.HasPrefix(client, "kafka-streams"), client == "spring-kafka":
 		return []program{{"java", "openjdk-17-jdk-headless"}, {"javac", "openjdk-17-jdk-headless"}, {"mvn", "maven"}}
 	case client == "kcat":
 		return []program{{"kcat", "kcat"}}
@@ -286,6 +286,8 @@ func (i installer) install(ctx context.Context, c *Client) error {
 	switch base := strings.TrimSuffix(c.Name, "-"+c.Variant); base {
 	case "java-4.4", "java-3.9", "kafka-streams-4.4":
 		return i.java(ctx, c, base)
+	case "spring-kafka":
+		return i.spring(ctx, c)
 	case "kcat":
 		c.program = []string{"kcat"}
 		return nil

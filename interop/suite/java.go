@@ -15,7 +15,22 @@ func (i installer) java(ctx context.Context, c *Client, base string) (err error)
 	if base == "kafka-streams-4.4" {
 		class = "Count"
 	}
-	c.program, err = i.compile(ctx, base, class, "Lines.java", class+".java")
+	c.program, err = i.compile(ctx, base, class, "Lines.java", "Fault.java", class+".java")
+	return err
+}
+
+// spring uses the jars of the engines' Spring application.
+func (i installer) spring(ctx context.Context, c *Client) error {
+	project, err := os.ReadFile(filepath.Join(i.drivers, "..", "engines", "testdata", "spring", "pom.xml"))
+	if err != nil {
+		return err
+	}
+	libs, err := realkafka.InstallMaven(ctx, "engines/spring", project)
+	if err != nil {
+		return err
+	}
+	const dir = "interop/drivers/java/"
+	c.program, err = JavaWith(ctx, libs, dir+"Listener.java", dir+"Lines.java", dir+"Fault.java")
 	return err
 }
 

@@ -80,10 +80,15 @@ func run(ctx context.Context, a member.Args) error {
 				fmt.Fprintf(os.Stderr, "%s[%d]: %v\n", topic, partition, err)
 			}
 		})
-		fetches.EachRecord(func(r *kgo.Record) {
+		for r := range fetches.RecordsAll() {
 			time.Sleep(s.handler)
+			for member.Fails(r.Topic, r.Partition, r.Offset, r.Value) {
+				if member.OwnFault == member.Leave {
+					return errors.New("a bad record")
+				}
+			}
 			member.Record(r.Topic, r.Partition, r.Offset, r.Key)
-		})
+		}
 		if fetches.NumRecords() > 0 && time.Since(lastCommit) >= s.commitInterval {
 			commit(ctx, client)
 			lastCommit = time.Now()

@@ -75,6 +75,10 @@ final class Lines {
         + ",\"key\":" + (key == null ? "null" : quote(key)));
   }
 
+  static void failed(String topic, int partition, long offset) {
+    emit("\"event\":\"failed\",\"topic\":" + quote(topic) + ",\"partition\":" + partition + ",\"offset\":" + offset);
+  }
+
   static void assigned(Collection<Integer> partitions) {
     emit("\"event\":\"assigned\",\"partitions\":" + partitions);
   }

@@ -15,6 +15,7 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RecordDeserializationException;
 import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
@@ -64,7 +65,7 @@ public final class Member {
       c.put(ConsumerConfig.PARTITION_ASSIGNMENT_STRATEGY_CONFIG, CooperativeStickyAssignor.class.getName());
     }
     KafkaConsumer<String, String> consumer =
-        new KafkaConsumer<>(c, new StringDeserializer(), new StringDeserializer());
+        new KafkaConsumer<>(c, new StringDeserializer(), Fault.VALUES);
     Thread main = Thread.currentThread();
     Runtime.getRuntime().addShutdownHook(new Thread(() -> {
       stop = true;
@@ -107,7 +108,11 @@ public final class Member {
         consumer.subscribe(List.of(a.topic), listener);
       }
       while (!stop) {
-        poll(consumer);
+        try {
+          poll(consumer);
+        } catch (RecordDeserializationException e) {
+          Fault.fail(e);
+        }
       }
     } catch (WakeupException e) {
       if (!stop) {
@@ -124,6 +129,11 @@ public final class Member {
     for (ConsumerRecord<String, String> r : records) {
       if (HANDLER_MS > 0) {
         Thread.sleep(HANDLER_MS);
+      }
+      if (Fault.fails(r)) {
+        records.partitions().forEach(p -> consumer.seek(p, records.records(p).get(0).offset()));
+        UNCOMMITTED.clear();
+        return;
       }
       Lines.record(r.topic(), r.partition(), r.offset(), r.key());
       UNCOMMITTED.put(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1));

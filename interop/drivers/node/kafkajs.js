@@ -28,6 +28,16 @@ const emit = line => {
   fs.writeSync(1, JSON.stringify(line) + '\n')
 }
 
+// See README.md. A handler that throws is retried by the client, which then restarts the consumer.
+const { INTEROP_FAULT: fault, INTEROP_OUTAGE: outage = '' } = process.env
+const failIfBad = async ({ topic, partition }, { offset, value }) => {
+  if (!String(value).startsWith('bad') && !fs.existsSync(outage)) return
+  emit({ event: 'failed', topic, partition, offset: Number(offset) })
+  if (fault === 'crash') process.exit(1)
+  if (fault === 'hang') await new Promise(() => {})
+  throw new Error('a bad record')
+}
+
 // How to reach brokers that have TLS and ask for a password.
 const { INTEROP_CA: ca, INTEROP_USER: username, INTEROP_PASSWORD: password } = process.env
 const login = ca ? { ssl: { ca: [fs.readFileSync(ca, 'utf8')] }, sasl: { mechanism: 'plain', username, password } } : {}
@@ -38,7 +48,7 @@ const kafka = new Kafka({
   brokers: a.bootstrap.split(','),
   logLevel: logLevel.WARN,
   logCreator: () => entry => console.error(entry.namespace, entry.log.message, entry.log.error ?? ''),
-  retry: { initialRetryTime: 100, maxRetryTime: 1000, retries: 60 },
+  retry: { initialRetryTime: 100, maxRetryTime: 1000, retries: fault ? 5 : 60 },
 })
 const consumer = kafka.consumer({
   groupId: a.group,
@@ -80,6 +90,7 @@ const run = async () => {
       let last = -1
       for (const m of batch.messages) {
         if (!isRunning() || isStale()) break
+        if (fault) await failIfBad(batch, m)
         emit({
           event: 'record',
           topic: batch.topic,

@@ -43,32 +43,45 @@ def main():
         config.update({"client.software.name": "my-service", "isolation.level": a.isolation, "enable.partition.eof": True})
     config.update(setting.split("=", 1) for setting in os.environ.get("INTEROP_SETTINGS", "").split(",") if setting)
     max_poll = int(config.pop("max.poll.records", member.MAX_POLL))
-    if COMMIT_MS:
+    stores = bool(COMMIT_MS or member.FAULT)
+    if stores:
         # The library stores an offset when it hands out the record, so that a kill in the handler would lose it.
-        config.update({"enable.auto.commit": True, "auto.commit.interval.ms": COMMIT_MS, "enable.auto.offset.store": False,
-                       "on_commit": report_commit})
+        config["enable.auto.offset.store"] = False
+    if COMMIT_MS:
+        config.update({"enable.auto.commit": True, "auto.commit.interval.ms": COMMIT_MS, "on_commit": report_commit})
     consumer = ck.Consumer(config)
     gone = lambda c, ps: member.revoked([p.partition for p in ps])  # noqa: E731
     consumer.subscribe([a.topic], on_assign=lambda c, ps: member.assigned([p.partition for p in ps]),
                        on_revoke=gone, on_lost=gone)
     while not stop:
         got = False
-        for m in consumer.consume(max_poll, timeout=0.2):
+        batch = consumer.consume(max_poll, timeout=0.2)
+        for i, m in enumerate(batch):
             if m.error() and m.error().code() == ck.KafkaError._PARTITION_EOF:
                 member.emit(event="position", partition=m.partition(), offset=m.offset())
                 continue
             if m.error():
                 member.problem("consume", m.error())
                 continue
+            if member.fails(m.topic(), m.partition(), m.offset(), m.value()):
+                rewind(consumer, batch[i:])
+                got = False
+                break
             got = True
             if HANDLER_MS:
                 time.sleep(HANDLER_MS / 1000)
             member.record(m.topic(), m.partition(), m.offset(), m.key())
-            if COMMIT_MS:
+            if stores:
                 consumer.store_offsets(m)
         if got and not COMMIT_MS:
             commit(consumer)
     consumer.close()
+
+
+def rewind(consumer, unhandled):
+    first = {(m.topic(), m.partition()): m.offset() for m in reversed(unhandled) if not m.error()}
+    for (topic, partition), offset in first.items():
+        consumer.seek(ck.TopicPartition(topic, partition, offset))
 
 
 def commit(consumer):

@@ -13,6 +13,8 @@ HEARTBEAT_MS = 500
 REBALANCE_MS = 10000
 MAX_POLL = 100
 DEFAULT_ID = "default"  # as --member: the library's default client id
+FAULT = os.environ.get("INTEROP_FAULT", "")
+BACKOFF_SECONDS = 0.5
 
 
 class Stop:
@@ -67,6 +69,19 @@ def emit(**line):
 
 def record(topic, partition, offset, key):
     emit(event="record", topic=topic, partition=partition, offset=offset, key=None if key is None else key.decode())
+
+
+def fails(topic, partition, offset, value):
+    """Whether the handler has failed on a record; see README.md. After a crash or a hang it does not return."""
+    if not FAULT or not (value.startswith(b"bad") or os.path.exists(os.environ.get("INTEROP_OUTAGE", ""))):
+        return False
+    emit(event="failed", topic=topic, partition=partition, offset=offset)
+    if FAULT == "crash":
+        os._exit(1)
+    while FAULT == "hang":
+        signal.pause()
+    time.sleep(BACKOFF_SECONDS)
+    return True
 
 
 def assigned(partitions):

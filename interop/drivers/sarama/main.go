@@ -88,6 +88,9 @@ func (h handler) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.Consum
 			if !ok {
 				return nil
 			}
+			if member.Fails(r.Topic, r.Partition, r.Offset, r.Value) {
+				return errors.New("a bad record") // ends the session, so that the member joins again
+			}
 			member.Record(r.Topic, r.Partition, r.Offset, r.Key)
 			s.MarkMessage(r, "")
 		case <-s.Context().Done():

@@ -65,6 +65,9 @@ func (d *driver) options() []kgo.Opt {
 }
 
 func (d *driver) transform(r *kgo.Record) *kgo.Record {
+	if member.Fails(r.Topic, r.Partition, r.Offset, r.Value) {
+		log.Fatal("a bad record")
+	}
 	return &kgo.Record{Topic: d.output, Key: r.Key, Value: append([]byte("#"), r.Value...)}
 }
 

@@ -43,6 +43,9 @@ func run(ctx context.Context, a member.Args) error {
 			if !ok {
 				return worker.Permanent(errors.New("the context of a handler says nothing"))
 			}
+			if member.Fails(r.Topic, r.Partition, r.Offset, r.Value) {
+				return errors.New("a bad record")
+			}
 			handle(r, info.Worker, info.Lease)
 			return nil
 		},
