@@ -101,6 +101,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	$(MAKE) interop-lane-producers
 	$(MAKE) interop-habits
 	$(MAKE) interop-rollout
+	$(MAKE) interop-stuck
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
@@ -171,6 +172,11 @@ interop-guard-member: ## kafka: the guard member holds off newcomers of each pro
 .PHONY: interop-rollout
 interop-rollout: ## kafka: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
+		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
+
+.PHONY: interop-stuck
+interop-stuck: ## kafka: one bad record in six clients; its key is parked by hand and by the probe (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 20 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./stuck \
 		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
 
 .PHONY: interop-lag

@@ -1,0 +1,108 @@
+package stuck
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/suite"
+)
+
+// Libraries.
+const (
+	java          = "java"
+	spring        = "spring"
+	librdkafka    = "librdkafka"
+	franz         = "franz"
+	sarama        = "sarama"
+	kafkajs       = "kafkajs"
+	worker        = "worker"
+	transactional = "transactional" // franz-go, which copies its input to a topic; that is judged instead of its handler calls
+)
+
+var driverNames = map[string]string{
+	java: "java-4.4", spring: "spring-kafka", librdkafka: "confluent-kafka", franz: "franz-go", sarama: "sarama", kafkajs: "kafkajs", worker: "go-worker",
+}
+
+// An application is a driver of ../drivers with its fault and its size.
+type application struct {
+	library    string
+	variant    string // of the driver
+	fault      member.Fault
+	members    int
+	partitions int32
+	static     bool
+	env        []string
+}
+
+// app takes a library, or LIBRARY-VARIANT.
+func app(driver string, fault member.Fault, members int, partitions int32, env ...string) application {
+	library, variant, _ := strings.Cut(driver, "-")
+	return application{library: library, variant: variant, fault: fault, members: members, partitions: partitions, env: env}
+}
+
+func (a application) String() string {
+	parts := []string{a.library, a.variant, string(a.fault), fmt.Sprint(a.members, "on", a.partitions)}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "-")
+}
+
+func (a application) printsCommits() bool {
+	return !slices.Contains([]string{spring, sarama, worker}, a.library)
+}
+
+// startTime staggers the rows. Many JVMs that start at once starve the others until sessions expire.
+func (a application) startTime() time.Duration {
+	if a.library == java || a.library == spring {
+		return time.Duration(a.members) * 2 * time.Second
+	}
+	return 500 * time.Millisecond
+}
+
+// A podCommand returns the process of a pod. It may be called from any goroutine.
+type podCommand func(*pod) *exec.Cmd
+
+// installed has the drivers by library. It is used before the rows start, where a download would count as a stall.
+var installed = map[string]*suite.Client{}
+
+func (a application) install(t *testing.T) podCommand {
+	if a.library == transactional {
+		return installTransform(t)
+	}
+	if installed[a.library] == nil {
+		client := &suite.Client{Name: driverNames[a.library]}
+		require.NoError(t, suite.Install(t.Context(), []*suite.Client{client}))
+		installed[a.library] = client
+	}
+	client := *installed[a.library]
+	client.Variant = a.variant
+	return func(p *pod) *exec.Cmd {
+		id, instance := member.DefaultID, ""
+		if a.library == worker {
+			id = p.name
+		}
+		if a.static {
+			instance = p.name
+		}
+		return client.Command(p.bootstrap, p.subscription, p.group, id, instance)
+	}
+}
+
+func installTransform(t *testing.T) podCommand {
+	bin := filepath.Join(t.TempDir(), "transform")
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../drivers/transform").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return func(p *pod) *exec.Cmd {
+		cmd := exec.Command(bin, "franz-go", p.bootstrap, p.subscription, outputOf(p.subscription), p.group, p.name)
+		cmd.Stdin = strings.NewReader(strings.Repeat("\n", 10_000)) // each line lets one transaction end
+		return cmd
+	}
+}
+
+func outputOf(topic string) string { return topic + "-output" }
