@@ -17,3 +17,9 @@ type Suspect struct {
 	Offset    int64  `json:"offset"`
 	Slot      uint32 `json:"slot"`
 }
+
+// Record is all that a probe knows of a record.
+type Record struct {
+	Offset int64
+	Slot   uint32
+}

@@ -32,6 +32,12 @@ const (
 	StagedLost    = false // drops staged offsets at an election
 )
 
+// Faults of probes, which `make sim-selftest` must find.
+const (
+	NoWitness  = false // blames a record although no other has passed between its failures
+	TrialLeaks = false // releases the records behind those of a trial
+)
+
 // Faults of lanes, which `make sim-selftest` must find.
 const (
 	ChildBeforeParent  = false // takes a lane for released as soon as it is to be halved, and grants its halves

@@ -28,6 +28,8 @@ var (
 	ChildBeforeParent  = named("child_before_parent")
 	LateLaneCommit     = named("late_lane_commit")
 	FallBackPastCommit = named("fall_back_past_commit")
+	NoWitness          = named("no_witness")
+	TrialLeaks         = named("trial_leaks")
 	BacklogIgnored     = named("backlog_ignored")
 	MergeAboveLowest   = named("merge_above_lowest")
 	NumberReused       = named("number_reused")

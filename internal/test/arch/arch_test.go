@@ -74,12 +74,13 @@ var allowed = map[string][]string{
 	"internal/fetch/readers":            {},
 	"internal/fetch/scan":               {"internal/await", "internal/fetch", "internal/fetch/split"},
 	"internal/fetch/quota":              {},
-	"internal/fetch/serve":              {"internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/kafka", "internal/lane", "internal/view", "keyrange", "wire", "wire/krframe"},
+	"internal/fetch/serve":              {"internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/kafka", "internal/lane", "internal/view", "keyrange", "wire", "wire/krframe", "internal/fetch/readers"},
 	"internal/fetch/session":            {},
 	"internal/lane":                     {"internal/codec/topicname", "keyrange"},
 	"internal/lane/whole":               {"internal/codec/consumerproto"},
 	"internal/balance":                  {"internal/lane", "internal/plant", "keyrange"},
 	"internal/lane/guard":               {"internal/lane", "internal/plant"},
+	"internal/lane/probe":               {"internal/lane", "internal/plant", "keyrange"},
 	"internal/lane/laneconfig":          {"internal/lane"},
 	"internal/streams/tasks":            {"internal/plant"},
 	"internal/streams/topology":         {"internal/codec/topicname", "internal/streams/tasks"},
@@ -132,7 +133,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
-	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.
