@@ -13,7 +13,7 @@ const peerSearchTimeout = cursor.Interval / 2
 
 // openCursors makes the loop over the groups' progress, after the cache.
 func (p *process) openCursors() {
-	cfg := cursor.Config{Watch: p.watch, Next: p.cache.Next, MayCompact: p.source.MayCompact}
+	cfg := cursor.Config{Watch: p.watch, Next: p.cache.Next, List: p.cache.List, MayCompact: p.source.MayCompact}
 	if p.cfg.clustered() {
 		cfg.Peers = p.searchPeers
 	}

@@ -59,7 +59,10 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 			Client: readers.ClientOf(h.Client.ID, h.Client.Host), Topic: h.Topic, Number: h.Number, At: asked.Add(-h.Age), Low: h.Low.Offset, High: h.High,
 		}, replies, i)
 		// A daemon that is gone serves no fetch now, but may have served the first one.
-		h.Reading = event.Reading{GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && !someGone}
+		h.Reading = event.Reading{
+			GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && !someGone,
+			Served: r.Served, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted,
+		}
 		h.Own, h.Version = r.Own, r.Version
 	}
 	p.fillGaps(ctx, holdings)

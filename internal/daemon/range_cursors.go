@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -40,6 +41,10 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 	committed := make(map[[2]string]bool) // by group and topic
 	for i := range backlogs {
 		b := &backlogs[i]
+		if b.ForProbe {
+			queries[i] = queryOf(b, !b.WithAborted)
+			continue
+		}
 		key := [2]string{b.Group, b.Topic}
 		isolated := len(b.Ranges) > 0 || b.WantsIsolation
 		if _, known := committed[key]; !known && isolated {
@@ -74,7 +79,7 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 func queryOf(b *event.Backlog, committed bool) cursor.Query {
 	q := cursor.Query{
 		Log: logOfGroup(&b.GroupPartition), Committed: committed, CheckRead: b.CheckRead, Seen: time.UnixMilli(b.Seen),
-		Cursors: make([]fetch.Cursor, len(b.Ranges)),
+		Cursors: make([]fetch.Cursor, len(b.Ranges)), List: b.List,
 	}
 	for i := range b.Ranges {
 		q.Cursors[i] = fetch.Cursor{Selector: fetch.Slots(b.Ranges[i].Range), From: b.Ranges[i].From}
@@ -115,6 +120,13 @@ func fillBacklog(b *event.Backlog, r *cursor.Result, committed bool) {
 			}
 			after = after[1:]
 		}
+	}
+	for _, listed := range r.Records {
+		records := make([]lane.Record, len(listed))
+		for i := range listed {
+			records[i] = lane.Record(listed[i])
+		}
+		b.Records = append(b.Records, records)
 	}
 	verdicts := r.Verdicts
 	for e := range b.Judged {

@@ -23,6 +23,12 @@ type Cursor struct {
 	From int64 `json:"from"`
 }
 
+// Record is the place of a record in its log, and among the keys.
+type Record struct {
+	Offset int64
+	Slot   uint32
+}
+
 // NextRecord says how far a [Cursor] can advance without passing a record. Daemons exchange it as JSON.
 type NextRecord struct {
 	// Offset is at least the cursor's. No selected record lies between the two, and none was deleted there.

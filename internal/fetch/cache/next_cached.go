@@ -97,7 +97,7 @@ func (l *logCache) manyKeys(r keyrange.Range, from int64, readAfter time.Time) b
 		if s.first >= from+sampledOffsets || !s.read.After(readAfter) {
 			break
 		}
-		for slot := range s.index.Slots(r, max(from, s.first)) {
+		for _, slot := range s.index.Slots(r, max(from, s.first)) {
 			if sampled == 0 {
 				first = slot
 			}

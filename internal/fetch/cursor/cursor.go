@@ -28,6 +28,8 @@ type Query struct {
 	CachedOnly bool
 	// Cursors with a negative offset begin at the log start.
 	Cursors []fetch.Cursor
+	// List is how many of the next records of each cursor are wanted. The cursors must be of key ranges.
+	List int
 	// Evidence has positions that a daemon has seen the log reach, and Seen is when they last held; see [watch.Watch.Judge].
 	Evidence []keyrange.Position
 	Seen     time.Time
@@ -39,8 +41,9 @@ type Result struct {
 	// Bounds were requested after the query was made, and cover each offset that a cursor can advance to. Stable counts only for a
 	// query with Committed.
 	Bounds   watch.Bounds
-	Next     []Next          // by Query.Cursors
-	Verdicts []watch.Verdict // by Query.Evidence; none has an error code
+	Next     []Next           // by Query.Cursors
+	Records  [][]fetch.Record // likewise, with Query.List; each list has no gap, but may end early
+	Verdicts []watch.Verdict  // by Query.Evidence; none has an error code
 }
 
 // Next is the result for a cursor. Without Found, the search has reached the end of the log, or deleted offsets, or goes on in a later round.
@@ -70,6 +73,8 @@ type Config struct {
 	// Next is [cache.Cache.Next], and MayCompact that of [cache.Source].
 	Next       func(ctx context.Context, s fetch.Search, effort cache.Effort) ([]fetch.NextRecord, int16)
 	MayCompact func(log fetch.Log) bool
+	// List is [cache.Cache.List].
+	List func(ctx context.Context, log fetch.Log, committed bool, from fetch.Cursor, most int, effort cache.Effort) []fetch.Record
 	// Peers returns the results of [Loop.Known] at each other daemon that responds in time. nil: there is no other daemon.
 	Peers func(ctx context.Context, searches []fetch.Search) [][]fetch.NextRecord
 }

@@ -162,5 +162,8 @@ func (r *lookup) result(ctx context.Context, w *logWork, q *Query) Result {
 			next.Arrived = at
 		}
 	}
+	if q.List > 0 {
+		out.Records = r.list(ctx, w, q, out.Next)
+	}
 	return out
 }

@@ -15,6 +15,8 @@ const (
 	// maxReads bounds the reads of a lookup: in each log for key ranges, since merges and the balance wait for them, and in all logs
 	// together for buckets, of which stopped groups may have any number.
 	maxReads = 16
+	// maxListReads bounds those for the list of one cursor.
+	maxListReads = 2
 	// readTime is how long further reads of a log are begun, so that a result is there before the next is due.
 	readTime = Interval * 4 / 5
 )
@@ -209,4 +211,20 @@ func (r *lookup) confirm(ctx context.Context, w *logWork) (code int16) {
 	}
 	w.bounds.High = reached
 	return 0
+}
+
+// list returns the records that follow the results of a query's searches. Each cursor gets one read, and more while there is time.
+func (r *lookup) list(ctx context.Context, w *logWork, q *Query, next []Next) [][]fetch.Record {
+	lists, began := make([][]fetch.Record, len(next)), time.Now()
+	for i := range next {
+		reads := 0
+		mayRead := func() bool {
+			reads++
+			return reads == 1 || reads <= maxListReads && time.Since(began) < readTime
+		}
+		if from := (fetch.Cursor{Selector: q.Cursors[i].Selector, From: next[i].Offset}); next[i].Found {
+			lists[i] = r.cfg.List(ctx, w.log, q.Committed, from, q.List, cache.Effort{MayRead: mayRead, Until: w.end(q.Committed)})
+		}
+	}
+	return lists
 }

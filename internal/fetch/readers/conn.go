@@ -31,6 +31,7 @@ type topicFetch struct {
 	partitions map[int32]*partitionFetch
 	client     Client
 	version    int16 // of the first request
+	committed  bool
 	historyKey string
 }
 
@@ -38,6 +39,8 @@ type partitionFetch struct {
 	first, resumed, lowest, last int64 // fetch offsets; see [Run]
 	began, resumedAt, named      time.Time
 	session                      uint64 // in which it was last named; 0: it has left that one
+	served                       int64  // see [Conn.Served]
+	servedAt, rewoundAt          time.Time
 }
 
 // Open returns the notes of a new connection. The caller closes them.
@@ -73,6 +76,25 @@ func (c *Conn) Note(clientID, host string, version int16, body []byte, now time.
 	c.noteFetched(&req)
 	if req.sessionID != 0 {
 		c.noteForgotten(&req)
+	}
+}
+
+// Served notes that the response to the last request has records of a lane, up to an offset. The topic is named as in the request: by
+// its name, or else by its id. c may be nil.
+func (c *Conn) Served(topic string, id [16]byte, committed bool, number int32, upTo int64, now time.Time) {
+	if c == nil {
+		return
+	}
+	if topic == "" {
+		c.key = appendKey(c.key[:0], c.client, committed, true, id[:])
+	} else {
+		c.key = append(appendKey(c.key[:0], c.client, committed, false, nil), topic...)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t := c.topics[string(c.key)]; t != nil && t.partitions[number] != nil {
+		p := t.partitions[number]
+		p.served, p.servedAt = upTo, now
 	}
 }
 
@@ -115,6 +137,7 @@ func (c *Conn) nextTopic(req *request) *topicFetch {
 	}
 	key, t := string(c.key), &topicFetch{conn: c, partitions: make(map[int32]*partitionFetch)}
 	t.client, t.version = c.client, req.version
+	t.committed = req.committed
 	t.historyKey = historyKey(ClientOf(c.clientID, ""), byID, topic)
 	c.topics[key] = t
 	c.registry.add(key, t)
@@ -143,6 +166,9 @@ func (t *topicFetch) note(number int32, offset int64) {
 	}
 	if offset < p.last || p.session != c.session && c.last.Sub(p.named) >= resumeAfter {
 		p.resumed, p.resumedAt = offset, c.last
+	}
+	if offset < p.last {
+		p.rewoundAt = c.last
 	}
 	p.lowest, p.last = min(p.lowest, offset), offset
 	p.named, p.session = c.last, c.session

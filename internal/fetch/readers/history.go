@@ -16,6 +16,8 @@ const (
 	maxRuns = 16
 	// resumeAfter is the pause after which a fetch may belong to another assignment.
 	resumeAfter = 2 * time.Second
+	// rewindLasts covers the usual pauses between two retries of a record.
+	rewindLasts = 30 * time.Second
 )
 
 // history has the fetches of a topic under one client id, from any host. It remembers closed connections, since the first request after a
@@ -37,6 +39,7 @@ type runState struct {
 	partitionFetch // named is its last fetch
 	client         Client
 	version        int16
+	committed      bool
 }
 
 // TraceQuery asks for the fetches of a partition or lane under a client id. Daemons exchange it as JSON.
@@ -63,6 +66,12 @@ type Run struct {
 	First   Mark   `json:"first"`
 	Resumed Mark   `json:"resumed"` // the latest request that went back or followed a pause; else the first
 	Last    Mark   `json:"last"`
+
+	// Served is the last response with records of a lane, and the offset after them; zero: there was none.
+	Served Mark `json:"served,omitzero"`
+	// Rewound says that a request of the last [rewindLasts] went back.
+	Rewound     bool `json:"rewound,omitempty"`
+	Uncommitted bool `json:"uncommitted,omitempty"` // its isolation level
 }
 
 // Mark is one request of a [Run].
@@ -150,7 +159,7 @@ func (r *Registry) closeHistory(t *topicFetch) {
 }
 
 func (t *topicFetch) snapshot(p *partitionFetch) runState {
-	run := runState{*p, t.client, t.version}
+	run := runState{*p, t.client, t.version, t.committed}
 	run.named = t.lastFetch(p)
 	return run
 }
@@ -164,7 +173,11 @@ func (tr *Trace) add(q *TraceQuery, run runState, closed bool, now time.Time) {
 		tr.Runs = append(tr.Runs, Run{
 			Client: run.client, Version: run.version, Closed: closed,
 			First: Mark{run.first, now.Sub(run.began)}, Resumed: Mark{run.resumed, now.Sub(run.resumedAt)}, Last: Mark{run.last, now.Sub(run.named)},
+			Rewound: now.Sub(run.rewoundAt) < rewindLasts, Uncommitted: !run.committed,
 		})
+		if run.served > 0 {
+			tr.Runs[len(tr.Runs)-1].Served = Mark{run.served, now.Sub(run.servedAt)}
+		}
 	}
 }
 

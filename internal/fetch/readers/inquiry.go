@@ -77,6 +77,10 @@ type Reading struct {
 	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, else the lowest.
 	First      int64
 	FirstKnown bool
+	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
+	Served int64
+	// If Fetched, these say that all its connections are closed, that one has lately gone back, and that all fetch read_uncommitted.
+	Closed, Rewound, Uncommitted bool
 }
 
 // Attribute finds a member's fetches in the traces of one index. A nil reply stands for a daemon that has not responded. All groups must
@@ -130,6 +134,12 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	a.Idle = min(a.Idle, run.Last.Age)
 	if !a.Fetched || run.Last.Age < a.lastAge {
 		a.Last, a.lastAge = run.Last.Offset, run.Last.Age
+	}
+	a.Closed = run.Closed && (a.Closed || !a.Fetched)
+	a.Uncommitted = run.Uncommitted && (a.Uncommitted || !a.Fetched)
+	a.Rewound = a.Rewound || run.Rewound
+	if run.Served.Age <= maybeSince {
+		a.Served = max(a.Served, run.Served.Offset)
 	}
 	a.Fetched = true
 	a.Version = max(a.Version, run.Version)

@@ -30,11 +30,11 @@ func (x *Index) Next(r keyrange.Range, from int64) (offset int64, epochBefore in
 	return 0, -1, false
 }
 
-// Slots yields the slots of a range's records at or after an offset.
-func (x *Index) Slots(r keyrange.Range, from int64) iter.Seq[uint32] {
-	return func(yield func(uint32) bool) {
+// Slots yields the offsets and slots of a range's records at or after an offset.
+func (x *Index) Slots(r keyrange.Range, from int64) iter.Seq2[int64, uint32] {
+	return func(yield func(int64, uint32) bool) {
 		for _, record := range x.records[x.search(from):] {
-			if r.Has(record.slot) && !yield(record.slot) {
+			if r.Has(record.slot) && !yield(x.first+int64(record.delta), record.slot) {
 				return
 			}
 		}
