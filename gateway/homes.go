@@ -16,10 +16,12 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// Homes says whether Kafka or the daemon coordinates a group. Its methods are safe for concurrent use, and do not block.
+// Homes says whether Kafka or the daemon coordinates a group. Its methods are safe for concurrent use, and wait for no other node.
 type Homes interface {
 	// Route is called for each group request. It must not keep group.
 	Route(group string) transit.Route
+	// DeletesCopy reports whether DeleteGroups concerns only the daemon's copy of a group, whatever its route.
+	DeletesCopy(group string) bool
 	// ListsBoth reports whether a client's ListGroups includes the groups whose home is Kafka.
 	ListsBoth(clientID string) bool
 	// Refuse returns the response that fails a whole group request with an error code.

@@ -19,6 +19,8 @@ type batch[E, R any] struct {
 	fields  func(*R) (group string, code *int16)
 	// missing reports whether a home has not found a group. nil: Kafka is not asked for the groups that the daemon lacks.
 	missing func(*R) bool
+	// own reports whether the daemon serves a group although its route leads to Kafka. It may be nil.
+	own func(group string) bool
 }
 
 // permitBatch divides a request among the homes of its groups.
@@ -68,6 +70,7 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.DeleteGroupsResponse).Groups },
 			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
 			missing: func(g *result) bool { return g.ErrorCode == notFound },
+			own:     u.srv.cfg.Homes.DeletesCopy,
 		}.permit(u, req)
 	}
 	return u.permitOwn(req)
@@ -79,6 +82,9 @@ func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, er
 	unstored := map[string]E{}
 	for _, e := range all {
 		route := u.srv.route(b.group(e))
+		if (route.Kafka || route.New) && b.own != nil && b.own(b.group(e)) {
+			route = transit.Route{}
+		}
 		home := transit.Route{Kafka: route.Kafka, Unknown: route.Unknown}
 		parts[home] = append(parts[home], e)
 		if route.New && b.missing != nil {

@@ -30,6 +30,8 @@ func (h *homes) Route(group string) transit.Route {
 	return route
 }
 
+func (*homes) DeletesCopy(string) bool { return false }
+
 func (*homes) ListsBoth(string) bool { return true }
 
 func (*homes) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {

@@ -112,6 +112,12 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 		name = ev.Group
 	case event.DeleteOffsets:
 		name = ev.Group
+	case event.DeleteGroups: // it was admitted before the takeover began
+		i := slices.IndexFunc(ev.Groups, m.isTakenOver)
+		if i < 0 {
+			return false
+		}
+		name = ev.Groups[i]
 	default:
 		return false
 	}
@@ -120,4 +126,9 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	}
 	m.answerLoading(ev)
 	return true
+}
+
+func (m *Machine) isTakenOver(name string) bool {
+	h := m.image.Home(name)
+	return h != nil && h.Phase.AtKafka() && m.reign.Releases[name] != nil
 }

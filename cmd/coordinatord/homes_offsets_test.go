@@ -3,8 +3,10 @@ package main
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -73,5 +75,37 @@ func TestAMemberOnKafkaDoesNotCostAGroupItsOffsets(t *testing.T) {
 		require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), group, "").ErrorCode, group)
 		stray.Close()
 		require.EqualValues(t, 5, begins(d, group), group)
+	}
+}
+
+func TestDeletingTheCopyOfAGroupThatHasMovedBackLeavesKafkasGroup(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t, "--mirror-offsets", "--mirror-interval", "20ms")
+	members := map[string]*kgo.Client{}
+	for _, group := range []string{"running", "stopped", "taken-over"} {
+		daemon.commit(group, "t", 5)
+		kafka.await(group, 5)
+		member, record := kafka.join(group)
+		require.Equal(t, kerr.NotCoordinator.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), group, "").ErrorCode, "its home is Kafka")
+		require.NoError(t, member.CommitRecords(testContext(t), record))
+		members[group] = member
+	}
+	_, err := daemon.DeleteGroup(testContext(t), "running")
+	require.NoError(t, err)
+	for _, member := range members {
+		member.Close()
+	}
+	daemon.remove("stopped")
+	d.awaitDescribed("taken-over", `"phase": ?"unguarded"`)
+	for round := range int64(3) { // a client may repeat a deletion
+		for group := range members {
+			daemon.remove(group)
+		}
+		daemon.commit("other", "t", round)
+		kafka.await("other", round)
+	}
+	require.EqualValues(t, -1, storeOf(d).offset("taken-over"))
+	for group := range members {
+		assert.EqualValues(t, 6, kafka.offset(group), group)
 	}
 }

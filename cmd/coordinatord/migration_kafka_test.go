@@ -186,9 +186,8 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 		repeated += g.repeated
 	}
 	daemon := sideAt(t, d.Bootstrap)
-	// The others met their guard member, so the daemon knows Kafka as their home: deleting one would delete the group itself.
-	for i := 0; i < len(names); i += 2 {
-		daemon.remove(names[i])
+	for _, name := range names {
+		daemon.remove(name)
 	}
 	require.Zero(t, d.terminate())
 	committed, lag := describeWithKafkasTool(t, kafka.addr)

@@ -50,6 +50,14 @@ func (r routes) Route(group string) transit.Route {
 	return transit.Route{Kafka: featureHomes.announcedByAll(im)} // an older daemon takes every group
 }
 
+// DeletesCopy implements gateway.Homes. Operators delete the copy that a move back leaves, and Kafka's group must survive that. The link
+// outlives the copy, so a repeated request is harmless too.
+func (r routes) DeletesCopy(group string) (known bool) {
+	takes := r.p.takes(group)
+	r.p.loop.Load().ReadImage(func(st *image.State) { known = st.Group(group) != nil || takes && st.Link(group) != nil })
+	return known
+}
+
 // Refuse implements gateway.Homes.
 func (routes) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {
 	return protocol.Refuse(req, image.Code(code))

@@ -59,6 +59,13 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 		}
 		before[p], after[p] = image.LinkedPartition{Seen: seen.At, Sent: o.At}, image.LinkedPartition{Seen: o.At, Sent: o.At}
 	}
+	if s.commit == nil && as < guarded && old.Looked && !linked.sent(want) {
+		// The daemon has only copied the commits of a group that has moved back. Deleting that copy must not delete them.
+		for p, o := range want {
+			before[p] = image.LinkedPartition{Seen: o.At, Sent: -1}
+			after[p] = before[p]
+		}
+	}
 	for p, o := range onKafka.Offsets {
 		if _, ok := want[p]; ok {
 			continue
@@ -88,7 +95,7 @@ func planChanges(group string, linked linkedPartitions, want, onKafka Offsets) s
 	commit, theirs := make(Offsets), linked.unexplained(onKafka)
 	for p, o := range want {
 		_, foreign := theirs[p]
-		if l, ok := linked[p]; !foreign && (!ok || l.Seen != o.At || l.Sent != o.At) {
+		if l, ok := linked[p]; !foreign && (!ok || l.Seen != o.At || l.Sent >= 0 && l.Sent != o.At) {
 			commit[p] = o
 		}
 	}
@@ -125,6 +132,16 @@ func (all linkedPartitions) overtaken(own *coordinator.LinkedGroup, want, onKafk
 	maps.Copy(reached, want)
 	maps.Copy(reached, ownOffsets(own))
 	return isAhead(all.unexplained(onKafka), reached)
+}
+
+// sent reports whether the mirror has written, or claimed, each of some offsets.
+func (all linkedPartitions) sent(offsets Offsets) bool {
+	for p, o := range offsets {
+		if l, ok := all[p]; !ok || l.Sent != o.At {
+			return false
+		}
+	}
+	return true
 }
 
 // isAhead reports a partition in which a is further than b.
