@@ -17,6 +17,7 @@ type Amount struct {
 
 	records float64   // rounded only at the end, or the errors of many small key ranges would add up
 	oldest  time.Time // zero: there is no record, or its time is unknown
+	parked  int64
 }
 
 // Add adds the lag of another part.
@@ -24,6 +25,7 @@ func (a *Amount) Add(b Amount) {
 	a.Err = cmp.Or(a.Err, b.Err)
 	a.Estimated, a.Unsampled = a.Estimated || b.Estimated, a.Unsampled || b.Unsampled
 	a.records += b.records
+	a.parked += b.parked
 	if a.oldest.IsZero() || !b.oldest.IsZero() && b.oldest.Before(a.oldest) {
 		a.oldest = b.oldest
 	}
@@ -37,6 +39,9 @@ func (a *Amount) Records() int64 {
 	const roundingError = 1e-6
 	return max(1, int64(math.Ceil(a.records-roundingError)))
 }
+
+// ParkedRecords returns the number of records that are left out because their keys are parked.
+func (a *Amount) ParkedRecords() int64 { return a.parked }
 
 // Age returns the age of the oldest unprocessed record, 0 if there is none or its timestamp lies ahead, and false if it is unknown.
 func (a *Amount) Age(now time.Time) (time.Duration, bool) {
@@ -92,6 +97,7 @@ type TopicLag struct {
 	Name       string
 	ID         [16]byte       // of the present topic or view of the name
 	Partitions []PartitionLag // ascending; a Monitor does not keep them
+	Parked     []ParkedLag
 }
 
 // Partition returns the lag in a partition, nil if it was not measured. t may be nil.

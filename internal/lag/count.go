@@ -39,6 +39,7 @@ type part struct {
 	filter
 	from    int64 // -1: there is no commit, and [measurement.place] has not run yet
 	guessed bool  // the group's offset lies beyond the log, and from stands in for it
+	parked  bool
 
 	// The results:
 	amount Amount

@@ -28,6 +28,7 @@ type Topic struct {
 
 	cuts     map[int32][]uint32 // by partition; see [Group.Cut]
 	included bool               // see [Group.Include]
+	parked   []Parked           // see [Group.Park]
 }
 
 // Position is the progress of a group in a partition.
@@ -53,6 +54,9 @@ func GroupOf(im *image.Group, lanesOn bool) Group {
 			active = max(active, o.CommitTime)
 			t.Positions = append(t.Positions, Position{offsets.ID, partition, stepsOf(im, offsets, partition, o.Offset, lanesOn)})
 		})
+	}
+	for _, k := range im.Parked() {
+		g.Park(k.Topic, k.Partition, k.Slot)
 	}
 	g.Active = time.UnixMilli(active)
 	whole := im.WholeTopics()

@@ -140,6 +140,7 @@ func (g *GroupLag) sum() {
 	for i := range g.Topics {
 		t := &g.Topics[i]
 		for j := range t.Partitions {
+			t.takeParked(&t.Partitions[j])
 			t.Partitions[j].sum()
 			t.Add(t.Partitions[j].Amount)
 		}
@@ -157,6 +158,9 @@ func (p *PartitionLag) sum() {
 	for i := range p.parts {
 		part := &p.parts[i]
 		p.Add(part.amount)
+		if part.parked {
+			continue
+		}
 		if part.Rule.Factor > 0 && part.from < w.end {
 			p.From = min(p.From, part.next)
 		} else {
@@ -202,6 +206,9 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 // addTopic divides a group's topic into parts, and adds them to their logs.
 func (s *measurement) addTopic(g *GroupLag, t *Topic, metadataErr error) TopicLag {
 	out := TopicLag{Name: t.Name}
+	for _, k := range t.parked {
+		out.Parked = append(out.Parked, ParkedLag{Parked: k, Amount: Amount{Err: errUnmeasured}, First: -1})
+	}
 	id, partitions, ok := s.Directory.LookupName(t.Name)
 	v := s.Directory.Views().Named(t.Name)
 	switch {
@@ -234,6 +241,9 @@ func (s *measurement) addTopic(g *GroupLag, t *Topic, metadataErr error) TopicLa
 		p := PartitionLag{Partition: partition, Unread: steps[partition] == nil && !t.Whole}
 		if !p.Unread || v != nil {
 			p.parts = partsOf(steps[partition], t.cuts[partition], b.Selector())
+		}
+		for i := range p.parts {
+			p.parts[i].parked = t.isParked(partition, p.parts[i].Slots)
 		}
 		p.log = s.addParts(g, b.Log, p.parts)
 		out.Partitions = append(out.Partitions, p)
@@ -291,7 +301,11 @@ func (s *measurement) addParts(g *GroupLag, log fetch.Log, parts []part) *logWor
 		w.last, w.groups = g, append(w.groups, nil)
 	}
 	for i := range parts {
-		w.groups[len(w.groups)-1] = append(w.groups[len(w.groups)-1], &parts[i])
+		if parts[i].parked { // counted like a group of its own, or its distance would turn the others' lag into an estimate
+			w.groups = slices.Insert(w.groups, len(w.groups)-1, []*part{&parts[i]})
+		} else {
+			w.groups[len(w.groups)-1] = append(w.groups[len(w.groups)-1], &parts[i])
+		}
 	}
 	return w
 }

@@ -3,6 +3,8 @@ package source
 import (
 	"context"
 	"maps"
+	"math"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,9 +24,11 @@ const (
 	deniedRefresh = 5 * time.Minute
 
 	cleanupPolicy = "cleanup.policy"
+	retentionTime = "retention.ms"
+	retentionSize = "retention.bytes"
 )
 
-// policies caches which topics are not compacted.
+// policies caches how Kafka cleans topics up.
 type policies struct {
 	mu         sync.Mutex
 	topics     map[topicKey]policyEntry
@@ -40,10 +44,26 @@ type topicKey struct {
 type policyEntry struct {
 	refreshAt        time.Time // when the next request is due
 	uncompactedUntil time.Time // until when the topic counts as not compacted
+	retention        Retention
 }
+
+// Retention says when Kafka removes the records of a topic.
+type Retention struct {
+	Known            bool
+	Time             time.Duration // 0: no limit
+	BySize, Compacts bool
+}
+
+// Retention does not block. The result is unknown at first, and without the ACL DESCRIBE_CONFIGS on the topic.
+func (s *Source) Retention(log fetch.Log) Retention { return s.policy(log).retention }
 
 // MayCompact reports whether a topic may be compacted, for [cache.Source]. It is always true without the ACL DESCRIBE_CONFIGS on the topic.
 func (s *Source) MayCompact(log fetch.Log) bool {
+	return !time.Now().Before(s.policy(log).uncompactedUntil)
+}
+
+// policy returns a topic's entry, and has it refreshed if that is due.
+func (s *Source) policy(log fetch.Log) policyEntry {
 	p, key, now := &s.policies, topicKey{log.Topic, log.TopicID}, time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,7 +79,7 @@ func (s *Source) MayCompact(log fetch.Log) bool {
 			s.start(s.describePolicies)
 		}
 	}
-	return !now.Before(entry.uncompactedUntil)
+	return entry
 }
 
 // describePolicies sends requests until no topic is queued.
@@ -81,8 +101,12 @@ func (s *Source) describePolicies() {
 			case r == nil: // the previous result holds until it is too old
 			case r.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 				p.topics[key] = policyEntry{refreshAt: sent.Add(deniedRefresh)}
-			case r.ErrorCode == 0 && lacksCompaction(r.Configs):
-				p.topics[key] = policyEntry{refreshAt: sent.Add(policyRefresh), uncompactedUntil: sent.Add(policyMaxAge)}
+			case r.ErrorCode == 0:
+				entry := policyEntry{refreshAt: sent.Add(policyRefresh), retention: retentionOf(r.Configs)}
+				if entry.retention.Known && !entry.retention.Compacts {
+					entry.uncompactedUntil = sent.Add(policyMaxAge)
+				}
+				p.topics[key] = entry
 			default:
 				p.topics[key] = policyEntry{refreshAt: sent.Add(policyRefresh)}
 			}
@@ -96,7 +120,7 @@ func (s *Source) describeConfigs(topics []topicKey) map[string]*kmsg.DescribeCon
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, t := range topics {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name, ConfigNames: []string{cleanupPolicy},
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name, ConfigNames: []string{cleanupPolicy, retentionTime, retentionSize},
 		})
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.dir.Patience(2*kafka.RequestTimeout))
@@ -112,11 +136,22 @@ func (s *Source) describeConfigs(topics []topicKey) map[string]*kmsg.DescribeCon
 	return described
 }
 
-func lacksCompaction(configs []kmsg.DescribeConfigsResponseResourceConfig) bool {
+func retentionOf(configs []kmsg.DescribeConfigsResponseResourceConfig) Retention {
+	values := make(map[string]string)
 	for i := range configs {
-		if c := &configs[i]; c.Name == cleanupPolicy && c.Value != nil {
-			return !strings.Contains(strings.ToLower(*c.Value), "compact")
+		if c := &configs[i]; c.Value != nil {
+			values[c.Name] = strings.ToLower(*c.Value)
 		}
 	}
-	return false
+	policy, known := values[cleanupPolicy]
+	r := Retention{Known: known, Compacts: strings.Contains(policy, "compact")}
+	limit := func(name string) (int64, bool) {
+		n, err := strconv.ParseInt(values[name], 10, 64)
+		return n, err == nil && n >= 0 && strings.Contains(policy, "delete")
+	}
+	_, r.BySize = limit(retentionSize)
+	if millis, ok := limit(retentionTime); ok && millis < math.MaxInt64/int64(time.Millisecond) {
+		r.Time = time.Duration(max(1, millis)) * time.Millisecond
+	}
+	return r
 }
