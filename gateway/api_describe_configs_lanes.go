@@ -38,7 +38,7 @@ func (u *upstream) describesLanes(r *kmsg.DescribeConfigsRequestResource) bool {
 		return !isLaneConfig(name) && name != laneconfig.Check && name != laneconfig.Status && name != laneconfig.List
 	}
 	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
-		len(r.ConfigNames) > 0 && !slices.ContainsFunc(r.ConfigNames, other)
+		len(r.ConfigNames) > 0 && (!slices.ContainsFunc(r.ConfigNames, other) || describesKeys(r))
 }
 
 // includesLaneMode reports whether the lane mode, or an option, belongs among Kafka's configs of a resource.
@@ -76,6 +76,9 @@ func (u *upstream) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.Des
 
 // describeLanes serves a resource for which describesLanes holds. An error closes the client's connection.
 func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]kmsg.DescribeConfigsResponseResource, error) {
+	if describesKeys(r) {
+		return u.describeKeys(clientID, r)
+	}
 	groups, refused, err := u.requestedLanes(clientID, r, list)
 	switch {
 	case err != nil:

@@ -65,6 +65,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 				return a.printJSON(list)
 			}
 			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS", "LAG-RECORDS", "LAG-TIME", "HOME", "PHASE", "REASON"}}
+			var parked strings.Builder
 			lanes := c.groupsWithLanes(ctx)
 			for _, g := range list.Groups {
 				assigns := "partitions"
@@ -82,8 +83,13 @@ func (a *app) groupsListCommand() *cobra.Command {
 					g.Reason = "" // the same for all such groups
 				}
 				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns, recordsText(&g.RecordLag), ageText(&g.RecordLag), g.Home, g.Phase, g.Reason)
+				if g.ParkedRecords > 0 {
+					fmt.Fprintf(&parked, "note: %s also has %s; see keys list\n", printable(g.Group), plural(int(g.ParkedRecords), "parked record"))
+				}
 			}
-			return a.printTable(&t)
+			err := a.printTable(&t)
+			fmt.Fprint(a.stderr, parked.String())
+			return err
 		}),
 	}
 	c.httpFlags(cmd)
@@ -157,6 +163,9 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 		}
 	}
 	if err := a.printStaged(g.Staged); err != nil {
+		return err
+	}
+	if err := a.printStuckKeys(g); err != nil {
 		return err
 	}
 	if g.Lanes != nil {

@@ -37,6 +37,7 @@ type copyFlags struct {
 	protocol, ca         string // Kafka's security protocol and CA file, where they differ from the daemon's
 	groups               []string
 	all, dryRun, execute bool
+	force                bool
 }
 
 func (a *app) groupsImportCommand() *cobra.Command {
@@ -79,7 +80,10 @@ func (a *app) copyCommand(flag string, cmd *cobra.Command) *cobra.Command {
 	fs.BoolVar(&f.all, "all-groups", false, "every consumer group and streams group that has offsets")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the offsets")
-	for _, name := range []string{flag, flag + "-security-protocol", flag + "-tls-ca", "group", "all-groups", "dry-run", "execute"} {
+	if flag == exportFlag {
+		fs.BoolVar(&f.force, "force", false, "export although keys are parked: Kafka delivers their records, and repeats all since")
+	}
+	for _, name := range []string{"force", flag, flag + "-security-protocol", flag + "-tls-ca", "group", "all-groups", "dry-run", "execute"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	f.kafkaFlags(cmd)
@@ -223,7 +227,7 @@ func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names 
 			ctx, cancel := context.WithTimeout(ctx, f.timeout)
 			defer cancel()
 			var err error
-			if groups[i], err = copier.Copy(ctx, name); err != nil && (!f.all || !errors.Is(err, migrate.ErrNoOffsets)) {
+			if groups[i], err = f.copyOne(ctx, copier, name); err != nil && (!f.all || !errors.Is(err, migrate.ErrNoOffsets)) {
 				groups[i].Error = err.Error()
 			}
 			return nil
@@ -233,6 +237,22 @@ func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names 
 	return slices.DeleteFunc(groups, func(g migrate.Copied) bool { return g.Error == "" && len(g.Partitions) == 0 })
 }
 
+func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group string) (migrate.Copied, error) {
+	if f.flag != exportFlag {
+		return copier.Copy(ctx, group)
+	}
+	warning, err := (&laneClient{&f.clientFlags, copier.From.Client.Client}).parkedWarning(ctx, group)
+	if warning != "" && !f.force {
+		err = needsForce(warning)
+	}
+	if err != nil {
+		return migrate.Copied{Group: group, Partitions: []migrate.CopiedPartition{}}, err
+	}
+	report, err := copier.Copy(ctx, group)
+	report.Warning = warning
+	return report, err
+}
+
 func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {
 	t := table{heading: []string{"GROUP", "TOPIC", "PARTITION", "CURRENT", "NEW", "LOG-END", "LAG-BEFORE", "LAG-AFTER", "NOTE"}}
 	var refusals []string
@@ -240,6 +260,9 @@ func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {
 		if g.Error != "" {
 			refusals = append(refusals, printable(fmt.Sprintf("group %s: %s", g.Group, g.Error)))
 			continue
+		}
+		if g.Warning != "" {
+			a.warnf("group %s: %s", printable(g.Group), g.Warning)
 		}
 		for _, p := range g.Partitions {
 			note := ""

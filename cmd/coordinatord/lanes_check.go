@@ -122,6 +122,9 @@ func optionWords(o lane.Options) string {
 	if o.Merge {
 		words = append(words, "--merge")
 	}
+	if o.ParkAfter != 0 {
+		words = append(words, "--park-after="+o.ParkAfter.String())
+	}
 	for _, topic := range o.DeadLetterTopics {
 		words = append(words, "--dead-letter-topic="+topic)
 	}

@@ -73,6 +73,9 @@ func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kms
 			configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
 		}
 	}
+	if update.EndParks {
+		configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: laneconfig.EndParks, Value: new("true")})
+	}
 	return configs
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,8 @@ import (
 type enableFlags struct {
 	force, merge, noMerge bool
 	deadLetterTopics      []string // nil: the stored ones stay
+	parkAfter             time.Duration
+	given                 func(flag string) bool
 }
 
 func (a *app) lanesEnableCommand() *cobra.Command {
@@ -28,7 +31,8 @@ of lanes check. The user needs Kafka's ALTER_CONFIGS on the group (with brokers
 before Kafka 4.0, DELETE) and on each dead-letter topic.
 
 Each call sets --force, --merge and --no-merge anew. The dead-letter topics stay
-unless the call names some; --dead-letter-topic '' removes all.
+unless the call names some; --dead-letter-topic '' removes all. --park-after stays
+too. It must exceed the consumers' commit interval plus their longest poll.
 
 ` + laneEffects,
 		Args: oneLaneGroup,
@@ -57,7 +61,9 @@ unless the call names some; --dead-letter-topic '' removes all.
 	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except a missing permission")
 	fs.StringArrayVar(&f.deadLetterTopics, "dead-letter-topic", nil,
 		"a `topic` to which the application writes with a record's partition number; can be repeated; Spring's default names need no flag")
-	for _, name := range []string{"no-merge", "merge", "force", "dead-letter-topic"} {
+	fs.DurationVar(&f.parkAfter, "park-after", 0, "find and park the key of a record that has stalled its consumer for this long; 0: never")
+	f.given = fs.Changed
+	for _, name := range []string{"no-merge", "merge", "force", "dead-letter-topic", "park-after"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	c.kafkaFlags(cmd)
@@ -79,6 +85,13 @@ func (f *enableFlags) update() (lane.Update, error) {
 	}
 	if f.deadLetterTopics == nil {
 		u.Keep = lane.FieldDeadLetterTopics
+	}
+	if !f.given("park-after") {
+		u.Keep |= lane.FieldParkAfter
+	}
+	u.ParkAfter = f.parkAfter
+	if err := u.Validate(); err != nil {
+		return lane.Update{}, usagef("--park-after: %w", err)
 	}
 	return u, nil
 }

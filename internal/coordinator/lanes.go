@@ -160,7 +160,7 @@ func (l *Loop) deliverBacklogs(now time.Time) {
 func (l *Loop) SetLanes(ctx context.Context, group string, u lane.Update) (event.SetLanesResult, error) {
 	out := new(event.SetLanesResult)
 	request := func(id event.ReqID) event.Event {
-		return event.SetLanes{Req: id, Group: group, Mode: u.Mode, Options: &u.Options, Keep: u.Keep}
+		return event.SetLanes{Req: id, Group: group, Mode: u.Mode, Options: &u.Options, Keep: u.Keep, EndParks: u.EndParks}
 	}
 	code, err := l.query(ctx, request, func(res event.Result) image.Code {
 		*out = res.(event.SetLanesResult)

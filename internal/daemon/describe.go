@@ -68,6 +68,8 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	g := groupJSON(&d, logEndsOf(&measured))
 	g.GroupHome = p.homeOf(name, onKafka)
 	addUncommitted(&g, &measured, topics)
+	g.Parked = p.parkedJSON(d.Parked, &measured)
+	excludeParked(&g, &measured)
 	addRecordLag(&g, &measured, p.lastLag().History(name))
 	return g, true, nil
 }

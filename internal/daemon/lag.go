@@ -145,7 +145,7 @@ func lagJSON(a *lag.Amount, at time.Time) httpapi.RecordLag {
 	if a.Err != nil {
 		return httpapi.RecordLag{LagError: a.Err.Error()}
 	}
-	out := httpapi.RecordLag{LagRecords: new(a.Records()), LagEstimated: a.Estimated}
+	out := httpapi.RecordLag{LagRecords: new(a.Records()), LagEstimated: a.Estimated, ParkedRecords: a.ParkedRecords()}
 	if age, ok := a.Age(at); ok {
 		out.LagSeconds = seconds(age)
 	}

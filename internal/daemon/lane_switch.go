@@ -85,7 +85,11 @@ func (p *process) allKnow(group string, update lane.Update) error {
 	if _, ok := update.AsMode(group); ok && update.Keep&lane.FieldMode == 0 {
 		return nil
 	}
-	if behind := p.membersWithout(featureLanes2); behind != nil {
+	needed := featureLanes2
+	if update.ParkAfter != 0 {
+		needed = featureParks
+	}
+	if behind := p.membersWithout(needed); behind != nil {
 		return fmt.Errorf("the options of %w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(behind, " and "))
 	}
 	return nil

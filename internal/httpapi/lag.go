@@ -17,6 +17,8 @@ type RecordLag struct {
 	LagSeconds   *float64 `json:"lag_seconds,omitempty"`   // the age of the oldest one, 0 without any; absent: unknown
 	LagEstimated bool     `json:"lag_estimated,omitempty"` // they are not counted
 	LagError     string   `json:"lag_error,omitempty"`     // why the records are unknown, if a measurement has failed
+
+	ParkedRecords int64 `json:"parked_records,omitempty"` // records of parked keys, which are no part of the lag
 }
 
 // TopicLag is a group's lag in one topic or view.
@@ -111,6 +113,13 @@ func lagQuery(r *http.Request) (topic string, perConsumer int64, err error) {
 		}
 	}
 	return params.Get("topic"), perConsumer, nil
+}
+
+func (h *handlers) parkedKeys(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	list, err := h.src.ParkedKeys(ctx, r.PathValue("group"))
+	h.respond(w, r, list, err)
 }
 
 func (h *handlers) viewUsage(w http.ResponseWriter, r *http.Request) {

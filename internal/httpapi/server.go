@@ -52,6 +52,8 @@ type Source interface {
 	Lanes(ctx context.Context) (laneconfig.Groups, error)
 	// CheckLanes returns the findings about a group, which need not have lanes, or exist.
 	CheckLanes(ctx context.Context, group string) (laneconfig.Report, error)
+	// ParkedKeys lists slots, never keys. An error that wraps ErrNotFound names the missing group.
+	ParkedKeys(ctx context.Context, group string) (laneconfig.Keys, error)
 	// Key finds a key's owner. An error that wraps ErrNotFound names the missing group, topic or partition.
 	Key(ctx context.Context, q KeyQuery) (Key, error)
 	// GroupLag returns a group's lag in a topic, or in all for "". An error that wraps ErrNotFound names the missing group or topic.
@@ -140,7 +142,7 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 	get("/v1/views/{view}", http.HandlerFunc(h.viewUsage))
 	get("/v1/lanes", http.HandlerFunc(h.lanes))
 	get("/v1/groups", http.HandlerFunc(h.groups))
-	mux.Handle(groupPrefix, groupRoutes(h.group, map[string]http.HandlerFunc{"key": h.key, "lag": h.groupLag, "lanes": h.checkLanes}))
+	mux.Handle(groupPrefix, groupRoutes(h.group, map[string]http.HandlerFunc{"key": h.key, "keys": h.parkedKeys, "lag": h.groupLag, "lanes": h.checkLanes}))
 	if opts.Addresses != nil {
 		get("/v1/addresses", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { write(w, http.StatusOK, opts.Addresses()) }))
 	}

@@ -52,6 +52,10 @@ func (s *fakeSource) CheckLanes(_ context.Context, group string) (laneconfig.Rep
 	return laneconfig.Report{Group: laneconfig.Group{Group: group}}, s.err
 }
 
+func (s *fakeSource) ParkedKeys(_ context.Context, group string) (laneconfig.Keys, error) {
+	return laneconfig.Keys{Group: group}, s.err
+}
+
 func (s *fakeSource) Lanes(context.Context) (laneconfig.Groups, error) {
 	return laneconfig.Groups{Groups: []laneconfig.Group{{Group: "g", Mode: "on"}}}, s.err
 }

@@ -119,6 +119,8 @@ type Group struct {
 
 	GroupHome
 
+	Parked []laneconfig.ParkedKey `json:"parked,omitempty"` // by topic, partition and slot
+
 	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
 

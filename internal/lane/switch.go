@@ -104,6 +104,8 @@ const (
 type Update struct {
 	Switch
 	Keep Fields `json:"keep,omitempty"`
+	// EndParks lets the update switch lanes off although keys are parked.
+	EndParks bool `json:"end_parks,omitempty"`
 }
 
 // SetMode returns the update that changes only the mode.

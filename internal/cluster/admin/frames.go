@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -53,6 +54,8 @@ type request struct {
 	Node *nodes.Node `json:"node,omitempty"`
 	// Views is a change of the views.
 	Views *registry.Change `json:"views,omitempty"`
+	// KeyChange is the change of a parked key.
+	KeyChange *keyChange `json:"key_change,omitempty"`
 	// LaneSwitch is the lane mode of a group.
 	LaneSwitch *laneSwitch `json:"lane_switch,omitempty"`
 	// Deletion is a fetch of a lane below the log start.
@@ -109,6 +112,8 @@ type response struct {
 	Surveyed *Surveyed           `json:"surveyed,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`
+
+	KeyError *laneconfig.KeyError `json:"key_error,omitempty"`
 }
 
 // Members is the cluster as its leader sees it.

@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -45,6 +46,8 @@ type Server struct {
 	Views func(ctx context.Context, c registry.Change) error
 	// SetLanes updates the lane switch of a group, on the leader. An error that wraps one of package laneconfig is final.
 	SetLanes func(ctx context.Context, group string, update lane.Update) error
+	// StoreKey changes a parked key, on the leader. A [laneconfig.KeyError] is final.
+	StoreKey func(ctx context.Context, group, user string, c laneconfig.KeyChange) error
 	// Passed reports, on the leader, whether the log start has passed every lane of a client's group. The deletion has one cursor.
 	Passed func(d *cache.Deletion) (bool, error)
 	// Search returns the next records that the node knows without a read, in the order of all cursors and then of the offsets.
@@ -163,7 +166,7 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 			return &response{Code: codeRefused, Error: "an announcement without a node"}
 		}
 		return s.toLeader(ctx, store, req)
-	case opSummaries, opLaneSwitch, opLanesPassed:
+	case opKeyChange, opSummaries, opLaneSwitch, opLanesPassed:
 		return s.toLeader(ctx, store, req)
 	case opViews:
 		if req.Views == nil {
@@ -232,6 +235,8 @@ func (s *Server) serveAsLeader(ctx context.Context, store *raftstore.Store, req 
 		return s.switchLanes(ctx, req.LaneSwitch)
 	case opLanesPassed:
 		return s.lanesPassed(ctx, store, req.Deletion)
+	case opKeyChange:
+		return s.changeKey(ctx, req.KeyChange)
 	case opMembers:
 		return &response{Members: s.members(ctx, store)}
 	case opAdd:

@@ -37,6 +37,7 @@ type Copied struct {
 	Group      string            `json:"group"`
 	Copied     bool              `json:"copied"`
 	Error      string            `json:"error,omitempty"`
+	Warning    string            `json:"warning,omitempty"`
 	LagBefore  int64             `json:"lag_before"` // a partition without an offset counts from its log start
 	LagAfter   int64             `json:"lag_after"`
 	Partitions []CopiedPartition `json:"partitions"`

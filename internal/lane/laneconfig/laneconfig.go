@@ -16,6 +16,10 @@ const (
 	Force            = "coordinatord.lanes.force"
 	Merge            = "coordinatord.lanes.merge"
 	DeadLetterTopics = "coordinatord.lanes.dead.letter.topics"
+	// ParkAfter is the option of that name, in milliseconds.
+	ParkAfter = "coordinatord.lanes.park.after.ms"
+	// EndParks, true beside a change of the mode, switches lanes off although keys are parked. It is not stored.
+	EndParks = "coordinatord.lanes.end.parks"
 	// Check is a [Report] in JSON. It is read-only, and returned only if it is requested by name.
 	Check = "coordinatord.lanes.check"
 	// Status is a [Group] in JSON. It is read-only, and returned only if it is requested by name.

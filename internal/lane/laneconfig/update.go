@@ -4,18 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // Writable are the configs that operators can set.
-var Writable = []string{Mode, Force, Merge, DeadLetterTopics}
+var Writable = []string{Mode, Force, Merge, DeadLetterTopics, ParkAfter}
 
 // NoChange returns an update that keeps every field.
 func NoChange() lane.Update { return lane.Update{Keep: lane.FieldMode | lane.OptionFields} }
 
-// Set adds the change of a [Writable] config to an update. A nil value deletes the config. After an error the update is not valid.
+// Set adds the change of a [Writable] config, or [EndParks], to an update. A nil value deletes the config. After an error the update is not valid.
 func Set(u *lane.Update, name string, value *string) (err error) {
 	var field lane.Fields
 	switch name {
@@ -31,13 +33,18 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 	case DeadLetterTopics:
 		field = lane.FieldDeadLetterTopics
 		u.DeadLetterTopics, err = parseTopics(value)
+	case ParkAfter:
+		field = lane.FieldParkAfter
+		u.ParkAfter, err = parseParkAfter(value)
+	case EndParks:
+		u.EndParks, err = parseBool(value)
 	default:
 		return fmt.Errorf("%.250q is no config of lanes that can be set", name)
 	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", name, err)
-	case u.Keep&field == 0:
+	case u.Keep&field != field:
 		return fmt.Errorf("%s is named twice", name)
 	}
 	u.Keep &^= field
@@ -64,6 +71,18 @@ func parseBool(value *string) (bool, error) {
 		return true, nil
 	}
 	return false, errors.New("must be true or false")
+}
+
+func parseParkAfter(value *string) (time.Duration, error) {
+	if value == nil {
+		return 0, nil
+	}
+	millis, err := strconv.ParseInt(*value, 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("must be a number of milliseconds, at most %d", lane.MaxParkAfter.Milliseconds())
+	}
+	o := lane.Options{ParkAfter: time.Duration(millis) * time.Millisecond}
+	return o.ParkAfter, o.Validate()
 }
 
 func parseTopics(value *string) ([]string, error) {
@@ -100,6 +119,8 @@ func (g *Group) Config(name string) (value string, set bool) {
 		return fmt.Sprint(g.Merge), g.Merge
 	case DeadLetterTopics:
 		return strings.Join(g.DeadLetterTopics, ","), len(g.DeadLetterTopics) > 0
+	case ParkAfter:
+		return fmt.Sprint(g.ParkAfter.Milliseconds()), g.ParkAfter != 0
 	}
 	if g.NoMergeByDefault { // tools compare the value with the one that they have set
 		return lane.On.String(), !g.BySetting

@@ -45,7 +45,7 @@ var allowed = map[string][]string{
 	"worker/internal/exactlyonce":       {"worker"},
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
-	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
+	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicname", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
 	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
 	"internal/coordinator/homes":        {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "wire/krframe"},
 	"internal/home":                     {"internal/plant"},
@@ -81,7 +81,7 @@ var allowed = map[string][]string{
 	"internal/balance":                  {"internal/lane", "internal/plant", "keyrange"},
 	"internal/lane/guard":               {"internal/lane", "internal/plant"},
 	"internal/lane/probe":               {"internal/lane", "internal/plant", "keyrange"},
-	"internal/lane/laneconfig":          {"internal/lane"},
+	"internal/lane/laneconfig":          {"internal/codec/topicname", "internal/lane"},
 	"internal/streams/tasks":            {"internal/plant"},
 	"internal/streams/topology":         {"internal/codec/topicname", "internal/streams/tasks"},
 	"internal/codec/topicname":          {},
@@ -123,7 +123,7 @@ var allowed = map[string][]string{
 	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
 	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/balance", "internal/coordinator/txn", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":         {"internal/test/sim"},
-	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/streams", "raftstore", "wire/krframe"},
+	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.

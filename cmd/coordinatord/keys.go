@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// keysTimeout is the default time limit. A skip waits until a crashed member's session has expired, by default 45 s.
+const keysTimeout = 2 * time.Minute
+
+const keyNaming = `
+
+Name the key by --key, or one of its records by --partition and --offset, as the
+consumer's log prints them: the partition may be the number of a lane.`
+
+func (a *app) keysCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "keys",
+		Short: "Park a key that blocks its consumer, and retry or skip it",
+		Long: `The records of a parked key wait in the log, in order, while all other keys go
+on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
+		Args: cobra.NoArgs,
+		RunE: a.body(func(*cobra.Command, []string) error {
+			return usagef("keys needs one of list, park, retry, skip")
+		}),
+	}
+	cmd.AddCommand(
+		a.keyCommand("", a.listKeys, &cobra.Command{
+			Use:   "list --group G",
+			Short: "List the parked keys, with their waiting records",
+			Long:  "Keys are read with your own login. Without READ on the topic you see their slots.",
+		}),
+		a.keyCommand(laneconfig.Park, a.parkKey, &cobra.Command{
+			Use:   "park --group G",
+			Short: "Let the records of a key wait, so that all others go on",
+			Long:  "Takes a key away from its consumer until you retry or skip it." + keyNaming,
+			Example: `  coordinatord keys park --group billing --topic orders --key customer-7
+  coordinatord keys park --group billing --partition 101 --offset 4711`,
+		}),
+		a.keyCommand(laneconfig.Retry, a.retryKey, &cobra.Command{
+			Use:   "retry --group G",
+			Short: "Deliver a parked key again, from its first waiting record",
+			Long:  "Gives a parked key back to the consumers. No record is dropped." + keyNaming,
+		}),
+		a.keyCommand(laneconfig.Skip, a.skipKey, &cobra.Command{
+			Use:   "skip --group G",
+			Short: "Drop a record of a parked key, and deliver the rest",
+			Long: `Drops one record for this group, and retries its key. Without --offset it is the
+record for which the key was parked, or else its first waiting one. The user also
+needs READ on the group and the topic.` + keyNaming,
+			Example: "  coordinatord keys skip --group billing --key customer-7 --to orders-dead",
+		}),
+	)
+	return cmd
+}
+
+// keyCommand completes the command of an operation, "" for list. The body starts with the group's parked keys.
+func (a *app) keyCommand(op laneconfig.KeyOp, body func(context.Context, *keyClient) error, cmd *cobra.Command) *cobra.Command {
+	f := &keyFlags{op: op}
+	f.register(cmd)
+	cmd.RunE = a.body(func(cmd *cobra.Command, _ []string) error {
+		if err := f.check(cmd); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
+		defer cancel()
+		client, err := f.client(kgo.ProducerBatchMaxBytes(maxDeadLetterBytes))
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		c := &keyClient{laneClient: laneClient{&f.clientFlags, client}, asked: f}
+		if err := c.refresh(ctx); err != nil {
+			return err
+		}
+		return body(ctx, c)
+	})
+	return cmd
+}
+
+func (a *app) listKeys(ctx context.Context, c *keyClient) error {
+	list := c.state
+	if c.asked.topic != "" {
+		topic, err := c.topic()
+		if err != nil {
+			return err
+		}
+		list.Keys = slices.DeleteFunc(list.Keys, func(k laneconfig.ParkedKey) bool { return k.Topic != topic })
+	}
+	c.readKeys(ctx, list.Keys)
+	if c.flags.output == formatJSON || len(list.Keys) == 0 {
+		return a.printKeys(c, &list, "No key is parked.")
+	}
+	return a.printParked(list.Keys, true)
+}
+
+func (a *app) parkKey(ctx context.Context, c *keyClient) error {
+	t, err := c.locate(ctx)
+	if err != nil {
+		return err
+	}
+	change := laneconfig.KeyChange{Op: laneconfig.Park, Topic: t.topic, Partition: t.partition, Slot: t.slot}
+	if c.asked.offset >= 0 {
+		change.Offset = &c.asked.offset
+	}
+	if err := c.change(ctx, change, false); err != nil {
+		return err
+	}
+	if err := c.refresh(ctx); err != nil {
+		return fmt.Errorf("the key is parked, but the group's state cannot be read: %w", err)
+	}
+	k, err := c.parked(t)
+	if err != nil {
+		return errors.New("the key was parked, but the park has ended already; the leader's log says why")
+	}
+	text := fmt.Sprintf("Parked %s. Its records wait until keys retry or keys skip.", t)
+	if k.Revoking {
+		text += "\nThat takes effect once its consumer has given it up, or has left the group. Restart a consumer that hangs."
+	}
+	if k.WaitingRecords != nil && *k.WaitingRecords == 0 {
+		a.warnf("no record of the key waits in this partition; keys retry undoes the park")
+	}
+	return a.printKeys(c, c.only(k), text)
+}
+
+func (a *app) retryKey(ctx context.Context, c *keyClient) error {
+	if c.asked.all {
+		return a.retryAllKeys(ctx, c)
+	}
+	t, err := c.locate(ctx)
+	if err != nil {
+		return err
+	}
+	k, err := c.parked(t)
+	if err != nil {
+		return err
+	}
+	if err := c.change(ctx, laneconfig.KeyChange{Op: laneconfig.Retry, Topic: k.Topic, Partition: k.Partition, Slot: k.Slot}, false); err != nil {
+		return err
+	}
+	return a.printKeys(c, c.only(k), fmt.Sprintf("The consumers get %s again, from its first waiting record.", t))
+}
+
+func (a *app) retryAllKeys(ctx context.Context, c *keyClient) error {
+	if len(c.state.Keys) == 0 {
+		return a.printKeys(c, &c.state, "No key is parked.")
+	}
+	if err := c.change(ctx, laneconfig.KeyChange{Op: laneconfig.Retry}, false); err != nil {
+		return err
+	}
+	return a.printKeys(c, &c.state, fmt.Sprintf("The consumers get %s again.", plural(len(c.state.Keys), "key")))
+}

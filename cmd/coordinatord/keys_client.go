@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+const keysPoll = 250 * time.Millisecond
+
+var errNoKeys = errors.New("the server at --bootstrap is Kafka itself, or a daemon of a release without parked keys: name a daemon, and upgrade all of them")
+
+// keyClient is one run of a keys command.
+type keyClient struct {
+	laneClient
+	asked *keyFlags
+	state laneconfig.Keys // at the last refresh
+}
+
+// keyConfig reads a config of parked keys into v. It waits through an election.
+func (c *laneClient) keyConfig(ctx context.Context, group, name string, v any) error {
+	for {
+		msg, err := c.request(ctx, describeGroupConfig(group, name))
+		if err != nil {
+			return err
+		}
+		resources := msg.(*kmsg.DescribeConfigsResponse).Resources
+		if len(resources) != 1 {
+			return errNoKeys
+		}
+		switch r := resources[0]; {
+		case r.ErrorCode == kerr.RequestTimedOut.Code && await.Sleep(ctx, keysPoll):
+		case r.ErrorCode != 0 && r.ErrorCode != kerr.InvalidRequest.Code:
+			return configError{r.ErrorCode, r.ErrorMessage}
+		case len(r.Configs) != 1 || r.Configs[0].Name != name || r.Configs[0].Value == nil:
+			return errNoKeys
+		default:
+			return json.Unmarshal([]byte(*r.Configs[0].Value), v)
+		}
+	}
+}
+
+// parkedWarning says what a group would repeat on whole partitions; "" if it has no parked key.
+func (c *laneClient) parkedWarning(ctx context.Context, group string) (string, error) {
+	var list laneconfig.Keys
+	err := c.keyConfig(ctx, group, laneconfig.ParkedKeys, &list)
+	// A user who may not list the keys can neither switch lanes nor read offsets, and is told so next. An older daemon leaves the request to Kafka.
+	for _, none := range []error{errNoKeys, kerr.GroupIDNotFound, kerr.UnsupportedVersion, kerr.GroupAuthorizationFailed} {
+		if errors.Is(err, none) {
+			return "", nil
+		}
+	}
+	if err != nil || len(list.Keys) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("it has %s: whole partitions deliver the parked records, and repeat up to %s of other keys",
+		plural(len(list.Keys), "parked key"), plural(int(list.Repeats()), "record")), nil
+}
+
+// needsForce is the refusal for a warning of parkedWarning.
+func needsForce(warning string) error {
+	return fmt.Errorf("%s; use keys retry or keys skip first, or add --force", warning)
+}
+
+func (c *keyClient) refresh(ctx context.Context) error {
+	c.state = laneconfig.Keys{}
+	return c.keyConfig(ctx, c.asked.group, laneconfig.ParkedKeys, &c.state)
+}
+
+func (c *keyClient) only(k *laneconfig.ParkedKey) *laneconfig.Keys {
+	return &laneconfig.Keys{Group: c.state.Group, Keys: []laneconfig.ParkedKey{*k}}
+}
+
+func (c *keyClient) find(ctx context.Context, q laneconfig.KeyQuery) (laneconfig.Place, error) {
+	text, _ := json.Marshal(q) // strings and numbers always encode
+	var places []laneconfig.Place
+	if err := c.keyConfig(ctx, c.asked.group, laneconfig.FindPrefix+string(text), &places); err != nil {
+		return laneconfig.Place{}, err
+	}
+	if len(places) == 1 {
+		return places[0], nil
+	}
+	var partitions []int32
+	for _, p := range places {
+		partitions = append(partitions, p.Partition)
+	}
+	return laneconfig.Place{}, fmt.Errorf("the key occurs in the partitions %s", joinInts(partitions))
+}
+
+// change stores a change or, with validateOnly, checks the user's rights for it.
+func (c *keyClient) change(ctx context.Context, change laneconfig.KeyChange, validateOnly bool) error {
+	text, _ := json.Marshal(change) // strings and numbers always encode
+	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: c.asked.group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: laneconfig.ParkedKeys, Value: new(string(text))}},
+	}}}
+	unknown := func(cause error) error {
+		return fmt.Errorf("the %s may or may not be stored, as keys list will show: %w", change.Op, cause)
+	}
+	for {
+		msg, err := c.request(ctx, req)
+		if err != nil {
+			return unknown(err)
+		}
+		results := msg.(*kmsg.IncrementalAlterConfigsResponse).Resources
+		if len(results) != 1 {
+			return unknown(errors.New("the daemon's response omits the group"))
+		}
+		switch failure := (configError{results[0].ErrorCode, results[0].ErrorMessage}); {
+		case failure.code == 0:
+			return nil
+		case failure.code == kerr.RequestTimedOut.Code:
+			return unknown(failure)
+		case failure.code != kerr.RebalanceInProgress.Code || !await.Sleep(ctx, keysPoll):
+			return fmt.Errorf("cannot %s the key: %w", change.Op, failure)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// maxShownKey bounds a key in text output, in characters or, if it is binary, bytes. JSON has all of it.
+const maxShownKey = 80
+
+func setKey(k *laneconfig.ParkedKey, key []byte) {
+	k.NullKey, k.KeyHex = key == nil, hex.EncodeToString(key)
+	if utf8.Valid(key) {
+		k.Key = string(key)
+	}
+}
+
+// quotedKey returns a key in quotes if it is printable text, and otherwise as the value of --key-hex.
+func quotedKey(key []byte) string {
+	if key == nil {
+		return "null"
+	}
+	text, length := fmt.Sprintf("%.*q", maxShownKey, key), utf8.RuneCount(key)
+	if !utf8.Valid(key) || strings.ContainsFunc(string(key), func(r rune) bool { return !strconv.IsPrint(r) }) {
+		text, length = fmt.Sprintf("hex:%.*x", maxShownKey, key), len(key)
+	}
+	if length > maxShownKey {
+		text += "..."
+	}
+	return text
+}
+
+func (a *app) printKeys(c *keyClient, list *laneconfig.Keys, text string) error {
+	if c.flags.output == formatJSON {
+		return a.printJSON(list)
+	}
+	_, err := fmt.Fprintln(a.stdout, text)
+	return err
+}
+
+// printStuckKeys is the part of groups describe.
+func (a *app) printStuckKeys(g *httpapi.Group) error {
+	if len(g.Parked) == 0 {
+		return nil
+	}
+	fmt.Fprintf(a.stdout, "parked: %s with %s, apart from the lag; see keys list, keys retry and keys skip\n",
+		plural(len(g.Parked), "key"), plural(int(g.ParkedRecords), "record"))
+	return a.printParked(g.Parked, false)
+}
+
+// printParked prints a table of parked keys, and each of their notes once.
+func (a *app) printParked(keys []laneconfig.ParkedKey, withKeys bool) error {
+	t := table{heading: []string{"TOPIC", "PARTITION", "OFFSET", "BAD-OFFSET", "SLOT", "CAUSE", "STATE", "SINCE", "WAITING", "LOST", "RETENTION"}}
+	if withKeys {
+		t.heading = append(t.heading, "KEY")
+	}
+	var notes []string
+	for i := range keys {
+		k := &keys[i]
+		t.add(parkedRow(k)[:len(t.heading)]...)
+		if k.KeyError != "" {
+			notes = append(notes, prefixed("note: ", "a key is not shown: "+k.KeyError)+"\n")
+		}
+		if k.RetentionNote != "" {
+			notes = append(notes, prefixed("note: ", "retention of "+k.Topic+": "+k.RetentionNote)+"\n")
+		}
+	}
+	if err := a.printTable(&t); err != nil {
+		return err
+	}
+	slices.Sort(notes)
+	_, err := fmt.Fprint(a.stdout, strings.Join(slices.Compact(notes), ""))
+	return err
+}
+
+func parkedRow(k *laneconfig.ParkedKey) []any {
+	offset := func(n int64) any {
+		if n < 0 {
+			return ""
+		}
+		return n
+	}
+	state, waiting := "parked", optional(k.WaitingRecords)
+	if k.Revoking {
+		state = "revoking"
+	}
+	if k.Estimated {
+		waiting = "~" + waiting
+	}
+	retention := ""
+	if k.RetentionSeconds != nil {
+		retention = (time.Duration(*k.RetentionSeconds) * time.Second).String()
+	}
+	return []any{k.Topic, k.Partition, offset(k.Offset), offset(k.BadOffset), k.SlotHex, k.Cause, state, timeText(&k.Since), waiting, k.LostRecords, retention, keyCell(k)}
+}
+
+func keyCell(k *laneconfig.ParkedKey) string {
+	key, _ := hex.AppendDecode([]byte{}, []byte(k.KeyHex)) // setKey has encoded it
+	switch {
+	case k.KeyError != "":
+		return "?"
+	case k.NullKey:
+		key = nil
+	}
+	return quotedKey(key)
+}

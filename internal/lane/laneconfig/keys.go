@@ -1,0 +1,139 @@
+package laneconfig
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/codec/topicname"
+)
+
+// The configs of parked keys. Each must be the only one of its resource.
+const (
+	// ParkedKeys is read as [Keys], and set to a [KeyChange], both in JSON.
+	ParkedKeys = "coordinatord.keys"
+	// FindPrefix and a [KeyQuery] in JSON form the name of a read-only config, whose value is a list of [Place].
+	FindPrefix = "coordinatord.keys.find="
+)
+
+// Keys lists parked keys of a group.
+type Keys struct {
+	Group  string      `json:"group"`
+	Topics []string    `json:"topics,omitempty"` // that the group reads
+	Keys   []ParkedKey `json:"keys"`             // by topic, partition and slot
+	// Skipped and Copied count the records of keys skip.
+	Skipped int `json:"skipped,omitempty"`
+	Copied  int `json:"copied,omitempty"`
+}
+
+// ParkedKey is a parked slot, as the commands and the HTTP API show it.
+type ParkedKey struct {
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"` // a real one
+	Slot      uint32    `json:"slot"`
+	SlotHex   string    `json:"slot_hex"`
+	Cause     string    `json:"cause"` // operator, probe or joined
+	Since     time.Time `json:"since"`
+	Revoking  bool      `json:"revoking,omitempty"` // a member still has the key
+
+	Committed int64 `json:"committed"`  // its records from this offset on wait
+	Offset    int64 `json:"offset"`     // of the first of them; -1: there is none, or it is not known
+	BadOffset int64 `json:"bad_offset"` // of the record that was named or blamed; -1: none
+	// Repeats bounds the processed records of other keys that come again if the partition is read whole.
+	Repeats int64 `json:"repeats"`
+
+	WaitingRecords  *int64 `json:"waiting_records,omitempty"` // absent: unknown
+	Estimated       bool   `json:"estimated,omitempty"`
+	ReadUncommitted bool   `json:"read_uncommitted,omitempty"` // aborted records wait too
+	LostRecords     int64  `json:"lost_records"`               // Kafka has deleted at least so many while they waited
+	// RetentionSeconds is the time until retention.ms lets Kafka delete the first waiting record; absent: never, or unknown.
+	RetentionSeconds *float64 `json:"retention_seconds,omitempty"`
+	RetentionNote    string   `json:"retention_note,omitempty"` // why that is absent, or the record may go sooner
+
+	// Keys are data. The daemon never sets these; the commands read them with the user's own login.
+	Key      string `json:"key,omitempty"` // if it is UTF-8
+	KeyHex   string `json:"key_hex,omitempty"`
+	NullKey  bool   `json:"null_key,omitempty"`
+	KeyError string `json:"key_error,omitempty"` // why the key is not known
+}
+
+// Repeats bounds the processed records that come again if the group's partitions are read whole.
+func (l *Keys) Repeats() (sum int64) {
+	var most int64 // in the present partition
+	for i := range l.Keys {
+		k := &l.Keys[i]
+		if i > 0 && (l.Keys[i-1].Topic != k.Topic || l.Keys[i-1].Partition != k.Partition) {
+			sum += most
+			most = 0
+		}
+		most = max(most, k.Repeats)
+	}
+	return sum + most
+}
+
+// KeyOp is the operation of a [KeyChange].
+type KeyOp string
+
+// The operations.
+const (
+	Park  KeyOp = "park"
+	Retry KeyOp = "retry"
+	Skip  KeyOp = "skip"
+)
+
+// KeyChange is an operator's change of one slot.
+type KeyChange struct {
+	Op        KeyOp    `json:"op"`
+	Topic     string   `json:"topic,omitempty"`   // absent with Retry: all slots
+	TopicID   [16]byte `json:"topic_id,omitzero"` // of the topic that the operator has read
+	Partition int32    `json:"partition"`         // a real one
+	Slot      uint32   `json:"slot"`
+	Offset    *int64   `json:"offset,omitempty"` // Park: the record that the operator has named
+	// Skip drops the slot's records below To, if it is committed at From or later.
+	From int64 `json:"from,omitempty"`
+	To   int64 `json:"to,omitempty"`
+}
+
+// ParseKeyChange parses and validates a value of [ParkedKeys].
+func ParseKeyChange(text string) (c KeyChange, err error) {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.DisallowUnknownFields() // a misspelt topic would retry all keys
+	if err := d.Decode(&c); err != nil {
+		return c, fmt.Errorf("cannot parse the change: %.200s", err.Error())
+	}
+	switch {
+	case c.Op != Park && c.Op != Retry && c.Op != Skip:
+		return c, errors.New("op must be park, retry or skip")
+	case !topicname.Legal(c.Topic) && c != KeyChange{Op: Retry}:
+		return c, fmt.Errorf("%.250q is not a legal topic name", c.Topic)
+	case c.Partition < 0 || c.Offset != nil && *c.Offset < 0:
+		return c, errors.New("partition and offset must not be negative")
+	case c.Op == Skip && c.To <= max(c.From, 0):
+		return c, errors.New("a skip must name at least one offset")
+	}
+	return c, nil
+}
+
+// KeyQuery asks for the real partition behind a number that a client has printed or, without one, for those that have a key.
+type KeyQuery struct {
+	Topic  string `json:"topic"`
+	Number *int32 `json:"number,omitempty"`
+	Key    []byte `json:"key,omitempty"`
+}
+
+// Place is the slots from Lo to Hi, inclusive, of a real partition.
+type Place struct {
+	Partition int32  `json:"partition"`
+	Lo        uint32 `json:"lo"`
+	Hi        uint32 `json:"hi"`
+}
+
+// KeyError refuses a request about keys. Nothing has been changed.
+type KeyError struct {
+	Code    int16  `json:"code"` // one of Kafka's
+	Message string `json:"message"`
+}
+
+func (e *KeyError) Error() string { return e.Message }
