@@ -37,7 +37,7 @@ func (m *Machine) expireOffsets() {
 // expired lists the expired offsets of a group, with their number and their newest commit time. A pending commit is newer than that, so a
 // deletion that follows it in the log leaves it.
 func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int, newest int64) {
-	if len(im.Topics) == 0 {
+	if len(im.Topics) == 0 || im.HasParks() { // the offsets are all that leads to parked records
 		return nil, 0, 0
 	}
 	since := int64(-1) // -1: each offset counts from its own commit

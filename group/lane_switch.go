@@ -1,6 +1,8 @@
 package group
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -21,6 +23,7 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 		m.switching = make(map[string]*image.LaneSwitch)
 	}
 	m.switching[name] = record
+	endsParks := m.endsParks(name, record.Mode)
 	m.reign.Parked++
 	respond := func(code image.Code) {
 		if m.switching[name] == record {
@@ -33,6 +36,9 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 		delete(m.reign.Repeated, name)
 		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Reason: record.Mode.String()})
 		respond(image.None)
+		if endsParks {
+			m.endParks(name, "lanes are switched off", everyPark)
+		}
 		m.lanesChanged(name)
 	}})
 }
@@ -64,6 +70,10 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "lanes need a release that knows them on every daemon"}
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
+	case m.endsParks(name, next.Mode) && !s.EndParks:
+		refusal.Message = parksText(group.Image.Parked())
+	case next.ParkAfter > 0 && current.ParkAfter == 0 && !cfg.Lanes.AllPark():
+		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}
 	case cfg.Lanes.AllUpgraded() || !current.IsModeOnly(name): // stored options show that all daemons know them
 		return image.NewLaneSwitch(name, next), event.SetLanesResult{}
 	case fitsOldFormat:
@@ -72,6 +82,27 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "the options of lanes need a release after v0.3.0 on every daemon"}
 	}
 	return nil, refusal
+}
+
+// endsParks reports whether a mode takes away the lanes that parked keys depend on. A group of workers needs none.
+func (m *Machine) endsParks(name string, mode lane.Mode) bool {
+	im := m.image.Group(name)
+	return im.HasParks() && m.LanesOn(name) && !m.lanesOnIn(name, mode) &&
+		(!im.IsRange() || slices.ContainsFunc(im.Ranges.Members, func(mb image.RangeMember) bool { return mb.Plain }))
+}
+
+// parksText says how much would repeat without lanes.
+func parksText(slots []image.ParkedSlot) string {
+	var total, most int64
+	for i, s := range slots {
+		if i > 0 && (s.Topic != slots[i-1].Topic || s.Partition != slots[i-1].Partition) {
+			total += most
+			most = 0
+		}
+		most = max(most, s.Ahead-s.Committed)
+	}
+	return fmt.Sprintf("the group has parked keys (%d): without lanes their records are delivered, and up to %d records of other keys repeat; "+
+		"retry or skip them first, or use --force", len(slots), total+most)
 }
 
 func (m *Machine) checkLanes(c event.CheckLanes) {

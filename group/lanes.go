@@ -46,10 +46,15 @@ func (m *Machine) considerLanes(g *loadedGroup) {
 	if !m.reign.LaneMode(g.Name).Enabled() {
 		if m.LanesOn(g.Name) {
 			m.reconsiderLanes(g) // an older daemon has yet to be upgraded
+		} else {
+			m.endParks(g.Name, "the group has no lanes", isRevoking)
 		}
 		return
 	}
 	why, again := g.convertForLanes()
+	if why != "" && !again {
+		m.endParks(g.Name, "the group cannot have lanes", isRevoking)
+	}
 	if again {
 		m.reconsiderLanes(g)
 	}
@@ -59,6 +64,10 @@ func (m *Machine) considerLanes(g *loadedGroup) {
 	g.lanesRefused = why
 }
 
+func isRevoking(s image.ParkedSlot) bool { return s.Revoking }
+
+func everyPark(image.ParkedSlot) bool { return true }
+
 func (m *Machine) reconsiderLanes(g *loadedGroup) {
 	if g.lanesTimer.Action == nil {
 		g.lanesTimer = g.NewDeadline(func() { m.considerLanes(g) })
@@ -67,8 +76,10 @@ func (m *Machine) reconsiderLanes(g *loadedGroup) {
 }
 
 // LanesOn reports whether a group has lanes switched on, by its own mode or by the setting. It may be called on a follower.
-func (m *Machine) LanesOn(group string) bool {
-	c, mode := &m.reign.Config.Lanes, m.image.LaneMode(group)
+func (m *Machine) LanesOn(group string) bool { return m.lanesOnIn(group, m.image.LaneMode(group)) }
+
+func (m *Machine) lanesOnIn(group string, mode lane.Mode) bool {
+	c := &m.reign.Config.Lanes
 	return mode.Enabled() || mode == lane.Default && c.Groups != nil && c.Groups(group)
 }
 

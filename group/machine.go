@@ -156,6 +156,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.release(ev)
 	case event.SetLanes:
 		m.setLanes(&ev)
+	case event.ChangePark:
+		m.changePark(&ev)
 	case event.ListLanes:
 		m.listLanes(ev)
 	case event.ListBacklogs:

@@ -40,6 +40,9 @@ func (m *Machine) release(ev event.Release) {
 			state.Unreported = false
 			m.reportDivided(im)
 		}
+		if r.Final {
+			m.endParks(name, "the group returns to Kafka", everyPark)
+		}
 		r.Repeated = max(0, m.reign.Repeated[name]-state.RepeatedBefore)
 	}
 	m.reign.Reply(ev.Req, r)

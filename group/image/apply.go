@@ -323,6 +323,9 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	if im == nil {
 		return Outcome{Code: GroupIDNotFound, Stale: true}
 	}
+	if r.Expired && im.HasParks() { // the key was parked while the record was in flight
+		return Outcome{}
+	}
 	if !r.Expired {
 		st.unstagePartitions(im, r.Topics)
 	}

@@ -43,7 +43,7 @@ func appendLaneCommits(dst []byte, g *GroupImage) []byte {
 
 func readLaneCommitImage(r *reader) *GroupImage {
 	var g *GroupImage
-	if format, kind := r.Byte(), r.Byte(); format == codec.Format && kind != codec.KindLaneCommitImage {
+	if format, kind := r.Byte(), r.Byte(); format == codec.Format && kind != codec.KindLaneCommitImage && kind != codec.KindParkImage {
 		g = readImage(r, kind)
 	}
 	if g == nil || g.Shared == nil {

@@ -57,6 +57,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.hasLaneCommits() {
 		h.bytes(appendLaneCommits(nil, r))
 	}
+	if r.hasParks() {
+		h.bytes(appendParks(nil, r))
+	}
 	if r.Consumers != nil {
 		h.bytes(appendConsumers(nil, r.Consumers))
 	}

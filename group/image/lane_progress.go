@@ -15,7 +15,7 @@ func (st *State) LanesReached(client Client, topic string, id TopicID, partition
 		if p == nil || p.LaneAt(lane.Lo) != lane {
 			continue
 		}
-		high, _ := p.Frontier.High(keyrange.Whole())
+		high, _ := p.UnparkedFrontier().High(keyrange.Whole())
 		for i := range im.Members {
 			if im.Members[i].Client == client {
 				sameHost = max(sameHost, high.Offset)

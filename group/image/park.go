@@ -7,7 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// MaxParks bounds the parked slots of a group, without those of the cause [ParkedWithJoined].
+// MaxParks bounds the parked slots of a group, without those of the cause [ParkedWithJoined]. Apply checks it, so another value
+// is another format.
 const MaxParks = 100
 
 // ParkCause says who has parked a slot. Its values are stored.
@@ -63,6 +64,11 @@ func (im *Group) Parked() (slots []ParkedSlot) {
 		}
 	}
 	return slots
+}
+
+// CountParks returns the number that [MaxParks] bounds.
+func (im *Group) CountParks() int {
+	return len(slices.DeleteFunc(im.Parked(), func(s ParkedSlot) bool { return s.Cause == ParkedWithJoined }))
 }
 
 // HasParks reports whether a group, which may be nil, has a parked slot.

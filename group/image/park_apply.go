@@ -59,7 +59,7 @@ func (im *Group) allowsPark(c *ParkChange) bool {
 	switch {
 	case c.Op == OpPark:
 		_, committed := im.Committed(c.Topic, c.ID, c.Partition)
-		return committed || p != nil
+		return (committed || p != nil) && (c.Cause == ParkedWithJoined || im.CountParks() < MaxParks)
 	case k == nil:
 		return false
 	case c.Op == OpRetry:

@@ -92,6 +92,9 @@ func (mb *member) consumer() image.ConsumerMember {
 
 // grantsOf returns the partitions and lanes that a plain member holds in the image.
 func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
+	if g.Image.Ranges == nil { // the member is to convert the group
+		return nil, nil
+	}
 	sm := g.Image.Ranges.Member(id)
 	if sm == nil {
 		return nil, nil

@@ -24,7 +24,7 @@ func (g *Group) ListBacklogs() {
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
 		l, w := g.logOf(key), g.watchAt(key)
-		if g.outdated(pi) || !g.lookupDue(l, w != nil || workers && g.loadOf(key).Hot() || measures && followsEnd(g.Group, key)) {
+		if g.outdated(pi) || !g.lookupDue(l, w != nil || pi.HasParks() || workers && g.loadOf(key).Hot() || measures && followsEnd(g.Group, key)) {
 			continue
 		}
 		b := event.Backlog{
@@ -38,6 +38,9 @@ func (g *Group) ListBacklogs() {
 		}
 		if workers || b.Ranges != nil {
 			g.askForProfile(&b, pi)
+		}
+		if w == nil && !l.unreadable {
+			b.Ranges = parkCursors(pi)
 		}
 		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
 	}
@@ -99,6 +102,7 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	}
 	if b.Code != image.None {
 		l.failedAt = g.Now
+		l.unreadable = l.unreadable || b.Code == image.TopicAuthorizationFailed
 		return news || l.wanted // which stays set, so that the lookup is repeated no sooner than in the next round
 	}
 	if b.Split != (pi.Lanes != nil) {
@@ -121,6 +125,7 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 		news = g.takeRetries(pi, w) || news
 	}
 	if !g.Image.Uncommitted(pi) {
+		g.followParks(key, pi, b)
 		g.passLogStart(key, pi, b.Start)
 	}
 	return news || len(g.logChanges) > 0

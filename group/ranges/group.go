@@ -40,6 +40,7 @@ type Group struct {
 	adopted      *plan         // the target under which ranges may be revoked from live workers
 	planned      uint64        // the structure of target
 	topics       uint64        // the image's TopicChanges when targetTopics were last looked up
+	parks        uint64        // the image's ParkChanges as of the target
 	targetTopics []knownTopic  // the topics on which the target depends
 	roundAt      time.Duration // the earliest time at which adopted may become target again
 

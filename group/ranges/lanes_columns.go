@@ -71,10 +71,14 @@ func (g *Group) awaitsFirstLookups(c *class) bool {
 	return false
 }
 
-// addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already.
+// addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already,
+// or has to be.
 func (g *Group) addPromised(like column, keys []partKey) {
-	split := slices.ContainsFunc(keys, g.hasLanes)
-	g.addJoined(like, keys, func(key partKey) bool { return !split || g.hasLanes(key) || g.splittable(like.class, key) })
+	forced := slices.ContainsFunc(keys, func(key partKey) bool { return g.forcesLanes(key) && g.hasCommit(key) })
+	split := forced || slices.ContainsFunc(keys, g.hasLanes)
+	g.addJoined(like, keys, func(key partKey) bool {
+		return !split || g.hasLanes(key) || forced && g.hasCommit(key) || g.splittable(like.class, key)
+	})
 }
 
 // addUnpromised joins those of some partitions that can be split, if their lanes can suffice for all members.
@@ -85,7 +89,9 @@ func (g *Group) addUnpromised(like column, keys []partKey) {
 	if !anyCommitted && g.awaitsCommit(keys) {
 		lanes = len(g.piecesOf(keys, true))
 	}
-	follows := func(key partKey) bool { return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) }
+	follows := func(key partKey) bool {
+		return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) && !g.partitionOf(key).HasParks()
+	}
 	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) {
 		g.addJoined(like, keys, follows)
 		return
@@ -122,7 +128,8 @@ func (g *Group) addColumn(col column, keys ...partKey) {
 	for _, key := range keys {
 		col.splittable = wanted && g.splittable(c, key) && col.splittable // each notes its reason
 	}
-	laned := col.splittable || slices.ContainsFunc(keys, g.hasLanes)
+	col.forced = slices.ContainsFunc(keys, g.forcesLanes)
+	laned := col.splittable || col.forced || slices.ContainsFunc(keys, g.hasLanes)
 	col.pieces = g.piecesOf(keys, laned)
 	for i := 0; laned && i < len(keys); i++ {
 		c.laneTopics = append(c.laneTopics, keys[i].topic)

@@ -235,7 +235,7 @@ func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionI
 		high, _ := pi.Frontier.High(keyrange.Whole())
 		s.committed = high.Offset
 	}
-	for r := range pi.Cut() {
+	for r := range unparkedCut(pi) {
 		b, ok := w.backlogs[r]
 		if !ok || g.isOld(&b) || g.lanes.merges[keyOf(pi)] != nil {
 			f.Known = false
@@ -301,6 +301,8 @@ func (g *Group) whyNoFallBack(fetched bool) string {
 	switch byName := g.NoMergeByDefault(g.Name); {
 	case g.LaneOptions(g.Name).Force:
 		return "the group has --force"
+	case g.Image.HasParks():
+		return "a key is parked"
 	case l.mode == lane.NoMerge && !byName:
 		return "the group has --no-merge"
 	case byName && l.guard.State == guard.Trusted:

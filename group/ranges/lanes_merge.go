@@ -26,7 +26,7 @@ const (
 	maxMergeDelay  = 5 * time.Minute
 )
 
-// merge is an attempt to make the partitions of a column whole.
+// merge is an attempt to make the partitions of a column whole, or each range between their parked slots.
 type merge struct {
 	keys       []partKey
 	since      time.Duration
@@ -50,7 +50,7 @@ func (g *Group) reconcileMerges() {
 		m, col := l.merges[key], l.columns[key]
 		switch {
 		case m == nil:
-		case !slices.ContainsFunc(m.keys, g.hasLanes):
+		case g.isMerged(m.keys, col):
 			for _, key := range m.keys {
 				delete(l.remembered, key)
 			}
@@ -64,7 +64,7 @@ func (g *Group) reconcileMerges() {
 	}
 	for _, c := range l.classes {
 		for _, col := range c.columns {
-			if col.wantsMerge && l.merges[col.keys[0]] == nil && slices.ContainsFunc(col.keys, g.hasLanes) {
+			if col.wantsMerge && l.merges[col.keys[0]] == nil && !g.isMerged(col.keys, col) {
 				g.beginMerge(col)
 			}
 		}
@@ -110,7 +110,7 @@ func (g *Group) caughtUp(col *column, holds map[partKey]int64) bool {
 		if !g.hasLanes(key) {
 			continue
 		}
-		for r := range g.partitionOf(key).Cut() {
+		for r := range unparkedCut(g.partitionOf(key)) {
 			if hold, held := holds[key]; held && g.lanes.watchOf(key).backlogs[r].Next.Offset >= hold {
 				continue // its delay may be unknown: a new owner has nothing to commit
 			}
@@ -193,7 +193,7 @@ func (g *Group) mayRevoke(m *merge) bool {
 		return true
 	}
 	for _, key := range sortedKeys(m.holds) {
-		for r := range g.partitionOf(key).Cut() {
+		for r := range unparkedCut(g.partitionOf(key)) {
 			if b := g.lanes.watchOf(key).backlogs[r]; !b.atEnd && b.Next.Offset < m.holds[key] {
 				return false
 			}
@@ -237,7 +237,7 @@ func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level boo
 		return false, false
 	}
 	level = true
-	for r := range pi.Cut() {
+	for r := range unparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		if low.Offset == high.Offset {
 			continue
@@ -267,7 +267,15 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		case fallsBack && g.Config.Lanes.AllUpgraded(): // a reset to the log end would skip the backlog that the lanes have caused
 			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
-		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
+		pi, merged := g.partitionOf(key), []keyrange.Range{keyrange.Whole()}
+		if col.mustMerge == "" {
+			merged = pi.Unparked(keyrange.Whole())
+		} else {
+			repeated = max(repeated, parkedSpread(pi))
+		}
+		for _, r := range merged {
+			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, r, 0, 0))
+		}
 		if !m.decided {
 			g.noticeMerged(key, repeated, col.mustMerge)
 		}
@@ -287,7 +295,7 @@ func (g *Group) levelLanes(key partKey, pi *image.PartitionImage) (spread int64)
 		high.LeaderEpoch = max(high.LeaderEpoch, pi.Lanes.Verified.LeaderEpoch) // from now on the member detects a truncation
 	}
 	var lanes []event.RangeBacklog
-	for r := range pi.Cut() {
+	for r := range unparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		b := event.RangeBacklog{Range: r, From: low.Offset, Next: low}
 		if found, ok := g.lanes.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && g.logVerified(key, pi) {
@@ -328,7 +336,7 @@ func (g *Group) whyNotMerged(col *column) string {
 		default:
 			continue
 		}
-		for r := range pi.Cut() {
+		for r := range unparkedCut(pi) {
 			var b backlog
 			if w := l.watches[key]; w != nil {
 				b = w.backlogs[r]

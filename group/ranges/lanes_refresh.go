@@ -79,6 +79,13 @@ func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Pie
 		return nil
 	}
 	for r := range pi.Cut() {
+		if col.parked != nil && len(g.parksOf(col, r)) > 0 { // it must not be granted again
+			if !col.isParked(r) {
+				return nil
+			}
+			pieces = append(pieces, assignment.Piece{Range: r})
+			continue
+		}
 		candidates := []keyrange.Worker{pi.SoleOwner(r).Worker}
 		eachTarget(g.target.of(key), r, func(_ keyrange.Range, w keyrange.Worker) { candidates = append(candidates, w) })
 		for _, p := range col.pieces {

@@ -36,7 +36,7 @@ func (g *Group) divideByWork(c *class, b *budget) bool {
 	employed := make([]bool, len(pool))
 	for _, col := range c.columns {
 		divisible += btoi(c.splits && col.crowded && col.splittable)
-		for _, p := range col.pieces {
+		for _, p := range col.unparked() {
 			i, owned := slices.BinarySearchFunc(pool, p.Owner, func(m lane.Member, w keyrange.Worker) int { return int(m.Worker) - int(w) })
 			orphans = orphans || !owned
 			if owned {
@@ -151,7 +151,7 @@ func (g *Group) workOf(c *class, budget func() *budget) *balance.Input {
 		for _, key := range col.keys {
 			out.Logs = append(out.Logs, g.loadOf(key))
 		}
-		for _, p := range col.pieces {
+		for _, p := range col.unparked() {
 			piece, owner := balance.Piece{Range: p.Range, Owner: p.Owner}, members[p.Owner]
 			if owner == nil {
 				owner = new(balance.Member)

@@ -29,7 +29,7 @@ func (g *Group) loadOf(key partKey) *balance.Log { return g.Loads.Of(key.load())
 
 // followsEnd reports whether the group is at work on a partition, so that its log end is needed.
 func followsEnd(g *kind.Group, key partKey) bool {
-	at, ok := g.Image.Committed(key.topic, key.id, key.partition)
+	at, ok := progressOf(g.Image, key)
 	return ok && g.Loads.Of(key.load()).Active(g.Now, at.Offset, activeFor)
 }
 
@@ -65,7 +65,7 @@ func ListLogEnds(g *kind.Group) {
 func NoteLoads(g *kind.Group, results []event.Backlog) (behind bool) {
 	for i := range results {
 		b := &results[i]
-		at, ok := g.Image.Committed(b.Topic, b.ID, b.Partition)
+		at, ok := progressOf(g.Image, partKey{b.Topic, b.ID, b.Partition})
 		if b.Code != image.None || !ok {
 			continue
 		}
@@ -113,8 +113,8 @@ func (g *Group) askForProfile(b *event.Backlog, pi *image.PartitionImage) {
 	b.WantsProfile = g.loadOf(key).Behind()
 	for _, r := range b.Ranges {
 		delay, known := g.lateness(key, r.Range)
-		b.WantsProfile = b.WantsProfile || known && delay > onTime
+		b.WantsProfile = b.WantsProfile || known && delay > onTime && !pi.IsParked(r.Range)
 	}
 	b.WantsProfile = followsEnd(g.Group, key) && b.WantsProfile
-	b.ProfileFrom = pi.Frontier.LowWatermark().Offset
+	b.ProfileFrom = pi.UnparkedFrontier().LowWatermark().Offset
 }

@@ -22,6 +22,7 @@ type logState struct {
 	wanted           bool          // the group waits for a lookup, and has asked for a round
 	askedAt, foundAt time.Duration // of the last lookup that succeeded
 	failedAt         time.Duration
+	unreadable       bool          // the daemon's user was refused the records, which workers do not need it to read
 	validFrom        time.Duration // lookups from before this time, and lanes granted until then, could be of a truncated log
 
 	judged     bool        // a lookup has had evidence

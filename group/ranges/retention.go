@@ -24,9 +24,14 @@ type deletedOffset struct {
 	passesAt time.Duration // from then on the lane goes on at the log start
 }
 
-// passLogStart handles the part of a frontier that is below the log start offset.
+// passLogStart handles the part of a frontier that is below the log start offset. Parked slots are left to [Group.followParks].
 func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int64) {
-	l, low := g.logOf(key), pi.Frontier.LowWatermark().Offset
+	l, low := g.logOf(key), logStart
+	running := g.running(pi)
+	for _, r := range running {
+		at, _ := pi.Frontier.Low(r)
+		low = min(low, at.Offset)
+	}
 	if low >= logStart {
 		l.deleted = nil
 		return
@@ -40,7 +45,9 @@ func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int
 	case g.onlyConsumers() && pi.Lanes != nil && g.LaneMode(g.Name).Enabled() && g.lanes.merges[key] == nil:
 		g.passLanes(key, pi, l)
 	default:
-		g.raise(key, keyrange.Whole(), logStart)
+		for _, r := range running {
+			g.raise(key, r, logStart)
+		}
 		g.noticeDeleted(key, low, logStart)
 	}
 }
@@ -51,7 +58,7 @@ func (g *Group) showsLoss(key partKey, logStart int64) bool {
 	if pi == nil || !g.onlyConsumers() {
 		return false
 	}
-	high, _ := pi.Frontier.High(keyrange.Whole())
+	high, _ := pi.UnparkedFrontier().High(keyrange.Whole())
 	return high.Offset < logStart
 }
 
@@ -70,7 +77,7 @@ func (g *Group) passLanes(key partKey, pi *image.PartitionImage, l *logState) {
 	}
 	maps.DeleteFunc(l.deleted, func(r keyrange.Range, _ deletedOffset) bool { return pi.LaneAt(r.Lo) != r })
 	lowest := l.start
-	for r := range pi.Cut() {
+	for r := range unparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		b, lookedUp := w.backlogs[r]
 		switch d, known := l.deleted[r]; {

@@ -89,6 +89,9 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
 		}
 		c := balance.Column{Logs: []*balance.Log{g.loadOf(key)}, Splittable: true}
 		for r, owner := range pi.Owners.All() {
+			if owner.Free() && len(pi.Unparked(r)) == 0 {
+				continue
+			}
 			if owner.Free() || len(pi.Drains) > 0 {
 				return nil, nil
 			}

@@ -247,7 +247,7 @@ func (d *division) divisible(it *item, least float64) bool {
 }
 
 func (d *division) cuttable(it *item) bool {
-	return d.Columns[it.column].Splittable && !it.KeepCut && it.Range.Size() > 1<<(32-lane.MaxDepth)
+	return d.Columns[it.column].Splittable && !it.KeepCut && lane.Halvable(it.Range)
 }
 
 // halve cuts an item if it is divisible.

@@ -35,7 +35,7 @@ type Member struct {
 // Column is a partition, or the partitions of one number in joined topics, which have the same cut and the same owners.
 type Column struct {
 	Logs       []*Log  // at least one; the first identifies the column
-	Pieces     []Piece // ascending; they cover each slot once
+	Pieces     []Piece // ascending; they cover each slot once that is not parked
 	Splittable bool    // now
 	Limited    bool    // it will not be split further, even if it is hot
 }

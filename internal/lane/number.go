@@ -23,7 +23,8 @@ const (
 	MaxSerialNumbers = 10_000
 
 	fixedPerHundred = 75
-	poolSpan        = 20_000 // the pool of a table has a quarter of so many numbers
+	poolSpan        = 20_000           // the pool of a table has a quarter of so many numbers
+	maxOdd          = poolSpan / 4 / 2 // parked keys leave half of the pool to splitting
 
 	// A half is ordinary up to minFixedDepth, and up to maxFixedDepth if its level is at most maxFixedLevel. Its level is its depth plus
 	// the bits of its partition: about the logarithm of the size of a group that needs it.
@@ -103,6 +104,7 @@ type Numbering struct {
 	serial    bool
 	floor     int32 // no new number is lower
 	next, end int32 // the unused part of the pool, or of the serial numbers
+	odd       int   // the lanes of the table that are no halves
 }
 
 // Numbering returns the numbering of a group in a table that is not nil. With serial, new lanes get the numbers of [Table.Lanes]. Its cost
@@ -117,6 +119,9 @@ func (t *Table) Numbering(group string, serial bool) Numbering {
 	for _, e := range t.Numbered {
 		if InPool(e.Number) {
 			n.next = max(n.next, e.Number+1)
+		}
+		if _, isHalf := Depth(e.Range); !isHalf {
+			n.odd++
 		}
 	}
 	return n
@@ -158,6 +163,17 @@ func (n *Numbering) Take(l Lane) int32 {
 	}
 	n.next++
 	return n.next - 1
+}
+
+// FitsPark reports whether the ranges around parked slots of a partition have numbers below limit, or may get them.
+func (n Numbering) FitsPark(partition int32, ranges []keyrange.Range, limit int32) bool {
+	for _, r := range ranges {
+		l := Lane{partition, r}
+		if _, known := n.known[l]; !known && n.odd >= maxOdd || n.Take(l) >= limit {
+			return false
+		}
+	}
+	return true
 }
 
 // Enter adds to a successor the lanes that have no number yet, as far as numbers are left. It returns the highest number of all the lanes.

@@ -27,6 +27,8 @@ type Group struct {
 	Queue   []Queued    // requests that wait for that record, in order
 	Overdue []*Deadline // deadlines that wait for it
 
+	UpdatesParks bool // a change of parked slots that no request has asked for is in flight
+
 	Tickets map[string]*Ticket // the pending members, by member id
 
 	Seen observe.Group // empty unless [LaneConfig.Inspects]

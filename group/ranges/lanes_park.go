@@ -1,0 +1,243 @@
+package ranges
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// The lane of a parked slot is cut in one step into the part below, the slot, and the part above. The slot's piece bypasses every division.
+
+// expectsParks reports whether a group with lanes has to be a range group whatever its members.
+func expectsParks(g *kind.Group) bool {
+	return g.Image.HasParks()
+}
+
+// forcesLanes reports whether a partition needs lanes even for a single member.
+func (g *Group) forcesLanes(key partKey) bool {
+	return g.lanes.mode.Enabled() && g.partitionOf(key).HasParks()
+}
+
+// whyNotCut returns why a column cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not wait for
+// facts about the members, which may never live long enough to show them.
+func (g *Group) whyNotCut(col *column) string {
+	c := col.class
+	if why := g.mustMerge(col, c.laneHolders()); why != "" {
+		if i := slices.IndexFunc(c.members, func(mb *member) bool { return mb.noLanes != "" }); i >= 0 && c.laneHolders() == 0 {
+			why += ": " + c.members[i].noLanes
+		}
+		return why
+	}
+	for _, key := range col.keys {
+		switch w := g.watchAt(key); {
+		case key.id == image.TopicID{}:
+			return "topic " + key.topic + " has no topic id; lanes need Kafka 2.8 or later"
+		case g.refusalAt(key) != nil:
+			return g.refusalAt(key).Text
+		case g.hasLanes(key):
+		case !g.hasCommit(key) && (w == nil || !w.empty):
+			return "the group has not committed an offset of " + partText(key)
+		case w != nil && w.claim.state == claimDoubted:
+			return "the log does not have the committed offset under its leader epoch; if no member can commit again, set the offset " +
+				"(coordinatord groups reset-offsets)"
+		}
+	}
+	return g.restrained(lane.NoSplit, col.keys...)
+}
+
+// whyNoLaneFor returns why a slot of a partition, whose frontier may be nil, cannot become a lane, in a group of any kind.
+func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uint32) string {
+	parts := around(pi.LaneAt(slot), []image.Park{{Slot: slot}})
+	if len(parts) == 1 {
+		return ""
+	}
+	limit := int32(lane.MaxNumbers)
+	if r, ok := g.Kind.(*Group); ok && r.lanes != nil && g.Image.IsRange() {
+		col := r.lanes.columns[key]
+		if col == nil { // only workers read it, or nobody does
+			return ""
+		}
+		if why := r.whyNotCut(&column{class: col.class, keys: []partKey{key}}); why != "" {
+			return partText(key) + " cannot be split: " + why
+		}
+		limit = col.class.limitOf(key.topic)
+	}
+	for _, f := range slices.Concat(StoredFindings(g), g.Seen.Findings()) {
+		if g.LaneOptions(g.Name).Force {
+			f = f.Forced()
+		}
+		if f.Member == "" && f.Restraint.Has(lane.NoSplit) && (f.Topic == "" || f.Topic == key.topic) {
+			return partText(key) + " cannot be split: " + f.Text
+		}
+	}
+	if !g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, parts, limit) {
+		return noNumbersText(key.topic, limit)
+	}
+	return ""
+}
+
+func noNumbersText(topic string, limit int32) string {
+	if limit < lane.MaxNumbers {
+		return "a member's client also produces to topic " + topic + ", and must keep its partition count; give the consumers a client.id of their own"
+	}
+	return "topic " + topic + " has no partition numbers left for parked keys"
+}
+
+// parksOf returns the parks of any partition of a column within a range, one for each slot, ascending.
+func (g *Group) parksOf(col *column, r keyrange.Range) (parks []image.Park) {
+	for _, key := range col.keys {
+		parks = append(parks, g.partitionOf(key).ParksIn(r)...)
+	}
+	slices.SortFunc(parks, func(a, b image.Park) int { return cmp.Compare(a.Slot, b.Slot) })
+	return slices.CompactFunc(parks, func(a, b image.Park) bool { return a.Slot == b.Slot })
+}
+
+// cutOutParks gives each parked slot of a column a piece without an owner, or notes why it cannot.
+func (b *budget) cutOutParks(col *column) {
+	g := b.g
+	if len(g.parksOf(col, keyrange.Whole())) == 0 {
+		return
+	}
+	why := g.whyNotCut(col)
+	if why != "" && !slices.ContainsFunc(col.keys, g.hasLanes) {
+		col.pieces = g.piecesOf(col.keys, false)
+	}
+	var pieces []lane.Piece
+	for _, p := range col.pieces {
+		parks := g.parksOf(col, p.Range)
+		parts := around(p.Range, parks)
+		if len(parts) > 1 && why == "" {
+			why = b.cut(col, parts)
+		}
+		if len(parts) > 1 && why != "" {
+			g.lanes.note("a parked key of " + partText(col.keys[0]) + " is still delivered: " + why)
+			parts, parks = []keyrange.Range{p.Range}, nil
+		}
+		for _, k := range parks {
+			col.parked = append(col.parked, k.Slot)
+		}
+		for _, r := range parts {
+			if !col.isParked(r) {
+				pieces = append(pieces, lane.Piece{Range: r, Owner: p.Owner})
+			}
+		}
+	}
+	col.pieces = col.withParked(pieces)
+}
+
+// cut reserves the parts of a piece, or returns why it cannot.
+func (b *budget) cut(col *column, parts []keyrange.Range) (why string) {
+	if b.lanes[col]+len(parts)-1 > b.g.maxLanes() {
+		return "the partition has too many lanes (group.keyrange.max.ranges, group.keyrange.max.steps)"
+	}
+	if topic := b.reserve(col, parts...); topic != "" {
+		return noNumbersText(topic, b.class.limitOf(topic))
+	}
+	b.lanes[col] += len(parts) - 1
+	return ""
+}
+
+func (col *column) isForced() bool { return col.forced }
+
+func (col *column) isParked(r keyrange.Range) bool {
+	_, found := slices.BinarySearch(col.parked, r.Lo)
+	return found && r.Lo == r.Hi
+}
+
+// unparked returns the pieces that are to have owners.
+func (col *column) unparked() []lane.Piece {
+	if col.parked == nil {
+		return col.pieces
+	}
+	return slices.DeleteFunc(slices.Clone(col.pieces), func(p lane.Piece) bool { return col.isParked(p.Range) })
+}
+
+// withParked is the inverse of [column.unparked].
+func (col *column) withParked(pieces []lane.Piece) []lane.Piece {
+	for _, slot := range col.parked {
+		pieces = append(pieces, lane.Piece{Range: keyrange.Range{Lo: slot, Hi: slot}})
+	}
+	slices.SortFunc(pieces, func(a, b lane.Piece) int { return cmp.Compare(a.Range.Lo, b.Range.Lo) })
+	return pieces
+}
+
+// awaitsHolder reports whether a column, which may be nil, has lanes whose members are still being surveyed.
+func (col *column) awaitsHolder() bool {
+	return col != nil && col.forced && col.class.undecided && slices.ContainsFunc(col.unparked(), func(p lane.Piece) bool { return p.Owner == 0 })
+}
+
+// parkJoined stores the parks that partitions have because of joined ones, so that their records are reported and kept like the others.
+func (g *Group) parkJoined() {
+	var changes []image.ParkChange
+	for _, pi := range g.Image.Ranges.Partitions {
+		col := g.lanes.columns[keyOf(pi)]
+		if col == nil {
+			continue
+		}
+		for _, slot := range col.parked {
+			if !pi.IsParked(keyrange.Range{Lo: slot, Hi: slot}) && g.Image.Ranges.ParkOrigin(pi.Partition, slot) != "" {
+				c := parkChangeOf(image.OpPark, keyOf(pi), slot)
+				c.Cause = image.ParkedWithJoined
+				changes = append(changes, c)
+			}
+		}
+	}
+	updateParks(g.Group, changes, func(c *image.ParkChange) { noticePark(g.Group, c, "with the same slot of a joined topic") })
+}
+
+// unparkedCut is [image.PartitionImage.Cut] without the lanes of parked slots.
+func unparkedCut(pi *image.PartitionImage) iter.Seq[keyrange.Range] {
+	return func(yield func(keyrange.Range) bool) {
+		for r := range pi.Cut() {
+			if !pi.IsParked(r) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// hasSeam reports whether two lanes of some partitions meet, neither of them parked, at a slot that a function accepts.
+func (g *Group) hasSeam(keys []partKey, accept func(slot uint32) bool) bool {
+	return slices.ContainsFunc(keys, func(key partKey) bool {
+		pi := g.partitionOf(key)
+		return g.hasLanes(key) && slices.ContainsFunc(pi.Lanes.Starts[1:], func(slot uint32) bool {
+			return accept(slot) && len(pi.ParksIn(keyrange.Range{Lo: slot - 1, Hi: slot})) == 0
+		})
+	})
+}
+
+// hasRetried reports whether a column still has the cut of a slot that is no longer parked.
+func (g *Group) hasRetried(col *column) bool {
+	return g.hasSeam(col.keys, func(slot uint32) bool { return !lane.StartsHalf(slot) })
+}
+
+// isMerged reports whether partitions have no more lanes than their parks need. A column that must merge, if not nil, keeps none.
+func (g *Group) isMerged(keys []partKey, col *column) bool {
+	if col != nil && col.mustMerge != "" {
+		return !slices.ContainsFunc(keys, g.hasLanes)
+	}
+	return !g.hasSeam(keys, func(uint32) bool { return true })
+}
+
+// mergesBesideParks reports whether the lanes between the parked slots of a column can get numbers.
+func (g *Group) mergesBesideParks(col *column) bool {
+	return !slices.ContainsFunc(col.keys, func(key partKey) bool {
+		pi := g.partitionOf(key)
+		return pi.HasParks() &&
+			!g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, around(keyrange.Whole(), pi.Parks), col.class.limitOf(key.topic))
+	})
+}
+
+// parkedSpread returns by how many offsets the lowest parked slot of a partition is behind.
+func parkedSpread(pi *image.PartitionImage) (spread int64) {
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	for _, k := range pi.Parks {
+		spread = max(spread, high.Offset-pi.Frontier.At(k.Slot).Offset)
+	}
+	return spread
+}

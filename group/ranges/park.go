@@ -1,0 +1,145 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A parked slot has no owner in the target, so its offset stands still and its records wait in the log (ADR 39).
+
+// fillParks shows the assignor a partition as if each parked slot were its neighbour's, so that a park moves no other slot.
+func (g *Group) fillParks(part *assignment.Partition, pi *image.PartitionImage) {
+	if !pi.HasParks() {
+		return
+	}
+	part.Shared = part.Shared || readByWorkers(g.Group, pi.Topic, pi)
+	first := pi.Unparked(keyrange.Whole())[0].Lo
+	for _, k := range pi.Parks {
+		i := slices.IndexFunc(part.Now, func(p assignment.Piece) bool { return p.Range.Has(max(k.Slot, first+1) - 1) })
+		part.Now = withSlot(part.Now, k.Slot, part.Now[i].Worker)
+	}
+}
+
+// withholdParks takes the parked slots out of the assignor's target for workers.
+func (g *Group) withholdParks(p *plan) {
+	for _, pi := range g.Image.Ranges.Partitions {
+		for _, k := range pi.Parks {
+			if i, planned := p.index[keyOf(pi)]; planned && g.wholeFor(p.pieces[i]) == nil {
+				p.pieces[i] = withSlot(p.pieces[i], k.Slot, 0)
+			}
+		}
+	}
+}
+
+// reconcileParks makes the changes of parks that follow from the target.
+func (g *Group) reconcileParks() {
+	if !g.Image.HasParks() || g.returns() {
+		return
+	}
+	EndParks(g.Group, "the joined topic is no longer read", func(s image.ParkedSlot) bool {
+		return s.Cause == image.ParkedWithJoined && g.Image.Ranges.ParkOrigin(s.Partition, s.Slot) == ""
+	})
+	if g.lanes != nil && g.lanes.mode.Enabled() {
+		g.parkJoined()
+		return
+	}
+	EndParks(g.Group, "the group has no lanes", func(s image.ParkedSlot) bool {
+		return g.wholeFor(g.target.of(partKey{s.Topic, s.ID, s.Partition})) != nil
+	})
+}
+
+// EndParks retries the parked slots that a function selects, in a group of any kind, with a warning. It does nothing while another
+// change of the leader's own is in flight.
+func EndParks(g *kind.Group, why string, ends func(image.ParkedSlot) bool) {
+	slots := slices.DeleteFunc(g.Image.Parked(), func(s image.ParkedSlot) bool { return !ends(s) })
+	updateParks(g, retriesOf(slots), func(c *image.ParkChange) {
+		g.Notice(event.Notice{Kind: event.ParkEnded, Group: g.Name, Generation: g.Generation, Reason: slotText(c) + ": " + why + "; its records are delivered"})
+	})
+}
+
+// updateParks proposes changes that no request has asked for, one record at a time. The caller finds those that were left out again.
+func updateParks(g *kind.Group, changes []image.ParkChange, notice func(*image.ParkChange)) {
+	if len(changes) == 0 || g.UpdatesParks {
+		return
+	}
+	g.UpdatesParks = true
+	g.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Wall, Changes: changes}, &kind.Waiter{
+		Failed: func(image.Code) { g.UpdatesParks = false },
+		Landed: func(o image.Outcome) {
+			g.UpdatesParks = false
+			if o.Stale {
+				return
+			}
+			for i := range changes {
+				notice(&changes[i])
+			}
+			g.Tables.Wake(g.Name)
+		},
+	})
+}
+
+// parkCursors returns the offsets of the parked slots of a partition without lanes.
+func parkCursors(pi *image.PartitionImage) (cursors []event.RangeBacklog) {
+	for _, k := range pi.Parks {
+		cursors = append(cursors, event.RangeBacklog{Range: k.Range(), From: pi.Frontier.At(k.Slot).Offset})
+	}
+	return cursors
+}
+
+// followParks takes a lookup for the released parks of a partition. One that the log start has passed goes on there, and stays parked.
+// Among workers the others move up to their first records, as [Group.advanceLanes] moves lanes.
+func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Backlog) {
+	var losses []image.ParkChange
+	for _, k := range pi.Parks {
+		at := pi.Frontier.At(k.Slot).Offset
+		var found event.RangeBacklog
+		i := slices.IndexFunc(b.Ranges, func(r event.RangeBacklog) bool { return r.Range == k.Range() })
+		if i >= 0 {
+			found = b.Ranges[i]
+		}
+		switch next := max(at, found.Next.Offset); {
+		case !g.Image.Released(pi, k), i >= 0 && (found.From > at || found.Next.Offset < at): // the slot has moved since the question
+		case next < b.Start:
+			loss := parkChangeOf(image.OpLose, key, k.Slot)
+			loss.From, loss.To = at, b.Start
+			loss.Lost = int64(btoi(found.Lost || next <= k.Offset && k.Offset < b.Start))
+			losses = append(losses, loss)
+		case next > at && pi.Lanes == nil && !g.onlyConsumers() && g.logVerified(key, pi):
+			g.logChanges = append(g.logChanges, advanceOf(key, &found, found.Next))
+		}
+	}
+	updateParks(g.Group, losses, func(c *image.ParkChange) {
+		why := "its records there were deleted before they were processed"
+		if c.Lost == 0 {
+			why = "they were deleted, and it is not known whether it had records there"
+		}
+		noticePark(g.Group, c, why+"; it stays parked")
+	})
+}
+
+// running returns the ranges of a partition without the slots whose parks have taken effect.
+func (g *Group) running(pi *image.PartitionImage) []keyrange.Range {
+	parts := pi.Unparked(keyrange.Whole())
+	for _, k := range pi.Parks {
+		if !g.Image.Released(pi, k) {
+			parts = append(parts, k.Range())
+		}
+	}
+	return parts
+}
+
+// progressOf returns the committed offset of a partition of a group of any kind, without its parked slots.
+func progressOf(im *image.Group, key partKey) (keyrange.Position, bool) {
+	at, ok := im.Committed(key.topic, key.id, key.partition)
+	if ok && im.IsRange() {
+		if pi := im.Ranges.Partition(key.topic, key.id, key.partition); pi.HasParks() {
+			at = pi.UnparkedFrontier().LowWatermark()
+		}
+	}
+	return at, ok
+}

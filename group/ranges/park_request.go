@@ -1,0 +1,212 @@
+package ranges
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// ChangePark answers an operator's request for a group of any kind, which need not be loaded.
+func ChangePark(g *kind.Group, c *event.ChangePark) {
+	g.Parked++
+	changePark(g, c, image.ParkedByOperator, func(result event.ChangeParkResult) {
+		g.Parked--
+		g.Reply(c.Req, result)
+	})
+}
+
+// changePark checks a request, and proposes it. It calls done once, for a refusal before it returns.
+func changePark(g *kind.Group, c *event.ChangePark, cause image.ParkCause, done func(event.ChangeParkResult)) {
+	changes, refusal := parkChanges(g, c, cause)
+	if changes == nil {
+		done(refusal)
+		return
+	}
+	failed := func(code image.Code) { done(event.ChangeParkResult{Code: code}) }
+	g.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Wall, Changes: changes}, &kind.Waiter{Failed: failed, Abandoned: failed, Landed: func(o image.Outcome) {
+		if o.Stale {
+			done(refusePark("the parked keys have changed meanwhile, and nothing was done; list them, and try again"))
+			return
+		}
+		by := "the probe"
+		if cause == image.ParkedByOperator {
+			by = "user " + strconv.Quote(c.User)
+		}
+		for i := range changes {
+			noticePark(g, &changes[i], "by "+by)
+		}
+		done(event.ChangeParkResult{})
+		g.Tables.Wake(g.Name)
+	}})
+}
+
+func refusePark(format string, args ...any) event.ChangeParkResult {
+	return event.ChangeParkResult{Code: image.InvalidRequest, Message: fmt.Sprintf(format, args...)}
+}
+
+// parkChanges returns the changes that a request asks for, or nil and the refusal.
+func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]image.ParkChange, event.ChangeParkResult) {
+	t := g.Durable.Topic(c.Topic)
+	switch {
+	case !g.Config.Lanes.AllPark() && !g.Image.HasParks(): // a stored park shows that all daemons know them
+		return nil, event.ChangeParkResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}
+	case g.Image == nil:
+		return nil, event.ChangeParkResult{Code: image.GroupIDNotFound, Message: "the daemons have no such group"}
+	case g.Releases[g.Name] != nil:
+		return nil, refusePark("the group is returning to Kafka")
+	case c.Op == image.OpRetry && c.Topic == "":
+		return retriesOf(g.Image.Parked()), refusePark("the group has no parked key")
+	case !t.Exists():
+		return nil, refusePark("the group does not read topic %.250q", c.Topic)
+	case c.ID != image.TopicID{} && c.ID != t.ID:
+		return nil, refusePark("topic %s has been recreated meanwhile", t.Name)
+	case c.Partition < 0 || c.Partition >= t.Partitions:
+		return nil, refusePark("topic %s has no partition %d", t.Name, c.Partition)
+	}
+	change := parkChangeOf(c.Op, partKey{t.Name, t.ID, c.Partition}, c.Slot)
+	pi, park := g.Image.ParkAt(&change)
+	follows := park != nil && park.Cause == image.ParkedWithJoined && g.Image.Ranges.ParkOrigin(c.Partition, c.Slot) != ""
+	switch slot := slotText(&change); {
+	case c.Op == image.OpPark && park != nil && park.Cause != image.ParkedWithJoined:
+		return nil, refusePark("%s is parked already", slot)
+	case c.Op == image.OpPark:
+		if why := whyNotParked(g, &change); why != "" {
+			return nil, refusePark("%s", why)
+		}
+		change.Cause, change.Offset = cause, max(c.Offset, -1)
+	case c.Op != image.OpRetry && c.Op != image.OpSkip:
+		return nil, refusePark("the operation %d is not known", c.Op)
+	case park == nil:
+		return nil, refusePark("%s is not parked", slot)
+	case c.Op == image.OpRetry && follows:
+		return nil, refusePark("%s is parked with the joined topic %s; retry the key there", slot, g.Image.Ranges.ParkOrigin(c.Partition, c.Slot))
+	case c.Op == image.OpSkip:
+		if refusal := checkSkip(g.Image, pi, *park, c); refusal.Code != image.None {
+			refusal.Message = slot + " " + refusal.Message
+			return nil, refusal
+		}
+		change.From, change.To = c.From, c.To
+		if !c.Stay && !follows {
+			return []image.ParkChange{change, parkChangeOf(image.OpRetry, keyOf(pi), c.Slot)}, event.ChangeParkResult{}
+		}
+	}
+	return []image.ParkChange{change}, event.ChangeParkResult{}
+}
+
+func checkSkip(im *image.Group, pi *image.PartitionImage, park image.Park, c *event.ChangePark) event.ChangeParkResult {
+	switch at := pi.Frontier.At(park.Slot).Offset; {
+	case !im.Released(pi, park):
+		return event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "has yet to be released by its member"}
+	case im.Uncommitted(pi):
+		return refusePark("has no committed offset")
+	case at >= c.To:
+		return refusePark("is at offset %d, so the records below %d do not wait any more; nothing was dropped", at, c.To)
+	case at < c.From:
+		return refusePark("has gone back to offset %d, so records below %d may wait too; nothing was dropped", at, c.From)
+	}
+	return event.ChangeParkResult{}
+}
+
+// whyNotParked returns why a new park could not take effect, as far as that is known; "" if it could.
+func whyNotParked(g *kind.Group, c *image.ParkChange) string {
+	key := partKey{c.Topic, c.ID, c.Partition}
+	pi, _ := g.Image.ParkAt(c)
+	_, committed := g.Image.Committed(key.topic, key.id, key.partition)
+	lanes := g.LaneMode(g.Name).Enabled()
+	switch unfit := Unfit(g); {
+	case g.Image.IsStreams():
+		return "a streams group cannot park keys: its tasks own whole partitions"
+	case viewAmong(&g.Config, []string{key.topic}) != "":
+		return key.topic + " is a view, whose keys cannot be parked"
+	case unfit != "":
+		return "the group cannot have lanes: " + unfit
+	case !lanes && !readByWorkers(g, key.topic, pi):
+		return "the group has no lanes; switch them on first (coordinatord lanes enable)"
+	case !committed:
+		return "the group has not committed an offset of " + partText(key) + ", so it cannot be split; stop the members, and set one " +
+			"(coordinatord groups reset-offsets)"
+	case g.Image.CountParks() >= image.MaxParks:
+		return "the group has reached the limit of " + strconv.Itoa(image.MaxParks) + " parked keys; retry or skip some"
+	case rangesOf(pi)+2 > maxLanes(&g.Config):
+		return partText(key) + " has reached the limit of " + strconv.Itoa(maxLanes(&g.Config)) +
+			" key ranges (group.keyrange.max.ranges, group.keyrange.max.steps); retry or skip some keys"
+	case !lanes:
+		return ""
+	}
+	return whyNoLaneFor(g, key, pi, c.Slot)
+}
+
+// readByWorkers reports whether a partition, whose frontier may be nil, goes to workers. An empty group counts by its last members.
+func readByWorkers(g *kind.Group, topic string, pi *image.PartitionImage) bool {
+	s := g.Image.Ranges
+	switch {
+	case s == nil:
+		return false
+	case len(g.Image.Members) == 0:
+		return s.NextWorker > 0 && s.Generation == g.Image.Generation && g.Durable.LaneMode(g.Name) != lane.Off
+	}
+	return (pi == nil || !s.PlainHolds(pi)) &&
+		slices.ContainsFunc(s.Members, func(m image.RangeMember) bool { return !m.Plain && slices.Contains(m.Topics, topic) })
+}
+
+// rangesOf returns the number of ranges that a partition, which may be nil, has once its parks have taken effect.
+func rangesOf(pi *image.PartitionImage) (n int) {
+	for r := range pi.Cut() {
+		n += len(around(r, pi.ParksIn(r)))
+	}
+	return n
+}
+
+// around cuts a range into some ascending slots of it and the parts between them.
+func around(r keyrange.Range, parks []image.Park) []keyrange.Range {
+	parts := (&image.PartitionImage{Parks: parks}).Unparked(r)
+	for _, k := range parks {
+		parts = append(parts, k.Range())
+	}
+	slices.SortFunc(parts, func(a, b keyrange.Range) int { return cmp.Compare(a.Lo, b.Lo) })
+	return parts
+}
+
+func parkChangeOf(op image.ParkOp, key partKey, slot uint32) image.ParkChange {
+	return image.ParkChange{Op: op, Topic: key.topic, ID: key.id, Partition: key.partition, Slot: slot, Offset: -1}
+}
+
+func retriesOf(slots []image.ParkedSlot) (changes []image.ParkChange) {
+	for _, s := range slots {
+		changes = append(changes, parkChangeOf(image.OpRetry, partKey{s.Topic, s.ID, s.Partition}, s.Slot))
+	}
+	return changes
+}
+
+func slotText(c *image.ParkChange) string {
+	return fmt.Sprintf("slot %08x of %s-%d", c.Slot, c.Topic, c.Partition)
+}
+
+func noticePark(g *kind.Group, c *image.ParkChange, why string) {
+	n := event.Notice{Group: g.Name, Generation: g.Generation, Reason: slotText(c), Count: int(c.Lost)}
+	switch c.Op {
+	case image.OpPark:
+		n.Kind = event.KeyParked
+		if c.Offset >= 0 {
+			n.Reason += fmt.Sprintf(", for the record at offset %d", c.Offset)
+		}
+	case image.OpRetry:
+		n.Kind = event.KeyRetried
+	case image.OpSkip:
+		n.Kind = event.KeySkipped
+	case image.OpLose:
+		n.Kind = event.ParkedRecordsGone
+	}
+	if c.To > 0 {
+		n.Reason += fmt.Sprintf(", offsets %d to %d", c.From, c.To-1)
+	}
+	n.Reason += ": " + why
+	g.Notice(n)
+}
