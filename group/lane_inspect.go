@@ -5,7 +5,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/group/internal/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -26,9 +25,9 @@ func (m *Machine) noteTold(f *event.Fetch, r *event.FetchedGroup) {
 // listInspection adds the inspection of a group with lanes switched on, if it is due. Its members are inspected before they need lanes,
 // so that the split need not wait.
 func (m *Machine) listInspection(g *loadedGroup) {
-	interest := observe.Unsplit
+	interest := m.probeInterest(g.Name)
 	if r, ok := g.Kind.(laneKind); ok {
-		interest = r.Interest()
+		interest = max(interest, r.Interest())
 	}
 	if m.inspects(g) && g.Seen.Due(interest, m.reign.Now) && m.LanesOn(g.Name) {
 		m.reign.Effects.Lanes.Inspections = append(m.reign.Effects.Lanes.Inspections, g.Seen.Inspect(m.image, g.Image, m.reign.Now))

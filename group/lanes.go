@@ -25,6 +25,7 @@ type laneKind interface {
 
 // lanesChanged lets a group act on a new mode, table or survey.
 func (m *Machine) lanesChanged(name string) {
+	m.stepProbe(name)
 	g := m.enter(name)
 	if g == nil {
 		return
@@ -97,16 +98,24 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 		for n < len(rest) && rest[n].Group == rest[0].Group {
 			n++
 		}
-		if r := m.laneKindOf(rest[0].Group); r != nil {
-			r.BacklogsFound(rest[:n])
-		} else if g := m.loaded[rest[0].Group]; g != nil && g.backlogWantsLanes(rest[:n]) {
-			m.considerLanes(g)
+		if others := m.takeProbeLookups(rest[:n]); len(others) > 0 {
+			m.takeBacklogs(others)
 		}
 		rest = rest[n:]
 	}
 }
 
+// takeBacklogs takes results of one group.
+func (m *Machine) takeBacklogs(results []event.Backlog) {
+	if r := m.laneKindOf(results[0].Group); r != nil {
+		r.BacklogsFound(results)
+	} else if g := m.loaded[results[0].Group]; g != nil && g.backlogWantsLanes(results) {
+		m.considerLanes(g)
+	}
+}
+
 func (m *Machine) listBacklogs() {
+	m.listProbeLookups()
 	for _, g := range m.order {
 		if r, ok := g.Kind.(laneKind); ok {
 			r.ListBacklogs()
@@ -167,6 +176,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 		m.addStoredFindings(&d)
 	}
 	m.describeUse(&d)
+	m.describeProbe(&d)
 	return &d
 }
 

@@ -57,10 +57,12 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.reign.Tables.Lead(&m.reign)
 	m.reign.Repeated = make(map[string]int64)
 	m.reign.Releases = make(map[string]*kind.Release)
+	m.reign.Probes = make(map[string]*kind.Probing)
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
 			m.considerLanes(m.load(im.Name))
 		}
+		m.stepProbe(im.Name)
 	}
 	if plant.StagedLost {
 		m.plantStagedLost()
@@ -195,6 +197,7 @@ func (m *Machine) resign() {
 	}
 	clear(m.loaded)
 	clear(m.upserting)
+	clear(m.reign.Probes)
 	m.reign.Timers.Reset()
 	m.order, m.entered, m.sweeps, m.leading, m.reign.Parked = nil, nil, nil, false, 0
 }

@@ -84,6 +84,9 @@ func (m *Machine) leave(l event.Leave) {
 
 // commit handles an OffsetCommit (key 8).
 func (m *Machine) commit(c *event.Commit) {
+	if c.MemberID == "" {
+		m.noteReset(c.Group)
+	}
 	if g := m.enter(c.Group); g != nil {
 		g.MeterCommit(c)
 		if !g.commitForTool(c) {

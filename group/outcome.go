@@ -35,6 +35,7 @@ func (m *Machine) failed(token event.Token, code image.Code) {
 func (m *Machine) unblock(busy *kind.Group, respond func()) {
 	busy.Busy = false
 	m.followGrants(busy)
+	m.stepProbe(busy.Name)
 	m.enter(busy.Name)
 	later := len(busy.Queue)
 	respond()

@@ -75,7 +75,7 @@ func (g *Group) expectLanes(c *class) {
 // would get the partition back whole.
 func (g *Group) targetExpired() bool {
 	l := g.lanes
-	return l != nil && (l.replanAt > 0 && g.Now >= l.replanAt ||
+	return l != nil && (l.replanAt > 0 && g.Now >= l.replanAt || l.probeVersion != g.probeVersion() ||
 		slices.ContainsFunc(l.classes, func(c *class) bool { return slices.ContainsFunc(c.uncommitted, g.hasCommit) }))
 }
 

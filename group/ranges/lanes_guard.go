@@ -216,6 +216,10 @@ func (g *Group) guardFacts() guard.Facts {
 		f.Fetched = f.Fetched || h.owner.fetchedLanes
 		ahead = ahead || h.isAhead() && g.isUnproven(h.pi)
 	}
+	if g.isProbing() { // its trials fail by design
+		ahead, held = false, nil
+		l.stuckFrom, l.stuckAt = 0, 0
+	}
 	if !ahead {
 		l.movingAt = g.Now
 	}
@@ -301,6 +305,8 @@ func (g *Group) whyNoFallBack(fetched bool) string {
 	switch byName := g.NoMergeByDefault(g.Name); {
 	case g.LaneOptions(g.Name).Force:
 		return "the group has --force"
+	case g.probeImminent():
+		return "a probe looks for a bad record"
 	case g.Image.HasParks():
 		return "a key is parked"
 	case l.mode == lane.NoMerge && !byName:

@@ -15,12 +15,12 @@ import (
 
 // expectsParks reports whether a group with lanes has to be a range group whatever its members.
 func expectsParks(g *kind.Group) bool {
-	return g.Image.HasParks()
+	return g.Image.HasParks() || g.RunningProbe() != nil
 }
 
 // forcesLanes reports whether a partition needs lanes even for a single member.
 func (g *Group) forcesLanes(key partKey) bool {
-	return g.lanes.mode.Enabled() && g.partitionOf(key).HasParks()
+	return g.lanes.mode.Enabled() && (g.partitionOf(key).HasParks() || g.lanes.probed[key] != nil)
 }
 
 // whyNotCut returns why a column cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not wait for

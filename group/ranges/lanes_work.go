@@ -63,7 +63,7 @@ func (g *Group) divideByWork(c *class, b *budget) bool {
 // balance lets the balancers measure and decide, while the group has its target.
 func (g *Group) balance() {
 	l := g.lanes
-	if !l.mode.Enabled() || g.planned != g.structure || g.Now < l.balanceAt {
+	if !l.mode.Enabled() || g.planned != g.structure || g.Now < l.balanceAt || g.probeImminent() {
 		return
 	}
 	l.balanceAt = g.Now + laneInterval/4

@@ -40,6 +40,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	}
 	m.notices.WithLabelValues(string(event.RecordsGone)) // an alert on its increase would miss the first one
 	m.notices.WithLabelValues(string(event.ParkedRecordsGone))
+	m.notices.WithLabelValues(string(event.ProbeImpossible))
 	return n
 }
 
@@ -49,6 +50,7 @@ func level(k event.NoticeKind) zapcore.Level {
 		return zapcore.DebugLevel
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
+		event.ProbeBegun, event.ProbeEnded, event.ProbeImpossible,
 		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned,
 		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning,
 		event.KeyParked, event.KeySkipped, event.ParkEnded, event.ParkedRecordsGone:

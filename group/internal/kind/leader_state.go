@@ -22,6 +22,7 @@ type Reign struct {
 
 	Tables   LaneTables
 	Releases map[string]*Release // the groups that are about to return to Kafka
+	Probes   map[string]*Probing // by group
 	Repeated map[string]int64    // by group: see [event.LaneDescription.Repeated]
 }
 

@@ -137,7 +137,7 @@ func (p *Probe) Take(a *Answer, now time.Duration) {
 	if t := p.track(a.Part); t != nil && a.Most == maxTrial && a.Aborted == p.aborted && a.From <= max(t.Committed, a.Start) {
 		t.take(a)
 	}
-	if r := p.byPart[a.Part]; r != nil && !a.Aborted && a.From <= max(r.Committed, a.Start) {
+	if r := p.byPart[a.Part]; r != nil && a.Most == sampledRecords && a.From <= max(r.Committed, a.Start) {
 		r.take(a, now)
 	}
 }
@@ -189,7 +189,7 @@ func (p *Probe) patience() time.Duration { return max(leastPatience, 3*p.after) 
 func (p *Probe) blame(c Culprit, evidence string) {
 	p.culprit, p.vain = c, 0
 	p.convicts = slices.DeleteFunc(p.convicts, func(o Culprit) bool { return o == c })
-	p.tell(Ended, "the record at "+c.String()+" "+evidence+"; its key is parked")
+	p.tell(Ended, "the record at "+c.String()+" "+evidence)
 	p.enter(Parking)
 }
 

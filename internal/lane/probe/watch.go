@@ -89,6 +89,10 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 			r.restart(p.now)
 			busy[at.Owner] = busy[at.Owner] || at.Committed+1 < p.logs[at.Log].oldEnd // a marker may follow the last record
 		}
+		if l, known := p.logs[at.Log]; known && at.Committed >= l.end {
+			r.restart(p.now)
+		}
+		p.convicts = slices.DeleteFunc(p.convicts, func(c Culprit) bool { return c.Log == at.Log && at.Range.Has(c.Slot) && at.Committed > c.Offset })
 		r.followOwner(members, p.now)
 		rests[i], byPart[at.Part] = r, r
 	}
@@ -198,8 +202,8 @@ func (p *Probe) Retried(c Culprit) {
 }
 
 func (p *Probe) convictOf(r *rest) *Culprit {
-	for i := 0; i < len(p.convicts) && len(r.records) > 0 && r.Range.Size() == 1; i++ {
-		if c := &p.convicts[i]; c.Log == r.Log && c.Record == r.records[0] {
+	for i := 0; i < len(p.convicts) && r.Range.Size() == 1; i++ {
+		if c := &p.convicts[i]; c.Log == r.Log && c.Slot == r.Range.Lo {
 			return c
 		}
 	}

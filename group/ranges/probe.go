@@ -1,0 +1,233 @@
+package ranges
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/probe"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// This file gathers the facts for package probe, from a group of any kind that need not be loaded, and parks the record that it blames.
+
+var probeNotices = [...]event.NoticeKind{
+	probe.Begun: event.ProbeBegun, probe.TrialFailed: event.ProbeTrialFailed, probe.Ended: event.ProbeEnded, probe.Impossible: event.ProbeImpossible,
+}
+
+func (k partKey) log() probe.Log { return probe.Log{Topic: k.topic, ID: k.id, Partition: k.partition} }
+
+func keyOfLog(l probe.Log) partKey { return partKey{l.Topic, l.ID, l.Partition} }
+
+// StepProbe takes the probe of a group a step further. The group must have an image, and may be busy.
+func StepProbe(g *kind.Group, p *kind.Probing) {
+	showParks(g, p)
+	p.Step(&probe.Facts{
+		Now: g.Now, After: g.LaneOptions(g.Name).ParkAfter, Positions: positionsOf(g), Members: probeMembers(g, p.Lanes()),
+		Held: holdsApply(g, p), Obstacle: whyNoProbe(g, p), Shared: func(part probe.Part) bool { return isShared(g, part) },
+	})
+	if p.State() == probe.Parking && !p.Parking {
+		parkCulprit(g, p)
+	}
+	for _, e := range p.TakeEvents() {
+		g.Notice(event.Notice{Kind: probeNotices[e.Kind], Group: g.Name, Generation: g.Generation, Member: e.Member, Reason: e.Text})
+	}
+}
+
+// showParks tells a probe of the parks and retries since its last step.
+func showParks(g *kind.Group, p *kind.Probing) {
+	same := func(a, b image.ParkedSlot) bool {
+		return a.ID == b.ID && a.Partition == b.Partition && a.Slot == b.Slot
+	}
+	parks := g.Image.Parked()
+	if slices.EqualFunc(parks, p.Parks, same) {
+		return
+	}
+	for _, s := range p.Parks {
+		if s.Cause == image.ParkedByProbe && !slices.ContainsFunc(parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
+			p.Retried(probe.Culprit{Log: partKey{s.Topic, s.ID, s.Partition}.log(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}})
+		}
+	}
+	p.Parks = parks
+	p.Cancel("an operator has parked or retried a key")
+}
+
+func parkCulprit(g *kind.Group, p *kind.Probing) {
+	c := p.Culprit()
+	request := event.ChangePark{Op: image.OpPark, Group: g.Name, Topic: c.Topic, ID: c.ID, Partition: c.Partition, Slot: c.Slot, Offset: c.Offset}
+	p.Parking = true
+	changePark(g, &request, image.ParkedByProbe, func(result event.ChangeParkResult) {
+		p.Parking = false
+		if result.Message != "" && p.State() == probe.Parking { // a failed proposal is repeated
+			p.GiveUp(result.Message)
+		}
+	})
+}
+
+// positionsOf returns the parts of the partitions that have a commit. It leaves out those with a parked slot.
+func positionsOf(g *kind.Group) (positions []probe.Position) {
+	im, owners := g.Image, make(map[heldKey]string)
+	if !im.IsRange() {
+		g.Durable.EachHeld(im, func(i int, topic string, partition, _ int32) {
+			owners[heldKey{topic, partition}] = im.Members[i].MemberID
+		})
+	}
+	for _, offsets := range im.Topics {
+		t := g.Durable.Topic(offsets.Topic.Name)
+		if !t.Exists() || t.ID != offsets.ID || viewAmong(&g.Config, []string{t.Name}) != "" {
+			continue
+		}
+		offsets.Each(func(partition int32, o image.Offset) {
+			if o.Offset >= 0 && partition < t.Partitions {
+				whole := probe.Position{Committed: o.Offset, Owner: owners[heldKey{t.Name, partition}]}
+				whole.Log = partKey{t.Name, t.ID, partition}.log()
+				positions = appendCut(positions, g, whole)
+			}
+		})
+	}
+	return positions
+}
+
+// appendCut appends the parts of a partition.
+func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) []probe.Position {
+	im := g.Image
+	var pi *image.PartitionImage
+	if im.IsRange() || im.Ranges != nil && len(im.Members) == 0 {
+		pi = im.Ranges.Partition(whole.Topic, whole.ID, whole.Partition)
+	}
+	for r := range pi.Cut() {
+		if len(pi.ParksIn(r)) > 0 {
+			continue
+		}
+		at := whole
+		at.Range = r
+		if r != keyrange.Whole() {
+			low, _ := pi.Frontier.Low(r)
+			at.Committed = low.Offset
+		}
+		if pi != nil && im.Ranges.IsPlain(pi.SoleOwner(r).Worker) {
+			at.Owner = im.Members[im.Ranges.Holders[pi.SoleOwner(r).Worker].Member].MemberID
+		}
+		addReading(g, &at)
+		positions = append(positions, at)
+	}
+	return positions
+}
+
+func addReading(g *kind.Group, at *probe.Position) {
+	r, complete := g.Seen.ReadingOf(at.Topic, at.Partition, at.Range)
+	at.Fetched = r.Fetched || !g.Config.Lanes.Inspects
+	at.Served = r.Served
+	at.Unseen = !complete
+	if at.Range == keyrange.Whole() && r.Fetched {
+		at.Served, at.Unseen = r.Last, true
+	}
+	if r.Fetched && r.Last == at.Committed {
+		at.Idle = r.Idle
+	}
+	at.Disconnected, at.Retries = r.Closed, r.Rewound
+	at.ReadsAborted = r.Uncommitted
+}
+
+func probeMembers(g *kind.Group, lanes []probe.Part) []probe.Member {
+	r, _ := g.Kind.(*Group)
+	members := make([]probe.Member, len(g.Image.Members))
+	for i := range members {
+		mi, m := &g.Image.Members[i], &members[i]
+		*m = probe.Member{ID: mi.MemberID, Timeout: time.Duration(mi.RebalanceTimeout)*time.Millisecond + time.Duration(mi.SessionTimeout)*time.Millisecond}
+		if len(lanes) == 0 {
+			continue
+		}
+		topics := g.Image.TopicsOf(i)
+		m.Fit = !slices.ContainsFunc(lanes, func(l probe.Part) bool { return !slices.Contains(topics, l.Topic) })
+		if r != nil && r.ByID[m.ID] != nil {
+			mb := r.ByID[m.ID]
+			m.Fit = m.Fit && mb.noLanes == ""
+			m.Rebalancing = mb.joined || mb.parked()
+		}
+	}
+	return members
+}
+
+// whyNoProbe returns the reason why no probe can run, as far as that is known without a plan; "" if one can.
+func whyNoProbe(g *kind.Group, p *kind.Probing) string {
+	parks := 0
+	for _, s := range p.Parks {
+		parks += btoi(s.Cause == image.ParkedByProbe)
+	}
+	switch {
+	case parks >= probe.MaxParks:
+		return "probes have parked " + strconv.Itoa(parks) + " keys, which is their limit; mend the application, and retry or skip some"
+	case g.Image.IsStreams():
+		return "a streams group cannot park keys"
+	case g.Image.IsRange() && slices.ContainsFunc(g.Image.Ranges.Members, func(m image.RangeMember) bool { return !m.Plain }):
+		return "the group has workers; park the key by hand (coordinatord keys park)"
+	}
+	for _, h := range probeHolds(g, p) {
+		if g.Durable.StopsOthers(h.key.topic, h.key.id, &h.Hold) {
+			return "its holds would stop another group with the same client id and host; give each group a client.id of its own"
+		}
+	}
+	return Unfit(g)
+}
+
+// isShared reports whether another group has a lane, or is about to for its own probe.
+func isShared(g *kind.Group, part probe.Part) bool {
+	return slices.ContainsFunc(g.Durable.Groups(), func(im *image.Group) bool {
+		p := g.Probes[im.Name]
+		return im.Name != g.Name && (p != nil && slices.Contains(p.Lanes(), part) ||
+			im.Ranges != nil && im.Ranges.Partition(part.Topic, part.ID, part.Partition).LaneAt(part.Range.Lo) == part.Range)
+	})
+}
+
+// A hold is renewed once in holdRenewal, and lasts up to three times as long: it ends even if no leader is left to end it.
+const holdRenewal = 20 * time.Second
+
+// partHold is a hold and its partition.
+type partHold struct {
+	key partKey
+	lane.Hold
+}
+
+// probeHolds returns the holds for the holder of a probe, which may be nil: one for the lanes of a partition that stop at the same offset.
+func probeHolds(g *kind.Group, p *kind.Probing) (holds []partHold) {
+	if p == nil {
+		return nil
+	}
+	id, _ := p.Holder()
+	holder := g.Image.MemberIndex(id)
+	if holder < 0 {
+		return nil
+	}
+	clients, offsets := []lane.Client{g.LaneClient(g.Image.Members[holder].Client)}, p.Holds()
+	until := (g.Wall/holdRenewal.Milliseconds() + 3) * holdRenewal.Milliseconds()
+	for i, l := range p.Lanes() {
+		key := keyOfLog(l.Log)
+		if n := len(holds); n == 0 || holds[n-1].key != key || holds[n-1].Offset != offsets[i] {
+			holds = append(holds, partHold{key, lane.Hold{Group: g.Name, Partition: l.Partition, Offset: offsets[i], Until: until, Clients: clients}})
+		}
+		last := &holds[len(holds)-1]
+		last.Ranges = append(last.Ranges, l.Range)
+	}
+	return holds
+}
+
+// holdsApply reports whether all daemons have the holds of a probe, and no table without them is on its way.
+func holdsApply(g *kind.Group, p *kind.Probing) bool {
+	for _, h := range probeHolds(g, p) {
+		t := g.Tables.Of(h.key.topic)
+		for _, table := range []*lane.Table{t.Table(), t.Spread} {
+			if !slices.ContainsFunc(table.HoldsOf(g.Name), func(have lane.Hold) bool {
+				h.Until = max(have.Until, g.Wall+1)
+				return lane.SameHolds([]lane.Hold{have}, []lane.Hold{h.Hold})
+			}) {
+				return false
+			}
+		}
+	}
+	return true
+}
