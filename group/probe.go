@@ -41,7 +41,7 @@ func (m *Machine) stepProbe(name string) (changed bool) {
 
 // wantsProbe reports whether a group is to be watched. p is its present probe, or nil.
 func (m *Machine) wantsProbe(name string, p *kind.Probing) bool {
-	if m.reign.LaneOptions(name).ParkAfter <= 0 || !m.reign.LaneMode(name).Enabled() {
+	if m.reign.LaneOptions(name).ParkAfter <= 0 || !m.LanesOn(name) { // not by LaneMode, which is off while an empty group may return to Kafka
 		return false
 	}
 	im := m.image.Group(name)

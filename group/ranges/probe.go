@@ -48,7 +48,7 @@ func showParks(g *kind.Group, p *kind.Probing) {
 		return
 	}
 	for _, s := range p.Parks {
-		if s.Cause == image.ParkedByProbe && !slices.ContainsFunc(parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
+		if s.Offset >= 0 && !slices.ContainsFunc(parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
 			p.Retried(probe.Culprit{Log: partKey{s.Topic, s.ID, s.Partition}.log(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}})
 		}
 	}

@@ -196,7 +196,7 @@ func (p *Probe) Imminent() bool {
 // maxConvicts bounds the records that [Probe.Retried] remembers.
 const maxConvicts = 4 * MaxParks
 
-// Retried takes a record that was blamed, and whose slot is assigned again. One more failure suffices to blame it.
+// Retried takes a record that was blamed or named, and whose slot is assigned again. One more failure suffices to blame it.
 func (p *Probe) Retried(c Culprit) {
 	p.convicts = append(p.convicts[max(0, len(p.convicts)-maxConvicts+1):], c)
 }
