@@ -71,6 +71,7 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	g.Parked = p.parkedJSON(d.Parked, &measured)
 	excludeParked(&g, &measured)
 	addRecordLag(&g, &measured, p.lastLag().History(name))
+	g.Stalls = stallsJSON(p.lastLag().Stalls(&measured))
 	return g, true, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lag"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
 // growthWait is how long a description waits to learn of new partitions. A later response serves the next one.
@@ -136,4 +137,11 @@ func addRangeLag(shared *httpapi.RangePartition, p *lag.PartitionLag, measured *
 		w := &shared.Workers[i]
 		w.RecordLag = lagJSON(new(byWorker[worker{w.MemberID, w.Worker}]), measured.Time)
 	}
+}
+
+func stallsJSON(stalls []lag.Stall) (out []laneconfig.Stall) {
+	for _, s := range stalls {
+		out = append(out, laneconfig.Stall{Topic: s.Topic, Partition: s.Partition, Offset: s.Offset, Seconds: int64(s.For.Seconds()), Uncommitted: s.Uncommitted})
+	}
+	return out
 }

@@ -40,6 +40,8 @@ type part struct {
 	from    int64 // -1: there is no commit, and [measurement.place] has not run yet
 	guessed bool  // the group's offset lies beyond the log, and from stands in for it
 	parked  bool
+	// lacksCommit says that from was -1.
+	lacksCommit bool
 
 	// The results:
 	amount Amount

@@ -55,6 +55,7 @@ type Round struct {
 
 	byName  map[string]*GroupLag
 	history map[string][]Point
+	rests   map[string]rests
 	expires time.Time
 }
 
@@ -103,9 +104,12 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 	}
 	all := m.Meter.measure(ctx, groups, &m.Meter.rounds)
 	before, now, partitions := cmp.Or(m.last.Load(), new(Round)), time.Now(), 0
-	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point)}
+	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point), rests: make(map[string]rests)}
 	for i := range all {
 		g := &all[i]
+		if rests := before.rests[g.Name].next(g); rests != nil {
+			r.rests[g.Name] = rests
+		}
 		if len(g.Topics) == 0 {
 			continue
 		}

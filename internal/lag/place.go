@@ -44,7 +44,7 @@ func (p *PartitionLag) lacksOffset() bool {
 // The log start is the last resort, since the reset policy of the next consumer is not known.
 func (p *part) place(owner readers.Position, end int64) {
 	if p.from < 0 {
-		p.from = max(0, owner.Began)
+		p.from, p.lacksCommit = max(0, owner.Began), true
 	}
 	if p.from <= end {
 		return
