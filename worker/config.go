@@ -201,7 +201,7 @@ func (c *Config) limits(serial bool) scheduler.Limits {
 	n := len(c.Workers)
 	return scheduler.Limits{
 		Records: max(c.MaxRecords/n, 2*c.Concurrency), Bytes: max(c.MaxBytes/int64(n), 1),
-		Slot: c.MaxRecordsPerKey, Parked: maxParked, Serial: serial,
+		Slot: c.MaxRecordsPerKey, Shelved: maxShelved, Serial: serial,
 	}
 }
 
@@ -238,8 +238,8 @@ func (c *Config) engine(serial bool, limit batchLimit, deadLetter func(context.C
 	return cfg
 }
 
-// maxParked bounds the number of parked keys (skipped now, refetched later) per partition. Each costs a few dozen bytes.
-const maxParked = 1024
+// maxShelved bounds the number of shelved keys (skipped now, refetched later) per partition. Each costs a few dozen bytes.
+const maxShelved = 1024
 
 func def[T comparable](v *T, fallback T) {
 	var zero T

@@ -116,7 +116,7 @@ func (f *fetcher) run(ctx context.Context) {
 			continue
 		}
 		if slices.ContainsFunc(scans, func(s engine.Scan) bool { return s.Blocked }) {
-			wait = min(wait, scheduler.BlockTimeout) // The blocking slot may be parked by then.
+			wait = min(wait, scheduler.BlockTimeout) // The blocking slot may be shelved by then.
 		}
 		f.relocate(ctx, scans)
 		f.passEmpty(ctx, scans)

@@ -229,7 +229,7 @@ func TestTheApplicationCannotSetAFilter(t *testing.T) {
 	require.ErrorContains(t, c.Run(t.Context()), "reserved for filters")
 }
 
-func TestAParkedKeyIsRefetchedWithTheFilter(t *testing.T) {
+func TestAShelvedKeyIsRefetchedWithTheFilter(t *testing.T) {
 	t.Parallel()
 	s := newFilteringScript(t, 1)
 	slow, fast, foreign := in(lower, 0), in(lower, 1), in(upper, 0)

@@ -26,7 +26,7 @@ func benchmark(b *testing.B, concurrency, keys int) {
 	b.Helper()
 	e := New(Config{
 		Handler: func(context.Context, *kgo.Record) error { return nil }, Workers: []WorkerConfig{{"w", concurrency}},
-		Limits: scheduler.Limits{Records: 10_000, Bytes: 64 << 20, Slot: 1000, Parked: 1024}, Log: slog.Default(),
+		Limits: scheduler.Limits{Records: 10_000, Bytes: 64 << 20, Slot: 1000, Shelved: 1024}, Log: slog.Default(),
 		Backoff: func(int) time.Duration { return 0 },
 	})
 	defer e.Close(context.Background())

@@ -23,7 +23,7 @@ func TestNoTimePassesBetweenTwoRecords(t *testing.T) {
 		handled.Add(records)
 		e := New(Config{
 			Handler: func(context.Context, *kgo.Record) error { time.Sleep(cost); handled.Done(); return nil },
-			Workers: []WorkerConfig{{"w", concurrency}}, Limits: scheduler.Limits{Records: records, Bytes: 1 << 20, Slot: 9, Parked: 9}, Log: slog.Default(),
+			Workers: []WorkerConfig{{"w", concurrency}}, Limits: scheduler.Limits{Records: records, Bytes: 1 << 20, Slot: 9, Shelved: 9}, Log: slog.Default(),
 		})
 		defer e.Close(context.Background())
 		k := scheduler.Part{Topic: "t"}

@@ -54,7 +54,7 @@ func (e *Engine) WakeFetchers() {
 	e.wakeAll()
 }
 
-// HeldSlots returns the held slots of each partition, draining and parked ones included, as ascending ranges that do not touch.
+// HeldSlots returns the held slots of each partition, draining and shelved ones included, as ascending ranges that do not touch.
 func (e *Engine) HeldSlots() map[scheduler.Part][]keyrange.Range {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -22,7 +22,7 @@ func TestAResponseMustCoverAllHeldSlots(t *testing.T) {
 		"Pass":  func(e *Engine, gen uint64) { e.Pass(k, false, gen, filter, 100) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := New(Config{Workers: []WorkerConfig{{"w", 1}}, Limits: scheduler.Limits{Records: 9, Bytes: 99, Slot: 9, Parked: 9}, Log: slog.Default()})
+			e := New(Config{Workers: []WorkerConfig{{"w", 1}}, Limits: scheduler.Limits{Records: 9, Bytes: 99, Slot: 9, Shelved: 9}, Log: slog.Default()})
 			defer e.Close(context.Background())
 			hold := func(ranges ...keyrange.Range) {
 				var grants []scheduler.Grant

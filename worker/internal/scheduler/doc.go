@@ -8,5 +8,5 @@
 // Each slot has a queue, whose records run one at a time in offset order. For each slot the scheduler knows the offset up to which
 // records were enqueued (the frontier "taken"). A scan is a sequential read of a partition's log. It enqueues records only for slots
 // whose taken offset it has reached, so any number of scans at different offsets can serve one partition without duplicates or gaps. A
-// slot whose queue is full is parked: the scan skips it, which costs one step of the frontier, and the catch-up scan serves it later.
+// slot whose queue is full is shelved: the scan skips it, which costs one step of the frontier, and the catch-up scan serves it later.
 package scheduler

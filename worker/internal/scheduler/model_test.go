@@ -22,7 +22,7 @@ func againstAModel(t *testing.T, round int) {
 		}
 		w := newWorld(t, Limits{
 			Records: rapid.IntRange(1, 20).Draw(t, "records"), Bytes: 1 << 20, Slot: rapid.IntRange(1, 5).Draw(t, "slot"),
-			Parked: rapid.IntRange(1, 8).Draw(t, "parked"),
+			Shelved: rapid.IntRange(1, 8).Draw(t, "shelved"),
 		}, rapid.IntRange(1, 3).Draw(t, "concurrency"))
 		w.append(rapid.IntRange(0, 40).Draw(t, "log"))
 		t.Repeat(map[string]func(*rapid.T){

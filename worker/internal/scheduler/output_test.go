@@ -23,7 +23,7 @@ func TestOutputIsExact(t *testing.T) {
 			}
 			w := newWorld(t, Limits{
 				Records: rapid.IntRange(1, 20).Draw(t, "records"), Bytes: 1 << 20, Slot: rapid.IntRange(1, 5).Draw(t, "slot"),
-				Parked: rapid.IntRange(1, 8).Draw(t, "parked"),
+				Shelved: rapid.IntRange(1, 8).Draw(t, "shelved"),
 			}, rapid.IntRange(1, 3).Draw(t, "concurrency"))
 			w.output = map[string][]int64{}
 			w.append(rapid.IntRange(10, 40).Draw(t, "log"))
@@ -146,7 +146,7 @@ type copier struct {
 }
 
 func newCopier(records int) *copier {
-	c := &copier{Scheduler: New(Limits{Records: 10, Bytes: 1 << 20, Slot: 5, Parked: 5})}
+	c := &copier{Scheduler: New(Limits{Records: 10, Bytes: 1 << 20, Slot: 5, Shelved: 5})}
 	c.Apply(0, map[Part][]Grant{part0: {{Range: keyrange.Whole(), Worker: c.AddWorker("a", 2), Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}}})
 	for i := range records {
 		c.log = append(c.log, &kgo.Record{Offset: int64(i), Key: fmt.Append(nil, i)})

@@ -20,7 +20,7 @@ type Limits struct {
 	Records int   // queued or running records per worker, at least 1
 	Bytes   int64 // bytes of keys, values and headers of those, at least 1
 	Slot    int   // queued or running records per slot, at least 1
-	Parked  int   // slots of one partition that may be parked, at least 1
+	Shelved int   // slots of one partition that may be shelved, at least 1
 	// Serial puts all records of a partition into one queue, which gives a plain member partition order.
 	Serial bool
 }

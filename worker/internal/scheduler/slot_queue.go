@@ -29,7 +29,7 @@ type slotQueue struct {
 	attempt   int           // how often the head record was started
 	startedAt time.Duration // when the first attempt of the head record began
 	task      *Task
-	parked    bool // later records were skipped, and are not refetched until the queue has shrunk
+	shelved   bool // later records were skipped, and are not refetched until the queue has shrunk
 }
 
 func (q *slotQueue) head() *entry { return &q.entries[0] }
@@ -121,8 +121,8 @@ func (sc *Scheduler) Done(t *Task, now time.Duration) {
 		sc.closeQueue(q)
 		return
 	}
-	if q.parked && len(q.entries) <= sc.limits.Slot/4 {
-		q.parked = false
+	if q.shelved && len(q.entries) <= sc.limits.Slot/4 {
+		q.shelved = false
 	}
 	sc.makeReady(q)
 }

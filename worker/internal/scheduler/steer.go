@@ -69,7 +69,7 @@ func (sc *Scheduler) steerCatchUp(p *Partition, now time.Duration) {
 		if !hr.worker.hasSpace(&sc.limits) {
 			return
 		}
-		if q := p.queues[r.Lo]; r.Size() == 1 && q != nil && q.parked {
+		if q := p.queues[r.Lo]; r.Size() == 1 && q != nil && q.shelved {
 			return
 		}
 		hasSpace = min(hasSpace, t)

@@ -13,7 +13,7 @@ import (
 // held is a scheduler with one worker, of one record at a time, that holds all slots and runs the record of a key since 0.
 func held(t *testing.T, key string) (*Scheduler, *Worker, *Partition, *Task) {
 	t.Helper()
-	b := New(Limits{Records: 100, Bytes: 1 << 20, Slot: 10, Parked: 10})
+	b := New(Limits{Records: 100, Bytes: 1 << 20, Slot: 10, Shelved: 10})
 	w := b.AddWorker("a", 1)
 	grant := Grant{Range: keyrange.Whole(), Worker: w, Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}
 	b.Apply(0, map[Part][]Grant{part0: {grant}})

@@ -35,9 +35,9 @@ func (sc *Scheduler) put(s *Scan, pos int64, now time.Duration) {
 type verdict uint8
 
 const (
-	pass       verdict = iota // enqueued, or not for this scan
-	parkSlot                  // skip the slot
-	parkWorker                // skip all of the worker's ranges in the partition
+	pass         verdict = iota // enqueued, or not for this scan
+	shelveSlot                  // skip the slot
+	shelveWorker                // skip all of the worker's ranges in the partition
 	block
 	trimQueues // the worker's queues are full of records behind slow ones, and it has none to run
 )
@@ -71,7 +71,7 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 			v = block
 		}
 		if waited := blocked && r.Offset == s.Pos && now-s.blockedSince >= BlockTimeout; v == block && waited && sc.othersStarved(p, hr.worker, from) {
-			v = parkWorker
+			v = shelveWorker
 		}
 		switch v {
 		case pass, trimQueues:
@@ -82,18 +82,18 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 			}
 			s.Pos, s.Blocked = r.Offset, true
 			return i
-		case parkSlot:
-			p.park([]keyrange.Range{{Lo: slot, Hi: slot}}, from, r, s.Epoch)
-			p.queues[slot].parked = true
+		case shelveSlot:
+			p.shelve([]keyrange.Range{{Lo: slot, Hi: slot}}, from, r, s.Epoch)
+			p.queues[slot].shelved = true
 			from = r.Offset + 1
-		case parkWorker:
+		case shelveWorker:
 			var of []keyrange.Range
 			for _, o := range p.held {
 				if o.worker == hr.worker {
 					of = append(of, o.slots)
 				}
 			}
-			p.park(of, from, r, s.Epoch)
+			p.shelve(of, from, r, s.Epoch)
 			from = r.Offset + 1
 		}
 		s.Epoch = r.LeaderEpoch
@@ -116,10 +116,10 @@ func (sc *Scheduler) take(p *Partition, s *Scan, hr *heldRange, from int64, slot
 	}
 	w, q := hr.worker, p.queues[slot]
 	if q != nil && len(q.entries) >= sc.limits.Slot && !sc.limits.Serial {
-		if w.Starved() && q.stuck(now) && p.mayPark(&sc.limits) && p.inScan(from, func(o *heldRange, r keyrange.Range) bool {
+		if w.Starved() && q.stuck(now) && p.mayShelve(&sc.limits) && p.inScan(from, func(o *heldRange, r keyrange.Range) bool {
 			return o.worker == w && r != keyrange.Range{Lo: slot, Hi: slot}
 		}) {
-			return parkSlot
+			return shelveSlot
 		}
 		return block
 	}
@@ -140,7 +140,7 @@ func (q *slotQueue) stuck(now time.Duration) bool {
 
 // othersStarved reports whether other workers are starved and could continue if the scan skipped w.
 func (sc *Scheduler) othersStarved(p *Partition, w *Worker, from int64) bool {
-	return !sc.limits.Serial && p.mayPark(&sc.limits) && p.inScan(from, func(o *heldRange, _ keyrange.Range) bool { return o.worker != w && o.worker.Starved() })
+	return !sc.limits.Serial && p.mayShelve(&sc.limits) && p.inScan(from, func(o *heldRange, _ keyrange.Range) bool { return o.worker != w && o.worker.Starved() })
 }
 
 // end returns the offset from which no record of the held range is enqueued.
@@ -155,8 +155,8 @@ func (hr *heldRange) end() int64 {
 	return 0 // Slots that are behind are released at their current position.
 }
 
-// mayPark reports whether one more range may be parked.
-func (p *Partition) mayPark(l *Limits) bool { return p.taken.Len() < 2*l.Parked }
+// mayShelve reports whether one more range may be shelved.
+func (p *Partition) mayShelve(l *Limits) bool { return p.taken.Len() < 2*l.Shelved }
 
 // inScan reports whether a scan at the offset from serves, now or later, a range that satisfies ok.
 func (p *Partition) inScan(from int64, ok func(*heldRange, keyrange.Range) bool) bool {
@@ -175,9 +175,9 @@ func (sc *Scheduler) trim(w *Worker, now time.Duration) {
 	for _, p := range sc.parts {
 		for _, slot := range slices.Sorted(maps.Keys(p.queues)) { // In order, so that a run can be repeated.
 			q := p.queues[slot]
-			if q.held.worker == w && len(q.entries) > 1 && q.stuck(now) && p.mayPark(&sc.limits) {
+			if q.held.worker == w && len(q.entries) > 1 && q.stuck(now) && p.mayShelve(&sc.limits) {
 				sc.dropFrom(q, 1)
-				q.parked = true
+				q.shelved = true
 			}
 		}
 	}
@@ -206,8 +206,8 @@ func (p *Partition) advance(from, to int64, epoch int32) {
 	}
 }
 
-// park moves the scan past the record r, except for the given ranges, which stay at r.
-func (p *Partition) park(of []keyrange.Range, from int64, r *kgo.Record, epoch int32) {
+// shelve moves the scan past the record r, except for the given ranges, which stay at r.
+func (p *Partition) shelve(of []keyrange.Range, from int64, r *kgo.Record, epoch int32) {
 	p.advance(from, r.Offset, epoch)
 	var stay []keyrange.Range
 	for _, o := range of {
