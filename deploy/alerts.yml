@@ -147,10 +147,29 @@ groups:
       - alert: CoordinatordRecordsDeletedUnread
         expr: >-
           sum by (job) (increase(coordinatord_lane_losses_total[15m])) > 0
-          or sum by (job) (increase(coordinatord_group_events_total{event="log start passed the frontier"}[15m])) > 0
+          or sum by (job) (increase(coordinatord_group_events_total{event=~"log start passed (the frontier|parked records)"}[15m])) > 0
         labels: {severity: critical}
         annotations:
           summary: Kafka has deleted records that a group with lanes or workers had not processed. The leader's log names the group.
+
+      - alert: CoordinatordKeyParked
+        expr: max by (job, group, topic) (coordinatord_parked_keys) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Group {{ $labels.group }} has {{ $value }} parked keys in {{ $labels.topic }}, whose records wait. See coordinatord keys list.
+
+      - alert: CoordinatordParkedRecordsExpire
+        expr: max by (job, group, topic) (coordinatord_parked_retention_used_ratio) > 0.5
+        labels: {severity: critical}
+        annotations:
+          summary: Parked records of group {{ $labels.group }} have used {{ $value | humanizePercentage }} of the retention of {{ $labels.topic }}. coordinatord keys list shows the time left.
+
+      - alert: CoordinatordManyKeysParked
+        expr: sum by (job, group) (max by (job, group, topic) (coordinatord_parked_keys)) >= 16
+        labels: {severity: critical}
+        annotations:
+          summary: Group {{ $labels.group }} has {{ $value }} parked keys. The probe parks at most 16, so the next bad record may block it.
 
       - alert: CoordinatordLanesFellBack
         expr: max by (job, cause) (coordinatord_lane_findings{kind="fell_back"}) > 0

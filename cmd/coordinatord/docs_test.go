@@ -67,10 +67,14 @@ func TestReferencePages(t *testing.T) {
 	// A metric with labels appears with its first use.
 	produce(t, d.Bootstrap, "t", 0, 1)
 	consumeGroup(t, d.Bootstrap, "g", "t", 1)
+	produce(t, d.Bootstrap, "t", 1, 2)
+	d.says(exitOK, "lanes enable g", "")
+	d.says(exitOK, "keys park g --partition 0 --offset 1", "")
 	var metrics string
 	lab.Await(t, func(a *lab.Attempt) {
 		_, metrics = d.get("/metrics")
 		require.Contains(a, metrics, "coordinatord_group_lag_seconds")
+		require.Contains(a, metrics, "coordinatord_parked_retention_seconds")
 	})
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (coordinatord_\w+)`).FindAllStringSubmatch(metrics, -1) {
 		if !strings.Contains(metricsPage, "`"+m[1]) {
@@ -84,7 +88,7 @@ func TestReferencePages(t *testing.T) {
 	}
 	for path, query := range map[string]string{
 		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
-		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
+		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/keys": "", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
 	} {
 		status, _ := d.get(strings.ReplaceAll(path, "{group}", "g") + query)
 		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -107,6 +108,9 @@ func (a *app) parkKey(ctx context.Context, c *keyClient) error {
 	if err != nil {
 		return err
 	}
+	if k, err := c.parked(t); err == nil && !isJoined(k) {
+		return a.printKeys(c, c.only(k), fmt.Sprintf("Nothing was changed: %s is parked already.", t))
+	}
 	change := laneconfig.KeyChange{Op: laneconfig.Park, Topic: t.topic, Partition: t.partition, Slot: t.slot}
 	if c.asked.offset >= 0 {
 		change.Offset = &c.asked.offset
@@ -130,6 +134,9 @@ func (a *app) parkKey(ctx context.Context, c *keyClient) error {
 	}
 	return a.printKeys(c, c.only(k), text)
 }
+
+// isJoined reports whether a key is parked only because it is in a joined topic.
+func isJoined(k *laneconfig.ParkedKey) bool { return k.Cause == image.ParkedWithJoined.String() }
 
 func (a *app) retryKey(ctx context.Context, c *keyClient) error {
 	if c.asked.all {

@@ -9,7 +9,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -44,16 +43,6 @@ func (a *app) printKeys(c *keyClient, list *laneconfig.Keys, text string) error 
 	}
 	_, err := fmt.Fprintln(a.stdout, text)
 	return err
-}
-
-// printStuckKeys is the part of groups describe.
-func (a *app) printStuckKeys(g *httpapi.Group) error {
-	if len(g.Parked) == 0 {
-		return nil
-	}
-	fmt.Fprintf(a.stdout, "parked: %s with %s, apart from the lag; see keys list, keys retry and keys skip\n",
-		plural(len(g.Parked), "key"), plural(int(g.ParkedRecords), "record"))
-	return a.printParked(g.Parked, false)
 }
 
 // printParked prints a table of parked keys, and each of their notes once.

@@ -55,7 +55,11 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 	change := laneconfig.KeyChange{
 		Op: laneconfig.Skip, Topic: k.Topic, TopicID: metadata.TopicID, Partition: k.Partition, Slot: k.Slot, From: k.Committed, To: s.last + 1,
 	}
-	result, text := c.only(k), fmt.Sprintf("Skipped %s of %s. Its later records are delivered.", s.chosen(), t)
+	sequel := "Its later records are delivered."
+	if isJoined(k) {
+		sequel = "It stays parked with its joined topic."
+	}
+	result, text := c.only(k), fmt.Sprintf("Skipped %s of %s. %s", s.chosen(), t, sequel)
 	result.Skipped = s.count
 	if c.asked.to != "" {
 		if err := c.change(ctx, change, true); err != nil { // a user who may not skip leaves no copies
@@ -63,7 +67,7 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 		}
 		result.Copied, err = c.copyDeadLetters(ctx, t.slot, log.records(ctx, s.first, change.To))
 		if err != nil {
-			return fmt.Errorf("nothing was skipped: cannot copy to %s: %w", c.asked.to, err)
+			return fmt.Errorf("nothing was skipped: cannot copy to %s, which needs WRITE on it: %w", c.asked.to, err)
 		}
 		text = fmt.Sprintf("Copied %s to %s.\n%s", plural(result.Copied, "record"), c.asked.to, text)
 	}

@@ -77,6 +77,7 @@ type LinkedGroup struct {
 	Name       string
 	Exists     bool
 	HasMembers bool
+	HasParks   bool
 	LastCommit int64                // Unix milliseconds; 0: the group has no offsets
 	Offsets    []event.FetchedTopic // as a plain consumer gets them: of a range group the low watermarks
 	Link       *image.Link          // nil: none; the link is shared and must not be changed
@@ -93,6 +94,7 @@ func (l *Loop) Linked(ctx context.Context, names []string) ([]LinkedGroup, error
 		for i, g := range res.(event.FetchResult).Groups {
 			im := st.Group(g.Group)
 			groups[i] = LinkedGroup{Name: g.Group, Exists: im != nil, LastCommit: lastCommit(im), Offsets: g.Topics, Link: st.Link(g.Group)}
+			groups[i].HasParks = im.HasParks()
 			groups[i].HasMembers = im != nil && len(im.Members) > 0
 		}
 		return resultCode(res)

@@ -78,10 +78,8 @@ func (p *process) searchKey(ctx context.Context, group string, q *laneconfig.Key
 	p.loop.Load().ReadImage(func(st *image.State) {
 		im := st.Group(group)
 		for partition := int32(0); im != nil && partition < partitions; partition++ {
-			if frontier := im.ActiveFrontier(q.Topic, id, partition); frontier != nil {
-				committed[partition] = frontier.At(keyrange.Slot(key, 0)).Offset
-			} else if o, ok := im.Committed(q.Topic, id, partition); ok {
-				committed[partition] = o.Offset
+			if offset, ok := slotOffset(im, q.Topic, id, partition, keyrange.Slot(key, 0)); ok {
+				committed[partition] = offset
 			}
 		}
 	})
@@ -125,9 +123,40 @@ func (p *process) storeKeyChange(ctx context.Context, group, user string, c lane
 		return raftstore.ErrNotLeader
 	case err != nil || result.Code == image.None:
 		return err
+	case result.Code == image.InvalidRequest && isStored(loop, &change):
+		return nil
 	case result.Message != "":
 		return refuseKeys(result.Code, "%s", result.Message)
 	default:
 		return fmt.Errorf("the coordinator responded with %s", result.Code)
 	}
+}
+
+// isStored reports whether the image has the result of a change. A request is resent if the leader is lost before it responds.
+func isStored(loop *coordinator.Loop, c *event.ChangePark) (stored bool) {
+	loop.ReadImage(func(st *image.State) {
+		im, id := st.Group(c.Group), st.PresentID(c.Topic, c.ID)
+		if im == nil {
+			return
+		}
+		_, park := im.ParkAt(&image.ParkChange{Topic: c.Topic, ID: id, Partition: c.Partition, Slot: c.Slot})
+		offset, committed := slotOffset(im, c.Topic, id, c.Partition, c.Slot)
+		switch {
+		case c.Topic == "":
+			stored = !im.HasParks()
+		case c.Op == image.OpPark:
+			stored = park != nil
+		default:
+			stored = committed && park == nil && offset >= c.To
+		}
+	})
+	return stored
+}
+
+func slotOffset(im *image.Group, topic string, id image.TopicID, partition int32, slot uint32) (offset int64, committed bool) {
+	at, committed := im.Committed(topic, id, partition)
+	if p, _ := im.ParkAt(&image.ParkChange{Topic: topic, ID: id, Partition: partition}); p != nil {
+		return max(at.Offset, p.Frontier.At(slot).Offset), committed
+	}
+	return at.Offset, committed
 }

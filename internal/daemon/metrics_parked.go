@@ -32,6 +32,9 @@ func (parkedCollector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c parkedCollector) Collect(out chan<- prometheus.Metric) {
+	for _, d := range []*prometheus.Desc{parkedKeysDesc, parkedUsedDesc} { // so that a healthy daemon has the metrics of the alerts
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, 0, "", "")
+	}
 	for _, pair := range c.last().Ranked {
 		g, t := pair.Group, pair.Topic
 		if len(t.Parked) == 0 || !utf8.ValidString(g.Name) {

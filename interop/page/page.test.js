@@ -269,6 +269,9 @@ describe("the page", () => {
     await sees(".answer", /Ownershipping-\d.*Lane1\d\d/);
     await page.locator("summary", { hasText: "lanes" }).first().press("Enter");
     await sees("details tr", /^00000000.*lane 1\d\d/);
+    await run("coordinatord", "keys", "park", "shipping", "--key", "customer-7", "--bootstrap", target.bootstrap);
+    await sees("[aria-label='Parked keys'] tr", /orders-\dslot \w{8}.*operator.*days left/);
+    await sees("[aria-label=Offsets] .badge", /\d parked/);
     await inspectPaused("lanes");
     await openGroup("mixed");
     await sees(".notice", /Lanes:.*client\.id/);

@@ -35,13 +35,14 @@ type Mirror struct {
 	pending map[string]time.Time // groups to mirror, and since when
 	skipped map[string]time.Time // groups in use on Kafka, and since when
 	unused  map[string]time.Time // links without a group on either side, and since when
+	parked  map[string]bool      // groups whose parked keys have been warned of
 }
 
 // Mirror attaches the bridge to its loop, and returns the mirror of the loop's groups.
 func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 	b.loop = loop
 	return &Mirror{
-		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest),
+		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest), parked: make(map[string]bool),
 		pending: make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time),
 	}
 }
@@ -136,6 +137,7 @@ func (m *Mirror) reset() {
 	clear(m.skipped)
 	m.stopped.Clear()
 	clear(m.unused)
+	clear(m.parked)
 }
 
 // account records the result of a job.
@@ -147,6 +149,7 @@ func (m *Mirror) account(j *job) {
 		return
 	}
 	delete(m.pending, j.Name)
+	m.warnOfParks(j)
 	now := m.cfg.Clock.Now()
 	switch {
 	case !j.writing || len(j.want) == 0 || j.Link.Mirrored:
@@ -161,6 +164,17 @@ func (m *Mirror) account(j *job) {
 		m.stopped.Delete(j.Name)
 	} else if _, known := m.stopped.LoadOrStore(j.Name, now); !known {
 		m.warnings.Warn("the mirror of a running group has stopped: a return to Kafka would skip or repeat records", group)
+	}
+}
+
+func (m *Mirror) warnOfParks(j *job) {
+	switch {
+	case !j.HasParks || !j.writing:
+		delete(m.parked, j.Name)
+	case !m.parked[j.Name]:
+		m.parked[j.Name] = true
+		m.cfg.Logger.Warn("the mirrored offsets stay at a parked key: a return to Kafka would deliver its records, and repeat those of all other keys since",
+			zap.String("group", j.Name))
 	}
 }
 

@@ -20,6 +20,8 @@ func TestSetRefuses(t *testing.T) {
 		{Force, "1", "true or false"},
 		{DeadLetterTopics, "a,,b", "legal topic name"},
 		{DeadLetterTopics, strings.Join(many, ","), "at most 64"},
+		{ParkAfter, "1m", "milliseconds"},
+		{ParkAfter, "-1", "between"},
 		{Status, "", "no config"},
 	} {
 		require.ErrorContains(t, Set(new(NoChange()), c[0], &c[1]), c[2])
@@ -28,7 +30,7 @@ func TestSetRefuses(t *testing.T) {
 
 // An accepted value is valid, and is described in a form that sets the same again.
 func FuzzSet(f *testing.F) {
-	for i, value := range []string{"no-merge", "TRUE", "false", "b, a,b"} {
+	for i, value := range []string{"no-merge", "TRUE", "false", "b, a,b", "60000"} {
 		f.Add(uint8(i), value)
 	}
 	f.Fuzz(func(t *testing.T, which uint8, value string) {

@@ -7,6 +7,7 @@ import { h } from "./dom.js";
 import { count, duration, number, partitionName, runs } from "./format.js";
 import { homeBadges, homeNote } from "./home.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
+import { parkedCard, stuckNotices } from "./parked.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
 import { param } from "./route.js";
@@ -24,6 +25,8 @@ export function groupScreen() {
       summary(group),
       homeNote(group),
       ...laneNotices(group),
+      ...stuckNotices(group),
+      group.parked && parkedCard(group.parked, time),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
       group.home !== "kafka" && lagCard(group, time),
       group.home !== "kafka" && whoisCard(topicsOf(group)),

@@ -4,7 +4,7 @@
 /** @import { Group, Lag, LagPoint } from "./types.js" */
 import { h } from "./dom.js";
 import { duration, moment, number } from "./format.js";
-import { card, empty, name } from "./widgets.js";
+import { badge, card, empty, name } from "./widgets.js";
 
 /** The unprocessed records, with a tilde if they are estimated. @param {Lag} lag */
 export const lagRecords = ({ lag_records, lag_estimated }) => `${lag_estimated && lag_records !== undefined ? "~" : ""}${number(lag_records)}`;
@@ -18,7 +18,8 @@ const age = (seconds) => (seconds > 0 && seconds < 1 ? "<1 s" : duration(1000 * 
 /** Both figures, for a cell of a table. @param {Lag} lag @param {Child} [beside] follows the records @returns {Child[]} */
 export function lagCell(lag, beside) {
   const title = lag.lag_error ?? (lag.lag_estimated ? "estimated from a sample" : undefined);
-  return [h("span", { title }, lagRecords(lag)), beside, lagAge(lag) && h("p.muted", {}, lagAge(lag))];
+  const parked = lag.parked_records !== undefined && h("p", {}, badge("warn", `${number(lag.parked_records)} parked`));
+  return [h("span", { title }, lagRecords(lag)), beside, lagAge(lag) && h("p.muted", {}, lagAge(lag)), parked];
 }
 
 /** @param {Lag} lag @returns {[string, Child, Child]} */

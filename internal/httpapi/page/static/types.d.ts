@@ -10,7 +10,7 @@ export interface Kafka { cluster_id: string; reachable: boolean; brokers: number
 export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; listed: boolean; serves: boolean; problem?: string; warnings?: string[] }
 export interface ViewUse { view: string; readers: ({ group: string; members: number } & Lag)[]; readers_total: number; spread?: Spread; spread_error?: string }
 export interface Spread { records: Int64[]; estimated?: boolean }
-export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?: boolean; lag_error?: string }
+export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?: boolean; lag_error?: string; parked_records?: Int64 }
 export interface LagPoint { time: string; records?: Int64; seconds?: number }
 export interface Home { home?: "daemon" | "kafka"; phase?: string; home_reason?: string }
 export interface GroupSummary extends Lag, Home { group: string; state: string; type: string; shared?: boolean }
@@ -28,8 +28,22 @@ export interface Group extends Lag, Home {
   lag_history?: LagPoint[];
   shared?: RangeGroup;
   lanes?: Lanes;
+  parked?: ParkedKey[];
+  stalls?: (Position & { seconds: number })[];
   consumer?: { assignment_epoch: number };
   streams?: StreamsGroup;
+}
+
+export interface ParkedKey extends Position {
+  slot_hex: string;
+  cause: string;
+  since: string;
+  revoking?: boolean;
+  waiting_records?: Int64;
+  estimated?: boolean;
+  lost_records: Int64;
+  retention_seconds?: number;
+  retention_note?: string;
 }
 
 export interface Member {
@@ -59,7 +73,9 @@ export interface Task {
 }
 
 export interface Offset extends Lag { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64 }
-export interface Lanes { mode: string; split_partitions: number; lanes: number; useful_consumers?: number; notes?: string[]; findings?: Finding[] }
+export interface Lanes { mode: string; split_partitions: number; lanes: number; useful_consumers?: number; notes?: string[]; findings?: Finding[]; probe?: Probe }
+export interface Probe { seconds: number; suspect?: Position }
+export interface Position { topic: string; partition: number; offset: Int64 }
 export interface Finding { kind: string; text: string }
 export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number; notes?: string[] }
 export interface Owner { worker?: string; member_id?: string }

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// maxShownStalls keeps the description short in an outage, which stalls every partition.
+const maxShownStalls = 5
+
+// printStuckKeys prints a group's stalled offsets, its probe and its parked keys.
+func (a *app) printStuckKeys(g *httpapi.Group) error {
+	for _, line := range slices.Concat(stallLines(g), probeLines(g.Lanes)) {
+		fmt.Fprintln(a.stdout, printable(line))
+	}
+	if len(g.Parked) == 0 {
+		return nil
+	}
+	fmt.Fprintf(a.stdout, "parked: %s with %s, apart from the lag; see keys list, keys retry and keys skip\n",
+		plural(len(g.Parked), "key"), plural(int(g.ParkedRecords), "record"))
+	return a.printParked(g.Parked, false)
+}
+
+func stallLines(g *httpapi.Group) (lines []string) {
+	if len(g.Stalls) == 0 {
+		return nil
+	}
+	for _, s := range g.Stalls[:min(len(g.Stalls), maxShownStalls)] {
+		lines = append(lines, fmt.Sprintf("stalled: %s/%d at offset %d, for %s", s.Topic, s.Partition, s.Offset, time.Duration(s.Seconds)*time.Second))
+	}
+	if more := len(g.Stalls) - maxShownStalls; more > 0 {
+		lines = append(lines, fmt.Sprintf("stalled: %d more", more))
+	}
+	return append(lines, stallAdvice(g, g.Stalls[0])...)
+}
+
+func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
+	if g.Streams != nil || g.Protocol == "stream" {
+		return []string{"Kafka Streams cannot park keys: its exception handlers decide on a record that fails."}
+	}
+	group := shellWord(g.Group)
+	lanes := g.Lanes != nil && g.Lanes.Mode != lane.Off.String()
+	workers := g.Shared != nil && !lanes
+	if s.Uncommitted {
+		lines = append(lines, "A key can be parked only after a commit. Stop the members, and set one:",
+			fmt.Sprintf("  coordinatord groups reset-offsets --group %s --topic %s:%d --to-offset %d --execute", group, s.Topic, s.Partition, s.Offset))
+	}
+	lines = append(lines, "If one record fails, there or later in its batch, park its key. The consumer's log has its OFFSET:")
+	if !lanes && !workers {
+		lines = append(lines, "  coordinatord lanes enable --group "+group)
+	}
+	lines = append(lines, fmt.Sprintf("  coordinatord keys park --group %s --topic %s --partition %d --offset OFFSET", group, s.Topic, s.Partition))
+	if workers || lanes && g.Lanes.ParkAfter != 0 {
+		return lines
+	}
+	enable := "  coordinatord lanes enable --group " + group + " --park-after 1m"
+	if lanes && g.Lanes.Mode == lane.NoMerge.String() { // each call sets these anew
+		enable += " --no-merge"
+	}
+	if lanes && !g.Lanes.IsZero() {
+		enable += " " + optionWords(g.Lanes.Options)
+	}
+	return append(lines, "Or let the daemon find it:", enable)
+}
+
+var plainWord = regexp.MustCompile(`^[\w.:/-]+$`)
+
+// shellWord quotes a name that a client has chosen, for a command that the operator may paste.
+func shellWord(name string) string {
+	if plainWord.MatchString(name) {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+func probeLines(g *laneconfig.Group) []string {
+	if g == nil || g.Probe == nil {
+		return nil
+	}
+	p := g.Probe
+	lines := []string{fmt.Sprintf("probe: %s; for %s on %s, with %s", p.State, time.Duration(p.Seconds)*time.Second, plural(p.Lanes, "lane"), plural(p.Failures, "failed trial"))}
+	if p.Member != "" {
+		lines[0] += ", at member " + p.Member
+	}
+	if s := p.Suspect; s != nil {
+		lines = append(lines, fmt.Sprintf("suspect: %s/%d at offset %d, slot %08x", s.Topic, s.Partition, s.Offset, s.Slot))
+	}
+	return lines
+}

@@ -1,0 +1,34 @@
+// Parked keys, a running probe and stalled offsets. HTTP has no ACLs, so it shows slots in place of keys.
+
+/** @import { Group, ParkedKey } from "./types.js" */
+import { h } from "./dom.js";
+import { count, duration, number, partitionName } from "./format.js";
+import { badge, card, filterField, name, notice, paged, table } from "./widgets.js";
+
+/** @param {Group} group */
+export function stuckNotices({ parked, stalls, lanes }) {
+  const [stall, probe] = [stalls?.[0], lanes?.probe];
+  const suspect = probe?.suspect ? ` It suspects ${partitionName(probe.suspect)} at offset ${probe.suspect.offset}.` : "";
+  return [
+    parked && notice("warn", `${count(parked.length, "key")} parked.`, "Parked records are no part of the lag. They wait for coordinatord keys retry or keys skip."),
+    probe && notice("warn", "Probe:", name(`the daemon has been searching for a bad record for ${duration(1000 * probe.seconds)}.${suspect}`)),
+    stall && !probe && notice("warn", "Stalled:",
+      name(`${partitionName(stall)} has stood at offset ${stall.offset} for ${duration(1000 * stall.seconds)}. coordinatord groups describe names the commands that help.`)),
+  ];
+}
+
+/** @param {ParkedKey[]} parked @param {number} now in Unix milliseconds */
+export function parkedCard(parked, now) {
+  /** @param {ParkedKey} k */
+  const id = (k) => `${partitionName(k)} ${k.slot_hex}`;
+  return card("Parked keys", filterField("parked"), paged("parked", parked, id, (page) => table(page, id, [
+    ["Key", (k) => [name(partitionName(k)), h("p.muted", {}, `slot ${k.slot_hex}`)], "wide"],
+    ["Parked", (k) => [`${duration(now - Date.parse(k.since))} ago `, k.revoking && badge("warn", "revoking"), h("p.muted", {}, k.cause)]],
+    ["Offset", (k) => number(k.offset), "num"],
+    ["Waiting", (k) => [`${k.estimated ? "~" : ""}${number(k.waiting_records)} `, k.lost_records > 0 && badge("bad", `${number(k.lost_records)} or more lost`)], "num"],
+    ["Retention", (k) => [
+      k.retention_seconds !== undefined && `${duration(1000 * k.retention_seconds)} left`,
+      k.retention_note && h("p.muted", {}, k.retention_note),
+    ], "wide"],
+  ])));
+}
