@@ -19,6 +19,9 @@ func (m *Machine) release(ev event.Release) {
 	if ev.Step == event.ReleaseRevoke {
 		m.unpark(name)
 	}
+	if m.isAtKafka(name) { // not sooner: a group that is merely empty takes the same steps, and stays
+		m.endParks(name, "the group has returned to Kafka", everyPark)
+	}
 	r := event.ReleaseResult{Merged: true}
 	for _, mb := range m.describe([]string{name}, reportsMissing).Groups[0].Members {
 		r.Members = append(r.Members, mb.MemberID)
@@ -28,7 +31,7 @@ func (m *Machine) release(ev event.Release) {
 	if im != nil {
 		empty = empty && len(im.Members) == 0
 		r.OpenTxns = len(im.Staged)
-		r.Merged = empty || !slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.Lanes != nil })
+		r.Merged = empty || !slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.Lanes != nil && !pi.HasParks() })
 	}
 	if g != nil && g.id == classicKind && !empty && g.State != kind.StateStable {
 		r.Merged = false
@@ -39,9 +42,6 @@ func (m *Machine) release(ev event.Release) {
 		if r.Final && state.Unreported {
 			state.Unreported = false
 			m.reportDivided(im)
-		}
-		if r.Final {
-			m.endParks(name, "the group returns to Kafka", everyPark)
 		}
 		r.Repeated = max(0, m.reign.Repeated[name]-state.RepeatedBefore)
 	}
@@ -116,7 +116,7 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	case event.DeleteOffsets:
 		name = ev.Group
 	case event.DeleteGroups: // it was admitted before the takeover began
-		i := slices.IndexFunc(ev.Groups, m.isTakenOver)
+		i := slices.IndexFunc(ev.Groups, func(name string) bool { return m.isAtKafka(name) && m.reign.Releases[name] != nil })
 		if i < 0 {
 			return false
 		}
@@ -131,7 +131,7 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	return true
 }
 
-func (m *Machine) isTakenOver(name string) bool {
+func (m *Machine) isAtKafka(name string) bool {
 	h := m.image.Home(name)
-	return h != nil && h.Phase.AtKafka() && m.reign.Releases[name] != nil
+	return h != nil && h.Phase.AtKafka()
 }

@@ -24,7 +24,7 @@ type ChangePark struct {
 
 // ChangeParkResult answers [ChangePark].
 type ChangeParkResult struct {
-	// Code is RebalanceInProgress for a skip that can be repeated once the slot is released, UnsupportedVersion if a daemon is too old,
+	// Code is RebalanceInProgress for a change that can be repeated soon, UnsupportedVersion if a daemon is too old,
 	// GroupIDNotFound, or InvalidRequest for any other refusal. These have a Message. Other codes mean a failed proposal.
 	Code    image.Code
 	Message string

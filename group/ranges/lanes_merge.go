@@ -56,7 +56,7 @@ func (g *Group) reconcileMerges() {
 			}
 			l.mergeDelay = 0
 			g.endMerge(m)
-		case col == nil || !slices.Equal(col.keys, m.keys) || !col.wantsMerge && !m.decided:
+		case col == nil || !slices.Equal(col.keys, m.keys) || !col.wantsMerge && !m.decided || g.returnsParked(col):
 			g.endMerge(m)
 		case key == m.keys[0]:
 			g.continueMerge(m, col)
@@ -64,7 +64,7 @@ func (g *Group) reconcileMerges() {
 	}
 	for _, c := range l.classes {
 		for _, col := range c.columns {
-			if col.wantsMerge && l.merges[col.keys[0]] == nil && !g.isMerged(col.keys, col) {
+			if col.wantsMerge && l.merges[col.keys[0]] == nil && !g.isMerged(col.keys, col) && !g.returnsParked(col) {
 				g.beginMerge(col)
 			}
 		}

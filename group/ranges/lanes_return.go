@@ -28,6 +28,12 @@ func (g *Group) levelPatience() time.Duration {
 
 func (g *Group) returns() bool { return g.Releases[g.Name] != nil }
 
+// returnsParked reports whether a return leaves a column split. Kafka gets the offset of its parked key anyway, and a merge would give the
+// bad record to a member whose revocation the return waits for.
+func (g *Group) returnsParked(col *column) bool {
+	return g.returns() && len(g.parksOf(col, keyrange.Whole())) > 0
+}
+
 // triesEarly reports whether a return revokes the lanes although their commits do not show them level. A client without further records
 // may commit only then.
 func (g *Group) triesEarly(m *merge) bool {

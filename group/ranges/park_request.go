@@ -60,7 +60,7 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 	case g.Image == nil:
 		return nil, event.ChangeParkResult{Code: image.GroupIDNotFound, Message: "the daemons have no such group"}
 	case g.Releases[g.Name] != nil:
-		return nil, refusePark("the group is returning to Kafka")
+		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the group is giving its offsets to Kafka"}
 	case c.Op == image.OpRetry && c.Topic == "":
 		return retriesOf(g.Image.Parked()), refusePark("the group has no parked key")
 	case !t.Exists():
