@@ -16,6 +16,7 @@ const (
 	goodBefore = 20 // records that precede the bad one in its batch
 
 	autoCommit      = "INTEROP_COMMIT_MS=1000"
+	resetToLatest   = "INTEROP_SETTINGS=auto.offset.reset=latest"
 	defaultSettings = "INTEROP_SETTINGS=session.timeout.ms=45000,heartbeat.interval.ms=3000,max.poll.records=500"
 )
 
@@ -40,6 +41,7 @@ func incidentRows() []row {
 		{story: "probe-static", play: byProbe, app: static},
 		{story: "probe-batch", play: largeBatch, app: app(franz, member.Crash, 1, 1, "INTEROP_SETTINGS=max.poll.records=500")},
 		{story: "probe-leader-killed", play: probeUnderKills, app: app(librdkafka, member.Retry, 1, 1), prepare: ownDaemons},
+		{story: "probe-busy-key", play: busyKey, app: cheap},
 		{story: "defaults", play: withDefaults, app: app(java, member.Crash, 1, 1, defaultSettings), named: true},
 
 		{story: "hand", play: byHand, app: app(java, member.Deserialize, 4, 1)},
@@ -66,10 +68,7 @@ func byHand(d *deployment) {
 	begun := now()
 	d.must(d.byOffset("park", failure.Partition, failure.Offset)...)
 	d.awaitFlow(badKey)
-	var rebalances int
-	for _, n := range d.counts("assigned", begun) {
-		rebalances = max(rebalances, n)
-	}
+	rebalances := d.rebalancesSince(begun)
 	d.figure("others go on after %.0f s and %d rebalances", secondsSince(begun), rebalances)
 	if d.app.members == 1 { // otherwise restarts and the balancer cause further ones
 		assert.LessOrEqual(d.T, rebalances, 2, "rebalances after the park")
@@ -77,11 +76,38 @@ func byHand(d *deployment) {
 	d.finishIncident("operator")
 }
 
+// rebalancesSince returns the most assignments that a process has had, up to the last one that gave it something.
+func (d *deployment) rebalancesSince(at int64) (most int) {
+	counts := map[string]int{}
+	for _, o := range d.lines("assigned", at) {
+		counts[o.process]++
+		if len(o.Partitions) > 0 {
+			most = max(most, counts[o.process])
+		}
+	}
+	return most
+}
+
 func byProbe(d *deployment) {
 	d.begin(probing)
 	bad, _ := d.poison(d.bad(badKey), goodBefore)
 	d.awaitBlame(bad, 3**patience)
 	d.finishIncident("probe")
+}
+
+// busyKey has good records of the bad key in the same batch, and no feed. A skip must drop the bad record alone.
+func busyKey(d *deployment) {
+	d.begin(probing)
+	d.rest()
+	records := d.innocents(80)
+	for i := 0; i < len(records); i += 2 {
+		records[i] = d.good(badKey)
+	}
+	records[goodBefore] = d.bad(badKey)
+	bad := d.write(records...)[goodBefore]
+	d.awaitBlame(bad, 3**patience)
+	d.setFate(forbidden, bad)
+	d.must(d.byKey("skip", badKey)...)
 }
 
 func withDefaults(d *deployment) {

@@ -25,6 +25,7 @@ func inputRows() []row {
 		{story: "input-ten-keys", play: tenBadKeys, app: cheap},
 		{story: "input-limit", play: beyondTheLimit, app: app(librdkafka, "", 1, 1)},
 		{story: "input-no-lanes", play: withoutLanes, app: cheap},
+		{story: "input-no-commit", play: withoutCommit, app: cheap},
 		{story: "input-acls", play: permissions, app: cheap, prepare: secured},
 		{story: "input-old-daemon", play: oldDaemon, app: cheap, prepare: withLastRelease},
 	}
@@ -133,6 +134,27 @@ func withoutLanes(d *deployment) {
 	d.must(d.byKey("park", badKey)...)
 	d.awaitFlow(badKey)
 	d.release(badKey)
+}
+
+// withoutCommit fails in the group's first batch, and follows the advice of the refusal.
+func withoutCommit(d *deployment) {
+	d.eventually("lanes", "enable", d.group)
+	d.write(d.bad(badKey))
+	d.scale(1)
+	d.poison(d.bad(badKey), goodBefore)
+	d.refused("reset-offsets", d.byKey("park", badKey)...)
+	d.resetToEarliest()
+	d.must(d.byKey("park", badKey)...)
+	d.scale(1)
+	d.awaitFlow(badKey)
+	d.release(badKey)
+}
+
+func (d *deployment) resetToEarliest() {
+	d.T.Helper()
+	d.scale(0)
+	d.awaitMembers()
+	d.must("groups", "reset-offsets", d.group, "--topic", d.Topic, "--to-earliest", "--execute")
 }
 
 const (

@@ -19,6 +19,7 @@ func logRows() []row {
 	return []row{
 		{story: "log-trimmed", play: trimmed, app: app(librdkafka, member.Retry, 1, 1)},
 		{story: "log-trimmed", play: trimmed, app: app(worker, member.Crash, 1, 1)},
+		{story: "log-trimmed-unseen", play: trimmedUnseen, app: cheap, prepare: ownDaemons},
 		{story: "log-compacted", play: compacted, app: cheap},
 		{story: "log-truncated", play: truncated, app: cheap, prepare: withReplica},
 		{story: "log-grown", play: grown, app: app(librdkafka, member.Retry, 1, 1, "INTEROP_SETTINGS=topic.metadata.refresh.interval.ms=5000")},
@@ -57,8 +58,25 @@ func trimmed(d *deployment) {
 	})
 	d.awaitLog(`(?i)(warn|error).*(delet.*parked|parked.*delet)`)
 	d.refused("offset", d.byOffset("skip", bad.Partition, bad.Offset)...)
-	d.app.env = []string{"INTEROP_SETTINGS=auto.offset.reset=latest"}
+	d.app.env = []string{resetToLatest}
 	d.release(badKey)
+}
+
+// trimmedUnseen deletes parked records while the group and the daemons are down. The group's offset is then below the log start.
+func trimmedUnseen(d *deployment) {
+	d.begin()
+	d.parkBad()
+	d.rest(badKey)
+	d.scale(0)
+	d.Daemons.Kill()
+	d.setFate(optional, d.waiting(badKey)...)
+	d.DeleteRecords(d.write(d.round()...)[0].Offset)
+	require.NoError(d.T, d.Daemons.Start(d.T.Context()))
+	d.eventually(d.keys("retry", "--all")...)
+	d.app.env = []string{resetToLatest}
+	d.scale(1)
+	d.awaitFlow()
+	d.awaitLog(`(?i)(warn|error).*delet`)
 }
 
 // compacted removes the bad record. Skipping its offset must not drop the key's latest value.

@@ -24,6 +24,9 @@ func operationRows() []row {
 		{story: "churn", play: churn, app: app(franz, "", 3, 2, "INTEROP_HANDLER_MS=20")},
 		{story: "churn", play: churn, app: app("librdkafka-consumer", "", 3, 1, "INTEROP_HANDLER_MS=20", autoCommit)},
 		{story: "churn", play: churn, app: app(worker, "", 3, 1)},
+		{story: "churn", play: churn, app: app(kafkago, "", 3, 1)},
+		{story: "churn", play: churn, app: app(aiokafka, "", 3, 1)},
+		{story: "reset", play: reset, app: cheap},
 		{story: "restart", play: restartAll, app: app(sarama, member.Crash, 2, 1), prepare: ownDaemons},
 		{story: "joined", play: joined, app: app("franz-eager", member.Leave, 2, 2)},
 		{story: "neighbour", play: neighbour, app: app(librdkafka, member.Retry, 1, 1)},
@@ -131,6 +134,17 @@ func churn(d *deployment) {
 	d.awaitWhole()
 }
 
+// reset rewinds the group. The key stays parked, and its retry begins at the new offset.
+func reset(d *deployment) {
+	d.begin()
+	d.parkBad()
+	d.rewind(d.resetToEarliest)
+	d.mu.Lock()
+	clear(d.handled) // all records must come again
+	d.mu.Unlock()
+	d.release(badKey)
+}
+
 func restartAll(d *deployment) {
 	d.begin()
 	d.parkBad()
@@ -211,7 +225,7 @@ func export(d *deployment) {
 	d.refused("(?s)parked.*--force", args...)
 	d.rewind(func() { d.must(append(args, "--force")...) })
 	d.bootstrap = d.Kafka.Bootstrap()
-	d.app.env = []string{"INTEROP_SETTINGS=auto.offset.reset=latest"}
+	d.app.env = []string{resetToLatest}
 	d.mend()
 	d.awaitFlow()
 }
@@ -231,7 +245,7 @@ func rollBack(d *deployment) {
 	d.eventually("lanes", "enable", d.group)
 	d.parkBad()
 	d.startFeed()
-	d.app.env = []string{"INTEROP_SETTINGS=auto.offset.reset=latest"}
+	d.app.env = []string{resetToLatest}
 	d.app.fault = ""
 	d.roll(badKey)
 	d.bootstrap = d.Kafka.Bootstrap()

@@ -70,7 +70,10 @@ func runRows(t *testing.T, rows []row) {
 	o := testbed.Options{
 		Daemons:  3,
 		Producer: producerOptions,
-		Args:     []string{"--group.consumer.session.timeout.ms=10000", "--group.consumer.heartbeat.interval.ms=1000", "--lag-interval=2s"},
+		Args: []string{
+			"--group.consumer.session.timeout.ms=10000", "--group.consumer.heartbeat.interval.ms=1000", "--lag-interval=2s",
+			"--raft-heartbeat-timeout=3s", // an election on a busy machine would end the probes of all rows
+		},
 	}
 	var shared *testbed.Bed
 	var turn sync.Mutex
