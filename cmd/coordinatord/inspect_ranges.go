@@ -192,7 +192,7 @@ var changeNames = map[image.ChangeKind]string{
 	image.ChangeOpen: "open", image.ChangeGrant: "grant", image.ChangeDrain: "drain", image.ChangeReturn: "return", image.ChangeRelet: "relet",
 	image.ChangeFree: "free", image.ChangeCarve: "carve", image.ChangeLower: "lower", image.ChangeRaise: "raise", image.ChangeClose: "close",
 	image.ChangeOpenUncommitted: "open-uncommitted", image.ChangeVerify: "verify", image.ChangeMerge: "merge", image.ChangeAdvance: "advance",
-	image.ChangeSplitEmpty: "split-empty", image.ChangeCommitStart: "commit-start",
+	image.ChangeSplitEmpty: "split-empty", image.ChangeCommitStart: "commit-start", image.ChangeMergeRange: "merge-range",
 }
 
 // rangeUpdateText formats a RangeUpdate as one line, with the number of changes of each kind. Its label there is SharedUpdate.

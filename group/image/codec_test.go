@@ -101,6 +101,7 @@ func samples() map[string]Record {
 	maps.Copy(all, txnSamples(id, all))
 	maps.Copy(all, consumerSamples(id, all))
 	maps.Copy(all, laneSamples(id, all))
+	maps.Copy(all, parkSamples(id, all))
 	maps.Copy(all, streamsSamples(id, all))
 	maps.Copy(all, advanceSamples(id, &meta))
 	return all

@@ -3,6 +3,7 @@ package image
 import (
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -102,6 +103,9 @@ func (st *State) applyParkChange(im *Group, c *ParkChange, now int64) {
 		p.dropParks(func(k Park) bool { return k.Slot == c.Slot })
 	case c.Op == OpSkip, c.Op == OpLose:
 		k.Lost += c.Lost
+		if plant.SkipsBacklog {
+			p.Frontier.Raise(k.Range(), p.UnparkedFrontier().At(k.Slot))
+		}
 		p.Frontier.Raise(k.Range(), keyrange.Position{Offset: c.To, LeaderEpoch: keyrange.NoLeaderEpoch})
 		st.storeLowWatermark(im, p, now, "")
 	}
@@ -137,7 +141,7 @@ func (s *Ranges) dropJoinedParks() {
 
 // isBare reports whether the committed offset says all that a group without owners has to know of a partition.
 func (p *PartitionImage) isBare() bool {
-	return p.Frontier.Len() == 1 && p.Lanes == nil && !p.HasParks()
+	return p.Frontier.Len() == 1 && p.Lanes == nil && (!p.HasParks() || plant.ParkForgotten)
 }
 
 // capSteps bounds the steps of the frontier. A parked slot is far behind, so no neighbour is merged with it.

@@ -41,13 +41,16 @@ const (
 
 	ChangeOpenUncommitted // as ChangeOpen, but a partition without a committed offset stays without one
 	ChangeAdvance         // a lane without records from Until up to Position goes up to Position, unless it is below Until
-	ChangeMerge           // the partition is no longer split, or Range becomes one lane, unless a plain member holds a lane of it
+	ChangeMerge           // the partition is no longer split, unless a plain member holds a lane of it
 	ChangeVerify          // Position becomes [LaneImage.Verified]
 	ChangeSplitEmpty      // a free partition without a commit, whose log was empty at Position, gets the lane Range and stays without a commit
 )
 
 // ChangeCommitStart commits the offset at which [ChangeSplitEmpty] has split a partition, if it is still without a commit.
 const ChangeCommitStart ChangeKind = 20
+
+// ChangeMergeRange is [ChangeMerge] for the lanes between parked slots: Range becomes one lane.
+const ChangeMergeRange ChangeKind = 21
 
 // RangeChange is one change of a partition. Changes of a record take effect in their order.
 type RangeChange struct {

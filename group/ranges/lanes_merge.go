@@ -267,14 +267,13 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		case fallsBack && g.Config.Lanes.AllUpgraded(): // a reset to the log end would skip the backlog that the lanes have caused
 			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
-		pi, merged := g.partitionOf(key), []keyrange.Range{keyrange.Whole()}
-		if col.mustMerge == "" {
-			merged = pi.Unparked(keyrange.Whole())
+		if pi := g.partitionOf(key); pi.HasParks() && col.mustMerge == "" {
+			for _, r := range pi.Unparked(keyrange.Whole()) {
+				g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMergeRange, key, r, 0, 0))
+			}
 		} else {
 			repeated = max(repeated, parkedSpread(pi))
-		}
-		for _, r := range merged {
-			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, r, 0, 0))
+			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 		}
 		if !m.decided {
 			g.noticeMerged(key, repeated, col.mustMerge)
@@ -293,6 +292,9 @@ func (g *Group) levelLanes(key partKey, pi *image.PartitionImage) (spread int64)
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if g.verifiedUpTo(key, pi, high.Offset) {
 		high.LeaderEpoch = max(high.LeaderEpoch, pi.Lanes.Verified.LeaderEpoch) // from now on the member detects a truncation
+	}
+	if plant.MergePassesPark && pi.HasParks() {
+		g.dueChanges = append(g.dueChanges, advanceOf(key, &event.RangeBacklog{Range: pi.Parks[0].Range()}, high))
 	}
 	var lanes []event.RangeBacklog
 	for r := range unparkedCut(pi) {

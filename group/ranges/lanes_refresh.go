@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -79,7 +80,7 @@ func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Pie
 		return nil
 	}
 	for r := range pi.Cut() {
-		if col.parked != nil && len(g.parksOf(col, r)) > 0 { // it must not be granted again
+		if col.parked != nil && !plant.ParkedInInterim && len(g.parksOf(col, r)) > 0 { // it must not be granted again
 			if !col.isParked(r) {
 				return nil
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -104,7 +105,7 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 		}
 		switch next := max(at, found.Next.Offset); {
 		case !g.Image.Released(pi, k), i >= 0 && (found.From > at || found.Next.Offset < at): // the slot has moved since the question
-		case next < b.Start:
+		case next < b.Start && !plant.ParkedLossUnseen:
 			loss := parkChangeOf(image.OpLose, key, k.Slot)
 			loss.From, loss.To = at, b.Start
 			loss.Lost = int64(btoi(found.Lost || next <= k.Offset && k.Offset < b.Start))
@@ -126,7 +127,7 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 func (g *Group) running(pi *image.PartitionImage) []keyrange.Range {
 	parts := pi.Unparked(keyrange.Whole())
 	for _, k := range pi.Parks {
-		if !g.Image.Released(pi, k) {
+		if !g.Image.Released(pi, k) || plant.ParkedLossUnseen {
 			parts = append(parts, k.Range())
 		}
 	}

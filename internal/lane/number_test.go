@@ -89,3 +89,21 @@ func TestAnEmptyPoolLeavesTheFixedNumbers(t *testing.T) {
 		require.Equal(t, want, n.Take(l), l)
 	}
 }
+
+func TestParkedKeysLeaveHalfOfThePool(t *testing.T) {
+	table := &Table{Partitions: 1, First: 100}
+	var lanes []Lane
+	for slot := range uint32(maxOdd) {
+		lanes = append(lanes, Lane{Range: keyrange.Range{Lo: slot, Hi: slot}})
+	}
+	another := []keyrange.Range{{Lo: 5, Hi: 9}}
+	n := table.Numbering("g", false)
+	require.True(t, n.FitsPark(0, another, MaxNumbers))
+	n.Enter(table, lanes)
+	n = table.Numbering("g", false)
+	require.False(t, n.FitsPark(0, another, MaxNumbers))
+	require.True(t, n.FitsPark(0, []keyrange.Range{lanes[7].Range}, MaxNumbers))
+	for i := range uint32(maxOdd) {
+		require.Less(t, n.Take(Lane{Range: keyrange.Range{Lo: i << 16, Hi: i<<16 | 0xffff}}), int32(MaxNumbers))
+	}
+}

@@ -32,6 +32,15 @@ const (
 	StagedLost    = false // drops staged offsets at an election
 )
 
+// Faults of parked keys, which `make sim-selftest` must find.
+const (
+	MergePassesPark  = false // brings a parked slot level with the lanes that merge beside it
+	ParkForgotten    = false // drops a park with the last member, unless its partition is split already
+	ParkedInInterim  = false // grants a parked slot while new members wait for their Metadata
+	ParkedLossUnseen = false // lets the log start pass a parked slot like any other
+	SkipsBacklog     = false // skips all waiting records of a key where one was named
+)
+
 // Faults of probes, which `make sim-selftest` must find.
 const (
 	NoWitness  = false // blames a record although no other has passed between its failures

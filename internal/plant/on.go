@@ -34,6 +34,12 @@ var (
 	MergeAboveLowest   = named("merge_above_lowest")
 	NumberReused       = named("number_reused")
 
+	MergePassesPark  = named("merge_passes_park")
+	ParkForgotten    = named("park_forgotten")
+	ParkedInInterim  = named("parked_in_interim")
+	ParkedLossUnseen = named("parked_loss_unseen")
+	SkipsBacklog     = named("skips_backlog")
+
 	GrowthUnseen = named("growth_unseen")
 	NullReleases = named("null_releases")
 	StrictEpoch  = named("strict_epoch")

@@ -111,7 +111,9 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 	}
 	for i := range b.Ranges {
 		c.search(p, &b.Ranges[i])
-		b.Ranges[i].Reading = w.lanes.reading(b.Group, meaning{p, b.Ranges[i].Range})
+		if w.lanes != nil {
+			b.Ranges[i].Reading = w.lanes.reading(b.Group, meaning{p, b.Ranges[i].Range})
+		}
 	}
 	return image.None
 }

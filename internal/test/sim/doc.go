@@ -14,5 +14,5 @@
 // process.go, member_*.go, holding.go (the clients), oracle_*.go (what must hold), walk.go (where episodes come from),
 // shrink.go. Transactions have txn_kafka.go (Kafka's side), txn_gate.go and txn_watch.go (the daemon's),
 // member_txn.go and oracle_txn.go. Lanes have lanes.go and lanes_lookup.go (the daemons' side), consumer_*.go (consumers that know
-// partition numbers only), oracle_lanes.go, finale_lanes.go and walk_lanes.go.
+// partition numbers only), oracle_lanes.go, finale_lanes.go and walk_lanes.go. Parked keys have parks.go and oracle_parks.go.
 package sim

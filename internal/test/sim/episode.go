@@ -127,13 +127,18 @@ const (
 	OpDiverge       // an unclean election cuts off Arg records, and others take their offsets at once
 	OpGrowFar       // a topic grows beyond its first lane number
 	OpDeny          // for Arg milliseconds the daemon's user may not read the topics
+
+	// The operations of episodes with parked keys.
+	OpPark  // the operator parks key Arg
+	OpRetry // retries parked key Who
+	OpSkip  // skips records of it
 	opKinds
 )
 
 var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
-	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny",
+	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip",
 }
 
 func (k OpKind) String() string { return opNames[k] }

@@ -24,10 +24,10 @@ func (w *world) finale() {
 	w.populate()
 	w.wakeAll()
 	if w.lanes != nil {
-		w.lanes.finale(w.lastActs)
+		w.endParks(func() { w.lanes.finale(w.lastActs) })
 		return
 	}
-	w.lastActs()
+	w.endParks(w.lastActs)
 }
 
 func (w *world) lastActs() {

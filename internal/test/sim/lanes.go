@@ -158,7 +158,7 @@ func (l *laneWorld) switchGroup(name string) {
 	admin, mode := newProcess(l.w, 0), l.modes[name]
 	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
 	request := func(id event.ReqID) event.Event {
-		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options}
+		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: true}
 	}
 	admin.conn.send("switch", request, time.Second, func(res event.Result) {
 		r, ok := res.(event.SetLanesResult)

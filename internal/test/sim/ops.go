@@ -59,6 +59,10 @@ func (w *world) do(op Op) {
 		w.wallClockError = ms
 	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny:
 		w.lanes.do(op)
+	case OpPark:
+		w.doPark(op)
+	case OpRetry, OpSkip:
+		w.doUnpark(op)
 	case opKinds:
 	}
 }

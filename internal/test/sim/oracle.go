@@ -25,6 +25,8 @@ type oracle struct {
 	active  bool                      // the group was shared, likewise
 	steps   map[*partition]int        // of frontiers, likewise: what is no commit may add some beyond the cap
 
+	parks []parkView
+
 	txns   map[image.Txn]*transaction // by name
 	staged []stagedCommit             // undecided, in the order of the log
 }

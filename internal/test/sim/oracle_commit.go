@@ -49,7 +49,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 			j.opened(p, k)
 			return
 		}
-		if p.view.lanes > 0 && !slices.ContainsFunc(k.offsets, func(o int64) bool { return o >= max(was.frontier, p.start) && o < to && !p.lost.explains(o, j.w.now) }) {
+		if (p.view.lanes > 0 || k.isParked()) && !slices.ContainsFunc(k.offsets, func(o int64) bool { return o >= max(was.frontier, p.start) && o < to && !p.lost.explains(o, j.w.now) }) {
 			j.once(LaneAdvanced)
 			return
 		}

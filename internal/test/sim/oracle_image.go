@@ -34,6 +34,7 @@ func (o *oracle) applied(rec image.Record) {
 		}
 	}
 	o.present()
+	o.judgeParks(rec)
 	j := judgement{oracle: o, rec: rec, active: active}
 	j.now = o.holders
 	if _, ok := rec.(*image.RangeUpdate); ok || active != o.active {
@@ -336,6 +337,8 @@ func recordText(r image.Record) string {
 		return fmt.Sprintf("a change of a table: %+v", *r.Diff)
 	case *image.LaneTable:
 		return fmt.Sprintf("a table: %+v", *r.Table)
+	case *image.ParkUpdate:
+		return fmt.Sprintf("a change of parks: %+v", r.Changes)
 	case *image.LaneSwitch:
 		return fmt.Sprintf("a switch: %+v", *r)
 	case *image.RangeUpdate:

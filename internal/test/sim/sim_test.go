@@ -57,7 +57,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"a conversion follows an election":        1842336696770658665,
 	} {
 		t.Run(name, func(t *testing.T) {
-			ep := WalkLanes(seed)
+			ep := walkLanes(seed)
 			if _, f := Play(ep); f != nil {
 				fail(t, ep, f)
 			}

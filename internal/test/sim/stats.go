@@ -96,6 +96,9 @@ const (
 	SlowRecord
 	LateMemberRelieved
 	GroupBalanced
+	KeyParked
+	KeyRetried
+	RecordSkipped
 	events
 )
 
@@ -119,7 +122,7 @@ var eventNames = [events]string{
 	"partition split", "partition merged", "lanes taken back", "lane halved", "lane granted", "quiet lane advanced", "lanes held for a merge",
 	"split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
-	"slow record", "late member relieved", "group balanced and steady",
+	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
 }
 
 func (e Event) String() string { return eventNames[e] }

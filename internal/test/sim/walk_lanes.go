@@ -102,11 +102,13 @@ func startLanes(seed uint64) (dice, *profile) {
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {
-	return append(names(laneProfiles), stallsProfile.name, workProfile.name)
+	return append(names(laneProfiles), stallsProfile.name, workProfile.name, parksWorld)
 }
 
 // WalkLanes makes the episode of lanes of a seed.
-func WalkLanes(seed uint64) *Episode {
+func WalkLanes(seed uint64) *Episode { return withParks(walkLanes(seed)) }
+
+func walkLanes(seed uint64) *Episode {
 	d, p := startLanes(seed)
 	ep := &Episode{Seed: seed, Setting: laneSetting(d), Calm: time.Minute}
 	s := &ep.Setting
@@ -173,7 +175,7 @@ func laneSetting(d dice) Setting {
 func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
 	total := &Stats{}
 	for n := uint64(1); total.Steps < steps; n++ {
-		if _, p := startLanes(EpisodeSeed(seed, n)); profile != "" && p.name != profile {
+		if _, p := startLanes(EpisodeSeed(seed, n)); profile != "" && p.name != profile && (profile != parksWorld || !hasParks(EpisodeSeed(seed, n))) {
 			continue
 		}
 		ep := WalkLanes(EpisodeSeed(seed, n))

@@ -1,0 +1,77 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// parkView is a parked slot as of the last record.
+type parkView struct {
+	image.ParkedSlot
+	updates int // of the group since it was parked; the first may have been composed before
+}
+
+// judgeParks judges a record by the parked slots. It comes before the rules for frontiers, which a skip changes.
+func (o *oracle) judgeParks(rec image.Record) {
+	w := o.w
+	update, _ := rec.(*image.ParkUpdate)
+	var now []parkView
+	for _, s := range w.parked() {
+		now = append(now, parkView{ParkedSlot: s})
+	}
+	for range len(now) - len(o.parks) {
+		w.stats.add(KeyParked)
+	}
+	for _, was := range o.parks {
+		p := w.kafka.byID(was.ID).parts[was.Partition]
+		if update != nil {
+			o.takeSkip(p, was)
+		}
+		switch i := slices.IndexFunc(now, func(v parkView) bool { return v.ID == was.ID && v.Partition == was.Partition && v.Slot == was.Slot }); {
+		case p.topic.gone:
+		case i >= 0:
+			o.judgePark(rec, p, was, &now[i])
+		case update == nil:
+			w.fail("forgotten: slot %08x of %s is no longer parked after %s", was.Slot, p, recordText(rec))
+		default:
+			w.stats.add(KeyRetried)
+		}
+	}
+	o.parks = now
+}
+
+// takeSkip excuses the records that a slot has passed, if an operator has named them.
+func (o *oracle) takeSkip(p *partition, was parkView) {
+	to, _ := o.offset(p)
+	if pi := p.view.image; pi != nil {
+		to = pi.Frontier.At(was.Slot).Offset
+	}
+	for at := max(was.Committed, p.start); at < min(to, p.end()); at++ {
+		if r := &p.records[at]; r.key.slot == was.Slot && r.named {
+			r.done = true
+			o.w.stats.add(RecordSkipped)
+		}
+	}
+	p.settleAll()
+}
+
+func (o *oracle) judgePark(rec image.Record, p *partition, was parkView, now *parkView) {
+	now.updates = was.updates
+	u, ok := rec.(*image.RangeUpdate)
+	if !ok {
+		return
+	}
+	now.updates++
+	if was.updates == 0 || was.Revoking || u.Begin || u.End {
+		return
+	}
+	if now.Revoking && (o.w.parksAlwaysHold() || !o.w.cluster.observer.Image().Group(groupName).Ranges.PlainHolds(p.view.image)) {
+		o.w.fail("parked: slot %08x of %s gets an owner by %s", was.Slot, p, recordText(rec))
+	}
+	for at := was.Committed; at < min(now.Committed, p.start) && p.cutWhen == 0; at++ {
+		if p.records[at].key.slot == was.Slot {
+			o.w.fail("unreported: slot %08x of %s passes the deleted offset %d by %s", was.Slot, p, at, recordText(rec))
+		}
+	}
+}
