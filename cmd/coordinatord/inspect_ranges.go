@@ -34,7 +34,8 @@ type inspectPartition struct {
 	LowSince  string         `json:"low_since"` // when the low watermark last moved
 	Steps     []inspectStep  `json:"frontier"`
 	Ranges    []inspectRange `json:"ranges"`
-	Lanes     []uint32       `json:"lanes,omitempty"` // the first slot of each lane; absent: it is not split
+	Lanes     []uint32       `json:"lanes,omitempty"`  // the first slot of each lane; absent: it is not split
+	Parked    []uint32       `json:"parked,omitempty"` // slots
 }
 
 // inspectStep is a step of the frontier: the position of the slots from Lo up to the next step.
@@ -84,6 +85,9 @@ func inspectedRangeGroup(g *image.GroupImage) *inspectRangeGroup {
 		}
 		if p.Lanes != nil {
 			at.Lanes = p.Lanes.Starts
+		}
+		for _, k := range p.Parks {
+			at.Parked = append(at.Parked, k.Slot)
 		}
 		for r, pos := range p.Frontier.All() {
 			at.Steps = append(at.Steps, inspectStep{r.Lo, pos.Offset, pos.LeaderEpoch})
@@ -232,4 +236,17 @@ func rangeCommitText(r *image.RangeCommit) string {
 	}
 	return fmt.Sprintf("RangeCommit group=%q generation=%d member=%q topics=%d partitions=%d ranges=%d releases=%d",
 		r.Group, r.Guard.Generation, r.Guard.MemberID, len(r.Topics), partitions, ranges, releases)
+}
+
+var parkOpNames = map[image.ParkOp]string{image.OpPark: "park", image.OpRetry: "retry", image.OpSkip: "skip", image.OpLose: "lose"}
+
+func parkUpdateText(r *image.ParkUpdate) string {
+	text := fmt.Appendf(nil, "ParkUpdate group=%q", r.Group)
+	for _, c := range r.Changes {
+		text = fmt.Appendf(text, " %s=%q/%d/%08x", parkOpNames[c.Op], c.Topic, c.Partition, c.Slot)
+		if c.To > 0 {
+			text = fmt.Appendf(text, " to=%d", c.To)
+		}
+	}
+	return string(text)
 }

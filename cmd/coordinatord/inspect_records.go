@@ -50,6 +50,8 @@ func recordText(rec image.Record) string {
 	case *image.StreamsUpdate:
 		return fmt.Sprintf("StreamsUpdate group=%q sequence=%d epoch=%d target=%d begin=%t topology=%t members=%d removed=%d",
 			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.Topology != nil, len(r.Members), len(r.Removed))
+	case *image.ParkUpdate:
+		return parkUpdateText(r)
 	case *image.LaneGuard:
 		return fmt.Sprintf("LaneGuard group=%q state=%s findings=%d merges=%d", r.Group, r.Memory.State, len(r.Memory.Kept), len(r.Memory.Merges))
 	case *image.LaneSwitch:

@@ -122,6 +122,8 @@ func newOfKind(kind string) Record {
 		return new(OffsetDelete)
 	case "GroupMeta":
 		return new(GroupMeta)
+	case "ParkUpdate":
+		return new(ParkUpdate)
 	case "GroupDelete":
 		return new(GroupDelete)
 	case "Link":

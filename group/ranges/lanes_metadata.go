@@ -112,7 +112,7 @@ func (w *watch) leavesBehind(r keyrange.Range, offset int64) bool {
 func (g *Group) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
 	maps.DeleteFunc(w.trails, func(r keyrange.Range, _ metadataTrail) bool { return pi.LaneAt(r.Lo) != r })
 	retrying := false
-	for r := range pi.Cut() {
+	for r := range unparkedCut(pi) {
 		b := w.backlogs[r]
 		if b.atEnd {
 			continue

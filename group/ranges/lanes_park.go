@@ -47,7 +47,17 @@ func (g *Group) whyNotCut(col *column) string {
 				"(coordinatord groups reset-offsets)"
 		}
 	}
-	return g.restrained(lane.NoSplit, col.keys...)
+	for _, f := range g.lanes.findings {
+		if slices.ContainsFunc(col.keys, func(key partKey) bool { return forbidsCut(&f, key.topic) }) {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// forbidsCut leaves out the finding that postpones a split until the commits catch up: beside a stuck key they never do.
+func forbidsCut(f *lane.Finding, topic string) bool {
+	return f.Member == "" && f.Restraint.Has(lane.NoSplit) && f.Cause != causeMetadata && (f.Topic == "" || f.Topic == topic)
 }
 
 // whyNoLaneFor returns why a slot of a partition, whose frontier may be nil, cannot become a lane, in a group of any kind.
@@ -71,7 +81,7 @@ func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uin
 		if g.LaneOptions(g.Name).Force {
 			f = f.Forced()
 		}
-		if f.Member == "" && f.Restraint.Has(lane.NoSplit) && (f.Topic == "" || f.Topic == key.topic) {
+		if forbidsCut(&f, key.topic) {
 			return partText(key) + " cannot be split: " + f.Text
 		}
 	}

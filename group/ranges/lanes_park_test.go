@@ -148,6 +148,7 @@ func TestAParkOutlivesTheMembersAndTheRetentionOfOffsets(t *testing.T) {
 	for _, refresh := range []lane.Refresh{lane.RefreshOnDemand, lane.RefreshThrottled} {
 		w := runningWorld(t, 1)
 		w.refresh = refresh
+		w.metadata = func(int64) string { return "it postpones other splits" }
 		w.keep(0)
 		w.run(5 * time.Second)
 		first := w.next(image.Park{Slot: slotOf(badKey)}.Range(), w.committed(0))
