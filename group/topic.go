@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -36,14 +37,30 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 // topicGone proposes to drop the offsets of a deleted topic in all groups.
 func (m *Machine) topicGone(e *event.TopicGone) {
 	name := strings.Clone(e.Name)
+	lost := m.parksGoneWith(name, e.ID)
 	m.reign.Propose(&image.TopicDrop{Name: name, ID: e.ID}, &kind.Waiter{Landed: func(o image.Outcome) {
 		if o.Removed > 0 {
 			m.reign.Notice(event.Notice{Kind: event.TopicOffsetsDropped, Reason: name, Count: o.Removed})
+			for _, n := range lost {
+				m.reign.Notice(n)
+			}
 		}
 		for _, g := range m.order {
 			g.Kind.TopicLost(name)
 		}
 	}})
+}
+
+// parksGoneWith returns a notice for each group that has parked keys of a deleted topic.
+func (m *Machine) parksGoneWith(topic string, id image.TopicID) (notices []event.Notice) {
+	for _, im := range m.image.Groups() {
+		if slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.HasParks() && pi.Topic == topic && pi.ID == id }) {
+			notices = append(notices, event.Notice{
+				Kind: event.ParkedRecordsGone, Group: im.Name, Generation: im.Generation, Reason: "topic " + topic + " was deleted, and its keys are no longer parked",
+			})
+		}
+	}
+	return notices
 }
 
 // offsetsListed passes the results of a group's ListOffsets lookups to its kind.

@@ -80,5 +80,5 @@ const (
 	KeyRetried        NoticeKind = "parked key retried"
 	KeySkipped        NoticeKind = "parked records skipped"
 	ParkEnded         NoticeKind = "key can no longer be parked"
-	ParkedRecordsGone NoticeKind = "log start passed parked records"
+	ParkedRecordsGone NoticeKind = "parked records deleted"
 )

@@ -222,7 +222,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 27, "a golden record of each kind")
+	require.Len(t, seen, 28, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

@@ -49,13 +49,17 @@ type ParkedSlot struct {
 	Revoking  bool  // a member still has the slot, or an open transaction has an offset of it
 }
 
-// Parked returns a new list of the parked slots of a group, which may be nil, by topic, partition and slot.
+// Parked returns a new list of the parked slots of a group, which may be nil, by topic, partition and slot. It leaves out topics that
+// have been recreated.
 func (im *Group) Parked() (slots []ParkedSlot) {
 	if im == nil || im.Ranges == nil {
 		return nil
 	}
 	for _, p := range im.Ranges.Partitions {
 		for _, k := range p.Parks {
+			if t := im.OffsetsNamed(p.Topic)[0].Topic; t.Known && t.ID != p.ID {
+				break
+			}
 			high, _ := p.Frontier.High(keyrange.Whole())
 			slots = append(slots, ParkedSlot{
 				Topic: p.Topic, ID: p.ID, Partition: p.Partition, Park: k,

@@ -15,12 +15,34 @@ import (
 
 // expectsParks reports whether a group with lanes has to be a range group whatever its members.
 func expectsParks(g *kind.Group) bool {
-	return g.Image.HasParks() || g.RunningProbe() != nil
+	return g.Image != nil && g.Image.Ranges != nil &&
+		slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return needsCut(g, pi) }) || g.RunningProbe() != nil
 }
 
 // forcesLanes reports whether a partition needs lanes even for a single member.
 func (g *Group) forcesLanes(key partKey) bool {
-	return g.lanes.mode.Enabled() && (g.partitionOf(key).HasParks() || g.lanes.probed[key] != nil)
+	return g.lanes.mode.Enabled() && (needsCut(g.Group, g.partitionOf(key)) || g.lanes.probed[key] != nil)
+}
+
+func needsCut(g *kind.Group, pi *image.PartitionImage) bool {
+	return pi.HasParks() || skippedIn(g, pi, keyrange.Whole()) != nil
+}
+
+// skippedIn returns the slots within r that a skip has moved before they were lanes, of a partition that may be nil. A member would begin
+// at the offset of their neighbours, and get the skipped records after all.
+func skippedIn(g *kind.Group, pi *image.PartitionImage, r keyrange.Range) (slots []image.Park) {
+	if pi == nil {
+		return nil
+	}
+	for step, at := range pi.Frontier.In(r) {
+		if step.Size() > 1 || at.LeaderEpoch != keyrange.NoLeaderEpoch || !pi.FreeIn(step) {
+			continue
+		}
+		if low, _ := pi.Frontier.Low(pi.LaneAt(step.Lo)); low.Offset < at.Offset && g.Config.Lanes.AllPark() {
+			slots = append(slots, image.Park{Slot: step.Lo})
+		}
+	}
+	return slots
 }
 
 // whyNotCut returns why a column cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not wait for
@@ -98,10 +120,13 @@ func noNumbersText(topic string, limit int32) string {
 	return "topic " + topic + " has no partition numbers left for parked keys"
 }
 
-// parksOf returns the parks of any partition of a column within a range, one for each slot, ascending.
+// parksOf returns the parked and the skipped slots of any partition of a column within a range, each once, ascending.
 func (g *Group) parksOf(col *column, r keyrange.Range) (parks []image.Park) {
 	for _, key := range col.keys {
 		parks = append(parks, g.partitionOf(key).ParksIn(r)...)
+		if col.forced {
+			parks = append(parks, skippedIn(g.Group, g.partitionOf(key), r)...)
+		}
 	}
 	slices.SortFunc(parks, func(a, b image.Park) int { return cmp.Compare(a.Slot, b.Slot) })
 	return slices.CompactFunc(parks, func(a, b image.Park) bool { return a.Slot == b.Slot })
@@ -129,7 +154,9 @@ func (b *budget) cutOutParks(col *column) {
 			parts, parks = []keyrange.Range{p.Range}, nil
 		}
 		for _, k := range parks {
-			col.parked = append(col.parked, k.Slot)
+			if slices.ContainsFunc(col.keys, func(key partKey) bool { return g.partitionOf(key).IsParked(k.Range()) }) {
+				col.parked = append(col.parked, k.Slot)
+			}
 		}
 		for _, r := range parts {
 			if !col.isParked(r) {

@@ -98,6 +98,7 @@ func TestOnlyAParkedKeyWaitsUntilItsRetry(t *testing.T) {
 			require.Equal(t, 1, slices.Max(w.processed))
 			if !tc.lastProcessed { // such a client never shows that lanes are level
 				require.Len(t, w.cut(), max(1, tc.members/int(tc.partitions)), w.picture())
+				require.Zero(t, w.noticed(event.LanesNotMerged))
 				require.Zero(t, w.finish())
 			}
 		})
@@ -222,6 +223,31 @@ func TestASkipDropsOnlyTheNamedRecords(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
+func TestASkipHoldsAlthoughTheSlotHasNeverBeenALane(t *testing.T) {
+	for members := 1; members <= 2; members++ {
+		w := runningWorld(t, members)
+		w.keep(0)
+		end := int64(len(w.keys))
+		w.run(10 * time.Second)
+		bad := w.next(image.Park{Slot: slotOf(badKey)}.Range(), end)
+		w.park(badKey)
+		require.Zero(t, w.changePark(event.ChangePark{Op: image.OpSkip, Slot: slotOf(badKey), To: bad + 1}))
+		w.processed[bad] = 1
+		w.add(1)
+		w.run(30 * time.Second)
+		require.Zero(t, w.finish())
+		w.requireWhole()
+	}
+}
+
+func TestCompactionTakesAParkedRecordWithANotice(t *testing.T) {
+	w := parkedWorld(t, 1)
+	w.compactedTo = w.firstWaiting() + 1
+	w.run(5 * time.Second)
+	require.Equal(t, 1, w.noticed(event.ParkedRecordsGone))
+	require.EqualValues(t, 1, w.describe().Parked[0].Lost)
+}
+
 func TestRetentionPassesAParkedKeyWithANotice(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		w := parkedWorld(t, 2)
@@ -278,9 +304,10 @@ func TestAParkSurvivesGrowthButNotItsTopic(t *testing.T) {
 	require.Greater(t, w.table().First, int32(180))
 	w.requireWaiting(badKey)
 	former := w.id
-	w.do(event.TopicGone{Name: "t", ID: former})
 	w.topic("t", 2, 1)
 	require.Empty(t, w.describe().Parked)
+	w.do(event.TopicGone{Name: "t", ID: former})
+	require.Equal(t, 1, w.noticed(event.ParkedRecordsGone))
 	w.requireRefusal(event.ChangePark{Op: image.OpPark, ID: former}, "recreated")
 }
 

@@ -80,7 +80,7 @@ func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Pie
 		return nil
 	}
 	for r := range pi.Cut() {
-		if col.parked != nil && !plant.ParkedInInterim && len(g.parksOf(col, r)) > 0 { // it must not be granted again
+		if !plant.ParkedInInterim && len(g.parksOf(col, r)) > 0 { // it must not be granted again
 			if !col.isParked(r) {
 				return nil
 			}

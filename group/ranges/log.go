@@ -29,6 +29,7 @@ type logState struct {
 	judgedAt   int64       // Unix milliseconds, after the last verdict
 	truncation *truncation // no result is taken while it is not nil
 
+	waiting map[uint32]int64                 // the first record of each parked slot, as of the last lookup that found one
 	deleted map[keyrange.Range]deletedOffset // by lane; under the whole range if the log start has passed all
 }
 

@@ -92,9 +92,15 @@ func parkCursors(pi *image.PartitionImage) (cursors []event.RangeBacklog) {
 	return cursors
 }
 
-// followParks takes a lookup for the released parks of a partition. One that the log start has passed goes on there, and stays parked.
+// followParks takes a lookup for the released parks of a partition. One that has lost records goes on behind them, and stays parked.
 // Among workers the others move up to their first records, as [Group.advanceLanes] moves lanes.
 func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Backlog) {
+	l := g.logOf(key)
+	if !pi.HasParks() {
+		l.waiting = nil
+		return
+	}
+	waiting := make(map[uint32]int64, len(pi.Parks))
 	var losses []image.ParkChange
 	for _, k := range pi.Parks {
 		at := pi.Frontier.At(k.Slot).Offset
@@ -103,17 +109,29 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 		if i >= 0 {
 			found = b.Ranges[i]
 		}
+		first, known := l.waiting[k.Slot]
+		if known && first >= at {
+			waiting[k.Slot] = first
+		} else if found.Pending {
+			waiting[k.Slot] = found.Next.Offset
+		}
+		loss := parkChangeOf(image.OpLose, key, k.Slot)
 		switch next := max(at, found.Next.Offset); {
 		case !g.Image.Released(pi, k), i >= 0 && (found.From > at || found.Next.Offset < at): // the slot has moved since the question
 		case next < b.Start && !plant.ParkedLossUnseen:
-			loss := parkChangeOf(image.OpLose, key, k.Slot)
 			loss.From, loss.To = at, b.Start
 			loss.Lost = int64(btoi(found.Lost || next <= k.Offset && k.Offset < b.Start))
 			losses = append(losses, loss)
+		case known && at <= first && first < next: // compaction has removed it
+			loss.From, loss.To = at, max(next-1, at+1)
+			loss.Lost = 1
+			losses = append(losses, loss)
+			delete(waiting, k.Slot)
 		case next > at && pi.Lanes == nil && !g.onlyConsumers() && g.logVerified(key, pi):
 			g.logChanges = append(g.logChanges, advanceOf(key, &found, found.Next))
 		}
 	}
+	l.waiting = waiting
 	updateParks(g.Group, losses, func(c *image.ParkChange) {
 		why := "its records there were deleted before they were processed"
 		if c.Lost == 0 {

@@ -105,6 +105,7 @@ func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
 		}
 		if l.truncation == nil {
 			l.truncation = &truncation{at: e.At}
+			l.waiting = nil
 		}
 		l.truncation.at = min(l.truncation.at, e.At)
 		l.truncation.epoch = max(l.truncation.epoch, e.LeaderEpoch)

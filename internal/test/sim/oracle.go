@@ -123,6 +123,9 @@ func (o *oracle) start(p *process, k *key, offset int64, worker string, lease ui
 	if open := k.firstOpen(); open < offset {
 		o.w.fail("gap: %s starts offset %d of key %s in %s, and offset %d was never processed", p, offset, k.name, part, open)
 	}
+	if rec.named && offset < k.view.frontier && rec.starts == 0 && o.excused(p) == "" && o.w.parksAlwaysHold() {
+		o.w.fail("skipped: %s starts offset %d of key %s in %s", p, offset, k.name, part)
+	}
 	if rec.starts++; rec.starts > 1 {
 		o.w.stats.add(Duplicate)
 	}

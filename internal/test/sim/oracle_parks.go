@@ -47,6 +47,9 @@ func (o *oracle) takeSkip(p *partition, was parkView) {
 	if pi := p.view.image; pi != nil {
 		to = pi.Frontier.At(was.Slot).Offset
 	}
+	if o.w.ep.Setting.Lanes.LastProcessed && to > was.Committed {
+		to++
+	}
 	for at := max(was.Committed, p.start); at < min(to, p.end()); at++ {
 		if r := &p.records[at]; r.key.slot == was.Slot && r.named {
 			r.done = true

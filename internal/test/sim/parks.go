@@ -71,6 +71,9 @@ func (w *world) doUnpark(op Op) {
 			c.Op, c.To = image.OpSkip, at+1
 		}
 	}
+	if c.Op == image.OpSkip && w.ep.Setting.Lanes.LastProcessed {
+		c.To-- // as for a reset on Kafka, the operator has to allow for consumers that resume after the committed offset
+	}
 	w.changePark(c)
 	if c.Op == image.OpSkip {
 		w.after(time.Duration(op.Arg*op.Arg)*time.Millisecond, func() { w.changePark(c) })
