@@ -147,7 +147,7 @@ groups:
       - alert: CoordinatordRecordsDeletedUnread
         expr: >-
           sum by (job) (increase(coordinatord_lane_losses_total[15m])) > 0
-          or sum by (job) (increase(coordinatord_group_events_total{event=~"log start passed (the frontier|parked records)"}[15m])) > 0
+          or sum by (job) (increase(coordinatord_group_events_total{event=~"log start passed the frontier|parked records deleted"}[15m])) > 0
         labels: {severity: critical}
         annotations:
           summary: Kafka has deleted records that a group with lanes or workers had not processed. The leader's log names the group.

@@ -22,6 +22,8 @@ import (
 const (
 	scanBytes     = 1 << 20
 	parallelReads = 8
+	// keySearchOffsets bounds the search for a record that tells the key of a slot.
+	keySearchOffsets = 10_000
 )
 
 // namedKey is the key that a command line names.
@@ -151,23 +153,21 @@ func (c *keyClient) readKeys(ctx context.Context, keys []laneconfig.ParkedKey) {
 	_ = reads.Wait() // errors are in the keys
 }
 
+// readKey tries the named record, and then those that wait: compaction may have removed any but the last.
 func (c *keyClient) readKey(ctx context.Context, k *laneconfig.ParkedKey) error {
-	err := errors.New("no waiting record is known")
-	for _, offset := range slices.Compact([]int64{k.BadOffset, k.Offset}) {
-		if offset < 0 {
-			continue
+	log, first := c.log(k.Topic, k.Partition), max(k.Committed, k.Offset)
+	for _, span := range [][2]int64{{k.BadOffset, k.BadOffset + 1}, {first, first + keySearchOffsets}} {
+		for r, err := range log.records(ctx, span[0], span[1]) {
+			if err != nil {
+				return err
+			}
+			if keyrange.Slot(r.Key, r.Offset) == k.Slot {
+				setKey(k, r.Key)
+				return nil
+			}
 		}
-		var r *kgo.Record
-		if r, err = c.log(k.Topic, k.Partition).recordAt(ctx, offset); err != nil {
-			continue
-		}
-		if keyrange.Slot(r.Key, r.Offset) == k.Slot {
-			setKey(k, r.Key)
-			return nil
-		}
-		err = fmt.Errorf("the record at offset %d has another slot", offset)
 	}
-	return err
+	return errors.New("no waiting record was found")
 }
 
 // keyLog reads a real partition with the user's own login.

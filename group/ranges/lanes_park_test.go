@@ -327,15 +327,6 @@ func TestLanesWithAParkedKeyEndOnlyByForce(t *testing.T) {
 	}
 }
 
-func TestAReturnToKafkaLosesNoParkedRecord(t *testing.T) {
-	w := parkedWorld(t, 2)
-	first := w.firstWaiting()
-	require.Greater(t, w.mergeForReturn(), int64(3*laneKeys))
-	require.True(t, w.closeForReturn().Final)
-	require.LessOrEqual(t, w.committed(0), first)
-	require.Empty(t, w.describe().Parked)
-}
-
 func TestGuardOnlyWarnsWhileAKeyIsParked(t *testing.T) {
 	w := newGuardWorld(t, "g", application{skips: skipsLanes, interval: time.Second})
 	w.split()

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -219,4 +220,34 @@ func TestReturnDoesNotAwaitCommitsThatOnlyARevocationBrings(t *testing.T) {
 	require.Less(t, w.Now.Sub(began), 12*time.Second)
 	w.consumers[1].app = nil
 	require.Zero(t, w.finish())
+}
+
+func (w *laneWorld) setHome(phase home.Phase) {
+	w.do(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: w.group, Record: home.Record{Phase: phase, Epoch: 1}}}})
+}
+
+func TestAReturnToKafkaLosesNoParkedRecord(t *testing.T) {
+	for members := 1; members <= 2; members++ {
+		w := parkedWorld(t, members)
+		first := w.firstWaiting()
+		require.True(t, w.returnStep(event.ReleaseMerge).Merged)
+		w.run(time.Minute) // other partitions may take so long
+		w.requireWaiting(badKey)
+		closed := w.closeForReturn()
+		require.True(t, closed.Final)
+		require.Greater(t, closed.Repeated, int64(3*laneKeys))
+		require.Len(t, w.describe().Parked, 1, "the group may yet stay")
+		w.setHome(home.OnKafka)
+		w.returnStep(event.ReleaseOff)
+		require.LessOrEqual(t, w.committed(0), first)
+		require.Empty(t, w.describe().Parked)
+	}
+}
+
+func TestNoDeletionOvertakesATakeover(t *testing.T) {
+	w := runningWorld(t, 1)
+	w.closeForReturn()
+	w.setHome(home.TakingOver)
+	w.do(event.DeleteGroups{Req: w.Request("delete"), Groups: []string{w.group}})
+	require.Positive(t, w.committed(0))
 }
