@@ -99,7 +99,7 @@ func (d *deployment) runProcess(ctx context.Context, p *pod, name string) {
 	defer dead()
 	cmd := d.command(p)
 	cmd.Env = slices.Concat(cmd.Env, p.app.env, []string{member.FaultVariable + "=" + string(p.app.fault)})
-	cmd.Stderr = testbed.Lines(func(text []byte) { d.note(name, "stderr: %s", text) })
+	cmd.Stderr = testbed.Lines(func(text []byte) { d.complain(name, text) })
 	cmd.Stdout = testbed.Lines(func(text []byte) {
 		var line member.Line
 		if json.Unmarshal(text, &line) != nil {

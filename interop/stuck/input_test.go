@@ -182,8 +182,8 @@ func permissions(d *deployment) {
 	d.begin()
 	bad := d.parkBad()
 	d.mend()
-	for _, verb := range []string{"park", "retry", "skip"} {
-		d.refusedOn(d.As(reader), "_CONFIGS", d.byKey(verb, badKey)...)
+	for verb, key := range map[string]string{"park": keyOf(1), "retry": badKey, "skip": badKey} {
+		d.refusedOn(d.As(reader), "ALTER_CONFIGS", d.byKey(verb, key)...)
 	}
 	out, err := d.runOn(d.As(blind), d.keys("list", "--output", "json")...)
 	require.NoError(d.T, err)

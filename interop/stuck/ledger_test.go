@@ -108,6 +108,14 @@ func (l *ledger) add(process string, line member.Line) {
 	l.events = append(l.events, testbed.Event{At: line.Time, Source: process, Text: fmt.Sprint(line.Event, " ", detail)})
 }
 
+// complain takes a line of standard error.
+func (l *ledger) complain(process string, text []byte) {
+	l.note(process, "stderr: %s", text)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.others = append(l.others, output{process, member.Line{Time: now(), Event: "error"}})
+}
+
 // lines returns the lines of an event from an instant on.
 func (l *ledger) lines(event string, since int64) []output {
 	l.mu.Lock()
@@ -215,12 +223,15 @@ func (d *deployment) explain(call output, again int64) oracle.Cause {
 	if slices.ContainsFunc(d.rewinds, func(s oracle.Span) bool { return call.Time < s.To && s.From < again }) {
 		return "rewind"
 	}
-	var committed, disturbed bool
+	var committed, disturbed, refused bool
 	for _, o := range d.others {
-		if o.process == call.process && o.Time >= call.Time {
-			committed = committed || o.Time < again && o.Offsets[call.Partition] > call.Offset
-			disturbed = disturbed || o.Time < call.Time+commitTime
+		if o.process != call.process || o.Time < call.Time {
+			continue
 		}
+		// After a refusal the member may have lost the partition, whose commit is then acknowledged and dropped (D38).
+		refused = refused || o.Event == "error"
+		committed = committed || !refused && o.Time < again && o.Offsets[call.Partition] > call.Offset
+		disturbed = disturbed || o.Time < call.Time+commitTime
 	}
 	if committed || d.app.library == transactional || !d.app.printsCommits() && !disturbed {
 		return oracle.Unexplained

@@ -14,6 +14,8 @@ import (
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
+const lossLogged = "WARN.*parked records deleted"
+
 // In these rows the log changes under a parked key.
 func logRows() []row {
 	return []row{
@@ -56,7 +58,7 @@ func trimmed(d *deployment) {
 		require.Equal(a, waiting[2].Offset, listed[0].Offset)
 		d.figure("2 deleted, %d reported", listed[0].Lost)
 	})
-	d.awaitLog(`(?i)(warn|error).*(delet.*parked|parked.*delet)`)
+	d.awaitLog(lossLogged)
 	d.refused("offset", d.byOffset("skip", bad.Partition, bad.Offset)...)
 	d.app.env = []string{resetToLatest}
 	d.release(badKey)
@@ -76,7 +78,7 @@ func trimmedUnseen(d *deployment) {
 	d.app.env = []string{resetToLatest}
 	d.scale(1)
 	d.awaitFlow()
-	d.awaitLog(`(?i)(warn|error).*delet`)
+	d.awaitLog(`WARN.*(deleted|removed).* before .*processed`)
 }
 
 // compacted removes the bad record. Skipping its offset must not drop the key's latest value.
@@ -95,6 +97,8 @@ func compacted(d *deployment) {
 		require.Len(a, slices.DeleteFunc(d.read(d.Topic), func(r *kgo.Record) bool { return string(r.Key) != badKey }), 1)
 	})
 	d.Configure("cleanup.policy", "delete")
+	d.requireParked(badKey)
+	d.awaitLog(lossLogged)
 	d.refused("offset", d.byOffset("skip", bad.Partition, bad.Offset)...)
 	d.release(badKey)
 }
@@ -162,4 +166,5 @@ func recreated(d *deployment) {
 	d.scale(1)
 	d.awaitFlow()
 	d.requireParked()
+	d.awaitLog(lossLogged)
 }

@@ -32,7 +32,7 @@ func operationRows() []row {
 		{story: "neighbour", play: neighbour, app: app(librdkafka, member.Retry, 1, 1)},
 		{story: "back-disable", play: disable, app: app(franz, member.Leave, 2, 1)},
 		{story: "back-export", play: export, app: cheap},
-		{story: "back-rolling", play: rollBack, app: app(librdkafka, member.Retry, 2, 3)},
+		{story: "back-rolling", play: rollBack, app: app(librdkafka, member.Hang, 2, 3)},
 		{story: "large", play: large, app: app(franz, member.Leave, 40, 10), named: true},
 	}
 }
@@ -246,10 +246,15 @@ func rollBack(d *deployment) {
 	d.parkBad()
 	d.startFeed()
 	d.app.env = []string{resetToLatest}
-	d.app.fault = ""
-	d.roll(badKey)
+	d.app.fault = "" // the old pods may get the bad record again
 	d.bootstrap = d.Kafka.Bootstrap()
-	d.rewind(func() { d.roll() })
+	d.rewind(func() {
+		d.scale(d.app.members + 1)
+		d.await("the group has returned", func(a *lab.Attempt) { require.Equal(a, "kafka", d.describe(a).Home) })
+		d.scale(1)
+		d.scale(d.app.members)
+		d.awaitFlow()
+	})
 	d.awaitLog(`(?i)warn.*parked`)
 	arrive()
 	d.awaitFlow()
