@@ -25,7 +25,8 @@ type search struct {
 	growsAt  time.Duration
 	passed   int  // records
 	failures int  // of trials
-	inRow    int  // failures of single records since the last pass
+	inRow    int  // members that have failed since the last pass
+	repeats  int  // further failures of the tainted one; they count no longer if it is restarted
 	vouched  bool // the holder has passed a trial since it was granted the lanes
 	doubtful bool // innocent records have failed lately
 	coarse   bool // a witness has taken long, in which time an outage could have begun

@@ -83,7 +83,7 @@ func (p *Probe) nextTrial() {
 	case len(p.suspects) == 0:
 		p.tryBacklog()
 	case p.vouched || !p.alone && witness == nil || plant.NoWitness:
-		p.release(&trial{pending: p.someSuspects(), confirms: p.alone})
+		p.release(&trial{pending: slices.Clone(p.suspects[:min(p.size, len(p.suspects))]), confirms: p.alone})
 	case witness != nil:
 		p.release(&trial{pending: []entry{*witness}, witness: true})
 	case waited >= p.patience():
@@ -96,9 +96,13 @@ func (p *Probe) tryBacklog() {
 		p.GiveUp("its records have passed")
 		return
 	}
-	entries := p.deal(p.size, reserved)
+	lanes := slices.DeleteFunc(p.inTurn(), func(t *track) bool { return len(t.records) == 0 })
+	entries := deal(lanes[:max(0, len(lanes)-1)], p.size, reserved) // one lane stays out, to bear witness
 	if len(entries) == 0 {
-		entries = p.deal(1, 0)
+		entries = deal(lanes, p.size, reserved)
+	}
+	if len(entries) == 0 {
+		entries = deal(lanes, 1, 0)
 	}
 	if len(entries) > 0 {
 		p.release(&trial{pending: entries})
@@ -112,9 +116,8 @@ func (p *Probe) inTurn() []*track {
 	return slices.Concat(p.lanes[first:], p.lanes[:first])
 }
 
-// deal returns up to n records of the backlog, evenly from all lanes, of which each keeps some.
-func (p *Probe) deal(n, keep int) (entries []entry) {
-	lanes := p.inTurn()
+// deal returns up to n records of the backlog, evenly from some lanes, each of which keeps its last ones.
+func deal(lanes []*track, n, keep int) (entries []entry) {
 	counts := make([]int, len(lanes))
 	for dealt := true; dealt; {
 		dealt = false
@@ -132,13 +135,6 @@ func (p *Probe) deal(n, keep int) (entries []entry) {
 		}
 	}
 	return entries
-}
-
-// someSuspects returns the next trial among the suspects. Until the holder has passed one, it keeps to a lane, so that the others can
-// bear witness.
-func (p *Probe) someSuspects() []entry {
-	some := slices.Clone(p.suspects[:min(p.size, len(p.suspects))])
-	return slices.DeleteFunc(some, func(e entry) bool { return !p.vouched && e.track != p.suspects[0].track })
 }
 
 // nextWitness returns the first record of a lane without suspects, or nil.
@@ -179,7 +175,7 @@ func (p *Probe) stepTrial(f *Facts) {
 	case t.escort != nil && t.escort.isCommitted():
 		p.GiveUp("the record at " + t.pending[0].culprit().String() + " is not committed, but holds back no other")
 	case holder == nil:
-		p.fail("the member has gone")
+		p.fail(true)
 	case !holder.Fit:
 		p.loseHolder()
 	case len(t.pending) < before || served && !t.served:
@@ -191,7 +187,7 @@ func (p *Probe) stepTrial(f *Facts) {
 	case t.confirms && !p.opened && !t.opened && waited >= p.after/2:
 		p.open()
 	case waited >= p.after:
-		p.fail("nothing was committed for " + p.after.String())
+		p.fail(false)
 	}
 }
 
@@ -215,7 +211,7 @@ func (p *Probe) pass(took time.Duration) {
 	p.coarse = p.coarse || t.witness && took > p.after/4
 	p.passed += t.size
 	p.vouched, p.inRow = true, 0
-	p.tainted = ""
+	p.tainted, p.repeats = "", 0
 	if len(p.suspects) == 0 && p.now >= p.growsAt {
 		p.size = min(growth*p.size, maxTrial)
 		if p.passed < maxTrial {
@@ -226,12 +222,18 @@ func (p *Probe) pass(took time.Duration) {
 	p.enter(Trying)
 }
 
-func (p *Probe) fail(how string) {
-	t := p.trial
+func (p *Probe) fail(gone bool) {
+	t, how := p.trial, "nothing was committed for "+p.after.String()
+	if gone {
+		how = "the member has gone"
+	}
 	p.failures++
 	p.tell(TrialFailed, "a trial of size "+strconv.Itoa(t.size)+" has failed at "+t.pending[0].culprit().String()+": "+how)
-	if t.size == 1 {
+	if p.holder != p.tainted {
 		p.inRow++
+		p.repeats = 0
+	} else if !gone {
+		p.repeats++
 	}
 	if t.witness {
 		t.pending[0].failures++
@@ -244,7 +246,7 @@ func (p *Probe) fail(how string) {
 	case t.confirms && p.strikes >= p.strikesNeeded():
 		p.closeHolds()
 		p.blame(t.pending[0].culprit(), "has failed "+strconv.Itoa(p.strikes)+" times, while others passed in between")
-	case p.inRow >= maxInRow:
+	case p.inRow+p.repeats >= maxInRow:
 		p.GiveUp("member " + strconv.Quote(p.holder) + " fails every trial; " + mayHang + ", or commits too rarely for --park-after")
 	default:
 		p.revoke()
