@@ -1,0 +1,52 @@
+package lag
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestStalls(t *testing.T) {
+	at := func(offset int64, members int) Group {
+		g := readerAt("topic", offset).group()
+		g.Members, g.Active = members, time.Now()
+		return g
+	}
+	for name, tc := range map[string]struct {
+		group func(round int) Group
+		want  []Stall
+	}{
+		"a hang":       {func(int) Group { return at(7, 1) }, []Stall{{Offset: 7}}},
+		"a crash loop": {func(round int) Group { return at(7, round%2) }, []Stall{{Offset: 7}}},
+		"no commit": {func(round int) Group {
+			g := at(-1, 1-round%2)
+			g.Topics = g.Topics[:g.Members]
+			return g
+		}, []Stall{{Uncommitted: true}}},
+		"a backlog":       {func(round int) Group { return at(int64(round), 1) }, nil},
+		"aborted records": {func(int) Group { return at(100, 1) }, nil},
+		"a stopped group": {func(round int) Group {
+			g := at(7, 0)
+			g.Active = g.Active.Add(-time.Duration(round) * interval)
+			return g
+		}, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, round := newModel(), 0
+			m.write(100, 10, evenKeys)
+			m.transaction(5, false)
+			monitor, pass := startMonitor(t, m, func(context.Context) ([]Group, error) { return []Group{tc.group(round)}, nil })
+			for ; round < 10; round++ {
+				pass(1)
+			}
+			now := monitor.Meter.Measure(t.Context(), tc.group(round))
+			for i := range tc.want {
+				tc.want[i].Topic, tc.want[i].For = now.Topics[0].Name, 9*interval
+			}
+			require.Equal(t, tc.want, monitor.Last().Stalls(&now), name)
+		})
+	}
+}
