@@ -89,7 +89,7 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 			r.restart(p.now)
 			busy[at.Owner] = busy[at.Owner] || at.Committed+1 < p.logs[at.Log].oldEnd // a marker may follow the last record
 		}
-		if l, known := p.logs[at.Log]; known && at.Committed >= l.end {
+		if l, known := p.logs[at.Log]; known && l.answeredAt == p.now && at.Committed >= l.end { // an older end may lack the bad record
 			r.restart(p.now)
 		}
 		p.convicts = slices.DeleteFunc(p.convicts, func(c Culprit) bool { return c.Log == at.Log && at.Range.Has(c.Slot) && at.Committed > c.Offset })
