@@ -34,7 +34,7 @@ func (r *Registry) Reply(in *Inquiry, now time.Time) *Reply {
 
 // InParts answers an inquiry by calls of ask that each fit into a message between daemons. It returns nil if one of them does.
 func (in *Inquiry) InParts(ask func(*Inquiry) *Reply) *Reply {
-	const maxTraces, maxAccess = 200, 5
+	const maxTraces, maxAccess = 150, 5
 	var parts []Inquiry
 	for traces := range slices.Chunk(in.Traces, maxTraces) {
 		parts = append(parts, Inquiry{Traces: traces})
