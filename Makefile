@@ -15,6 +15,7 @@ DISRUPTIONS ?= 24
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
 LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit fall_back_past_commit backlog_ignored
+PROBE_PLANTS = no_witness trial_leaks
 PARK_PLANTS = merge_passes_park park_forgotten parked_in_interim parked_loss_unseen skips_backlog
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
 
@@ -330,6 +331,10 @@ sim-selftest: ## faults: plant faults in range groups, transactions, lanes, cons
 	@set -euo pipefail; for plant in $(PARK_PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world parks -expect-violation -seed $(SEED) -steps 6000000; \
+	done
+	@set -euo pipefail; for plant in $(PROBE_PLANTS); do \
+		echo "== $$plant"; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world probes -expect-violation -seed $(SEED) -steps 6000000; \
 	done
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \

@@ -192,6 +192,9 @@ func (m *consumer) transact() {
 			continue
 		}
 		for _, o := range offsets {
+			if m.judged() && m.crashesOn(&h.means.part.records[o]) {
+				return
+			}
 			outputs = append(outputs, output{h.means.part, o})
 		}
 		m.addNumber(c, h, h.means.part.position(to))

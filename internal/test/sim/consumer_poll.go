@@ -82,7 +82,7 @@ func (m *consumer) pump() {
 	for m.running == nil && len(m.poll) > 0 {
 		m.handleNext()
 	}
-	if !m.idle() {
+	if !m.idle() || !m.alive {
 		return
 	}
 	if m.assignedBy != nil && !slices.Equal(m.assignedBy, m.counts()) {
@@ -132,6 +132,9 @@ func (m *consumer) handleNext() {
 	h, p := r.from, r.from.means.part
 	if p.topic.gone || r.offset < p.start || r.offset >= p.forkedAt(r.epoch) || !m.judged() { // nothing is judged of it
 		h.done = r.after
+		return
+	}
+	if m.crashesOn(&p.records[r.offset]) {
 		return
 	}
 	m.running = m.handle(p.records[r.offset].key, r.offset, "", 0, func(*handler) {

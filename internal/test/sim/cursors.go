@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -37,8 +38,9 @@ func (c *cursorLoop) round() {
 // lookUp answers the lookups of a round in batches, each in its own time. A result may be old when it arrives.
 func (c *cursorLoop) lookUp(asked []event.Backlog) {
 	var batch []event.Backlog
+	busy := maps.Clone(c.busy) // a group and its probe may ask about the same log
 	for i, b := range asked {
-		if !c.busy[b.GroupPartition] {
+		if !busy[b.GroupPartition] {
 			c.busy[b.GroupPartition] = true
 			batch = append(batch, b)
 		}
@@ -111,6 +113,9 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 	}
 	for i := range b.Ranges {
 		c.search(p, &b.Ranges[i])
+		if b.List > 0 {
+			b.Records = append(b.Records, p.list(&b.Ranges[i], b.List))
+		}
 		if w.lanes != nil {
 			b.Ranges[i].Reading = w.lanes.reading(b.Group, meaning{p, b.Ranges[i].Range})
 		}

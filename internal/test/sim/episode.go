@@ -129,16 +129,18 @@ const (
 	OpDeny          // for Arg milliseconds the daemon's user may not read the topics
 
 	// The operations of episodes with parked keys.
-	OpPark  // the operator parks key Arg
-	OpRetry // retries parked key Who
-	OpSkip  // skips records of it
+	OpPark   // the operator parks key Arg
+	OpRetry  // retries parked key Who
+	OpSkip   // skips records of it
+	OpPoison // Arg records at once, the last of which crashes its consumer
+	OpOutage // for Arg seconds every record does
 	opKinds
 )
 
 var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
-	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip",
+	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip", "poison", "outage",
 }
 
 func (k OpKind) String() string { return opNames[k] }

@@ -24,7 +24,9 @@ func (w *world) finale() {
 	w.populate()
 	w.wakeAll()
 	if w.lanes != nil {
-		w.endParks(func() { w.lanes.finale(w.lastActs) })
+		w.lanes.endProbes(func() {
+			w.endParks(func() { w.lanes.finale(w.lastActs) })
+		})
 		return
 	}
 	w.endParks(w.lastActs)

@@ -59,6 +59,7 @@ type record struct {
 	done    bool // processed at least once, or nobody has to: skipped, or written below a frontier after a truncation
 	starts  int32
 	null    bool
+	bad     bool // see OpPoison
 	named   bool // an operator has asked to skip it
 	written time.Duration
 

@@ -23,6 +23,7 @@ type LaneSetting struct {
 	Latest     bool          // auto.offset.reset
 	Lag        time.Duration // mean time after which a daemon has applied a table
 	UpgradedAt time.Duration // until then a daemon runs v0.3.0
+	ParkAfter  time.Duration // 0: no probes
 
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
@@ -48,6 +49,8 @@ type laneWorld struct {
 	modes     map[string]lane.Mode          // that the operator wants, by group
 	switching int                           // SetLanes requests without a final response
 	cured     bool                          // NoFetches and NoCommits have ended
+	mended    bool                          // bad records pass
+	outageTo  time.Duration                 // until then no record does
 	drainedAt time.Duration                 // in the world of work: from then on no member has a backlog
 	slow      *key
 	wasByWork bool
@@ -113,6 +116,10 @@ func (l *laneWorld) do(op Op) {
 		w.stats.add(DaemonCut)
 	case OpDeny:
 		l.deniedTo = max(l.deniedTo, w.now+time.Duration(op.Arg)*time.Millisecond)
+	case OpPoison:
+		l.poison(op)
+	case OpOutage:
+		l.outageTo = max(l.outageTo, w.now+time.Duration(op.Arg)*time.Second)
 	case OpSlowKey:
 		if t := w.kafka.topics[0]; t != nil {
 			p := t.parts[int(op.Arg2)%len(t.parts)]
@@ -157,6 +164,7 @@ func (l *laneWorld) switchGroup(name string) {
 	l.switching++
 	admin, mode := newProcess(l.w, 0), l.modes[name]
 	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
+	options.ParkAfter = l.w.ep.Setting.Lanes.ParkAfter
 	request := func(id event.ReqID) event.Event {
 		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: true}
 	}

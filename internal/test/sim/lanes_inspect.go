@@ -46,6 +46,10 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 		}
 		h := m.held[i]
 		q.Own, q.Version = true, 17
+		if c.w.ep.Setting.Lanes.ParkAfter > 0 {
+			q.Fetched, q.Last = h.fetched, h.next
+			q.Served = h.next
+		}
 		q.First, q.FirstKnown = h.first, c.w.now-h.takenAt <= q.Age
 	}
 	from, to := q.GapOffsets()

@@ -57,7 +57,7 @@ func (w *world) do(op Op) {
 		w.heal()
 	case OpClock:
 		w.wallClockError = ms
-	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny:
+	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny, OpPoison, OpOutage:
 		w.lanes.do(op)
 	case OpPark:
 		w.doPark(op)

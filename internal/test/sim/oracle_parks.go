@@ -16,6 +16,9 @@ type parkView struct {
 func (o *oracle) judgeParks(rec image.Record) {
 	w := o.w
 	update, _ := rec.(*image.ParkUpdate)
+	if update != nil {
+		o.judgeBlame(update)
+	}
 	var now []parkView
 	for _, s := range w.parked() {
 		now = append(now, parkView{ParkedSlot: s})

@@ -89,7 +89,7 @@ func (w *world) changePark(c event.ChangePark) {
 
 // endParks awaits that only parked keys wait, retries them, and calls then.
 func (w *world) endParks(then func()) {
-	if !w.ep.has(OpPark) {
+	if !w.ep.has(OpPark, OpPoison) {
 		then()
 		return
 	}

@@ -102,11 +102,11 @@ func startLanes(seed uint64) (dice, *profile) {
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {
-	return append(names(laneProfiles), stallsProfile.name, workProfile.name, parksWorld)
+	return append(names(laneProfiles), stallsProfile.name, workProfile.name, parksWorld, probesWorld)
 }
 
 // WalkLanes makes the episode of lanes of a seed.
-func WalkLanes(seed uint64) *Episode { return withParks(walkLanes(seed)) }
+func WalkLanes(seed uint64) *Episode { return withProbes(withParks(walkLanes(seed))) }
 
 func walkLanes(seed uint64) *Episode {
 	d, p := startLanes(seed)
@@ -175,7 +175,7 @@ func laneSetting(d dice) Setting {
 func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
 	total := &Stats{}
 	for n := uint64(1); total.Steps < steps; n++ {
-		if _, p := startLanes(EpisodeSeed(seed, n)); profile != "" && p.name != profile && (profile != parksWorld || !hasParks(EpisodeSeed(seed, n))) {
+		if !isOfWorld(EpisodeSeed(seed, n), profile) {
 			continue
 		}
 		ep := WalkLanes(EpisodeSeed(seed, n))
@@ -188,4 +188,10 @@ func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (
 		}
 	}
 	return total, nil, nil
+}
+
+// isOfWorld reports whether an episode of lanes belongs to one of [LaneProfiles]; "": to any.
+func isOfWorld(seed uint64, name string) bool {
+	_, p := startLanes(seed)
+	return name == "" || name == p.name || name == parksWorld && hasParks(seed) || name == probesWorld && hasProbes(seed)
 }
