@@ -113,7 +113,7 @@ func TestIdleTimeIsCertain(t *testing.T) {
 	incremental := fetchOf(11, 0, 0)
 	incremental.SessionID, incremental.SessionEpoch = 7, 1
 	note(old, incremental, r.now)
-	require.Equal(t, Reading{Fetched: true, Last: 90, Own: true, Version: 11}, r.reading(), "a session need not name its partitions")
+	require.Equal(t, Reading{Fetched: true, Last: 90, Own: true, Version: 11, Uncommitted: true}, r.reading(), "a session need not name its partitions")
 }
 
 func TestHistoriesAreBounded(t *testing.T) {
