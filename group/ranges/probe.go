@@ -43,16 +43,18 @@ func showParks(g *kind.Group, p *kind.Probing) {
 	same := func(a, b image.ParkedSlot) bool {
 		return a.ID == b.ID && a.Partition == b.Partition && a.Slot == b.Slot
 	}
-	parks := g.Image.Parked()
-	if slices.EqualFunc(parks, p.Parks, same) {
+	before := p.Parks
+	p.Parks = g.Image.Parked()
+	if slices.EqualFunc(before, p.Parks, same) {
 		return
 	}
-	for _, s := range p.Parks {
-		if s.Offset >= 0 && !slices.ContainsFunc(parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
-			p.Retried(probe.Culprit{Log: partKey{s.Topic, s.ID, s.Partition}.log(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}})
+	for _, s := range before {
+		// Without a named record, only its distance shows that any waits.
+		waits := s.Offset >= s.Committed || s.Offset < 0 && s.Ahead > s.Committed+1
+		if waits && s.Cause != image.ParkedWithJoined && !slices.ContainsFunc(p.Parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
+			p.Retried(probe.Culprit{Log: partKey{s.Topic, s.ID, s.Partition}.log(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}}, s.Committed)
 		}
 	}
-	p.Parks = parks
 	p.Cancel("an operator has parked or retried a key")
 }
 

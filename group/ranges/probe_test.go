@@ -201,3 +201,21 @@ func TestAPartitionWithoutACommitKeepsAnOwnerDuringAProbe(t *testing.T) {
 	w.awaitPark(bad)
 	require.Equal(t, image.ParkedByProbe, w.image().Parked()[0].Cause)
 }
+
+func TestAKeyThatWasParkedByHandReturnsOnlyIfItsRetryFails(t *testing.T) {
+	w := newProbeWorld(t, 1, leaving)
+	w.park(w.keys[w.poison()])
+	w.run(10 * time.Second)
+	w.failures = 0
+	w.retryAll()
+	w.run(5 * time.Second)
+	require.Len(t, w.image().Parked(), 1)
+	require.Equal(t, 1, w.failures)
+
+	clear(w.bad)
+	w.retryAll()
+	w.run(2 * time.Second)
+	w.fail(w.consumers[0])
+	w.run(5 * time.Second)
+	require.Empty(t, w.image().Parked())
+}

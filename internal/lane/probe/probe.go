@@ -52,7 +52,7 @@ const (
 	forgetAfter = time.Hour
 )
 
-// Culprit is a record that is blamed.
+// Culprit is a record that is blamed. Its offset is -1 if only its slot is known.
 type Culprit struct {
 	Log
 	lane.Record
@@ -74,7 +74,7 @@ type Probe struct {
 	logs     map[Log]logState
 	rests    []*rest // in the order of the positions
 	byPart   map[Part]*rest
-	convicts []Culprit
+	convicts []convict
 
 	search  // zero unless it is running
 	culprit Culprit
@@ -162,7 +162,7 @@ func (p *Probe) Step(f *Facts) {
 	}
 	if c := p.relapse(); c != nil && f.Obstacle == "" {
 		p.began = p.now
-		p.blame(*c, "has failed again after its retry")
+		p.blame(*c, "a retried key has failed again")
 		return
 	}
 	switch r, member := p.stalled(); {
@@ -188,8 +188,8 @@ func (p *Probe) patience() time.Duration { return max(leastPatience, 3*p.after) 
 
 func (p *Probe) blame(c Culprit, evidence string) {
 	p.culprit, p.vain = c, 0
-	p.convicts = slices.DeleteFunc(p.convicts, func(o Culprit) bool { return o == c })
-	p.tell(Ended, "the record at "+c.String()+" "+evidence)
+	p.convicts = slices.DeleteFunc(p.convicts, func(o convict) bool { return o.Culprit == c })
+	p.tell(Ended, evidence)
 	p.enter(Parking)
 }
 

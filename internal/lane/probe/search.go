@@ -64,7 +64,7 @@ func (p *Probe) stepSearch(f *Facts) {
 	switch {
 	case p.state == Parking:
 		if p.now-p.enteredAt >= p.patience() {
-			p.GiveUp("the key of the record at " + p.culprit.String() + " could not be parked")
+			p.GiveUp("its park could not be stored")
 		}
 	case f.Obstacle != "":
 		p.GiveUp(f.Obstacle)

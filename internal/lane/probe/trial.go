@@ -245,7 +245,8 @@ func (p *Probe) fail(gone bool) {
 	switch {
 	case t.confirms && p.strikes >= p.strikesNeeded():
 		p.closeHolds()
-		p.blame(t.pending[0].culprit(), "has failed "+strconv.Itoa(p.strikes)+" times, while others passed in between")
+		c := t.pending[0].culprit()
+		p.blame(c, "the record at "+c.String()+" has failed "+strconv.Itoa(p.strikes)+" times, while others passed in between")
 	case p.inRow+p.repeats >= maxInRow:
 		p.GiveUp("member " + strconv.Quote(p.holder) + " fails every trial; " + mayHang + ", or commits too rarely for --park-after")
 	default:

@@ -92,7 +92,7 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 		if l, known := p.logs[at.Log]; known && l.answeredAt == p.now && at.Committed >= l.end { // an older end may lack the bad record
 			r.restart(p.now)
 		}
-		p.convicts = slices.DeleteFunc(p.convicts, func(c Culprit) bool { return c.Log == at.Log && at.Range.Has(c.Slot) && at.Committed > c.Offset })
+		p.convicts = slices.DeleteFunc(p.convicts, func(c convict) bool { return c.Log == at.Log && at.Range.Has(c.Slot) && at.Committed > c.proof })
 		r.followOwner(members, p.now)
 		rests[i], byPart[at.Part] = r, r
 	}
@@ -196,14 +196,21 @@ func (p *Probe) Imminent() bool {
 // maxConvicts bounds the records that [Probe.Retried] remembers.
 const maxConvicts = 4 * MaxParks
 
-// Retried takes a record that was blamed or named, and whose slot is assigned again. One more failure suffices to blame it.
-func (p *Probe) Retried(c Culprit) {
-	p.convicts = append(p.convicts[max(0, len(p.convicts)-maxConvicts+1):], c)
+// convict is a slot that is being retried.
+type convict struct {
+	Culprit
+	proof int64 // a commit beyond this offset ends the retry
+}
+
+// Retried takes a slot that is assigned again from an offset. Until it gets beyond that and the culprit's, which is -1 if no record was
+// named, one failure suffices to park it again.
+func (p *Probe) Retried(c Culprit, from int64) {
+	p.convicts = append(p.convicts[max(0, len(p.convicts)-maxConvicts+1):], convict{c, max(c.Offset, from)})
 }
 
 func (p *Probe) convictOf(r *rest) *Culprit {
 	for i := 0; i < len(p.convicts) && r.Range.Size() == 1; i++ {
-		if c := &p.convicts[i]; c.Log == r.Log && c.Slot == r.Range.Lo {
+		if c := &p.convicts[i].Culprit; c.Log == r.Log && c.Slot == r.Range.Lo {
 			return c
 		}
 	}

@@ -81,7 +81,7 @@ func (p *partition) list(r *event.RangeBacklog, most int) (records []lane.Record
 // judgeBlame judges the parks of probes.
 func (o *oracle) judgeBlame(u *image.ParkUpdate) {
 	for _, c := range u.Changes {
-		if c.Op != image.OpPark || c.Cause != image.ParkedByProbe {
+		if c.Op != image.OpPark || c.Cause != image.ParkedByProbe || c.Offset < 0 && o.w.ep.has(OpPark) { // a failed retry
 			continue
 		}
 		o.w.stats.add(RecordBlamed)
