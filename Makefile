@@ -15,6 +15,8 @@ DISRUPTIONS ?= 24
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
 LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit fall_back_past_commit backlog_ignored
+PROBE_PLANTS = no_witness trial_leaks
+PARK_PLANTS = merge_passes_park park_forgotten parked_in_interim parked_loss_unseen skips_backlog
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
 
 # Under three minutes: tasks and counts of an application on a view, one that goes over with its state, and a streams group under kills.
@@ -104,6 +106,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	$(MAKE) interop-lane-producers
 	$(MAKE) interop-habits
 	$(MAKE) interop-rollout
+	$(MAKE) interop-stuck
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
@@ -174,6 +177,11 @@ interop-guard-member: ## kafka: the guard member holds off newcomers of each pro
 .PHONY: interop-rollout
 interop-rollout: ## kafka: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
+		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
+
+.PHONY: interop-stuck
+interop-stuck: ## kafka: one bad record in six clients; its key is parked by hand and by the probe (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 20 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./stuck \
 		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
 
 .PHONY: interop-lag
@@ -338,6 +346,14 @@ sim-selftest: ## faults: plant faults in range groups, transactions, lanes, cons
 	@set -euo pipefail; for plant in $(LANE_PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -expect-violation -seed $(SEED) -steps 3000000; \
+	done
+	@set -euo pipefail; for plant in $(PARK_PLANTS); do \
+		echo "== $$plant"; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world parks -expect-violation -seed $(SEED) -steps 6000000; \
+	done
+	@set -euo pipefail; for plant in $(PROBE_PLANTS); do \
+		echo "== $$plant"; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world probes -expect-violation -seed $(SEED) -steps 6000000; \
 	done
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \

@@ -25,6 +25,7 @@ type laneKind interface {
 
 // lanesChanged lets a group act on a new mode, table or survey.
 func (m *Machine) lanesChanged(name string) {
+	m.stepProbe(name)
 	g := m.enter(name)
 	if g == nil {
 		return
@@ -46,10 +47,15 @@ func (m *Machine) considerLanes(g *loadedGroup) {
 	if !m.reign.LaneMode(g.Name).Enabled() {
 		if m.LanesOn(g.Name) {
 			m.reconsiderLanes(g) // an older daemon has yet to be upgraded
+		} else {
+			m.endParks(g.Name, "the group has no lanes", isRevoking)
 		}
 		return
 	}
 	why, again := g.convertForLanes()
+	if why != "" && !again {
+		m.endParks(g.Name, "the group cannot have lanes", isRevoking)
+	}
 	if again {
 		m.reconsiderLanes(g)
 	}
@@ -59,6 +65,10 @@ func (m *Machine) considerLanes(g *loadedGroup) {
 	g.lanesRefused = why
 }
 
+func isRevoking(s image.ParkedSlot) bool { return s.Revoking }
+
+func everyPark(image.ParkedSlot) bool { return true }
+
 func (m *Machine) reconsiderLanes(g *loadedGroup) {
 	if g.lanesTimer.Action == nil {
 		g.lanesTimer = g.NewDeadline(func() { m.considerLanes(g) })
@@ -67,8 +77,10 @@ func (m *Machine) reconsiderLanes(g *loadedGroup) {
 }
 
 // LanesOn reports whether a group has lanes switched on, by its own mode or by the setting. It may be called on a follower.
-func (m *Machine) LanesOn(group string) bool {
-	c, mode := &m.reign.Config.Lanes, m.image.LaneMode(group)
+func (m *Machine) LanesOn(group string) bool { return m.lanesOnIn(group, m.image.LaneMode(group)) }
+
+func (m *Machine) lanesOnIn(group string, mode lane.Mode) bool {
+	c := &m.reign.Config.Lanes
 	return mode.Enabled() || mode == lane.Default && c.Groups != nil && c.Groups(group)
 }
 
@@ -86,16 +98,24 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 		for n < len(rest) && rest[n].Group == rest[0].Group {
 			n++
 		}
-		if r := m.laneKindOf(rest[0].Group); r != nil {
-			r.BacklogsFound(rest[:n])
-		} else if g := m.loaded[rest[0].Group]; g != nil && g.backlogWantsLanes(rest[:n]) {
-			m.considerLanes(g)
+		if others := m.takeProbeLookups(rest[:n]); len(others) > 0 {
+			m.takeBacklogs(others)
 		}
 		rest = rest[n:]
 	}
 }
 
+// takeBacklogs takes results of one group.
+func (m *Machine) takeBacklogs(results []event.Backlog) {
+	if r := m.laneKindOf(results[0].Group); r != nil {
+		r.BacklogsFound(results)
+	} else if g := m.loaded[results[0].Group]; g != nil && g.backlogWantsLanes(results) {
+		m.considerLanes(g)
+	}
+}
+
 func (m *Machine) listBacklogs() {
+	m.listProbeLookups()
 	for _, g := range m.order {
 		if r, ok := g.Kind.(laneKind); ok {
 			r.ListBacklogs()
@@ -156,6 +176,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 		m.addStoredFindings(&d)
 	}
 	m.describeUse(&d)
+	m.describeProbe(&d)
 	return &d
 }
 

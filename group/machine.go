@@ -57,10 +57,12 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.reign.Tables.Lead(&m.reign)
 	m.reign.Repeated = make(map[string]int64)
 	m.reign.Releases = make(map[string]*kind.Release)
+	m.reign.Probes = make(map[string]*kind.Probing)
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
 			m.considerLanes(m.load(im.Name))
 		}
+		m.stepProbe(im.Name)
 	}
 	if plant.StagedLost {
 		m.plantStagedLost()
@@ -157,6 +159,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.release(ev)
 	case event.SetLanes:
 		m.setLanes(&ev)
+	case event.ChangePark:
+		m.changePark(&ev)
 	case event.ListLanes:
 		m.listLanes(ev)
 	case event.ListBacklogs:
@@ -194,6 +198,7 @@ func (m *Machine) resign() {
 	}
 	clear(m.loaded)
 	clear(m.upserting)
+	clear(m.reign.Probes)
 	m.reign.Timers.Reset()
 	m.order, m.entered, m.sweeps, m.leading, m.reign.Parked = nil, nil, nil, false, 0
 }

@@ -87,6 +87,9 @@ func (m *Machine) commit(c *event.Commit) {
 	if c.Generation < 0 {
 		spreadReset(m.image.App(c.Group), c)
 	}
+	if c.MemberID == "" {
+		m.noteReset(c.Group)
+	}
 	if g := m.enter(c.Group); g != nil {
 		g.MeterCommit(c)
 		if !g.commitForTool(c) {

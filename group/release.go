@@ -19,6 +19,9 @@ func (m *Machine) release(ev event.Release) {
 	if ev.Step == event.ReleaseRevoke {
 		m.unpark(name)
 	}
+	if m.isAtKafka(name) { // not sooner: a group that is merely empty takes the same steps, and stays
+		m.endParks(name, "the group has returned to Kafka", everyPark)
+	}
 	r := event.ReleaseResult{Merged: true}
 	for _, mb := range m.describe([]string{name}, reportsMissing).Groups[0].Members {
 		r.Members = append(r.Members, mb.MemberID)
@@ -28,7 +31,7 @@ func (m *Machine) release(ev event.Release) {
 	if im != nil {
 		empty = empty && len(im.Members) == 0
 		r.OpenTxns = len(im.Staged)
-		r.Merged = empty || !slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.Lanes != nil })
+		r.Merged = empty || !slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.Lanes != nil && !pi.HasParks() })
 	}
 	if g != nil && g.id == classicKind && !empty && g.State != kind.StateStable {
 		r.Merged = false
@@ -112,6 +115,12 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 		name = ev.Group
 	case event.DeleteOffsets:
 		name = ev.Group
+	case event.DeleteGroups: // it was admitted before the takeover began
+		i := slices.IndexFunc(ev.Groups, func(name string) bool { return m.isAtKafka(name) && m.reign.Releases[name] != nil })
+		if i < 0 {
+			return false
+		}
+		name = ev.Groups[i]
 	default:
 		return false
 	}
@@ -120,4 +129,9 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	}
 	m.answerLoading(ev)
 	return true
+}
+
+func (m *Machine) isAtKafka(name string) bool {
+	h := m.image.Home(name)
+	return h != nil && h.Phase.AtKafka()
 }

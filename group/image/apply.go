@@ -49,6 +49,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.trimLaneGuard(r.Group)
 	case *LaneGuard:
 		st.applyLaneGuard(r)
+	case *ParkUpdate:
+		o = st.applyParkUpdate(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
 	case *ViewGrowth:
@@ -322,6 +324,9 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	im := st.groups[r.Group]
 	if im == nil {
 		return Outcome{Code: GroupIDNotFound, Stale: true}
+	}
+	if r.Expired && im.HasParks() { // the key was parked while the record was in flight
+		return Outcome{}
 	}
 	if !r.Expired {
 		st.unstagePartitions(im, r.Topics)

@@ -102,6 +102,7 @@ func samples() map[string]Record {
 	maps.Copy(all, txnSamples(id, all))
 	maps.Copy(all, consumerSamples(id, all))
 	maps.Copy(all, laneSamples(id, all))
+	maps.Copy(all, parkSamples(id, all))
 	maps.Copy(all, streamsSamples(id, all))
 	maps.Copy(all, advanceSamples(id, &meta))
 	return all
@@ -122,6 +123,8 @@ func newOfKind(kind string) Record {
 		return new(OffsetDelete)
 	case "GroupMeta":
 		return new(GroupMeta)
+	case "ParkUpdate":
+		return new(ParkUpdate)
 	case "GroupDelete":
 		return new(GroupDelete)
 	case "Link":
@@ -225,7 +228,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 28, "a golden record of each kind")
+	require.Len(t, seen, 29, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

@@ -49,6 +49,9 @@ const (
 // ChangeCommitStart commits the offset at which [ChangeSplitEmpty] has split a partition, if it is still without a commit.
 const ChangeCommitStart ChangeKind = 20
 
+// ChangeMergeRange is [ChangeMerge] for the lanes between parked slots: Range becomes one lane.
+const ChangeMergeRange ChangeKind = 21
+
 // RangeChange is one change of a partition. Changes of a record take effect in their order.
 type RangeChange struct {
 	Kind      ChangeKind
@@ -140,9 +143,10 @@ type PartitionImage struct {
 	PlainAt   int64              // the last commit of the plain member that holds it; -1: none yet
 	Lanes     *LaneImage         // nil: the partition is not split
 	Commits   []LaneCommit       // of lanes with metadata or a negative offset; not overlapping
+	Parks     []Park             `json:",omitempty"` // ascending by slot; nil: none
 }
 
-// RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions whose frontier has several steps,
+// RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions that have several steps, lanes or parks,
 // with Active false.
 type RangeImage struct {
 	Active     bool

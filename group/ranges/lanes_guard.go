@@ -216,6 +216,10 @@ func (g *Group) guardFacts() guard.Facts {
 		f.Fetched = f.Fetched || h.owner.fetchedLanes
 		ahead = ahead || h.isAhead() && g.isUnproven(h.pi)
 	}
+	if g.isProbing() { // its trials fail by design
+		ahead, held = false, nil
+		l.stuckFrom, l.stuckAt = 0, 0
+	}
 	if !ahead {
 		l.movingAt = g.Now
 	}
@@ -235,7 +239,7 @@ func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionI
 		high, _ := pi.Frontier.High(keyrange.Whole())
 		s.committed = high.Offset
 	}
-	for r := range pi.Cut() {
+	for r := range unparkedCut(pi) {
 		b, ok := w.backlogs[r]
 		if !ok || g.isOld(&b) || g.lanes.merges[keyOf(pi)] != nil {
 			f.Known = false
@@ -301,6 +305,10 @@ func (g *Group) whyNoFallBack(fetched bool) string {
 	switch byName := g.NoMergeByDefault(g.Name); {
 	case g.LaneOptions(g.Name).Force:
 		return "the group has --force"
+	case g.probeImminent():
+		return "a probe looks for a bad record"
+	case g.Image.HasParks():
+		return "a key is parked"
 	case l.mode == lane.NoMerge && !byName:
 		return "the group has --no-merge"
 	case byName && l.guard.State == guard.Trusted:

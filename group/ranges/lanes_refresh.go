@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -79,6 +80,13 @@ func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Pie
 		return nil
 	}
 	for r := range pi.Cut() {
+		if !plant.ParkedInInterim && len(g.parksOf(col, r)) > 0 { // it must not be granted again
+			if !col.isParked(r) {
+				return nil
+			}
+			pieces = append(pieces, assignment.Piece{Range: r})
+			continue
+		}
 		candidates := []keyrange.Worker{pi.SoleOwner(r).Worker}
 		eachTarget(g.target.of(key), r, func(_ keyrange.Range, w keyrange.Worker) { candidates = append(candidates, w) })
 		for _, p := range col.pieces {

@@ -70,7 +70,10 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	g.Scaling = p.scalingOf(name)
 	g.GroupHome = p.homeOf(name, onKafka)
 	addUncommitted(&g, &measured, topics)
+	g.Parked = p.parkedJSON(d.Parked, &measured)
+	excludeParked(&g, &measured)
 	addRecordLag(&g, &measured, p.lastLag().History(name))
+	g.Stalls = stallsJSON(p.lastLag().Stalls(&measured))
 	return g, true, nil
 }
 

@@ -51,6 +51,8 @@ const (
 	featureHomes feature = "feature.homes"
 	// featureScale: the records of scaled Kafka Streams applications. The daemon serves their scopes.
 	featureScale feature = "feature.streams-scale"
+	// featureParks: the records and peer messages of parked keys and of the probe.
+	featureParks feature = "feature.parks"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -64,7 +66,7 @@ func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
 		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins, featureLanes2, featureHomes,
-		featureScale,
+		featureScale, featureParks,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

@@ -85,7 +85,11 @@ func (p *process) allKnow(group string, update lane.Update) error {
 	if _, ok := update.AsMode(group); ok && update.Keep&lane.FieldMode == 0 {
 		return nil
 	}
-	if behind := p.membersWithout(featureLanes2); behind != nil {
+	needed := featureLanes2
+	if update.ParkAfter != 0 {
+		needed = featureParks
+	}
+	if behind := p.membersWithout(needed); behind != nil {
 		return fmt.Errorf("the options of %w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(behind, " and "))
 	}
 	return nil
@@ -137,7 +141,7 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 	g := &laneconfig.Group{
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
 		Use:      laneconfig.Use{UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy},
-		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault,
+		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault, Probe: d.Probe,
 	}
 	for _, f := range d.Findings {
 		g.Findings = append(g.Findings, laneconfig.Finding{Kind: f.Kind, Cause: f.Cause, Topic: f.Topic, Member: f.Member, Text: f.Text})

@@ -28,9 +28,17 @@ var (
 	ChildBeforeParent  = named("child_before_parent")
 	LateLaneCommit     = named("late_lane_commit")
 	FallBackPastCommit = named("fall_back_past_commit")
+	NoWitness          = named("no_witness")
+	TrialLeaks         = named("trial_leaks")
 	BacklogIgnored     = named("backlog_ignored")
 	MergeAboveLowest   = named("merge_above_lowest")
 	NumberReused       = named("number_reused")
+
+	MergePassesPark  = named("merge_passes_park")
+	ParkForgotten    = named("park_forgotten")
+	ParkedInInterim  = named("parked_in_interim")
+	ParkedLossUnseen = named("parked_loss_unseen")
+	SkipsBacklog     = named("skips_backlog")
 
 	GrowthUnseen = named("growth_unseen")
 	NullReleases = named("null_releases")

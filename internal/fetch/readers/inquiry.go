@@ -34,7 +34,7 @@ func (r *Registry) Reply(in *Inquiry, now time.Time) *Reply {
 
 // InParts answers an inquiry by calls of ask that each fit into a message between daemons. It returns nil if one of them does.
 func (in *Inquiry) InParts(ask func(*Inquiry) *Reply) *Reply {
-	const maxTraces, maxAccess = 200, 5
+	const maxTraces, maxAccess = 150, 5
 	var parts []Inquiry
 	for traces := range slices.Chunk(in.Traces, maxTraces) {
 		parts = append(parts, Inquiry{Traces: traces})
@@ -77,6 +77,10 @@ type Reading struct {
 	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, else the lowest.
 	First      int64
 	FirstKnown bool
+	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
+	Served int64
+	// If Fetched, these say that all its connections are closed, that one has lately gone back, and that all fetch read_uncommitted.
+	Closed, Rewound, Uncommitted bool
 }
 
 // Attribute finds a member's fetches in the traces of one index. A nil reply stands for a daemon that has not responded. All groups must
@@ -130,6 +134,12 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	a.Idle = min(a.Idle, run.Last.Age)
 	if !a.Fetched || run.Last.Age < a.lastAge {
 		a.Last, a.lastAge = run.Last.Offset, run.Last.Age
+	}
+	a.Closed = run.Closed && (a.Closed || !a.Fetched)
+	a.Uncommitted = run.Uncommitted && (a.Uncommitted || !a.Fetched)
+	a.Rewound = a.Rewound || run.Rewound
+	if run.Served.Age <= maybeSince {
+		a.Served = max(a.Served, run.Served.Offset)
 	}
 	a.Fetched = true
 	a.Version = max(a.Version, run.Version)

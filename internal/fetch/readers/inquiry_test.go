@@ -113,7 +113,7 @@ func TestIdleTimeIsCertain(t *testing.T) {
 	incremental := fetchOf(11, 0, 0)
 	incremental.SessionID, incremental.SessionEpoch = 7, 1
 	note(old, incremental, r.now)
-	require.Equal(t, Reading{Fetched: true, Last: 90, Own: true, Version: 11}, r.reading(), "a session need not name its partitions")
+	require.Equal(t, Reading{Fetched: true, Last: 90, Own: true, Version: 11, Uncommitted: true}, r.reading(), "a session need not name its partitions")
 }
 
 func TestHistoriesAreBounded(t *testing.T) {
@@ -144,7 +144,7 @@ func TestAccessIsCheckedOnlyWhileAskedFor(t *testing.T) {
 
 func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 	mark, access := Mark{math.MaxInt64, math.MaxInt64}, Access{}
-	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark}}, maxRuns), Covered: math.MaxInt64}
+	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, mark, true, true}}, maxRuns), Covered: math.MaxInt64}
 	for i := range uint64(maxVerdicts) {
 		access[math.MaxUint64-i] = false
 	}
@@ -158,4 +158,21 @@ func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 	})
 	require.Len(t, reply.Traces, len(all.Traces))
 	require.Nil(t, all.InParts(func(*Inquiry) *Reply { return new(Reply) }))
+}
+
+func TestOnlyRecordsSinceTheGrantCountAsServed(t *testing.T) {
+	r := &grantRig{rig: newRig()}
+	c := r.connect(100)
+	c.Served("orders", [16]byte{}, false, 0, 150, r.now)
+	r.grant()
+	r.fetchFrom(c, host, 100)
+	got := r.reading()
+	require.Equal(t, []any{int64(0), true, false, false}, []any{got.Served, got.Uncommitted, got.Rewound, got.Closed})
+
+	c.Served("orders", [16]byte{}, false, 0, 101, r.now)
+	r.fetchFrom(c, host, 101, 100).Close()
+	got = r.reading()
+	require.Equal(t, []any{int64(101), true, true}, []any{got.Served, got.Rewound, got.Closed})
+	r.connect(100)
+	require.False(t, r.reading().Closed)
 }

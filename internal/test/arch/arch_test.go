@@ -19,16 +19,16 @@ const module = "github.com/coordinatord/coordinatord"
 var allowed = map[string][]string{
 	"keyrange":                           {},
 	"assignment":                         {"keyrange"},
-	"group":                              {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams", "internal/codec/consumerproto", "internal/lane", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "keyrange"},
+	"group":                              {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams", "internal/codec/consumerproto", "internal/lane", "internal/lane/probe", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "keyrange"},
 	"group/classic":                      {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/lane/whole", "internal/plant", "internal/streams/scale"},
 	"group/event":                        {"group/image", "internal/balance", "internal/lane", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
 	"group/image":                        {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/home", "internal/lane", "internal/lane/guard", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
 	"group/internal/build":               {},
 	"group/internal/grouptest":           {"group", "group/event", "group/image"},
-	"group/internal/kind":                {"assignment", "group/event", "group/image", "group/internal/observe", "internal/balance", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
+	"group/internal/kind":                {"assignment", "group/event", "group/image", "group/internal/observe", "internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
 	"group/internal/observe":             {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "keyrange"},
 	"group/consumer":                     {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
-	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
+	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
 	"internal/await":                     {},
 	"internal/codec":                     {},
 	"internal/codec/consumerproto":       {},
@@ -45,7 +45,7 @@ var allowed = map[string][]string{
 	"worker/internal/exactlyonce":        {"worker"},
 	"worker/internal/example":            {"worker"},
 	"worker/workertest":                  {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
-	"gateway":                            {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
+	"gateway":                            {"internal/auth/acl", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicname", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
 	"internal/coordinator":               {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
 	"internal/coordinator/homes":         {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "wire/krframe"},
 	"internal/home":                      {"internal/plant"},
@@ -75,13 +75,14 @@ var allowed = map[string][]string{
 	"internal/fetch/readers":             {},
 	"internal/fetch/scan":                {"internal/await", "internal/fetch", "internal/fetch/split"},
 	"internal/fetch/quota":               {},
-	"internal/fetch/serve":               {"internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/kafka", "internal/lane", "internal/streams/fence", "internal/streams/scale", "internal/view", "keyrange", "wire", "wire/krframe"},
+	"internal/fetch/serve":               {"internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/readers", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/kafka", "internal/lane", "internal/streams/fence", "internal/streams/scale", "internal/view", "keyrange", "wire", "wire/krframe"},
 	"internal/fetch/session":             {},
 	"internal/lane":                      {"internal/codec/topicname", "keyrange"},
 	"internal/lane/whole":                {"internal/codec/consumerproto"},
 	"internal/balance":                   {"internal/lane", "internal/plant", "keyrange"},
 	"internal/lane/guard":                {"internal/lane", "internal/plant"},
-	"internal/lane/laneconfig":           {"internal/lane"},
+	"internal/lane/laneconfig":           {"internal/codec/topicname", "internal/lane"},
+	"internal/lane/probe":                {"internal/lane", "internal/plant", "keyrange"},
 	"internal/streams/tasks":             {"internal/plant"},
 	"internal/streams/topology":          {"internal/codec/topicname", "internal/streams/tasks"},
 	"internal/codec/topicname":           {},
@@ -126,7 +127,7 @@ var allowed = map[string][]string{
 	"internal/test/groupsim/cmd/sim":     {"internal/test/groupsim"},
 	"internal/test/sim":                  {"assignment", "group", "group/event", "group/image", "internal/balance", "internal/coordinator/txn", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":          {"internal/test/sim"},
-	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/streams/scale", "internal/view", "internal/view/streams", "raftstore", "wire/krframe"},
+	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/streams/scale", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.
@@ -136,7 +137,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/fence", "internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
-	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.

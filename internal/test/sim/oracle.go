@@ -25,6 +25,8 @@ type oracle struct {
 	active  bool                      // the group was shared, likewise
 	steps   map[*partition]int        // of frontiers, likewise: what is no commit may add some beyond the cap
 
+	parks []parkView
+
 	txns   map[image.Txn]*transaction // by name
 	staged []stagedCommit             // undecided, in the order of the log
 }
@@ -120,6 +122,9 @@ func (o *oracle) start(p *process, k *key, offset int64, worker string, lease ui
 	rec := &part.records[offset]
 	if open := k.firstOpen(); open < offset {
 		o.w.fail("gap: %s starts offset %d of key %s in %s, and offset %d was never processed", p, offset, k.name, part, open)
+	}
+	if rec.named && offset < k.view.frontier && rec.starts == 0 && o.excused(p) == "" && o.w.parksAlwaysHold() {
+		o.w.fail("skipped: %s starts offset %d of key %s in %s", p, offset, k.name, part)
 	}
 	if rec.starts++; rec.starts > 1 {
 		o.w.stats.add(Duplicate)

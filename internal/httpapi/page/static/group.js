@@ -8,6 +8,7 @@ import { count, duration, number, partitionName, runs } from "./format.js";
 import { homeBadges, homeNote } from "./home.js";
 import { scalingBadge, scalingNote } from "./scaling.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
+import { parkedCard, stuckNotices } from "./parked.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
 import { param } from "./route.js";
@@ -26,6 +27,8 @@ export function groupScreen() {
       scalingNote(group.scaling),
       homeNote(group),
       ...laneNotices(group),
+      ...stuckNotices(group),
+      group.parked && parkedCard(group.parked, time),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
       group.home !== "kafka" && lagCard(group, time),
       group.home !== "kafka" && whoisCard(topicsOf(group)),
