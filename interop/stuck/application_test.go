@@ -23,7 +23,6 @@ const (
 	franz         = "franz"
 	sarama        = "sarama"
 	kafkajs       = "kafkajs"
-	kafkago       = "kafkago"
 	aiokafka      = "aiokafka"
 	worker        = "worker"
 	transactional = "transactional" // franz-go, which copies its input to a topic; that is judged instead of its handler calls
@@ -31,7 +30,7 @@ const (
 
 var driverNames = map[string]string{
 	java: "java-4.4", spring: "spring-kafka", librdkafka: "confluent-kafka", franz: "franz-go", sarama: "sarama", kafkajs: "kafkajs",
-	kafkago: "kafka-go", aiokafka: "aiokafka", worker: "go-worker",
+	aiokafka: "aiokafka", worker: "go-worker",
 }
 
 // An application is a driver of ../drivers with its fault and its size.

@@ -198,7 +198,7 @@ func permissions(d *deployment) {
 	d.setFate(forbidden, bad)
 	_, err = d.runOn(d.As(operator), d.byKey("skip", badKey)...)
 	require.NoError(d.T, err)
-	d.awaitLog(`skip.*"user": "(User:)?` + operator)
+	d.awaitLog("skipped.*by user .*" + operator)
 }
 
 func withLastRelease(t *testing.T, _ *deployment, o *testbed.Options) {

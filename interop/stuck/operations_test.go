@@ -24,7 +24,6 @@ func operationRows() []row {
 		{story: "churn", play: churn, app: app(franz, "", 3, 2, "INTEROP_HANDLER_MS=20")},
 		{story: "churn", play: churn, app: app("librdkafka-consumer", "", 3, 1, "INTEROP_HANDLER_MS=20", autoCommit)},
 		{story: "churn", play: churn, app: app(worker, "", 3, 1)},
-		{story: "churn", play: churn, app: app(kafkago, "", 3, 1)},
 		{story: "churn", play: churn, app: app(aiokafka, "", 3, 1)},
 		{story: "reset", play: reset, app: cheap},
 		{story: "restart", play: restartAll, app: app(sarama, member.Crash, 2, 1), prepare: ownDaemons},
@@ -111,6 +110,7 @@ func retryTooEarly(d *deployment) {
 		require.NotEmpty(a, d.parkedSlots(a))
 	})
 	d.figure("parked again after %.0f s and %d failures", secondsSince(begun), len(d.lines("failed", begun)))
+	require.LessOrEqual(d.T, len(d.lines("failed", begun)), 2)
 	d.awaitFlow(badKey)
 	d.release(badKey)
 }
@@ -179,14 +179,20 @@ func joined(d *deployment) {
 	d.awaitFlow()
 }
 
+// otherGroup returns a healthy application on the same topic, without pods. Its ledger is empty.
+func (d *deployment) otherGroup() *deployment {
+	other := &deployment{
+		Bed: d.Bed, ledger: newLedger(), group: d.group + "-other", topics: d.topics, command: d.command, app: d.app, bootstrap: d.bootstrap,
+	}
+	other.app.fault = ""
+	d.T.Cleanup(other.background.Wait)
+	return other
+}
+
 // neighbour has a healthy group with the same client id on the same topic, which must get the key that the probe parks for the other.
 func neighbour(d *deployment) {
-	other := &deployment{
-		Bed: d.Bed, ledger: newLedger(), group: d.group + "-healthy", topics: d.topics, command: d.command, app: d.app, bootstrap: d.bootstrap,
-	}
-	d.T.Cleanup(other.background.Wait)
+	other := d.otherGroup()
 	defer other.report()
-	other.app.fault = ""
 	other.eventually("lanes", "enable", other.group, probing)
 	other.scale(4)
 	d.begin(probing)

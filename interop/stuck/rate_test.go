@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -18,13 +19,15 @@ func TestRate(t *testing.T) {
 	})
 }
 
-// rate compares the time for equal backlogs, before and after 50 other keys are parked.
+// rate has two groups work off the same backlogs at the same time. One has 50 other keys parked.
 func rate(d *deployment) {
-	const parked = 50
+	const parked, runs, firstKey, keysPerRun = 50, 5, 1000, 4000
+	control := d.otherGroup()
+	control.eventually("lanes", "enable", control.group)
+	control.scale(d.app.members)
 	d.begin()
 	keys := d.moreKeys(parked)
 	d.rest()
-	before := d.medianRate()
 	d.scale(0) // so that no command waits for a rebalance
 	for _, key := range keys {
 		d.must(d.byKey("park", key)...)
@@ -32,29 +35,31 @@ func rate(d *deployment) {
 	d.moreKeys(parked)
 	d.scale(d.app.members)
 	d.awaitMembers()
+	control.awaitMembers()
 	d.awaitFlow(keys...)
-	after := d.medianRate(keys...)
-	d.figure("%.0f records/s, and %.0f with %d parked keys: %.2f", before, after, parked, after/before)
-	assert.GreaterOrEqual(d.T, after/before, 0.9)
+
+	var ratios []float64
+	for range runs {
+		var records []*kgo.Record
+		for i := range keysPerRun * d.app.members {
+			records = append(records, d.good(keyOf(firstKey+i%keysPerRun)))
+		}
+		backlog := d.write(records...)
+		ratios = append(ratios, d.rateOf(backlog)/control.rateOf(backlog))
+	}
+	slices.Sort(ratios)
+	d.figure("rate with %d parked keys: %.2f of %.2f", parked, ratios[runs/2], ratios)
+	assert.GreaterOrEqual(d.T, ratios[runs/2], 0.9)
 	d.must(d.keys("retry", "--all")...)
 }
 
-// medianRate returns records a second, from the write of a backlog to its last handler call.
-func (d *deployment) medianRate(parked ...string) float64 {
-	const runs, firstKey, keys = 3, 1000, 4000
-	var rates []float64
-	for range runs {
-		var records []*kgo.Record
-		for i := range keys * d.app.members {
-			records = append(records, d.good(keyOf(firstKey+i%keys)))
-		}
-		begun := d.write(records...)[0].sent
-		d.awaitHandled("the backlog is gone", parked...)
-		d.mu.Lock()
-		ended := d.calls[len(d.calls)-1].Time
-		d.mu.Unlock()
-		rates = append(rates, 1e6*float64(len(records))/float64(ended-begun))
-	}
-	slices.Sort(rates)
-	return rates[runs/2]
+// rateOf returns records a second, from the write of the latest records to the last handler call.
+func (d *deployment) rateOf(backlog []*entry) float64 {
+	d.await("the backlog is gone", func(a *lab.Attempt) {
+		left := len(d.unhandled(backlog))
+		assert.Zero(a, left, "records are left")
+	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return 1e6 * float64(len(backlog)) / float64(d.calls[len(d.calls)-1].Time-backlog[0].sent)
 }
