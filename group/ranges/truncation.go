@@ -90,7 +90,10 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 // one is validated for them, as a consumer would do by itself (KIP-320).
 func (g *Group) forWorkers(key partKey, pi *image.PartitionImage) bool {
 	pieces := g.target.of(key)
-	return hasTarget(pieces) && !g.Image.Ranges.PlainHolds(pi) &&
+	toWorker := func(p assignment.Piece) bool { // the target may name a plain member that the image has lost
+		return g.workers[p.Worker] != nil && !g.workers[p.Worker].plain
+	}
+	return slices.ContainsFunc(pieces, toWorker) && !g.Image.Ranges.PlainHolds(pi) &&
 		!slices.ContainsFunc(pieces, func(p assignment.Piece) bool { return g.Image.Ranges.IsPlain(p.Worker) })
 }
 

@@ -65,6 +65,19 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 	}
 }
 
+func TestEpisodesOfProbesThatHaveFailed(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a plain member that has gone is taken for a worker": 15637279064827972670,
+	} {
+		t.Run(name, func(t *testing.T) {
+			ep := WalkLanes(seed)
+			if _, f := Play(ep); f != nil {
+				fail(t, ep, f)
+			}
+		})
+	}
+}
+
 // fail ends a test with the shortest history of a failure.
 func fail(t *testing.T, ep *Episode, f *Failure) {
 	t.Helper()
