@@ -6,7 +6,7 @@
 # The web page is at http://localhost:9191.
 # Clients on other machines need ADVERTISE_HOST, the name by which they reach this one.
 # Whoever reaches port 9190 of a daemon can read and change all groups: it is not published here, and COORDINATORD_PEER_INSECURE says that
-# the network of these containers is enough. Across machines take TLS instead: docs/security.md.
+# the network of these containers is enough. Across machines take TLS instead: docs/reference/security.md.
 
 x-kafka: &kafka
   image: apache/kafka:4.4.0

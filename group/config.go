@@ -2,7 +2,7 @@ package group
 
 import "github.com/coordinatord/coordinatord/group/internal/kind"
 
-// Config holds the settings of the group coordinator; docs/settings.md lists them under Kafka's own names. All kinds of group read it, so
+// Config holds the settings of the group coordinator; docs/reference/settings.md lists them under Kafka's own names. All kinds of group read it, so
 // it is declared in package kind.
 type Config = kind.Config
 

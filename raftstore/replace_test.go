@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// replace gives a follower an empty directory, by the procedure of docs/cluster.md, and returns when it votes and is up to date.
+// replace gives a follower an empty directory, by the procedure of docs/guides/cluster.md, and returns when it votes and is up to date.
 func (c *cluster) replace(n *node) {
 	c.t.Helper()
 	leader, ctx, id := c.leader(), c.t.Context(), n.cfg.NodeID

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTheDocumentedProgramIsTheOneThatIsBuilt(t *testing.T) {
-	docs, err := os.ReadFile("../docs/worker.md")
+	docs, err := os.ReadFile("../docs/guides/worker.md")
 	require.NoError(t, err)
 	_, rest, _ := strings.Cut(string(docs), "```go\n")
 	code, _, _ := strings.Cut(rest, "```")
@@ -27,7 +27,7 @@ func TestTheDocumentedProgramIsTheOneThatIsBuilt(t *testing.T) {
 }
 
 func TestTheDocumentedTransactionalProgramIsTheOneThatIsBuilt(t *testing.T) {
-	docs, err := os.ReadFile("../docs/worker.md")
+	docs, err := os.ReadFile("../docs/guides/worker.md")
 	require.NoError(t, err)
 	program, err := os.ReadFile("internal/exactlyonce/main.go")
 	require.NoError(t, err)

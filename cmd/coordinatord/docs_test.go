@@ -17,7 +17,7 @@ import (
 // readManual returns the text of the pages whose file names match pattern.
 func readManual(t *testing.T, pattern string) string {
 	t.Helper()
-	files, err := filepath.Glob("../../docs/" + pattern)
+	files, err := filepath.Glob("../../docs/*/" + pattern)
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	var all []byte

@@ -1,4 +1,4 @@
-# Scales the Deployment billing, whose consumers are the group billing with lanes. See docs/lag.md.
+# Scales the Deployment billing, whose consumers are the group billing with lanes. See docs/guides/lag.md.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

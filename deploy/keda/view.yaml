@@ -1,4 +1,4 @@
-# Scales the Deployment shipping, whose consumers are the group shipping on the view orders.x8. See docs/lag.md.
+# Scales the Deployment shipping, whose consumers are the group shipping on the view orders.x8. See docs/guides/lag.md.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

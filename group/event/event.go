@@ -158,7 +158,7 @@ type TopicSeen struct {
 }
 
 // TopicGone reports that the topic with this id was deleted: its offsets are dropped in all groups. That cannot be undone, so the caller
-// must have confirmed the deletion (docs/divergences.md).
+// must have confirmed the deletion (docs/reference/divergences.md).
 type TopicGone struct {
 	Name string
 	ID   image.TopicID

@@ -11,5 +11,5 @@
 // The exported fields of the state are for reading. Only records change them.
 //
 // To read the package: record.go and range_record.go (the records), state.go and group.go (the state), apply.go. The files range_*.go hold
-// the ownership and progress of key ranges, and codec*.go the encoding (docs/format.md).
+// the ownership and progress of key ranges, and codec*.go the encoding (docs/internals/format.md).
 package image

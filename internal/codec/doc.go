@@ -1,4 +1,4 @@
-// Package codec holds the encoding that all records share (docs/format.md). A record is
+// Package codec holds the encoding that all records share (docs/internals/format.md). A record is
 //
 //	format byte | kind byte | fields
 //

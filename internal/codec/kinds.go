@@ -5,7 +5,7 @@ import "errors"
 // Format is the format byte that this release writes.
 const Format = 1
 
-// The type bytes of the records in the Raft log and in snapshots. They are part of the format (docs/format.md). A record that an older
+// The type bytes of the records in the Raft log and in snapshots. They are part of the format (docs/internals/format.md). A record that an older
 // release must not misread gets a type of its own.
 const (
 	KindOffsetCommit = 1

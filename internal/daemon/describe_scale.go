@@ -18,7 +18,7 @@ func (p *process) scalingOf(group string) *httpapi.Scaling {
 		factor := known.Witnessed.Named(group).Factor
 		return &httpapi.Scaling{
 			Phase: "lost", Factor: factor, Target: factor, Paused: true, Stopped: true,
-			Note: "the application is down, because the daemons were restored to a state from before its scaling: see docs/recovery.md",
+			Note: "the application is down, because the daemons were restored to a state from before its scaling: see docs/guides/recovery.md",
 		}
 	}
 	app := known.Apps.Named(group)

@@ -45,7 +45,7 @@ const (
 	featureStreams feature = "feature.streams-protocol"
 	// featureOrigins: the records that store, with an advanced offset, the commit that it replaces.
 	featureOrigins feature = "feature.advance-origins"
-	// featureLanes2: the records of lanes that v0.3.0 lacks (docs/format.md).
+	// featureLanes2: the records of lanes that v0.3.0 lacks (docs/internals/format.md).
 	featureLanes2 feature = "feature.lanes.2"
 	// featureHomes: the records and peer messages by which a group moves between Kafka and the daemon.
 	featureHomes feature = "feature.homes"

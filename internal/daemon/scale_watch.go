@@ -40,7 +40,7 @@ func (p *process) watchWitnesses() {
 		for _, w := range *p.fence.witnessed.Load() {
 			loggedAt = time.Now()
 			p.log.Error("the daemons have lost the scaling of an application, as after a restore of an older backup; it is stopped, "+
-				"because its state does not fit its tasks and offsets: see docs/recovery.md",
+				"because its state does not fit its tasks and offsets: see docs/guides/recovery.md",
 				zap.String("application", w.Name), zap.Int32("factor", w.Factor), zap.String("witness", fence.Witness(w.Name, w.Factor)))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Applications keep partition numbers for longer than the daemon may keep its data. So the numbers of ordinary halves are fixed: they
-// depend on neither the order of splits nor the topic's partition count. Nothing in this scheme may ever change (docs/format.md).
+// depend on neither the order of splits nor the topic's partition count. Nothing in this scheme may ever change (docs/internals/format.md).
 //
 // All ordinary halves stand in one order, those that small groups need first. That order is laid out from each of a few bases up to the
 // next. A half thus has several fixed numbers, of which a table takes the lowest that is clear of the real partitions, but no number

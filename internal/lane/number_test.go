@@ -13,7 +13,7 @@ func half(partition int32, depth int, index uint32) Lane {
 	return Lane{partition, keyrange.Range{Lo: lo, Hi: lo | keyrange.Whole().Hi>>depth}}
 }
 
-// Applications store these numbers. The test counts them out as docs/format.md says, with none of the package's constants.
+// Applications store these numbers. The test counts them out as docs/internals/format.md says, with none of the package's constants.
 func TestFixedNumbersNeverChange(t *testing.T) {
 	var order []Lane
 	for level := 1; level <= 16; level++ {

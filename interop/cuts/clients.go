@@ -27,12 +27,12 @@ import (
 const (
 	plain         = "topic"        // one member with its library's default request and connection timeouts
 	viewed        = "view"         // the same on the view
-	tuned         = "tuned"        // a static member on the topic, with the timeouts that docs/clients.md#failover recommends
+	tuned         = "tuned"        // a static member on the topic, with the timeouts that docs/reference/clients.md#failover recommends
 	ranged        = "ranges"       // two processes of two workers
 	transactional = "transactions" // consume-transform-produce into a topic named after the group
 )
 
-// recommended are the client settings of docs/clients.md#failover.
+// recommended are the client settings of docs/reference/clients.md#failover.
 var recommended = map[string]string{
 	"Java":       "request.timeout.ms=10000,socket.connection.setup.timeout.ms=3000",
 	"librdkafka": "socket.timeout.ms=10000,socket.connection.setup.timeout.ms=3000",

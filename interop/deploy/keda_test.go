@@ -118,7 +118,7 @@ func TestKEDA(t *testing.T) {
 		return triggerProblems(t, dir, text)
 	}
 	var examples []string
-	for _, m := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(shell.Read(t, root, "docs/lag.md"), -1) {
+	for _, m := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(shell.Read(t, root, "docs/guides/lag.md"), -1) {
 		require.Empty(t, problems(m[1]), m[1])
 		examples = append(examples, m[1])
 	}
@@ -127,7 +127,7 @@ func TestKEDA(t *testing.T) {
 	require.Len(t, files, 2)
 	for _, file := range files {
 		_, text, _ := strings.Cut(shell.Read(t, file), "\n") // below its comment
-		require.True(t, slices.Contains(examples, text), "docs/lag.md differs from %s", file)
+		require.True(t, slices.Contains(examples, text), "docs/guides/lag.md differs from %s", file)
 	}
 	for right, wrong := range map[string]string{
 		"v1alpha1": "v1", "maxReplicaCount": "maxReplicas", "stabilizationWindowSeconds": "window", `"1"`: "1",

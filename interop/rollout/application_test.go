@@ -122,7 +122,7 @@ func (a application) environment() []string {
 		settings += ",auto.offset.reset=latest"
 	}
 	switch {
-	case a.protocol == consumer && a.library == franz: // while idle, it finds another daemon only by a refresh; see docs/clients.md
+	case a.protocol == consumer && a.library == franz: // while idle, it finds another daemon only by a refresh; see docs/reference/clients.md
 		settings += ",metadata.max.age.ms=15000"
 	case a.protocol == consumer:
 	case a.timed:

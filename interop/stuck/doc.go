@@ -1,3 +1,3 @@
 // Package stuck tests parked keys on a real Kafka, with unmodified client libraries whose applications fail on one record.
-// See docs/testing.md.
+// See docs/internals/testing.md.
 package stuck

@@ -24,7 +24,7 @@ func texts(g group.Config) map[string]string {
 }
 
 func TestDocsHaveTheTable(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/*.md")
+	pages, err := filepath.Glob("../../../docs/*/*.md")
 	require.NoError(t, err)
 	row := regexp.MustCompile("(?m)^\\| `--((?:group|offsets?)\\.[a-z.]+)` \\| `?([\\w-]+)`? \\|")
 	defaults, documented := texts(group.DefaultConfig()), map[string]string{}

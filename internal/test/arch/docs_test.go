@@ -39,7 +39,7 @@ func TestReadmeLinksEveryPage(t *testing.T) {
 	tree := os.DirFS("../../..")
 	readme, err := fs.ReadFile(tree, index)
 	require.NoError(t, err)
-	pages, err := fs.Glob(tree, "docs/*.md")
+	pages, err := fs.Glob(tree, "docs/*/*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
 	require.Subset(t, append(relativeLinks(index, string(readme)), index), pages)
@@ -47,7 +47,7 @@ func TestReadmeLinksEveryPage(t *testing.T) {
 
 // Neither the client nor the monitor reports an error, so the manual is the only place to learn the cause.
 func TestSilentFailuresAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/failures.md")
+	page, err := os.ReadFile("../../../docs/guides/failures.md")
 	require.NoError(t, err)
 	require.Contains(t, string(page), "`group.protocol=consumer`")
 	require.Contains(t, string(page), "`__consumer_offsets`")

@@ -20,7 +20,7 @@ var NodeReplaced = Fault{"node replaced", needs{}, func(ctx context.Context, in 
 	return in.Replace(ctx, in.leader)
 }}
 
-// Replace kills a node and brings it back with an empty data directory, by the procedure of docs/cluster.md. It returns once the
+// Replace kills a node and brings it back with an empty data directory, by the procedure of docs/guides/cluster.md. It returns once the
 // node is a voter and has caught up.
 func (c *Cluster) Replace(ctx context.Context, n *Node) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)

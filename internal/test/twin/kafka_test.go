@@ -242,7 +242,7 @@ func (d *realDaemons) restart(daemon int, how kind) {
 	d.wire.closeIdle()
 }
 
-// replace follows "Replace a node" of docs/cluster.md.
+// replace follows "Replace a node" of docs/guides/cluster.md.
 func (d *realDaemons) replace(n *lab.Node) {
 	peer := d.Others(n)[0]
 	command := func(args ...string) {

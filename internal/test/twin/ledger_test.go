@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// layout is the view's rule as docs/views.md states it. It shares no code with the daemon.
+// layout is the view's rule as docs/guides/views.md states it. It shares no code with the daemon.
 type layout struct {
 	factor  int32
 	reals   []realPartition

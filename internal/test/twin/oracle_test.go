@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The bounds that docs/views.md promises.
+// The bounds that docs/guides/views.md promises.
 const (
 	mostLate = time.Second // for the leader epoch and the log start
 	chunkAge = time.Minute // for compaction

@@ -79,7 +79,7 @@ func TestBuildsKnowTheirVersion(t *testing.T) {
 	require.Contains(t, archive.Run(t, "bin/coordinatord", "version"), " devel-"+repo.Run(t, "git", "rev-parse", "HEAD")[:12]+" ")
 }
 
-// The daemon is installed from a git URL, and the program of docs/worker.md, in a module of its own, handles a record through it.
+// The daemon is installed from a git URL, and the program of docs/guides/worker.md, in a module of its own, handles a record through it.
 func TestGoInstallAndImport(t *testing.T) {
 	repo := snapshot(t)
 	repo.Run(t, "git", "config", "--global", "url.file://"+repo.Dir+".insteadOf", "https://"+module)
@@ -96,7 +96,7 @@ func TestGoInstallAndImport(t *testing.T) {
 
 	port := shell.Ports(t, 3)
 	bootstrap := shell.Loopback(port)
-	program := regexp.MustCompile("(?s)```go\n(package main.*?)```").FindStringSubmatch(shell.Read(t, repo.Dir, "docs/worker.md"))[1]
+	program := regexp.MustCompile("(?s)```go\n(package main.*?)```").FindStringSubmatch(shell.Read(t, repo.Dir, "docs/guides/worker.md"))[1]
 	require.Contains(t, program, "localhost:9192")
 	shell.Write(t, user.Dir, "main.go", strings.ReplaceAll(program, "localhost:9192", bootstrap))
 	user.Run(t, "go", "mod", "init", "example.com/orders")

@@ -1,4 +1,4 @@
-// Command exactlyonce is the transactional worker of docs/worker.md.
+// Command exactlyonce is the transactional worker of docs/guides/worker.md.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Example is the program of docs/worker.md.
+// Example is the program of docs/guides/worker.md.
 package main
 
 import (
