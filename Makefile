@@ -71,7 +71,7 @@ demo-lanes: build ## demos: plain consumers of one partition go from 1 to 8 and 
 	@exec bin/coordinatord demo --lanes
 
 .PHONY: demo-streams
-demo-streams: build-notice ## demos: Kafka Streams on a topic of one partition and on its view, side by side, on a real Apache Kafka; two minutes
+demo-streams: build-notice ## demos: a running Kafka Streams application goes from 1 task to 8 on one partition of a real Apache Kafka; about a minute
 	@cd interop && exec $(GO) run ./cmd/streams
 
 .PHONY: cluster

@@ -22,6 +22,7 @@ public final class CountOrders {
     Properties settings = new Properties();
     settings.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
     settings.put(StreamsConfig.APPLICATION_ID_CONFIG, args[2]);
+    settings.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, "streams");
     settings.put(StreamsConfig.NUM_STREAM_THREADS_CONFIG, 8);
     settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // each count is written, not only the last one
     settings.put("auto.offset.reset", "earliest");

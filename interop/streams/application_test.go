@@ -102,8 +102,7 @@ func (l *Lab) view(t *testing.T, topic string, partitions int32, factor int) str
 	t.Helper()
 	name := fmt.Sprintf("%s.x%d", topic, factor)
 	require.NoError(t, l.CreateTopic(t.Context(), topic, partitions))
-	_, err := l.CreateView(t.Context(), name, topic, factor)
-	require.NoError(t, err)
+	require.NoError(t, l.CreateView(t.Context(), name, topic, factor))
 	return name
 }
 

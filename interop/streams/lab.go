@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -88,14 +87,14 @@ func (l *Lab) CreateTopic(ctx context.Context, name string, partitions int32) er
 	})
 }
 
-// CreateView creates a view as an operator does, and returns the command.
-func (l *Lab) CreateView(ctx context.Context, name, topic string, factor int) (command string, err error) {
+// CreateView creates a view as an operator does.
+func (l *Lab) CreateView(ctx context.Context, name, topic string, factor int) error {
 	args := []string{"views", "create", name, "--of", topic, "--factor", fmt.Sprint(factor)}
 	out, err := exec.CommandContext(ctx, l.bin, append(args, "--bootstrap", l.daemon.Bootstrap())...).CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("create the view %s: %w: %s", name, err, out)
+		return fmt.Errorf("create the view %s: %w: %s", name, err, out)
 	}
-	return "coordinatord " + strings.Join(args, " "), nil
+	return nil
 }
 
 // records returns how many records were ever written to a topic.

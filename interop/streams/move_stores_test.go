@@ -173,8 +173,7 @@ func TestStateMovesFromAViewThatHasGrown(t *testing.T) {
 			require.NoError(t, orders.Produce(t.Context(), lab.cluster.Bootstrap(), topic, third, 2*third))
 
 			fresh := topic + ".new"
-			_, err = lab.CreateView(t.Context(), fresh, topic, tt.newFactor)
-			require.NoError(t, err)
+			require.NoError(t, lab.CreateView(t.Context(), fresh, topic, tt.newFactor))
 			after := newApplication(t, topic+"-after", "count", fresh, "auto.offset.reset=latest")
 			move(t, "--group", before.name, "--streams", "--application-id", after.name, "--to", fresh)
 			after.start(1)

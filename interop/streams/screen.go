@@ -3,11 +3,10 @@ package streams
 import (
 	"fmt"
 	"io"
-	"strings"
 	"time"
 )
 
-// screen says lines. On a terminal the state of the race stays below them and is drawn anew; elsewhere it is a line too.
+// screen says lines. On a terminal the progress stays below them and is drawn anew; elsewhere it is a line too.
 type screen struct {
 	out      io.Writer
 	terminal bool
@@ -23,7 +22,7 @@ func (s *screen) every() time.Duration {
 	if s.terminal {
 		return 500 * time.Millisecond
 	}
-	return 5 * time.Second
+	return 3 * time.Second
 }
 
 func (s *screen) clock() string { return fmt.Sprintf("%4.0fs  ", time.Since(s.began).Seconds()) }
@@ -41,13 +40,9 @@ func (s *screen) print(text string) {
 	fmt.Fprint(s.out, text)
 }
 
-// show tells how many orders each application has counted, and how many a second.
-func (s *screen) show(runners []*runner, orders int) {
-	var parts []string
-	for _, r := range runners {
-		parts = append(parts, fmt.Sprintf("%s: %4d of %d, %3.0f/s", r.topic, r.counted, orders, r.rate))
-	}
-	line := s.clock() + strings.Join(parts, "   ")
+// show tells the progress.
+func (s *screen) show(progress string) {
+	line := s.clock() + progress
 	if s.terminal {
 		fmt.Fprint(s.out, "\r\x1b[K"+line)
 		s.drawn = true

@@ -1,7 +1,6 @@
-// Command streams shows what a view does for Kafka Streams: one application
-// counts the same orders from a topic of one partition and from its view, side
-// by side. It exits 1 when a count is wrong or the view is not at least four
-// times as fast, 2 when it could not be run.
+// Command streams scales a running Kafka Streams application from one task to
+// eight. It exits 1 when a count is wrong or the application is not at least
+// four times as fast afterwards, 2 when it could not be run.
 package main
 
 import (
@@ -42,7 +41,7 @@ func run(ctx context.Context, binary string) (right bool, err error) {
 		return false, err
 	}
 	_, err = unix.IoctlGetWinsize(int(os.Stdout.Fd()), unix.TIOCGWINSZ)
-	right, err = streams.Race(ctx, binary, dir, os.Stdout, err == nil)
+	right, err = streams.Demo(ctx, binary, dir, os.Stdout, err == nil)
 	if ctx.Err() == nil && (err != nil || !right) {
 		fmt.Fprintln(os.Stderr, "\nthe logs are in", dir)
 		return right, err
