@@ -56,7 +56,9 @@ func (p *process) readWitnesses() bool {
 		return false
 	}
 	lost, before := fence.Witnessed(topics), scopes{p}.Knowledge().Witnessed
+	read := false // stays so while the daemon stops
 	p.loop.Load().ReadImage(func(st *image.State) {
+		read = true
 		lost = slices.DeleteFunc(lost, func(w *scale.App) bool { return !fence.Lost(st.App(w.Name), w.Factor) })
 		for _, w := range lost {
 			w.ClientIDs = clientIDsOf(st.Group(w.Name))
@@ -65,8 +67,10 @@ func (p *process) readWitnesses() bool {
 			}
 		}
 	})
-	p.fence.witnessed.Store(&lost)
-	return true
+	if read {
+		p.fence.witnessed.Store(&lost)
+	}
+	return read
 }
 
 // clientIDsOf returns the client.id of each member of a group, which may be nil. They stand in for the scope of a lost record.
