@@ -16,8 +16,18 @@ import (
 // extent is a range of offsets in a partition; end is exclusive.
 type extent struct{ start, end int64 }
 
-// fetchBytes is how much is read at a time.
-const fetchBytes = 1 << 20
+// A fetch has the size at which its records take about pageMemory, by the last page. Small entries take thirty times their bytes in the log.
+const minFetchBytes, maxFetchBytes, pageMemory = 128 << 10, 4 << 20, 6 << 20
+
+// recordMemory is the size of a decoded record, beside its bytes.
+const recordMemory = 200
+
+func memoryOf(records []*kgo.Record) (bytes int64) {
+	for _, r := range records {
+		bytes += sizeOf(r) + recordMemory
+	}
+	return bytes
+}
 
 // extents returns the log start and the high watermark of each partition.
 func extents(ctx context.Context, client *kgo.Client, topic string, partitions int32) ([]extent, error) {
@@ -86,6 +96,7 @@ type pageVisitor func(records []*kgo.Record, next int64) error
 
 // eachPage visits the records of an extent in order, until visit fails.
 func eachPage(ctx context.Context, client *kgo.Client, topic string, partition int32, e extent, isolation scan.Isolation, visit pageVisitor) error {
+	fetchBytes := int32(minFetchBytes)
 	leader := (&scan.Topic{Client: client, Name: topic}).Fetch(func() int32 { return fetchBytes })
 	for page, err := range leader.Scan(ctx, fetch.Log{Topic: topic, Partition: partition}, e.start, e.end, isolation) {
 		if err != nil {
@@ -95,6 +106,7 @@ func eachPage(ctx context.Context, client *kgo.Client, topic string, partition i
 		if err != nil {
 			return err
 		}
+		fetchBytes = int32(min(max(int64(len(page.Batches))*pageMemory/(1+memoryOf(records)), minFetchBytes), maxFetchBytes))
 		if err := visit(slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Attrs.IsControl() }), page.Next); err != nil {
 			return err
 		}

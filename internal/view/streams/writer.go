@@ -14,8 +14,8 @@ import (
 const (
 	// bufferBytes bounds the records that wait for the producer.
 	bufferBytes = 4 << 20
-	// stepBytes is the memory of the records that are read between two read-backs, with recordMemory for each beside its bytes.
-	stepBytes, recordMemory = 32 << 20, 200
+	// stepBytes is the memory of the records that are read between two read-backs.
+	stepBytes = 32 << 20
 	// stepTime ends a step of a slow copy well within transactionTimeout.
 	stepTime, transactionTimeout = 10 * time.Second, time.Minute
 	// maxRecordBytes is just below Kafka's default of socket.request.max.bytes.
@@ -80,9 +80,7 @@ func (w *writer) count(records []*kgo.Record) {
 	if w.read == 0 {
 		w.began = time.Now()
 	}
-	for _, r := range records {
-		w.read += sizeOf(r) + recordMemory
-	}
+	w.read += memoryOf(records)
 }
 
 // due reports whether the step should end.
