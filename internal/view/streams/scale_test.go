@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -159,6 +160,9 @@ func TestRestoredDaemonsDamageNothing(t *testing.T) {
 			require.Error(t, a.command(on).scale(4))
 			a.endLease()
 			a.process(20)
+			if end == "before open" { // the journal alone suffices
+				require.NoError(t, remove(t.Context(), a.admin, []string{fence.Witness("app", 2), fence.Witness("app", 4)}))
+			}
 			present := a.record()
 			for _, backup := range slices.DeleteFunc(backups, func(b *scale.App) bool { return b == present }) {
 				a.restore(backup)
