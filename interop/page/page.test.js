@@ -244,7 +244,6 @@ describe("the page", () => {
     await sees(".owner", /^west-/);
     workers.west.kill("SIGKILL");
     await sees(".notice", /Waiting.*west-.*silent/);
-    await page.screenshot({ path: join(bin, "screenshots", "page.png"), caret: "initial" });
     await inspectPaused("worker-killed");
     await seesNo(".range", /west-|nobody/);
     for (const name of ["east-", "north-"]) await sees(".owner", name);
@@ -265,6 +264,7 @@ describe("the page", () => {
     for (const n of [1, 2, 3]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
     const member = await page.locator("tr", { hasText: /shipping-1.*orders: / }).textContent();
     assert.equal(member?.match(/shipping-1-/g)?.length, 1, "a member's id is shown once");
+    await page.screenshot({ path: join(bin, "screenshots", "page.png"), caret: "initial" });
     await find("customer-7");
     await sees(".answer", /Ownershipping-\d.*Lane1\d\d/);
     await page.locator("summary", { hasText: "lanes" }).first().press("Enter");
@@ -278,6 +278,16 @@ describe("the page", () => {
     await sees("tr", /kgo.*client\.id/);
     await inspectPaused("lanes-collision");
     for (const consumer of consumers) consumer.kill();
+  });
+
+  test("shows the factor of a scaled application", async () => {
+    await runClient("commit", "orders", "0", "counter");
+    await run("coordinatord", "streams", "scale", "counter", "--factor", "4", "--assume-plain-topology", "--bootstrap", target.bootstrap);
+    await link("Groups").click();
+    await sees("tr", /counter.*factor 4/);
+    await openGroup("counter");
+    await sees(".badge", "factor 4");
+    await sees("p", "streams export");
   });
 
   test("shows any name as text, and any offset with all its digits", async () => {
