@@ -6,7 +6,7 @@ import { badge, name, notice } from "./widgets.js";
 
 /** @param {Scaling | undefined} scaling */
 export function scalingBadge(scaling) {
-  if (!scaling) return false;
+  if (!scaling) return undefined;
   if (scaling.phase === "open") return badge(scaling.stopped ? "bad" : "plain", `factor ${scaling.factor}`);
   return badge(scaling.stopped ? "bad" : "info", `scaling to ${scaling.target}: ${scaling.phase}`);
 }
