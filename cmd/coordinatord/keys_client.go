@@ -25,27 +25,49 @@ type keyClient struct {
 	state laneconfig.Keys // at the last refresh
 }
 
-// keyConfig reads a config of parked keys into v. It waits through an election.
-func (c *laneClient) keyConfig(ctx context.Context, group, name string, v any) error {
-	for {
-		msg, err := c.request(ctx, describeGroupConfig(group, name))
+// insist sends a request for one resource, and repeats it while the leader, a broker or the group is not ready. Each repeat takes a new
+// connection, which may lead to another broker. At the end of ctx it returns the last response.
+func (c *laneClient) insist(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.request(ctx, req)
+	for err == nil && isTransient(resp) && await.Sleep(ctx, keysPoll) {
+		client, err := c.flags.client()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		resources := msg.(*kmsg.DescribeConfigsResponse).Resources
-		if len(resources) != 1 {
-			return errNoKeys
+		if next, err := (&laneClient{c.flags, client}).request(ctx, req); err == nil {
+			resp = next
 		}
-		switch r := resources[0]; {
-		case r.ErrorCode == kerr.RequestTimedOut.Code && await.Sleep(ctx, keysPoll):
-		case r.ErrorCode != 0 && r.ErrorCode != kerr.InvalidRequest.Code:
+		client.Close()
+	}
+	return resp, err
+}
+
+func isTransient(resp kmsg.Response) bool {
+	transient := func(code int16) bool {
+		return code == kerr.RequestTimedOut.Code || code == kerr.RebalanceInProgress.Code
+	}
+	if altered, ok := resp.(*kmsg.IncrementalAlterConfigsResponse); ok {
+		return len(altered.Resources) == 1 && transient(altered.Resources[0].ErrorCode)
+	}
+	described := resp.(*kmsg.DescribeConfigsResponse)
+	return len(described.Resources) == 1 && transient(described.Resources[0].ErrorCode)
+}
+
+// keyConfig reads a config of parked keys into v.
+func (c *laneClient) keyConfig(ctx context.Context, group, name string, v any) error {
+	msg, err := c.insist(ctx, describeGroupConfig(group, name))
+	if err != nil {
+		return err
+	}
+	for _, r := range msg.(*kmsg.DescribeConfigsResponse).Resources {
+		if r.ErrorCode != 0 && r.ErrorCode != kerr.InvalidRequest.Code {
 			return configError{r.ErrorCode, r.ErrorMessage}
-		case len(r.Configs) != 1 || r.Configs[0].Name != name || r.Configs[0].Value == nil:
-			return errNoKeys
-		default:
+		}
+		if len(r.Configs) == 1 && r.Configs[0].Name == name && r.Configs[0].Value != nil {
 			return json.Unmarshal([]byte(*r.Configs[0].Value), v)
 		}
 	}
+	return errNoKeys
 }
 
 // parkedWarning says what a group would repeat on whole partitions; "" if it has no parked key.
@@ -105,22 +127,20 @@ func (c *keyClient) change(ctx context.Context, change laneconfig.KeyChange, val
 	unknown := func(cause error) error {
 		return fmt.Errorf("the %s may or may not be stored, as keys list will show: %w", change.Op, cause)
 	}
-	for {
-		msg, err := c.request(ctx, req)
-		if err != nil {
-			return unknown(err)
-		}
-		results := msg.(*kmsg.IncrementalAlterConfigsResponse).Resources
-		if len(results) != 1 {
-			return unknown(errors.New("the daemon's response omits the group"))
-		}
-		switch failure := (configError{results[0].ErrorCode, results[0].ErrorMessage}); {
-		case failure.code == 0:
-			return nil
-		case failure.code == kerr.RequestTimedOut.Code:
-			return unknown(failure)
-		case failure.code != kerr.RebalanceInProgress.Code || !await.Sleep(ctx, keysPoll):
-			return fmt.Errorf("cannot %s the key: %w", change.Op, failure)
-		}
+	msg, err := c.insist(ctx, req)
+	if err != nil {
+		return unknown(err)
 	}
+	results := msg.(*kmsg.IncrementalAlterConfigsResponse).Resources
+	if len(results) != 1 {
+		return unknown(errors.New("the daemon's response omits the group"))
+	}
+	failure := configError{results[0].ErrorCode, results[0].ErrorMessage}
+	switch failure.code {
+	case 0:
+		return nil
+	case kerr.RequestTimedOut.Code:
+		return unknown(failure)
+	}
+	return fmt.Errorf("cannot %s the key: %w", change.Op, failure)
 }

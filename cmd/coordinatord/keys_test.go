@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
@@ -64,7 +66,7 @@ func commitUntil(t *testing.T, member *kgo.Client, offsets ...int64) map[int64]*
 
 func TestKeysOfAStoppedGroup(t *testing.T) {
 	t.Parallel()
-	_, d, kafka, daemon := bothSides(t)
+	cluster, d, kafka, daemon := bothSides(t)
 	kafka.withOrders("secret", "secret", "null", "\xff\x1b", "secret", "", "secret", "secret", "null")
 	d.says(exitFailed, "keys list g", "there is no group g")
 	daemon.commitOrders(0)
@@ -85,6 +87,11 @@ func TestKeysOfAStoppedGroup(t *testing.T) {
 	d.says(exitOK, "keys list g", "^No key is parked")
 	require.Contains(t, runCommand(t, nil, "keys", "list", "g", "--bootstrap", kafka.addr).stderr, "Kafka itself")
 
+	cluster.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) { // one check of the rights fails
+		resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+		resp.Resources = []kmsg.IncrementalAlterConfigsResponseResource{{ErrorCode: kerr.RequestTimedOut.Code}}
+		return resp, nil, true
+	})
 	d.says(exitOK, "keys park g --partition 0 --offset 1", `^Parked the key "secret" of orders/0`)
 	d.says(exitOK, "keys park g --key secret", "parked already")
 	d.says(exitOK, "keys park g --partition 0 --offset 2", "the key null")
@@ -129,6 +136,7 @@ func TestAParkedKeyLastsUntilTheGroupIsBackOnKafka(t *testing.T) {
 	member := laneMember(t, d, "app")
 	number := commitUntil(t, member, 2, 4)[2].Partition
 	d.awaitOutput("groups describe g", `, lag 0$`, `^unprocessed: 0 records$`, `^home: daemon, guarded`)
+	d.awaitOutput("whois g --topic orders --key bad", `^state .*parked`)
 	lab.Await(t, func(a *lab.Attempt) {
 		lag := getJSON[httpapi.GroupLag](d, "/v1/groups/g/lag?per_consumer=1")
 		require.Equal(a, []int64{0, 2}, []int64{*lag.WantedConsumers, lag.ParkedRecords})
@@ -171,11 +179,12 @@ func TestKeysThroughAFollower(t *testing.T) {
 	var list laneconfig.Keys
 	require.NoError(t, json.Unmarshal([]byte(d.awaitOutput("keys park g --key a --output json", `"key": "a"`).stdout), &list))
 	d.awaitOutput("keys retry g --slot "+list.Keys[0].SlotHex, "again")
-	resending := keyClient{laneClient: laneClient{new(clientFlags), kafkaClient(t, d.Bootstrap)}, asked: &keyFlags{group: "g"}}
+	flags := &clientFlags{bootstrap: []string{d.Bootstrap}, security: *newDaemonFlags()}
+	resending := keyClient{laneClient: laneClient{flags, kafkaClient(t, d.Bootstrap)}, asked: &keyFlags{group: "g"}}
 	for _, change := range []laneconfig.KeyChange{{Op: laneconfig.Park}, {Op: laneconfig.Retry}, {Op: laneconfig.Park}, {Op: laneconfig.Skip, To: 1}} {
 		change.Topic, change.Slot = "orders", list.Keys[0].Slot
 		for range 2 { // as after an election
-			lab.Await(t, func(a *lab.Attempt) { require.NoError(a, resending.change(testContext(t), change, false)) })
+			require.NoError(t, resending.change(testContext(t), change, false))
 		}
 	}
 	require.Error(t, resending.change(testContext(t), laneconfig.KeyChange{Op: laneconfig.Skip, Topic: "orders", Slot: list.Keys[0].Slot, To: 2}, false))
