@@ -88,7 +88,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 func (m *Machine) endsParks(name string, mode lane.Mode) bool {
 	im := m.image.Group(name)
 	return im.HasParks() && m.LanesOn(name) && !m.lanesOnIn(name, mode) &&
-		(!im.IsRange() || slices.ContainsFunc(im.Ranges.Members, func(mb image.RangeMember) bool { return mb.Plain }))
+		(len(im.Ranges.Members) == 0 || slices.ContainsFunc(im.Ranges.Members, func(mb image.RangeMember) bool { return mb.Plain }))
 }
 
 // parksText says how much would repeat without lanes.

@@ -132,10 +132,9 @@ func (c *rangeCommitter) moveVerbatim(p *PartitionImage, to keyrange.Position) b
 		}
 		foreign = true
 	}
-	if p.HasParks() {
-		defer p.keepParked(new(p.Frontier.Clone()))
-	}
 	switch {
+	case p.Lanes == nil && p.withholds(): // the offset says nothing of records that the member was not given
+		return false
 	case foreign:
 		p.Frontier.Raise(keyrange.Whole(), to)
 		p.PlainAt = -1
@@ -149,7 +148,12 @@ func (c *rangeCommitter) moveVerbatim(p *PartitionImage, to keyrange.Position) b
 		return false
 	default:
 		to.LeaderEpoch = keyrange.NoLeaderEpoch // in a lane, the client's would count as evidence of the log
-		p.Frontier, p.Commits = keyrange.NewFrontier(to), nil
+		for r := range p.Cut() {
+			if !p.FreeIn(r) || len(p.ParksIn(r)) == 0 {
+				p.Frontier.Reset(r, to)
+			}
+		}
+		p.Commits = nil
 	}
 	return true
 }

@@ -158,14 +158,9 @@ func (p *PartitionImage) capSteps(maxSteps int) {
 	p.Frontier = capped.Clone()
 }
 
-// keepParked takes the parked slots without an owner back to a former frontier. A member's offset for the whole partition says nothing
-// of records that it was not given.
-func (p *PartitionImage) keepParked(former *keyrange.Frontier) {
-	for _, k := range p.Parks {
-		if p.FreeIn(k.Range()) {
-			p.Frontier.Lower(k.Range(), former.At(k.Slot))
-		}
-	}
+// withholds reports whether a partition has a parked slot without an owner.
+func (p *PartitionImage) withholds() bool {
+	return slices.ContainsFunc(p.Parks, func(k Park) bool { return p.FreeIn(k.Range()) })
 }
 
 // cutOutParks makes a lane of each parked slot in a free lane of a split partition, other than one that is being granted.

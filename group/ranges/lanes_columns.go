@@ -90,9 +90,9 @@ func (g *Group) addUnpromised(like column, keys []partKey) {
 		lanes = len(g.piecesOf(keys, true))
 	}
 	follows := func(key partKey) bool {
-		return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) && !g.partitionOf(key).HasParks()
+		return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) && !g.partitionOf(key).HasParks() && !g.hasRetried(key)
 	}
-	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) {
+	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(g.piecesOf(keys, true)) <= g.maxLanes()) {
 		g.addJoined(like, keys, follows)
 		return
 	}

@@ -82,7 +82,7 @@ func (g *Group) beginMerge(col *column) {
 	l := g.lanes
 	m := &merge{keys: col.keys, since: g.Now, patience: g.levelPatience(), slack: min(3*g.lookupTime(col.keys...), maxSlack)}
 	switch caughtUp := g.caughtUp(col, nil); {
-	case col.mustMerge == "" && (g.Now < l.mergeAt || !caughtUp && g.hasRetried(col)):
+	case col.mustMerge == "" && (g.Now < l.mergeAt || !caughtUp && g.hasRetried(col.keys...)):
 		return
 	case !g.holdsLanes(col.keys):
 		m.revoking = true

@@ -150,7 +150,7 @@ func (b *budget) cutOutParks(col *column) {
 			why = b.cut(col, parts)
 		}
 		if len(parts) > 1 && why != "" {
-			g.lanes.note("a parked key of " + partText(col.keys[0]) + " is still delivered: " + why)
+			g.lanes.note("a parked or skipped key of " + partText(col.keys[0]) + " is still delivered: " + why)
 			parts, parks = []keyrange.Range{p.Range}, nil
 		}
 		for _, k := range parks {
@@ -248,9 +248,9 @@ func (g *Group) hasSeam(keys []partKey, accept func(slot uint32) bool) bool {
 	})
 }
 
-// hasRetried reports whether a column still has the cut of a slot that is no longer parked.
-func (g *Group) hasRetried(col *column) bool {
-	return g.hasSeam(col.keys, func(slot uint32) bool { return !lane.StartsHalf(slot) })
+// hasRetried reports whether any of some partitions still has the cut of a slot that is no longer parked.
+func (g *Group) hasRetried(keys ...partKey) bool {
+	return g.hasSeam(keys, func(slot uint32) bool { return !lane.StartsHalf(slot) })
 }
 
 // isMerged reports whether partitions have no more lanes than their parks need. A column that must merge, if not nil, keeps none.
