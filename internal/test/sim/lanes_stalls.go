@@ -74,12 +74,13 @@ func (l *laneWorld) stalledLane() string {
 	s := &l.w.ep.Setting.Lanes
 	// Before the upgrade a trial is not stored, so the next leader or member cannot tell an advance from a commit.
 	mayOnlyWarn := l.mode() == lane.NoMerge || s.NoFetches%1000 != 0 || s.UpgradedAt > 0
+	mayOnlyWarn = mayOnlyWarn || l.w.ep.has(OpSkip) // a merge would deliver skipped records
 	if pace.StoodStill || mayOnlyWarn && (l.hasWarning(lane.CauseUnfetched) || l.hasWarning(lane.CauseUncommitted)) {
 		return ""
 	}
 	for _, m := range l.admitted() {
 		for _, h := range m.held {
-			soon := pace.Interval > 0 && pace.Interval < 5*time.Second // else the patience outlasts the act
+			soon := pace.Interval > 0 && pace.Interval < 5*time.Second && !l.w.ep.has(OpPark) // else the patience, which grows with the lanes, outlasts the act
 			if h.unfetched() && h.hasBacklog() || h.uncommitted() && soon {
 				return fmt.Sprintf("%s stalls on %s, and the guard has %+v", m, h.means, memory)
 			}
