@@ -68,6 +68,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 func TestEpisodesOfParksAndProbesThatHaveFailed(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"a plain member that has gone is taken for a worker": 15637279064827972670,
+		"the only member that can hold lanes is deferred":    12586550737577109396,
 		"commit metadata postpones splits":                   6445725183182362148,
 		"a stale offset of the partition rewinds a park":     11079842537728582256,
 		"a late commit leaves steps with a stale epoch":      16889825538077283178,
