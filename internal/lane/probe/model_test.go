@@ -289,6 +289,6 @@ func randomModel(seed uint64) *model {
 	d := rand.New(rand.NewPCG(seed, 2))
 	return newModel(seed, []int{1, 1, 3}[d.IntN(3)], client{
 		fault: faults[d.IntN(len(faults))], eachRecord: d.IntN(2) == 0, interval: []time.Duration{0, 1, 5}[d.IntN(3)] * time.Second,
-		liveness: time.Duration(5+d.IntN(20)) * time.Second,
+		liveness: time.Duration(5+d.IntN(15)) * time.Second, // a member that hangs for twice as long as a trial ends the probe
 	})
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 var seeds = flag.Uint64("seeds", 30, "how many random clients each test plays")
@@ -186,4 +188,34 @@ func TestAFilteredRecordIsAcquitted(t *testing.T) {
 		m.runUntil(time.Hour, func() bool { return !m.Running() })
 		require.Contains(t, m.Note(), note, "%v", m)
 	}
+}
+
+func TestMembersThatCommitAsTheyShutDownFrameNoRecord(t *testing.T) {
+	for _, shutDown := range []func(*model){(*model).leave, (*model).kill} { // a static member does not leave
+		m := newModel(1, 1, client{fault: crashes})
+		m.poison(20, 0)
+		m.runUntil(time.Hour, func() bool { return m.alone })
+		clear(m.bad)
+		for range 2 * doubtfulStrikes {
+			m.runUntil(time.Minute, func() bool { return m.vouched && !m.dead && m.member != "" })
+			shutDown(m)
+			m.step()
+		}
+		require.NotEqual(t, Parking, m.state, "%v", m)
+	}
+}
+
+func TestARetriedRecordAtTheCommittedOffsetMayBeProcessed(t *testing.T) {
+	m := newModel(1, 1, client{offByOne: true})
+	m.rate = 0
+	m.run(after)
+	last := m.committed(m.cut[0])
+	slot := m.slots[0][last]
+	m.cut[0].Range.Lo, m.cut[0].Range.Hi = slot, slot
+	m.holdings = nil
+	m.Retried(Culprit{m.cut[0].Log, lane.Record{Offset: -1, Slot: slot}}, last)
+	m.run(time.Minute)
+	m.leave()
+	m.run(time.Minute)
+	require.Empty(t, m.told)
 }

@@ -35,6 +35,7 @@ type search struct {
 
 func (p *Probe) begin(f *Facts, r *rest, member string) {
 	p.search = search{began: p.now, holder: member, tainted: member, size: 1, doubtful: p.vain > 0}
+	p.turn = p.vain // the same order would meet the same bad witnesses
 	p.enter(Revoking)
 	p.Include(refine(p.scope(r, member), leastLanes<<min(p.vain, maxRefinements), f.Shared))
 	p.tell(Begun, "the group is stalled at "+Culprit{r.Log, r.records[0]}.String()+"; the records of "+strconv.Itoa(len(p.lanes))+
@@ -87,7 +88,7 @@ func (p *Probe) stepSearch(f *Facts) {
 
 func isFit(m *Member) bool { return m != nil && m.Fit }
 
-// loseHolder handles a holder that goes with no record released. That is evidence against none, but it must not go on for ever.
+// loseHolder handles a holder that goes without having had a record. That is evidence against none, but it must not go on for ever.
 func (p *Probe) loseHolder() {
 	p.inRow++
 	if p.inRow > 2*maxInRow {

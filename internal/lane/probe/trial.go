@@ -24,7 +24,7 @@ const (
 	maxInRow = 3
 
 	// The strikes that blame needs. An outage that begins just after a witness looks like a bad record, but hardly does so each time.
-	strikes, coarseStrikes, doubtfulStrikes = 3, 4, 5
+	leastStrikes, doubtfulStrikes = 3, 5
 )
 
 // entry is a record of a lane.
@@ -43,7 +43,8 @@ type evidence struct {
 	suspects []entry
 	alone    bool // that trial had no other record
 	// strikes counts their first failure, and each one that has followed a pass at the same member.
-	strikes int
+	strikes   int
+	unvouched bool // no pass has preceded the first, as in an outage
 	// excusedBy is the tainted member at which they have failed, and only there; "": none.
 	excusedBy string
 	opened    bool // the suspect has failed although later records were released
@@ -82,6 +83,7 @@ func (p *Probe) nextTrial() {
 	switch waited := p.now - p.enteredAt; {
 	case len(p.suspects) == 0:
 		p.tryBacklog()
+	case p.vouched && p.mayBeClosing(waited):
 	case p.vouched || !p.alone && witness == nil || plant.NoWitness:
 		p.release(&trial{pending: slices.Clone(p.suspects[:min(p.size, len(p.suspects))]), confirms: p.alone})
 	case witness != nil:
@@ -89,6 +91,16 @@ func (p *Probe) nextTrial() {
 	case waited >= p.patience():
 		p.GiveUp("the record at " + p.suspects[0].culprit().String() + " has failed alone, but no other lane has a record to compare it with")
 	}
+}
+
+// closeTime covers the time from the last commit of a consumer that shuts down to its LeaveGroup.
+const closeTime = time.Second
+
+// mayBeClosing reports whether the commit of the last trial, so long ago, may have been the holder's last. In a deploy each member would
+// pass a witness as it shuts down, and then seem to fail the suspect.
+func (p *Probe) mayBeClosing(ago time.Duration) bool {
+	connected := slices.ContainsFunc(p.lanes, func(t *track) bool { return !t.Disconnected })
+	return p.alone && (ago < closeTime || !connected && ago < p.patience())
 }
 
 func (p *Probe) tryBacklog() {
@@ -174,9 +186,9 @@ func (p *Probe) stepTrial(f *Facts) {
 		}
 	case t.escort != nil && t.escort.isCommitted():
 		p.GiveUp("the record at " + t.pending[0].culprit().String() + " is not committed, but holds back no other")
-	case holder == nil:
+	case holder == nil && (t.served || waited < answerLasts): // it may go before the leader learns of its fetch
 		p.fail(true)
-	case !holder.Fit:
+	case !isFit(holder):
 		p.loseHolder()
 	case len(t.pending) < before || served && !t.served:
 		t.served, t.since = served, p.now
@@ -263,17 +275,24 @@ func (p *Probe) accuse(t *trial) {
 	if p.vouched || len(p.suspects) == 0 || plant.NoWitness {
 		p.strikes++
 	}
+	if len(p.suspects) == 0 {
+		p.unvouched = !p.vouched
+	}
 	p.suspects, p.alone = t.pending, t.size == 1
 	p.opened = p.opened || t.opened
 	p.size = (len(t.pending) + shrinkage - 1) / shrinkage
 }
 
 func (p *Probe) strikesNeeded() int {
-	switch {
-	case p.doubtful:
+	if p.doubtful {
 		return doubtfulStrikes
-	case p.coarse:
-		return coarseStrikes
 	}
-	return strikes
+	needed := leastStrikes
+	if p.coarse {
+		needed++
+	}
+	if p.unvouched {
+		needed++
+	}
+	return needed
 }

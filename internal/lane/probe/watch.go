@@ -92,7 +92,7 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 		if l, known := p.logs[at.Log]; known && l.answeredAt == p.now && at.Committed >= l.end { // an older end may lack the bad record
 			r.restart(p.now)
 		}
-		p.convicts = slices.DeleteFunc(p.convicts, func(c convict) bool { return c.Log == at.Log && at.Range.Has(c.Slot) && at.Committed > c.proof })
+		p.followConvicts(&at, elapsed)
 		r.followOwner(members, p.now)
 		rests[i], byPart[at.Part] = r, r
 	}
@@ -141,7 +141,7 @@ func (p *Probe) isServed(r *rest) bool {
 	switch l := p.logs[r.Log]; {
 	case r.Owner == "" || r.Disconnected || len(r.records) == 0:
 		return false
-	case len(r.records) == 1 && r.first == r.Committed && !r.Retries && p.convictOf(r) == nil:
+	case len(r.records) == 1 && r.first == r.Committed && !r.Retries:
 		return false
 	case r.Served > r.first:
 		return true
@@ -191,38 +191,4 @@ func (p *Probe) Imminent() bool {
 	return p.Running() || p.state == Watching && slices.ContainsFunc(p.rests, func(r *rest) bool {
 		return len(r.records) > 0 && (r.waited >= p.after/2 || r.failures > 1)
 	})
-}
-
-// maxConvicts bounds the records that [Probe.Retried] remembers.
-const maxConvicts = 4 * MaxParks
-
-// convict is a slot that is being retried.
-type convict struct {
-	Culprit
-	proof int64 // a commit beyond this offset ends the retry
-}
-
-// Retried takes a slot that is assigned again from an offset. Until it gets beyond that and the culprit's, which is -1 if no record was
-// named, one failure suffices to park it again.
-func (p *Probe) Retried(c Culprit, from int64) {
-	p.convicts = append(p.convicts[max(0, len(p.convicts)-maxConvicts+1):], convict{c, max(c.Offset, from)})
-}
-
-func (p *Probe) convictOf(r *rest) *Culprit {
-	for i := 0; i < len(p.convicts) && r.Range.Size() == 1; i++ {
-		if c := &p.convicts[i].Culprit; c.Log == r.Log && c.Slot == r.Range.Lo {
-			return c
-		}
-	}
-	return nil
-}
-
-// relapse returns a retried record that has failed again, or nil.
-func (p *Probe) relapse() *Culprit {
-	for _, r := range p.rests {
-		if c := p.convictOf(r); c != nil && (r.failures > 0 || r.waited >= p.after) {
-			return c
-		}
-	}
-	return nil
 }

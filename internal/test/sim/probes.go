@@ -81,7 +81,13 @@ func (p *partition) list(r *event.RangeBacklog, most int) (records []lane.Record
 // judgeBlame judges the parks of probes.
 func (o *oracle) judgeBlame(u *image.ParkUpdate) {
 	for _, c := range u.Changes {
-		if c.Op != image.OpPark || c.Cause != image.ParkedByProbe || c.Offset < 0 && o.w.ep.has(OpPark) { // a failed retry
+		if c.Op != image.OpPark || c.Cause != image.ParkedByProbe {
+			continue
+		}
+		if o.w.lanes.mended { // the member of a retried key may go before its commit, and the operator retries again
+			o.w.after(time.Second, func() { o.w.changePark(event.ChangePark{Op: image.OpRetry}) })
+		}
+		if c.Offset < 0 && o.w.ep.has(OpPark) {
 			continue
 		}
 		o.w.stats.add(RecordBlamed)
