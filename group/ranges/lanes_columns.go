@@ -74,10 +74,13 @@ func (g *Group) awaitsFirstLookups(c *class) bool {
 // addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already,
 // or has to be.
 func (g *Group) addPromised(like column, keys []partKey) {
-	forced := slices.ContainsFunc(keys, func(key partKey) bool { return g.forcesLanes(key) && g.hasCommit(key) })
+	mayCut := func(key partKey) bool { // a partition with a doubted commit has to be granted whole first
+		return g.hasCommit(key) && (g.watchAt(key) == nil || g.watchAt(key).claim.state != claimDoubted)
+	}
+	forced := slices.ContainsFunc(keys, func(key partKey) bool { return g.forcesLanes(key) && mayCut(key) })
 	split := forced || slices.ContainsFunc(keys, g.hasLanes)
 	g.addJoined(like, keys, func(key partKey) bool {
-		return !split || g.hasLanes(key) || forced && g.hasCommit(key) || g.splittable(like.class, key)
+		return !split || g.hasLanes(key) || forced && mayCut(key) || g.splittable(like.class, key)
 	})
 }
 

@@ -280,7 +280,7 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		}
 	}
 	m.decided = true
-	if col.mustMerge != "" { // the lanes that the balancer knows are gone
+	if col.mustMerge != "" || g.hasRetried(m.keys...) { // the lanes that the balancer knows are gone
 		*col.class.balance = classBalance{}
 	}
 }

@@ -56,7 +56,7 @@ func (l *laneWorld) followPartition(p *partition) {
 	if p.split() {
 		lanes = len(v.image.Lanes.Starts)
 	}
-	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.onlyOutsiders() || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
+	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.onlyOutsiders(p.topic) || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
 	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
 	switch {
 	case v.lanes == 0 && lanes > 0:
@@ -74,12 +74,14 @@ func (l *laneWorld) followPartition(p *partition) {
 	v.lanes = lanes
 }
 
-// onlyOutsiders tells whether the group has members, and none that is sure to be in the scope.
-func (l *laneWorld) onlyOutsiders() bool {
+// onlyOutsiders tells whether the group has members, and none that is sure to be in the scope of a topic.
+func (l *laneWorld) onlyOutsiders(t *topic) bool {
 	im := l.w.oracle.image
 	return im != nil && len(im.Meta.Members) > 0 && !slices.ContainsFunc(im.Meta.Members, func(m image.MemberImage) bool {
 		_, produces := l.producers[lane.Client(m.Client)]
-		return !produces
+		now := l.w.cluster.observer.Image().Group(groupName)
+		i := now.MemberIndex(m.MemberID)
+		return !produces && (i < 0 || slices.Contains(now.TopicsOf(i), t.name))
 	})
 }
 

@@ -69,6 +69,9 @@ func TestEpisodesOfParksAndProbesThatHaveFailed(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"a plain member that has gone is taken for a worker": 15637279064827972670,
 		"the only member that can hold lanes is deferred":    12586550737577109396,
+		"a retry merges lanes that were divided by work":     17358550384840716180,
+		"a joined partition with a park has a stale epoch":   6000535313184887160,
+		"only outsiders subscribe to a topic":                152864058257087025,
 		"commit metadata postpones splits":                   6445725183182362148,
 		"a stale offset of the partition rewinds a park":     11079842537728582256,
 		"a late commit leaves steps with a stale epoch":      16889825538077283178,
