@@ -253,12 +253,9 @@ func killsHalfway(t *testing.T, c client) {
 	}
 	a.Produce(a.Producer(), dormant)
 	s := a.stepper(4)
-	for _, written := range []int64{entries * 5 / 4, entries * 2} { // three quarters are copied, and as many deleted
-		require.True(t, s.runUntil(func() bool {
-			var records int64
-			a.endOffsets(changelog).Each(func(end kadm.ListedOffset) { records += end.Offset })
-			return records > written
-		}), s.printed)
+	// Partition 2 gets an eighth of the entries. Partition 0 has half of them, and gets tombstones for three eighths.
+	for _, halfway := range []kadm.Offset{{Partition: 2, At: entries / 16}, {Partition: 0, At: entries * 5 / 8}} {
+		require.True(t, s.runUntil(func() bool { return a.endOffsets(changelog)[changelog][halfway.Partition].Offset > halfway.At }), s.printed)
 		killCommand(s, 0)
 	}
 	s.finish()
