@@ -285,13 +285,15 @@ func restoredBackup(t *testing.T, c client) {
 	backUp()
 	s.finish()
 	a.runsWith(4)
+	daemon.Kill()
+	unread := a.load.rounds() + 1
 	restore := func(number int) {
 		daemon.Kill()
 		logged := len(daemon.Log.String())
 		require.NoError(t, daemon.Restore())
 		require.NoError(t, daemon.Start(t.Context()))
 		a.start(number)
-		a.staysDown(a.load.rounds() + 1)
+		a.staysDown(unread)
 		require.Contains(t, daemon.Log.String()[logged:], "lost the scaling")
 		out, err := a.try(a.scaleArgs(2)...)
 		require.Error(t, err, "a second copy would overwrite the state: %s", out)
