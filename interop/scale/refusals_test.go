@@ -167,7 +167,10 @@ func TestRefusedByACLs(t *testing.T) {
 	allow := func(op kadm.ACLOperation) *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:" + operator).AllowHosts("*").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(op)
 	}
-	rights := []*kadm.ACLBuilder{allow(kadm.OpAlterConfigs).Groups(a.id), allow(kadm.OpWrite).TransactionalIDs(a.id), allow(kadm.OpRead).Topics(a.Topic)}
+	rights := []*kadm.ACLBuilder{
+		allow(kadm.OpAlterConfigs).Groups(a.id), allow(kadm.OpWrite).TransactionalIDs(a.id),
+		allow(kadm.OpRead).Topics(a.Topic), allow(kadm.OpDescribeConfigs).Topics(a.Topic),
+	}
 	for _, op := range []kadm.ACLOperation{kadm.OpRead, kadm.OpWrite, kadm.OpCreate, kadm.OpAlter, kadm.OpAlterConfigs} {
 		rights = append(rights, allow(op).Topics(a.id))
 	}
