@@ -37,6 +37,17 @@ help: ## everyday: show this list
 		awk -F":.*## $${section%/*}: " '/^[a-z-]+:/ && NF == 2 {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST); \
 	done
 
+# make interop SUITE=NAME runs the target interop-NAME; make sim and make selftest take KIND likewise. Only the command line sets them.
+SUITE =
+KIND =
+# $(call parts,TARGET) prints the names and descriptions of a target's parts.
+parts = awk -F': .. part: ' 'NF == 2 && sub(/^$(1)-/, "", $$1) {printf "  %-16s %s\n", $$1, $$2}' Makefile | sort
+# $(call part,TARGET,VARIABLE) is the part that the variable names, else a target that lists the parts, and fails unless the name is "list".
+part = $(if $(filter-out $(shell $(call parts,$(1)) | cut -d' ' -f3),$($(2))),unknown-part-of-$(1),$(addprefix $(1)-,$($(2))))
+
+unknown-part-of-%:
+	@echo "make $*: $(if $(filter interop,$*),SUITE,KIND) must be one of"; $(call parts,$*); test '$(SUITE)$(KIND)' = list
+
 # Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
 SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim ./internal/auth/acl ./internal/balance ./internal/lane ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
@@ -93,8 +104,9 @@ test-race:
 test-stalls: ## faults: make test, while its processes are stopped for 1.2 s of every 3 s
 	internal/test/stalls.sh $(MAKE) test
 
-.PHONY: interop
-interop: ## kafka: against a real Apache Kafka and clients in other languages (INTEROP=quick: one scenario each, few through a cluster)
+.PHONY: interop all-suites
+interop: $(if $(SUITE),$(call part,interop,SUITE),all-suites) ## kafka: real clients on a real Apache Kafka (INTEROP=quick: a short form; SUITE=lanes: one suite; SUITE=list names them)
+all-suites:
 	cd interop && $(GO) test ./suite ./differential
 	python3 -m unittest discover -q -s examples/python
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
@@ -109,7 +121,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	$(MAKE) interop-stuck
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
-	$(MAKE) exactly-once INTEROP=quick
+	$(MAKE) interop-exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
@@ -117,7 +129,7 @@ ifneq ($(INTEROP),quick)
 	$(MAKE) interop-one-port
 	$(MAKE) interop-autoscaling
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
-	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views exactly-once INTEROP=quick
+	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views interop-exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
@@ -127,92 +139,92 @@ ifneq ($(INTEROP),quick)
 endif
 
 .PHONY: interop-lanes
-interop-lanes: ## kafka: every plain client on lanes, from 1 to 8 members and back; ACLs, joined topics, the way back to Kafka (part of make interop; INTEROP=quick: two rows)
+interop-lanes: ## part: every plain client on lanes, from 1 to 8 members and back; ACLs, joined topics, the way back to Kafka (part of make interop; INTEROP=quick: two rows)
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop --scenarios lanes --brokers 1 --tools=false
 
 .PHONY: interop-worker
-interop-worker: ## kafka: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch; Python's types
+interop-worker: ## part: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch; Python's types
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
 	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py interop/habits/testdata
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestExactlyOnceOnKafka$(if $(filter quick,$(INTEROP)),/(joins|Python))' ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestFilteredFetchOnKafka' ./worker
-	$(if $(filter quick,$(INTEROP)),,$(MAKE) worker-releases)
+	$(if $(filter quick,$(INTEROP)),,$(MAKE) interop-worker-releases)
 
-.PHONY: worker-releases
-worker-releases: ## kafka: workers of the last release against this daemon, and these workers against its daemon (part of a full make interop-worker)
+.PHONY: interop-worker-releases
+interop-worker-releases: ## part: workers of the last release against this daemon, and these workers against its daemon (part of a full SUITE=worker)
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -v -run TestOldAndNewReleases ./worker
 
-.PHONY: exactly-once
-exactly-once: KILLS = 200
-exactly-once: ## kafka: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, few kills; ROWS=lanes: only some groups)
+.PHONY: interop-exactly-once
+interop-exactly-once: KILLS = 200
+interop-exactly-once: ## part: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, few kills; ROWS=lanes: only some groups)
 	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS)) -rows '$(ROWS)'
 
 .PHONY: interop-franz
-interop-franz: ## kafka: franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
+interop-franz: ## part: franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
 
 .PHONY: interop-share
-interop-share: ## kafka: share groups and their tools through three daemons beside three real brokers; one of each is killed
+interop-share: ## part: share groups and their tools through three daemons beside three real brokers; one of each is killed
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
 
 .PHONY: interop-one-port
-interop-one-port: ## kafka: three clients on lanes through one TLS port, behind HAProxy with the PROXY protocol, with broker ids 4 and 100 (part of a full make interop)
+interop-one-port: ## part: three clients on lanes through one TLS port, behind HAProxy with the PROXY protocol, with broker ids 4 and 100 (part of a full make interop)
 	cd interop && deploy/with-tools haproxy $(GO) test -vet=off -count=1 -v -timeout 30m ./oneport
 
 .PHONY: interop-lane-logs
-interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change, beside a plain consumer; real clients on such lanes (INTEROP=quick: four rows; ROWS=TestTable/./regrown; DAEMON: another binary)
+interop-lane-logs: ## part: topics, views, lanes and workers whose logs change, beside a plain consumer; real clients on such lanes (INTEROP=quick: four rows; ROWS=TestTable/./regrown; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 45m ./lanelogs -daemon '$(abspath $(DAEMON))' \
 		-run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(LOGS_QUICK)))'
 
 .PHONY: interop-habits
-interop-habits: ## kafka: application habits on plain Kafka and on lanes; the quick start in a cluster (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary)
+interop-habits: ## part: application habits on plain Kafka and on lanes; the quick start in a cluster (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./habits \
 		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))'
 
 .PHONY: interop-guard-member
-interop-guard-member: ## kafka: the guard member holds off newcomers of each protocol, across new leaders and moved coordinators; 1,000 groups
+interop-guard-member: ## part: the guard member holds off newcomers of each protocol, across new leaders and moved coordinators; 1,000 groups
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 16 -timeout 30m ./guardmember
 
 .PHONY: interop-rollout
-interop-rollout: ## kafka: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
+interop-rollout: ## part: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
 		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
 
 .PHONY: interop-stuck
-interop-stuck: ## kafka: one bad record in six clients; its key is parked by hand and by the probe (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
+interop-stuck: ## part: one bad record in six clients; its key is parked by hand and by the probe (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 20 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./stuck \
 		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
 
 .PHONY: interop-lag
-interop-lag: ## kafka: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
+interop-lag: ## part: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-short -run TestLagOfEachKindOfGroup/skewed,-skip TestAutoscaling) ./lag
 
 .PHONY: interop-autoscaling
-interop-autoscaling: ## kafka: the ScaledObjects of deploy/keda take real consumers of one partition from 1 to 8 and back, with lanes and on a view
+interop-autoscaling: ## part: the ScaledObjects of deploy/keda take real consumers of one partition from 1 to 8 and back, with lanes and on a view
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m -run TestAutoscaling ./lag
 
 .PHONY: interop-lane-producers
-interop-lane-producers: ## kafka: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade (INTEROP=quick: the Go libraries, one round)
+interop-lane-producers: ## part: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade (INTEROP=quick: the Go libraries, one round)
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/producers/testdata/produce.py
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-short) ./producers
 
 .PHONY: interop-streams
-interop-streams: ## kafka: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
+interop-streams: ## part: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
 	cd interop && $(GO) test -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
 
 .PHONY: interop-scale
-interop-scale: ## kafka: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
+interop-scale: ## part: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 1h ./scale -daemon '$(abspath $(DAEMON))' \
 		-brokers $(or $(BROKERS),$(if $(filter quick,$(INTEROP)),1,3)) -run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(SCALE_QUICK)))'
 
 .PHONY: interop-views
-interop-views: ## kafka: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)
+interop-views: ## part: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(VIEWS_QUICK)') ./views
 
 .PHONY: interop-engines
-interop-engines: ## kafka: Flink, Spark, Connect, Spring Kafka, Quix Streams and MirrorMaker 2 on views and lanes of a real Apache Kafka, in one table (ROWS=regexp: some rows, such as flink/growth)
+interop-engines: ## part: Flink, Spark, Connect, Spring Kafka, Quix Streams and MirrorMaker 2 on views and lanes of a real Apache Kafka, in one table (ROWS=regexp: some rows, such as flink/growth)
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/engines/testdata/python
 	cd interop/engines && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 1h -rows '$(ROWS)'
@@ -242,7 +254,7 @@ page: build ## kafka: the web page in headless Chromium, against what make clust
 	cd interop/page && npm ci --no-audit --no-fund --ignore-scripts && npx tsc && PAGE=$(PAGE) node --test-reporter=spec page.test.js
 
 .PHONY: interop-flights
-interop-flights: ## kafka: 336,776 real flights: three groups of three clients, two kills; then key ranges beside plain consumers, two kills
+interop-flights: ## part: 336,776 real flights: three groups of three clients, two kills; then key ranges beside plain consumers, two kills
 	cd interop && $(GO) run ./cmd/flights
 
 .PHONY: bench
@@ -282,8 +294,8 @@ cuts: ## faults: as root: CUTS (30) network cuts between three daemons, real bro
 rolling: ## kafka: upgrade three daemons one after another from v0.3.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling $(if $(FROM),-from $(FROM))
 
-.PHONY: migration
-migration: ## kafka: 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
+.PHONY: interop-migration
+interop-migration: ## part: 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
 	$(GO) test -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./cmd/coordinatord
 
 .PHONY: linearizability
@@ -295,54 +307,64 @@ durability: ## faults: count the syncs of a serial client's commits (needs strac
 	@command -v strace >/dev/null || { echo "make durability needs strace (apt-get install strace)" >&2; exit 1; }
 	$(GO) test -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/test/crash
 
-.PHONY: sim
-sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
-	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+.PHONY: sim all-sims
+sim: $(if $(KIND),$(call part,sim,KIND),all-sims) ## faults: simulations in virtual time: SEED (1), STEPS (1000000) (KIND=lanes: one of them; KIND=list names them)
+all-sims: sim-ranges
 	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer sim-homes sim-fence)
 	$(if $(EPISODE),,$(MAKE) sim-streams STEPS=$$(($(STEPS) / 5)))
 
+.PHONY: sim-ranges
+sim-ranges: ## part: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
+	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+
 .PHONY: sim-homes
-sim-homes: ## faults: simulate hand-overs between Kafka and the daemon (part of make sim): SEED (1), STEPS (1000000)
+sim-homes: ## part: simulate hand-overs between Kafka and the daemon: SEED (1), STEPS (1000000)
 	$(GO) test ./internal/home -run TestRandomRollouts -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
 
 HOME_PLANTS := lease_ignored offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned takeover_unrevoked
 
-.PHONY: sim-homes-selftest
-sim-homes-selftest: ## faults: plant faults in the hand-over (part of make sim-selftest)
+.PHONY: selftest-homes
+selftest-homes: ## part: plant faults in the hand-over
 	@set -eu; for plant in $(HOME_PLANTS); do \
 		echo "== $$plant"; \
 		{ $(GO) test -vet=off -failfast -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/home || true; } | grep violation:; \
 	done
 
-# Stale, new and restored daemons before a scaled application; parts of make sim and make sim-selftest.
-.PHONY: sim-fence sim-fence-selftest
-sim-fence:
+.PHONY: sim-fence selftest-fence
+sim-fence: ## part: simulate stale, new and restored daemons before a scaled application: SEED (1), STEPS (1000000)
 	$(GO) test ./internal/streams/fence -run TestRandomScalings -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
 
-sim-fence-selftest:
+selftest-fence: ## part: plant faults in the fence around scaled applications
 	@set -eu; for plant in blind_serves draining_serves position_unchecked purge_uncapped witness_ignored; do \
 		echo "== $$plant"; \
 		{ $(GO) test -vet=off -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/streams/fence -run TestRandomScalings || true; } | grep violation:; \
 	done
 
 .PHONY: sim-lanes
-sim-lanes: ## faults: simulate lanes (part of make sim): SEED (1), STEPS (1000000); EPISODE plays one again
+sim-lanes: ## part: simulate lanes: SEED (1), STEPS (1000000); EPISODE plays one again
 	$(GO) run ./internal/test/sim/cmd/sim -lanes -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-consumer
-sim-consumer: ## faults: simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
+sim-consumer: ## part: simulate the consumer protocol and conversions of groups: SEED (1), STEPS (1000000); EPISODE prints the trace of one
 	$(GO) run ./internal/test/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-streams
-sim-streams: ## faults: simulate streams groups (make sim plays a fifth of the steps): SEED (1), STEPS (1000000); EPISODE prints the trace of one
+sim-streams: ## part: simulate streams groups (make sim plays a fifth of the steps): SEED (1), STEPS (1000000); EPISODE prints the trace of one
 	$(GO) run ./internal/test/groupsim/cmd/sim -streams -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
-.PHONY: sim-selftest
-sim-selftest: ## faults: plant faults in range groups, transactions, lanes, consumer groups, streams groups and views, one after another: the simulation has to find each
+.PHONY: selftest all-selftests
+selftest: $(if $(KIND),$(call part,selftest,KIND),all-selftests) ## faults: plant faults one after another: the simulations have to find each (KIND=lanes: those of one; KIND=list names them)
+all-selftests: selftest-ranges selftest-lanes selftest-consumer selftest-streams selftest-homes selftest-fence selftest-twin selftest-worker
+
+.PHONY: selftest-ranges
+selftest-ranges: ## part: plant faults in range groups and transactions
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
 	done
+
+.PHONY: selftest-lanes
+selftest-lanes: ## part: plant faults in lanes, parked keys and probes
 	@set -euo pipefail; for plant in $(LANE_PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -expect-violation -seed $(SEED) -steps 3000000; \
@@ -355,31 +377,36 @@ sim-selftest: ## faults: plant faults in range groups, transactions, lanes, cons
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world probes -expect-violation -seed $(SEED) -steps 6000000; \
 	done
+
+.PHONY: selftest-consumer
+selftest-consumer: ## part: plant faults in consumer groups
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -expect-violation -seed $(SEED); \
 	done
+
+.PHONY: selftest-streams
+selftest-streams: ## part: plant faults in streams groups
 	@set -euo pipefail; for plant in $(STREAMS_PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -streams -expect-violation -seed $(SEED); \
 	done
-	$(MAKE) sim-homes-selftest sim-fence-selftest twin-selftest worker-selftest
 
-.PHONY: worker-selftest
-worker-selftest: ## faults: plant a fault in the worker library's filtered fetch: its test has to find it (part of make sim-selftest)
+.PHONY: selftest-worker
+selftest-worker: ## part: plant a fault in the worker library's filtered fetch: its test has to find it
 	{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=stale_filter" \
 		-run TestARangeGrantedDuringAFetchLosesNothing ./worker || true; } | grep 'records were committed that no handler has seen'
 
-.PHONY: twin
-twin: ## kafka: a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
+.PHONY: interop-twin
+interop-twin: ## part: a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
 	$(GO) test -count=1 -v -timeout 0 -run TestKafka ./internal/test/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
 
-.PHONY: twin-model
-twin-model: ## faults: the same over a model of Kafka's log: SEED (1), OPERATIONS (100000; one minute)
+.PHONY: sim-twin
+sim-twin: ## part: a view and a real topic of its size must agree, over a model of Kafka's log (only by name): SEED (1), OPERATIONS (100000; one minute)
 	$(GO) test -count=1 -v -timeout 0 -run TestModel ./internal/test/twin -seed $(SEED) -operations $(OPERATIONS)
 
-.PHONY: twin-selftest
-twin-selftest: ## faults: plant faults in views, one after another: the twin test has to find each (part of make sim-selftest)
+.PHONY: selftest-twin
+selftest-twin: ## part: plant faults in views, one after another: the twin test has to find each
 	@set -euo pipefail; for plant in stale_epoch stale_end forgotten_stretch renumbered; do \
 		echo "== $$plant"; \
 		{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" -run TestModel ./internal/test/twin \
@@ -424,9 +451,22 @@ ci: ## everyday: what CI runs
 	$(MAKE) deploy-check
 	$(MAKE) page PAGE=quick
 	$(MAKE) sim
-	$(MAKE) sim-selftest
+	$(MAKE) selftest
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
 	$(MAKE) interop-engines ROWS=flink/retention-latest
 	$(MAKE) bench-conditions
 	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0
+
+# Former names.
+.PHONY: exactly-once migration twin worker-releases twin-model sim-selftest sim-homes-selftest sim-fence-selftest twin-selftest worker-selftest
+exactly-once: interop-exactly-once
+migration: interop-migration
+twin: interop-twin
+worker-releases: interop-worker-releases
+twin-model: sim-twin
+sim-selftest: selftest
+sim-homes-selftest: selftest-homes
+sim-fence-selftest: selftest-fence
+twin-selftest: selftest-twin
+worker-selftest: selftest-worker

@@ -194,7 +194,7 @@ func (r *runs) once(t *testing.T) {
 func startKafka(t *testing.T) string {
 	t.Helper()
 	if !withKafka {
-		t.Skip("starts Apache Kafka: set COORDINATORD_KAFKA=1, as make interop-worker and make worker-releases do")
+		t.Skip("starts Apache Kafka: set COORDINATORD_KAFKA=1, as make interop SUITE=worker and make interop SUITE=worker-releases do")
 	}
 	cluster, err := realkafka.Start(t.Context(), realkafka.Options{Brokers: 1, Heap: "512m", Dir: t.TempDir(), Properties: map[string]string{
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "300", "auto.create.topics.enable": "false",

@@ -76,7 +76,7 @@ func (g *grantDuringFetch) OnNewClient(*kgo.Client) {
 
 func (g *grantDuringFetch) OnClientClosed(*kgo.Client) { g.reportClosed() }
 
-// make worker-selftest plants the fault stale_filter, which this test must find.
+// make selftest KIND=worker plants the fault stale_filter, which this test must find.
 func TestARangeGrantedDuringAFetchLosesNothing(t *testing.T) {
 	t.Parallel()
 	s := newFilteringScript(t, 1)

@@ -8,7 +8,7 @@
 //	go build -tags plant -ldflags '-X github.com/coordinatord/coordinatord/internal/plant.chosen=nosync' ./cmd/coordinatord
 package plant
 
-// Faults of range groups, which `make sim-selftest` must find.
+// Faults of range groups, which `make selftest` must find.
 const (
 	CoarseLaterGrant   = false // lets a coarse commit advance ranges that were granted after it
 	DelayedOmission    = false // lets a delayed JoinGroup free ranges that were granted after it was sent
@@ -21,7 +21,7 @@ const (
 	StartAboveFrontier = false // starts a range one offset above its frontier
 )
 
-// Faults of transactions, which `make sim-selftest` must find.
+// Faults of transactions, which `make selftest` must find.
 const (
 	DeposedMarker = false // lets markers decide beside a deposed broker, although every daemon has a gate
 	EndTxnTrusted = false // takes Kafka's answer to EndTxn for the verdict on all that its producer had staged before
@@ -32,7 +32,7 @@ const (
 	StagedLost    = false // drops staged offsets at an election
 )
 
-// Faults of parked keys, which `make sim-selftest` must find.
+// Faults of parked keys, which `make selftest` must find.
 const (
 	MergePassesPark  = false // brings a parked slot level with the lanes that merge beside it
 	ParkForgotten    = false // drops a park with the last member, unless its partition is split already
@@ -41,13 +41,13 @@ const (
 	SkipsBacklog     = false // skips all waiting records of a key where one was named
 )
 
-// Faults of probes, which `make sim-selftest` must find.
+// Faults of probes, which `make selftest` must find.
 const (
 	NoWitness  = false // blames a record although no other has passed between its failures
 	TrialLeaks = false // releases the records behind those of a trial
 )
 
-// Faults of lanes, which `make sim-selftest` must find.
+// Faults of lanes, which `make selftest` must find.
 const (
 	ChildBeforeParent  = false // takes a lane for released as soon as it is to be halved, and grants its halves
 	LateLaneCommit     = false // accepts a lane's commit above the offset at which the log was truncated
@@ -57,14 +57,14 @@ const (
 	NumberReused       = false // gives the numbers of lanes to new partitions while members hold them
 )
 
-// Faults of consumer groups, which `make sim-selftest` must find.
+// Faults of consumer groups, which `make selftest` must find.
 const (
 	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions
 	NullReleases = false // takes a heartbeat without owned partitions for one that owns none
 	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251; interop/differential must find it too
 )
 
-// Faults of streams groups, which `make sim-selftest` must find.
+// Faults of streams groups, which `make selftest` must find.
 const (
 	ColdMove           = false // takes any warm-up that reports a lag for done
 	EndlessWarmup      = false // waits without limit for a warm-up that reports no lag
@@ -76,7 +76,7 @@ const (
 	UnrevokedTask      = false // assigns an active task that its former owner has yet to revoke
 )
 
-// Faults of the hand-over, which `make sim-selftest` must find.
+// Faults of the hand-over, which `make selftest` must find.
 const (
 	LeaseIgnored        = false // lets members keep their partitions when the guard member's session may have expired
 	OffsetsUncopied     = false // takes a group over at the daemon's own offsets
@@ -88,7 +88,7 @@ const (
 	TakeoverUnrevoked   = false // takes a group over before its members have revoked
 )
 
-// Faults of views, which `make twin-selftest` must find.
+// Faults of views, which `make selftest KIND=twin` must find.
 const (
 	ForgottenStretch = false // knows deleted offsets to be empty only while the daemon that read them remembers
 	Renumbered       = false // numbers all virtual partitions anew when their topic grows
@@ -96,7 +96,7 @@ const (
 	StaleEpoch       = false // keeps the cache when a response shows a new leader epoch
 )
 
-// Faults of the worker library, which `make worker-selftest` must find.
+// Faults of the worker library, which `make selftest KIND=worker` must find.
 const (
 	StaleFilter = false // lets a response advance a range that was granted after its filter was sent
 )

@@ -113,7 +113,7 @@ func (f *front) asClient(cmd *exec.Cmd) *exec.Cmd {
 	loader.Env = cmd.Env
 	complaint, err := loader.CombinedOutput()
 	require.NoError(f.T, err)
-	require.Empty(f.T, string(complaint), "make interop-one-port provides nss_wrapper")
+	require.Empty(f.T, string(complaint), "make interop SUITE=one-port provides nss_wrapper")
 	if build, err := buildinfo.ReadFile(cmd.Path); err == nil {
 		require.Contains(f.T, build.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"}, "Go's own resolver ignores nss_wrapper")
 	}

@@ -1,2 +1,2 @@
-// Package share tests share groups (KIP-932) through three daemons beside a real Kafka of three brokers: make interop-share.
+// Package share tests share groups (KIP-932) through three daemons beside a real Kafka of three brokers: make interop SUITE=share.
 package share

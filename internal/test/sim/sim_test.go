@@ -27,7 +27,7 @@ func TestRandomWalk(t *testing.T) {
 	}
 }
 
-// TestLanes is the short form of make sim-lanes.
+// TestLanes is the short form of make sim KIND=lanes.
 func TestLanes(t *testing.T) {
 	steps := uint64(200_000)
 	if raced || testing.Short() {
@@ -92,7 +92,7 @@ func fail(t *testing.T, ep *Episode, f *Failure) {
 	short, last := Shrink(ep, f, 200)
 	target := "sim"
 	if ep.Setting.Lanes.On {
-		target = "sim-lanes"
+		target = "sim KIND=lanes"
 	}
 	t.Logf("make %s EPISODE=%d: %v; shortened: %v", target, ep.Seed, f, last)
 	t.Logf("%+v", short.Setting)

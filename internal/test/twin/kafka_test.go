@@ -34,7 +34,7 @@ const smallestCache = 16 << 20
 
 func TestKafka(t *testing.T) {
 	if *disruptionsFlag == 0 {
-		t.Skip("needs Java and ten minutes: make twin")
+		t.Skip("needs Java and ten minutes: make interop SUITE=twin")
 	}
 	w, l := &wire{}, newLayout(*seedFlag)
 	w.closeIdle()

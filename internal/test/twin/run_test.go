@@ -326,7 +326,7 @@ func (r *run) note(format string, args ...any) {
 	r.trace = append(r.trace, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-// differs fails the test because the view differs from its twin. `make twin-selftest` looks for the first word.
+// differs fails the test because the view differs from its twin. `make selftest KIND=twin` looks for the first word.
 func (r *run) differs(format string, args ...any) {
 	r.t.Helper()
 	r.fail("DIFFERENCE: " + fmt.Sprintf(format, args...))

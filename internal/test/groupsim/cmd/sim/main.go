@@ -17,9 +17,9 @@ func main() {
 	expect := flag.Bool("expect-violation", false, "succeed only if a rule is found broken: for planted faults")
 	streams := flag.Bool("streams", false, "simulate streams groups")
 	flag.Parse()
-	subject, target := groupsim.Consumers, "sim-consumer"
+	subject, target := groupsim.Consumers, "sim KIND=consumer"
 	if *streams {
-		subject, target = groupsim.Streams, "sim-streams"
+		subject, target = groupsim.Streams, "sim KIND=streams"
 	}
 	if err := run(subject, target, *seed, *steps, *episode, *expect); err != nil {
 		fmt.Println(err)
