@@ -12,6 +12,8 @@ type Evidence struct {
 	Unit         time.Duration // the unit of the instants, for messages; 0: they only give an order
 	// Closed are members that may each have committed and dropped one record when they were closed, as kcat does.
 	Closed []string
+	// Positions is nil unless all members read whole partitions.
+	Positions *Positions
 
 	Killed map[string]int64 // members that were ended with SIGKILL, and when
 	Away   []Span           // outages of the coordinator that made members fence themselves

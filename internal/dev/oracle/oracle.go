@@ -6,6 +6,8 @@
 //   - A record begins under the newest lease of its key, or a later one.
 //   - Each record is processed, and again only for a known cause.
 //
+// [Positions] adds the rules of whole partitions. A [Ledger] judges the output of an application that shows no offsets.
+//
 // The demo is part of the daemon's binary, so this package must not depend on the test harness.
 package oracle
 
@@ -35,6 +37,9 @@ func (e *Evidence) Judge() *Verdict {
 	e.checkOrder(v, calls, first)
 	e.checkKeys(v, calls)
 	e.checkRepetition(v, calls)
+	if e.Positions != nil {
+		e.Positions.check(v, calls)
+	}
 	return v
 }
 

@@ -29,6 +29,8 @@ const (
 	Overlap Rule = "concurrent handlers" // another handler of the key is running
 	Stale   Rule = "stale lease"         // a worker with a later grant of the key's range has handled the key before
 	Foreign Rule = "unknown record"      // the record is not in the topic
+
+	Position Rule = "wrong position" // see [Positions]
 )
 
 // Record is a record of the topic.
