@@ -58,6 +58,9 @@ type Options struct {
 	Racks    []string  // a cluster with one daemon in each
 	User     string    // the daemons, commands and the bed's clients log in as this user; see [Login]
 
+	Name       string          // of the topic; by default a new one
+	Replicated bool            // even one daemon is a cluster
+	Dir        string          // for the daemons' data and logs; by default a temporary one
 	Faults     []lab.Fault     // for which the daemons are prepared
 	Prepare    func(*lab.Node) // changes each daemon before its first start; may be nil
 	DaemonUser string          // the daemons' user, if it is not User
@@ -75,14 +78,17 @@ type Topic struct {
 // Start creates a topic and starts daemons.
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
+	return New(t, o).WithOtherDaemons(o)
+}
+
+// New creates a topic, and returns a bed without daemons.
+func New(t *testing.T, o Options) *Bed {
+	t.Helper()
 	b := &Bed{T: t, Kafka: o.Kafka, user: o.User, authority: o.Authority}
 	if b.Kafka == nil {
-		var err error
-		b.Kafka, err = sharedKafka()
-		require.NoError(t, err)
+		b.Kafka = SharedKafka(t)
 	}
 	b.addTopic(o)
-	b.startDaemons(o)
 	return b
 }
 
@@ -105,7 +111,7 @@ func (b *Bed) WithOtherTopic(t *testing.T, o Options) *Bed {
 
 func (b *Bed) addTopic(o Options) {
 	b.T.Helper()
-	b.Topic = fmt.Sprint("t", topics.Add(1))
+	b.Topic = cmp.Or(o.Name, fmt.Sprint("t", topics.Add(1)))
 	b.End = 0
 	b.Direct = b.Producer(append(slices.Clone(o.Producer), kgo.DisableIdempotentWrite())...)
 	b.CreateTopic(b.Topic, o.Topic)
@@ -116,9 +122,9 @@ func (b *Bed) startDaemons(o Options) {
 	t.Helper()
 	daemons := lab.Options{
 		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: b.Kafka.Brokers()[0].ID,
-		Args: slices.Concat(o.Args, b.loginFlags(cmp.Or(o.DaemonUser, b.user)), []string{lab.NoInitialDelay}), Stopped: true, Faults: o.Faults,
+		Args: slices.Concat([]string{lab.NoInitialDelay}, o.Args, b.loginFlags(cmp.Or(o.DaemonUser, b.user))), Stopped: true, Faults: o.Faults, Dir: o.Dir,
 	}
-	if n := max(o.Daemons, len(o.Racks)); n > 1 {
+	if n := max(o.Daemons, len(o.Racks), 1); n > 1 || o.Replicated {
 		daemons.Mode, daemons.Nodes = lab.Replicated, n
 	}
 	if b.authority != nil {

@@ -1,5 +1,4 @@
-// Package testbed is what the tests of views, lanes and engines share: one Kafka for a package, and for each test a topic and daemons
-// of its own.
+// Package testbed is the rig of the tests on a real Kafka: one Kafka for a package, and for each test a topic and daemons of its own.
 package testbed
 
 import (
@@ -18,6 +17,7 @@ import (
 
 var (
 	daemonPath = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
+	keep       = flag.Bool("keep", false, "keep the logs and data of a test that passes, if it would keep them on failure")
 
 	sharedKafka func() (*realkafka.Cluster, error)
 )
@@ -25,6 +25,7 @@ var (
 // Main runs the tests of a package. The options are those of the shared Kafka, which the first test that needs it starts.
 func Main(m *testing.M, kafka realkafka.Options) {
 	flag.Parse()
+	_ = os.Unsetenv("COORDINATORD_KAFKA") // It switches on tests of the main module, and the daemon would take it for a setting.
 	if err := run(m, kafka); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -51,6 +52,29 @@ func run(m *testing.M, kafka realkafka.Options) error {
 		return started.Close()
 	}
 	return nil
+}
+
+// SharedKafka returns the Kafka of [Main].
+func SharedKafka(t *testing.T) *realkafka.Cluster {
+	t.Helper()
+	kafka, err := sharedKafka()
+	require.NoError(t, err)
+	return kafka
+}
+
+// LogDir returns a new directory that outlives a failed test, and with -keep any test.
+func LogDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "interop-logs-") //nolint:usetesting // It may outlive the test.
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		if t.Failed() || *keep {
+			t.Log("logs and data are in", dir)
+			return
+		}
+		require.NoError(t, os.RemoveAll(dir))
+	})
+	return dir
 }
 
 // Binary returns the path of the daemon under test.

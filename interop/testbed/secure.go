@@ -7,9 +7,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SuperUser needs no ACLs at the Kafka of [StartSecured].
+// SuperUser needs no ACLs at the Kafka of [StartWithACLs].
 const SuperUser = "admin"
 
 // StartSecured starts a Kafka with TLS, an authorizer and further users. The authority has signed its keystore.
@@ -20,16 +21,25 @@ func StartSecured(t *testing.T, o realkafka.Options, users ...string) (*realkafk
 	files, err := authority.Issue("kafka")
 	require.NoError(t, err)
 	o.Keystore = files.Both
+	return StartWithACLs(t, o, users...), authority
+}
+
+// StartWithACLs starts a Kafka with an authorizer, [SuperUser] and further users; see [Login].
+func StartWithACLs(t *testing.T, o realkafka.Options, users ...string) *realkafka.Cluster {
+	t.Helper()
+	if o.Properties == nil {
+		o.Properties = map[string]string{}
+	}
 	o.SASL = &realkafka.SASL{Users: map[string]string{SuperUser: SuperUser}}
 	for _, user := range users {
 		o.SASL.Users[user] = user
 	}
 	o.Properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	o.Properties["super.users"] = "User:" + SuperUser + ";User:ANONYMOUS" // brokers do not log in to one another
-	return StartKafka(t, o), authority
+	return StartKafka(t, o)
 }
 
-// CreateACLs creates ACLs for prefixes of names at the Kafka of [StartSecured].
+// CreateACLs creates ACLs for prefixes of names at the Kafka of [StartWithACLs].
 func CreateACLs(t *testing.T, kafka *realkafka.Cluster, acls *kadm.ACLBuilder) {
 	t.Helper()
 	admin := kadm.NewClient(NewClient(t, kafka.Bootstrap(), Login(SuperUser)))
@@ -38,6 +48,18 @@ func CreateACLs(t *testing.T, kafka *realkafka.Cluster, acls *kadm.ACLBuilder) {
 	for _, acl := range created {
 		require.NoError(t, acl.Err)
 	}
+}
+
+// Allow grants a user an operation on a resource, or with the name * on all of its type.
+func Allow(t *testing.T, kafka *realkafka.Cluster, user string, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
+	t.Helper()
+	req := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+		Principal: "User:" + user, Host: "*", Operation: op, PermissionType: kmsg.ACLPermissionTypeAllow,
+		ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+	}}}
+	resp, err := req.RequestWith(t.Context(), NewClient(t, kafka.Bootstrap(), Login(SuperUser)))
+	require.NoError(t, err)
+	require.Zero(t, resp.Results[0].ErrorCode)
 }
 
 // As returns a bed whose commands and new clients log in as another user.
