@@ -3,7 +3,6 @@
 package acl
 
 import (
-	"os"
 	"strconv"
 	"testing"
 	"time"
@@ -12,7 +11,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
+
+func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
 
 // kafka is a broker that knows the users and their permissions, with the topics.
 type kafka struct {
@@ -20,48 +23,34 @@ type kafka struct {
 	ids topics
 }
 
-// startKafka starts it with the permissions of some users; free says that a name which no rule is about is everybody's.
-func startKafka(t *testing.T, users []user, free bool) *kafka {
+// start starts Kafka with the permissions of some users, and a cluster of daemons. With free, a name without a rule is open to all.
+func start(t *testing.T, users []user, free bool, daemons int) (*kafka, *lab.Cluster) {
 	t.Helper()
-	if os.Getenv("COORDINATORD_KAFKA") == "" {
-		t.Skip("set COORDINATORD_KAFKA=1 to start a real Kafka")
+	var names []string
+	for _, u := range users {
+		names = append(names, u.name)
 	}
-	t.Setenv("COORDINATORD_KAFKA", "") // the daemon would take it for a setting
-	require.NoError(t, os.Unsetenv("COORDINATORD_KAFKA"))
-	c, err := realkafka.Start(t.Context(), realkafka.Options{
-		Heap: "512m", SASL: &realkafka.SASL{Users: passwords()},
-		Properties: map[string]string{
-			"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":                    "User:" + super + ";User:ANONYMOUS", // the brokers among themselves
-			"allow.everyone.if.no.acl.found": strconv.FormatBool(free),
-
-			"group.streams.initial.rebalance.delay.ms": "0",
-			"group.streams.assignment.interval.ms":     "0",
-		},
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	k := &kafka{c, make(topics)}
-	admin := as(t, c.Bootstrap(), super)
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Version, create.TimeoutMillis = 7, 30_000
-	for _, name := range []string{orders, payments} {
-		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
-		create.Topics = append(create.Topics, topic)
-	}
-	resp, err := admin.ask(create)
-	require.NoError(t, err)
-	for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
-		require.Zero(t, topic.ErrorCode, topic.Topic)
-		k.ids[topic.Topic] = topic.TopicID
-	}
-	resp, err = admin.ask(acls(users))
+	c := testbed.StartWithACLs(t, realkafka.Options{Heap: "512m", Properties: map[string]string{
+		"allow.everyone.if.no.acl.found":           strconv.FormatBool(free),
+		"group.streams.initial.rebalance.delay.ms": "0",
+		"group.streams.assignment.interval.ms":     "0",
+	}}, names...)
+	resp, err := as(t, c.Bootstrap(), super).ask(acls(users))
 	require.NoError(t, err)
 	for _, r := range resp.(*kmsg.CreateACLsResponse).Results {
 		require.Zero(t, r.ErrorCode)
 	}
-	return k
+	b := testbed.New(t, testbed.Options{Kafka: c, Name: orders, User: super})
+	b.CreateTopic(payments, testbed.Topic{})
+	listed, err := b.Admin().ListTopics(t.Context(), orders, payments)
+	require.NoError(t, err)
+	require.NoError(t, listed.Error())
+	b = b.WithOtherDaemons(testbed.Options{Daemons: daemons, Replicated: true, DaemonUser: gateway, Args: []string{
+		"--authorization-cache", cache.String(), "--transaction-version", "2",
+		"--group.streams.initial.rebalance.delay.ms", "0", "--group.streams.assignment.interval.ms", "0",
+		"--adopt-offsets=false", // the tables play the same groups on Kafka and on the daemons
+	}})
+	return &kafka{c, topics{orders: listed[orders].ID, payments: listed[payments].ID}}, b.Daemons
 }
 
 func as(t *testing.T, addr, name string) *client {
@@ -126,24 +115,9 @@ func (g *target) answer(c *client, q question) string {
 // cache is short, so that the tests of what is remembered need not wait for long.
 const cache = 2 * time.Second
 
-// startDaemons starts a cluster of daemons beside Kafka.
-func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluster {
-	t.Helper()
-	return lab.StartForTest(t, lab.Options{
-		Kafka: k.Bootstrap(), FirstBroker: 1, Nodes: nodes,
-		Args: append([]string{
-			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
-			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(), "--transaction-version", "2",
-			"--group.streams.initial.rebalance.delay.ms", "0", "--group.streams.assignment.interval.ms", "0",
-			"--adopt-offsets=false", // the tables play the same groups on Kafka and on the daemons
-		}, args...),
-	})
-}
-
 // TestACLs needs Kafka and three daemons, which its parts share.
 func TestACLs(t *testing.T) {
-	k := startKafka(t, users, false)
-	c := startDaemons(t, k, 3)
+	k, c := start(t, users, false, 3)
 	leader, err := c.Leader(t.Context())
 	require.NoError(t, err)
 	follower := c.Others(leader)[0]
@@ -185,8 +159,7 @@ func TestResourcesWithoutACLs(t *testing.T) {
 		t.Skip("the other table has each of the daemon's questions")
 	}
 	users := freeUsers()
-	k := startKafka(t, users, true)
-	c := startDaemons(t, k, 1)
+	k, c := start(t, users, true, 1)
 	plain, through := newTarget(t, k.Bootstrap(), k.ids), newTarget(t, c.Nodes[0].Bootstrap, k.ids)
 	stranger := as(t, through.addr, "nobody")
 	require.Equal(t, int16(refused), beat(t, stranger, own))

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // user is one who can log in, and what the access control lists say of the user.
@@ -64,7 +66,7 @@ var users = []user{
 }
 
 const (
-	super   = "super"
+	super   = testbed.SuperUser
 	gateway = "gateway" // the daemon's own user, with all that it needs
 )
 
@@ -79,15 +81,6 @@ func freeUsers() (free []user) {
 		free = append(free, u)
 	}
 	return free
-}
-
-// passwords are the same for all: the name.
-func passwords() map[string]string {
-	all := make(map[string]string)
-	for _, u := range users {
-		all[u.name] = u.name
-	}
-	return all
 }
 
 // acls is the request by which Kafka learns of all rules.

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
@@ -246,25 +246,13 @@ func TestLagWithoutACommitOfATrimmedLog(t *testing.T) {
 
 // The daemon's own user may describe the topic, and not read it. Then Kafka goes away.
 func TestLagWithoutReadAndWithoutKafka(t *testing.T) {
-	secured := testbed.StartKafka(t, realkafka.Options{
-		Heap: "512m", SASL: &realkafka.SASL{Users: map[string]string{"app": "app", "daemon": "daemon"}},
-		Properties: map[string]string{
-			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":           "User:app;User:ANONYMOUS", // the broker does not log in to itself
-		},
-	})
-	login := kgo.SASL(plain.Auth{User: "app", Pass: "app"}.AsMechanism())
-	r := &rig{Bed: &testbed.Bed{T: t, Topic: "t"}}
-	r.Direct = testbed.NewClient(t, secured.Bootstrap(), login, kgo.DefaultProduceTopic(r.Topic), kgo.UnknownTopicRetries(-1), kgo.DisableIdempotentWrite())
-	r.CreateTopic(r.Topic, testbed.Topic{})
-	created, err := r.Admin().CreateACLs(t.Context(), kadm.NewACLs().Allow("User:daemon").Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
-	require.NoError(t, err)
-	require.NoError(t, created[0].Err)
-	r.Daemons = lab.StartForTest(t, lab.Options{Mode: lab.Single, Bin: testbed.Binary(), Kafka: secured.Bootstrap(), FirstBroker: 1, Args: []string{
-		"--lag-interval=500ms", "--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=daemon", "--kafka-sasl-password=daemon",
-	}})
+	secured := testbed.StartWithACLs(t, realkafka.Options{Heap: "512m"}, "daemon")
+	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
+	r := &rig{Bed: testbed.Start(t, testbed.Options{
+		Kafka: secured, Name: "t", User: testbed.SuperUser, DaemonUser: "daemon", Args: []string{"--lag-interval=500ms"},
+	})}
 	r.write(r.Direct, 1000, cycle(100))
-	commit(t, kadm.NewClient(testbed.NewClient(t, r.Daemons.Bootstrap(), login)), "g", r.Topic, 400)
+	commit(t, r.DaemonAdmin(), "g", r.Topic, 400)
 	r.awaitLag("g", 600, true)
 	r.Await("the gauge is there", func(c *assert.CollectT) {
 		require.Contains(c, metrics(c, t, r.Daemons.Nodes[0]), `coordinatord_group_lag_records{group="g",topic="t"} 600`)

@@ -1,7 +1,6 @@
 package lanelogs
 
 import (
-	"os/exec"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -10,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
@@ -60,35 +59,16 @@ func TestATopicIsRecreated(t *testing.T) {
 // The members may read the topic, and the daemon's own user may not, until it is granted that.
 func TestNothingIsSplitWithoutRead(t *testing.T) {
 	t.Parallel()
-	secured, err := realkafka.Start(t.Context(), realkafka.Options{
-		Heap: "512m", SASL: &realkafka.SASL{Users: map[string]string{"app": "app", "daemon": "daemon"}},
-		Properties: map[string]string{
-			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":           "User:app;User:ANONYMOUS", // the broker does not log in to itself
-		},
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { secured.Close() })
-	login := kgo.SASL(plain.Auth{User: "app", Pass: "app"}.AsMechanism())
-	r := &rig{Bed: &testbed.Bed{T: t, Topic: "t"}}
-	r.Direct = testbed.NewClient(t, secured.Bootstrap(), login, kgo.DefaultProduceTopic(r.Topic), kgo.UnknownTopicRetries(-1), kgo.DisableIdempotentWrite())
-	r.CreateTopic(r.Topic, testbed.Topic{})
-	allow := func(operation kadm.ACLOperation) {
-		created, err := r.Admin().CreateACLs(t.Context(), kadm.NewACLs().Allow("User:daemon").Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
-		require.NoError(t, err)
-		require.NoError(t, created[0].Err)
-	}
-	allow(kadm.OpDescribe)
-	r.Daemons = lab.StartForTest(t, lab.Options{Mode: lab.Single, Bin: testbed.Binary(), Kafka: secured.Bootstrap(), FirstBroker: 1, Args: []string{
-		lab.NoInitialDelay, "--lanes-groups=g", "--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN",
-		"--kafka-sasl-username=daemon", "--kafka-sasl-password=daemon",
-	}})
+	secured := testbed.StartWithACLs(t, realkafka.Options{Heap: "512m"}, "daemon")
+	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
+	r := &rig{Bed: testbed.Start(t, testbed.Options{
+		Kafka: secured, Name: "t", User: testbed.SuperUser, DaemonUser: "daemon", Args: []string{"--lanes-groups=g"},
+	})}
 
-	g := r.joinInProcess(login)
+	g := r.joinInProcess(testbed.Login(testbed.SuperUser))
 	log := r.write("k", spread, 2)
 	r.Await("the reason is shown", func(c *assert.CollectT) {
-		out, err := exec.CommandContext(t.Context(), testbed.Binary(), "lanes", "list", "--bootstrap", r.Daemons.Bootstrap(),
-			"--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=app", "--kafka-sasl-password=app").CombinedOutput()
+		out, err := r.Cmd("lanes", "list").CombinedOutput()
 		require.NoError(c, err, "%s", out)
 		require.Contains(c, string(out), "READ")
 	})
@@ -96,7 +76,7 @@ func TestNothingIsSplitWithoutRead(t *testing.T) {
 	r.expectIn(g, log)
 	require.False(t, g.hasHadLanes())
 
-	allow(kadm.OpRead)
+	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "*")
 	r.Await("the partition is split", func(c *assert.CollectT) {
 		log = append(log, r.write("k", spread, 1)...)
 		require.True(c, g.hasHadLanes())

@@ -4,13 +4,10 @@ package tokens
 import (
 	"context"
 	"crypto/tls"
-	"maps"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
@@ -18,12 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 const (
 	patience = time.Minute
-	admin    = "admin"
 	gateway  = "gateway" // the daemon's own user
 	topic    = "orders"
 	group    = "billing"
@@ -32,93 +29,50 @@ const (
 // session is how long brokers take requests after a login.
 const session = 6 * time.Second
 
+func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
+
 // fixture is a Kafka with rules, and a daemon that asks clients for certificates.
 type fixture struct {
-	t     *testing.T
-	kafka *realkafka.Cluster
-	node  *lab.Node
-	ca    *testca.Authority
+	*testbed.Bed
+	ca *testca.Authority
 }
 
 func start(t *testing.T, brokers int, properties map[string]string) *fixture {
 	t.Helper()
-	if os.Getenv("COORDINATORD_KAFKA") == "" {
-		t.Skip("set COORDINATORD_KAFKA=1 to start a real Kafka")
-	}
-	t.Setenv("COORDINATORD_KAFKA", "") // the daemon would take it for a setting
-	require.NoError(t, os.Unsetenv("COORDINATORD_KAFKA"))
-	all := map[string]string{
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"super.users":           "User:" + admin + ";User:ANONYMOUS", // the brokers among themselves
-	}
-	maps.Copy(all, properties)
-	kafka, err := realkafka.Start(t.Context(), realkafka.Options{
-		Brokers: brokers, Heap: "512m", Properties: all,
-		SASL: &realkafka.SASL{Users: map[string]string{admin: admin, gateway: gateway}},
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
-	dir := t.TempDir()
-	ca, err := testca.New(dir)
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	files, err := ca.Issue("server")
 	require.NoError(t, err)
-	c := lab.StartForTest(t, lab.Options{
-		Kafka: kafka.Bootstrap(), FirstBroker: 1, Nodes: 1,
+	return &fixture{ca: ca, Bed: testbed.Start(t, testbed.Options{
+		Kafka: testbed.StartWithACLs(t, realkafka.Options{Brokers: brokers, Heap: "512m", Properties: properties}, gateway),
+		Name:  topic, Topic: testbed.Topic{Partitions: 4}, User: testbed.SuperUser, DaemonUser: gateway, Replicated: true,
 		Args: []string{
-			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
 			"--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-client-auth", "required", "--tls-client-ca", ca.File,
-			"--tls-client-principal", "certificate", "--tls-principal-mapping-rules", "RULE:^CN=(.*)$/$1/L", "--group.initial.rebalance.delay.ms", "0",
+			"--tls-client-principal", "certificate", "--tls-principal-mapping-rules", "RULE:^CN=(.*)$/$1/L",
 		},
-	})
-	return &fixture{t, kafka, c.Nodes[0], ca}
-}
-
-// admin is a client of Kafka itself that may do everything.
-func (l *fixture) admin() *kgo.Client {
-	return l.open(kgo.SeedBrokers(strings.Split(l.kafka.Bootstrap(), ",")...), kgo.SASL(plain.Auth{User: admin, Pass: admin}.AsMechanism()), kgo.DefaultProduceTopic(topic))
+	})}
 }
 
 // client comes through the daemon with a certificate for a name.
 func (l *fixture) client(name string, opts ...kgo.Opt) *kgo.Client {
 	files, err := l.ca.IssueFor(name)
-	require.NoError(l.t, err)
+	require.NoError(l.T, err)
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-	require.NoError(l.t, err)
+	require.NoError(l.T, err)
 	config := l.ca.Client()
 	config.Certificates = []tls.Certificate{pair}
-	return l.open(append(opts, kgo.SeedBrokers(l.node.Bootstrap), kgo.DialTLSConfig(config))...)
-}
-
-func (l *fixture) open(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(opts...)
-	require.NoError(l.t, err)
-	l.t.Cleanup(c.Close)
-	return c
-}
-
-// allow adds a rule of a user.
-func (l *fixture) allow(user string, kind kmsg.ACLResourceType, name string, op kmsg.ACLOperation) {
-	l.t.Helper()
-	req := kmsg.NewPtrCreateACLsRequest()
-	c := kmsg.NewCreateACLsRequestCreation()
-	c.Principal, c.Host, c.Operation, c.PermissionType = "User:"+user, "*", op, kmsg.ACLPermissionTypeAllow
-	c.ResourceType, c.ResourceName, c.ResourcePatternType = kind, name, kmsg.ACLResourcePatternTypeLiteral
-	req.Creations = append(req.Creations, c)
-	resp, err := req.RequestWith(l.t.Context(), l.admin())
-	require.NoError(l.t, err)
-	require.Zero(l.t, resp.Results[0].ErrorCode)
+	return testbed.NewClient(l.T, l.Daemons.Bootstrap(), append(opts, kgo.DialTLSConfig(config))...)
 }
 
 // closed has a client ask something, which ends its connection, and waits for the sentence in the daemon's log.
 func (l *fixture) closed(name, sentence string) {
-	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+	l.T.Helper()
+	ctx, cancel := context.WithTimeout(l.T.Context(), patience)
 	defer cancel()
 	c := l.client(name, kgo.RequestRetries(0))
-	require.Error(l.t, c.Ping(ctx))
-	require.NoError(l.t, ctx.Err())
-	require.Eventually(l.t, func() bool { return strings.Contains(l.node.Log.Tail(200), sentence) }, patience, 10*time.Millisecond, sentence)
+	require.Error(l.T, c.Ping(ctx))
+	require.NoError(l.T, ctx.Err())
+	require.Eventually(l.T, func() bool { return strings.Contains(l.Daemons.Nodes[0].Log.Tail(200), sentence) }, patience, 10*time.Millisecond, sentence)
 }
 
 // TestCertificates: alice has rights, bob has none, and for carol the daemon gets no token.
@@ -126,15 +80,13 @@ func TestCertificates(t *testing.T) {
 	l := start(t, 2, map[string]string{"delegation.token.secret.key": "secret", "listener.name.client.connections.max.reauth.ms": "6000"})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
-	root := l.admin()
-	_, err := kadm.NewClient(root).CreateTopic(ctx, 4, 2, nil, topic)
-	require.NoError(t, err)
-	l.allow(gateway, kmsg.ACLResourceTypeTopic, "*", kmsg.ACLOperationDescribe)
+	root := l.Producer()
+	testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
 	for _, user := range []string{"alice", "bob"} {
-		l.allow(gateway, kmsg.ACLResourceTypeUser, "User:"+user, kmsg.ACLOperationCreateTokens)
+		testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, "User:"+user)
 	}
-	l.allow("alice", kmsg.ACLResourceTypeTopic, topic, kmsg.ACLOperationRead)
-	l.allow("alice", kmsg.ACLResourceTypeGroup, group, kmsg.ACLOperationRead)
+	testbed.Allow(t, l.Kafka, "alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
+	testbed.Allow(t, l.Kafka, "alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, group)
 
 	alice := l.client("Alice", kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	// Longer than two sessions at the brokers. The client does not see these sessions.
@@ -169,7 +121,7 @@ func TestCertificates(t *testing.T) {
 // TestBrokersWithoutTokens: the log names their setting.
 func TestBrokersWithoutTokens(t *testing.T) {
 	l := start(t, 1, nil)
-	l.allow(gateway, kmsg.ACLResourceTypeTopic, "*", kmsg.ACLOperationDescribe)
-	l.allow(gateway, kmsg.ACLResourceTypeUser, "User:alice", kmsg.ACLOperationCreateTokens)
+	testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
+	testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, "User:alice")
 	l.closed("alice", "set delegation.token.secret.key")
 }
