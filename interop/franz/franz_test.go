@@ -12,9 +12,10 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 var (
@@ -27,15 +28,13 @@ const suite = "TestTxnEtl"
 
 var outcomeLine = regexp.MustCompile(`--- (PASS|FAIL|SKIP): (` + suite + `/\S+)`)
 
+func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
+
 func TestTransactionsPassAsOnKafka(t *testing.T) {
 	tests := filepath.Join(t.TempDir(), "kgo.test")
 	out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", tests, "github.com/twmb/franz-go/pkg/kgo").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	daemon, err := lab.Build(t.Context(), t.TempDir())
-	require.NoError(t, err)
-	kafka, err := realkafka.Start(t.Context(), realkafka.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
+	kafka := testbed.SharedKafka(t)
 
 	var want map[string]string
 	require.True(t, t.Run("Kafka", func(t *testing.T) { want = run(t, tests, kafka.Bootstrap()) }))
@@ -44,15 +43,11 @@ func TestTransactionsPassAsOnKafka(t *testing.T) {
 	}
 	for _, version := range []string{"1", "2"} {
 		t.Run("daemon with transaction version "+version, func(t *testing.T) {
-			node := lab.StartForTest(t, lab.Options{
-				Mode: lab.Single, Bin: daemon, Kafka: kafka.Bootstrap(), FirstBroker: 1,
-				Args: []string{"--transaction-version", version, "--group.initial.rebalance.delay.ms", "0"},
-			}).Nodes[0]
-			require.Equal(t, want, run(t, tests, node.Daemon().Bootstrap))
-			ended, err := node.Metric(t.Context(), `coordinatord_transaction_verdicts_total{verdict="committed"}`)
-			require.NoError(t, err)
+			b := testbed.Start(t, testbed.Options{Args: []string{"--transaction-version", version}})
+			require.Equal(t, want, run(t, tests, b.Daemons.Bootstrap()))
+			ended := b.Metric(`coordinatord_transaction_verdicts_total{verdict="committed"}`)
 			require.Positive(t, ended, "no offsets went through the daemon")
-			t.Logf("the daemon committed the offsets of %.0f transactions", ended)
+			t.Logf("the daemon committed the offsets of %d transactions", ended)
 		})
 	}
 }

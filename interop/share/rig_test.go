@@ -11,13 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 const (
@@ -28,50 +29,37 @@ const (
 	interval = 100 * time.Millisecond
 )
 
-// A rig is Kafka and three daemons.
-type rig struct {
-	kafka      *realkafka.Cluster
-	daemons    *lab.Cluster
-	direct     *kgo.Client // of Kafka itself
-	produced   []string    // the values in topic
-	partitions int32       // of topic
-}
-
-func startRig(t *testing.T) *rig {
-	t.Helper()
-	kafka, err := realkafka.Start(t.Context(), realkafka.Options{Brokers: brokers, Properties: map[string]string{
+func TestMain(m *testing.M) {
+	testbed.Main(m, realkafka.Options{Brokers: brokers, Properties: map[string]string{
 		"offsets.topic.num.partitions":                 strconv.Itoa(brokers),
 		"share.coordinator.state.topic.num.partitions": strconv.Itoa(brokers),
 		"group.share.min.heartbeat.interval.ms":        "500",
 		"group.share.heartbeat.interval.ms":            "500",
 		"group.share.record.lock.duration.ms":          "15000",
 	}})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
-	r := &rig{kafka: kafka, partitions: brokers}
-	r.direct = newClient(t, kafka.Bootstrap(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
-	admin := kadm.NewClient(r.direct)
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
-	_, err = admin.CreateTopic(t.Context(), brokers, brokers, nil, topic)
-	require.NoError(t, err)
-	// Without transactions the daemons leave __consumer_offsets for the first share group to create.
-	r.daemons = lab.StartForTest(t, lab.Options{Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{"--transaction-version=0"}})
-	return r
 }
 
-func newClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {
+// A rig is a test bed of three daemons.
+type rig struct {
+	*testbed.Bed
+	produced   []string // the values in topic
+	partitions int32    // of topic
+}
+
+func startRig(t *testing.T) *rig {
 	t.Helper()
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.MetadataMinAge(time.Second))...)
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	return client
+	// Without transactions the daemons leave __consumer_offsets for the first share group to create.
+	b := testbed.Start(t, testbed.Options{Name: topic, Topic: testbed.Topic{Partitions: brokers}, Daemons: 3, Args: []string{"--transaction-version=0"}})
+	// The bed's own client relies on the first broker, which is killed here.
+	b.Direct = testbed.NewClient(t, b.Kafka.Bootstrap(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
+	return &rig{Bed: b, partitions: brokers}
 }
 
 // client returns a client of the daemons, which fails the test if it dials a broker.
 func (r *rig) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	return newClient(t, r.daemons.Bootstrap(), append(options, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		assert.NotContains(t, strings.Split(r.kafka.Bootstrap(), ","), addr)
+	return testbed.NewClient(t, r.Daemons.Bootstrap(), append(options, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		assert.NotContains(t, strings.Split(r.Kafka.Bootstrap(), ","), addr)
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}))...)
 }
@@ -85,13 +73,13 @@ func (r *rig) produce(t *testing.T) {
 		value := fmt.Sprint("job-", len(r.produced))
 		records, r.produced = append(records, &kgo.Record{Topic: topic, Partition: i % r.partitions, Value: []byte(value)}), append(r.produced, value)
 	}
-	require.NoError(t, r.direct.ProduceSync(ctx, records...).FirstErr())
+	require.NoError(t, r.Direct.ProduceSync(ctx, records...).FirstErr())
 }
 
 // groupAt returns a group that a broker coordinates, and for which the daemons name another broker at first.
 func (r *rig) groupAt(t *testing.T, prefix string, broker int32) string {
 	t.Helper()
-	kafka, daemons := kadm.NewClient(r.direct), kadm.NewClient(r.client(t))
+	kafka, daemons := kadm.NewClient(r.Direct), kadm.NewClient(r.client(t))
 	for i := range 1000 {
 		group := fmt.Sprint(prefix, "-", i)
 		if kafka.FindGroupCoordinators(t.Context(), group)[group].NodeID == broker && daemons.FindGroupCoordinators(t.Context(), group)[group].NodeID != broker {
@@ -113,10 +101,10 @@ func (r *rig) fromStart(t *testing.T, group string) {
 	require.NoError(t, err)
 	require.Zero(t, altered.Resources[0].ErrorCode)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		for _, b := range r.kafka.Brokers() {
+		for _, b := range r.Kafka.Brokers() {
 			described, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{name},
-			}}}).RequestWith(t.Context(), r.direct.Broker(b.ID))
+			}}}).RequestWith(t.Context(), r.Direct.Broker(b.ID))
 			require.NoError(c, err)
 			require.Equal(c, new(value), described.Resources[0].Configs[0].Value)
 		}
@@ -128,7 +116,7 @@ func (r *rig) tool(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd, err := realkafka.ToolCommand(ctx, name, append(args, "--bootstrap-server", r.daemons.Bootstrap())...)
+	cmd, err := realkafka.ToolCommand(ctx, name, append(args, "--bootstrap-server", r.Daemons.Bootstrap())...)
 	require.NoError(t, err)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -137,34 +125,19 @@ func (r *rig) tool(t *testing.T, name string, args ...string) string {
 
 // A consumer collects the values that the one member of a share group has read, and its log.
 type consumer struct {
+	*testbed.Output
 	group string
-
-	mu    sync.Mutex
-	lines []byte
-}
-
-func (c *consumer) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.lines = append(c.lines, p...)
-	return len(p), nil
-}
-
-func (c *consumer) output() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return string(c.lines)
 }
 
 func (c *consumer) missing(values []string) []string {
-	read := strings.Fields(c.output())
+	read := strings.Fields(c.String())
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return slices.Contains(read, v) })
 }
 
 func (r *rig) startFranz(t *testing.T, group string) *consumer {
 	t.Helper()
 	r.fromStart(t, group)
-	c, client := &consumer{group: group}, r.client(t, kgo.ShareGroup(group), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(500*time.Millisecond))
+	c, client := &consumer{new(testbed.Output), group}, r.client(t, kgo.ShareGroup(group), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(500*time.Millisecond))
 	var polling sync.WaitGroup
 	t.Cleanup(polling.Wait)
 	polling.Go(func() {
@@ -181,17 +154,9 @@ func (r *rig) startFranz(t *testing.T, group string) *consumer {
 func (r *rig) startJava(t *testing.T, topic, group string) *consumer {
 	t.Helper()
 	r.fromStart(t, group)
-	c := &consumer{group: group}
-	cmd, err := realkafka.ToolCommand(t.Context(), "kafka-console-share-consumer", "--bootstrap-server", r.daemons.Bootstrap(), "--topic", topic, "--group", group)
+	cmd, err := realkafka.ToolCommand(t.Context(), "kafka-console-share-consumer", "--bootstrap-server", r.Daemons.Bootstrap(), "--topic", topic, "--group", group)
 	require.NoError(t, err)
-	cmd.Stdout, cmd.Stderr = c, c
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		if err := cmd.Wait(); t.Failed() {
-			t.Log(err, c.output())
-		}
-	})
-	return c
+	return &consumer{&testbed.StartProcess(t, group, cmd).Stderr, group}
 }
 
 // deliver produces a batch, and waits until each group has read all records and Kafka has the acknowledgements.
@@ -203,7 +168,7 @@ func (r *rig) deliver(t *testing.T, consumers ...*consumer) {
 			require.Empty(c, member.missing(r.produced))
 			resp, err := (&kmsg.DescribeShareGroupOffsetsRequest{
 				Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: member.group}},
-			}).RequestWith(t.Context(), r.direct)
+			}).RequestWith(t.Context(), r.Direct)
 			require.NoError(c, err)
 			require.Len(c, resp.Groups[0].Topics, 1)
 			for _, p := range resp.Groups[0].Topics[0].Partitions {

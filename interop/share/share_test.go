@@ -33,13 +33,13 @@ func TestShareGroups(t *testing.T) {
 	step("groups at each broker", func(t *testing.T) { r.deliver(t, consumers...) })
 	step("tools", func(t *testing.T) { r.testTools(t, consumers) })
 	step("the daemon in front of a coordinator is killed", func(t *testing.T) {
-		victim, err := r.daemons.Advertised(t.Context(), 1)
+		victim, err := r.Daemons.Advertised(t.Context(), 1)
 		require.NoError(t, err)
 		victim.Kill()
 		r.testHeartbeats(t, consumers)
 	})
 	step("the broker of a coordinator is killed", func(t *testing.T) {
-		r.kafka.Broker(1).Kill()
+		r.Kafka.Broker(1).Kill()
 		r.deliver(t, consumers...)
 		r.testHeartbeats(t, consumers)
 	})
@@ -49,13 +49,13 @@ func TestShareGroups(t *testing.T) {
 func (r *rig) testHeartbeats(t *testing.T, consumers []*consumer) {
 	resp, err := (&kmsg.CreatePartitionsRequest{TimeoutMillis: int32(patience.Milliseconds()), Topics: []kmsg.CreatePartitionsRequestTopic{{
 		Topic: topic, Count: r.partitions + 1, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{2, 3, 1}}},
-	}}}).RequestWith(t.Context(), r.direct)
+	}}}).RequestWith(t.Context(), r.Direct)
 	require.NoError(t, err)
 	require.Zero(t, resp.Topics[0].ErrorCode)
 	r.partitions++
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		r.direct.ForceMetadataRefresh()
-		leader, _, err := r.direct.PartitionLeader(topic, r.partitions-1)
+		r.Direct.ForceMetadataRefresh()
+		leader, _, err := r.Direct.PartitionLeader(topic, r.partitions-1)
 		require.NoError(c, err)
 		require.Positive(c, leader)
 	}, patience, interval)
@@ -67,7 +67,7 @@ func (r *rig) testView(t *testing.T) {
 	require.NoError(t, err)
 	// The tool may never exit: Java can hold a fatal error back until the timeout of poll, and the tool sets none.
 	c := r.startJava(t, "jobs.x2", "viewer")
-	require.Eventually(t, func() bool { return strings.Contains(c.output(), "jobs.x2 is a view, which share groups cannot read") }, patience, interval)
+	require.Eventually(t, func() bool { return strings.Contains(c.String(), "jobs.x2 is a view, which share groups cannot read") }, patience, interval)
 }
 
 func (r *rig) testTools(t *testing.T, consumers []*consumer) {
@@ -94,7 +94,7 @@ func (r *rig) testTools(t *testing.T, consumers []*consumer) {
 	require.Regexp(t, fresh+` +jobs +2 +0`, tool("--reset-offsets", "--to-earliest", "--execute", "--topic", topic, "--group", fresh))
 	require.Contains(t, tool("--delete-offsets", "--topic", topic, "--group", "console"), "Successful")
 	out := tool("--delete", "--group", "console", "--group", fresh)
-	left, err := kadm.NewClient(r.direct).ListGroups(t.Context())
+	left, err := kadm.NewClient(r.Direct).ListGroups(t.Context())
 	require.NoError(t, err)
 	require.ElementsMatch(t, groups[1:], left.Groups(), out)
 

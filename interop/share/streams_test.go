@@ -45,7 +45,7 @@ func (r *rig) testKafkasStreamsGroup(t *testing.T) {
 		}
 		return states
 	}
-	kafka := r.direct.Broker(2)
+	kafka := r.Direct.Broker(2)
 	beat(kafka, "on-kafka", 0)
 	beat(kafka, "on-kafka", -1)
 	// No list has redirected the group yet, which the tool would ask for first.
@@ -62,7 +62,7 @@ func (r *rig) testKafkasStreamsGroup(t *testing.T) {
 	require.Regexp(t, group+` .*\(2\).* Empty +0`, r.tool(t, "kafka-streams-groups", "--describe", "--state", "--group", group))
 	require.Equal(t, []string{"Empty"}, listed())
 
-	for side, want := range map[*kgo.Client]bool{r.direct: true, r.client(t, kgo.ClientID("coordinatord-cli-copy-test")): false} {
+	for side, want := range map[*kgo.Client]bool{r.Direct: true, r.client(t, kgo.ClientID("coordinatord-cli-copy-test")): false} {
 		names, err := groupinfo.Consuming(t.Context(), side)
 		require.NoError(t, err)
 		require.Equal(t, want, slices.Contains(names, group), "--all-groups imports it, and does not export it")
@@ -88,7 +88,7 @@ func (r *rig) testKafkasStreamsGroup(t *testing.T) {
 	beat(daemons.Broker(int(named)), "on-the-daemons", -1)
 
 	// It stays hidden when the application goes on to the classic protocol.
-	classic, err := kgo.NewClient(kgo.SeedBrokers(r.daemons.Addrs()...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic))
+	classic, err := kgo.NewClient(kgo.SeedBrokers(r.Daemons.Addrs()...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic))
 	require.NoError(t, err)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		groups, err := kadm.NewClient(daemons).ListGroupsByType(t.Context(), []string{"classic"}, "Stable")
