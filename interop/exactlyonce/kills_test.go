@@ -131,7 +131,7 @@ func (g *rig) killServers(ctx context.Context, count *tally, clientKills int, ch
 		txn.release()
 		count.kills++
 		count.hits++
-		g.t.Logf("%s killed a %T after %d of %d kills of clients", time.Now().Format(time.TimeOnly), victim, g.clientKills.Load(), clientKills)
+		g.T.Logf("%s killed a %T after %d of %d kills of clients", time.Now().Format(time.TimeOnly), victim, g.clientKills.Load(), clientKills)
 		if err := victim.Start(ctx); err != nil {
 			return err
 		}
@@ -141,15 +141,15 @@ func (g *rig) killServers(ctx context.Context, count *tally, clientKills int, ch
 
 // chooseDaemon returns the leader, and every fourth time a follower.
 func (g *rig) chooseDaemon(ctx context.Context, n int) (server, error) {
-	leader, err := g.daemons.Leader(ctx)
+	leader, err := g.Daemons.Leader(ctx)
 	if err == nil && n%4 == 3 {
-		return g.daemons.Others(leader)[0], nil
+		return g.Daemons.Others(leader)[0], nil
 	}
 	return leader, err
 }
 
 // chooseBroker returns each broker in turn, and an error until all replicas are in sync.
 func (g *rig) chooseBroker(ctx context.Context, n int) (server, error) {
-	brokers := g.kafka.Brokers()
+	brokers := g.Kafka.Brokers()
 	return brokers[n%len(brokers)], g.inSync(ctx)
 }

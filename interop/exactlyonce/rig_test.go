@@ -1,16 +1,14 @@
 package exactlyonce
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,9 +17,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
-	"github.com/stretchr/testify/require"
+	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 const (
@@ -34,14 +34,13 @@ const (
 	patience   = 5 * time.Minute // for any one event, on a busy machine
 )
 
-// A rig is Kafka, three daemons, and what the rows share.
+func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
+
+// A rig is a test bed of three daemons, and the state that the rows share.
 type rig struct {
-	t       *testing.T
-	dir     string
-	kafka   *realkafka.Cluster
-	daemons *lab.Cluster
-	direct  *kgo.Client // of Kafka itself
-	keys    []string
+	*testbed.Bed
+	dir  string
+	keys []string
 
 	fail        context.CancelCauseFunc // ends the run
 	background  sync.WaitGroup          // goroutines that end with the run
@@ -51,64 +50,31 @@ type rig struct {
 
 func startRig(t *testing.T, brokers int) *rig {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "exactly-once-") //nolint:usetesting // It outlives a failed run.
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		if t.Failed() || *keep {
-			t.Log("logs and data are in", dir)
-			return
-		}
-		require.NoError(t, os.RemoveAll(dir))
-	})
-	g := &rig{t: t, dir: dir, offers: make(chan transaction)}
+	g := &rig{dir: testbed.LogDir(t), offers: make(chan transaction)}
 	for i := range keyCount {
 		g.keys = append(g.keys, fmt.Sprint("key-", i))
 	}
-	bin, err := lab.Build(t.Context(), dir)
-	require.NoError(t, err)
 	// Up to eleven short-lived JVMs share the machine.
 	t.Setenv("_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
-	g.kafka, err = realkafka.Start(t.Context(), realkafka.Options{Brokers: brokers, Dir: filepath.Join(dir, "kafka"), Properties: map[string]string{
+	kafka := testbed.StartKafka(t, realkafka.Options{Brokers: brokers, Dir: filepath.Join(g.dir, "kafka"), Properties: map[string]string{
 		"offsets.topic.num.partitions":                                "3",
 		"transaction.state.log.num.partitions":                        "3",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 		"leader.imbalance.check.interval.seconds":                     "20", // A restarted broker leads again.
 	}})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, g.kafka.Close()) })
-	g.direct, err = g.client()
-	require.NoError(t, err)
-	t.Cleanup(g.direct.Close)
-	g.createTopic(t.Context(), topic, partitions)
-	g.createTopic(t.Context(), lanes, 1)
-	g.daemons = lab.StartForTest(t, lab.Options{
-		Bin: bin, Dir: filepath.Join(dir, "daemons"), Kafka: g.kafka.Bootstrap(), FirstBroker: 1,
-		Args: []string{
-			"--group.initial.rebalance.delay.ms=0", "--group.keyrange.rebalance.pause.ms=500", "--transaction-version=" + *version,
-			"--lanes-groups=.*-on-" + lanes,
-		},
+	g.Bed = testbed.Start(t, testbed.Options{
+		Kafka: kafka, Name: topic, Topic: testbed.Topic{Partitions: partitions}, Daemons: 3, Dir: filepath.Join(g.dir, "daemons"),
+		Args: []string{"--group.keyrange.rebalance.pause.ms=500", "--transaction-version=" + *version, "--lanes-groups=.*-on-" + lanes},
 	})
-	require.NoError(t, await(t.Context(), func(ctx context.Context) error {
-		out, err := exec.CommandContext(ctx, bin, "views", "create", view, "--of", topic, "--factor", "2", "--bootstrap", g.daemons.Addrs()[0]).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("create the view: %w: %s", err, out)
-		}
-		return nil
-	}))
+	g.Direct = g.client()
+	g.CreateTopic(lanes, testbed.Topic{})
+	g.Await("the view is created", func(c *assert.CollectT) { g.Command(c, "views", "create", view, "--of", topic, "--factor", "2") })
 	return g
 }
 
-// client returns a client of Kafka itself.
-func (g *rig) client(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(g.kafka.Bootstrap(), ",")...),
-		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
-}
-
-func (g *rig) createTopic(ctx context.Context, name string, partitions int32) {
-	admin := kadm.NewClient(g.direct)
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
-	_, err := admin.CreateTopic(ctx, partitions, int16(len(g.kafka.Brokers())), nil, name)
-	require.NoError(g.t, err)
+// client returns a client of Kafka itself. It is idempotent and knows all brokers, since any may be killed.
+func (g *rig) client(options ...kgo.Opt) *kgo.Client {
+	return testbed.NewClient(g.T, g.Kafka.Bootstrap(), append(options, kgo.UnknownTopicRetries(-1))...)
 }
 
 // spawn runs a task whose error ends the run.
@@ -121,16 +87,19 @@ func (g *rig) spawn(tasks *sync.WaitGroup, name string, task func() error) {
 }
 
 // feed writes one record for each key in rounds, the last round after stop is set, and returns the number of rounds.
-func (g *rig) feed(ctx context.Context, stop *atomic.Bool) (int, error) {
+func (g *rig) feed(ctx context.Context, rows []*row, stop *atomic.Bool) (int, error) {
 	for round := 1; ; round++ {
 		last := stop.Load()
 		var records []*kgo.Record
 		for _, key := range g.keys {
+			for _, r := range rows {
+				r.ledger.Next(key)
+			}
 			for _, input := range []string{topic, lanes} {
 				records = append(records, &kgo.Record{Topic: input, Key: []byte(key), Value: []byte(strconv.Itoa(round))})
 			}
 		}
-		if err := g.direct.ProduceSync(ctx, records...).FirstErr(); err != nil || last {
+		if err := g.Direct.ProduceSync(ctx, records...).FirstErr(); err != nil || last {
 			return round, err
 		}
 		lab.Pause(ctx, feedEvery)
@@ -139,32 +108,24 @@ func (g *rig) feed(ctx context.Context, stop *atomic.Bool) (int, error) {
 
 // staged returns the staged offsets of a group, as the leader lists them.
 func (g *rig) staged(ctx context.Context, group string) ([]httpapi.StagedOffset, error) {
-	leader, err := g.daemons.Leader(ctx)
+	leader, err := g.Daemons.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+leader.HTTP+"/v1/groups/"+group, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		return nil, errors.New(resp.Status)
+	status, body, err := leader.Get(ctx, "/v1/groups/"+group)
+	if err != nil || status != http.StatusOK {
+		return nil, cmp.Or(err, errors.New(http.StatusText(status)))
 	}
 	var described httpapi.Group
-	err = json.NewDecoder(resp.Body).Decode(&described)
+	err = json.Unmarshal(body, &described)
 	return described.Staged, err
 }
 
 // inSync returns an error if a partition, internal ones included, has a replica that is not in sync.
 func (g *rig) inSync(ctx context.Context) error {
-	meta, err := kadm.NewClient(g.direct).Metadata(ctx)
+	meta, err := kadm.NewClient(g.Direct).Metadata(ctx)
 	meta.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		if len(p.ISR) < len(g.kafka.Brokers()) {
+		if len(p.ISR) < len(g.Kafka.Brokers()) {
 			err = fmt.Errorf("%s-%d has %d replicas in sync", p.Topic, p.Partition, len(p.ISR))
 		}
 	})

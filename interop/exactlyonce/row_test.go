@@ -9,11 +9,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
+	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -24,7 +28,8 @@ type row struct {
 	name     string // of the group and of its output topic
 	input    string
 	program  []string
-	judge    *judge
+	counts   bool // each output value begins with the key's count
+	ledger   *oracle.Ledger
 	members  [2]*member
 	failures atomic.Int64  // errors after which a driver started over
 	drained  chan struct{} // closed when the output is read to its end
@@ -48,7 +53,7 @@ type transaction struct {
 const offerFor = 150 * time.Millisecond
 
 func (r *row) start(name string) (*member, error) {
-	cmd := exec.Command(r.program[0], slices.Concat(r.program[1:], []string{r.daemons.Bootstrap(), r.input, r.name, r.name, name})...)
+	cmd := exec.Command(r.program[0], slices.Concat(r.program[1:], []string{r.Daemons.Bootstrap(), r.input, r.name, r.name, name})...)
 	cmd.Dir = filepath.Join(r.dir, r.name)
 	if err := os.MkdirAll(cmd.Dir, 0o755); err != nil {
 		return nil, err
@@ -107,13 +112,9 @@ func (r *row) stop() {
 // endKey marks the end of an output partition. With read_committed it arrives only when all transactions before it have ended.
 const endKey = "end"
 
-// read passes the output to the judge until each partition has ended.
+// read passes the output to the ledger until each partition has ended.
 func (r *row) read(ctx context.Context) error {
-	client, err := r.client(kgo.ConsumeTopics(r.name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
+	client := r.client(kgo.ConsumeTopics(r.name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for ended := 0; ended < partitions; {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -122,7 +123,7 @@ func (r *row) read(ctx context.Context) error {
 		for _, record := range fetches.Records() {
 			if key := string(record.Key); key == endKey {
 				ended++
-			} else if err := r.judge.add(key, string(record.Value)); err != nil {
+			} else if err := r.add(key, string(record.Value)); err != nil {
 				return fmt.Errorf("output partition %d, offset %d, producer %d, epoch %d: %w", record.Partition, record.Offset, record.ProducerID, record.ProducerEpoch, err)
 			}
 		}
@@ -131,10 +132,24 @@ func (r *row) read(ctx context.Context) error {
 	return nil
 }
 
+// add returns an error unless an output record is well formed, and the next one of its key.
+func (r *row) add(key, value string) error {
+	_, number, _ := strings.Cut(value, "#")
+	n, _ := strconv.Atoi(number)
+	want := fmt.Sprint("#", n)
+	if r.counts {
+		want = fmt.Sprint(n, want)
+	}
+	if value != want {
+		return fmt.Errorf("key %s: got %s, want %s", key, value, want)
+	}
+	return r.ledger.Add(oracle.Delivery{Key: key, Number: n})
+}
+
 // finish requires that the output becomes complete, that no offset stays staged, and that no further output follows.
-func (r *row) finish(ctx context.Context, rounds int) error {
+func (r *row) finish(ctx context.Context) error {
 	err := await(ctx, func(ctx context.Context) error {
-		if err := r.judge.complete(rounds); err != nil {
+		if err := r.ledger.ExactlyOnce(); err != nil {
 			return err
 		}
 		staged, err := r.staged(ctx, r.name)
@@ -149,11 +164,7 @@ func (r *row) finish(ctx context.Context, rounds int) error {
 	r.stop()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	client, err := r.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
+	client := r.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for p := range int32(partitions) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: r.name, Partition: p, Key: []byte(endKey)}).FirstErr(); err != nil {
 			return err
@@ -161,8 +172,16 @@ func (r *row) finish(ctx context.Context, rounds int) error {
 	}
 	select {
 	case <-r.drained:
-		return r.judge.complete(rounds)
+		return r.ledger.ExactlyOnce()
 	case <-ctx.Done():
 		return fmt.Errorf("a transaction stays open in the output: %w", ctx.Err())
+	}
+}
+
+func TestOutputValues(t *testing.T) {
+	for value, right := range map[string]bool{"1#1": true, "2#1": false, "#1": false, "2#2": false, "1#x": false} {
+		r := row{counts: true, ledger: oracle.NewLedger()}
+		r.ledger.Next("a")
+		require.Equal(t, right, r.add("a", value) == nil, value)
 	}
 }

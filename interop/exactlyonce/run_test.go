@@ -13,9 +13,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 var (
@@ -23,7 +25,6 @@ var (
 	only    = flag.String("rows", "", "a regular expression of the rows to run, such as lanes or java-on-view")
 	seed    = flag.Uint64("seed", 1, "seed of the delays of kills")
 	version = flag.String("transaction-version", "1", "the daemons' --transaction-version")
-	keep    = flag.Bool("keep", false, "keep the logs and data of a run that passes")
 )
 
 // A library is a client library with its driver.
@@ -62,7 +63,7 @@ func libraries(t *testing.T) []library {
 func share(perMille int) int { return (*kills*perMille + 999) / 1000 }
 
 // rows returns the selected rows, which share 87 % of the kills.
-func (g *rig) rows(ctx context.Context, libraries []library, selected *regexp.Regexp) (rows []*row) {
+func (g *rig) rows(libraries []library, selected *regexp.Regexp) (rows []*row) {
 	var weights []int
 	total := 0
 	for _, l := range libraries {
@@ -73,15 +74,15 @@ func (g *rig) rows(ctx context.Context, libraries []library, selected *regexp.Re
 		for _, input := range inputs {
 			r := &row{
 				rig: g, tally: tally{planned: l.shortKills}, name: l.name + "-on-" + input, input: input, program: l.program,
-				judge: newJudge(g.keys, l.name == "streams"), drained: make(chan struct{}),
+				counts: l.name == "streams", ledger: oracle.NewLedger(), drained: make(chan struct{}),
 			}
 			if selected.MatchString(r.name) {
-				g.createTopic(ctx, r.name, partitions)
+				g.CreateTopic(r.name, testbed.Topic{Partitions: partitions})
 				rows, weights, total = append(rows, r), append(weights, l.weight), total+l.weight
 			}
 		}
 	}
-	require.NotEmpty(g.t, rows, "-rows matches no row")
+	require.NotEmpty(g.T, rows, "-rows matches no row")
 	if !testing.Short() {
 		for i, r := range rows {
 			r.planned = (share(870)*weights[i] + total - 1) / total
@@ -103,7 +104,7 @@ func TestExactlyOnceUnderKills(t *testing.T) {
 	ctx, fail := context.WithCancelCause(t.Context())
 	defer fail(nil)
 	g.fail = fail
-	rows := g.rows(ctx, drivers, selected)
+	rows := g.rows(drivers, selected)
 
 	var (
 		feeder, killers     sync.WaitGroup
@@ -111,7 +112,7 @@ func TestExactlyOnceUnderKills(t *testing.T) {
 		rounds, clientKills int
 	)
 	g.spawn(&feeder, "input", func() (err error) {
-		rounds, err = g.feed(ctx, &killed)
+		rounds, err = g.feed(ctx, rows, &killed)
 		return err
 	})
 	for i, r := range rows {
@@ -127,7 +128,7 @@ func TestExactlyOnceUnderKills(t *testing.T) {
 	for _, r := range rows {
 		g.spawn(&g.background, r.name, func() error {
 			defer r.stop()
-			return r.finish(ctx, rounds)
+			return r.finish(ctx)
 		})
 	}
 	g.background.Wait()

@@ -24,11 +24,14 @@ const balancerHost = "127.0.0.2"
 
 // shareAddress gives all daemons the same ports, each on a loopback address of its own, as daemons behind one load balancer must have.
 // With different ports they would list aliases, and a client that finds another daemon at an alias closes all its connections (KIP-1242).
-func shareAddress(daemons *lab.Cluster) {
-	_, port, _ := net.SplitHostPort(daemons.Nodes[0].Bootstrap)
-	brokerPorts := lab.Flag(daemons.Nodes[0].Args, "--broker-ports")
-	for i, n := range daemons.Nodes {
-		n.SetArgs(lab.WithFlags(n.Args, "--listen", fmt.Sprintf("127.0.0.%d:%s", 11+i, port), "--broker-ports", brokerPorts, "--advertise-host", balancerHost))
+func shareAddress() func(*lab.Node) {
+	var port, brokerPorts string
+	return func(n *lab.Node) {
+		if n.ID == 1 {
+			_, port, _ = net.SplitHostPort(n.Bootstrap)
+			brokerPorts = lab.Flag(n.Args, "--broker-ports")
+		}
+		n.SetArgs(lab.WithFlags(n.Args, "--listen", fmt.Sprintf("127.0.0.%d:%s", 10+n.ID, port), "--broker-ports", brokerPorts, "--advertise-host", balancerHost))
 	}
 }
 

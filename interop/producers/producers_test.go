@@ -19,12 +19,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-var (
-	libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go and kafka-go")
-	daemonBinary = flag.String("binary", "", "the daemon; default: built from the source")
-)
+var libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go and kafka-go")
+
+func TestMain(m *testing.M) {
+	testbed.Main(m, realkafka.Options{Properties: map[string]string{"transaction.state.log.num.partitions": "1"}})
+}
 
 // The client ids of members and producers.
 const (
@@ -42,10 +45,8 @@ const (
 
 // A rig is one broker, three daemons behind a balancer, and the producers.
 type rig struct {
-	t         *testing.T
-	daemons   *lab.Cluster
+	*testbed.Bed
 	balancer  *balancer
-	direct    *kgo.Client
 	producers []*producer
 	stop      chan struct{} // closed to end the input of the producers
 
@@ -54,7 +55,7 @@ type rig struct {
 }
 
 type producer struct {
-	name, control string // see judge
+	name, control string // see checkStored
 	done          chan struct{}
 	sent          int   // valid once done is closed
 	err           error // likewise
@@ -71,21 +72,15 @@ func (p *producer) ended() bool {
 
 func startRig(t *testing.T) *rig {
 	t.Helper()
-	kafka, err := realkafka.Start(t.Context(), realkafka.Options{Properties: map[string]string{"transaction.state.log.num.partitions": "1"}})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
-	createTopic(t, kafka.Bootstrap(), partitions)
-	r := &rig{t: t, stop: make(chan struct{}), stored: map[string][]*kgo.Record{}}
-	r.daemons = lab.StartForTest(t, lab.Options{Bin: *daemonBinary, Kafka: kafka.Bootstrap(), FirstBroker: 1, Stopped: true, Args: []string{
-		lab.NoInitialDelay, "--lanes-groups=" + groupName,
-	}})
-	shareAddress(r.daemons)
-	require.NoError(t, r.daemons.Start(t.Context()))
-	r.balancer = startBalancer(t, r.daemons)
-	r.direct = newClient(t, kafka.Bootstrap(), "judge", kgo.ConsumeTopics(topic), kgo.KeepControlRecords(), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(250*time.Millisecond))
+	r := &rig{stop: make(chan struct{}), stored: map[string][]*kgo.Record{}}
+	r.Bed = testbed.Start(t, testbed.Options{
+		Name: topic, Topic: testbed.Topic{Partitions: partitions}, Daemons: 3, Prepare: shareAddress(), Args: []string{"--lanes-groups=" + groupName},
+	})
+	r.balancer = startBalancer(t, r.Daemons)
+	reader := testbed.NewClient(t, r.Kafka.Bootstrap(), kgo.ConsumeTopics(topic), kgo.KeepControlRecords(), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(250*time.Millisecond))
 	go func() {
 		for t.Context().Err() == nil {
-			records := r.direct.PollFetches(t.Context()).Records()
+			records := reader.PollFetches(t.Context()).Records()
 			r.mu.Lock()
 			for _, record := range records {
 				name, _ := parseValue(record.Value)
@@ -114,7 +109,7 @@ func (r *rig) start(l library, clientID string) {
 			defer close(p.done)
 			var feeding sync.WaitGroup
 			feeding.Go(func() { p.sent = r.feed(p.name, input) })
-			p.err = l.produce(r.t.Context(), &job{bootstrap: r.balancer.bootstrap, clientID: clientID, mode: mode, lines: lines})
+			p.err = l.produce(r.T.Context(), &job{bootstrap: r.balancer.bootstrap, clientID: clientID, mode: mode, lines: lines})
 			_ = lines.Close()
 			feeding.Wait()
 		}()
@@ -137,7 +132,7 @@ func (r *rig) feed(producer string, input io.WriteCloser) (sent int) {
 		case <-pace:
 		case <-r.stop:
 			return sent
-		case <-r.t.Context().Done():
+		case <-r.T.Context().Done():
 			return sent
 		}
 	}
@@ -145,15 +140,15 @@ func (r *rig) feed(producer string, input io.WriteCloser) (sent int) {
 
 // awaitProgress waits until each producer has stored a further record of each key, and has failed so often.
 func (r *rig) awaitProgress(failures int) {
-	r.t.Helper()
+	r.T.Helper()
 	before := map[*producer]int{}
 	for _, p := range r.producers {
 		before[p] = len(r.storedOf(p.name))
 	}
-	lab.Await(r.t, func(a *lab.Attempt) {
+	lab.Await(r.T, func(a *lab.Attempt) {
 		for _, p := range r.producers {
 			if p.ended() {
-				require.FailNow(r.t, "a producer has ended", "%s: %v", p.name, p.err)
+				require.FailNow(r.T, "a producer has ended", "%s: %v", p.name, p.err)
 			}
 			assert.GreaterOrEqual(a, len(r.storedOf(p.name)), before[p]+keys, p.name)
 			assert.Equal(a, failures, r.balancer.failed(p.name), p.name)
@@ -170,7 +165,7 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 		return !selected.MatchString(l.name) && l.name != "franz-go" && l.name != "kafka-go"
 	})
 	r := startRig(t)
-	g, begunAt := newGroup(t, r.daemons, r.balancer.bootstrap), time.Now()
+	g, begunAt := newGroup(t, r.Daemons, r.balancer.bootstrap), time.Now()
 	resize := func(size int) {
 		t.Helper()
 		g.resize(size, late)
@@ -200,7 +195,7 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 	r.start(library{"franz-go" + memberSuffix, []string{idempotent}, func(ctx context.Context, j *job) error { return produceWith(ctx, consumer, j) }}, late)
 	var shown []int
 	lab.Await(t, func(a *lab.Attempt) {
-		shown = shownBy(t, r.daemons, late)
+		shown = shownBy(t, r.Daemons, late)
 		require.Greater(a, slices.Min(shown), 100)
 		require.Contains(a, strings.Join(g.lanes(a).Notes, "\n"), `"late" on host`)
 	})
@@ -218,14 +213,14 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 			r.balancer.failNext(p.name)
 		}
 		if round == 2 {
-			leader, err := r.daemons.Leader(t.Context())
+			leader, err := r.Daemons.Leader(t.Context())
 			require.NoError(t, err)
-			require.NoError(t, r.daemons.Transfer(t.Context(), r.daemons.Others(leader)[0]))
+			require.NoError(t, r.Daemons.Transfer(t.Context(), r.Daemons.Others(leader)[0]))
 		}
 		resize(size)
 		r.awaitProgress(round + 1)
-		require.Equal(t, slices.Repeat(shown[:1], 3), shownBy(t, r.daemons, late))
-		require.Equal(t, slices.Repeat([]int{partitions}, 3), shownBy(t, r.daemons, early, anyLibrary))
+		require.Equal(t, slices.Repeat(shown[:1], 3), shownBy(t, r.Daemons, late))
+		require.Equal(t, slices.Repeat([]int{partitions}, 3), shownBy(t, r.Daemons, early, anyLibrary))
 	}
 	r.commitTransactions(libraries)
 
@@ -245,7 +240,7 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 		t.Logf("%-36s %5d records, %d forced retries, %2d producer ids, %d resent by the client",
 			p.name, len(stored), r.balancer.failed(p.name), len(ids), len(r.storedOf(p.name))-len(stored))
 		assert.NoError(t, p.err, p.name)
-		assert.NoError(t, judge(stored, r.storedOf(p.control), p.sent), p.name)
+		assert.NoError(t, checkStored(stored, r.storedOf(p.control), p.sent), p.name)
 		if !strings.HasSuffix(p.name, late) {
 			require.NoError(t, inOrderOfSending(stored), p.name)
 		}
@@ -254,14 +249,14 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 		assert.Equal(t, strings.HasSuffix(p.name, idempotent+"/"+late), highest >= 1<<62, "%s has written to lane numbers", p.name)
 	}
 	lab.Await(t, func(a *lab.Attempt) { require.Equal(a, total, g.distinctRead(), "records that the group has read") })
-	for _, n := range r.daemons.Nodes {
+	for _, n := range r.Daemons.Nodes {
 		assert.Contains(t, n.Log.String(), "a producer is shown the lanes of a topic", "each daemon has translated requests")
 	}
 }
 
 // commitTransactions lets the producers that are shown lanes write one transaction each, with many numbers of each partition.
 func (r *rig) commitTransactions(libraries []library) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), lab.Timeout)
+	ctx, cancel := context.WithTimeout(r.T.Context(), lab.Timeout)
 	defer cancel()
 	for _, l := range libraries {
 		if !strings.HasPrefix(l.name, "java") && l.name != "franz-go" {
@@ -274,7 +269,7 @@ func (r *rig) commitTransactions(libraries []library) {
 			fmt.Fprintf(&lines, "%s:%s\n", key, value)
 		}
 		p.err = l.produce(ctx, &job{bootstrap: r.balancer.bootstrap, clientID: late, mode: transactional, lines: strings.NewReader(lines.String())})
-		require.NoError(r.t, p.err, p.name)
+		require.NoError(r.T, p.err, p.name)
 		close(p.done)
 		r.producers = append(r.producers, p)
 	}
@@ -283,11 +278,11 @@ func (r *rig) commitTransactions(libraries []library) {
 // awaitLogEnds waits until all records of the topic are in stored.
 func (r *rig) awaitLogEnds() {
 	total := 0
-	ends, err := kadm.NewClient(r.direct).ListEndOffsets(r.t.Context(), topic)
-	require.NoError(r.t, err)
-	require.NoError(r.t, ends.Error())
+	ends, err := r.Admin().ListEndOffsets(r.T.Context(), topic)
+	require.NoError(r.T, err)
+	require.NoError(r.T, ends.Error())
 	ends.Each(func(o kadm.ListedOffset) { total += int(o.Offset) })
-	lab.Await(r.t, func(a *lab.Attempt) {
+	lab.Await(r.T, func(a *lab.Attempt) {
 		read := 0
 		r.mu.Lock()
 		defer r.mu.Unlock()

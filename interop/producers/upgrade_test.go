@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // A daemon of v0.2.0 would exit at the first record of lanes, and knows no lane numbers.
@@ -19,7 +21,7 @@ func TestLanesWaitForTheLastDaemon(t *testing.T) {
 	ctx := t.Context()
 	released, err := lab.BeforeLanes.Build(ctx, t.TempDir())
 	require.NoError(t, err)
-	daemons := lab.StartForTest(t, lab.Options{Stopped: true, Args: []string{lab.NoInitialDelay}})
+	daemons := lab.StartForTest(t, lab.Options{Bin: testbed.Binary(), Stopped: true, Args: []string{lab.NoInitialDelay}})
 	old, current := daemons.Nodes[2], daemons.Nodes[2].Bin
 	old.Bin = released
 	for _, n := range daemons.Others(old) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -24,28 +25,28 @@ func parseValue(value []byte) (producer string, n int) {
 	return producer, n
 }
 
-// judge returns the first fault in the stored records of a producer, which are in the order of their offsets. control has the records
+// checkStored returns the first fault in the stored records of a producer, which are in the order of their offsets. control has the records
 // that the same library has written while it was shown the real partitions.
-func judge(stored, control []*kgo.Record, acknowledged int) error {
+func checkStored(stored, control []*kgo.Record, acknowledged int) error {
 	partitionOf := map[string]int32{}
 	for _, r := range control {
 		partitionOf[string(r.Key)] = r.Partition
 	}
-	counts := map[string]int{}
+	ledger := oracle.NewLedger()
+	for n := range acknowledged {
+		key, _ := recordOf("", n)
+		ledger.Next(key)
+	}
 	for _, r := range stored {
-		_, n := parseValue(r.Value)
-		switch want, ok := partitionOf[string(r.Key)]; {
-		case !ok || r.Partition != want:
+		if want, ok := partitionOf[string(r.Key)]; !ok || r.Partition != want {
 			return fmt.Errorf("%s is in partition %d, which is not that of %s", r.Value, r.Partition, r.Key)
-		case n/keys != counts[string(r.Key)]:
-			return fmt.Errorf("%s at offset %d is record %d of %s, but follows %d of them", r.Value, r.Offset, n/keys, r.Key, counts[string(r.Key)])
 		}
-		counts[string(r.Key)]++
+		_, n := parseValue(r.Value)
+		if err := ledger.Add(oracle.Delivery{Key: string(r.Key), Number: n/keys + 1}); err != nil {
+			return fmt.Errorf("%s at offset %d: %w", r.Value, r.Offset, err)
+		}
 	}
-	if len(stored) != acknowledged {
-		return fmt.Errorf("%d records are stored, and %d were acknowledged", len(stored), acknowledged)
-	}
-	return nil
+	return ledger.ExactlyOnce()
 }
 
 // inOrderOfSending returns the first record that lies behind a later one in its partition.
@@ -61,7 +62,7 @@ func inOrderOfSending(stored []*kgo.Record) error {
 	return nil
 }
 
-func TestJudge(t *testing.T) {
+func TestCheckStored(t *testing.T) {
 	records := func(partition int32, numbers ...int) (out []*kgo.Record) {
 		for _, n := range numbers {
 			key, value := recordOf("p", n)
@@ -72,9 +73,9 @@ func TestJudge(t *testing.T) {
 	control := records(0, 0, 1)
 	require.NoError(t, inOrderOfSending(control))
 	require.Error(t, inOrderOfSending(records(0, 1, 0)))
-	require.NoError(t, judge(records(0, 1, 0, keys), control, 3))
-	require.ErrorContains(t, judge(records(1, 1, 0, keys), control, 3), "is in partition 1")
-	require.ErrorContains(t, judge(records(0, 1, keys, 0), control, 3), "follows 0")
-	require.ErrorContains(t, judge(records(0, 1, 0, 0), control, 3), "follows 1")
-	require.ErrorContains(t, judge(records(0, 1, 0), control, 3), "2 records are stored")
+	require.NoError(t, checkStored(records(0, 1, 0), control, 2))
+	require.ErrorContains(t, checkStored(records(1, 1, 0), control, 2), "is in partition 1")
+	require.ErrorContains(t, checkStored(records(0, 1, keys, 0), control, keys+1), "got record 2, want 1")
+	require.ErrorContains(t, checkStored(records(0, 1, 0, 0), control, 3), "got record 1, want 2")
+	require.ErrorContains(t, checkStored(records(0, 1, 0), control, 3), "1 are lost")
 }
