@@ -36,16 +36,16 @@ func cloudStreamOnLanes(f *fleet, deadLetters string) {
 // refuse produces records that the application refuses, after 3 s of retries each, and waits for their dead letters.
 func (r *row) refuse(n int) {
 	r.t.Helper()
-	before := r.ledger.len()
+	before := r.ledger.Len()
 	for i := range n {
 		key := fmt.Sprint("dead", i)
-		r.Produce(r.Direct, []*kgo.Record{kgo.KeyStringRecord(key, fmt.Sprint(r.ledger.next(key)))})
+		r.Produce(r.Direct, []*kgo.Record{kgo.KeyStringRecord(key, fmt.Sprint(r.ledger.Next(key)))})
 	}
 	r.await("the dead letters arrive", func() bool {
 		arrived := map[string]bool{}
-		for _, d := range r.ledger.since(before) {
-			if d.diverted {
-				arrived[d.key] = true
+		for _, d := range r.ledger.Since(before) {
+			if d.Diverted {
+				arrived[d.Key] = true
 			}
 		}
 		return len(arrived) == n

@@ -160,7 +160,7 @@ func (r *row) tail(path string) {
 		if fields["topic"] != r.Topic {
 			fields["record"] = ""
 		}
-		r.ledger.add(parseDelivery(fields["partition"] + " " + fields["record"]))
+		r.ledger.Add(parseDelivery(fields["partition"] + " " + fields["record"]))
 	})
 	r.watch(func() error {
 		_, err := io.Copy(lines, file)

@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
@@ -64,9 +65,9 @@ func runRows(t *testing.T, e engine, rows []scenario) {
 	for i, s := range rows {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			r, began := &row{t: t, program: p, job: e.name + "-" + s.name, ledger: newLedger()}, time.Now()
+			r, began := &row{t: t, program: p, job: e.name + "-" + s.name, ledger: oracle.NewLedger()}, time.Now()
 			t.Cleanup(func() {
-				results.set(lines[i], r.ledger.tally(), time.Since(began), !t.Failed())
+				results.set(lines[i], r.ledger.Tally(), time.Since(began), !t.Failed())
 			})
 			p.register(r)
 			s.run(r)
@@ -84,7 +85,7 @@ type table struct {
 
 type result struct {
 	name, verdict string
-	tally
+	oracle.Tally
 	took time.Duration
 }
 
@@ -93,10 +94,10 @@ func (t *table) add(name string) *result {
 	return t.lines[len(t.lines)-1]
 }
 
-func (t *table) set(line *result, counts tally, took time.Duration, passed bool) {
+func (t *table) set(line *result, counts oracle.Tally, took time.Duration, passed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	line.tally, line.took, line.verdict = counts, took, "FAIL"
+	line.Tally, line.took, line.verdict = counts, took, "FAIL"
 	if passed {
 		line.verdict = "ok"
 	}
@@ -110,7 +111,7 @@ func (t *table) print() {
 	fmt.Fprintln(w, "\nROW\tRECORDS\tLOST\tREPEATED\tOUT-OF-ORDER\tWRONG\tPARTITIONS\tTIME\tRESULT")
 	for _, l := range t.lines {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%v\t%s\n",
-			l.name, l.records, l.lost, l.repeated, l.outOfOrder, l.wrong, l.partitions, l.took.Round(time.Second), cmp.Or(l.verdict, "not run"))
+			l.name, l.Records, l.Lost, l.Repeated, l.OutOfOrder, l.Wrong, l.Partitions, l.took.Round(time.Second), cmp.Or(l.verdict, "not run"))
 	}
 	w.Flush()
 }

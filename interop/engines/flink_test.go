@@ -75,7 +75,7 @@ func (r *row) writeAroundTime() string {
 		record.Timestamp = boundary.Add(-time.Minute)
 	}
 	r.Produce(r.Direct, early)
-	r.ledger.skip()
+	r.ledger.Skip()
 	r.write(20)
 	return fmt.Sprint(boundary.UnixMilli())
 }

@@ -3,6 +3,8 @@ package engines
 import (
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -40,8 +42,8 @@ func icebergOnLanes(r *row) {
 	for _, tasks := range []int{4, 1} {
 		s.scale(tasks)
 		r.awaitWithheld(group, tasks, "-coord")
-		written := r.ledger.tally().records / keys
-		r.awaitDelivery("the table gets new records", func(d delivery) bool { return d.number > written })
+		written := r.ledger.Tally().Records / keys
+		r.awaitDelivery("the table gets new records", func(d oracle.Delivery) bool { return d.Number > written })
 		r.awaitProgress()
 	}
 	stop()

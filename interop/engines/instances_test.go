@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/stretchr/testify/assert"
@@ -41,14 +42,14 @@ func (r *row) startFleet(args ...string) *fleet {
 // startAfresh waits until the application has reached the end of the topic, and then forgets all records so far.
 func (r *row) startAfresh() {
 	r.t.Helper()
-	n := r.ledger.len()
+	n := r.ledger.Len()
 	last := r.Produce(r.Direct, r.rounds(1, keys))
 	r.await("the last round is delivered", func() bool {
-		others := func(d delivery) bool { return fmt.Sprint(d.number) != string(last[0].Value) }
-		return len(slices.DeleteFunc(r.ledger.since(n), others)) >= keys
+		others := func(d oracle.Delivery) bool { return fmt.Sprint(d.Number) != string(last[0].Value) }
+		return len(slices.DeleteFunc(r.ledger.Since(n), others)) >= keys
 	})
 	r.awaitNoLag(r.job)
-	r.ledger.skip()
+	r.ledger.Skip()
 }
 
 // scale starts or stops instances, one after another. The oldest stay.
@@ -74,9 +75,9 @@ func (f *fleet) scale(n int) {
 func (f *fleet) awaitWork() {
 	f.t.Helper()
 	working := map[string]bool{}
-	f.awaitDelivery(fmt.Sprint(len(f.stops), " instances have work"), func(d delivery) bool {
-		if d.partition >= firstLane {
-			working[d.instance] = true
+	f.awaitDelivery(fmt.Sprint(len(f.stops), " instances have work"), func(d oracle.Delivery) bool {
+		if d.Partition >= firstLane {
+			working[d.Instance] = true
 		}
 		return len(working) == len(f.stops)
 	})
@@ -119,5 +120,5 @@ func (r *row) awaitWithheld(group string, members int, pattern string) {
 
 func (r *row) assertNeverSplit() {
 	r.t.Helper()
-	assert.False(r.t, slices.ContainsFunc(r.ledger.since(0), func(d delivery) bool { return d.partition != 0 }), "a record came by a lane")
+	assert.False(r.t, slices.ContainsFunc(r.ledger.Since(0), func(d oracle.Delivery) bool { return d.Partition != 0 }), "a record came by a lane")
 }

@@ -62,7 +62,7 @@ func failOver(r *row, awaitSplit func()) {
 	})
 	require.NoError(r.t, r.Daemons.Stop()) // which mirrors the last commits
 	r.requireDeliveredBelowMirror()
-	require.Positive(r.t, r.ledger.tally().lost, "records are left for the target")
+	require.Positive(r.t, r.ledger.Tally().Lost, "records are left for the target")
 	r.consume(target.Bootstrap(), r.Topic, "third", kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	r.awaitAll()
 	r.judge(atLeastOnce, 2)
@@ -74,8 +74,8 @@ func (r *row) requireDeliveredBelowMirror() {
 	committed, err := r.Admin().FetchOffsets(r.t.Context(), r.job)
 	require.NoError(r.t, err)
 	highest := map[string]int{}
-	for _, d := range r.ledger.since(0) {
-		highest[d.key] = max(highest[d.key], d.number)
+	for _, d := range r.ledger.Since(0) {
+		highest[d.Key] = max(highest[d.Key], d.Number)
 	}
 	for offset := range int(committed[r.Topic][0].At) {
 		require.GreaterOrEqual(r.t, highest[fmt.Sprint("k", offset%keys)], offset/keys+1, "offset %d has not been delivered", offset)
@@ -121,7 +121,7 @@ func (r *row) consume(bootstrap, topic, name string, options ...kgo.Opt) (stall 
 		for ctx.Err() == nil {
 			records := client.PollFetches(ctx).Records()
 			for _, record := range records {
-				r.ledger.add(parseDelivery(fmt.Sprintf("%d %s %s", record.Partition, record.Key, record.Value)))
+				r.ledger.Add(parseDelivery(fmt.Sprintf("%d %s %s", record.Partition, record.Key, record.Value)))
 			}
 			client.CommitRecords(ctx, records...) // a failed commit costs repeats only
 			client.AllowRebalance()

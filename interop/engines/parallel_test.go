@@ -55,13 +55,13 @@ func (r *row) failKey() (heal func()) {
 	r.t.Helper()
 	path := filepath.Join(r.dir, "failing")
 	require.NoError(r.t, os.WriteFile(path, nil, 0o644))
-	n := r.ledger.len()
-	r.await("the other keys go on", func() bool { return r.ledger.len() >= n+60*keys })
+	n := r.ledger.Len()
+	r.await("the other keys go on", func() bool { return r.ledger.Len() >= n+60*keys })
 	return func() { require.NoError(r.t, os.Remove(path)) }
 }
 
 // assertFewRepeats allows the round that is in flight at each of the six changes of membership, and at the merge.
 func (r *row) assertFewRepeats() {
 	r.t.Helper()
-	assert.LessOrEqual(r.t, r.ledger.tally().repeated, 7*keys, "repeated")
+	assert.LessOrEqual(r.t, r.ledger.Tally().Repeated, 7*keys, "repeated")
 }

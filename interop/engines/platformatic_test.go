@@ -47,10 +47,10 @@ func platformaticLatest(r *row) {
 		r.awaitProgress()
 		stop()
 		r.assertNeverSplit()
-		for _, d := range r.ledger.since(0) {
-			require.Greater(r.t, d.number, 20, "an old record")
+		for _, d := range r.ledger.Since(0) {
+			require.Greater(r.t, d.Number, 20, "an old record")
 		}
-		r.t.Logf("on the way to %d members: %+v", n, r.ledger.tally())
+		r.t.Logf("on the way to %d members: %+v", n, r.ledger.Tally())
 		r.startAfresh()
 		r.write(10)
 		r.awaitAll()

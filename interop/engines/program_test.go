@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
@@ -34,8 +35,8 @@ type program struct {
 	stdin   io.Writer
 
 	mu      sync.Mutex
-	ledgers map[string]*ledger // by job
-	calls   []*call            // by id
+	ledgers map[string]*oracle.Ledger // by job
+	calls   []*call                   // by id
 }
 
 // A call is a command of a driver.
@@ -105,7 +106,7 @@ func (p *program) register(r *row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ledgers == nil {
-		p.ledgers = map[string]*ledger{}
+		p.ledgers = map[string]*oracle.Ledger{}
 	}
 	p.ledgers[r.job] = r.ledger
 }
@@ -119,8 +120,8 @@ func (p *program) handle(line []byte) {
 	case "record":
 		job, instance, _ := strings.Cut(name, "/")
 		d := parseDelivery(text)
-		d.instance = instance
-		p.ledgers[job].add(d)
+		d.Instance = instance
+		p.ledgers[job].Add(d)
 	case "failed":
 		p.calls[id].err = fmt.Errorf("%s: %s", p.calls[id].verb, text)
 		close(p.calls[id].done)
@@ -156,7 +157,7 @@ func (r *row) wait(c *call) (string, error) {
 	case <-r.program.driver.Done():
 		require.FailNow(r.t, "the driver has ended")
 	case <-time.After(testbed.Patience):
-		require.FailNow(r.t, c.verb+" does not end", "%+v", r.ledger.tally())
+		require.FailNow(r.t, c.verb+" does not end", "%+v", r.ledger.Tally())
 	}
 	return c.text, c.err
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,7 +31,7 @@ type row struct {
 	job     string // the name of the job, and of its group
 	input   string // the topic or view that the job reads
 	dir     string // for the job's checkpoints and state
-	ledger  *ledger
+	ledger  *oracle.Ledger
 	encode  func(key string, number int) string // gives a record's value; nil: the number
 	watches []func() error
 	judged  bool
@@ -69,7 +70,7 @@ func (r *row) onLanes(group string, flags ...string) {
 func (r *row) rounds(n, keys int) (records []*kgo.Record) {
 	for i := range n * keys {
 		key := fmt.Sprint("k", i%keys)
-		number := r.ledger.next(key)
+		number := r.ledger.Next(key)
 		value := strconv.Itoa(number)
 		if r.encode != nil {
 			value = r.encode(key, number)
@@ -164,13 +165,21 @@ func (r *row) crashDaemon() {
 	require.NoError(r.t, r.Daemons.Start(r.t.Context()))
 }
 
+// parseDelivery parses "PARTITION KEY NUMBER [COUNT]". Other text gives a delivery that counts as wrong.
+func parseDelivery(text string) (d oracle.Delivery) {
+	if n, _ := fmt.Sscan(text, &d.Partition, &d.Key, &d.Number, &d.Count); n < 3 {
+		return oracle.Delivery{Key: text}
+	}
+	return d
+}
+
 // collect hands the committed records of a topic at Kafka to the ledger, until the row ends.
-func (r *row) collect(topic string, parse func(*kgo.Record) delivery) {
+func (r *row) collect(topic string, parse func(*kgo.Record) oracle.Delivery) {
 	client := testbed.NewClient(r.t, r.Kafka.Bootstrap(), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		for ctx := r.t.Context(); ctx.Err() == nil; {
-			client.PollFetches(ctx).EachRecord(func(record *kgo.Record) { r.ledger.add(parse(record)) })
+			client.PollFetches(ctx).EachRecord(func(record *kgo.Record) { r.ledger.Add(parse(record)) })
 		}
 	})
 	r.t.Cleanup(polling.Wait)
@@ -181,7 +190,7 @@ func (r *row) output() string {
 	r.t.Helper()
 	topic := r.Topic + "-output"
 	r.CreateTopic(topic, testbed.Topic{})
-	r.collect(topic, func(record *kgo.Record) delivery { return parseDelivery(string(record.Value)) })
+	r.collect(topic, func(record *kgo.Record) oracle.Delivery { return parseDelivery(string(record.Value)) })
 	return topic
 }
 
@@ -195,9 +204,9 @@ func (r *row) deadLetters() string {
 }
 
 func (r *row) collectDeadLetters(topic string) {
-	r.collect(topic, func(record *kgo.Record) delivery {
+	r.collect(topic, func(record *kgo.Record) oracle.Delivery {
 		d := parseDelivery(fmt.Sprintf("0 %s %s", record.Key, record.Value))
-		d.diverted = true
+		d.Diverted = true
 		return d
 	})
 }
@@ -219,7 +228,7 @@ func (r *row) await(event string, holds func() bool) {
 		r.check(event)
 		select {
 		case <-deadline:
-			require.FailNow(r.t, "timed out waiting until "+event, "%+v", r.ledger.tally())
+			require.FailNow(r.t, "timed out waiting until "+event, "%+v", r.ledger.Tally())
 		case <-time.After(testbed.Interval):
 		}
 	}
@@ -227,30 +236,30 @@ func (r *row) await(event string, holds func() bool) {
 
 func (r *row) awaitAll() {
 	r.t.Helper()
-	r.await("all records are delivered", func() bool { return r.ledger.tally().lost == 0 })
+	r.await("all records are delivered", func() bool { return r.ledger.Tally().Lost == 0 })
 }
 
 // awaitDelivery waits for a further delivery that has a property.
-func (r *row) awaitDelivery(event string, has func(delivery) bool) {
+func (r *row) awaitDelivery(event string, has func(oracle.Delivery) bool) {
 	r.t.Helper()
-	n := r.ledger.len()
-	r.await(event, func() bool { return slices.ContainsFunc(r.ledger.since(n), has) })
+	n := r.ledger.Len()
+	r.await(event, func() bool { return slices.ContainsFunc(r.ledger.Since(n), has) })
 }
 
 // awaitProgress waits for some rounds of further deliveries.
 func (r *row) awaitProgress() {
 	r.t.Helper()
-	n := r.ledger.len()
-	r.await("the job makes progress", func() bool { return r.ledger.len() >= n+5*keys })
+	n := r.ledger.Len()
+	r.await("the job makes progress", func() bool { return r.ledger.Len() >= n+5*keys })
 }
 
 // awaitLanes waits until records come by at least n lanes.
 func (r *row) awaitLanes(n int) {
 	r.t.Helper()
 	lanes := map[int32]bool{}
-	r.awaitDelivery(fmt.Sprint(n, " lanes are read"), func(d delivery) bool {
-		if d.partition >= firstLane {
-			lanes[d.partition] = true
+	r.awaitDelivery(fmt.Sprint(n, " lanes are read"), func(d oracle.Delivery) bool {
+		if d.Partition >= firstLane {
+			lanes[d.Partition] = true
 		}
 		return len(lanes) >= n
 	})
@@ -259,7 +268,7 @@ func (r *row) awaitLanes(n int) {
 // awaitMerge waits until the records come by the whole partition again.
 func (r *row) awaitMerge() {
 	r.t.Helper()
-	r.awaitDelivery("the lanes are merged", func(d delivery) bool { return d.partition == 0 && !d.diverted })
+	r.awaitDelivery("the lanes are merged", func(d oracle.Delivery) bool { return d.Partition == 0 && !d.Diverted })
 }
 
 func (r *row) awaitNoLag(group string) {
@@ -295,14 +304,14 @@ const (
 func (r *row) judge(g guarantee, partitions int) {
 	r.t.Helper()
 	r.check("the row is judged")
-	t := r.ledger.tally()
+	t := r.ledger.Tally()
 	r.judged = true
-	assert.Positive(r.t, t.records)
-	assert.Zero(r.t, t.lost, "lost")
-	assert.Zero(r.t, t.outOfOrder, "out of order")
-	assert.Zero(r.t, t.wrong, "wrong")
-	assert.GreaterOrEqual(r.t, t.partitions, partitions, "partitions")
+	assert.Positive(r.t, t.Records)
+	assert.Zero(r.t, t.Lost, "lost")
+	assert.Zero(r.t, t.OutOfOrder, "out of order")
+	assert.Zero(r.t, t.Wrong, "wrong")
+	assert.GreaterOrEqual(r.t, t.Partitions, partitions, "partitions")
 	if g == exactlyOnce {
-		assert.Zero(r.t, t.repeated, "repeated")
+		assert.Zero(r.t, t.Repeated, "repeated")
 	}
 }

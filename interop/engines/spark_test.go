@@ -78,7 +78,7 @@ func sparkUnreadDeleted(r *row) {
 	r.call("stream")
 	r.judge(exactlyOnce, factor)
 	r.write(10)
-	r.ledger.skip()
+	r.ledger.Skip()
 	r.expire(10)
 	_, err := r.wait(r.send("stream"))
 	require.ErrorContains(r.t, err, "OffsetOutOfRange")

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+
 	"github.com/coordinatord/coordinatord/interop/member"
 )
 
@@ -132,87 +134,34 @@ func moves(entries []entry, name string) int {
 type verdict struct {
 	Records    int      // How many records were printed.
 	Duplicates int      // How many of them had been printed before.
-	Faults     []string // What breaks a promise, at most maxFaults of them.
+	Faults     []string // Examples of broken promises.
 }
 
-const maxFaults = 10
+func verdictOf(v *oracle.Verdict) verdict {
+	return verdict{Records: v.Handled, Duplicates: v.Handled - v.Processed, Faults: v.Examples()}
+}
 
-// judge checks a whole run against the records that are in the topic: offsets
-// [0, ends[p]) of each partition. What the client is known to do wrong on Kafka
-// is forgiven: as many records may be missing, commits may come late.
-//
-//   - Every record was printed by someone.
-//   - A member that prints offset n of a partition prints n+1 next, or has
-//     been given the partition anew. Then it begins at a committed offset: not
-//     below what the last acknowledged commit said (that commit was lost), and
-//     not above the first record that nobody had printed (that one was
-//     skipped). The last commit need not be the highest: some clients commit
-//     what they had read of a partition after they lost it.
+// judge gives the oracle a run of plain consumers on the offsets [0, ends[p]) of each partition. The client's known faults on Kafka are
+// forgiven: so many records may be missing, and the commits of a stale client do not bind.
 func (j *journal) judge(ends map[int32]int64, forgiven int, stale bool) verdict {
+	positions := &oracle.Positions{Dropped: forgiven}
+	evidence := oracle.Evidence{Keys: map[int32][]*string{}, Positions: positions}
+	for p, end := range ends {
+		evidence.Keys[p] = make([]*string, end)
+	}
 	entries, _ := j.since(0)
-	// Lines of different processes are read in an order of its own.
-	entries = slices.Clone(entries)
-	slices.SortStableFunc(entries, byTime)
-
-	var v verdict
-	fault := func(format string, args ...any) {
-		if len(v.Faults) < maxFaults {
-			v.Faults = append(v.Faults, fmt.Sprintf(format, args...))
+	// Lines of different processes are not read in the order of their times.
+	for i, e := range slices.SortedStableFunc(slices.Values(entries), byTime) {
+		switch at := int64(i); {
+		case e.line.Event == "committed" && !stale:
+			positions.Commits = append(positions.Commits, oracle.Commit{At: at, Offsets: e.line.Offsets})
+		case e.line.Event == "record":
+			evidence.HandlerCalls = append(evidence.HandlerCalls, oracle.HandlerCall{
+				Member: e.member, Partition: e.line.Partition, Offset: e.line.Offset, Begun: at, Ended: at, Done: true,
+			})
 		}
 	}
-	type reader struct {
-		member    string
-		partition int32
-	}
-	next := map[reader]int64{}         // What a member reads next if it goes on.
-	done := map[int32]int64{}          // Records below are printed.
-	acked := map[int32]int64{}         // Commits that were acknowledged.
-	seen := map[int32]map[int64]bool{} // By partition and offset.
-	for p := range ends {
-		seen[p] = map[int64]bool{}
-	}
-	for _, e := range entries {
-		switch e.line.Event {
-		case "committed":
-			maps.Copy(acked, e.line.Offsets)
-		case "record":
-			p, o := e.line.Partition, e.line.Offset
-			r := reader{e.member, p}
-			if n, ok := next[r]; !ok || n != o {
-				if o < acked[p] && !stale {
-					fault("%s begins partition %d at %d though %d was committed", e.member, p, o, acked[p])
-				}
-				if o > done[p] && o-done[p] > int64(forgiven) {
-					fault("%s begins partition %d at %d, skipping from %d", e.member, p, o, done[p])
-				}
-			}
-			next[r] = o + 1
-			done[p] = max(done[p], o+1)
-			v.Records++
-			if seen[p] == nil {
-				fault("%s got a record of partition %d, which is not in the topic", e.member, p)
-				continue
-			}
-			if seen[p][o] {
-				v.Duplicates++
-			}
-			seen[p][o] = true
-		}
-	}
-	for _, p := range slices.Sorted(maps.Keys(ends)) {
-		if missing := ends[p] - int64(len(seen[p])); missing > 0 {
-			if missing <= int64(forgiven) {
-				forgiven -= int(missing)
-				continue
-			}
-			o := int64(0)
-			for seen[p][o] {
-				o++
-			}
-			fault("%d of %d records of partition %d were never seen, %d the first", missing, ends[p], p, o)
-		}
-	}
-	return v
+	return verdictOf(evidence.Judge())
 }
 
 // resumed says whether the first record of each partition since the mark is

@@ -380,7 +380,7 @@ func (s *crowd) judgeAll() *oracle.Verdict {
 		Unit: time.Nanosecond, Keys: s.feeder.content(), HandlerCalls: s.journal.handlerCalls(s.killed, s.skew), Killed: s.killed, Closed: s.drops, Away: s.away,
 	}
 	j := e.Judge()
-	s.result.Verdict = verdict{Records: j.Handled, Duplicates: j.Handled - j.Processed, Faults: j.Examples()}
+	s.result.Verdict = verdictOf(j)
 	s.result.Facts[againFact] = j.Causes()
 	return j
 }

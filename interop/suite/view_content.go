@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// maxFaults bounds the faults that one check lists.
+const maxFaults = 10
+
 // A viewLog reads the topic behind a view from Kafka itself, past the daemon, so that it can say what each virtual partition holds.
 type viewLog struct {
 	client     *kgo.Client
