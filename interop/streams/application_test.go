@@ -19,47 +19,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // patience bounds each wait: on a busy machine an application takes a minute to start.
 const patience = 3 * time.Minute
 
-// start opens the lab of all tests, since Kafka takes a quarter of a minute to start, and compiles their applications.
-var start = sync.OnceValues(func() (l *Lab, err error) {
+// compile returns the command that runs the applications of all tests.
+var compile = sync.OnceValues(func() ([]string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if program, err = suite.Java(ctx, "interop/drivers/java/Streams.java"); err != nil {
-		return nil, err
-	}
-	if labDir, err = os.MkdirTemp("", "streams-"); err != nil {
-		return nil, err
-	}
-	return Open(ctx, "", labDir)
+	return suite.Java(ctx, "interop/drivers/java/Streams.java")
 })
 
-var (
-	program []string
-	labDir  string
-)
+func TestMain(m *testing.M) { testbed.Main(m, kafkaOptions) }
 
-func TestMain(m *testing.M) {
-	status := m.Run()
-	if labDir != "" {
-		lab, err := start()
-		if err == nil {
-			err = lab.Close()
-		}
-		if err == nil && status == 0 {
-			err = os.RemoveAll(labDir)
-		} else {
-			fmt.Fprintln(os.Stderr, "the logs are in", labDir)
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			status = 1
-		}
+// startLab starts daemons beside the Kafka of all tests.
+func startLab(t *testing.T, o testbed.Options) *Lab {
+	t.Helper()
+	dir := testbed.LogDir(t)
+	o.Dir = filepath.Join(dir, "daemons")
+	o.Args = append([]string{initialDelay}, o.Args...)
+	b := testbed.Start(t, o)
+	return &Lab{bin: testbed.Binary(), dir: dir, cluster: b.Kafka, daemon: b.Daemons, kafka: b.Admin()}
+}
+
+// opened has the labs of open. No test here is parallel.
+var opened = map[*testing.T]*Lab{}
+
+// open returns the test's lab of one daemon, which the first call starts.
+func open(t *testing.T) *Lab {
+	t.Helper()
+	if opened[t] == nil {
+		opened[t] = startLab(t, testbed.Options{})
+		t.Cleanup(func() { require.NoError(t, opened[t].daemon.Stop()) })
 	}
-	os.Exit(status)
+	return opened[t]
 }
 
 // An application reads a topic or a view through the daemon, in any number of instances.
@@ -83,13 +78,6 @@ func (l *Lab) application(t *testing.T, name, topology, topic string, settings .
 		"bootstrap.servers=" + l.daemon.Bootstrap(), "application.id=" + name, "topic=" + topic, "num.stream.threads=4",
 		"consumer.session.timeout.ms=6000", "consumer.heartbeat.interval.ms=500",
 	}, settings...)}
-}
-
-func open(t *testing.T) *Lab {
-	t.Helper()
-	lab, err := start()
-	require.NoError(t, err)
-	return lab
 }
 
 // view creates a topic and its view.
@@ -119,6 +107,8 @@ type questioned struct {
 func (a *application) start(number int) *questioned {
 	a.t.Helper()
 	q := &questioned{t: a.t, port: fmt.Sprint(number)}
+	program, err := compile()
+	require.NoError(a.t, err)
 	in, write, err := os.Pipe()
 	require.NoError(a.t, err)
 	read, out, err := os.Pipe()
@@ -139,7 +129,7 @@ func (a *application) start(number int) *questioned {
 
 // dir is where an instance keeps its state and its log.
 func (a *application) dir(number int) string {
-	return filepath.Join(labDir, a.name, fmt.Sprint(number))
+	return filepath.Join(a.lab.dir, a.name, fmt.Sprint(number))
 }
 
 // ask returns the words of an answer.

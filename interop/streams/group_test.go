@@ -17,6 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 var killRounds = flag.Int("rounds", 4, "rounds of kills in TestStreamsGroupUnderKills")
@@ -29,16 +31,7 @@ const (
 // replicated is a lab of three daemons beside the Kafka of all tests.
 func replicated(t *testing.T, flags ...string) *Lab {
 	t.Helper()
-	return replicatedWith(t, lab.Options{Args: flags})
-}
-
-func replicatedWith(t *testing.T, o lab.Options) *Lab {
-	t.Helper()
-	l := *open(t)
-	o.Dir = filepath.Join(labDir, strings.ReplaceAll(t.Name(), "/", "-"))
-	require.NoError(t, l.startDaemons(t.Context(), o))
-	t.Cleanup(l.daemon.Close)
-	return &l
+	return startLab(t, testbed.Options{Daemons: 3, Args: flags})
 }
 
 // request sends a request to a group's coordinator, or to any broker.

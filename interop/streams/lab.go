@@ -17,14 +17,16 @@ import (
 // Lab is an Apache Kafka of one broker with daemons beside it.
 type Lab struct {
 	bin     string
+	dir     string // for logs and state
 	cluster *realkafka.Cluster
 	daemon  *lab.Cluster
 	kafka   *kadm.Client // asks Kafka itself
 }
 
-// Open starts a lab with its files in dir. The daemon is built from the source if bin is empty. On error nothing is left running.
+// Open starts the lab of the demo, which has no test for a test bed. Its files are in dir.
+// The daemon is built from the source if bin is empty. On error nothing is left running.
 func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
-	l = &Lab{bin: bin}
+	l = &Lab{bin: bin, dir: dir}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, l.Close())
@@ -35,11 +37,7 @@ func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
 			return l, err
 		}
 	}
-	if l.cluster, err = realkafka.Start(ctx, realkafka.Options{Properties: map[string]string{
-		initialDelay:                           "3000",
-		"group.streams.min.session.timeout.ms": "1000",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
-	}}); err != nil {
+	if l.cluster, err = realkafka.Start(ctx, kafkaOptions); err != nil {
 		return l, err
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(l.cluster.Bootstrap()))
@@ -47,18 +45,20 @@ func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
 		return l, err
 	}
 	l.kafka = kadm.NewClient(client)
-	return l, l.startDaemons(ctx, lab.Options{Mode: lab.Single, Dir: filepath.Join(dir, "daemon")})
+	l.daemon, err = lab.Start(ctx, lab.Options{
+		Mode: lab.Single, Dir: filepath.Join(dir, "daemon"), Bin: l.bin, Kafka: l.cluster.Bootstrap(), FirstBroker: 1, Args: []string{initialDelay},
+	})
+	return l, err
 }
 
 // An application starts thread by thread. With Kafka's default for this setting they all come to the first rebalance.
-const initialDelay = "group.initial.rebalance.delay.ms"
+const initialDelay = "--group.initial.rebalance.delay.ms=3000"
 
-func (l *Lab) startDaemons(ctx context.Context, o lab.Options) (err error) {
-	o.Bin, o.Kafka, o.FirstBroker = l.bin, l.cluster.Bootstrap(), l.cluster.Brokers()[0].ID
-	o.Args = append([]string{"--" + initialDelay + "=3000"}, o.Args...)
-	l.daemon, err = lab.Start(ctx, o)
-	return err
-}
+var kafkaOptions = realkafka.Options{Properties: map[string]string{
+	"group.initial.rebalance.delay.ms":                            "3000",
+	"group.streams.min.session.timeout.ms":                        "1000",
+	"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+}}
 
 // Close ends what Open started.
 func (l *Lab) Close() (err error) {

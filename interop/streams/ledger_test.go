@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // A ledger writes orders to an application of the topology "ledger" all the time, and reads its committed results from Kafka itself.
@@ -20,7 +23,9 @@ type ledger struct {
 	tasks     int // of each of the two sub-topologies
 	customers []string
 	reader    *kgo.Client
-	judge     judge
+	outcomes  *oracle.Ledger
+	complete  int     // all orders below have their result
+	digits    [10]int // results by the last digit of the order
 	// stopWriting returns when the last order is written.
 	stopWriting func()
 
@@ -56,18 +61,13 @@ func newLedgerOf(t *testing.T, l *Lab, name string, tasks int, onViews bool, set
 	}
 	g := &ledger{tasks: tasks, customers: Customers(tasks, 40/tasks)}
 	g.application = l.application(t, name, "ledger", read, append([]string{"table=" + table, "num.stream.threads=2", "commit.interval.ms=500"}, settings...)...)
-	g.judge = newJudge(g.customers)
+	g.outcomes = oracle.NewLedger()
 	produceNames(t, names, g.customers)
-	var err error
-	g.reader, err = kgo.NewClient(kgo.SeedBrokers(l.cluster.Bootstrap()), kgo.ConsumeTopics(name+"-results"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	require.NoError(t, err)
-	t.Cleanup(g.reader.Close)
-	writer, err := kgo.NewClient(kgo.SeedBrokers(l.cluster.Bootstrap()), kgo.DefaultProduceTopic(topic))
-	require.NoError(t, err)
+	g.reader = testbed.NewClient(t, l.cluster.Bootstrap(), kgo.ConsumeTopics(name+"-results"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	writer := testbed.NewClient(t, l.cluster.Bootstrap(), kgo.DefaultProduceTopic(topic))
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		defer writer.Close()
 		g.write(t.Context(), writer, stop)
 	}()
 	g.stopWriting = sync.OnceFunc(func() {
@@ -90,6 +90,7 @@ func (g *ledger) write(ctx context.Context, writer *kgo.Client, stop <-chan stru
 		var records []*kgo.Record
 		for _, c := range Rounds(g.customers, rounds) {
 			records = append(records, &kgo.Record{Key: []byte(c), Value: fmt.Appendf(nil, "order %d", n)})
+			g.outcomes.Next(c)
 			n++
 		}
 		g.writing.Lock()
@@ -124,10 +125,10 @@ func (g *ledger) read(what string, enough func(last string) bool) {
 	defer cancel()
 	for last := ""; !enough(last); {
 		fetches := g.reader.PollFetches(ctx)
-		require.NoError(g.t, fetches.Err(), "%s: the first order without a result is %d of %d", what, g.judge.complete, g.orders())
+		require.NoError(g.t, fetches.Err(), "%s: the first order without a result is %d of %d", what, g.complete, g.orders())
 		for _, r := range fetches.Records() {
 			if last = string(r.Value); last != lastRecord {
-				require.NoError(g.t, g.judge.add(last), what)
+				require.NoError(g.t, g.add(last), what)
 			}
 		}
 	}
@@ -137,8 +138,8 @@ func (g *ledger) read(what string, enough func(last string) bool) {
 func (g *ledger) advances(when string) {
 	g.t.Helper()
 	begin, goal := time.Now(), g.orders()+2*len(g.customers)
-	g.read(when, func(string) bool { return g.judge.complete >= goal })
-	g.t.Logf("%s: %d results after %v", when, g.judge.complete, time.Since(begin).Round(100*time.Millisecond))
+	g.read(when, func(string) bool { return g.complete >= goal })
+	g.t.Logf("%s: %d results after %v", when, g.complete, time.Since(begin).Round(100*time.Millisecond))
 }
 
 // burst writes so many orders at once, and waits for their results.
@@ -148,7 +149,7 @@ func (g *ledger) burst(orders int) {
 	g.mu.Lock()
 	g.extra = orders / len(g.customers)
 	g.mu.Unlock()
-	g.read("a burst", func(string) bool { return g.judge.complete >= goal })
+	g.read("a burst", func(string) bool { return g.complete >= goal })
 }
 
 // whileIdle holds the orders back, and calls f once all have their result and no transaction is open in the application's topics.
@@ -156,7 +157,7 @@ func (g *ledger) whileIdle(f func()) {
 	g.t.Helper()
 	g.writing.Lock()
 	defer g.writing.Unlock()
-	g.read("before a pause", func(string) bool { return g.judge.complete >= g.orders() })
+	g.read("before a pause", func(string) bool { return g.complete >= g.orders() })
 	until(g.t, "no transaction is open", func(ctx context.Context) (bool, error) {
 		stable, err := g.lab.kafka.ListCommittedOffsets(ctx)
 		ends, endErr := g.lab.kafka.ListEndOffsets(ctx)
@@ -175,7 +176,7 @@ func (g *ledger) whileIdle(f func()) {
 func (g *ledger) drains() {
 	g.t.Helper()
 	g.stopWriting()
-	g.read("after the last order", func(string) bool { return g.judge.complete >= g.orders() })
+	g.read("after the last order", func(string) bool { return g.complete >= g.orders() })
 }
 
 // ends stops the instances, and reads past their last transactions: a repeated result may come last.
@@ -187,54 +188,50 @@ func (g *ledger) ends(instances ...*questioned) {
 	}
 	require.NoError(g.t, produce(g.t.Context(), g.lab.cluster.Bootstrap(), g.name+"-results", []*kgo.Record{{Value: []byte(lastRecord)}}))
 	g.read("at the end", func(last string) bool { return last == lastRecord })
-	require.Len(g.t, g.judge.seen, g.orders())
+	require.NoError(g.t, g.outcomes.ExactlyOnce())
 	g.t.Logf("%d orders have one result each", g.orders())
 }
 
-// A judge knows what the topology "ledger" makes of orders of all customers in turn.
-type judge struct {
-	customers []string
-	seen      map[int]bool
-	complete  int // all orders below have their result
-	digits    [10]int
+// recordOf returns the customer of order n, and its number among that customer's orders.
+func (g *ledger) recordOf(n int) (customer string, number int) {
+	return g.customers[n%len(g.customers)], n/len(g.customers) + 1
 }
 
-func newJudge(customers []string) judge { return judge{customers: customers, seen: map[int]bool{}} }
-
-// add fails for a result that is repeated, or whose name or counts are wrong. The count of a customer shows the order of its key.
-func (j *judge) add(result string) error {
+// add fails for a result whose name or counts are wrong, or that the oracle refuses. All orders of a customer have the same last digit,
+// so the repartition keeps their order.
+func (g *ledger) add(result string) error {
 	var n int
 	if _, err := fmt.Sscanf(result, "order %d", &n); err != nil || n < 0 {
 		return fmt.Errorf("%q is no result", result)
 	}
-	if j.seen[n] {
-		return fmt.Errorf("%q: the order has had a result", result)
-	}
-	j.seen[n] = true
-	for j.seen[j.complete] {
-		j.complete++
-	}
-	j.digits[n%10]++
-	if want := fmt.Sprintf("order %d name of %s %d %d", n, j.customers[n%len(j.customers)], n/len(j.customers)+1, j.digits[n%10]); result != want {
+	customer, number := g.recordOf(n)
+	g.digits[n%10]++
+	if want := fmt.Sprintf("order %d name of %s %d %d", n, customer, number, g.digits[n%10]); result != want {
 		return fmt.Errorf("%q should be %q", result, want)
 	}
-	return nil
+	err := g.outcomes.Add(oracle.Delivery{Key: customer, Number: number})
+	for g.outcomes.Has(g.recordOf(g.complete)) {
+		g.complete++
+	}
+	return err
 }
 
-func TestJudge(t *testing.T) {
+func TestResultsOfTheLedger(t *testing.T) {
 	for result, fault := range map[string]string{
-		"order 10 name of a 6 2": "",
-		"order 0 name of a 1 2":  "has had a result",
+		"order 10 name of a 2 2": "",
+		"order 0 name of a 1 2":  "got record 1, want 2",
 		"order 10 name of a 5 2": "should be",
-		"order 10 name of a 6 1": "should be",
-		"order 10 name of b 6 2": "should be",
+		"order 10 name of a 2 1": "should be",
+		"order 10 name of b 2 2": "should be",
 		"nonsense":               "no result",
 	} {
-		j := newJudge([]string{"a", "b"})
-		require.NoError(t, j.add("order 0 name of a 1 1"))
-		if err := j.add(result); fault == "" {
+		g := ledger{customers: strings.Split("abcdefghij", ""), outcomes: oracle.NewLedger()}
+		g.outcomes.Next("a")
+		g.outcomes.Next("a")
+		require.NoError(t, g.add("order 0 name of a 1 1"))
+		if err := g.add(result); fault == "" {
 			require.NoError(t, err)
-			require.Equal(t, 1, j.complete)
+			require.Equal(t, 1, g.complete)
 		} else {
 			require.ErrorContains(t, err, fault)
 		}

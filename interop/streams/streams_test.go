@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 var allTasks = strings.Fields("0_0 0_1 0_2 0_3 0_4 0_5 0_6 0_7")
@@ -155,7 +157,7 @@ func produceNames(t *testing.T, topic string, customers []string) {
 	for _, c := range customers {
 		names = append(names, &kgo.Record{Key: []byte(c), Value: []byte("name of " + c)})
 	}
-	require.NoError(t, produce(t.Context(), open(t).cluster.Bootstrap(), topic, names))
+	require.NoError(t, produce(t.Context(), testbed.SharedKafka(t).Bootstrap(), topic, names))
 }
 
 // requireJoined checks that each order, from one on, has found its customer's name once.

@@ -15,6 +15,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 const (
@@ -184,7 +186,7 @@ func TestInstancesAreKilledInAWarmUp(t *testing.T) {
 
 // A new leader knows nothing of the progress of a warm-up. It must neither end it early nor wait for ever.
 func TestLeadersFailInAWarmUp(t *testing.T) {
-	l := replicatedWith(t, lab.Options{Faults: []lab.Fault{lab.Cuttable}})
+	l := startLab(t, testbed.Options{Daemons: 3, Faults: []lab.Fault{lab.Cuttable}})
 	g := newScaleOut(t, l, "warm-leaders", ledgerTasks, false)
 	g.next = g.startSlow(2)
 	g.warming("before the first kill")
