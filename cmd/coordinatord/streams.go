@@ -53,8 +53,9 @@ func onlyOnCommandLine(cmd *cobra.Command, flags ...string) {
 
 // withDaemon calls use with a client for a [streams.Application], within --timeout if that is set.
 func (c *clientFlags) withDaemon(ctx context.Context, use func(context.Context, *kgo.Client) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if c.timeout != 0 {
-		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 	}
@@ -63,7 +64,10 @@ func (c *clientFlags) withDaemon(ctx context.Context, use func(context.Context, 
 		return err
 	}
 	defer client.Close()
-	if err := client.Ping(ctx); err != nil {
+	// This only explains a wrong address or login. A daemon that does not respond may be one of several.
+	ping, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	if err := client.Ping(ping); err != nil && ping.Err() == nil {
 		return c.explain(err)
 	}
 	return use(ctx, client)

@@ -45,12 +45,17 @@ type Scaling struct {
 
 	writer        *writer
 	inTransaction bool
+	progressed    func()    // keeps the attempt alive
+	pausedAt      time.Time // zero unless this run has drained the application
 	pause         time.Duration
 }
 
 // Plan checks a scaling, or finds where an earlier command has left it, and changes nothing. If it refuses stores, it also returns a
-// Scaling, of which only [Scaling.Report] may be used.
+// Scaling, of which only [Scaling.Report] may be used. ctx must outlast the Scaling, and its end closes connections.
 func (a Application) Plan(ctx context.Context, q Request) (*Scaling, error) {
+	if _, err := a.failOver(ctx); err != nil {
+		return nil, err
+	}
 	found, err := a.look(ctx)
 	if err != nil {
 		return nil, err
@@ -117,10 +122,14 @@ func (s *Scaling) checkChange(ctx context.Context, check *scale.Change) error {
 }
 
 func (s *Scaling) readTopology(ctx context.Context) error {
-	return retry(ctx, func() (err error) {
+	err := retry(ctx, func() (err error) {
 		s.move.topology, err = s.daemon.Topology(ctx, s.name)
 		return err
 	})
+	if err != nil {
+		return fmt.Errorf("cannot describe its group, which needs DESCRIBE on all its topics: %w", err)
+	}
+	return nil
 }
 
 func (s *Scaling) clientIDs() []string {

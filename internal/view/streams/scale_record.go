@@ -44,6 +44,7 @@ type Application struct {
 	client    *kgo.Client
 	admin     *kadm.Client
 	daemon    daemon
+	reconnect func(context.Context) (Application, scale.Status, error)
 	stepBytes int64
 }
 
@@ -52,7 +53,8 @@ func FreshMetadata() kgo.Opt { return kgo.MetadataMinAge(10 * time.Millisecond) 
 
 // NewApplication returns the application with this id. client is connected to the daemons.
 func NewApplication(client *kgo.Client, id string) Application {
-	return Application{id, client, kadm.NewClient(client), daemonClient{scaleclient.Client{Daemon: client}, client}, stepBytes}
+	reconnect := func(ctx context.Context) (Application, scale.Status, error) { return fastestDaemon(ctx, client, id) }
+	return Application{id, client, kadm.NewClient(client), daemonClient{scaleclient.Client{Daemon: client}, client}, reconnect, stepBytes}
 }
 
 // retry repeats a request across elections and restarts.

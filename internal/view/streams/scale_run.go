@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,37 +30,28 @@ func (s *Scaling) Run(ctx context.Context) (err error) {
 	if !s.Begins() && !s.pastCut() {
 		return s.addClientIDs(ctx)
 	}
-	s.writer, err = newWriter(s.client, transactionalID(s.name), s.stepBytes)
-	if err != nil {
-		return err
+	for n := range maxAttempts {
+		err = s.attempt(ctx, firstPatience<<n)
+		if err == nil {
+			return nil
+		}
+		if !s.mayResume(ctx, err) {
+			break
+		}
 	}
-	defer s.writer.producer.Close()
-	var renewing sync.WaitGroup
-	defer renewing.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	renewing.Go(func() { s.renew(ctx) })
-	if err := s.run(ctx); err != nil {
-		return s.abandon(ctx, err)
-	}
-	return nil
+	return s.abandon(ctx, err)
 }
 
 func (s *Scaling) run(ctx context.Context) error {
 	if err := s.takeOver(ctx); err != nil || !s.Begins() && !s.pastCut() {
 		return err
 	}
+	s.progressed()
 	if s.pastCut() {
 		s.request.Observer.Phase(s.App.Phase)
 		return inOrder(ctx, s.checkCopies, s.finish)
 	}
-	if err := inOrder(ctx, s.prepare, s.copyAhead, s.warmUp); err != nil {
-		return err
-	}
-	paused := time.Now()
-	err := inOrder(ctx, s.drain, s.finish)
-	s.pause = time.Since(paused)
-	return err
+	return inOrder(ctx, s.prepare, s.copyAhead, s.warmUp, s.drain, s.finish)
 }
 
 func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
@@ -78,6 +68,10 @@ func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
 	if err := s.enter(ctx, phase); err != nil {
 		return err
 	}
+	if !s.pausedAt.IsZero() {
+		s.pause = time.Since(s.pausedAt)
+	}
+	s.progressed()
 	s.request.Observer.Phase(phase)
 	return nil
 }
@@ -117,6 +111,10 @@ func (s *Scaling) takeOver(ctx context.Context) error {
 		return err
 	}
 	s.snapshot = found
+	deleted := func(t *Topic) bool { return found.journal.store(t.Name) == nil }
+	if found.pastCut() && found.App.Note == s.token && !slices.ContainsFunc(s.stores(), deleted) { // an earlier attempt of this run
+		return nil
+	}
 	if sequenceOf(found.App) == sequenceOf(planned.App) && reflect.DeepEqual(found.journal, planned.journal) {
 		return nil
 	}
@@ -211,6 +209,7 @@ func (s *Scaling) warmUp(ctx context.Context) error {
 
 // drain pauses the application, and ends with the cut.
 func (s *Scaling) drain(ctx context.Context) error {
+	s.pausedAt = time.Now()
 	if err := s.advance(ctx, scale.Draining); err != nil {
 		return err
 	}
@@ -257,6 +256,9 @@ func (s *Scaling) cut(ctx context.Context) error {
 
 // checkCopies makes sure that the new partitions are as an earlier command left them after the cut.
 func (s *Scaling) checkCopies(ctx context.Context) error {
+	if !s.App.Phase.AwaitsCommand() {
+		return nil
+	}
 	for _, t := range s.stores() {
 		p := s.journal.Stores[t.Name]
 		logs, err := s.untouched(ctx, t, p)
@@ -321,7 +323,7 @@ func (s *Scaling) noteShown(ctx context.Context) error {
 
 // abandon lets the application go on at once if it can, and adds its state to the cause.
 func (s *Scaling) abandon(ctx context.Context, cause error) error {
-	if errors.Is(cause, kerr.ProducerFenced) || errors.Is(cause, kerr.InvalidProducerEpoch) {
+	if fenced(cause) {
 		return fmt.Errorf("%w\nThis command was fenced: another one has taken over, or it has stood still for %v. Unless one runs, run it again", cause, transactionTimeout)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)

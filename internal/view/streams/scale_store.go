@@ -216,6 +216,7 @@ func (s *Scaling) pass(ctx context.Context, activity string, write func(*Topic, 
 			err := t.eachPage(ctx, s.client, int32(p), extent{read[p], e.end}, func(records []*kgo.Record, next int64) error {
 				done += next - read[p]
 				read[p] = next
+				s.progressed()
 				s.request.Observer.Progress(activity, done, total)
 				return s.step(ctx, func() error { return write(t, records) })
 			})

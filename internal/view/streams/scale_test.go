@@ -108,6 +108,22 @@ func TestAPlanFromBeforeAnotherCommandIsMadeAgain(t *testing.T) {
 	require.Equal(t, before, a.footprint())
 }
 
+func TestAfterTheCutTheCommandResumesByItself(t *testing.T) {
+	for _, point := range []string{"cut", "Writing tombstones 2", "shown"} {
+		t.Run(point, func(t *testing.T) {
+			a := newScaled(t, 2)
+			c := a.command(events{point: func(*command) {
+				a.kafka.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+					return answerProduce(r, kerr.InvalidRecord.Code), nil, true
+				})
+			}})
+			require.NoError(t, c.scale(2))
+			require.Positive(t, c.report.Stores[0].Copied)
+			a.requireState("app", 4)
+		})
+	}
+}
+
 func TestLostResponsesOfTheDaemon(t *testing.T) {
 	a, on := newScaled(t, 2), events{}
 	for phase := scale.Open; phase <= scale.Shown; phase++ {

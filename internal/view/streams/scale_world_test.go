@@ -191,7 +191,11 @@ func (a *scaled) command(on map[string]func(*command)) *command {
 
 func (c *command) application() Application {
 	client := c.connect()
-	return Application{"app", client, kadm.NewClient(client), c, 1}
+	reconnect := func(ctx context.Context) (Application, scale.Status, error) {
+		status, err := c.Status(ctx, "app")
+		return c.application(), status, err
+	}
+	return Application{"app", client, kadm.NewClient(client), c, reconnect, 1}
 }
 
 func (c *command) scale(factor int32) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -51,7 +52,7 @@ func newWriter(client *kgo.Client, transactionalID string, stepBytes int64) (*wr
 		w.codec.compressors[int(kgo.CodecGzip)+i] = compressor
 	}
 	// The writer ends each batch itself: Kafka's limit is for the compressed batch, so one record may be larger than max.message.bytes.
-	opts := append(client.Opts(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.ManualFlushing(),
+	opts := append(slices.Clone(client.Opts()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.ManualFlushing(),
 		kgo.MaxBufferedRecords(math.MaxInt32), kgo.ProducerBatchMaxBytes(maxRecordBytes), kgo.WithCompressor(&w.codec))
 	if transactionalID != "" {
 		opts = append(opts, kgo.TransactionalID(transactionalID), kgo.TransactionTimeout(transactionTimeout))
