@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,6 +27,21 @@ const (
 	RightsKafka RightsMode = "kafka" // Kafka's ACLs are enforced
 )
 
+// KnownRights returns the cached permissions of clients without a login, encoded for a daemon that has to start while Kafka is down. It
+// returns nil if there are none to store.
+func (s *Server) KnownRights() []byte {
+	if s.cfg.Rights.Mode == RightsOff || s.cfg.SASL {
+		return nil
+	}
+	return s.acls.Encode()
+}
+
+// RestoreRights loads a result of KnownRights; call it before Start. The permissions are checked again as soon as Kafka responds. nil
+// stands for a release that stored none and enforced no ACLs: everything is permitted until Kafka responds.
+func (s *Server) RestoreRights(data []byte) error {
+	return s.acls.Restore(data)
+}
+
 // authorize checks a client's permissions. A request whose permissions are all cached costs no allocation and no shared lock.
 func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	if u.srv.cfg.Rights.Mode == RightsOff {
@@ -49,7 +63,7 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 		}
 		msg = plain
 	}
-	d, err := acl.Decide(msg, clientAuthorizer{u, req.ClientID})
+	d, err := acl.Decide(msg, u.acls.Authorizer(req.ClientID))
 	if err != nil {
 		return wire.Permission{}, err
 	}
@@ -65,58 +79,10 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 
 // allowedByCache reports whether a commit or a heartbeat needs only permissions that are cached as granted.
 func (u *upstream) allowedByCache(msg kmsg.Request) bool {
-	if u.probeCount.Load() > 0 {
+	if u.probes.Any() {
 		u.collectProbes()
 	}
-	now := u.srv.clock()
-	if u.login == nil && u.srv.anonymous.noAuthorizer(now) {
-		return true
-	}
-	switch r := msg.(type) {
-	case *kmsg.HeartbeatRequest:
-		return u.mayRead(acl.Group, r.Group, now)
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return len(r.SubscribedTopicNames) == 0 && u.mayRead(acl.Group, r.Group, now)
-	case *kmsg.StreamsGroupHeartbeatRequest:
-		return r.Topology == nil && u.mayRead(acl.Group, r.Group, now)
-	case *kmsg.OffsetCommitRequest:
-		return u.commits(r, now)
-	case *wire.OffsetCommit:
-		return u.commits(r.Commit(), now)
-	case *wire.FineCommit:
-		return u.commits(&r.OffsetCommitRequest, now)
-	}
-	return false
-}
-
-func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
-	if !u.mayRead(acl.Group, r.Group, now) {
-		return false
-	}
-	for i := range r.Topics {
-		name, known := r.Topics[i].Topic, true
-		if r.Version >= commitTopicIDs {
-			name, known = u.topicNames[r.Topics[i].TopicID]
-		}
-		if !known || !u.mayRead(acl.Topic, name, now) {
-			return false
-		}
-	}
-	return true
-}
-
-const commitTopicIDs = 10 // the first version of OffsetCommit that has them
-
-// mayRead reports whether READ on a resource is cached as granted, and renews the entry before it expires.
-func (u *upstream) mayRead(kind acl.Kind, name string, now int64) bool {
-	g := u.grants[permission{kind, acl.Read, name}]
-	if g == nil || g.verdict(now, u.srv.cfg.Rights.Cache) != acl.Allowed {
-		return false
-	}
-	if g.needsRenewal(now, u.srv.cfg.Rights.Cache) {
-		u.renew(now, g)
-	}
-	return true
+	return u.acls.Allows(msg)
 }
 
 // permitLookup replaces the coordinators of groups that the client may not describe by errors.
@@ -130,7 +96,7 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 	if u.allowedByCache(req) {
 		return resp, nil
 	}
-	d, err := acl.Decide(req, clientAuthorizer{u, clientID})
+	d, err := acl.Decide(req, u.acls.Authorizer(clientID))
 	if err != nil {
 		return nil, err
 	}
@@ -143,69 +109,22 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 		if req.Version >= 4 {
 			name = req.CoordinatorKeys[0]
 		}
-		now := u.srv.clock()
-		if g := u.grant(permission{acl.Group, acl.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == acl.Unknown {
-			u.renew(now, g)
-		}
+		u.acls.Prefetch(acl.Group, acl.Read, name)
 	}
 	return resp, nil
 }
 
-// clientAuthorizer implements acl.Authorizer for one client.
-type clientAuthorizer struct {
-	u        *upstream
-	clientID string
-}
+// aclConn implements aclcache.Conn.
+type aclConn struct{ *upstream }
 
-// Authorize implements acl.Authorizer.
-func (a clientAuthorizer) Authorize(kind acl.Kind, op acl.Operation, names []string) ([]acl.Verdict, error) {
-	u := a.u
-	verdicts, err := u.verdicts(kind, op, names)
-	if u.srv.cfg.Rights.Mode != RightsLog {
-		return verdicts, err
-	}
-	for i, v := range verdicts {
-		if v == acl.Denied && kind != acl.Cluster {
-			u.srv.denialLog.logMissing(u.clientName(a.clientID), permission{kind, op, names[i]})
-		}
-		verdicts[i] = acl.Allowed
-	}
-	return verdicts, err
-}
+// HasLogin implements aclcache.Conn.
+func (u aclConn) HasLogin() bool { return u.login != nil }
 
-// verdicts returns Kafka's verdict on an operation for each name. It waits for verdicts that are not cached.
-func (u *upstream) verdicts(kind acl.Kind, op acl.Operation, names []string) ([]acl.Verdict, error) {
-	cache := u.srv.cfg.Rights.Cache
-	grants := make([]*grant, len(names))
-	var open []*grant
-	now := u.srv.clock()
-	for i, name := range names {
-		g := u.grant(permission{kind, op, name})
-		grants[i] = g
-		if g.verdict(now, cache) == acl.Unknown {
-			open = append(open, g)
-		}
-	}
-	if open != nil {
-		if err := u.probeAndWait(open); err != nil {
-			return nil, err
-		}
-	}
-	if open = slices.DeleteFunc(open, func(g *grant) bool { return !g.awaitsFetch() }); len(open) > 0 {
-		if err := u.probeAndWait(open); err != nil {
-			return nil, err
-		}
-	}
-	verdicts := make([]acl.Verdict, len(names))
-	for i, g := range grants {
-		verdicts[i] = g.last(now)
-	}
-	return verdicts, nil
-}
+// ClientName implements aclcache.Conn.
+func (u aclConn) ClientName(clientID string) string { return u.clientName(clientID) }
 
-// TopicName implements acl.Authorizer.
-func (a clientAuthorizer) TopicName(id [16]byte) (string, acl.Verdict) {
-	u := a.u
+// TopicName implements aclcache.Conn.
+func (u aclConn) TopicName(id [16]byte) (string, acl.Verdict) {
 	name, _, ok := u.srv.dir.metadata.LookupID(id)
 	if !ok {
 		ctx, done := u.dialContext()
@@ -217,9 +136,5 @@ func (a clientAuthorizer) TopicName(id [16]byte) (string, acl.Verdict) {
 			return "", acl.Denied
 		}
 	}
-	if u.topicNames == nil || len(u.topicNames) >= maxGrants {
-		u.topicNames = make(map[[16]byte]string)
-	}
-	u.topicNames[id] = name
 	return name, acl.Allowed
 }

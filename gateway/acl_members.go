@@ -10,7 +10,7 @@ import (
 
 // ClientsHaveOwnACLs reports whether Kafka may deny a client a topic that the daemon can read. It may wait for Kafka.
 func (s *Server) ClientsHaveOwnACLs() bool {
-	return s.cfg.SASL && !s.anonymous.noAuthorizer(s.clock())
+	return s.cfg.SASL && !s.acls.NoAuthorizer()
 }
 
 // checkMemberAccess finds out whether the member that sends a request has READ on the topics that the leader has asked about. To join a
@@ -35,7 +35,7 @@ func (u *upstream) checkMemberAccess(msg kmsg.Request) error {
 		return nil
 	}
 	topics := notes.AccessDue(group, member, time.Now())
-	verdicts, err := u.verdicts(acl.Topic, acl.Read, topics)
+	verdicts, err := u.acls.Verdicts(acl.Topic, acl.Read, topics)
 	for i, v := range verdicts {
 		if v == acl.Allowed || v == acl.Denied {
 			notes.NoteAccess(group, member, topics[i], v == acl.Allowed, time.Now())

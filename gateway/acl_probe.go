@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -19,13 +21,8 @@ import (
 // probeTimeout is how long a request waits for a verdict that is not cached.
 const probeTimeout = 5 * time.Second
 
-// probeAndWait probes permissions of one kind and waits for the verdicts. Those without a response stay unknown. An error means that the
-// client has to log in again.
-func (u *upstream) probeAndWait(grants []*grant) error {
-	if u.login == nil {
-		u.srv.anonymous.probe(grants)
-		return nil
-	}
+// ProbeAndWait implements aclcache.Conn.
+func (u aclConn) ProbeAndWait(grants []*aclcache.Grant) error {
 	if u.loginLostAt.IsZero() {
 		if err := u.awaitIdle(); err != nil {
 			return err
@@ -38,7 +35,7 @@ func (u *upstream) probeAndWait(grants []*grant) error {
 	if !u.loginLostAt.IsZero() {
 		return u.whileLoggedOut(grants)
 	}
-	if err := u.probe(grants, u.srv.clock()); err != nil {
+	if err := u.sendProbes(grants, u.srv.clock()); err != nil {
 		return err
 	}
 	u.readsInline = true
@@ -56,46 +53,39 @@ func (u *upstream) probeAndWait(grants []*grant) error {
 
 // whileLoggedOut handles a client whose login was lost with its broker connection. Cached permissions count while Kafka is down. If one
 // is missing and the broker accepts connections again, the client has to log in again.
-func (u *upstream) whileLoggedOut(grants []*grant) error {
+func (u *upstream) whileLoggedOut(grants []*aclcache.Grant) error {
 	for _, g := range grants {
-		if g.state.Load()&1 == 0 {
+		if g.Latest() != acl.Allowed {
 			return u.demandLogin()
 		}
 	}
 	return nil
 }
 
-// renew probes permissions of one kind again without waiting for the response.
-func (u *upstream) renew(now int64, grants ...*grant) {
-	switch {
-	case u.login == nil:
-		u.srv.anonymous.renew(grants...)
-	case u.loginLostAt.IsZero():
-		if u.pending.Load() == 0 && !u.isOpen() {
-			u.markLoginLost()
-			return
-		}
-		// A failed write also fails the next flush, unless the client has no request in flight.
-		_ = u.probe(grants, now)
+// Probe implements aclcache.Conn.
+func (u aclConn) Probe(grants []*aclcache.Grant, now int64) {
+	if !u.loginLostAt.IsZero() {
+		return
 	}
+	if u.pending.Load() == 0 && !u.isOpen() {
+		u.markLoginLost()
+		return
+	}
+	// A failed write also fails the next flush, unless the client has no request in flight.
+	_ = u.sendProbes(grants, now)
 }
 
-// probe sends the probes about grants of one kind.
-func (u *upstream) probe(grants []*grant, now int64) error {
+// sendProbes sends the probes about grants of one kind.
+func (u *upstream) sendProbes(grants []*aclcache.Grant, now int64) error {
 	idle := u.pending.Load() == 0 && u.wr.Buffered() == 0
 	var err error
-	for _, a := range u.srv.probes(grants, u.broker) {
+	for _, a := range u.srv.acls.Probes(grants, u.broker) {
 		u.corr++
-		a.corr, a.after, a.at = u.corr, u.sent, now
-		for _, g := range a.grants {
-			g.probedAt.Store(now)
-		}
-		u.mu.Lock()
-		u.openProbes = append(u.openProbes, a)
-		u.mu.Unlock()
-		u.probeCount.Add(1)
+		a.Corr = u.corr
+		a.After = u.sent
+		u.probes.Add(a, now)
 		if err == nil {
-			err = u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, a.probe.Req, a.corr))
+			err = u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, a.Req, a.Corr))
 		}
 	}
 	if err == nil {
@@ -109,22 +99,17 @@ func (u *upstream) probe(grants []*grant, now int64) error {
 }
 
 // nextProbe returns the probe to which the broker's next response belongs; nil if it belongs to a client's request.
-func (u *upstream) nextProbe() *pendingProbe {
-	if u.probeCount.Load() == 0 {
-		return nil
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if len(u.openProbes) > 0 && u.openProbes[0].after == u.received.Load() {
-		return &u.openProbes[0]
+func (u *upstream) nextProbe() *aclcache.Probe {
+	if p := u.probes.Oldest(); p != nil && p.After == u.received.Load() {
+		return p
 	}
 	return nil
 }
 
 // readProbe reads the response to the next probe. If the response does not begin within timeout, it can still be read later. A timeout
 // of 0 sets no limit.
-func (u *upstream) readProbe(a *pendingProbe, timeout time.Duration) error {
-	s := wire.Slot{Key: a.probe.Req.Key(), Version: a.probe.Req.GetVersion(), Corr: a.corr}
+func (u *upstream) readProbe(a *aclcache.Probe, timeout time.Duration) error {
+	s := wire.Slot{Key: a.Req.Key(), Version: a.Req.GetVersion(), Corr: a.Corr}
 	size, err := u.awaitResponseStart(s, timeout)
 	if err != nil {
 		return err
@@ -141,17 +126,11 @@ func (u *upstream) readProbe(a *pendingProbe, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	resp := a.probe.Req.ResponseKind()
+	resp := a.Req.ResponseKind()
 	if err := decode(resp, s.Version, body); err != nil {
 		return fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
-	for i, v := range a.probe.Verdicts(resp) {
-		a.grants[i].record(v, a.at)
-	}
-	u.mu.Lock()
-	u.openProbes = u.openProbes[1:]
-	u.mu.Unlock()
-	u.probeCount.Add(-1)
+	u.probes.Complete(a, resp)
 	return nil
 }
 
@@ -200,19 +179,7 @@ func (u *upstream) markLoginLost() {
 		u.wr.Release()
 		u.wr = wire.NewWriter(u.nc, u.srv.cfg.UpstreamWriteTimeout) // the old writer's error is sticky, and would fail even an empty flush
 	}
-	u.forgetProbes()
-}
-
-func (u *upstream) forgetProbes() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for i := range u.openProbes {
-		for _, g := range u.openProbes[i].grants {
-			g.probedAt.Store(0)
-		}
-	}
-	u.openProbes = nil
-	u.probeCount.Store(0)
+	u.probes.Abandon()
 }
 
 // reachableSince reports whether Kafka has been reachable since a broker connection ended. It dials in the background, and a later call

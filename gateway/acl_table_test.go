@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -100,12 +101,20 @@ func answerTo(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
+// loggedInUpstream has no broker, so it can use only cached permissions.
+func loggedInUpstream(t *testing.T) *upstream {
+	s := &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka}}}
+	s.acls = aclcache.New(t.Context(), aclcache.Config{TTL: time.Hour, Clock: s.clock})
+	u := &upstream{srv: s, login: &login{}}
+	u.acls = s.acls.Open(aclConn{u})
+	return u
+}
+
 // TestCachedPermissionsAllocateNothing: a commit or heartbeat whose permissions are known takes no memory.
 func TestCachedPermissionsAllocateNothing(t *testing.T) {
-	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
-	for _, r := range []permission{{acl.Group, acl.Read, "g"}, {acl.Topic, acl.Read, "t"}} {
-		l.grant(r).record(acl.Allowed, l.srv.clock())
-	}
+	l := loggedInUpstream(t)
+	l.acls.Grant(acl.Group, acl.Read, "g").Record(acl.Allowed, l.srv.clock())
+	l.acls.Grant(acl.Topic, acl.Read, "t").Record(acl.Allowed, l.srv.clock())
 	l.traits.Store(unnamedClient)
 	l.srv.libraries = newRecentSet(time.Minute, 100)
 	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {notedAt: l.srv.clock()}}
@@ -122,10 +131,10 @@ func TestCachedPermissionsAllocateNothing(t *testing.T) {
 
 // The topics of a fine commit have no partitions, which must neither hide a topic nor cost the permitted ones their frames.
 func TestFineCommitLosesDeniedTopics(t *testing.T) {
-	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
-	l.grant(permission{acl.Group, acl.Read, "g"}).record(acl.Allowed, l.srv.clock())
-	l.grant(permission{acl.Topic, acl.Read, "open"}).record(acl.Allowed, l.srv.clock())
-	l.grant(permission{acl.Topic, acl.Read, "secret"}).record(acl.Denied, l.srv.clock())
+	l := loggedInUpstream(t)
+	l.acls.Grant(acl.Group, acl.Read, "g").Record(acl.Allowed, l.srv.clock())
+	l.acls.Grant(acl.Topic, acl.Read, "open").Record(acl.Allowed, l.srv.clock())
+	l.acls.Grant(acl.Topic, acl.Read, "secret").Record(acl.Denied, l.srv.clock())
 	commit := func(topics ...string) *wire.Request {
 		msg := &kmsg.OffsetCommitRequest{Version: 8, Group: "g"}
 		for _, name := range topics {

@@ -79,7 +79,7 @@ func (u *upstream) mayListKeys(clientID, group string) (*refusal, error) {
 
 // mayReadTopic checks READ whatever --group-authorization says, as a fetch does.
 func (u *upstream) mayReadTopic(topic string) (*refusal, error) {
-	verdicts, err := u.verdicts(acl.Topic, acl.Read, []string{topic})
+	verdicts, err := u.acls.Verdicts(acl.Topic, acl.Read, []string{topic})
 	switch {
 	case err != nil || verdicts[0] == acl.Allowed:
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
@@ -28,11 +29,11 @@ type memberKey struct{ group, member string }
 
 // subscriber is a connection's state of one member's regex subscription.
 type subscriber struct {
-	regex   string           // "": none
-	list    *kafka.TopicList // the topic list in which the matches were found
-	matches []*grant         // DESCRIBE on each matching topic
-	noted   topicregex.Note  // the last note that the coordinator has accepted
-	notedAt int64            // by the server's clock; 0: never
+	regex   string            // "": none
+	list    *kafka.TopicList  // the topic list in which the matches were found
+	matches []*aclcache.Grant // DESCRIBE on each matching topic
+	noted   topicregex.Note   // the last note that the coordinator has accepted
+	notedAt int64             // by the server's clock; 0: never
 }
 
 // resolveRegex adds a note to an authorized heartbeat if the matching topics have changed or the regex may have. It waits for Kafka only
@@ -102,43 +103,23 @@ func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if list != s.list {
 		s.list, s.matches = list, nil
 		for _, name := range topicregex.Match(s.regex, list.Names) {
-			s.matches = append(s.matches, u.grant(permission{acl.Topic, acl.Describe, name}))
+			s.matches = append(s.matches, u.acls.Grant(acl.Topic, acl.Describe, name))
 		}
 	}
-	enforced := u.srv.cfg.Rights.Mode != RightsOff && (u.login != nil || !u.srv.anonymous.noAuthorizer(u.srv.clock()))
+	enforced := u.srv.cfg.Rights.Mode != RightsOff && (u.login != nil || !u.srv.acls.NoAuthorizer())
 	if enforced {
-		if err := u.refreshGrants(s.matches, wait); err != nil {
+		if err := u.acls.Refresh(s.matches, wait); err != nil {
 			return topicregex.Note{}, err
 		}
 	}
 	note := topicregex.Note{Regex: s.regex, Topics: make([]string, 0, len(s.matches))}
 	for _, g := range s.matches {
-		switch state := g.state.Load(); {
-		case !enforced || state&1 == 1:
-			note.Topics = append(note.Topics, g.name)
-		case state == 0:
+		switch verdict := g.Latest(); {
+		case !enforced || verdict == acl.Allowed:
+			note.Topics = append(note.Topics, g.Name())
+		case verdict == acl.Unknown:
 			return topicregex.Note{}, nil
 		}
 	}
 	return note, nil
-}
-
-// refreshGrants probes the permissions whose verdicts are old, including denials. Without wait, a later call sees the new verdicts.
-func (u *upstream) refreshGrants(grants []*grant, wait bool) error {
-	now, cache := u.srv.clock(), u.srv.cfg.Rights.Cache
-	var due []*grant
-	for _, g := range grants {
-		neverProbed := g.state.Load() == 0 && g.probedAt.Load() == 0
-		if wait && g.verdict(now, cache) == acl.Unknown || neverProbed || g.needsRenewal(now, cache) {
-			due = append(due, g)
-		}
-	}
-	switch {
-	case due == nil:
-	case wait:
-		return u.probeAndWait(due)
-	default:
-		u.renew(now, due...)
-	}
-	return nil
 }

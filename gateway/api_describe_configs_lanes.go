@@ -167,7 +167,7 @@ func (u *upstream) describableGroups(clientID string, groups []laneconfig.Group)
 	if u.srv.cfg.Rights.Mode == RightsOff {
 		return groups, nil, nil
 	}
-	d, err := acl.Decide(kmsg.NewPtrListGroupsRequest(), clientAuthorizer{u, clientID})
+	d, err := acl.Decide(kmsg.NewPtrListGroupsRequest(), u.acls.Authorizer(clientID))
 	if err != nil || d.Finish == nil {
 		return groups, nil, err
 	}

@@ -1,8 +1,6 @@
 package gateway
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
@@ -15,17 +13,11 @@ func (u fetchClient) DeniedTopics(names []string) (map[string]int16, error) {
 		return nil, errLostLogin
 	}
 	u.collectProbes()
-	now := u.srv.clock()
-	var open []string
-	for _, name := range names {
-		if !slices.Contains(open, name) && !u.mayRead(acl.Topic, name, now) {
-			open = append(open, name)
-		}
-	}
+	open := u.acls.UncachedReads(names)
 	if open == nil {
 		return nil, nil
 	}
-	verdicts, err := u.verdicts(acl.Topic, acl.Read, open)
+	verdicts, err := u.acls.Verdicts(acl.Topic, acl.Read, open)
 	codes := make(map[string]int16)
 	for i, v := range verdicts {
 		switch v {

@@ -186,7 +186,7 @@ func (u *upstream) inspectSASL(h wire.Header, body []byte) (wire.Verdict, error)
 	if u.cert.user != "" {
 		return refuseLogin(h, body)
 	}
-	u.grants = nil // the new login may have other permissions, and probes in flight belong to the old one
+	u.acls.Clear() // the new login may have other permissions, and probes in flight belong to the old one
 	return u.login.inspect(h, body)
 }
 

@@ -123,6 +123,8 @@ func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequ
 	return all, nil
 }
 
+const commitTopicIDs = 10 // the first version of OffsetCommit that has them
+
 // nameTopics adds the names of a request's topics if the broker's version has no topic ids, and then returns the ids by name. It fails
 // if Kafka cannot be asked. An unknown id gets a name that no topic can have.
 func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) (ids map[string][16]byte, ok bool) {
@@ -134,7 +136,7 @@ func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) 
 		return ids != nil
 	}
 	nameOf := func(id [16]byte) string {
-		name, verdict := clientAuthorizer{u, clientID}.TopicName(id)
+		name, verdict := u.acls.Authorizer(clientID).TopicName(id)
 		ok = ok && verdict != acl.Unknown
 		if name == "" {
 			name = fmt.Sprintf("(unknown) %x", id)

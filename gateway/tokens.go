@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 )
 
 // tokens caches the delegation tokens (KIP-48) with which the daemon logs in clients that have only a certificate: one for each Kafka
@@ -59,7 +61,7 @@ func (t *tokens) get(user string) (*token, error) {
 			return nil, h.refused
 		}
 		if h.token, h.refused = t.create(user); h.refused != nil {
-			h.until = time.Now().Add(denialTTL)
+			h.until = time.Now().Add(aclcache.DenialTTL)
 		}
 		return h.token, h.refused
 	}

@@ -71,7 +71,7 @@ func (u *upstream) logInAgain() error {
 		u.cert.renewAt = time.Now().Add(left / 2)
 		return nil
 	}
-	u.forgetProbes()
+	u.probes.Abandon()
 	u.drop()
 	return u.adopt(nc, u.peer, false)
 }

@@ -82,10 +82,10 @@ func (u *upstream) isOpen() bool {
 	case u.poll == nil:
 		return true
 	case encrypted:
-		return u.probeCount.Load() > 0 || isOpenEncrypted(c, u.poll)
+		return u.probes.Any() || isOpenEncrypted(c, u.poll)
 	}
 	open, data := u.peekBroker()
-	return open && (!data || u.probeCount.Load() > 0)
+	return open && (!data || u.probes.Any())
 }
 
 func (u *upstream) drop() {
