@@ -70,7 +70,8 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	if d.Remaining != nil {
 		// The request may be decoded again from its bytes, also on another node.
 		req.Body = d.Remaining.AppendTo(nil)
-		if req.Msg, err = wire.Decode(msg.Key(), msg.GetVersion(), req.Body); err != nil {
+		req.Msg, err = wire.Decode(msg.Key(), msg.GetVersion(), req.Body)
+		if err != nil {
 			return wire.Permission{}, err
 		}
 	}

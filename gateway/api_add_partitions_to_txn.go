@@ -59,7 +59,8 @@ func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxn
 			if viewed && number >= partitions && number < shown {
 				key.partition, translated = number%partitions, true
 			}
-			if numbers[key] = append(numbers[key], number); len(numbers[key]) == 1 {
+			numbers[key] = append(numbers[key], number)
+			if len(numbers[key]) == 1 {
 				t.Partitions = append(t.Partitions, key.partition)
 			}
 		}

@@ -195,12 +195,14 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewC
 			v.Factor = int32(n)
 		case view.ConfigFailOnDataLoss:
 			var refused *refusal
-			if v.FailOnDataLoss, refused = boolSetting(c); refused != nil {
+			v.FailOnDataLoss, refused = boolSetting(c)
+			if refused != nil {
 				return nil, refused
 			}
 		case view.ConfigListed:
 			var refused *refusal
-			if v.Listed, refused = boolSetting(c); refused != nil {
+			v.Listed, refused = boolSetting(c)
+			if refused != nil {
 				return nil, refused
 			}
 		default:

@@ -89,7 +89,10 @@ func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequ
 	}
 	all := make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
 	for i, r := range req.Resources {
-		all[i].ResourceType, all[i].ResourceName, all[i].ErrorCode, all[i].ErrorMessage = r.ResourceType, r.ResourceName, refused.code, &refused.text
+		all[i].ResourceType = r.ResourceType
+		all[i].ResourceName = r.ResourceName
+		all[i].ErrorCode = refused.code
+		all[i].ErrorMessage = &refused.text
 	}
 	return all, nil
 }
@@ -119,7 +122,11 @@ func describedView(v *view.View, of kmsg.DescribeConfigsResponseResource, names 
 func viewConfigs(v *view.View) []kmsg.DescribeConfigsResponseResourceConfig {
 	setting := func(name, value string, kind kmsg.ConfigType) kmsg.DescribeConfigsResponseResourceConfig {
 		c := kmsg.NewDescribeConfigsResponseResourceConfig()
-		c.Name, c.Value, c.ConfigType, c.ReadOnly, c.Source = name, &value, kind, true, kmsg.ConfigSourceDynamicTopicConfig
+		c.Name = name
+		c.Value = &value
+		c.ConfigType = kind
+		c.ReadOnly = true
+		c.Source = kmsg.ConfigSourceDynamicTopicConfig
 		return c
 	}
 	return []kmsg.DescribeConfigsResponseResourceConfig{

@@ -23,7 +23,8 @@ func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.V
 		return wire.Verdict{Pass: true}, nil
 	}
 	if len(req.Topics) == 0 {
-		if req.Topics, err = u.allTopics(h.ClientID); err != nil {
+		req.Topics, err = u.allTopics(h.ClientID)
+		if err != nil {
 			return wire.Verdict{}, err
 		}
 	}

@@ -72,7 +72,9 @@ func notLeaderFetch(req *kmsg.FetchRequest) kmsg.Response {
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewFetchResponseTopicPartition()
 			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
-			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = -1, -1, -1
+			p.HighWatermark = -1
+			p.LastStableOffset = -1
+			p.LogStartOffset = -1
 			p.RecordBatches = []byte{} // the field is nullable, but no broker sends null
 			t.Partitions = append(t.Partitions, p)
 		}

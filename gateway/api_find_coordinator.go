@@ -43,7 +43,10 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 	}
 	if req.Version < 4 {
 		c := lookup(req.CoordinatorKey)
-		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = c.code, c.id, c.host, c.port
+		resp.ErrorCode = c.code
+		resp.NodeID = c.id
+		resp.Host = c.host
+		resp.Port = c.port
 		message := "NONE" // The literal text of Kafka's error 0.
 		if c.code != codeNone {
 			message = errorText(c.code)
@@ -55,7 +58,11 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 	for _, key := range req.CoordinatorKeys {
 		c := lookup(key)
 		entry := kmsg.NewFindCoordinatorResponseCoordinator()
-		entry.Key, entry.ErrorCode, entry.NodeID, entry.Host, entry.Port = key, c.code, c.id, c.host, c.port
+		entry.Key = key
+		entry.ErrorCode = c.code
+		entry.NodeID = c.id
+		entry.Host = c.host
+		entry.Port = c.port
 		message := ""
 		if !known {
 			message = errorText(c.code)
@@ -90,7 +97,11 @@ func (u *upstream) forceRediscovery(resp *kmsg.FindCoordinatorResponse, now time
 	default:
 		u.coordinatorNamedAt = time.Time{}
 		none, message := noCoordinator(codeCoordinatorNotAvailable), errorText(codeCoordinatorNotAvailable)
-		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = none.code, &message, none.id, none.host, none.port
+		resp.ErrorCode = none.code
+		resp.ErrorMessage = &message
+		resp.NodeID = none.id
+		resp.Host = none.host
+		resp.Port = none.port
 	}
 }
 
@@ -136,7 +147,10 @@ func (d *Directory) advertiseCoordinators(resp *kmsg.FindCoordinatorResponse) {
 		h, p, ok := table.Advertised(*id)
 		if !ok {
 			d.metadata.WarnNoPort(*id)
-			*code, *id, h, p = codeCoordinatorNotAvailable, -1, "", -1
+			*code = codeCoordinatorNotAvailable
+			*id = -1
+			h = ""
+			p = -1
 		}
 		*host, *port = h, p
 	}
@@ -156,13 +170,22 @@ func refuseFindCoordinator(_ *upstream, msg kmsg.Request) (wire.Verdict, error) 
 	c := noCoordinator(codeCoordinatorNotAvailable)
 	text := errorText(c.code)
 	if req.Version < 4 {
-		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.code, &text, c.id, c.host, c.port
+		resp.ErrorCode = c.code
+		resp.ErrorMessage = &text
+		resp.NodeID = c.id
+		resp.Host = c.host
+		resp.Port = c.port
 		return wire.Verdict{Resp: resp}, nil
 	}
 	none := ""
 	for _, key := range req.CoordinatorKeys {
 		e := kmsg.NewFindCoordinatorResponseCoordinator()
-		e.Key, e.ErrorCode, e.ErrorMessage, e.NodeID, e.Host, e.Port = key, c.code, &none, c.id, c.host, c.port
+		e.Key = key
+		e.ErrorCode = c.code
+		e.ErrorMessage = &none
+		e.NodeID = c.id
+		e.Host = c.host
+		e.Port = c.port
 		resp.Coordinators = append(resp.Coordinators, e)
 	}
 	return wire.Verdict{Resp: resp}, nil

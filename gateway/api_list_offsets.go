@@ -85,7 +85,8 @@ func (t *offsetTarget) response(atBroker, atLeaders *offsetQueries) kmsg.ListOff
 			p.Offset = 0
 		}
 	}
-	if p.Partition = t.requested.Partition; t.Numbered() {
+	p.Partition = t.requested.Partition
+	if t.Numbered() {
 		p.LeaderEpoch = -1
 		if p.OldStyleOffsets == nil && p.ErrorCode == codeNone && p.Offset >= 0 {
 			p.OldStyleOffsets = []int64{p.Offset} // for version 0
@@ -114,7 +115,8 @@ type offsetQueries struct {
 func (a *offsetQueries) add(t *offsetTarget) {
 	topic, p := t.Topic, t.requested
 	p.CurrentLeaderEpoch = t.RealEpoch(p.CurrentLeaderEpoch)
-	if p.Partition = t.Partition; t.Numbered() {
+	p.Partition = t.Partition
+	if t.Numbered() {
 		p.CurrentLeaderEpoch = -1
 	}
 	if a.results == nil {
@@ -171,7 +173,10 @@ func (a *offsetQueries) result(t *offsetTarget, missing int16) kmsg.ListOffsetsR
 		return *found
 	}
 	p := kmsg.NewListOffsetsResponseTopicPartition()
-	p.ErrorCode, p.Timestamp, p.Offset, p.LeaderEpoch = missing, -1, -1, -1
+	p.ErrorCode = missing
+	p.Timestamp = -1
+	p.Offset = -1
+	p.LeaderEpoch = -1
 	return p
 }
 
@@ -188,7 +193,9 @@ func notLeaderListOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewListOffsetsResponseTopicPartition()
 			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
-			p.Timestamp, p.Offset, p.LeaderEpoch = -1, -1, -1
+			p.Timestamp = -1
+			p.Offset = -1
+			p.LeaderEpoch = -1
 			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)

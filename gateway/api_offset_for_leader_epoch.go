@@ -106,7 +106,8 @@ func epochRequest(req kmsg.OffsetForLeaderEpochRequest, targets []*epochTarget) 
 		p, last := t.requested, &req.Topics[len(req.Topics)-1]
 		p.CurrentLeaderEpoch = t.RealEpoch(p.CurrentLeaderEpoch)
 		p.LeaderEpoch = t.RealEpoch(p.LeaderEpoch)
-		if p.Partition = t.Partition; t.Numbered() {
+		p.Partition = t.Partition
+		if t.Numbered() {
 			p.CurrentLeaderEpoch = -1
 		}
 		last.Partitions = append(last.Partitions, p)
@@ -133,7 +134,9 @@ func takeEpochs(targets []*epochTarget, resp kmsg.Response, missing int16) {
 			if shared[of] == nil {
 				shared[of] = map[int32]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
 			}
-			t.result, results[of], shared[of][t.requested.LeaderEpoch] = left[0], left[1:], left[0]
+			t.result = left[0]
+			results[of] = left[1:]
+			shared[of][t.requested.LeaderEpoch] = left[0]
 		} else if same, ok := shared[of][t.requested.LeaderEpoch]; ok { // an old broker responds once for each partition
 			t.result = same
 		} else {

@@ -99,7 +99,9 @@ func refuseProduce(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 		t.Topic, t.TopicID = req.Topics[i].Topic, req.Topics[i].TopicID
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewProduceResponseTopicPartition()
-			p.Partition, p.ErrorCode, p.BaseOffset = req.Topics[i].Partitions[j].Partition, codeNotLeader, -1
+			p.Partition = req.Topics[i].Partitions[j].Partition
+			p.ErrorCode = codeNotLeader
+			p.BaseOffset = -1
 			p.LogAppendTime, p.LogStartOffset = -1, -1
 			t.Partitions = append(t.Partitions, p)
 		}

@@ -170,7 +170,10 @@ func (p *producePlan) add(topic *kmsg.ProduceRequestTopic, entry kmsg.ProduceReq
 
 func (p *producePlan) refuse(topic *kmsg.ProduceRequestTopic, number int32, why *refusal) {
 	result := kmsg.NewProduceResponseTopicPartition()
-	result.Partition, result.ErrorCode, result.ErrorMessage, result.BaseOffset = number, why.code, &why.text, -1
+	result.Partition = number
+	result.ErrorCode = why.code
+	result.ErrorMessage = &why.text
+	result.BaseOffset = -1
 	p.translated = true
 	p.report(topic.Topic, topic.TopicID, &result)
 }

@@ -122,7 +122,9 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 	case resp.ErrorCode != 0:
 		l.state, l.accepted = loginRefused, false
 	case l.state == loginInProgress && l.complete(resp.SASLAuthBytes):
-		l.state, l.expiresAt, l.accepted = loginDone, time.Time{}, true
+		l.state = loginDone
+		l.expiresAt = time.Time{}
+		l.accepted = true
 		if resp.SessionLifetimeMillis > 0 {
 			l.expiresAt = time.Now().Add(time.Duration(resp.SessionLifetimeMillis) * time.Millisecond)
 		}

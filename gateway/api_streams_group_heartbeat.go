@@ -70,7 +70,8 @@ func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGro
 		names[i] = missing[i].Topic
 	}
 	if !slices.Equal(names, c.attempted) || !time.Now().Before(c.retryAt) {
-		if c.failure, err = u.createInternalTopics(clientID, missing); err != nil {
+		c.failure, err = u.createInternalTopics(clientID, missing)
+		if err != nil {
 			return err
 		}
 		c.attempted = names

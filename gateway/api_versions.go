@@ -113,11 +113,14 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 	resp.UnknownTags = fromBroker.UnknownTags
 	for _, key := range fromBroker.ApiKeys { // A copy of each, with its tags.
 		var ok bool
-		if key.MinVersion, key.MaxVersion, ok = d.forwardedVersions(key.ApiKey, key.MinVersion, key.MaxVersion); ok {
+		key.MinVersion, key.MaxVersion, ok = d.forwardedVersions(key.ApiKey, key.MinVersion, key.MaxVersion)
+		if ok {
 			resp.ApiKeys = append(resp.ApiKeys, key)
 		}
 	}
-	transactionVersion, consumerProtocol, streamsProtocol := d.transactionLevel(), d.offersConsumerProtocol(), d.offersStreamsProtocol()
+	transactionVersion := d.transactionLevel()
+	consumerProtocol := d.offersConsumerProtocol()
+	streamsProtocol := d.offersStreamsProtocol()
 	for _, own := range wire.OwnKeys() {
 		if isConsumerKey(own.Key) && !consumerProtocol || isStreamsKey(own.Key) && !streamsProtocol {
 			continue
@@ -129,12 +132,15 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 			own.Max = d.newestOffsets(own.Max)
 		}
 		if own.Key == keyTxnOffsetCommit {
-			if own.Max = newestTxnCommit(transactionVersion); own.Max < 0 {
+			own.Max = newestTxnCommit(transactionVersion)
+			if own.Max < 0 {
 				continue
 			}
 		}
 		key := kmsg.NewApiVersionsResponseApiKey()
-		key.ApiKey, key.MinVersion, key.MaxVersion = own.Key, own.Min, own.Max
+		key.ApiKey = own.Key
+		key.MinVersion = own.Min
+		key.MaxVersion = own.Max
 		resp.ApiKeys = append(resp.ApiKeys, key)
 	}
 	slices.SortFunc(resp.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })

@@ -55,7 +55,9 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 	}
 	if d.cfg.KeyRangeVersion > 0 {
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
-		f.Name, f.MinVersion, f.MaxVersion = featureKeyRange, 1, d.cfg.KeyRangeVersion
+		f.Name = featureKeyRange
+		f.MinVersion = 1
+		f.MaxVersion = d.cfg.KeyRangeVersion
 		filter := kmsg.ApiVersionsResponseSupportedFeature{Name: krframe.FeatureFilter, MinVersion: 1, MaxVersion: 1}
 		resp.SupportedFeatures = append(resp.SupportedFeatures, f, filter)
 	}

@@ -30,7 +30,9 @@ func (s *recentSet) add(key uint64, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newer == nil || len(s.newer) >= s.half || now.Sub(s.begunAt) >= s.lifetime {
-		s.begunAt, s.newer, s.older = now, map[uint64]time.Time{}, s.newer
+		s.begunAt = now
+		s.older = s.newer
+		s.newer = map[uint64]time.Time{}
 	}
 	s.newer[key] = now
 }

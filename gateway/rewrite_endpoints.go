@@ -90,7 +90,8 @@ func advertiseEndpoints[E ~endpoint](d *Directory, table *kafka.Table, endpoints
 	*endpoints = all[:0]
 	for _, original := range all {
 		e, ok := endpoint(original), false
-		if e.Host, e.Port, ok = table.Advertised(e.NodeID); ok {
+		e.Host, e.Port, ok = table.Advertised(e.NodeID)
+		if ok {
 			*endpoints = append(*endpoints, E(e))
 		} else {
 			d.metadata.WarnNoPort(e.NodeID)

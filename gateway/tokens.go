@@ -60,7 +60,8 @@ func (t *tokens) get(user string) (*token, error) {
 		if now.Before(h.until) {
 			return nil, h.refused
 		}
-		if h.token, h.refused = t.create(user); h.refused != nil {
+		h.token, h.refused = t.create(user)
+		if h.refused != nil {
 			h.until = time.Now().Add(aclcache.DenialTTL)
 		}
 		return h.token, h.refused
@@ -77,7 +78,8 @@ func (t *tokens) renew(h *userToken) {
 	next, err := t.create(h.user)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.renewing = false; err != nil {
+	h.renewing = false
+	if err != nil {
 		h.until = time.Now().Add(renewalPause)
 		t.srv.log.Warn("cannot renew a delegation token; the current one is used until it expires", zap.String("user", h.user), zap.Error(err))
 		return
@@ -118,7 +120,9 @@ func (t *tokens) create(user string) (*token, error) {
 	defer cancel()
 	kind := "User"
 	req := kmsg.NewPtrCreateDelegationTokenRequest()
-	req.OwnerPrincipalType, req.OwnerPrincipalName, req.MaxLifetimeMillis = &kind, &user, -1
+	req.OwnerPrincipalType = &kind
+	req.OwnerPrincipalName = &user
+	req.MaxLifetimeMillis = -1
 	created := time.Now()
 	resp, err := req.RequestWith(ctx, t.srv.dir.metadata.Client())
 	if err == nil {

@@ -20,7 +20,8 @@ func (u *upstream) Connect(h wire.Header, hasResponse bool) error {
 	}
 	if u.nc == nil {
 		err := u.dial(h)
-		if u.cutOff = errors.Is(err, errCutOff); u.cutOff {
+		u.cutOff = errors.Is(err, errCutOff)
+		if u.cutOff {
 			u.resetAtClose()
 		}
 		if err != nil {
@@ -95,7 +96,10 @@ func (u *upstream) drop() {
 	u.mu.Lock()
 	u.nc, u.fallback = nil, false
 	u.mu.Unlock()
-	u.poll, u.rd, u.wr, u.unacked = nil, nil, nil, false
+	u.poll = nil
+	u.rd = nil
+	u.wr = nil
+	u.unacked = false
 }
 
 // dial connects to the port's broker or, on the bootstrap port, to any. While the port's broker cannot be reached, another one is the
@@ -162,7 +166,11 @@ func (u *upstream) adopt(nc net.Conn, addr string, fallback bool) error {
 		_ = nc.Close() // never used
 		return net.ErrClosed
 	}
-	u.nc, u.checkedAt, u.fallback, u.peer, u.loginLostAt = nc, time.Now(), fallback, addr, time.Time{}
+	u.nc = nc
+	u.checkedAt = time.Now()
+	u.fallback = fallback
+	u.peer = addr
+	u.loginLostAt = time.Time{}
 	u.poll = pollerOf(nc)
 	u.rd = wire.NewReader(nc, u.flushClient)
 	u.wr = wire.NewWriter(nc, u.srv.cfg.UpstreamWriteTimeout)

@@ -37,7 +37,8 @@ func (m *Machine) upserted(name string, code image.Code) {
 		delete(m.awaited, a.from)
 	}
 	for _, a := range waiting {
-		if m.reign.Parked--; code == image.None {
+		m.reign.Parked--
+		if code == image.None {
 			m.dispatch(a.heartbeat)
 		} else {
 			m.reign.Fail(a.heartbeat, code)

@@ -19,7 +19,8 @@ type deleteCall struct {
 // respond records the code of one group, and sends the response after the last one.
 func (c *deleteCall) respond(m *Machine, entry int, code image.Code) {
 	c.groups[entry].Code = code
-	if c.open--; c.open == 0 {
+	c.open--
+	if c.open == 0 {
 		m.reign.Parked--
 		m.reign.Reply(c.req, event.DeleteGroupsResult{Groups: c.groups})
 	}
@@ -33,7 +34,8 @@ func (m *Machine) deleteGroups(d *event.DeleteGroups) {
 	for i := range call.groups {
 		m.deleteOne(call, i)
 	}
-	if call.open--; call.open == 0 {
+	call.open--
+	if call.open == 0 {
 		m.reign.Parked--
 		m.reign.Reply(call.req, event.DeleteGroupsResult{Groups: call.groups})
 	}

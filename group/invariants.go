@@ -25,7 +25,8 @@ import (
 // mustHold panics when an invariant is broken. A check reads the whole image, so a large one is not checked each time.
 func (m *Machine) mustHold() {
 	groups, members, offsets := m.image.Size()
-	if m.unchecked++; m.unchecked < (groups+members+offsets)/256 {
+	m.unchecked++
+	if m.unchecked < (groups+members+offsets)/256 {
 		return
 	}
 	m.unchecked = 0

@@ -51,7 +51,10 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	if m.leading {
 		m.resign()
 	}
-	m.leading, m.leadingSince, m.reign.Now, m.reign.Wall = true, now, 0, now.UnixMilli()
+	m.leading = true
+	m.leadingSince = now
+	m.reign.Now = 0
+	m.reign.Wall = now.UnixMilli()
 	m.reign.Timers.Arm(&m.sweep, m.reign.Config.RetentionCheckInterval)
 	m.describers = nil
 	m.reign.Tables.Lead(&m.reign)
@@ -200,7 +203,11 @@ func (m *Machine) resign() {
 	clear(m.upserting)
 	clear(m.reign.Probes)
 	m.reign.Timers.Reset()
-	m.order, m.entered, m.sweeps, m.leading, m.reign.Parked = nil, nil, nil, false, 0
+	m.order = nil
+	m.entered = nil
+	m.sweeps = nil
+	m.leading = false
+	m.reign.Parked = 0
 }
 
 // tick fires the expired deadlines in order. Deadlines that they arm for the same instant wait for the next tick.

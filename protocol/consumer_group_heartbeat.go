@@ -52,7 +52,8 @@ func newConsumerHeartbeat(msg *kmsg.ConsumerGroupHeartbeatRequest, client image.
 		}
 	}
 	var note topicregex.Note
-	if note, h.wantsRegex = topicregex.Get(&msg.UnknownTags); note.Regex != "" {
+	note, h.wantsRegex = topicregex.Get(&msg.UnknownTags)
+	if note.Regex != "" {
 		ev.Match = &event.RegexMatch{Regex: note.Regex, Topics: note.Topics}
 	}
 	return h

@@ -13,7 +13,10 @@ import (
 // resolveSome lays out the response as Kafka does when a topic or partition does not exist: first the rejected partitions, each topic
 // where it was first rejected, then the partitions that go to the group, appended to their topic.
 func (c *offsetCommit) resolveSome(metadata Lookup, absent image.Code) {
-	c.ev.Topics, c.resp.Topics, c.sources, c.framed = nil, nil, [][3]int{}, c.frames != nil
+	c.ev.Topics = nil
+	c.resp.Topics = nil
+	c.sources = [][3]int{}
+	c.framed = c.frames != nil
 	before := 0 // partitions of the topics before
 	type place struct{ topic, partition int }
 	var order []place

@@ -64,7 +64,10 @@ func newOffsetFetch(msg *kmsg.OffsetFetchRequest, client image.Client) *offsetFe
 	f.ev.Groups = make([]event.FetchGroup, len(msg.Groups))
 	for i, in := range msg.Groups {
 		g := &f.ev.Groups[i]
-		g.Group, g.MemberID, g.MemberEpoch, g.All = strings.Clone(in.Group), clone(in.MemberID), in.MemberEpoch, in.Topics == nil
+		g.Group = strings.Clone(in.Group)
+		g.MemberID = clone(in.MemberID)
+		g.MemberEpoch = in.MemberEpoch
+		g.All = in.Topics == nil
 		f.readProgress(i, &msg.Groups[i].UnknownTags)
 		if msg.Version >= offsetFetchTopicIDs {
 			continue // Accept gives the names

@@ -57,7 +57,8 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 	r.found = true
 	out.Form = image.CommitFine
 	if err == nil && f.Coarse == nil {
-		if r.total += len(f.Ranges); r.total > krframe.MaxCommitRanges {
+		r.total += len(f.Ranges)
+		if r.total > krframe.MaxCommitRanges {
 			err = errTooManyRanges
 		}
 	}

@@ -68,7 +68,10 @@ func (d *streamsDescribe) group(g *event.DescribedGroup) kmsg.StreamsGroupDescri
 	if d.description {
 		out.TopologyDescriptionStatus = descriptionNotStored
 	}
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.State, g.Generation, g.Streams.AssignmentEpoch, new(g.Protocol)
+	out.State = g.State
+	out.Epoch = g.Generation
+	out.AssignmentEpoch = g.Streams.AssignmentEpoch
+	out.AssignorName = new(g.Protocol)
 	out.Topology = describedTopology(g.Streams.Topology, g.Streams.Plan)
 	if d.stored {
 		streamsproto.PutStored(&out, g.Streams.Topology)

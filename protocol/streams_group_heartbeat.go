@@ -108,7 +108,8 @@ func (h *StreamsHeartbeat) Answer(res event.Result) kmsg.Response {
 	if r.Code != image.None {
 		return resp
 	}
-	if resp.MemberID, resp.MemberEpoch = r.MemberID, r.Epoch; h.Leaves() {
+	resp.MemberID, resp.MemberEpoch = r.MemberID, r.Epoch
+	if h.Leaves() {
 		return resp
 	}
 	resp.HeartbeatIntervalMillis, resp.TaskOffsetIntervalMillis = int32(r.Interval.Milliseconds()), int32(r.TaskOffsetInterval.Milliseconds())

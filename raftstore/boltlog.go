@@ -165,7 +165,8 @@ func (l *boltLog) append(logs []*raft.Log) error {
 	if err := tx.Commit(); err != nil {
 		return err
 	}
-	if l.buf = buf[:0]; cap(buf) > maxKeptBuffer {
+	l.buf = buf[:0]
+	if cap(buf) > maxKeptBuffer {
 		l.buf = nil
 	}
 	return nil

@@ -43,10 +43,12 @@ func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 		store = cfg.wrapLog(store)
 	}
 	f.log = &guardedLog{closableLog: store, poison: p, observer: cfg.Observer, dir: f.dir}
-	if f.stable, err = openBoltStable(filepath.Join(f.dir, "stable.db"), p); err != nil {
+	f.stable, err = openBoltStable(filepath.Join(f.dir, "stable.db"), p)
+	if err != nil {
 		return f, nil, err
 	}
-	if f.snapshots, err = openSnapshots(f.dir, newHCLog(cfg.Logger, cfg.singleVoter())); err != nil {
+	f.snapshots, err = openSnapshots(f.dir, newHCLog(cfg.Logger, cfg.singleVoter()))
+	if err != nil {
 		return f, nil, err
 	}
 	f.state, err = openState(f.statePath())
@@ -118,7 +120,8 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 			}
 			b.lag = max(pos.index, base) - base
 			if pos.index > base {
-				if b.copied, err = copyAsSnapshot(b.pos); err != nil {
+				b.copied, err = copyAsSnapshot(b.pos)
+				if err != nil {
 					return nil, err
 				}
 				base = pos.index
@@ -127,7 +130,8 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 				return nil, errors.Join(err, faults)
 			}
 		case meta != nil:
-			if b.rewrite, err = f.loadSnapshot(h, meta); err != nil {
+			b.rewrite, err = f.loadSnapshot(h, meta)
+			if err != nil {
 				cfg.Logger.Error("cannot load a snapshot, skipping it", zap.String("snapshot", meta.ID), zap.Error(err))
 				f.snapshots.hide(meta.ID)
 				faults = errors.Join(faults, err)

@@ -41,7 +41,8 @@ func ConvertLog(dir, to string) (*Converted, error) {
 	}
 	shard, done := shardDir(dir, 0), &Converted{From: d.id.LogStore, To: to}
 	if done.From != to {
-		if done.Entries, err = copyLog(shard, done.From, to); err != nil {
+		done.Entries, err = copyLog(shard, done.From, to)
+		if err != nil {
 			return nil, errors.Join(fmt.Errorf("the log stays in %s: %w", done.From, err), os.RemoveAll(logPath(shard, to)))
 		}
 		if err := d.change(func(id *Identity) { id.LogStore, id.Format = to, logLayouts[to].format }); err != nil {

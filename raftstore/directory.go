@@ -84,7 +84,8 @@ func openDirectory(cfg *Config) (*directory, error) {
 	crashpoint("directory-created")
 	d := &directory{path: cfg.Dir}
 	var err error
-	if d.lock, err = lockDirectory(cfg.Dir, unix.LOCK_EX); err != nil {
+	d.lock, err = lockDirectory(cfg.Dir, unix.LOCK_EX)
+	if err != nil {
 		return nil, err
 	}
 	err = d.identify(cfg)

@@ -39,7 +39,8 @@ func (o *overlappedLog) run() {
 	for entries := range o.writes {
 		err := o.LogStore.StoreLogs(entries)
 		o.mu.Lock()
-		if o.failed = err; err == nil {
+		o.failed = err
+		if err == nil {
 			o.unsynced.Store(0)
 		}
 		o.mu.Unlock()

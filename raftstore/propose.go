@@ -79,7 +79,8 @@ func newProposer(cfg *Config, h Handler) (*proposer, error) {
 		timeout: cfg.ProposeTimeout, wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		waiting: make(chan *batch, maxInFlight),
 	}
-	if p.singleVoter = cfg.singleVoter(); p.singleVoter {
+	p.singleVoter = cfg.singleVoter()
+	if p.singleVoter {
 		p.slots = maxInFlightSingleVoter
 	}
 	p.idle.L = &p.mu
@@ -148,7 +149,8 @@ func (p *proposer) next(delayTimer *time.Timer) *batch {
 	}
 	delayTimer.Stop()
 	p.queue[0] = nil
-	if p.queue = p.queue[1:]; len(p.queue) == 0 {
+	p.queue = p.queue[1:]
+	if len(p.queue) == 0 {
 		p.queue = nil
 	}
 	p.queued -= b.payload

@@ -80,7 +80,8 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	if rec.Index == 0 {
 		return nil, fmt.Errorf("%w: %s is empty, so there is no state to recover", ErrRefused, r.Dir)
 	}
-	if rec.Term, err = f.stable.GetUint64(keyTerm); err != nil && err != errNotFound { //nolint:errorlint // our own store returns it as it is
+	rec.Term, err = f.stable.GetUint64(keyTerm)
+	if err != nil && err != errNotFound { //nolint:errorlint // our own store returns it as it is
 		return nil, err
 	}
 	entryTerm := b.pos.term

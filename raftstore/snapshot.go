@@ -107,7 +107,8 @@ func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.pos, err = decodePosition(encoded); err != nil {
+	s.pos, err = decodePosition(encoded)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errSnapshotDamaged, err)
 	}
 	return s, nil

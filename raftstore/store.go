@@ -87,7 +87,8 @@ func Open(cfg Config, h Handler) (*Store, error) {
 		notify: make(chan bool, 16), stop: make(chan struct{}), snapshotRequested: make(chan struct{}, 1), confirmer: newConfirmer(cfg.HeartbeatTimeout),
 	}
 	var err error
-	if s.dir, err = openDirectory(&s.cfg); err != nil {
+	s.dir, err = openDirectory(&s.cfg)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.start(); err != nil {
@@ -125,7 +126,8 @@ func (s *Store) start() error {
 		}
 		files.snapshots.unreadable = s.requestSnapshot // Raft would try to send the same one until the next is due
 	}
-	if s.proposer, err = newProposer(&s.cfg, s.handler); err != nil {
+	s.proposer, err = newProposer(&s.cfg, s.handler)
+	if err != nil {
 		return err
 	}
 	at := b.pos.index

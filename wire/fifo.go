@@ -46,7 +46,8 @@ func (f *fifo) first() *entry { return &f.ring[f.head] }
 func (f *fifo) pop() {
 	f.ring[f.head] = entry{}
 	f.head = (f.head + 1) % len(f.ring)
-	if f.n--; f.n == 0 && len(f.ring) > 32 {
+	f.n--
+	if f.n == 0 && len(f.ring) > 32 {
 		f.ring, f.head = nil, 0
 	}
 }

@@ -104,7 +104,9 @@ func (c *OffsetCommit) readPartitions(b *kbin.Reader, t *kmsg.OffsetCommitReques
 	var texts []string // one allocation: if one partition has metadata, even empty, most have
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		p.Partition, p.Offset, p.LeaderEpoch = b.Int32(), b.Int64(), b.Int32()
+		p.Partition = b.Int32()
+		p.Offset = b.Int64()
+		p.LeaderEpoch = b.Int32()
 		if size := int(b.Uvarint()) - 1; size >= 0 {
 			if texts == nil {
 				texts = make([]string, n)

@@ -26,7 +26,8 @@ func (r *Reader) readOnce(fd uintptr) bool {
 		case err == unix.EINTR:
 			continue
 		case err == unix.EAGAIN:
-			if r.err = r.block(); r.err != nil {
+			r.err = r.block()
+			if r.err != nil {
 				return true
 			}
 			r.park()

@@ -75,7 +75,8 @@ func (c *Conn) dequeue(e *entry) {
 	c.queue.pop()
 	c.held -= int64(e.held)
 	if e.local() {
-		if c.own--; c.own == 0 {
+		c.own--
+		if c.own == 0 {
 			c.exclusive = false
 		}
 	}

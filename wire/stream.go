@@ -60,7 +60,8 @@ func (w *Writer) splice(r *Reader, n int) error {
 		if err := r.expire(now); err != nil {
 			return &errSource{err}
 		}
-		if w.err = w.expire(now); w.err != nil {
+		w.err = w.expire(now)
+		if w.err != nil {
 			return w.err
 		}
 		piece := min(n, writePiece)

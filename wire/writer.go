@@ -62,7 +62,8 @@ func (w *Writer) Write(p []byte) error {
 	if len(w.buf) == 0 {
 		return w.send(p)
 	}
-	if w.err = w.arm(); w.err != nil {
+	w.err = w.arm()
+	if w.err != nil {
 		return w.err
 	}
 	w.pair = [2][]byte{w.buf, p}
@@ -94,7 +95,8 @@ func (w *Writer) WriteAll(pieces [][]byte) error {
 
 // gather writes the buffer and the pieces with one writev.
 func (w *Writer) gather(pieces [][]byte) {
-	if w.err = w.arm(); w.err != nil {
+	w.err = w.arm()
+	if w.err != nil {
 		return
 	}
 	all := w.all[:0]
@@ -151,7 +153,8 @@ func (w *Writer) release() {
 
 func (w *Writer) send(p []byte) error {
 	for len(p) > 0 && w.err == nil {
-		if w.err = w.arm(); w.err != nil {
+		w.err = w.arm()
+		if w.err != nil {
 			break
 		}
 		var n int

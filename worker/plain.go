@@ -248,7 +248,8 @@ func (p *plain) feed() time.Duration {
 
 func (p *plain) offer(s engine.Scan, h *plainPart, recs []*kgo.Record) {
 	n, ok := p.e.Offer(s.Part, false, s.Gen, nil, recs)
-	if h.waiting = recs[n:]; !ok {
+	h.waiting = recs[n:]
+	if !ok {
 		h.waiting = nil
 	}
 }

@@ -140,7 +140,9 @@ func (f *fetcher) recordAfter(ctx context.Context, k scheduler.Part, from int64)
 
 // leader returns a partition's leader, and the partition's entry for a Fetch request. Its leader epoch fences a stale leader.
 func (f *fetcher) leader(ctx context.Context, k scheduler.Part) (int, kmsg.FetchRequestTopic, error) {
-	metadataReq, topic, part := kmsg.NewPtrMetadataRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
+	metadataReq := kmsg.NewPtrMetadataRequest()
+	topic := kmsg.NewFetchRequestTopic()
+	part := kmsg.NewFetchRequestTopicPartition()
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = new(k.Topic)
 	metadataReq.Topics = append(metadataReq.Topics, t)
@@ -154,7 +156,9 @@ func (f *fetcher) leader(ctx context.Context, k scheduler.Part) (int, kmsg.Fetch
 				continue
 			}
 			topic.Topic, topic.TopicID = k.Topic, resp.Topics[i].TopicID
-			part.Partition, part.CurrentLeaderEpoch, part.PartitionMaxBytes = k.Partition, p.LeaderEpoch, tailBytes
+			part.Partition = k.Partition
+			part.CurrentLeaderEpoch = p.LeaderEpoch
+			part.PartitionMaxBytes = tailBytes
 			topic.Partitions = append(topic.Partitions, part)
 			return int(p.Leader), topic, kerr.ErrorForCode(p.ErrorCode)
 		}

@@ -69,7 +69,8 @@ func (s *session) openProducer(ctx context.Context) (err error) {
 // commitTransactionally commits progress and output in a transaction, confirms the positions, and only then releases ranges.
 func (s *session) commitTransactionally(ctx context.Context, o scheduler.CommitOptions) error {
 	// Use half of the step limit: steps of earlier commits and owners count too, and the coordinator must never merge any.
-	if o.MaxSteps /= 2; time.Now().Before(s.txn.coarseUntil) {
+	o.MaxSteps /= 2
+	if time.Now().Before(s.txn.coarseUntil) {
 		o.MaxSteps = 1
 	}
 	batch := s.e.Batch(o)
@@ -146,7 +147,8 @@ func (s *session) abortAndRejoin(ctx context.Context, cause error) error {
 	if errors.Is(cause, errTooManySteps) {
 		s.txn.coarseUntil = time.Now().Add(coarseFor)
 	}
-	if s.txn.failures++; s.txn.failures >= unhealthyAfter {
+	s.txn.failures++
+	if s.txn.failures >= unhealthyAfter {
 		s.c.setFailing(fmt.Errorf("worker: the last %d transactions failed: %w", s.txn.failures, cause))
 	}
 	pause(ctx, s.txn.failures)
@@ -176,7 +178,8 @@ func edited(commits []scheduler.Commit, edit func(*keyrange.CommitRange) (keep b
 				kept = append(kept, r)
 			}
 		}
-		if c.Ranges = kept; len(kept) > 0 {
+		c.Ranges = kept
+		if len(kept) > 0 {
 			out = append(out, c)
 		}
 	}

@@ -120,12 +120,17 @@ const eraseLine = "\r\x1b[K"
 func (l *progressLine) percent() int { return int(100 * l.progress.Done) }
 
 func (l *progressLine) update(p estimate.Progress, now time.Time) {
-	before, after, interval := "", "\n", 5*time.Second
+	before := ""
+	after := "\n"
+	interval := 5 * time.Second
 	if l.redraw {
-		before, after, interval = eraseLine, "", 100*time.Millisecond
+		before = eraseLine
+		after = ""
+		interval = 100 * time.Millisecond
 	}
 	first := !l.started
-	if l.started, l.progress = true, p; now.Sub(l.printedAt) >= interval || first && l.redraw {
+	l.started, l.progress = true, p
+	if now.Sub(l.printedAt) >= interval || first && l.redraw {
 		l.printedAt = now
 		_, _ = fmt.Fprintf(l.w, "%sSampling %s: %d %%, %d records, %s%s", before, l.topic, l.percent(), p.Records, byteSize(p.Bytes), after)
 	}

@@ -117,8 +117,12 @@ func (f *copyFlags) brokerFlags(cmd *cobra.Command) {
 // brokerClient connects to Kafka itself; the caller closes it.
 func (f *copyFlags) brokerClient() (*kgo.Client, error) {
 	s := f.security.config.Security
-	if s.Protocol = cmp.Or(f.protocol, s.Protocol); !strings.HasSuffix(s.Protocol, "SSL") {
-		s.TLSCA, s.TLSCert, s.TLSKey, s.TLSServerName = "", "", "", ""
+	s.Protocol = cmp.Or(f.protocol, s.Protocol)
+	if !strings.HasSuffix(s.Protocol, "SSL") {
+		s.TLSCA = ""
+		s.TLSCert = ""
+		s.TLSKey = ""
+		s.TLSServerName = ""
 	}
 	s.TLSCA = cmp.Or(f.ca, s.TLSCA)
 	if err := s.Validate(); err != nil {
@@ -234,7 +238,8 @@ func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names 
 			ctx, cancel := context.WithTimeout(ctx, f.timeout)
 			defer cancel()
 			var err error
-			if groups[i], err = f.copyOne(ctx, copier, name); err != nil && (!f.all || !errors.Is(err, migrate.ErrNoOffsets)) {
+			groups[i], err = f.copyOne(ctx, copier, name)
+			if err != nil && (!f.all || !errors.Is(err, migrate.ErrNoOffsets)) {
 				groups[i].Error = err.Error()
 			}
 			return nil

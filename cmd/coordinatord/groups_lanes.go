@@ -47,7 +47,9 @@ func laneTable(s *httpapi.RangeGroup) *table {
 		p := &s.Partitions[i]
 		for j := range p.Ranges {
 			r := &p.Ranges[j]
-			number, delay, offset := "", "", ""
+			number := ""
+			delay := ""
+			offset := ""
 			if r.Lane != 0 {
 				number, delay = strconv.Itoa(int(r.Lane)), delayText(r)
 			}

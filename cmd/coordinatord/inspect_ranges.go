@@ -121,7 +121,10 @@ func inspectedRanges(p *image.PartitionImage, ids map[uint32]string) []inspectRa
 				ranges = append(ranges, before)
 			}
 			drain := whole
-			drain.Lo, drain.Hi, drain.State, drain.Since = in.Lo, in.Hi, event.RangeDraining, millisText(d.Since)
+			drain.Lo = in.Lo
+			drain.Hi = in.Hi
+			drain.State = event.RangeDraining
+			drain.Since = millisText(d.Since)
 			if d.Returning {
 				drain.State = event.RangeReturning
 			}
@@ -221,7 +224,9 @@ func rangeUpdateText(r *image.RangeUpdate) string {
 }
 
 func rangeCommitText(r *image.RangeCommit) string {
-	partitions, ranges, releases := 0, 0, 0
+	partitions := 0
+	ranges := 0
+	releases := 0
 	for i := range r.Topics {
 		for j := range r.Topics[i].Partitions {
 			p := &r.Topics[i].Partitions[j]

@@ -50,7 +50,8 @@ type table struct {
 func (t *table) add(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		if row[i] = printable(fmt.Sprint(c)); row[i] == "" {
+		row[i] = printable(fmt.Sprint(c))
+		if row[i] == "" {
 			row[i] = "-"
 		}
 	}

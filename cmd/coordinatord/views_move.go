@@ -335,14 +335,18 @@ func (f *moveFlags) relocate(ctx context.Context, client *kgo.Client, in *input,
 			r.Note = "a partition of " + printable(in.From) + " has no offset: from the start"
 		default:
 			o, _ := committed.Lookup(in.From, b.From)
-			r.From, r.epoch, r.metadata = &b.From, o.LeaderEpoch, o.Metadata
+			r.From = &b.From
+			r.epoch = o.LeaderEpoch
+			r.metadata = o.Metadata
 		}
 		if b.Offset < logStarts[v] {
 			b.Offset, r.Note = logStarts[v], fmt.Sprintf("%d is before the log", b.Offset)
 		}
 		r.New = &b.Offset
 	}
-	in.from, in.to, in.Partitions = from, to, plan
+	in.from = from
+	in.to = to
+	in.Partitions = plan
 	return nil
 }
 

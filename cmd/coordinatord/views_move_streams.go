@@ -141,11 +141,14 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 	defer client.Close()
 	m := f.state.move
 	m.Record = f.record
-	m.From, m.To, m.Committed = f.group, f.application, committed
+	m.From = f.group
+	m.To = f.application
+	m.Committed = committed
 	for _, in := range inputs {
 		begins := make([]kadm.Offset, len(in.Partitions))
 		for v, r := range in.Partitions {
-			if begins[v].At = -1; r.New != nil {
+			begins[v].At = -1
+			if r.New != nil {
 				begins[v].At, begins[v].LeaderEpoch = *r.New, r.epoch
 			}
 		}
@@ -165,7 +168,9 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 		for v := range in.Partitions {
 			r := &in.Partitions[v]
 			if o, ok := plan.Offsets.Lookup(in.To, r.Partition); ok && o.At != *r.New {
-				r.New, r.From, r.Note = &o.At, nil, "after the last record that is in the state"
+				r.New = &o.At
+				r.From = nil
+				r.Note = "after the last record that is in the state"
 			}
 		}
 	}

@@ -143,10 +143,12 @@ func (r release) artifacts(work string, p platform, help tree) (map[string][]byt
 
 	name := fmt.Sprintf("coordinatord_%s_%s_%s", r.version, p.os, p.arch)
 	built := make(map[string][]byte)
-	if built[name+".cdx.json"], err = r.sbom(prefix[binaryPath].data); err != nil {
+	built[name+".cdx.json"], err = r.sbom(prefix[binaryPath].data)
+	if err != nil {
 		return nil, err
 	}
-	if built[name+".tar.gz"], err = prefix.archive(name, r.date); err != nil {
+	built[name+".tar.gz"], err = prefix.archive(name, r.date)
+	if err != nil {
 		return nil, err
 	}
 	if p.os == "linux" {

@@ -52,14 +52,19 @@ func (g *Group) adopt(im *image.Group) {
 	}
 	protocolType, protocol := im.ProtocolType, im.Protocol
 	g.answerType, g.answerProtocol = &protocolType, &protocol
-	g.Generation, g.ProtocolType, g.protocol, g.leader = im.Generation, im.ProtocolType, im.Protocol, im.Leader
+	g.Generation = im.Generation
+	g.ProtocolType = im.ProtocolType
+	g.protocol = im.Protocol
+	g.leader = im.Leader
 }
 
 // shareImageMemory makes members use the memory of the image once it holds the same.
 func (g *Group) shareImageMemory(im *image.Group) {
 	for i, mb := range g.Members {
 		mi := &im.Members[i]
-		mb.Protocols, mb.assignment, mb.durable = mi.Protocols, mi.Assignment, true
+		mb.Protocols = mi.Protocols
+		mb.assignment = mi.Assignment
+		mb.durable = true
 	}
 }
 

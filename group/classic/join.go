@@ -155,7 +155,9 @@ func (g *Group) parkJoin(mb *member, j *event.Join) {
 	if mb.join != 0 {
 		g.answerJoin(mb, kind.RefusedJoin(image.NotCoordinator, mb.ID))
 	}
-	mb.join, mb.joinVersion, mb.oldGeneration = j.Req, j.Version, 0
+	mb.join = j.Req
+	mb.joinVersion = j.Version
+	mb.oldGeneration = 0
 	g.joins++
 	g.Parked++
 }

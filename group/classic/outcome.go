@@ -26,7 +26,8 @@ func (g *Group) propose(purpose proposalKind, r *image.GroupMeta, was *replaceme
 	g.proposed = purpose
 	g.ProposeAlone(r, &kind.Waiter{
 		Landed: func(o image.Outcome) {
-			switch g.proposed = proposalNone; {
+			g.proposed = proposalNone
+			switch {
 			case g.Kind != g:
 			case o.Stale:
 				g.stale(purpose, was)
@@ -35,7 +36,8 @@ func (g *Group) propose(purpose proposalKind, r *image.GroupMeta, was *replaceme
 			}
 		},
 		Failed: func(code image.Code) {
-			if g.proposed = proposalNone; g.Kind == g {
+			g.proposed = proposalNone
+			if g.Kind == g {
 				g.failed(purpose, was, code)
 			}
 		},

@@ -98,9 +98,13 @@ func (g *Group) replaceFailed(was *replacement, code image.Code) {
 	mb := was.member
 	g.rename(mb, was.oldID)
 	g.replaceProtocols(mb, was.protocols)
-	mb.Session, mb.Rebalance, mb.durable = was.sessionTimeout, was.rebalanceTimeout, true
+	mb.Session = was.sessionTimeout
+	mb.Rebalance = was.rebalanceTimeout
+	mb.durable = true
 	g.Renew(&mb.Member)
 	r := g.joined(mb, false, false)
-	r.Code, r.MemberID, r.Leader = code, "", was.oldLeader
+	r.Code = code
+	r.MemberID = ""
+	r.Leader = was.oldLeader
 	g.answerJoin(mb, r)
 }

@@ -75,7 +75,8 @@ func takeOver(g *kind.Group, r *image.ConsumerUpdate) string {
 		r.Members = append(r.Members, m)
 	}
 	topics := image.TopicsOfConsumers(r.Members)
-	if r.TopicsHash = g.Durable.TopicsHash(topics); !claims.cover(topics) {
+	r.TopicsHash = g.Durable.TopicsHash(topics)
+	if !claims.cover(topics) {
 		r.TopicsHash++ // the next heartbeat raises the epoch, even if it only replaces a static member
 	}
 	// A partition that a cooperative generation leaves unassigned stays with its former owner, until that member rejoins without it.

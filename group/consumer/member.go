@@ -41,7 +41,8 @@ func (g *Group) count(mb *member, by int) {
 	}
 	for _, topic := range m.Topics() {
 		before := g.subscribers[topic]
-		if g.subscribers[topic] += by; before+by == 0 {
+		g.subscribers[topic] += by
+		if before+by == 0 {
 			delete(g.subscribers, topic)
 		}
 		if before == 0 || before+by == 0 {

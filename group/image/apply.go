@@ -113,7 +113,10 @@ func (st *State) setMeta(im *Group, r *GroupMeta) {
 	}
 	st.members += len(members) - len(im.Members)
 	im.setMembers(members)
-	im.Sequence, im.Phase, im.Generation, im.StateTime = r.Sequence, r.Phase, r.Generation, r.StateTime
+	im.Sequence = r.Sequence
+	im.Phase = r.Phase
+	im.Generation = r.Generation
+	im.StateTime = r.StateTime
 	im.ProtocolType = keepString(im.ProtocolType, r.ProtocolType)
 	im.Protocol = keepString(im.Protocol, r.Protocol)
 	im.Leader = keepString(im.Leader, r.Leader)

@@ -50,7 +50,10 @@ func readOffsetRest(r *reader, kind byte) *OffsetRest {
 		next := int64(0)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			p.Partition, p.From, p.To, p.LeaderEpoch = r.near(next), r.Varint(), r.Varint(), r.Int32()
+			p.Partition = r.near(next)
+			p.From = r.Varint()
+			p.To = r.Varint()
+			p.LeaderEpoch = r.Int32()
 			if o.Reversible {
 				p.Advance = readAdvance(r)
 			}

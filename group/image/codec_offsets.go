@@ -35,7 +35,8 @@ func (p *packer) read(r *reader, o *OffsetPartition) {
 	o.LeaderEpoch = r.near(p.epoch)
 	o.Offset = r.Varint()
 	p.next, p.epoch = int64(o.Partition)+1, int64(o.LeaderEpoch)
-	if o.Metadata = ""; len(r.Src) > 0 && r.Src[0] == 0 {
+	o.Metadata = ""
+	if len(r.Src) > 0 && r.Src[0] == 0 {
 		r.Src = r.Src[1:]
 		return
 	}

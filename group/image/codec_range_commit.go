@@ -203,7 +203,8 @@ func readRangePartition(r *reader, p *RangePartition, slots *rangeCoder) {
 	default:
 		r.Fail(codec.ErrRange)
 	}
-	if p.End = EndUnknown; flags&flagEndKnown != 0 {
+	p.End = EndUnknown
+	if flags&flagEndKnown != 0 {
 		p.End = places.last.Offset + r.Varint()
 	}
 	if flags&flagMetadata != 0 {
@@ -218,7 +219,8 @@ func readEntry(r *reader, e *keyrange.CommitRange, slots *rangeCoder, places *po
 	}
 	e.Release, e.Reset = flags&flagRelease != 0, flags&flagReset != 0
 	e.Range = slots.read(r)
-	if e.Lease = slots.lease; flags&flagLease != 0 {
+	e.Lease = slots.lease
+	if flags&flagLease != 0 {
 		e.Lease = slots.readLease(r)
 	}
 	if flags&flagEpoch != 0 {

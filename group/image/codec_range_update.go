@@ -150,7 +150,8 @@ func readRangeMembers(r *reader) []RangeMember {
 		m.Topics = r.strings()
 		m.Generation = r.Int32()
 		m.Applied = keyrange.Lease(r.Uvarint())
-		if m.Reset = keyrange.Reset(r.Byte()); m.Reset > keyrange.ResetDuration {
+		m.Reset = keyrange.Reset(r.Byte())
+		if m.Reset > keyrange.ResetDuration {
 			r.Fail(codec.ErrRange)
 		}
 		m.ResetAge = r.Varint()
@@ -298,7 +299,8 @@ func readChanges(r *reader) []RangeChange {
 			r.Fail(codec.ErrRange)
 			return nil
 		}
-		if c.Topic, c.ID = last.Topic, last.ID; flags&changeTopic != 0 {
+		c.Topic, c.ID = last.Topic, last.ID
+		if flags&changeTopic != 0 {
 			c.Topic, c.ID = readTopic(r)
 		}
 		c.Partition = r.near(int64(last.Partition))
@@ -311,7 +313,8 @@ func readChanges(r *reader) []RangeChange {
 		if flags&changeLease != 0 {
 			c.Lease = slots.readLease(r)
 		}
-		if c.Until = -1; flags&changeUntil != 0 {
+		c.Until = -1
+		if flags&changeUntil != 0 {
 			c.Until = r.Varint()
 		}
 		if flags&changePosition != 0 {

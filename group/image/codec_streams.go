@@ -95,7 +95,8 @@ func appendStreamsMember(dst []byte, m *StreamsMember) []byte {
 
 func readStreamsMember(r *reader) (m StreamsMember) {
 	readMember(r, &m.Member)
-	if m.Process, m.Rack = r.Name(), r.Name(); r.flag() {
+	m.Process, m.Rack = r.Name(), r.Name()
+	if r.flag() {
 		host, port := r.Name(), r.Uvarint()
 		if port > math.MaxUint16 {
 			r.Fail(codec.ErrRange)
@@ -109,7 +110,8 @@ func readStreamsMember(r *reader) (m StreamsMember) {
 			roles[role] = readTasks(r)
 		}
 	}
-	if m.Since = readList(r, (*reader).Int32); len(m.Since) != len(m.ActiveTasks()) {
+	m.Since = readList(r, (*reader).Int32)
+	if len(m.Since) != len(m.ActiveTasks()) {
 		r.Fail(codec.ErrRange)
 	}
 	return m

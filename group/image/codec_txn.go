@@ -38,7 +38,8 @@ func appendTxn(dst []byte, t *Txn) []byte {
 func readTxn(r *reader) Txn {
 	t := Txn{EpochGrows: r.flag(), TransactionalID: r.Name(), ProducerID: r.Varint()}
 	epoch := r.Int32()
-	if t.ProducerEpoch = int16(epoch); int32(t.ProducerEpoch) != epoch {
+	t.ProducerEpoch = int16(epoch)
+	if int32(t.ProducerEpoch) != epoch {
 		r.Fail(codec.ErrRange)
 	}
 	t.Partition, t.Floor, t.Start = r.Int32(), r.Varint(), r.Varint()

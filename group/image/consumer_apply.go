@@ -144,7 +144,8 @@ func (im *Group) putConsumers(members []ConsumerMember) {
 		c.Members = append(c.Members, m)
 		im.addMember(m.Member)
 	}
-	if im.Phase = PhaseStable; len(im.Members) == 0 {
+	im.Phase = PhaseStable
+	if len(im.Members) == 0 {
 		im.Phase = PhaseEmpty
 	}
 }

@@ -109,7 +109,9 @@ func (im *Group) fill(r *GroupImage) {
 			topics = append(topics, StoredTopic{})
 		}
 		t := &topics[len(topics)-1]
-		t.Name, t.ID, t.Partitions = o.Topic.Name, o.ID, t.Partitions[:0]
+		t.Name = o.Topic.Name
+		t.ID = o.ID
+		t.Partitions = t.Partitions[:0]
 		o.Each(func(partition int32, p Offset) {
 			metadata, expire := o.Extra(p)
 			t.Partitions = append(t.Partitions, StoredOffset{
@@ -121,7 +123,10 @@ func (im *Group) fill(r *GroupImage) {
 		})
 	}
 	r.Topics = topics
-	r.Shared, r.Staged, r.Consumers, r.Streams = im.Ranges.image(), im.Staged, im.Consumers, im.Streams
+	r.Shared = im.Ranges.image()
+	r.Staged = im.Staged
+	r.Consumers = im.Consumers
+	r.Streams = im.Streams
 }
 
 // Refusal returns the error code for a member that is no longer in the image: FencedInstanceID if it was replaced, else UnknownMemberID.

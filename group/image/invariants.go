@@ -25,7 +25,8 @@ import (
 
 // mustHold panics when an invariant is broken. A check reads the whole state, so a large one is not checked each time.
 func (st *State) mustHold() {
-	if st.unchecked++; st.unchecked < (len(st.order)+st.members+st.offsets)/256 {
+	st.unchecked++
+	if st.unchecked < (len(st.order)+st.members+st.offsets)/256 {
 		return
 	}
 	st.unchecked = 0

@@ -146,7 +146,9 @@ func (o *Offsets) put(p *OffsetPartition, commitTime, expire int64) bool {
 		o.count++
 		place.slot = plain
 	}
-	place.Offset, place.CommitTime, place.Epoch = p.Offset, commitTime, p.LeaderEpoch
+	place.Offset = p.Offset
+	place.CommitTime = commitTime
+	place.Epoch = p.LeaderEpoch
 	if place.slot != plain || p.Metadata != "" || expire >= 0 {
 		o.setExtra(place, p.Metadata, expire)
 	}

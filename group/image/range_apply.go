@@ -67,7 +67,10 @@ func (im *Group) beginRanges(r *RangeUpdate) {
 	s.Members, s.Holders = nil, make(map[keyrange.Worker]Holder, len(r.Members))
 	im.setMembers(nil)
 	im.Consumers, im.Streams = nil, nil
-	im.Phase, im.Protocol, im.Leader, im.StateTime = PhaseStable, RangeProtocol, "", r.Time
+	im.Phase = PhaseStable
+	im.Protocol = RangeProtocol
+	im.Leader = ""
+	im.StateTime = r.Time
 	if r.ProtocolType != "" {
 		im.ProtocolType = keepString(im.ProtocolType, r.ProtocolType)
 	}
@@ -85,7 +88,9 @@ func (im *Group) endRanges(r *RangeUpdate) {
 	}
 	im.StateTime = r.Time
 	if len(im.Members) == 0 {
-		im.Phase, im.Protocol, im.Leader = PhaseEmpty, "", ""
+		im.Phase = PhaseEmpty
+		im.Protocol = ""
+		im.Leader = ""
 		return
 	}
 	im.Phase, im.Protocol = PhaseStable, strings.Clone(r.Protocol)
@@ -96,10 +101,14 @@ func (im *Group) endRanges(r *RangeUpdate) {
 }
 
 func (s *Ranges) deactivate() {
-	s.active, s.Members, s.Holders = false, nil, nil
+	s.active = false
+	s.Members = nil
+	s.Holders = nil
 	s.Partitions = slices.DeleteFunc(s.Partitions, (*PartitionImage).isBare)
 	for _, p := range s.Partitions {
-		p.Owners, p.Drains, p.PlainAt = keyrange.Ownership{}, nil, -1
+		p.Owners = keyrange.Ownership{}
+		p.Drains = nil
+		p.PlainAt = -1
 	}
 }
 

@@ -73,7 +73,8 @@ func (st *State) openFrontier(im *Group, topic string, id TopicID, partition int
 		return
 	}
 	if id != (TopicID{}) && st.withoutID > 0 {
-		if st.adoptPartition(im, topic, partition, id); s.Partition(topic, id, partition) != nil {
+		st.adoptPartition(im, topic, partition, id)
+		if s.Partition(topic, id, partition) != nil {
 			return
 		}
 	}

@@ -18,7 +18,9 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	c := rangeCommitter{st: st, im: im, mb: mb, record: r, out: refusals{topics: r.Topics}}
 	for i := range r.Topics {
 		t := &r.Topics[i]
-		c.topic, c.id, c.offsets = t.Name, st.PresentID(t.Name, t.ID), nil
+		c.topic = t.Name
+		c.id = st.PresentID(t.Name, t.ID)
+		c.offsets = nil
 		if t.Compact != nil {
 			c.commitCompact(t.Compact)
 		} else {
@@ -92,7 +94,9 @@ func (c *rangeCommitter) offsetsOf(p *PartitionImage) *Offsets {
 
 func (c *rangeCommitter) acceptTopic(p *PartitionImage) {
 	// The image's own name is quicker to compare with that of the other partitions.
-	c.topic, c.offsets, c.accepted = p.Topic, c.st.offsetsOf(c.im, p.Topic, p.ID), true
+	c.topic = p.Topic
+	c.offsets = c.st.offsetsOf(c.im, p.Topic, p.ID)
+	c.accepted = true
 }
 
 // plainMetadata returns the metadata to be stored: only the plain form has any.

@@ -32,7 +32,9 @@ func (st *State) putLowWatermark(o *Offsets, p *PartitionImage, now int64, metad
 		if place.Offset != low.Offset {
 			p.LowSince = now
 		}
-		place.Offset, place.CommitTime, place.Epoch = low.Offset, now, low.LeaderEpoch
+		place.Offset = low.Offset
+		place.CommitTime = now
+		place.Epoch = low.LeaderEpoch
 		return
 	}
 	if before, ok := o.Get(p.Partition); !ok || before.Offset != low.Offset {
@@ -47,7 +49,9 @@ func (st *State) putLowWatermark(o *Offsets, p *PartitionImage, now int64, metad
 
 // closePartition forgets a partition and its offset.
 func (st *State) closePartition(im *Group, p *PartitionImage) {
-	topic, id, partition := p.Topic, p.ID, p.Partition
+	topic := p.Topic
+	id := p.ID
+	partition := p.Partition
 	st.unstagePartitions(im, []PartitionSet{{Topic: topic, Partitions: []int32{partition}}})
 	im.dropFrontier(topic, id, partition)
 	place, ok := im.TopicIndex(topic, id)

@@ -53,7 +53,9 @@ func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 	switch {
 	case s.active:
 		s.Generation = max(s.Generation, im.Generation)
-		im.Phase, im.Generation, im.Leader = PhaseStable, s.Generation, ""
+		im.Phase = PhaseStable
+		im.Generation = s.Generation
+		im.Leader = ""
 		for i := range im.Members {
 			im.Members[i].Assignment = nil
 		}

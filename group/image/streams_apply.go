@@ -58,7 +58,8 @@ func (im *Group) putStreams(state *StreamsState, t *topology.Topology, members [
 		s.Members = append(s.Members, m)
 		im.addMember(m.Member)
 	}
-	if im.Phase = PhaseStable; len(im.Members) == 0 {
+	im.Phase = PhaseStable
+	if len(im.Members) == 0 {
 		im.Phase = PhaseEmpty
 	}
 }

@@ -94,7 +94,8 @@ func (st *State) release(t *Topic, id TopicID) {
 		st.withoutID--
 	}
 	i := slices.IndexFunc(t.held, func(h heldID) bool { return h.id == id })
-	if t.held[i].groups--; t.held[i].groups == 0 {
+	t.held[i].groups--
+	if t.held[i].groups == 0 {
 		t.held = slices.Delete(t.held, i, i+1)
 	}
 	st.forgetTopic(t)

@@ -3,7 +3,9 @@ package image
 func (st *State) applyTopicUpsert(r *TopicUpsert) {
 	st.topicChanges++
 	t := st.topicNamed(r.Name)
-	t.Known, t.ID, t.Partitions = true, r.ID, r.Partitions
+	t.Known = true
+	t.ID = r.ID
+	t.Partitions = r.Partitions
 	st.dirtyTopics = append(st.dirtyTopics, t.Name)
 	st.adoptStaged(t)
 	if r.ID == (TopicID{}) || st.withoutID == 0 {
@@ -53,7 +55,9 @@ func (st *State) applyTopicDrop(r *TopicDrop) Outcome {
 	st.offsets -= removed
 	st.topicChanges++
 	if t := st.topics[r.Name]; t != nil && t.Known && t.ID == r.ID {
-		t.Known, t.ID, t.Partitions = false, TopicID{}, 0
+		t.Known = false
+		t.ID = TopicID{}
+		t.Partitions = 0
 		st.dirtyTopics = append(st.dirtyTopics, t.Name)
 		st.forgetTopic(t)
 	}

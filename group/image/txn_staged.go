@@ -98,7 +98,9 @@ func (s Staged) Clone() Staged {
 	s.Txn.TransactionalID, s.Partitions = strings.Clone(s.Txn.TransactionalID), slices.Clone(s.Partitions)
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
-		p.Topic, p.Metadata, p.Ranges = strings.Clone(p.Topic), strings.Clone(p.Metadata), slices.Clone(p.Ranges)
+		p.Topic = strings.Clone(p.Topic)
+		p.Metadata = strings.Clone(p.Metadata)
+		p.Ranges = slices.Clone(p.Ranges)
 	}
 	return s
 }
@@ -147,7 +149,8 @@ func (st *State) addStaged(im *Group, s Staged) {
 
 // keepStaged reduces the staged offsets of a group that has some.
 func (st *State) keepStaged(im *Group, list []Staged) {
-	if im.Staged = list; len(list) == 0 {
+	im.Staged = list
+	if len(list) == 0 {
 		im.Staged = nil
 		at := slices.Index(st.staging, im)
 		st.staging = slices.Delete(st.staging, at, at+1)

@@ -202,7 +202,8 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 			continue
 		}
 		open := changeOf(image.ChangeOpen, t.key, keyrange.Whole(), 0, 0)
-		if open.Position = at; forLanes {
+		open.Position = at
+		if forLanes {
 			open.Kind = image.ChangeOpenUncommitted
 		}
 		c.r.Changes = append(c.r.Changes, open, changeOf(image.ChangeGrant, t.key, keyrange.Whole(), t.number, 0))
@@ -260,7 +261,8 @@ func plainMember(mi *image.MemberImage, generation int32) (image.RangeMember, bo
 // plainConsumer converts a member of a consumer group to a member of a range group: its epoch becomes its generation.
 func plainConsumer(m *image.ConsumerMember) image.RangeMember {
 	sm, _ := plainMember(&m.Member, m.Epoch)
-	if sm.Topics = m.Topics(); !m.Classic() {
+	sm.Topics = m.Topics()
+	if !m.Classic() {
 		sm.Member.Protocols, sm.Cooperative = m.Protocols(), true
 	}
 	return sm

@@ -98,7 +98,10 @@ func (g *Group) compose() {
 			c.fl.counts.returned++
 		}
 	}
-	g.logChanges, g.dueChanges, g.canOpen, g.steals = nil, g.dueChanges[:0], false, 0
+	g.logChanges = nil
+	g.dueChanges = g.dueChanges[:0]
+	g.canOpen = false
+	g.steals = 0
 	c.composeSyncs()
 	if len(c.r.Members)+len(c.r.Removed)+len(c.r.Changes)+len(c.r.Applied) == 0 {
 		g.answerLeaves(c.fl.leaves) // their members are gone already

@@ -261,7 +261,9 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 		}
 		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
-	mb.joined, mb.rejoinDemanded, mb.gaveUp = !in.consumer, false, had
+	mb.joined = !in.consumer
+	mb.rejoinDemanded = false
+	mb.gaveUp = had
 	mb.declared = mb.declared[:0]
 	if in.Range != nil {
 		for _, w := range in.Range.Workers {

@@ -153,7 +153,8 @@ func (g *Group) continueMerge(m *merge, col *column) {
 		return
 	}
 	if g.holdsLanes(m.keys) {
-		if m.released = false; col.mustMerge == "" && g.Now >= m.since+m.patience+releaseTimeout+2*m.slack {
+		m.released = false
+		if col.mustMerge == "" && g.Now >= m.since+m.patience+releaseTimeout+2*m.slack {
 			g.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return

@@ -66,7 +66,9 @@ func (g *Group) Retire() kind.Legacy {
 		legacy.Requests = append(legacy.Requests, g.original(l.req, l.Leave))
 	}
 	g.Parked -= len(legacy.Requests)
-	g.Members, g.joins, g.leaves = nil, nil, nil
+	g.Members = nil
+	g.joins = nil
+	g.leaves = nil
 	return legacy
 }
 

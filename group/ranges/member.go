@@ -79,7 +79,9 @@ func (g *Group) mirror() {
 	}
 	g.imageSequence = im.Sequence
 	g.version++
-	g.State, g.Generation, g.ProtocolType = kind.StateStable, im.Generation, consumerproto.Type
+	g.State = kind.StateStable
+	g.Generation = im.Generation
+	g.ProtocolType = consumerproto.Type
 	changed := g.dropRemovedMembers() || g.workers == nil
 	for i := range im.Members {
 		changed = g.mirrorMember(&im.Members[i], im.Ranges.MemberAt(i)) || changed
@@ -108,7 +110,9 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 	}
 	mb.Refresh(mi)
 	if mb.Client != mi.Client {
-		mb.Client, mb.sees, changed = mi.Client, nil, true
+		mb.Client = mi.Client
+		mb.sees = nil
+		changed = true
 	}
 	if mb.Instance != mi.InstanceID { // a member may join again under another instance id
 		g.Unindex(mb, &mb.Member)
@@ -118,7 +122,11 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 	if mb.generation != sm.Generation {
 		mb.oldGeneration = mb.generation
 	}
-	mb.generation, mb.plain, mb.cooperative, mb.workers, mb.topics = sm.Generation, sm.Plain, sm.Cooperative, sm.Workers, sm.Topics
+	mb.generation = sm.Generation
+	mb.plain = sm.Plain
+	mb.cooperative = sm.Cooperative
+	mb.workers = sm.Workers
+	mb.topics = sm.Topics
 	mb.reset, mb.resetAge = sm.Reset, sm.ResetAge
 	mb.profile, mb.resend = image.ProfileOf(mb.Protocols), true
 	mb.protocol = protocolOf(mb.Protocols, sm.Plain)

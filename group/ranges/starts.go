@@ -101,7 +101,9 @@ func (g *Group) policyOf(topic string) resetPolicy {
 	if p, ok := g.policies[topic]; ok {
 		return p
 	}
-	p, found, differ := resetPolicy{}, false, false
+	p := resetPolicy{}
+	found := false
+	differ := false
 	look := func(all bool) {
 		for _, mb := range g.Members {
 			if mb.plain {

@@ -177,7 +177,8 @@ func checkEpoch(h *event.StreamsHeartbeat, m *image.StreamsMember) *kind.Refusal
 		return nil
 	case h.Epoch == m.Previous && h.Owned != nil:
 		allowed := anyRole(m.Held())
-		if allowed[tasks.Active] = m.ActiveTasks(); h.Owned.Within(allowed) {
+		allowed[tasks.Active] = m.ActiveTasks()
+		if h.Owned.Within(allowed) {
 			return nil
 		}
 	}

@@ -28,7 +28,8 @@ func (g *Group) updateEndpoints() {
 	if !g.endpointsStale || g.endpoints != nil && g.withEndpoint >= manyEndpoints && g.Now < g.endpointsAt+endpointsPause {
 		return
 	}
-	if g.endpointsStale = false; g.withEndpoint > 0 && g.hasOrphans() && !plant.OrphansUnlisted {
+	g.endpointsStale = false
+	if g.withEndpoint > 0 && g.hasOrphans() && !plant.OrphansUnlisted {
 		return
 	}
 	g.endpoints, g.endpointsAt = []event.EndpointPartitions{}, g.Now

@@ -35,7 +35,8 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 		g.EnqueueStreams(h)
 		return
 	}
-	if g.CatchUp(); h.Confirmed {
+	g.CatchUp()
+	if h.Confirmed {
 		g.RecheckTopics() // the layout of a view is not part of the image
 		topics := g.topics
 		if h.Topology != nil && len(g.Members) == 0 {
@@ -84,7 +85,9 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 	if h.Config != nil {
 		g.config = h.Config
 	}
-	changes, first, known := g.Changes(), len(g.Members) == 0, true
+	changes := g.Changes()
+	first := len(g.Members) == 0
+	known := true
 	var before image.StreamsMember
 	if h.Epoch == event.EpochJoin {
 		if first {
@@ -95,7 +98,8 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 		before = mb.state
 	}
 	to, reason := before, ""
-	if g.amend(&to, h); !known {
+	g.amend(&to, h)
+	if !known {
 		reason = h.MemberID + " has joined"
 	} else if changesAssignment(&before, &to) {
 		reason = "the settings of " + h.MemberID + " have changed"
@@ -143,7 +147,9 @@ func (g *Group) start(t *topology.Topology) {
 
 // result returns the response to a member whose state was before at the start of this request.
 func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.StreamsMember) *event.StreamsHeartbeatResult {
-	m, timing, resolved := &mb.state, g.timing(), g.resolve()
+	m := &mb.state
+	timing := g.timing()
+	resolved := g.resolve()
 	r := &event.StreamsHeartbeatResult{
 		MemberID: mb.ID, Epoch: m.Epoch, TaskOffsetInterval: timing.TaskOffsetInterval, AcceptableLag: g.state.Settings.AcceptableLag,
 		EndpointEpoch: g.state.EndpointEpoch, NotReady: !resolved.ready(),

@@ -40,7 +40,8 @@ func (g *Group) count(mb *member, by int) {
 	}
 	for _, id := range m.Held().All() {
 		key := processTask{m.Process, id}
-		if g.holders[key] += by; g.holders[key] == 0 {
+		g.holders[key] += by
+		if g.holders[key] == 0 {
 			delete(g.holders, key)
 		}
 	}

@@ -39,7 +39,11 @@ func partitionCount(r *kind.Reign, topic string) int32 {
 }
 
 func (g *Group) setTopology(t *topology.Topology) {
-	g.topology, g.topics, g.resolved, g.newTopology, g.unreadySince = t, t.Topics(), nil, true, g.Now
+	g.topology = t
+	g.topics = t.Topics()
+	g.resolved = nil
+	g.newTopology = true
+	g.unreadySince = g.Now
 }
 
 // resolve returns the group's topology, resolved against the present topics of the image.

@@ -129,7 +129,9 @@ func (d *division) level(pool []*holder) {
 			load += h.load
 			speed += h.speed
 		}
-		mean, from, least := load/speed, slices.MaxFunc(pool, byTime), slices.MinFunc(pool, byTime)
+		mean := load / speed
+		from := slices.MaxFunc(pool, byTime)
+		least := slices.MinFunc(pool, byTime)
 		if from.time() <= (1+d.tolerance)*mean && least.time() >= levelBelow*mean {
 			return
 		}

@@ -84,7 +84,9 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 	if m, void := o.takeBack(r); void {
 		return m, true
 	}
-	commit, next, b := o.commit(), r.Next[0], r.Bounds
+	commit := o.commit()
+	next := r.Next[0]
+	b := r.Bounds
 	m := image.RestedPartition{From: o.stored.Offset, To: next.Offset, LeaderEpoch: next.BatchEpoch, Advance: image.Advance{Origin: commit}}
 	if o.advance != nil {
 		m.Advance = *o.advance

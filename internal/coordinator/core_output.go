@@ -61,7 +61,9 @@ const maxArena = 1 << 20
 func (c *Core) Reset() {
 	clear(c.out.Notices)
 	clear(c.out.Replies)
-	c.out.Notices, c.out.Replies, c.out.Proposals = c.out.Notices[:0], c.out.Replies[:0], c.out.Proposals[:0]
+	c.out.Notices = c.out.Notices[:0]
+	c.out.Replies = c.out.Replies[:0]
+	c.out.Proposals = c.out.Proposals[:0]
 	clear(c.out.OffsetRequests)
 	c.out.OffsetRequests = c.out.OffsetRequests[:0]
 	c.out.LaneLookups, c.out.Confirm = event.LaneLookups{}, false

@@ -144,7 +144,8 @@ func (l *Loop) Replicate(ctx context.Context, records []image.Record) []error {
 		err = ErrNotLeading
 	}
 	for i := range errs {
-		if errs[i] = err; err == nil && codes[i] != image.None {
+		errs[i] = err
+		if err == nil && codes[i] != image.None {
 			errs[i] = fmt.Errorf("the record was stale or not replicated: %s", codes[i])
 		}
 	}

@@ -122,6 +122,9 @@ func randomUUID() string {
 	hex.Encode(s[14:18], b[6:8])
 	hex.Encode(s[19:23], b[8:10])
 	hex.Encode(s[24:36], b[10:16])
-	s[8], s[13], s[18], s[23] = '-', '-', '-', '-'
+	s[8] = '-'
+	s[13] = '-'
+	s[18] = '-'
+	s[23] = '-'
 	return string(s[:])
 }

@@ -39,7 +39,8 @@ func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
 	var verified txn.Verified
 	stage := func(now time.Time) {
 		var open bool
-		if c.Txn, open = l.txns.Admit(verified, l.core.index); l.core.leading && !open {
+		c.Txn, open = l.txns.Admit(verified, l.core.index)
+		if l.core.leading && !open {
 			refuse(image.CoordinatorNotAvailable) // the retry is verified again
 			return
 		}

@@ -116,7 +116,9 @@ func (a *advertiser) publish() {
 	var next kafka.Advertised
 	if featureFailover.announcedByAll(im) {
 		im = im.Anticipate(a.ended, a.directory.Table().IDs(), racks)
-		next.Stale, next.Serving, next.Check = im.Stale, im.Serving, a.check
+		next.Stale = im.Stale
+		next.Serving = im.Serving
+		next.Check = a.check
 		if len(silent) > 0 {
 			next.Serving = nil // an alias might lead to a silent daemon
 		}

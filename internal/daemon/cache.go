@@ -19,7 +19,8 @@ const (
 // openCache makes the cache of the fetch path. It reads nothing before the first fetch.
 func (p *process) openCache(reg prometheus.Registerer) (err error) {
 	if dir := p.cfg.ViewSpillDir; dir != "" {
-		if p.spill, err = cache.OpenSpill(dir, p.cfg.ViewSpillBytes); err != nil {
+		p.spill, err = cache.OpenSpill(dir, p.cfg.ViewSpillBytes)
+		if err != nil {
 			return fmt.Errorf("cannot use --view-spill-dir: %w", err)
 		}
 	}

@@ -162,7 +162,9 @@ func findOwner(k *httpapi.Key, d *coordinator.Description) {
 	for i := range d.Members {
 		for _, a := range assignmentJSON(d, i) {
 			if a.Topic == k.Topic && slices.Contains(a.Partitions, k.Partition) {
-				k.Range.State, k.Range.MemberID, k.Range.Plain = string(event.RangeOwned), d.Members[i].MemberID, true
+				k.Range.State = string(event.RangeOwned)
+				k.Range.MemberID = d.Members[i].MemberID
+				k.Range.Plain = true
 			}
 		}
 	}

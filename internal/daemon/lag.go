@@ -121,7 +121,8 @@ func (p *process) ViewUsage(ctx context.Context, name string) (httpapi.ViewUsage
 	}
 	for _, pair := range p.lastLag().Ranked {
 		if g, t := pair.Group, pair.Topic; t.Name == name {
-			if out.ReadersTotal++; len(out.Readers) < httpapi.MaxViewReaders {
+			out.ReadersTotal++
+			if len(out.Readers) < httpapi.MaxViewReaders {
 				out.Readers = append(out.Readers, httpapi.ViewReader{Group: g.Name, Members: g.Members, RecordLag: lagJSON(&t.Amount, g.Time)})
 			}
 		}

@@ -34,7 +34,8 @@ func (p *process) growViews() {
 			if err == nil || p.ctx.Err() != nil {
 				continue
 			}
-			if failures[v.ID] = err.Error(); failed[v.ID] != err.Error() {
+			failures[v.ID] = err.Error()
+			if failed[v.ID] != err.Error() {
 				p.log.Named("views").Warn("a view does not show the new partitions of its topic yet; it serves the old ones, and growth is tried again",
 					zap.String("view", v.Name), zap.String("topic", v.Topic), zap.Error(err))
 			}

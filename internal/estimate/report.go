@@ -120,7 +120,8 @@ func (r *Report) countKeys(loads []load) (scattered int) {
 			i, byHash[l.hash], totals = len(totals), len(totals), append(totals, total{unit: l.unit})
 		}
 		totals[i].share += l.share
-		if totals[i].partitions++; totals[i].partitions == 2 {
+		totals[i].partitions++
+		if totals[i].partitions == 2 {
 			scattered++
 		}
 	}

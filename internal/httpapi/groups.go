@@ -117,7 +117,8 @@ func parseGroupsQuery(raw string) (q groupsQuery, paged bool, err error) {
 func readGroupsQuery(given url.Values) (q groupsQuery, err error) {
 	q = groupsQuery{limit: defaultPageSize, contains: strings.ToLower(given.Get("contains"))}
 	if text := given.Get("limit"); text != "" {
-		if q.limit, err = strconv.Atoi(text); err != nil || q.limit < 1 || q.limit > maxPageSize {
+		q.limit, err = strconv.Atoi(text)
+		if err != nil || q.limit < 1 || q.limit > maxPageSize {
 			return q, fmt.Errorf("limit is a number from 1 to %d, not %q", maxPageSize, text)
 		}
 	}

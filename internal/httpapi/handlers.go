@@ -171,7 +171,8 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 	case "", "text":
 		q.Key = []byte(params.Get("key"))
 	case "hex":
-		if q.Key, err = hex.DecodeString(params.Get("key")); err != nil {
+		q.Key, err = hex.DecodeString(params.Get("key"))
+		if err != nil {
 			return KeyQuery{}, fmt.Errorf("key is not hexadecimal: %w", err)
 		}
 	default:

@@ -84,7 +84,8 @@ func (s *selection) add(g GroupSummary) {
 	if s.cut && s.order(g, s.kept[s.n-1]) > 0 {
 		return
 	}
-	if s.kept = append(s.kept, g); len(s.kept) == 2*s.n {
+	s.kept = append(s.kept, g)
+	if len(s.kept) == 2*s.n {
 		s.kept, s.cut = s.sorted(), true
 	}
 }

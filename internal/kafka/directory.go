@@ -202,7 +202,9 @@ func (d *Directory) replace(t *Table) {
 func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
 	for {
 		d.mu.Lock()
-		seen, last, refreshed := d.responded, d.lastErr, d.refreshed
+		seen := d.responded
+		last := d.lastErr
+		refreshed := d.refreshed
 		d.mu.Unlock()
 		if seen {
 			return d.Table().ClusterID(), nil

@@ -319,7 +319,9 @@ func (a *offsetBatcher) request(broker int32, requests []OffsetRequest, response
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = q.Partition, q.At, -1
+		p.Partition = q.Partition
+		p.Timestamp = q.At
+		p.CurrentLeaderEpoch = -1
 		if q.Fenced {
 			if t, _ := a.d.topics.named(q.Topic); int(q.Partition) < len(t.epochs) {
 				p.CurrentLeaderEpoch = t.epochs[q.Partition]

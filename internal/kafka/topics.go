@@ -195,7 +195,9 @@ func topicOf(t *kmsg.MetadataResponseTopic) topic {
 	}
 	for i := range t.Partitions {
 		if p := &t.Partitions[i]; p.Partition >= 0 && int(p.Partition) < len(leaders) {
-			leaders[p.Partition], epochs[p.Partition], inSync[p.Partition] = p.Leader, p.LeaderEpoch, p.ISR
+			leaders[p.Partition] = p.Leader
+			epochs[p.Partition] = p.LeaderEpoch
+			inSync[p.Partition] = p.ISR
 		}
 	}
 	one := kmsg.MetadataResponse{Version: snapshotMetadata, ControllerID: -1, Topics: []kmsg.MetadataResponseTopic{*t}}

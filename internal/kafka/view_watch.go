@@ -81,14 +81,20 @@ func (d *Directory) logProblems(views []view.View, responded bool) {
 	for i := range views {
 		v := &views[i]
 		before, stop := d.viewWatch.logged[v.ID], d.ViewState(v)
-		problem, level, message := "", zap.InfoLevel, "a view is healthy again"
+		problem := ""
+		level := zap.InfoLevel
+		message := "a view is healthy again"
 		switch {
 		case stop == errViewNoTopic && !responded: //nolint:errorlint // it is not wrapped
 			problem = before
 		case stop != nil:
-			problem, level, message = stop.Error(), zap.ErrorLevel, "a view is stopped: its consumers wait"
+			problem = stop.Error()
+			level = zap.ErrorLevel
+			message = "a view is stopped: its consumers wait"
 		case d.HasStray(v):
-			problem, level, message = StrayWarning(v), zap.WarnLevel, "a view has a stray topic"
+			problem = StrayWarning(v)
+			level = zap.WarnLevel
+			message = "a view has a stray topic"
 		}
 		if problem != before {
 			fields := []zap.Field{zap.String("view", v.Name), zap.String("topic", v.Topic)}

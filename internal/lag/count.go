@@ -93,7 +93,8 @@ func (l *logState) count(groups [][]*part, b bounds, clock logClock, now time.Ti
 		if s.first >= c.stable {
 			break
 		}
-		if s.used = now; l.outdated(s.read, now) {
+		s.used = now
+		if l.outdated(s.read, now) {
 			c.want(max(s.first, c.start), priorityVerify)
 		}
 	}
@@ -251,7 +252,9 @@ func (g *gap) add(a *Amount, first, end int64, density, uncertainty float64) {
 
 // planGap decides whether and where to read in a gap. total is the group's lag in the log.
 func (c *counter) planGap(g gap, total float64) {
-	span, length, atEnd := c.stable-c.lowest, g.end-g.first, g.end == c.stable
+	span := c.stable - c.lowest
+	length := g.end - g.first
+	atEnd := g.end == c.stable
 	small := span <= countedOffsets && float64(span)*c.log.bytesPerOffset <= countedBytes
 	weight := max(float64(length)/float64(span)*strata, g.uncertainty/(tolerance*max(total, 1)))
 	if !small && weight <= 1 || !atEnd && len(c.log.samples) >= maxSamples {

@@ -49,7 +49,10 @@ func (f *search) advance(sel filter, s *sample) {
 		return
 	}
 	if r := s.oldest(sel, f.next); r != nil {
-		f.next, f.found, f.timestamp, f.read = r.offset, true, r.timestamp, s.read
+		f.next = r.offset
+		f.found = true
+		f.timestamp = r.timestamp
+		f.read = s.read
 	} else {
 		f.next = s.next
 	}
@@ -73,7 +76,8 @@ func (l *logState) findOldest(key searchKey, fresh *sample, now time.Time) searc
 	}
 	f.used, f.found = now, f.found && !l.outdated(f.read, now)
 	if before := f.next; fresh != nil {
-		if f.advance(key.filter, fresh); !f.found && f.next > before {
+		f.advance(key.filter, fresh)
+		if !f.found && f.next > before {
 			f.reads++
 		}
 	}
@@ -94,7 +98,9 @@ func (l *logState) store(s *sample, limit int) {
 	l.samples = slices.DeleteFunc(l.samples, func(old *sample) bool {
 		return old.first < s.next && s.first < old.next && l.outdated(old.read, s.read)
 	})
-	first, next, i := s.first, s.next, l.after(s.first)
+	first := s.first
+	next := s.next
+	i := l.after(s.first)
 	for ; i < len(l.samples) && l.samples[i].first <= first; i++ {
 		first = l.samples[i].next
 	}
@@ -104,17 +110,22 @@ func (l *logState) store(s *sample, limit int) {
 	if first >= next {
 		return
 	}
-	if s.clip(first, next, limit); s.first == s.next {
+	s.clip(first, next, limit)
+	if s.first == s.next {
 		return
 	}
 	// A log that grows slowly would otherwise have a sample for each record.
 	if i > 0 && l.samples[i-1].next == s.first && len(l.samples[i-1].records)+len(s.records) <= limit {
 		before := l.samples[i-1]
-		before.next, before.records, before.sorted, before.used = s.next, slices.Concat(before.records, s.records), nil, s.used
+		before.next = s.next
+		before.records = slices.Concat(before.records, s.records)
+		before.sorted = nil
+		before.used = s.used
 		before.hasAborted = before.hasAborted || s.hasAborted
 		return
 	}
-	if l.samples = slices.Insert(l.samples, i, s); len(l.samples) > maxSamples {
+	l.samples = slices.Insert(l.samples, i, s)
+	if len(l.samples) > maxSamples {
 		l.dropClosest()
 	}
 }

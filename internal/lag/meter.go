@@ -109,7 +109,9 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 	all := make([]GroupLag, len(groups))
 	for i := range groups {
 		g := &all[i]
-		g.Name, g.Members, g.active = groups[i].Name, groups[i].Members, groups[i].Active
+		g.Name = groups[i].Name
+		g.Members = groups[i].Members
+		g.active = groups[i].Active
 		for j := range groups[i].Topics {
 			if t := s.addTopic(g, groups[i].App, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
 				g.Topics = append(g.Topics, t)

@@ -103,7 +103,9 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 		return m.Interval
 	}
 	all := m.Meter.measure(ctx, groups, &m.Meter.rounds)
-	before, now, partitions := cmp.Or(m.last.Load(), new(Round)), time.Now(), 0
+	before := cmp.Or(m.last.Load(), new(Round))
+	now := time.Now()
+	partitions := 0
 	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point), rests: make(map[string]rests)}
 	for i := range all {
 		g := &all[i]

@@ -43,7 +43,9 @@ type budget struct {
 // available returns how many reads may be sent.
 func (b *budget) available(now time.Time) int {
 	if elapsed := now.Sub(b.refilled).Seconds(); elapsed > 0 {
-		b.reads, b.bytes, b.refilled = max(0, b.reads-elapsed*readsPerSecond), max(0, b.bytes-elapsed*bytesPerSecond), now
+		b.reads = max(0, b.reads-elapsed*readsPerSecond)
+		b.bytes = max(0, b.bytes-elapsed*bytesPerSecond)
+		b.refilled = now
 	}
 	return int(min(burstReads-b.reads, (burstBytes-b.bytes)/readBytes))
 }
@@ -155,7 +157,9 @@ func (w *logWork) appendReads(wave []logRead, n int) []logRead {
 func (s *measurement) store(r *logRead, fresh *sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, now, size := r.state, time.Now(), float64(len(r.response.Records))
+	l := r.state
+	now := time.Now()
+	size := float64(len(r.response.Records))
 	s.budget.bytes += size
 	switch {
 	case r.response.Code == kerr.TopicAuthorizationFailed.Code:

@@ -166,5 +166,8 @@ func (s *sample) clip(first, next int64, limit int) {
 		hi = lo + limit
 		next = s.records[hi].offset
 	}
-	s.first, s.next, s.records, s.sorted = first, next, slices.Clone(s.records[lo:max(lo, hi)]), nil
+	s.first = first
+	s.next = next
+	s.records = slices.Clone(s.records[lo:max(lo, hi)])
+	s.sorted = nil
 }

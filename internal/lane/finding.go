@@ -18,7 +18,9 @@ func (f *Finding) Same(other *Finding) bool {
 // Forced returns the finding as it stands under --force, which leaves only a warning of all but a missing permission.
 func (f Finding) Forced() Finding {
 	if f.Cause != CauseACL && (f.Restraint != 0 || f.Cause == CauseFormat) {
-		f.Kind, f.Restraint, f.Text = Warning, 0, "overridden by --force: "+f.Text
+		f.Kind = Warning
+		f.Restraint = 0
+		f.Text = "overridden by --force: " + f.Text
 	}
 	return f
 }

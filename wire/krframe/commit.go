@@ -75,7 +75,8 @@ func ParseCommit(b []byte) (*Commit, error) {
 // ParseCommitInto is ParseCommit for hot paths: it overwrites f and reuses the memory of f.Ranges. After an error the content of f is
 // undefined.
 func ParseCommitInto(f *Commit, b []byte) error {
-	if f.Coarse, f.Loads = nil, nil; parseFine(f, b) {
+	f.Coarse, f.Loads = nil, nil
+	if parseFine(f, b) {
 		return nil
 	}
 	r := open(b, KindCommit)
@@ -88,7 +89,8 @@ func parseSlowly(r *reader, f *Commit) error {
 	switch form := r.u8("the form"); form {
 	case formFine:
 		n := r.count(MaxRanges, commitSize, "ranges")
-		if f.Ranges = f.Ranges[:0]; n > cap(f.Ranges) || f.Ranges == nil {
+		f.Ranges = f.Ranges[:0]
+		if n > cap(f.Ranges) || f.Ranges == nil {
 			f.Ranges = make([]keyrange.CommitRange, 0, n)
 		}
 		for prev := int64(-1); n > 0 && r.err == nil; n-- {

@@ -44,7 +44,11 @@ func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) 
 
 // AwaitCommit parks a commit until its proposal is committed or fails. codes has an entry for each partition; nil if all were proposed.
 func (r *Reign) AwaitCommit(f *Flight, group string, c *event.Commit, codes []image.Code) {
-	f.commit, f.req, f.version, f.name, f.codes = true, c.Req, c.Version, group, codes
+	f.commit = true
+	f.req = c.Req
+	f.version = c.Version
+	f.name = group
+	f.codes = codes
 	r.Parked++
 }
 

@@ -69,7 +69,9 @@ type Ticket struct {
 func (r *Reign) NewGroup(name string) Group {
 	g := Group{Reign: r, Name: strings.Clone(name), Image: r.Durable.Group(name), Tickets: make(map[string]*Ticket)}
 	if im := g.Image; im != nil {
-		g.State, g.Generation, g.ProtocolType = StateOf(im.Phase), im.Generation, im.ProtocolType
+		g.State = StateOf(im.Phase)
+		g.Generation = im.Generation
+		g.ProtocolType = im.ProtocolType
 	}
 	return g
 }

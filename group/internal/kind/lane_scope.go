@@ -137,7 +137,9 @@ func (t *TopicLanes) NoteMember(c lane.Client, rejoining, missed bool) (widened 
 // Poll asks the daemons for the activity of the viewers and for dead-letter topics, if that is due. named has those that the group names.
 // The groups are woken if there is news.
 func (t *TopicLanes) Poll(named []string, urgent bool) {
-	r, s, table := t.tables.reign, &t.scope, t.Table()
+	r := t.tables.reign
+	s := &t.scope
+	table := t.Table()
 	if s.named == nil {
 		s.named = make(map[string]time.Duration)
 	}

@@ -260,7 +260,8 @@ func (f *fetchDecision) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes
 }
 
 func (d decider) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) (f fetchDecision, err error) {
-	if f.code, err = d.group(g.Group); err != nil || f.code != 0 {
+	f.code, err = d.group(g.Group)
+	if err != nil || f.code != 0 {
 		return f, err
 	}
 	if g.Topics == nil {
@@ -360,7 +361,8 @@ func (d decider) finishFetch(req *kmsg.OffsetFetchRequest, decided []fetchDecisi
 			if err != nil {
 				return nil, err
 			}
-			if g.Topics = without(g.Topics, hidden); retry != 0 {
+			g.Topics = without(g.Topics, hidden)
+			if retry != 0 {
 				g.Topics, g.ErrorCode = nil, retry
 			}
 		}

@@ -120,7 +120,9 @@ func (a *anonymous) probe(grants []*Grant) {
 func (a *anonymous) probeAuthorizer(ctx context.Context) (acl.Verdict, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	principal := "User:" + kafka.SoftwareName + "-asks"
-	req.Principal, req.ResourceType, req.ResourcePatternType = &principal, kmsg.ACLResourceTypeGroup, kmsg.ACLResourcePatternTypeLiteral
+	req.Principal = &principal
+	req.ResourceType = kmsg.ACLResourceTypeGroup
+	req.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	resp, err := a.request(ctx, req)
 	if err != nil {

@@ -75,7 +75,8 @@ func (c *Cache) Restore(data []byte) error {
 		restored[r] = g
 	}
 	a.verdicts = restored
-	if a.authorizerOff.state.Store(expiredState); stored.NoAuthorizer {
+	a.authorizerOff.state.Store(expiredState)
+	if stored.NoAuthorizer {
 		a.authorizerOff.state.Store(expiredState | 1)
 	}
 	return nil

@@ -90,7 +90,8 @@ func readPEM(path string) ([]block, error) {
 		case b.kind == "ENCRYPTED PRIVATE KEY" || strings.Contains(body, "4,ENCRYPTED"):
 			b.encrypted = true
 		default:
-			if b.der, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), "")); err != nil {
+			b.der, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), ""))
+			if err != nil {
 				b.parseErr = b.errorf("the %s is not valid base64: copy it again", b.kind)
 			}
 		}

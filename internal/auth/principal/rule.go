@@ -36,7 +36,8 @@ func newRule(pattern, replacement string) (rule, error) {
 		to   **regexp.Regexp
 		expr string
 	}{{&r.whole, `\A(?:` + pattern + `)\z`}, {&r.end, `\A(?s:.*)(` + pattern + `)`}} {
-		if *more.to, err = regexp.Compile(more.expr); err != nil {
+		*more.to, err = regexp.Compile(more.expr)
+		if err != nil {
 			return rule{}, fmt.Errorf("invalid pattern: %w", err)
 		}
 	}

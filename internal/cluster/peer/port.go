@@ -221,7 +221,8 @@ func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 	}
 	c := &Conn{Conn: conn, port: p, peer: h.from, cluster: h.cluster}
 	w := welcome{version: highestVersion, node: p.cfg.NodeID}
-	if w.status, w.reason = p.checkCertificate(c, h.kind, shown); w.status == StatusOK {
+	w.status, w.reason = p.checkCertificate(c, h.kind, shown)
+	if w.status == StatusOK {
 		w.cluster = p.cfg.ClusterID()
 		w.status, w.reason = p.checkHello(h, w.cluster)
 	}

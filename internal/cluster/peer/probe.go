@@ -114,7 +114,8 @@ func (p *Probe) connect(ctx context.Context) (refused bool) {
 	refused = len(addrs) > 0
 	for _, addr := range addrs {
 		var err error
-		if p.conn, err = p.port.Dial(ctx, Ping, addr, p.node); err == nil {
+		p.conn, err = p.port.Dial(ctx, Ping, addr, p.node)
+		if err == nil {
 			return false
 		}
 		refused = refused && errors.Is(err, syscall.ECONNREFUSED)

@@ -44,7 +44,8 @@ func (s *stream) Serve(r *wire.Request) {
 	defer s.mu.Unlock()
 	s.count++
 	q.number = s.count
-	if q.before = s.last; q.before == nil {
+	q.before = s.last
+	if q.before == nil {
 		s.first = q
 	} else {
 		q.before.after = q

@@ -156,7 +156,8 @@ func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *im
 	records := make([]image.Record, len(jobs))
 	for i, j := range jobs {
 		l := next(j)
-		if l.Sequence = 1; j.Link != nil {
+		l.Sequence = 1
+		if j.Link != nil {
 			l.Sequence += j.Link.Sequence
 		}
 		j.Link, records[i] = l, l

@@ -77,7 +77,8 @@ func (c Client) readStable(ctx context.Context, group string) *Group {
 	if g.Err != nil || g.HasMembers || len(g.Offsets) == 0 {
 		return g
 	}
-	if g.Err = c.Stable(ctx, group, g.Offsets.Topics()...); g.Err != nil {
+	g.Err = c.Stable(ctx, group, g.Offsets.Topics()...)
+	if g.Err != nil {
 		return g
 	}
 	return c.Read(ctx, group)[group]

@@ -138,7 +138,9 @@ func New(ctx context.Context, cfg Config) *Resolver {
 		health:   kafkaHealth{retry: make(chan metadataRequest, 1)},
 		renewals: renewals{names: make(map[string]struct{}), wake: make(chan struct{}, 1)},
 	}
-	r.isFresh, r.endsOf, r.cachedEnds = r.fresh, r.FindEnds, r.fillEnds
+	r.isFresh = r.fresh
+	r.endsOf = r.FindEnds
+	r.cachedEnds = r.fillEnds
 	return r
 }
 

@@ -117,7 +117,10 @@ func (b *Brokers) Patience(base time.Duration) time.Duration { return b.dir.Pati
 // AddGroup implements [Kafka].
 func (b *Brokers) AddGroup(ctx context.Context, t image.Txn, group string) error {
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = t.TransactionalID, t.ProducerID, t.ProducerEpoch, group
+	req.TransactionalID = t.TransactionalID
+	req.ProducerID = t.ProducerID
+	req.ProducerEpoch = t.ProducerEpoch
+	req.Group = group
 	err := b.atCoordinator(ctx, t.TransactionalID, func(broker int32) error {
 		select {
 		case b.adding <- struct{}{}:
@@ -171,7 +174,9 @@ func (b *Brokers) find(ctx context.Context, keyType int8, key string) (int32, er
 		return 0, kafka.ErrUnknownBroker
 	}
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = keyType, key, []string{key}
+	req.CoordinatorType = keyType
+	req.CoordinatorKey = key
+	req.CoordinatorKeys = []string{key}
 	resp, err := req.RequestWith(ctx, b.dir.Client().Broker(int(ids[rand.IntN(len(ids))]))) // random, so that a retry avoids a dead broker
 	if err != nil {
 		return 0, fmt.Errorf("cannot find the coordinator: %w", err)

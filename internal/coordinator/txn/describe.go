@@ -61,7 +61,9 @@ func (b *Brokers) describeAll(ctx context.Context, id string) (Status, error) {
 			responses <- response{broker, status, err}
 		}()
 	}
-	best, claimed, declined := response{err: kafka.ErrUnknownBroker}, 0, 0
+	best := response{err: kafka.ErrUnknownBroker}
+	claimed := 0
+	declined := 0
 	for range brokers {
 		a := <-responses
 		final := a.err == nil || errors.Is(a.err, kerr.TransactionalIDNotFound) || errors.Is(a.err, kerr.TransactionalIDAuthorizationFailed)

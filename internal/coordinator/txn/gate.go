@@ -108,7 +108,8 @@ func (g *Gate) awaitTurn(ctx context.Context, id string) (done func()) {
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if close(mine); g.turns[id] == mine {
+		close(mine)
+		if g.turns[id] == mine {
 			delete(g.turns, id)
 		}
 	}

@@ -49,7 +49,8 @@ func (s *show) faults(ctx context.Context) error {
 		}
 	}
 	var err error
-	if s.report.committed, err = s.host.committed(ctx); err != nil {
+	s.report.committed, err = s.host.committed(ctx)
+	if err != nil {
 		return err
 	}
 	s.report.verdict = verdictOf(t.snapshot())

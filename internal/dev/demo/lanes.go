@@ -39,7 +39,8 @@ func RunLanes(ctx context.Context, cfg Config) (*LaneReport, error) {
 }
 
 func (s *laneShow) phases(ctx context.Context) (err error) {
-	if s.feed, err = newFeed(s.host.bootstrap, topic, s.rangeTrace, s.keys, s.cfg.Seed); err != nil {
+	s.feed, err = newFeed(s.host.bootstrap, topic, s.rangeTrace, s.keys, s.cfg.Seed)
+	if err != nil {
 		return err
 	}
 	s.cleanup(s.feed.close)

@@ -33,7 +33,8 @@ func startPlain(ctx context.Context, name, bootstrap, group, topic string, sessi
 	p := &plain{name: name, client: client, quit: make(chan struct{}), ended: make(chan struct{})}
 	go func() {
 		defer close(p.ended)
-		if p.err = p.consume(ctx, h); p.err != nil {
+		p.err = p.consume(ctx, h)
+		if p.err != nil {
 			failed(fmt.Errorf("the plain consumer ended: %w", p.err))
 		}
 	}()

@@ -130,7 +130,8 @@ func (s *show) open(ctx context.Context, dir string) error {
 	s.cleanup(func() { _ = file.Close() })
 	s.log = slog.New(slog.NewJSONHandler(file, nil))
 	core := zapcore.NewCore(zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig()), zapcore.Lock(zapcore.AddSync(file)), zapcore.InfoLevel)
-	if s.host, err = startHost(ctx, filepath.Join(dir, "data"), s.cfg.Sizes.Session, zap.New(core)); err != nil {
+	s.host, err = startHost(ctx, filepath.Join(dir, "data"), s.cfg.Sizes.Session, zap.New(core))
+	if err != nil {
 		return err
 	}
 	s.cleanup(s.host.stop)

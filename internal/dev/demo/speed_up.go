@@ -24,7 +24,8 @@ func (s *show) plainAlone(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.report.alone, err = finish(ctx); err != nil {
+	s.report.alone, err = finish(ctx)
+	if err != nil {
 		return err
 	}
 	s.screen.say("the plain consumer: %.1f records/s", s.report.alone.perSecond())

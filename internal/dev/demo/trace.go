@@ -92,7 +92,9 @@ func (t *trace) start(r run) (number int, ok bool) {
 	if t.dead[r.worker] {
 		return 0, false
 	}
-	r.begin, r.end, r.done = t.next(), event{}, false
+	r.begin = t.next()
+	r.end = event{}
+	r.done = false
 	t.runs = append(t.runs, r)
 	if t.running[r.worker] == nil {
 		t.running[r.worker] = map[int]struct{}{}

@@ -78,7 +78,8 @@ func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 		return nil, fmt.Errorf("the fake Kafka cannot start from %s: %w", cfg.Dir, err)
 	}
 	c := &Cluster{fake: cluster, lock: lock, log: log, defaultPartitions: int32(cfg.DefaultPartitions), storedTopics: make(map[string]bool), creating: make(map[string]bool)}
-	if c.client, err = kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...)); err != nil {
+	c.client, err = kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	if err != nil {
 		c.Close()
 		return nil, fmt.Errorf("cannot create a client of the fake Kafka: %w", err)
 	}

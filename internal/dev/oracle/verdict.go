@@ -93,7 +93,8 @@ func (v *Verdict) Examples() (out []string) {
 	const each = 4
 	seen := map[Rule]int{}
 	for _, x := range v.Violations {
-		if seen[x.Rule]++; seen[x.Rule] <= each {
+		seen[x.Rule]++
+		if seen[x.Rule] <= each {
 			out = append(out, x.String())
 		}
 	}

@@ -119,7 +119,8 @@ func (c *Cache) log(k key) *logCache {
 	l := c.logs[k]
 	if l == nil {
 		l = newLogCache(c, k, time.Now())
-		if c.logs[k] = l; len(c.logs) == 1 {
+		c.logs[k] = l
+		if len(c.logs) == 1 {
 			c.start(c.tidy)
 		}
 		if !slices.Contains(c.variants, k.uncompressed) {

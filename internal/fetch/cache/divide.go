@@ -206,7 +206,8 @@ func (b *largeBuffer) unmap() {
 }
 
 func (b *largeBuffer) release() {
-	if b.unmap(); b.memory != nil {
+	b.unmap()
+	if b.memory != nil {
 		<-b.cache.large
 	}
 }

@@ -62,7 +62,8 @@ func (l *logCache) tidy(now time.Time) (removed bool) {
 		})
 	}
 	maps.DeleteFunc(l.reads, func(_ int64, r *read) bool { return !r.holds(now) })
-	if l.removed = now.Sub(l.used) >= idleAfter; l.removed {
+	l.removed = now.Sub(l.used) >= idleAfter
+	if l.removed {
 		l.reset() // a read that ends later frees its memory
 		l.setLagging(false)
 	}
@@ -159,7 +160,9 @@ func (c *Cache) evict(n int64) bool {
 		if dropped[v.log] == nil {
 			dropped[v.log] = make(map[*segment]bool)
 		}
-		dropped[v.log][v.segment], horizon, excess = true, v.due, excess-v.segment.overhead()
+		dropped[v.log][v.segment] = true
+		horizon = v.due
+		excess = excess - v.segment.overhead()
 	}
 	for l, segments := range dropped {
 		l.mu.Lock()
@@ -209,11 +212,13 @@ func (l *logCache) spill(s *segment) bool {
 			c.spillFailed("cannot write the spill file; slower readers of views will read from Kafka again", err)
 		}
 		l.mu.Lock()
-		if s.spilled = copied; copied != nil {
+		s.spilled = copied
+		if copied != nil {
 			c.spilledOverhead.Add(s.overhead())
 			c.spillWritten.Add(uint64(s.size))
 		}
-		if c.unpin(s); copied == nil {
+		c.unpin(s)
+		if copied == nil {
 			return false
 		}
 	}

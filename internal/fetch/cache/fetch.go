@@ -194,9 +194,12 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 			f.take(p, limit, now)
 		}
 		f.size, total.laneRecords = f.size+p.Size, total.laneRecords-p.LaneRecords
-		s.failed, s.records, s.backlog = s.failed || p.Code != 0, s.records || p.Size > 0, s.backlog || p.backlog
+		s.failed = s.failed || p.Code != 0
+		s.records = s.records || p.Size > 0
+		s.backlog = s.backlog || p.backlog
 		s.more = s.more || p.backlog || p.Cut || p.full && limit.bytes < int(p.MaxBytes)
-		if s.counted += p.Size; p.full {
+		s.counted += p.Size
+		if p.full {
 			s.counted += max(0, limit.bytes-p.Size) // a broker fills the limit with a part of the next batch
 		}
 		s.deferred, verifying = s.deferred || p.deferred, later(verifying, p.verifying)
@@ -222,7 +225,10 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 			if p.Records == nil {
 				p.Records = p.markerOnly[:0]
 			}
-			p.Records, p.Size, p.marked, f.size = append(p.Records, marker), p.Size+n, true, f.size+n
+			p.Records = append(p.Records, marker)
+			p.Size = p.Size + n
+			p.marked = true
+			f.size = f.size + n
 			s.counted, s.gap = s.counted+n, s.gap || p.behind && !p.Filtered() // or each batch would wake every worker
 		}
 	}

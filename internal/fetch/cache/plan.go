@@ -98,7 +98,8 @@ func (l *logCache) readAhead(bucket int32, from, takes int64, now time.Time) {
 func (l *logCache) received(r *read, next int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r.next = next; l.reads[r.request.Offset] != r || !r.awaited {
+	r.next = next
+	if l.reads[r.request.Offset] != r || !r.awaited {
 		return
 	}
 	_, takes := l.plan(anyOffsets)

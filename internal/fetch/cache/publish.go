@@ -38,7 +38,9 @@ func (c *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) b
 		var versions []uint64
 		for size := 0; len(keys) > 0 && size < publishBytes; keys = keys[1:] {
 			if sum, version := s.newest(keys[0]); sum != nil {
-				updates, versions, size = append(updates, sum), append(versions, version), size+sum.Size()
+				updates = append(updates, sum)
+				versions = append(versions, version)
+				size = size + sum.Size()
 			}
 		}
 		if updates == nil {

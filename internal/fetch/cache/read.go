@@ -115,7 +115,8 @@ func (l *logCache) run(ctx context.Context, r *read) {
 	}
 	resp := c.cfg.Source.Fetch(ctx, *q)
 	c.read.Add(uint64(len(resp.Records)))
-	switch r.failure = resp.Code; {
+	r.failure = resp.Code
+	switch {
 	case resp.Code == codeOutOfRange: // the response does not say on which side
 		if b := c.cfg.Watch.Bounds(ctx, q.Log, watch.Need{Since: time.Now(), Start: true, Stable: q.Committed}); b.Code != 0 {
 			r.failure = b.Code
@@ -125,10 +126,12 @@ func (l *logCache) run(ctx context.Context, r *read) {
 	case resp.Code != 0:
 	case len(resp.Records) > 0:
 		l.received(r, resp.Next)
-		if l.divide(r, &resp); r.chunks != nil {
+		l.divide(r, &resp)
+		if r.chunks != nil {
 			// A broker notes the bounds before it reads, so the records may reach beyond them. No segment may lie beyond the known end.
 			next := r.chunks[len(r.chunks)-1].next
-			if resp.High = max(resp.High, next); q.Committed {
+			resp.High = max(resp.High, next)
+			if q.Committed {
 				resp.LastStable = max(resp.LastStable, next)
 			}
 		}
@@ -145,7 +148,9 @@ func (l *logCache) run(ctx context.Context, r *read) {
 func (l *logCache) complete(r *read) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	offset, before, now := r.request.Offset, l.bounds, time.Now()
+	offset := r.request.Offset
+	before := l.bounds
+	now := time.Now()
 	l.events.Add(1)
 	defer r.wake()
 	current := l.reads[offset] == r

@@ -73,7 +73,9 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	}
 	own, here := &r.list[i], milestone{p.Offset, now}
 	if !known {
-		l.joined, own.older, own.newer = now, here, here
+		l.joined = now
+		own.older = here
+		own.newer = here
 	} else if now.Sub(own.newer.at) >= speedWindow {
 		own.older, own.newer = own.newer, here
 	}
@@ -81,7 +83,10 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	if p.Lane != nil {
 		own.slots = p.Ranges[0]
 	}
-	own.fetched, own.offset, own.behind, own.at = p.Offset, p.reached.offset, p.reached.offset < l.bounds.end, now
+	own.fetched = p.Offset
+	own.offset = p.reached.offset
+	own.behind = p.reached.offset < l.bounds.end
+	own.at = now
 	if own.behind {
 		l.setLagging(true)
 	}

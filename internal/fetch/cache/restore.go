@@ -47,7 +47,8 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 func (l *logCache) restored(b *bucket, s *segment, memory *region) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.memory, s.restoring = memory, nil; memory == nil {
+	s.memory, s.restoring = memory, nil
+	if memory == nil {
 		b.drop(l.cache, func(other *segment) bool { return other == s })
 	}
 	l.cache.unpin(s)

@@ -77,7 +77,8 @@ func (c *Cache) discard(s *segment) {
 }
 
 func (c *Cache) unpin(s *segment) {
-	if s.pins--; s.pins > 0 || !s.gone {
+	s.pins--
+	if s.pins > 0 || !s.gone {
 		return
 	}
 	c.arena.free(s.memory)
@@ -112,7 +113,8 @@ func (b *bucket) find(offset int64, readAfter time.Time) *segment {
 func (b *bucket) insert(c *Cache, s *segment, readAfter time.Time) {
 	s.first = b.empty.startOf(s.first) // stretches are forgotten, and the offsets between two segments must not be read again
 	if before := b.find(s.first, readAfter); before != nil {
-		if s.first = before.next; s.first >= s.next {
+		s.first = before.next
+		if s.first >= s.next {
 			c.discard(s)
 			return
 		}

@@ -78,7 +78,9 @@ func (s *Spill) write(r *region) (*spilled, error) {
 				s.failed = time.Now()
 				return nil, err
 			}
-			at, done, to.crc = at+int64(len(piece)), done+len(piece), crc32.Update(to.crc, castagnoli, piece)
+			at = at + int64(len(piece))
+			done = done + len(piece)
+			to.crc = crc32.Update(to.crc, castagnoli, piece)
 		}
 	}
 	return to, nil

@@ -32,7 +32,8 @@ func (s *stretches) add(add stretch) {
 		if x.to.offset < add.from || x.from > add.to.offset {
 			return false
 		}
-		if add.from = min(add.from, x.from); x.to.offset > add.to.offset {
+		add.from = min(add.from, x.from)
+		if x.to.offset > add.to.offset {
 			add.to = x.to
 		}
 		return true

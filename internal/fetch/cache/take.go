@@ -112,13 +112,15 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		return true
 	}
 	b := l.bounds
-	if p.Code = b.refuses(p); p.Code != 0 {
+	p.Code = b.refuses(p)
+	if p.Code != 0 {
 		return true
 	}
 	if p.scannedIn == b {
 		p.reached = p.scanned
 	}
-	switch p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached); {
+	p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached)
+	switch {
 	case p.Lane != nil && !l.passDeletedLane(f, p, now):
 		return true
 	case p.Lane != nil:
@@ -158,7 +160,9 @@ func (l *logCache) addBounds(f *Fetch, p *Part, resting bool, now time.Time) {
 		l.awaitEnd(f, p, resting, now)
 		return
 	}
-	p.High, p.LastStable, p.LogStart = b.high, b.lastStable, b.logStart
+	p.High = b.high
+	p.LastStable = b.lastStable
+	p.LogStart = b.logStart
 }
 
 // clear empties a result that has no pins.
@@ -183,7 +187,9 @@ func (p *Part) unpinLocked() {
 	for _, s := range p.pinned {
 		p.log.cache.unpin(s)
 	}
-	p.pinned, p.selected, p.Records = nil, nil, nil
+	p.pinned = nil
+	p.selected = nil
+	p.Records = nil
 }
 
 // readOn has the log read behind the records of a result, and returns the error of the read for which the part waits.
@@ -284,7 +290,10 @@ func (p *Part) takeFrom(s *segment, limit limits) (whole bool) {
 // add notes size bytes of a segment's records in a result, which end before the offset after.
 func (p *Part) add(s *segment, size int, after int64) {
 	s.pins++
-	p.pinned, p.Size, p.after, p.reached = append(p.pinned, s), p.Size+size, after, position{after, -1}
+	p.pinned = append(p.pinned, s)
+	p.Size = p.Size + size
+	p.after = after
+	p.reached = position{after, -1}
 }
 
 // passDeleted decides on a fetch below the log start. It moves p.reached there and returns true, or the part has an error or waits.

@@ -26,7 +26,8 @@ type task struct {
 
 // start runs a new task in the background. After Close the task has failed at once.
 func (l *logCache) start(t *task, now time.Time, run func(context.Context)) {
-	if t.sent = now; !l.cache.start(run) {
+	t.sent = now
+	if !l.cache.start(run) {
 		t.fail(codeUnknown)
 	}
 }

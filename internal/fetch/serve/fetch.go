@@ -189,7 +189,10 @@ func (f *cachedFetch) fit(brokerSize int) {
 // fetchFromBroker fetches f.direct on the client's own connection. It uses no session, since a turn's response may be dropped.
 func (f *cachedFetch) fetchFromBroker(wait time.Duration) (err error) {
 	req, size := *f.req, int32(f.fromCache.Size())
-	req.Topics, req.SessionID, req.SessionEpoch, req.ForgottenTopics = f.direct, 0, -1, nil
+	req.Topics = f.direct
+	req.SessionID = 0
+	req.SessionEpoch = -1
+	req.ForgottenTopics = nil
 	if f.filter != nil {
 		req.Rack = f.filter.Rack
 	}

@@ -135,7 +135,8 @@ func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16,
 	if t.name == "" {
 		return false
 	}
-	if part.Ranges = f.filter.Ranges(t.name, part.Partition); part.Ranges == nil {
+	part.Ranges = f.filter.Ranges(t.name, part.Partition)
+	if part.Ranges == nil {
 		return false
 	}
 	log := fetch.Log{Topic: t.name, TopicID: t.id, Partition: part.Partition}
@@ -145,7 +146,9 @@ func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16,
 		f.unfiltered++
 		return false
 	}
-	part.Topic, part.Bucket, part.FailOnDataLoss = t.name, fetch.Bucket{Log: log}, true
+	part.Topic = t.name
+	part.Bucket = fetch.Bucket{Log: log}
+	part.FailOnDataLoss = true
 	return true
 }
 

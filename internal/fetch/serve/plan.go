@@ -62,7 +62,11 @@ func (f *cachedFetch) plan() error {
 	if err != nil {
 		return err
 	}
-	f.parts, f.cached, f.direct, f.unfiltered, f.lanes = f.parts[:0], f.cached[:0], nil, 0, lanePlan{}
+	f.parts = f.parts[:0]
+	f.cached = f.cached[:0]
+	f.direct = nil
+	f.unfiltered = 0
+	f.lanes = lanePlan{}
 	now := time.Now()
 	mayOmit := session.Incremental(f.req) && f.req.MinBytes > 0 && f.req.MaxWaitMillis >= minOptionalWait
 	rack := f.remoteRack()

@@ -138,7 +138,8 @@ func (s *Session) Update(req *kmsg.FetchRequest) (code int16) {
 	case s.topicIDs != (req.Version >= versionTopicIDs):
 		return kerr.FetchSessionTopicIDError.Code
 	}
-	if s.epoch++; s.epoch < 0 {
+	s.epoch++
+	if s.epoch < 0 {
 		s.epoch = 1
 	}
 	s.add(req)

@@ -76,7 +76,9 @@ func (d *decoder) decompress(dst, src []byte, with codec) ([]byte, error) {
 }
 
 func (d *decoder) unzstd(dst, src []byte) (out []byte, err error) {
-	reader, limit, large := d.zstd, MaxBatchBytes, cap(dst) > ScratchBytes
+	reader := d.zstd
+	limit := MaxBatchBytes
+	large := cap(dst) > ScratchBytes
 	if large {
 		limit = cap(dst) - zstdSlack
 	}
@@ -145,7 +147,8 @@ func (c *compressor) compress(dst, records []byte, with codec) (out []byte, smal
 
 func (c *compressor) appendGzip(dst, records []byte) (out []byte, err error) {
 	if c.gzip == nil {
-		if c.gzip, err = gzip.NewWriterLevel(nil, gzip.BestSpeed); err != nil {
+		c.gzip, err = gzip.NewWriterLevel(nil, gzip.BestSpeed)
+		if err != nil {
 			return dst, err
 		}
 	}

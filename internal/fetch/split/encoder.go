@@ -67,7 +67,12 @@ type Encoder struct {
 // Reset begins a new output, and ends the validity of the one before.
 func (e *Encoder) Reset(how Encoding) {
 	clear(e.done.Pieces)
-	e.how, e.done, e.out, e.mark, e.from, e.count = how, Output{e.done.Pieces[:0], e.done.Batches[:0]}, e.out[:0], 0, nil, 0
+	e.how = how
+	e.done = Output{e.done.Pieces[:0], e.done.Batches[:0]}
+	e.out = e.out[:0]
+	e.mark = 0
+	e.from = nil
+	e.count = 0
 }
 
 // Finish returns the output.
@@ -92,19 +97,23 @@ func (e *Encoder) add(from *header, offset, timestamp int64, record []byte, body
 	h := &e.header
 	if e.count == 0 {
 		*h, e.start = *from, len(e.out)
-		if h.base, h.baseTime = offset, timestamp; h.attributes&logAppendTime == 0 {
+		h.base, h.baseTime = offset, timestamp
+		if h.attributes&logAppendTime == 0 {
 			h.maxTime = timestamp
 		}
 		e.out = append(e.out, make([]byte, headerSize)...)
 	} else if from != e.from {
-		if h.shrunk = h.shrunk || from.shrunk; h.producer != from.producer || h.producerEpoch != from.producerEpoch {
+		h.shrunk = h.shrunk || from.shrunk
+		if h.producer != from.producer || h.producerEpoch != from.producerEpoch {
 			h.producer, h.producerEpoch = -1, -1
 		}
 	}
 	if h.attributes&logAppendTime == 0 {
 		h.maxTime = max(h.maxTime, timestamp)
 	}
-	e.from, e.count, e.last = from, e.count+1, offset
+	e.from = from
+	e.count = e.count + 1
+	e.last = offset
 	e.out = appendPrefix(e.out, timestamp-h.baseTime, offset-h.base, len(record)-body)
 	if large {
 		e.flushLarge(record, body)
@@ -153,7 +162,8 @@ func (e *Encoder) flush() {
 	with := e.codecFor(len(records))
 	if with != codecNone {
 		var smaller bool
-		if e.packed, smaller = e.compressor.compress(e.packed[:0], records, with); smaller {
+		e.packed, smaller = e.compressor.compress(e.packed[:0], records, with)
+		if smaller {
 			e.out = append(e.out[:e.start+headerSize], e.packed...)
 		} else {
 			with = codecNone

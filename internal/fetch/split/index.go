@@ -104,7 +104,10 @@ func (x *Index) SelectWithin(ranges []keyrange.Range, w Window, limit int, atLea
 		if s.Size == 0 {
 			s.from = i
 		}
-		s.Size, s.Records, s.Last, s.to = s.Size+size, s.Records+1, x.offset(i), i+1
+		s.Size = s.Size + size
+		s.Records = s.Records + 1
+		s.Last = x.offset(i)
+		s.to = i + 1
 	}
 	s.Whole = true
 	return s

@@ -25,10 +25,12 @@ func next(records []byte) (r record, err error) {
 	r.size = at + int(length)
 	records = records[:r.size]
 	at++ // attributes: none is in use
-	if r.timeDelta, at = varint(records, at); at < 0 {
+	r.timeDelta, at = varint(records, at)
+	if at < 0 {
 		return r, errRecord
 	}
-	if r.delta, at = varint(records, at); at < 0 {
+	r.delta, at = varint(records, at)
+	if at < 0 {
 		return r, errRecord
 	}
 	r.body = at

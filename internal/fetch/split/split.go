@@ -106,14 +106,18 @@ func (s *Splitter) Begin(in Input) {
 	if in.MaxBatch == 0 {
 		in.MaxBatch = MaxBatchBytes
 	}
-	s.in, s.next, s.open = in, 0, openBatch{}
+	s.in = in
+	s.next = 0
+	s.open = openBatch{}
 	s.aborted.reset(in.Aborted)
 	s.forget()
 }
 
 func (s *Splitter) forget() {
 	clear(s.sources) // they hold the memory of record sets
-	s.chunk, s.sources, s.entries = Chunk{Aborted: -1}, s.sources[:0], s.entries[:0]
+	s.chunk = Chunk{Aborted: -1}
+	s.sources = s.sources[:0]
+	s.entries = s.entries[:0]
 	if s.open.batch == nil {
 		s.scratch = s.scratch[:0]
 	}
@@ -142,7 +146,9 @@ func (s *Splitter) Next() (Chunk, error) {
 			}
 		}
 		if err := s.decode(); err != nil {
-			failed, s.open, s.in.Records = errorAt(s.open.batch, err), openBatch{}, nil
+			failed = errorAt(s.open.batch, err)
+			s.open = openBatch{}
+			s.in.Records = nil
 			break
 		}
 	}
@@ -179,7 +185,8 @@ func (s *Splitter) openNext() (bool, error) {
 		skipped = !s.in.KeepAborted
 	}
 	if !skipped && b.count() > 0 {
-		if open.records, err = s.decompress(b, empty); errors.Is(err, errNoSpace) {
+		open.records, err = s.decompress(b, empty)
+		if errors.Is(err, errNoSpace) {
 			return false, nil
 		} else if err != nil {
 			return false, err
@@ -195,8 +202,12 @@ func (s *Splitter) openNext() (bool, error) {
 
 // decode adds the records of the open batch to the chunk, or as many of a large one as fit. After an error it has added none.
 func (s *Splitter) decode() error {
-	c, o, before := &s.chunk, &s.open, len(s.entries)
-	base, last, index := o.header.base, o.batch.last(), uint16(len(s.sources))
+	c := &s.chunk
+	o := &s.open
+	before := len(s.entries)
+	base := o.header.base
+	last := o.batch.last()
+	index := uint16(len(s.sources))
 	at, size := 0, 0
 	for ; o.left > 0; o.left-- {
 		r, err := next(o.records[at:])
@@ -212,7 +223,8 @@ func (s *Splitter) decode() error {
 			s.entries = s.entries[:before]
 			return err
 		}
-		if c.Partial = (size >= maxChunkBytes || len(s.entries)-before >= maxChunkRecords) && offset > o.last; c.Partial {
+		c.Partial = (size >= maxChunkBytes || len(s.entries)-before >= maxChunkRecords) && offset > o.last
+		if c.Partial {
 			break
 		}
 		if offset >= s.in.LogStart {
@@ -236,7 +248,10 @@ func (s *Splitter) decode() error {
 		c.Next, o.records = o.last+1, o.records[at:]
 		return nil
 	}
-	c.Next, c.Batches, c.Stored, c.Largest = last+1, c.Batches+1, c.Stored+len(o.batch), max(c.Largest, len(o.batch))
+	c.Next = last + 1
+	c.Batches = c.Batches + 1
+	c.Stored = c.Stored + len(o.batch)
+	c.Largest = max(c.Largest, len(o.batch))
 	*o = openBatch{}
 	return nil
 }

@@ -217,7 +217,8 @@ func Judge(summaries []*Summary, committed bool, bucket int32, span Span) Verdic
 			from = max(from, s.AbortedEnd)
 		}
 		for _, r := range s.Read {
-			if r.From = max(r.From, from); r.From < r.To {
+			r.From = max(r.From, from)
+			if r.From < r.To {
 				read = addSpan(read, r)
 			}
 		}

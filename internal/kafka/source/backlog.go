@@ -91,7 +91,9 @@ func (b *backlog) next() (req *kmsg.FetchRequest, reads []*backlogRead) {
 			return false
 		}
 		addPartition(req, r.Log, r.offset, r.epoch, limit)
-		reads, named[key], room = append(reads, r), true, room-limit
+		reads = append(reads, r)
+		named[key] = true
+		room = room - limit
 		return true
 	})
 	if len(b.queue) > 0 {

@@ -47,7 +47,10 @@ func (c *conn) request(ctx context.Context, dir *kafka.Directory, broker int32, 
 		if err != nil {
 			return nil, err
 		}
-		c.client, c.seed, c.addr, c.openedAt = client, client.SeedBrokers()[0], addr, time.Now()
+		c.client = client
+		c.seed = client.SeedBrokers()[0]
+		c.addr = addr
+		c.openedAt = time.Now()
 	}
 	resp, err := c.seed.Request(ctx, req)
 	if err != nil && ctx.Err() == nil {

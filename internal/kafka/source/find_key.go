@@ -80,7 +80,8 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs 
 		return r.places, r.err
 	}
 	s := keySearch{source: from, batches: new(split.Splitter), key: key, found: map[int32]KeyPlace{}}
-	if s.view = d.Views().Named(topic); s.view == nil {
+	s.view = d.Views().Named(topic)
+	if s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
 	}
 	s.run(bounded, logs, committed)

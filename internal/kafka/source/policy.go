@@ -64,7 +64,9 @@ func (s *Source) MayCompact(log fetch.Log) bool {
 
 // policy returns a topic's entry, and has it refreshed if that is due.
 func (s *Source) policy(log fetch.Log) policyEntry {
-	p, key, now := &s.policies, topicKey{log.Topic, log.TopicID}, time.Now()
+	p := &s.policies
+	key := topicKey{log.Topic, log.TopicID}
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	entry := p.topics[key]

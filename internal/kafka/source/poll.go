@@ -83,7 +83,8 @@ func (t *tail) next(l *poller) (req *kmsg.FetchRequest, cursors bool) {
 		cursors = cursors || len(p.cursors) > 0
 		unconfirmed = unconfirmed || slices.ContainsFunc(p.cursors, func(c *cursor) bool { return c.latest == nil })
 		c := p.choose(lingering)
-		if p.entries[l.kind].cursor = c; c != nil {
+		p.entries[l.kind].cursor = c
+		if c != nil {
 			l.inFlight, awaited = append(l.inFlight, p), awaited || len(c.waiters) > 0
 		}
 	}
@@ -95,7 +96,9 @@ func (t *tail) next(l *poller) (req *kmsg.FetchRequest, cursors bool) {
 		return nil, cursors
 	}
 	t.requests++
-	l.request, l.sentAt, l.maxWait = t.requests, now, longWait
+	l.request = t.requests
+	l.sentAt = now
+	l.maxWait = longWait
 	// New cursors need bounds, and tend to come in crowds, which the next long poll should have.
 	if l.kind == shortPoll || unconfirmed {
 		l.maxWait = min(shortWait+time.Duration(len(l.inFlight))*shortWaitEach, longWait)
@@ -130,7 +133,8 @@ func (t *tail) buildRequest(l *poller) *kmsg.FetchRequest {
 		if full {
 			*e = sessionEntry{cursor: c}
 		}
-		if e.update(req, p.Log, c); c != nil {
+		e.update(req, p.Log, c)
+		if c != nil {
 			c.inFlight[l.kind], c.request = true, l.request
 		}
 		left = left || len(p.cursors) > 1
@@ -193,14 +197,18 @@ func (t *tail) applyPartitions(l *poller, resp *kmsg.FetchResponse, now time.Tim
 			c := e.cursor
 			r := &polled{FetchResponse: responseOf(&topic.Partitions[j], c.epoch), request: l.request}
 			r.Sent, r.Received = l.sentAt, now
-			if e.latest = nil; r.Code == 0 {
+			e.latest = nil
+			if r.Code == 0 {
 				e.latest = r.withoutRecords()
 			}
 			found := split.ExtentOf(r.Records)
-			if r.Next = found.Next; r.Code == 0 && found.LastSize == 0 {
+			r.Next = found.Next
+			if r.Code == 0 && found.LastSize == 0 {
 				continue
 			}
-			progress, e.cursor, c.inFlight[l.kind] = true, nil, false
+			progress = true
+			e.cursor = nil
+			c.inFlight[l.kind] = false
 			switch {
 			case c.removed || c.unclaimed: // the other poll was faster
 			case r.Code != 0:
@@ -220,7 +228,8 @@ func (t *tail) noRecords(p *partition, c *cursor, bounds *polled) bool {
 		t.end(p, c, nil) // the batch exceeds the partition's limit, or the response was full
 		return true
 	}
-	if c.quiet = true; c.latest == nil || c.latest.request < bounds.request {
+	c.quiet = true
+	if c.latest == nil || c.latest.request < bounds.request {
 		c.latest = bounds
 	}
 	for _, w := range slices.Backward(c.waiters) { // release deletes from the slice

@@ -80,7 +80,9 @@ func (p *polled) forCall(requests uint64) cache.FetchResponse {
 
 func (p *polled) withoutRecords() *polled {
 	bounds := *p
-	bounds.Records, bounds.Next, bounds.Aborted = nil, 0, nil
+	bounds.Records = nil
+	bounds.Next = 0
+	bounds.Aborted = nil
 	return &bounds
 }
 

@@ -65,7 +65,8 @@ func (g *group) adoptOrphans() {
 		for _, i := range orphans {
 			t := &g.tasks[i]
 			if best := t.mostCaughtUp(); best != nil {
-				if t.owner = best.holder; t.owner == none {
+				t.owner = best.holder
+				if t.owner == none {
 					t.owner = b.scale.lightestOf(best.process)
 				}
 				b.put(i, t.owner)

@@ -49,7 +49,8 @@ func newBoard(g *group, stateful bool, base []int32) *board {
 	copy(totals, base)
 	for i := range g.tasks {
 		t := &g.tasks[i]
-		if b.claim[i] = none; g.subs[t.sub].Stateful == stateful && t.owner != none {
+		b.claim[i] = none
+		if g.subs[t.sub].Stateful == stateful && t.owner != none {
 			b.claim[i] = t.claimant()
 			b.addToLot(int32(i))
 			totals[b.claim[i]]++
@@ -262,7 +263,8 @@ func (b *board) cheapest(l *lot, to int32) (int32, cost) {
 	key := offer{l.place, process}
 	if list := b.candidates[key]; len(list) > 0 {
 		list = present(list)
-		if b.candidates[key] = list; len(list) > 0 {
+		b.candidates[key] = list
+		if len(list) > 0 {
 			if j, d := last(list); d <= c {
 				return j, d
 			}

@@ -88,7 +88,8 @@ func (p *Progress) Observe(now time.Time, held Roles, cfg Config) {
 		w := watch{task: id, since: now}
 		offset, _ := p.Offsets.Of(id)
 		end, known := cfg.Ends.Of(id)
-		if w.least, w.reported = p.Lag(id); !w.reported {
+		w.least, w.reported = p.Lag(id)
+		if !w.reported {
 			if !known { // Kafka or the changelog is away, so a lack of progress does not say that a warm-up is done
 				continue
 			}

@@ -153,7 +153,8 @@ func (l *Log) change(f *frame) error {
 	l.indexMu.Lock()
 	l.index.apply(f, l.active(), l.offset)
 	l.indexMu.Unlock()
-	if l.offset += size; l.spare == nil && l.offset > l.active().size/2 {
+	l.offset += size
+	if l.spare == nil && l.offset > l.active().size/2 {
 		l.prepare()
 	}
 	return nil

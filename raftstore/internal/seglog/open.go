@@ -106,10 +106,12 @@ func (r *replay) open(number uint64) (s *segment, err error) {
 		flag = os.O_RDONLY
 	}
 	s = &segment{number: number}
-	if s.file, err = os.OpenFile(segmentPath(r.dir, number), flag, 0); err != nil {
+	s.file, err = os.OpenFile(segmentPath(r.dir, number), flag, 0)
+	if err != nil {
 		return nil, err
 	}
-	if r.data, err = s.read(r.data); err != nil {
+	r.data, err = s.read(r.data)
+	if err != nil {
 		return nil, errors.Join(err, s.file.Close())
 	}
 	return s, nil

@@ -55,7 +55,8 @@ func (o *Options) createSegment(dir string, number uint64, size int) (*segment, 
 	if err := o.publish(path); err != nil {
 		return nil, err
 	}
-	if s.file, err = os.OpenFile(path, os.O_RDWR, 0); err != nil {
+	s.file, err = os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -104,7 +105,8 @@ func (s *segment) read(buf []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.size = int(info.Size()); s.size < headSize || s.size > 2*maxFrame {
+	s.size = int(info.Size())
+	if s.size < headSize || s.size > 2*maxFrame {
 		return nil, fmt.Errorf("%w: %s has %d bytes", ErrDamaged, s.file.Name(), s.size)
 	}
 	data := slices.Grow(buf[:0], s.size)[:s.size]
@@ -114,7 +116,8 @@ func (s *segment) read(buf []byte) ([]byte, error) {
 	if size := binary.BigEndian.Uint64(data[16:]); size != uint64(s.size) {
 		return nil, fmt.Errorf("%w: %s has %d bytes, and its head says %d", ErrDamaged, s.file.Name(), s.size, size)
 	}
-	if s.salt = binary.BigEndian.Uint32(data[24:]); !slices.Equal(s.head(), data[:headSize]) {
+	s.salt = binary.BigEndian.Uint32(data[24:])
+	if !slices.Equal(s.head(), data[:headSize]) {
 		return nil, fmt.Errorf("%w: the head of %s does not match its checksum or the file's name", ErrDamaged, s.file.Name())
 	}
 	return data, nil

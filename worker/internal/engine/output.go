@@ -32,7 +32,8 @@ func Produce(ctx context.Context, records []*kgo.Record) error {
 	}
 	for i := 0; i < len(records) && c.refused == nil; i++ {
 		var r *kgo.Record
-		if r, c.refused = c.e.cfg.Accept(records[i]); c.refused == nil {
+		r, c.refused = c.e.cfg.Accept(records[i])
+		if c.refused == nil {
 			c.output = append(c.output, r)
 		}
 	}

@@ -83,7 +83,12 @@ func (sc *Scheduler) applyPart(now time.Duration, p *Partition, grants []Grant, 
 			sc.drain(hr, now, g.Until)
 			continue
 		}
-		hr.draining, hr.drainingSince, hr.until, hr.limit, hr.align, hr.inCallback = true, was.drainingSince, was.until, was.limit, was.align, was.inCallback
+		hr.draining = true
+		hr.drainingSince = was.drainingSince
+		hr.until = was.until
+		hr.limit = was.limit
+		hr.align = was.align
+		hr.inCallback = was.inCallback
 		if g.Until != hr.until && (g.Until >= 0 || hr.align) {
 			sc.drain(hr, was.drainingSince, g.Until)
 		}

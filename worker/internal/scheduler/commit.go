@@ -238,7 +238,9 @@ func (p *Partition) mergeHeld() {
 	for _, hr := range p.held {
 		if n := len(out); n > 0 && out[n-1].mergeable(hr) {
 			o := out[n-1]
-			o.slots.Hi, o.highest, o.openQueues = hr.slots.Hi, max(o.highest, hr.highest), o.openQueues+hr.openQueues
+			o.slots.Hi = hr.slots.Hi
+			o.highest = max(o.highest, hr.highest)
+			o.openQueues = o.openQueues + hr.openQueues
 			o.drainingSince, o.limit = min(o.drainingSince, hr.drainingSince), max(o.limit, hr.limit)
 			continue
 		}

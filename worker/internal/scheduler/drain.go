@@ -16,7 +16,8 @@ const fewUnstarted = 16
 func (sc *Scheduler) drain(hr *heldRange, now time.Duration, until int64) {
 	p := sc.partOf(hr)
 	hr.draining, hr.drainingSince, hr.until, hr.align = true, now, until, until >= 0
-	if hr.limit = max(hr.highest+1, until); !hr.align {
+	hr.limit = max(hr.highest+1, until)
+	if !hr.align {
 		hr.limit = p.firstUnstarted(hr)
 	}
 	unstarted := 0

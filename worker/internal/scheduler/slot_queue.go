@@ -159,7 +159,8 @@ func (sc *Scheduler) end(t *Task, now time.Duration) {
 		return
 	}
 	k := slotKey{t.Part, t.Slot}
-	if sc.zombies[k]--; sc.zombies[k] > 0 {
+	sc.zombies[k]--
+	if sc.zombies[k] > 0 {
 		return
 	}
 	delete(sc.zombies, k)
