@@ -24,8 +24,6 @@ type Query struct {
 	Committed bool
 	// CheckRead fails the query if the daemon's user may not read the log, even if nothing has to be read.
 	CheckRead bool
-	// CachedOnly reads no records from Kafka.
-	CachedOnly bool
 	// Cursors with a negative offset begin at the log start.
 	Cursors []fetch.Cursor
 	// List is how many of the next records of each cursor are wanted. The cursors must be of key ranges.

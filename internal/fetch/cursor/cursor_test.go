@@ -195,15 +195,13 @@ func TestAFoundRecordIsErasedOrDeleted(t *testing.T) {
 func TestQueriesOfOneLogDiffer(t *testing.T) {
 	run(t, func(w *world) {
 		w.bounds.Start, w.bounds.Stable = 3, 45
-		queries := []Query{from(-1), from(5), from(6), {CheckRead: true}, from(2)}
+		queries := []Query{from(-1), from(5), {CheckRead: true}, from(2)}
 		queries[1].Committed = true
-		queries[2].CachedOnly = true
 		r := w.LookUp(w.t.Context(), queries)
 		require.EqualValues(w.t, 100, r[0].Next[0].Offset, "from the log start")
 		require.EqualValues(w.t, 45, r[1].Next[0].Offset, "an open transaction")
-		require.EqualValues(w.t, 6, r[2].Next[0].Offset)
-		require.Equal(w.t, codeTopicDenied, r[3].Code)
-		require.EqualValues(w.t, 2, r[4].Next[0].Offset, "deleted offsets")
+		require.Equal(w.t, codeTopicDenied, r[2].Code)
+		require.EqualValues(w.t, 2, r[3].Next[0].Offset, "deleted offsets")
 	})
 }
 

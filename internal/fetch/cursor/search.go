@@ -32,10 +32,9 @@ type searchKey struct {
 type search struct {
 	searchKey
 	next    fetch.NextRecord // of the log's leader epoch
-	mayRead bool
-	refused string // apart from next, which is remembered: compaction may replace the batch
-	learned bool   // next says more than the loop's memory
-	served  bool   // another daemon reads this part of the log, and will know more in the next round
+	refused string           // apart from next, which is remembered: compaction may replace the batch
+	learned bool             // next says more than the loop's memory
+	served  bool             // another daemon reads this part of the log, and will know more in the next round
 }
 
 // improve takes a result for the offset that the search has reached, and reports whether it said more.
@@ -104,9 +103,6 @@ func (r *lookup) searchLocally(w *logWork) []openSearch {
 			if w.searches[k] == nil {
 				w.searches[k] = &search{searchKey: k, next: w.standing(k.From)}
 			}
-			if !q.CachedOnly {
-				w.searches[k].mayRead = true
-			}
 		}
 	}
 	if w.searches == nil {
@@ -154,7 +150,7 @@ func (r *lookup) askPeers(ctx context.Context, open []openSearch) {
 // finishSearches reads the records that no daemon has cached, and confirms the new results.
 func (r *lookup) finishSearches(ctx context.Context, w *logWork) (code int16) {
 	for _, buckets := range []bool{false, true} {
-		unread := func(s *search) bool { return s.mayRead && !s.served && !s.next.Found && buckets == (s.Rule.Factor > 0) }
+		unread := func(s *search) bool { return !s.served && !s.next.Found && buckets == (s.Rule.Factor > 0) }
 		for _, o := range w.open(unread) {
 			reads := new(atomic.Int32)
 			if buckets {
