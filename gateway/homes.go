@@ -143,11 +143,11 @@ func (s *Server) needsDaemon(msg kmsg.Request) bool {
 
 // refuseOnKafka makes such a member wait for the takeover, or fail if none is to come.
 func (h *groupHomes) refuseOnKafka(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
-	code, cure := codeCoordinatorLoading, "it waits until the daemon has the group"
+	code, fix := codeCoordinatorLoading, "it waits until the daemon has the group"
 	if route.Epoch == 0 {
-		code, cure = kerr.InconsistentGroupProtocol.Code, "add the group to --coordinate-groups"
+		code, fix = kerr.InconsistentGroupProtocol.Code, "add the group to --coordinate-groups"
 	}
-	h.u.srv.wire.Log.Warn("a worker or a view's consumer cannot join a group whose home is Kafka; "+cure, zap.String("group", h.group))
+	h.u.srv.wire.Log.Warn("a worker or a view's consumer cannot join a group whose home is Kafka; "+fix, zap.String("group", h.group))
 	return h.u.srv.cfg.Homes.Refuse(msg, code)
 }
 

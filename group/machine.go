@@ -13,11 +13,11 @@ import (
 // Machine is the coordinator of all groups of a shard. It is not safe for concurrent use: one goroutine owns it.
 type Machine struct {
 	leading      bool
-	leadingSince time.Time // when this node became leader
-	loaded       map[string]*loadedGroup
-	order        []*loadedGroup // for iteration in a deterministic order
-	entered      *loadedGroup   // the loaded group of the last event, or nil: consecutive events often have the same group
-	image        *image.State
+	leadingSince time.Time               // when this node became leader
+	loaded       map[string]*loadedGroup // by name; empty unless leading
+	order        []*loadedGroup          // the values of loaded, in a deterministic order; order[g.place] == g
+	entered      *loadedGroup            // nil or in loaded: the group of the last event, since consecutive events often have the same
+	image        *image.State            // holds only committed records
 	reign        kind.Reign
 
 	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it

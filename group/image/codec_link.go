@@ -31,7 +31,7 @@ func appendLink(dst []byte, l *Link) []byte {
 	}
 	dst = binary.AppendUvarint(codec.AppendString(append(dst, flags), l.Group), l.Sequence)
 	topics := l.Topics
-	if l.Looked { // earlier releases ignore a topic without partitions; a new flag in each group's link would rule out a downgrade
+	if l.Looked { // earlier releases ignore a topic without partitions; a new flag in each group's link would prevent a downgrade
 		topics = append([]LinkedTopic{{}}, topics...)
 	}
 	dst = binary.AppendUvarint(codec.AppendVarint(dst, l.LastCommit), uint64(len(topics)))

@@ -11,20 +11,20 @@ import (
 // State is the replicated state of all groups of a shard. It is not safe for concurrent use.
 type State struct {
 	groups map[string]*Group
-	order  []*Group // for iteration in a deterministic order
+	order  []*Group // the values of groups, in a deterministic order; order[im.place] == im
 	topics map[string]*Topic
-	names  []*Topic // all topics, likewise
+	names  []*Topic // the values of topics, in a deterministic order
 
 	index        uint64 // the index of the last applied log entry; leases are derived from it
-	members      int
-	offsets      int
-	withoutID    int // topics of groups that are held under the zero id
-	topicChanges uint64
+	members      int    // the sum over all groups
+	offsets      int    // the committed offsets of all groups
+	withoutID    int    // topics of groups that are held under the zero id
+	topicChanges uint64 // grows with each update or deletion of a topic
 
 	staging       []*Group // those with staged offsets
 	stagedChanges uint64
 
-	dirty       []string // names of groups
+	dirty       []string // names of changed groups; may have duplicates
 	dirtyTopics []string
 	scratch     GroupImage
 

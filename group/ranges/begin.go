@@ -100,7 +100,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	if s := im.Ranges; s != nil {
 		c.r.Generation = max(c.r.Generation, s.Generation)
 	}
-	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !isStandard(im.Protocol)) {
+	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !isReplaceable(im.Protocol)) {
 		return "the group's assignor is " + im.Protocol, false
 	}
 	type taking struct {

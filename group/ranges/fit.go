@@ -7,8 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// isStandard reports whether an assignor only divides partitions among consumers, so that the coordinator may replace it.
-func isStandard(name string) bool {
+// isReplaceable reports whether an assignor only divides partitions among consumers, so that the coordinator may replace it.
+func isReplaceable(name string) bool {
 	switch name {
 	case "range", "roundrobin", "sticky", "cooperative-sticky", "uniform", "RoundRobinAssigner":
 		return true
@@ -19,7 +19,7 @@ func isStandard(name string) bool {
 // protocolOf is the protocol that a member of a range group is answered with.
 func protocolOf(list []image.Protocol, plain bool) string {
 	for i := range list {
-		if list[i].Name == image.RangeProtocol && !plain || isStandard(list[i].Name) && plain {
+		if list[i].Name == image.RangeProtocol && !plain || isReplaceable(list[i].Name) && plain {
 			return list[i].Name
 		}
 	}

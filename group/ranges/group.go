@@ -21,12 +21,12 @@ type Group struct {
 	active     bool // between Begin and Retire
 	converting bool // the record that makes the group a range group is in flight
 
-	imageSequence uint64 // the sequence of the image that the members mirror
-	structure     uint64 // grows with each change on which the target depends
-	version       uint64 // grows with each change on which reconcile depends
-	reconciled    uint64 // the version that was reconciled last
-	withheldAt    uint64 // the image's StagedChanges when a range was last withheld for a transaction; 0: none is
-	workers       map[keyrange.Worker]*member
+	imageSequence uint64                      // the sequence of the image that the members mirror
+	structure     uint64                      // grows with each change on which the target depends
+	version       uint64                      // grows with each change on which reconcile depends
+	reconciled    uint64                      // the version that was reconciled last; the results hold only while it equals version
+	withheldAt    uint64                      // the image's StagedChanges when a range was last withheld for a transaction; 0: none is
+	workers       map[keyrange.Worker]*member // the member of each worker, as of imageSequence; nil until the image is mirrored
 
 	waiting  []*joining // range members that wait for the conversion
 	joins    []*joining
@@ -38,7 +38,7 @@ type Group struct {
 
 	target       *plan
 	adopted      *plan         // the target under which ranges may be revoked from live workers
-	planned      uint64        // the structure of target
+	planned      uint64        // the structure of target, which is outdated while the two differ
 	topics       uint64        // the image's TopicChanges when targetTopics were last looked up
 	parks        uint64        // the image's ParkChanges as of the target
 	targetTopics []knownTopic  // the topics on which the target depends

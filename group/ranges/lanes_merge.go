@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// A whole partition has one offset, so lanes merge without a repeat only if no processed record lies behind the first unprocessed one. The
+// A whole partition has one offset, so lanes merge without a repeat only if no processed record lies after the first unprocessed one. The
 // daemons hold all lanes at one offset, the members release them, and a lookup decides. If it fails they get the lanes back.
 
 const (

@@ -7,7 +7,7 @@ type Finding struct {
 	Topic     string // "": all topics of the group
 	Member    string // if not "", Restraint is for this member alone, and NoSplit means that it holds no lanes
 	Restraint Restraint
-	Text      string // the evidence and the cure
+	Text      string // the evidence and the fix
 }
 
 // Same reports whether two findings differ at most in their restraint and their evidence.

@@ -44,7 +44,7 @@ const (
 // Faults of probes, which `make selftest` must find.
 const (
 	NoWitness  = false // blames a record although no other has passed between its failures
-	TrialLeaks = false // releases the records behind those of a trial
+	TrialLeaks = false // releases the records after those of a trial
 )
 
 // Faults of lanes, which `make selftest` must find.

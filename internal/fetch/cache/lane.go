@@ -28,7 +28,7 @@ type Lane struct {
 
 // laneState is what is known of one lane in the log of a leader epoch.
 type laneState struct {
-	empty stretches
+	empty emptyRanges
 	// shrinks is the factor by which the next selection may be expected to shrink when it is encoded; below 1: not known.
 	shrinks   float64
 	unread    map[uint64]unread // by reader
@@ -97,7 +97,7 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 		p.reached = position{end, -1}
 	}
 	if p.Size == 0 { // a client without markers fetches this offset until it gets a record
-		state.empty.add(stretch{from, p.reached})
+		state.empty.add(emptyRange{from, p.reached})
 	}
 }
 

@@ -123,7 +123,7 @@ type unread struct {
 func (l *logCache) noteUnread(reader uint64, p *Part, now time.Time) {
 	state, u := l.lane(p.Ranges[0]), unread{offset: p.reached.offset}
 	if p.HasRecords() { // a client without markers stays after its last record
-		state.empty.add(stretch{p.after, p.reached})
+		state.empty.add(emptyRange{p.after, p.reached})
 	}
 	if s := l.buckets[0].find(u.offset, l.readAfter(now)); s != nil {
 		u = l.seekUnread(u, s, p.Ranges[0])
@@ -153,7 +153,7 @@ func (l *logCache) seekUnread(u unread, s *segment, slots keyrange.Range) unread
 	}
 	from := max(u.offset, s.first)
 	at, found := s.nextRecord(slots, position{from, -1})
-	l.lane(slots).empty.add(stretch{from, at})
+	l.lane(slots).empty.add(emptyRange{from, at})
 	if found {
 		return unread{at.offset, true}
 	}

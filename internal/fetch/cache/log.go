@@ -115,7 +115,7 @@ func (l *logCache) insert(c *chunk, now time.Time) {
 	}
 	runs := c.runs
 	for i := range l.buckets {
-		empty := stretch{c.first, position{c.next, c.epoch}}
+		empty := emptyRange{c.first, position{c.next, c.epoch}}
 		for ; len(runs) > 0 && int(runs[0].Bucket) == i; runs = runs[1:] {
 			empty.from = runs[0].Last + 1
 		}

@@ -49,7 +49,7 @@ func (l *logCache) next(c fetch.Cursor, committed bool, now time.Time) (next fet
 		at, next.Found = s.nextRecord(c.Slots, at)
 	}
 	if state != nil {
-		state.empty.add(stretch{c.From, at})
+		state.empty.add(emptyRange{c.From, at})
 		next.ManyKeys = next.Found && !next.Lost && l.manyKeys(c.Slots, at.offset, readAfter)
 	}
 	if committed && !l.key.Committed {

@@ -27,7 +27,7 @@ type read struct {
 
 	// The lock of its logCache guards these.
 	awaited bool               // by a fetch below the end of the log
-	next    int64              // the offset behind its response, once that has arrived; 0: not known
+	next    int64              // the offset after its response, once that has arrived; 0: not known
 	wanted  map[int32]bool     // the buckets for which it was begun or joined, but for those of idle
 	idle    map[*Part]idlePart // parts at the end of the log; the key is only compared
 

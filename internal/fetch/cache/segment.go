@@ -55,7 +55,7 @@ func (s *segment) batchAt(offset int64) int {
 	return sort.Search(len(s.batches), func(i int) bool { return s.batches[i].Last >= offset })
 }
 
-// batchesFrom returns the bytes of the batches from an index on, as many as fit into a limit. after is the offset behind them; whole says
+// batchesFrom returns the bytes of the batches from an index on, as many as fit into a limit. after is the offset after them; whole says
 // that no batch is left.
 func (s *segment) batchesFrom(i int, limit limits) (start, end int, after int64, whole bool) {
 	if i > 0 {
@@ -93,7 +93,7 @@ func (c *Cache) unpin(s *segment) {
 // bucket is the cached records of one bucket of a log.
 type bucket struct {
 	segments []*segment // ascending and disjoint
-	empty    stretches
+	empty    emptyRanges
 }
 
 // search returns the index of the first segment that ends after an offset.
@@ -111,7 +111,7 @@ func (b *bucket) find(offset int64, readAfter time.Time) *segment {
 
 // insert adds a segment. Of two that overlap, the one that begins first keeps the common offsets, unless it has expired.
 func (b *bucket) insert(c *Cache, s *segment, readAfter time.Time) {
-	s.first = b.empty.startOf(s.first) // stretches are forgotten, and the offsets between two segments must not be read again
+	s.first = b.empty.startOf(s.first) // empty ranges are forgotten, and the offsets between two segments must not be read again
 	if before := b.find(s.first, readAfter); before != nil {
 		s.first = before.next
 		if s.first >= s.next {

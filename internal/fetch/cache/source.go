@@ -35,7 +35,7 @@ type FetchResponse struct {
 	LastStable int64
 	LogStart   int64
 	Records    []byte // whole batches, the last one perhaps cut off
-	Next       int64  // the offset behind the last whole batch, by its unverified header; 0: not known
+	Next       int64  // the offset after the last whole batch, by its unverified header; 0: not known
 	Aborted    []split.Aborted
 
 	// Sent and Received are the times of a request that the source had sent before the call. Both are zero for any other.

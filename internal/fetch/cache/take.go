@@ -42,7 +42,7 @@ type Part struct {
 	maxRecords int
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
 	behind, ended bool
-	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its stretches for that.
+	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its empty ranges for that.
 	scanned   position
 	scannedIn *bounds
 	// At the end of a log most results are a marker alone, which these two hold without an allocation.
@@ -64,7 +64,7 @@ type Result struct {
 	Cut         bool
 
 	marked  bool     // Records ends with a marker
-	after   int64    // the offset behind the last record
+	after   int64    // the offset after the last record
 	reached position // from after up to here the log has no record of the part
 	full    bool     // the next batch exceeds a limit
 	backlog bool     // the log goes on behind reached, and is being read
@@ -310,7 +310,7 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 		p.Code = p.verify(t, f.signal)
 		return false
 	case verdict == summary.Empty:
-		b.empty.add(stretch{deleted.From, start})
+		b.empty.add(emptyRange{deleted.From, start})
 	case verdict == summary.HasRecords || p.FailOnDataLoss:
 		p.Code = codeOutOfRange
 		return false

@@ -46,7 +46,7 @@ func (t *trial) factor() int {
 	return 1
 }
 
-// consider may begin a trial after a response. steady says that the limit holds the consumer back, and has come to rest.
+// consider may begin a trial after a response. steady says that the limit holds the consumer back, and has stopped changing.
 func (t *trial) consider(steady bool, records int, recent []time.Duration) {
 	least := slices.Min(recent[max(0, len(recent)-baseSamples):])
 	switch {

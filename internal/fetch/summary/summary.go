@@ -36,7 +36,7 @@ type Summary struct {
 	// BatchEpoch is the leader epoch under which the last batch of Read was written.
 	BatchEpoch int32
 	LogStart   int64
-	// AbortedEnd is the offset behind the last aborted batch that was left out; from there on both isolation levels see the same.
+	// AbortedEnd is the offset after the last aborted batch that was left out; from there on both isolation levels see the same.
 	AbortedEnd int64
 	// AbortsBelow lies above the markers that have aborted those batches.
 	AbortsBelow int64
@@ -72,7 +72,7 @@ func (s *Summary) Equal(o *Summary) bool {
 		slices.EqualFunc(s.Buckets, o.Buckets, func(a, b Bucket) bool { return a.From == b.From && slices.Equal(a.Runs, b.Runs) })
 }
 
-// End returns the offset behind the last one that was read; 0 if none was.
+// End returns the offset after the last one that was read; 0 if none was.
 func (s *Summary) End() int64 {
 	if len(s.Read) == 0 {
 		return 0

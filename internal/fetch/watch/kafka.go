@@ -14,7 +14,7 @@ const (
 )
 
 // Kafka sends the requests of a [Watch]. Methods with a context return when it ends, or soon after; the others do not block. A code is
-// NOT_LEADER_OR_FOLLOWER for every failure that newer metadata may cure.
+// NOT_LEADER_OR_FOLLOWER for every failure that newer metadata may fix.
 type Kafka interface {
 	// Leader returns the broker that leads a partition, and its leader epoch, by the cached metadata; -1 for each that is not known.
 	Leader(log fetch.Log) (broker, epoch int32)

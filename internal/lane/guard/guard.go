@@ -146,7 +146,7 @@ func (m *Memory) judge(f *Facts) {
 	s := stall{
 		cause:    lane.CauseUncommitted,
 		evidence: "the members have fetched records for " + seconds(f.Uncommitted) + ", but committed no progress in lanes since the split",
-		cure:     "an application that elects a leader by partition number, or needs offsets without gaps, cannot have lanes",
+		fix:      "an application that elects a leader by partition number, or needs offsets without gaps, cannot have lanes",
 	}
 	if !m.Pace.Commits {
 		m.warn(s, "the group was not seen to commit before the split either")
@@ -159,7 +159,7 @@ func (m *Memory) judgeUnfetched(f *Facts, u *Unfetched) {
 	s := stall{
 		cause:    lane.CauseUnfetched,
 		evidence: u.Evidence + " in " + seconds(u.For) + ", despite a backlog",
-		cure:     "if its connections come from several addresses, set --group.lanes.scope client-id; if it has paused the lane, resume or restart it",
+		fix:      "if its connections come from several addresses, set --group.lanes.scope client-id; if it has paused the lane, resume or restart it",
 	}
 	switch {
 	case u.Movable:
@@ -177,11 +177,11 @@ func (m *Memory) judgeUnfetched(f *Facts, u *Unfetched) {
 
 // stall is the wording of a finding, without the daemon's action.
 type stall struct {
-	cause          lane.Cause
-	evidence, cure string
+	cause         lane.Cause
+	evidence, fix string
 }
 
-func (s stall) text(action string) string { return s.evidence + "; " + action + "; " + s.cure }
+func (s stall) text(action string) string { return s.evidence + "; " + action + "; " + s.fix }
 
 // fallBack takes all lanes back, or warns if that is not harmless.
 func (m *Memory) fallBack(f *Facts, s stall) {

@@ -46,7 +46,7 @@ type Group struct {
 	// Repeated bounds the records that come again because lanes were merged at their lowest offset. It counts offsets since the mode was
 	// last set, or since the last election.
 	Repeated int64     `json:"repeated"`
-	Notes    []string  `json:"notes,omitempty"` // why partitions are not split, or not further, each with its cure
+	Notes    []string  `json:"notes,omitempty"` // why partitions are not split, or not further, each with its fix
 	Findings []Finding `json:"findings,omitempty"`
 
 	Probe *lane.Probe `json:"probe,omitempty"` // absent: none is running

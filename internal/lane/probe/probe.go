@@ -206,7 +206,7 @@ func (p *Probe) backOff(kind EventKind, text string) {
 	p.note = text
 }
 
-// Cancel ends any probe or back-off and restarts all clocks, after a change that may have cured the stall.
+// Cancel ends any probe or back-off and restarts all clocks, after a change that may have fixed the stall.
 func (p *Probe) Cancel(why string) {
 	if p.Running() && p.state != Parking {
 		p.tell(Ended, why)

@@ -203,7 +203,7 @@ func (p *Probe) stepTrial(f *Facts) {
 	}
 }
 
-// open releases the records behind the suspect. An application that commits nothing for a record that it filters out commits them.
+// open releases the records after the suspect. An application that commits nothing for a record that it filters out commits them.
 func (p *Probe) open() {
 	t := p.trial
 	t.opened, t.since = true, p.now

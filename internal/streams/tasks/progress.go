@@ -16,7 +16,7 @@ const Patience = 10 * time.Second
 
 // gapPatience is the same for a reported lag that neither falls nor rises, although the member restores all that is written.
 //
-// The client updates its lag only when it restores a record. Offsets behind the last record of a changelog, such as those of an aborted
+// The client updates its lag only when it restores a record. Offsets after the last record of a changelog, such as those of an aborted
 // transaction, therefore count until that store is written again. This is longer than [Patience] because a slow restore can look the same.
 const gapPatience = time.Minute
 

@@ -8,27 +8,27 @@ type position struct {
 	epoch  int32
 }
 
-// stretches remembers where a log holds no record of a bucket. A client whose keys are silent fetches the same offset
-// again and again; without this the log behind it would have to be read again each time.
-type stretches struct {
-	list []stretch // disjoint and not adjacent; the one that was used last comes last
+// emptyRanges remembers where a log holds no record of a bucket. A client whose keys are silent fetches the same offset
+// again and again; without this the log after it would have to be read again each time.
+type emptyRanges struct {
+	list []emptyRange // disjoint and not adjacent; the one that was used last comes last
 }
 
-// stretch is the offsets from and up to, but not including, to.
-type stretch struct {
+// emptyRange is the offsets from and up to, but not including, to.
+type emptyRange struct {
 	from int64
 	to   position
 }
 
-// maxStretches bounds the list.
-const maxStretches = 16
+// maxEmptyRanges bounds the list.
+const maxEmptyRanges = 16
 
-// add remembers one more stretch.
-func (s *stretches) add(add stretch) {
+// add remembers one more range.
+func (s *emptyRanges) add(add emptyRange) {
 	if add.from >= add.to.offset {
 		return
 	}
-	s.list = slices.DeleteFunc(s.list, func(x stretch) bool {
+	s.list = slices.DeleteFunc(s.list, func(x emptyRange) bool {
 		if x.to.offset < add.from || x.from > add.to.offset {
 			return false
 		}
@@ -38,14 +38,14 @@ func (s *stretches) add(add stretch) {
 		}
 		return true
 	})
-	if len(s.list) == maxStretches {
+	if len(s.list) == maxEmptyRanges {
 		s.list = slices.Delete(s.list, 0, 1)
 	}
 	s.list = append(s.list, add)
 }
 
 // skip returns the first position at or after the given one where there may be a record.
-func (s *stretches) skip(at position) position {
+func (s *emptyRanges) skip(at position) position {
 	for i, x := range slices.Backward(s.list) {
 		if x.from <= at.offset && at.offset < x.to.offset {
 			s.list = append(slices.Delete(s.list, i, i+1), x)
@@ -56,7 +56,7 @@ func (s *stretches) skip(at position) position {
 }
 
 // startOf returns the lowest offset from which there is no record up to the given one.
-func (s *stretches) startOf(offset int64) int64 {
+func (s *emptyRanges) startOf(offset int64) int64 {
 	for _, x := range s.list {
 		if x.from <= offset && offset <= x.to.offset {
 			return x.from
