@@ -27,7 +27,8 @@ func Topics(names ...string) Field {
 // Owns reports partitions of the topic t, whose id ends in 1.
 func Owns(partitions ...int32) Field {
 	return func(h *event.ConsumerHeartbeat) {
-		if h.Owned = []event.TopicPartitions{}; len(partitions) > 0 {
+		h.Owned = []event.TopicPartitions{}
+		if len(partitions) > 0 {
 			h.Owned = append(h.Owned, event.TopicPartitions{ID: image.TopicID{15: 1}, Partitions: partitions})
 		}
 	}

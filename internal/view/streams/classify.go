@@ -51,7 +51,8 @@ func (c *classifier) classify(ctx context.Context, now time.Time) error {
 			refusals = append(refusals, t.Refusal)
 			continue
 		}
-		if t.Partitions = t.before(); t.Kind != Keep {
+		t.Partitions = t.before()
+		if t.Kind != Keep {
 			t.Partitions = t.size
 		}
 		t.outliveRestore(t.evidence.partitions, now)

@@ -81,7 +81,8 @@ func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 			all = append(all, m.Committed[topic][u].Metadata)
 		}
 		var ok bool
-		if inherited[class], ok = mergeMetadata(all); !ok {
+		inherited[class], ok = mergeMetadata(all)
+		if !ok {
 			return nil, fmt.Errorf("the tasks that read %s have emitted final results (onWindowClose) up to different times, so that merging them would repeat "+
 				"or omit some: use a view whose number of partitions is a multiple of %d", topic, tasks)
 		}
@@ -129,7 +130,9 @@ func (m *Move) inputOffsets(ctx context.Context, client *kgo.Client, p *Plan, in
 	p.Misplaced += a.misplaced.n
 	for v, o := range a.begins {
 		if o.At >= 0 {
-			o.Topic, o.Partition, o.Metadata = in.To.Name, int32(v), inherited[int32(v)%classes]
+			o.Topic = in.To.Name
+			o.Partition = int32(v)
+			o.Metadata = inherited[int32(v)%classes]
 			p.Offsets.Add(o)
 		}
 	}

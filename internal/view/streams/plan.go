@@ -218,10 +218,12 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 	for i := range topics {
 		t := &topics[i]
 		t.Copy = m.rename(t.Name)
-		if t.leftOver = details.Has(t.Copy); t.leftOver && !unfinished {
+		t.leftOver = details.Has(t.Copy)
+		if t.leftOver && !unfinished {
 			return nil, nil, exists(t.Copy)
 		}
-		if t.extents, err = stableExtents(ctx, client, t.Name, t.before()); err != nil {
+		t.extents, err = stableExtents(ctx, client, t.Name, t.before())
+		if err != nil {
 			return nil, nil, fmt.Errorf("cannot copy the topic %s: %w", t.Name, err)
 		}
 	}
@@ -246,7 +248,8 @@ func (m *Move) own(ctx context.Context, admin *kadm.Client, details kadm.TopicDe
 		t.replicas = int16(d.Partitions.NumReplicas())
 		t.extents = make([]extent, len(d.Partitions))
 		var bySuffix bool
-		if t.stem, bySuffix = strings.CutSuffix(strings.TrimPrefix(t.Name, m.From+"-"), repartition); !bySuffix {
+		t.stem, bySuffix = strings.CutSuffix(strings.TrimPrefix(t.Name, m.From+"-"), repartition)
+		if !bySuffix {
 			t.stem = strings.TrimSuffix(t.stem, changelog)
 		}
 		if m.topology == nil {

@@ -92,7 +92,9 @@ func (t *times) add(timestamp int64) {
 	if t.records == 0 {
 		t.oldest, t.newest = timestamp, timestamp
 	}
-	t.records, t.oldest, t.newest = t.records+1, min(t.oldest, timestamp), max(t.newest, timestamp)
+	t.records = t.records + 1
+	t.oldest = min(t.oldest, timestamp)
+	t.newest = max(t.newest, timestamp)
 }
 
 // outliveRestore raises the retention of the copy as far as its oldest record needs. Kafka compares timestamps with the clock, and the

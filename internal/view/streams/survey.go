@@ -35,7 +35,8 @@ type tally struct {
 }
 
 func (t *tally) add(r *kgo.Record) {
-	if t.n++; t.n == 1 {
+	t.n++
+	if t.n == 1 {
 		t.first = fmt.Sprintf("the key %.60q at offset %d of partition %d", r.Key, r.Offset, r.Partition)
 	}
 }

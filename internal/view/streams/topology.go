@@ -110,7 +110,8 @@ func (m *Move) sizeByTopology(ctx context.Context, admin *kadm.Client, topics []
 		if m.declared(t) == Keep && size != t.before() {
 			return fmt.Errorf("%s cannot keep its %d partitions: by its topology the application will expect %d", t.Name, t.before(), size)
 		}
-		if t.size = size; !t.repartition {
+		t.size = size
+		if !t.repartition {
 			if err := m.refuseUneven(t, plan); err != nil {
 				return err
 			}
