@@ -16,7 +16,8 @@ import (
 
 const (
 	roundInterval = 500 * time.Millisecond
-	maxBacklog    = 30 // rounds
+	slowdown      = 4 * time.Millisecond // with each round, so that a slow machine does not also get more state
+	maxBacklog    = 30                   // rounds
 )
 
 var (
@@ -73,7 +74,7 @@ func (l *load) resume() {
 	}
 	go func() {
 		defer close(done)
-		for ; ctx.Err() == nil; time.Sleep(roundInterval) {
+		for ; ctx.Err() == nil; time.Sleep(roundInterval + time.Duration(l.rounds())*slowdown) {
 			if l.written.Load() < l.newest.Load()+maxBacklog {
 				l.write(producer, 1)
 			}

@@ -19,7 +19,7 @@ func (r *row) onPlainKafka(rounds int) [][]result {
 	top.mu.Lock()
 	defer top.mu.Unlock()
 	for len(top.reference) < rounds {
-		size := max(2*len(top.reference), 500)
+		size := max(2*len(top.reference), 400)
 		stamp := realkafka.Version
 		for _, source := range []string{"testdata/Shop.java", "load_test.go", "reference_test.go"} {
 			text, err := os.ReadFile(source)
@@ -50,14 +50,16 @@ func (r *row) runOnPlainKafka(rounds int) [][]result {
 	defer a.start(1).Kill()
 	reference := make([][]result, rounds)
 	for round := range reference {
-		r.until("the application on plain Kafka has all results", func() error {
-			a.requireAlive()
-			for _, result := range a.output.take() {
-				reference[result.Round] = append(reference[result.Round], result)
-			}
-			have, want := len(reference[round]), r.topology.results(round)*len(customers)
-			return unless(have == want, "round %d has %d of %d", round, have, want)
-		})
+		for len(reference[round]) < r.topology.results(round)*len(customers) {
+			r.until("the application on plain Kafka has more results", func() error {
+				a.requireAlive()
+				results := a.output.take()
+				for _, result := range results {
+					reference[result.Round] = append(reference[result.Round], result)
+				}
+				return unless(len(results) > 0, "round %d has only %d", round, len(reference[round]))
+			})
+		}
 	}
 	return reference
 }
