@@ -101,6 +101,7 @@ groups:
 
       - alert: CoordinatordKeyStuck
         expr: max by (job) (coordinatord_shared_low_watermark_age_seconds) > 900
+        for: 2m # a retried key has the age of its park until its first commit
         labels: {severity: warning}
         annotations:
           summary: A key of a range group has been processed for {{ $value | humanizeDuration }} while others go on. See coordinatord groups describe.

@@ -48,6 +48,19 @@ func TestTheCapLowersNoSlotToAParkedOne(t *testing.T) {
 	}
 }
 
+func TestAParkedKeyDoesNotCountAsStuck(t *testing.T) {
+	p := PartitionImage{Frontier: keyrange.NewFrontier(keyrange.Position{Offset: 1000}), LowSince: 1, Parks: []Park{{Slot: 7}}}
+	stuckWith := func(slot uint32, offset int64) bool {
+		p.Frontier.Reset(keyrange.Range{Lo: slot, Hi: slot}, keyrange.Position{Offset: offset})
+		var s RangeStats
+		s.add(&p)
+		return s.OldestLow != 0
+	}
+	require.False(t, stuckWith(7, 10))
+	require.False(t, stuckWith(99, 990), "the age is that of the parked key")
+	require.True(t, stuckWith(99, 5))
+}
+
 func TestRecordsInFlightAreCheckedAgainstTheParks(t *testing.T) {
 	st, id := New(nil), TopicID{1}
 	st.Apply(&OffsetCommit{Group: "g", Guard: Guard{Simple: true}, Topics: []OffsetTopic{{Name: "t", ID: id, Partitions: []OffsetPartition{{Offset: 10}}}}})

@@ -43,7 +43,7 @@ type RangeStats struct {
 	MostRanges  int   // ranges of a partition that are held
 	WidestGap   int64 // between the lowest and the highest offset of a frontier
 	// OldestLow is the earliest time, in Unix milliseconds, since which a low watermark has not moved while other slots of its partition
-	// are ahead; 0: there is none.
+	// are ahead; 0: there is none. One that only parked slots hold back does not count.
 	OldestLow int64
 }
 
@@ -76,7 +76,9 @@ func (s *RangeStats) add(p *PartitionImage) {
 	high, _ := p.Frontier.High(keyrange.Whole())
 	if gap := high.Offset - p.Frontier.LowWatermark().Offset; gap > 0 {
 		s.WidestGap = max(s.WidestGap, gap)
-		s.OldestLow = earlier(s.OldestLow, p.LowSince)
+		if p.UnparkedFrontier().LowWatermark().Offset == p.Frontier.LowWatermark().Offset {
+			s.OldestLow = earlier(s.OldestLow, p.LowSince)
+		}
 	}
 }
 
