@@ -243,7 +243,7 @@ func rangeCommitText(r *image.RangeCommit) string {
 		r.Group, r.Guard.Generation, r.Guard.MemberID, len(r.Topics), partitions, ranges, releases)
 }
 
-var parkOpNames = map[image.ParkOp]string{image.OpPark: "park", image.OpRetry: "retry", image.OpSkip: "skip", image.OpLose: "lose"}
+var parkOpNames = map[image.ParkOp]string{image.OpPark: "park", image.OpRetry: "retry", image.OpSkip: "skip", image.OpLose: "lose", image.OpDeliver: "deliver"}
 
 func parkUpdateText(r *image.ParkUpdate) string {
 	text := fmt.Appendf(nil, "ParkUpdate group=%q", r.Group)

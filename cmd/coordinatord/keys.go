@@ -55,8 +55,9 @@ on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
 			Use:   "skip --group G",
 			Short: "Drop a record of a parked key, and deliver the rest",
 			Long: `Drops one record for this group, and retries its key. Without --offset it is the
-record for which the key was parked, or else its first waiting one. The user also
-needs READ on the group and the topic.` + keyNaming,
+record for which the key was parked, or else its first waiting one. Records of the
+key that wait before it are delivered first, so the consumers must be running.
+The user also needs READ on the group and the topic.` + keyNaming,
 			Example: "  coordinatord keys skip --group billing --key customer-7 --to orders-dead",
 		}),
 	)
@@ -108,7 +109,15 @@ func (a *app) parkKey(ctx context.Context, c *keyClient) error {
 	if err != nil {
 		return err
 	}
-	if k, err := c.parked(t); err == nil && !isJoined(k) {
+	switch k, err := c.parked(t); {
+	case err != nil:
+	case k.Delivering:
+		if err := c.endDelivery(ctx, t); err != nil {
+			return err
+		}
+		k.Delivering = false
+		return a.printKeys(c, c.only(k), fmt.Sprintf("Ended the delivery that keys skip has begun: %s stays parked.", t))
+	case !isJoined(k):
 		return a.printKeys(c, c.only(k), fmt.Sprintf("Nothing was changed: %s is parked already.", t))
 	}
 	change := laneconfig.KeyChange{Op: laneconfig.Park, Topic: t.topic, Partition: t.partition, Slot: t.slot}

@@ -20,6 +20,7 @@ type keyFlags struct {
 	partition                int32 // or a lane's number; -1: not given
 	offset                   int64 // -1: not given
 	all, withEarlier         bool
+	resumesAfter             bool
 
 	// check sets these:
 	key  []byte // nil: not given
@@ -42,7 +43,8 @@ func (f *keyFlags) register(cmd *cobra.Command) {
 	}
 	if f.op == laneconfig.Skip {
 		fs.BoolVar(&f.all, "all", false, "drop all waiting records of the key")
-		fs.BoolVar(&f.withEarlier, "with-earlier", false, "also drop the key's records that wait before this one")
+		fs.BoolVar(&f.withEarlier, "with-earlier", false, "drop the key's records that wait before this one, instead of delivering them")
+		fs.BoolVar(&f.resumesAfter, "resumes-after", false, "the application commits the offset of its last record, and resumes after it")
 		fs.StringVar(&f.to, "to", "", "first copy the records to this dead-letter `topic`, which must exist")
 	}
 	fs.VisitAll(func(flag *pflag.Flag) { _ = fs.SetAnnotation(flag.Name, commandLineOnly, []string{"yes"}) })

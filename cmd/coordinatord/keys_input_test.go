@@ -59,7 +59,11 @@ func TestSkipDropsOnlyNamedRecords(t *testing.T) {
 		{".kt", skip{offset: 1}, "the record at offset 1"},
 		{".k.k", skip{offset: 1, all: true}, "2 records, at the offsets 1 to 3"},
 		{"k.kk", skip{offset: 2, withEarlier: true}, "2 records, at the offsets 0 to 2"},
-		{"k.kk", skip{offset: 2}, "the key has 1 uncommitted record before offset 2"},
+		{"k.kk", skip{offset: 2}, "1 delivered up to 0, then the record at offset 2"},
+		{"kt.k", skip{offset: 3}, "2 delivered up to 1, then the record at offset 3"},
+		{"kt.k", skip{offset: 3, withEarlier: true}, ".*shares the slot.*"},
+		{"k..k", skip{offset: 2}, "the record at offset 2 does not wait.*"},
+		{"k..", skip{offset: 2}, "the record at offset 2 does not wait.*"},
 		{"k..k", skip{offset: 2, withEarlier: true}, "the record at offset 2 does not wait.*"},
 		{"k..", skip{offset: 2, withEarlier: true}, "the record at offset 2 does not wait.*"},
 		{"tk", skip{offset: -1}, ".*shares the slot.*"},
@@ -76,6 +80,9 @@ func TestSkipDropsOnlyNamedRecords(t *testing.T) {
 			}
 		})
 		got := s.chosen()
+		if s.earlier > 0 {
+			got = fmt.Sprintf("%d delivered up to %d, then %s", s.earlier, s.lastEarlier, got)
+		}
 		if err != nil {
 			got = err.Error()
 		}

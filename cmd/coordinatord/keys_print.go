@@ -78,7 +78,9 @@ func parkedRow(k *laneconfig.ParkedKey) []any {
 		return n
 	}
 	state, waiting := "parked", optional(k.WaitingRecords)
-	if k.Revoking {
+	if k.Delivering {
+		state = "delivering"
+	} else if k.Revoking {
 		state = "revoking"
 	}
 	if k.Estimated {

@@ -33,27 +33,10 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 	if err := c.checkDeadLetterTopic(ctx, t.topic); err != nil {
 		return err
 	}
-	k, err := a.awaitRevoked(ctx, c, t)
+	s := &skip{namedKey: t, offset: c.asked.offset, all: c.asked.all, withEarlier: c.asked.withEarlier, resumesAfter: c.asked.resumesAfter}
+	k, change, err := a.prepareSkip(ctx, c, s)
 	if err != nil {
 		return err
-	}
-	log := c.log(k.Topic, k.Partition)
-	if !k.ReadUncommitted {
-		log.isolation = scan.ReadCommitted
-	}
-	metadata, err := log.Metadata(ctx)
-	if err != nil {
-		return log.explain(err)
-	}
-	s := skip{namedKey: t, offset: c.asked.offset, all: c.asked.all, withEarlier: c.asked.withEarlier}
-	if s.offset < 0 {
-		s.offset = k.BadOffset
-	}
-	if err := s.choose(log.records(ctx, k.Committed, math.MaxInt64)); err != nil {
-		return fmt.Errorf("nothing was skipped: %w", err)
-	}
-	change := laneconfig.KeyChange{
-		Op: laneconfig.Skip, Topic: k.Topic, TopicID: metadata.TopicID, Partition: k.Partition, Slot: k.Slot, From: k.Committed, To: s.last + 1,
 	}
 	sequel := "Its later records are delivered."
 	if isJoined(k) {
@@ -65,7 +48,7 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 		if err := c.change(ctx, change, true); err != nil { // a user who may not skip leaves no copies
 			return err
 		}
-		result.Copied, err = c.copyDeadLetters(ctx, t.slot, log.records(ctx, s.first, change.To))
+		result.Copied, err = c.copyDeadLetters(ctx, t.slot, c.logOf(k).records(ctx, s.first, s.last+1))
 		if err != nil {
 			return fmt.Errorf("nothing was skipped: cannot copy to %s, which needs WRITE on it: %w", c.asked.to, err)
 		}
@@ -75,6 +58,48 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 		return err
 	}
 	return a.printKeys(c, result, text)
+}
+
+// prepareSkip chooses the records to drop, and returns the park and the change once no other record waits before them.
+func (a *app) prepareSkip(ctx context.Context, c *keyClient, s *skip) (k *laneconfig.ParkedKey, change laneconfig.KeyChange, err error) {
+	if k, err = c.parked(s.namedKey); err != nil {
+		return nil, change, err
+	}
+	if s.offset < 0 {
+		s.offset = k.BadOffset
+	}
+	metadata, err := c.logOf(k).Metadata(ctx)
+	if err != nil {
+		return nil, change, c.logOf(k).explain(err)
+	}
+	change = laneconfig.KeyChange{Op: laneconfig.Skip, Topic: k.Topic, TopicID: metadata.TopicID, Partition: k.Partition, Slot: k.Slot}
+	for {
+		if k, err = a.awaitRevoked(ctx, c, s.namedKey); err != nil {
+			return nil, change, err
+		}
+		if err := s.choose(c.logOf(k).records(ctx, k.Committed+s.resumeGap(), math.MaxInt64)); err != nil {
+			return nil, change, fmt.Errorf("nothing was skipped: %w", err)
+		}
+		change.From, change.To = k.Committed, s.last+1-s.resumeGap()
+		if s.earlier == 0 {
+			return k, change, nil
+		}
+		if err := c.change(ctx, change, true); err != nil { // a user who may not skip causes no rebalance
+			return nil, change, err
+		}
+		if err := a.deliverEarlier(ctx, c, s, change); err != nil {
+			return nil, change, err
+		}
+	}
+}
+
+// logOf returns the partition of a parked key, as its consumers read it.
+func (c *keyClient) logOf(k *laneconfig.ParkedKey) *keyLog {
+	log := c.log(k.Topic, k.Partition)
+	if !k.ReadUncommitted {
+		log.isolation = scan.ReadCommitted
+	}
+	return log
 }
 
 // awaitRevoked returns the park of a key once no member can commit its records.
@@ -99,24 +124,43 @@ func (a *app) awaitRevoked(ctx context.Context, c *keyClient, t *namedKey) (*lan
 	}
 }
 
-// skip chooses the records to drop. A slot has one offset, so they are always its first waiting ones.
+// skip chooses the records to drop. A slot has one offset, so they can be dropped only once they are its first waiting ones.
 type skip struct {
 	*namedKey
 	offset           int64 // of the named record; -1: the first that waits
 	all, withEarlier bool
+	resumesAfter     bool
+	choice
+}
 
-	// The result:
+// choice is the result of [skip.choose].
+type choice struct {
 	count       int
 	first, last int64
+	earlier     int // the records that have to be delivered first
+	lastEarlier int64
+}
+
+// resumeGap returns the distance from a committed offset to the one at which the application resumes.
+func (s *skip) resumeGap() int64 {
+	if s.resumesAfter {
+		return 1
+	}
+	return 0
 }
 
 // choose reads the partition from the slot's offset on. It fails if a record would be dropped that the operator has not named.
 func (s *skip) choose(records iter.Seq2[*kgo.Record, error]) error {
+	s.choice = choice{}
 	for r, err := range records {
 		switch {
 		case err != nil:
 			return err
 		case keyrange.Slot(r.Key, r.Offset) != s.slot:
+			continue
+		case r.Offset < s.offset && !s.all && !s.withEarlier:
+			s.earlier++
+			s.lastEarlier = r.Offset
 			continue
 		case !s.hasKey(r):
 			return fmt.Errorf("the record at offset %d has the key %s, which shares the slot and would be dropped too", r.Offset, quotedKey(r.Key))
@@ -130,14 +174,13 @@ func (s *skip) choose(records iter.Seq2[*kgo.Record, error]) error {
 		}
 	}
 	switch {
+	case s.earlier > 0 && s.last != s.offset:
+		return fmt.Errorf("the record at offset %d does not wait: it is deleted or not committed; keys retry delivers the others", s.offset)
 	case s.count == 0:
 		return errors.New("no record of the key waits; keys retry ends the park")
 	case s.all || s.offset < 0:
 	case s.last != s.offset:
 		return fmt.Errorf("the record at offset %d does not wait: it is processed, skipped, deleted or not committed; the key's first waiting record is at offset %d", s.offset, s.first)
-	case s.count > 1 && !s.withEarlier:
-		return fmt.Errorf("the key has %s before offset %d, from offset %d on; --with-earlier drops those too, and --to keeps a copy",
-			plural(s.count-1, "uncommitted record"), s.offset, s.first)
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func TestKeysOfAStoppedGroup(t *testing.T) {
 	d.logged(`key parked.*ANONYMOUS`)
 	require.NotContains(t, described+d.stderr(), "secret")
 
-	d.says(exitFailed, "keys skip g --key secret", "1 uncommitted record before offset 1")
+	d.says(exitFailed, "keys skip g --key secret", "1 uncommitted record before offset 1.*start the consumers")
 	d.says(exitFailed, "keys skip g --key secret --all --to missing", "nothing was skipped.*must exist")
 	d.says(exitOK, "keys skip g --key secret --with-earlier --to dead", "^Copied 2 records to dead")
 	d.says(exitFailed, "keys skip g --key secret", "is not parked")
@@ -122,6 +122,17 @@ func TestKeysOfAStoppedGroup(t *testing.T) {
 		require.Equal(t, fmt.Sprint("secret", offset), string(letter.Key)+string(letter.Value))
 		require.Contains(t, fmt.Sprintf("%s", letter.Headers), fmt.Sprintf("{trace x} {%[1]sgroup g} {%[1]stopic orders} {%[1]spartition 0} {%[1]soffset %d}", originHeader, offset))
 	}
+}
+
+func TestASkipLeavesTheNextRecordToAnApplicationThatResumesAfterItsCommit(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t)
+	kafka.withOrders("k", "k", "k") // processed, bad, good
+	daemon.commitOrders(0)
+	d.says(exitOK, "lanes enable g", "Lanes are on")
+	d.says(exitOK, "keys park g --key k", "Parked")
+	d.says(exitOK, "keys skip g --key k --resumes-after --to dead", "^Copied 1 record to dead.\nSkipped the record at offset 1 ")
+	d.says(exitOK, "keys park g --key k --output json", `"committed": 1,`)
 }
 
 // The group comes from Kafka, so it has a guard member, which leaves whenever the group is empty.

@@ -1,12 +1,16 @@
 package event
 
-import "github.com/coordinatord/coordinatord/group/image"
+import (
+	"time"
 
-// ChangePark parks the slot of a key, retries it, or skips records of it. The response is a [ChangeParkResult], once the change is
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// ChangePark parks the slot of a key, retries it, or skips or delivers records of it. The response is a [ChangeParkResult], once the change is
 // replicated. A park takes effect later, when the slot's owner has released it.
 type ChangePark struct {
 	Req       ReqID
-	Op        image.ParkOp // OpPark, OpRetry or OpSkip
+	Op        image.ParkOp // OpPark, OpRetry, OpSkip or OpDeliver
 	Group     string
 	Topic     string        // "" with OpRetry: all parked slots of the group
 	ID        image.TopicID // of the topic that the caller has read; zero: not checked
@@ -18,6 +22,9 @@ type ChangePark struct {
 	// the slot's offset is at least From and below To.
 	From, To int64
 	Stay     bool // with OpSkip: the slot stays parked
+
+	// OpDeliver gives a consumer the slot's records below To for this long, an hour at most. The slot stays parked. 0 ends a delivery.
+	For time.Duration
 
 	User string // for the log
 }

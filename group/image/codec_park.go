@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	minParkChangeBytes = 25 // operation, cause, topic, id, partition, slot, four numbers
-	minParkBytes       = 5  // slot, cause, three numbers
+	minParkChangeBytes = 26 // operation, cause, topic, id, partition, slot, five numbers
+	minParkBytes       = 7  // slot, cause, five numbers
 )
 
 func appendParkUpdate(dst []byte, r *ParkUpdate) []byte {
@@ -19,7 +19,7 @@ func appendParkUpdate(dst []byte, r *ParkUpdate) []byte {
 		dst = codec.AppendString(append(dst, byte(c.Op), byte(c.Cause)), c.Topic)
 		dst = codec.AppendVarint(append(dst, c.ID[:]...), int64(c.Partition))
 		dst = binary.AppendUvarint(dst, uint64(c.Slot))
-		for _, n := range [...]int64{c.Offset, c.From, c.To, c.Lost} {
+		for _, n := range [...]int64{c.Offset, c.From, c.To, c.Lost, c.Until} {
 			dst = codec.AppendVarint(dst, n)
 		}
 	}
@@ -31,9 +31,9 @@ func readParkUpdate(r *reader) *ParkUpdate {
 	for range r.Count(minParkChangeBytes) {
 		c := ParkChange{
 			Op: ParkOp(r.Byte()), Cause: ParkCause(r.Byte()), Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Slot: r.uint32(),
-			Offset: r.Varint(), From: r.Varint(), To: r.Varint(), Lost: r.Varint(),
+			Offset: r.Varint(), From: r.Varint(), To: r.Varint(), Lost: r.Varint(), Until: r.Varint(),
 		}
-		if c.Op < OpPark || c.Op > OpLose || c.Cause > ParkedWithJoined || c.Partition < 0 {
+		if c.Op < OpPark || c.Op > OpDeliver || c.Cause > ParkedWithJoined || c.Partition < 0 {
 			r.Fail(codec.ErrRange)
 		}
 		u.Changes = append(u.Changes, c)
@@ -51,7 +51,7 @@ func appendParks(dst []byte, r *GroupImage) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(p.Parks)))
 		for _, k := range p.Parks {
 			dst = append(binary.AppendUvarint(dst, uint64(k.Slot)), byte(k.Cause))
-			for _, n := range [...]int64{k.Offset, k.Since, k.Lost} {
+			for _, n := range [...]int64{k.Offset, k.Since, k.Lost, k.DeliverBelow, k.DeliverUntil} {
 				dst = codec.AppendVarint(dst, n)
 			}
 		}
@@ -71,6 +71,7 @@ func readParkImage(r *reader) *GroupImage {
 	for _, p := range g.Shared.Partitions {
 		for i := range r.Count(minParkBytes) {
 			k := Park{Slot: r.uint32(), Cause: ParkCause(r.Byte()), Offset: r.Varint(), Since: r.Varint(), Lost: r.Varint()}
+			k.DeliverBelow, k.DeliverUntil = r.Varint(), r.Varint()
 			if k.Cause > ParkedWithJoined || i > 0 && p.Parks[i-1].Slot >= k.Slot {
 				r.Fail(codec.ErrRange)
 			}

@@ -149,7 +149,7 @@ func (c *rangeCommitter) moveVerbatim(p *PartitionImage, to keyrange.Position) b
 	default:
 		to.LeaderEpoch = keyrange.NoLeaderEpoch // in a lane, the client's would count as evidence of the log
 		for r := range p.Cut() {
-			if !p.FreeIn(r) || len(p.ParksIn(r)) == 0 {
+			if waits := p.IsParked(r) || p.FreeIn(r) && len(p.ParksIn(r)) > 0; !waits {
 				p.Frontier.Reset(r, to)
 			}
 		}

@@ -33,6 +33,9 @@ type Park struct {
 	Offset int64 // the record that was named or blamed; -1: none
 	Since  int64 // Unix milliseconds
 	Lost   int64 // at least so many of its records were deleted from the log while it was parked
+
+	// Before DeliverUntil, in Unix milliseconds, a consumer is to get the records below the offset DeliverBelow. Both are 0 at first.
+	DeliverBelow, DeliverUntil int64
 }
 
 // Range returns the range of the one slot.

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/plant"
@@ -12,10 +13,11 @@ type ParkOp uint8
 
 // The operations.
 const (
-	OpPark  ParkOp = iota + 1 // parks a slot of a partition that has a commit or a frontier
-	OpRetry                   // ends a park
-	OpSkip                    // raises a parked and released slot to To, if its offset is at least From and below To
-	OpLose                    // the same for records that the log has deleted, which Lost counts
+	OpPark    ParkOp = iota + 1 // parks a slot of a partition that has a commit or a frontier
+	OpRetry                     // ends a park
+	OpSkip                      // raises a parked and released slot to To, if its offset is at least From and below To
+	OpLose                      // the same for records that the log has deleted, which Lost counts
+	OpDeliver                   // has a parked slot's records below To delivered before Until; without To it only sets that time
 )
 
 // ParkChange is one change of a parked slot.
@@ -29,6 +31,7 @@ type ParkChange struct {
 	Offset    int64     // with OpPark: see [Park.Offset]
 	From, To  int64
 	Lost      int64
+	Until     int64 // with OpDeliver: Unix milliseconds
 }
 
 // ParkUpdate changes the parked slots of a group of any kind. It is stale, and has no effect, unless the image allows each change.
@@ -63,7 +66,7 @@ func (im *Group) allowsPark(c *ParkChange) bool {
 		return (committed || p != nil) && (c.Cause == ParkedWithJoined || im.CountParks() < MaxParks)
 	case k == nil:
 		return false
-	case c.Op == OpRetry:
+	case c.Op == OpRetry, c.Op == OpDeliver:
 		return true
 	}
 	at := p.Frontier.At(c.Slot).Offset
@@ -101,6 +104,8 @@ func (st *State) applyParkChange(im *Group, c *ParkChange, now int64) {
 		k.Cause, k.Offset = c.Cause, c.Offset
 	case c.Op == OpRetry:
 		p.dropParks(func(k Park) bool { return k.Slot == c.Slot })
+	case c.Op == OpDeliver:
+		k.DeliverBelow, k.DeliverUntil = cmp.Or(c.To, k.DeliverBelow), c.Until
 	case c.Op == OpSkip, c.Op == OpLose:
 		k.Lost += c.Lost
 		if plant.SkipsBacklog {

@@ -14,7 +14,10 @@ import (
 func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 	parked := *others["split_image_intervals"].(*GroupImage)
 	shared, first := *parked.Shared, *parked.Shared.Partitions[0]
-	first.Parks = []Park{{Slot: 77, Cause: ParkedByProbe, Offset: 1100, Since: 1764442800123, Lost: 3}, {Slot: 1<<32 - 1, Offset: -1}}
+	first.Parks = []Park{
+		{Slot: 77, Cause: ParkedByProbe, Offset: 1100, Since: 1764442800123, Lost: 3, DeliverBelow: 1050, DeliverUntil: 1764442920123},
+		{Slot: 1<<32 - 1, Offset: -1},
+	}
 	shared.Partitions = append([]*PartitionImage{&first}, shared.Partitions[1:]...)
 	parked.Shared = &shared
 	return map[string]Record{
@@ -22,6 +25,7 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 		"park_update": &ParkUpdate{Group: "billing", Time: 1764442800123, Changes: []ParkChange{
 			{Op: OpPark, Topic: "orders", ID: id, Partition: 2, Slot: 1<<32 - 1, Cause: ParkedWithJoined, Offset: -1},
 			{Op: OpLose, Topic: "orders", ID: id, Slot: 77, From: 900, To: 1000, Lost: 2},
+			{Op: OpDeliver, Topic: "orders", ID: id, Slot: 77, To: 1050, Until: 1764442920123},
 			{Op: OpSkip, Topic: "orders", ID: id, Slot: 77, From: 900, To: 1101},
 			{Op: OpRetry, Topic: "orders", ID: id, Slot: 77},
 		}},

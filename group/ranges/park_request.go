@@ -81,12 +81,20 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 			return nil, refusePark("%s", why)
 		}
 		change.Cause, change.Offset = cause, max(c.Offset, -1)
-	case c.Op != image.OpRetry && c.Op != image.OpSkip:
+	case c.Op != image.OpRetry && c.Op != image.OpSkip && c.Op != image.OpDeliver:
 		return nil, refusePark("the operation %d is not known", c.Op)
 	case park == nil:
 		return nil, refusePark("%s is not parked", slot)
 	case c.Op == image.OpRetry && follows:
 		return nil, refusePark("%s is parked with the joined topic %s; retry the key there", slot, g.Image.Ranges.ParkOrigin(c.Partition, c.Slot))
+	case c.Op == image.OpDeliver && (c.For <= 0 || c.To <= 0):
+		change.Until = min(park.DeliverUntil, g.Wall)
+	case c.Op == image.OpDeliver:
+		if refusal := checkDelivery(g, pi, *park); refusal.Code != image.None {
+			return nil, refusal
+		}
+		change.From, change.To = pi.Frontier.At(c.Slot).Offset, c.To
+		change.Until = g.Wall + min(c.For, maxDelivery).Milliseconds()
 	case c.Op == image.OpSkip:
 		if refusal := checkSkip(g.Image, pi, *park, c); refusal.Code != image.None {
 			refusal.Message = slot + " " + refusal.Message
@@ -199,6 +207,14 @@ func noticePark(g *kind.Group, c *image.ParkChange, why string) {
 		}
 	case image.OpRetry:
 		n.Kind = event.KeyRetried
+	case image.OpDeliver:
+		if c.To > 0 {
+			n.Kind = event.KeyRetried
+			n.Reason += ", in part"
+		} else {
+			n.Kind = event.KeyParked
+			n.Reason += ", again in full"
+		}
 	case image.OpSkip:
 		n.Kind = event.KeySkipped
 	case image.OpLose:

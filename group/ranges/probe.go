@@ -189,6 +189,11 @@ func isShared(g *kind.Group, part probe.Part) bool {
 // A hold is renewed once in holdRenewal, and lasts up to three times as long: it ends even if no leader is left to end it.
 const holdRenewal = 20 * time.Second
 
+// renewedUntil returns the end of such a hold. Both times are Unix milliseconds.
+func renewedUntil(now int64) int64 {
+	return (now/holdRenewal.Milliseconds() + 3) * holdRenewal.Milliseconds()
+}
+
 // partHold is a hold and its partition.
 type partHold struct {
 	key partKey
@@ -206,7 +211,7 @@ func probeHolds(g *kind.Group, p *kind.Probing) (holds []partHold) {
 		return nil
 	}
 	clients, offsets := []lane.Client{g.LaneClient(g.Image.Members[holder].Client)}, p.Holds()
-	until := (g.Wall/holdRenewal.Milliseconds() + 3) * holdRenewal.Milliseconds()
+	until := renewedUntil(g.Wall)
 	for i, l := range p.Lanes() {
 		key := keyOfLog(l.Log)
 		if n := len(holds); n == 0 || holds[n-1].key != key || holds[n-1].Offset != offsets[i] {

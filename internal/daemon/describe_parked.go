@@ -39,7 +39,7 @@ func (p *process) parkedJSON(slots []image.ParkedSlot, measured *lag.GroupLag) (
 		k := laneconfig.ParkedKey{
 			Topic: s.Topic, Partition: s.Partition, Slot: s.Slot, SlotHex: fmt.Sprintf("%08x", s.Slot), Cause: s.Cause.String(),
 			Since: time.UnixMilli(s.Since).UTC(), Revoking: s.Revoking, Committed: s.Committed, Offset: -1, BadOffset: s.Offset,
-			Repeats: s.Ahead - s.Committed, LostRecords: s.Lost,
+			Repeats: s.Ahead - s.Committed, LostRecords: s.Lost, Delivering: time.Now().UnixMilli() < s.DeliverUntil,
 		}
 		t := measured.Topic(s.Topic)
 		if waiting := t.ParkedAt(s.Partition, s.Slot); waiting != nil && waiting.Err == nil {

@@ -104,7 +104,9 @@ func (s laneSwitch) ChangeKey(ctx context.Context, group, user string, c lanecon
 	return s.p.storeKeyChange(ctx, group, user, c)
 }
 
-var parkOps = map[laneconfig.KeyOp]image.ParkOp{laneconfig.Park: image.OpPark, laneconfig.Retry: image.OpRetry, laneconfig.Skip: image.OpSkip}
+var parkOps = map[laneconfig.KeyOp]image.ParkOp{
+	laneconfig.Park: image.OpPark, laneconfig.Retry: image.OpRetry, laneconfig.Skip: image.OpSkip, laneconfig.Deliver: image.OpDeliver,
+}
 
 // storeKeyChange runs on the leader.
 func (p *process) storeKeyChange(ctx context.Context, group, user string, c laneconfig.KeyChange) error {
@@ -114,6 +116,7 @@ func (p *process) storeKeyChange(ctx context.Context, group, user string, c lane
 	}
 	change := event.ChangePark{
 		Op: parkOps[c.Op], Group: group, Topic: c.Topic, ID: c.TopicID, Partition: c.Partition, Slot: c.Slot, Offset: -1, From: c.From, To: c.To, User: user,
+		For: time.Duration(c.Millis) * time.Millisecond,
 	}
 	if c.Offset != nil {
 		change.Offset = *c.Offset

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -30,13 +31,14 @@ type Keys struct {
 
 // ParkedKey is a parked slot, as the commands and the HTTP API show it.
 type ParkedKey struct {
-	Topic     string    `json:"topic"`
-	Partition int32     `json:"partition"` // a real one
-	Slot      uint32    `json:"slot"`
-	SlotHex   string    `json:"slot_hex"`
-	Cause     string    `json:"cause"` // operator, probe or joined
-	Since     time.Time `json:"since"`
-	Revoking  bool      `json:"revoking,omitempty"` // a member still has the key
+	Topic      string    `json:"topic"`
+	Partition  int32     `json:"partition"` // a real one
+	Slot       uint32    `json:"slot"`
+	SlotHex    string    `json:"slot_hex"`
+	Cause      string    `json:"cause"` // operator, probe or joined
+	Since      time.Time `json:"since"`
+	Revoking   bool      `json:"revoking,omitempty"`   // a member still has the key
+	Delivering bool      `json:"delivering,omitempty"` // a consumer is to get its records before one that is being skipped
 
 	Committed int64 `json:"committed"`  // its records from this offset on wait
 	Offset    int64 `json:"offset"`     // of the first of them; -1: there is none, or it is not known
@@ -78,9 +80,10 @@ type KeyOp string
 
 // The operations.
 const (
-	Park  KeyOp = "park"
-	Retry KeyOp = "retry"
-	Skip  KeyOp = "skip"
+	Park    KeyOp = "park"
+	Retry   KeyOp = "retry"
+	Skip    KeyOp = "skip"
+	Deliver KeyOp = "deliver"
 )
 
 // KeyChange is an operator's change of one slot.
@@ -94,6 +97,8 @@ type KeyChange struct {
 	// Skip drops the slot's records below To, if it is committed at From or later.
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to,omitempty"`
+	// Deliver gives a consumer the records below To for so many milliseconds. 0 ends that.
+	Millis int64 `json:"millis,omitempty"`
 }
 
 // ParseKeyChange parses and validates a value of [ParkedKeys].
@@ -104,12 +109,14 @@ func ParseKeyChange(text string) (c KeyChange, err error) {
 		return c, fmt.Errorf("cannot parse the change: %.200s", err.Error())
 	}
 	switch {
-	case c.Op != Park && c.Op != Retry && c.Op != Skip:
-		return c, errors.New("op must be park, retry or skip")
+	case c.Op != Park && c.Op != Retry && c.Op != Skip && c.Op != Deliver:
+		return c, errors.New("op must be park, retry, skip or deliver")
 	case !topicname.Legal(c.Topic) && c != KeyChange{Op: Retry}:
 		return c, fmt.Errorf("%.250q is not a legal topic name", c.Topic)
 	case c.Partition < 0 || c.Offset != nil && *c.Offset < 0:
 		return c, errors.New("partition and offset must not be negative")
+	case c.Millis < 0 || c.Millis > math.MaxInt64/int64(time.Millisecond):
+		return c, errors.New("millis is out of range")
 	case c.Op == Skip && c.To <= max(c.From, 0):
 		return c, errors.New("a skip must name at least one offset")
 	}

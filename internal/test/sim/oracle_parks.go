@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // parkView is a parked slot as of the last record.
 type parkView struct {
 	image.ParkedSlot
-	updates int // of the group since it was parked; the first may have been composed before
+	updates int // of the group since it was parked, or its delivery changed; the first may have been composed before
 }
 
 // judgeParks judges a record by the parked slots. It comes before the rules for frontiers, which a skip changes.
@@ -64,6 +65,9 @@ func (o *oracle) takeSkip(p *partition, was parkView) {
 
 func (o *oracle) judgePark(rec image.Record, p *partition, was parkView, now *parkView) {
 	now.updates = was.updates
+	if now.DeliverUntil != was.DeliverUntil {
+		now.updates = 0
+	}
 	u, ok := rec.(*image.RangeUpdate)
 	if !ok {
 		return
@@ -72,7 +76,9 @@ func (o *oracle) judgePark(rec image.Record, p *partition, was parkView, now *pa
 	if was.updates == 0 || was.Revoking || u.Begin || u.End {
 		return
 	}
-	if now.Revoking && (o.w.parksAlwaysHold() || !o.w.cluster.observer.Image().Group(groupName).Ranges.PlainHolds(p.view.image)) {
+	if now.Revoking && u.Time < now.DeliverUntil && isHeld(o.w.cluster.observer.Image(), p.view.image, now.Park, u.Time) {
+		o.w.stats.add(ParkDelivered)
+	} else if now.Revoking && (o.w.parksAlwaysHold() || !o.w.cluster.observer.Image().Group(groupName).Ranges.PlainHolds(p.view.image)) {
 		o.w.fail("parked: slot %08x of %s gets an owner by %s", was.Slot, p, recordText(rec))
 	}
 	for at := was.Committed; at < min(now.Committed, p.start) && p.cutWhen == 0; at++ {
@@ -80,4 +86,15 @@ func (o *oracle) judgePark(rec image.Record, p *partition, was parkView, now *pa
 			o.w.fail("unreported: slot %08x of %s passes the deleted offset %d by %s", was.Slot, p, at, recordText(rec))
 		}
 	}
+}
+
+// isHeld reports whether a parked slot is the lane of a consumer that gets only the records that are to be delivered.
+func isHeld(st *image.State, pi *image.PartitionImage, k image.Park, now int64) bool {
+	im, owner := st.Group(groupName), pi.SoleOwner(k.Range()).Worker
+	if !im.Ranges.IsPlain(owner) {
+		return false
+	}
+	client := lane.Client(im.Members[im.Ranges.Holders[owner].Member].Client)
+	offset, held := st.LaneTable(pi.Topic).HeldAt(client, lane.Lane{Partition: pi.Partition, Range: pi.LaneAt(k.Slot)}, now)
+	return held && offset <= k.DeliverBelow
 }

@@ -55,7 +55,7 @@ func (w *world) doPark(op Op) {
 	w.changePark(event.ChangePark{Op: image.OpPark, Topic: t.name, ID: t.id, Partition: p.number, Slot: slot, Offset: -1})
 }
 
-// doUnpark retries a parked key, or skips its first record or all. A skip is sent twice, as by an operator who has had no response.
+// doUnpark retries a parked key, or skips its first record, a later one or all. A skip is sent twice, as by an operator who has had no response.
 func (w *world) doUnpark(op Op) {
 	parked := w.parked()
 	if len(parked) == 0 {
@@ -64,6 +64,9 @@ func (w *world) doUnpark(op Op) {
 	s := parked[op.Who%len(parked)]
 	c := event.ChangePark{Op: image.OpRetry, Topic: s.Topic, ID: s.ID, Partition: s.Partition, Slot: s.Slot, From: s.Committed, Stay: op.Arg2%3 == 0}
 	p := w.kafka.byID(s.ID).parts[s.Partition]
+	if op.Kind == OpSkip && op.Arg%3 == 1 && !w.ep.has(OpTruncate, OpDiverge) && w.skipBehind(p, c, 1+int(op.Arg2)%3) {
+		return
+	}
 	// A truncation could put other records at the offsets that the operator has read.
 	for at := max(s.Committed, p.start); op.Kind == OpSkip && at < p.end() && !w.ep.has(OpTruncate, OpDiverge); at++ {
 		if r := &p.records[at]; r.key.slot == s.Slot && (c.To == 0 || op.Arg%3 == 0) {
@@ -72,12 +75,51 @@ func (w *world) doUnpark(op Op) {
 		}
 	}
 	if c.Op == image.OpSkip && w.ep.Setting.Lanes.LastProcessed {
-		c.To-- // as for a reset on Kafka, the operator has to allow for consumers that resume after the committed offset
+		c.To-- // as keys skip --resumes-after does
 	}
 	w.changePark(c)
 	if c.Op == image.OpSkip {
 		w.after(time.Duration(op.Arg*op.Arg)*time.Millisecond, func() { w.changePark(c) })
 	}
+}
+
+// deliveryPatience is how long an operator waits for the records before the one to skip.
+const deliveryPatience = 30 * time.Second
+
+// skipBehind has the first n waiting records of a slot delivered, and skips the next. It returns false if there is none.
+func (w *world) skipBehind(p *partition, c event.ChangePark, n int) bool {
+	var waiting []int64
+	for at := max(c.From, p.start); at < p.end() && len(waiting) <= n; at++ {
+		if p.records[at].key.slot == c.Slot {
+			waiting = append(waiting, at)
+		}
+	}
+	if len(waiting) <= n {
+		return false
+	}
+	p.records[waiting[n]].named = true
+	skip := c
+	skip.Op = image.OpSkip
+	skip.From, skip.To = waiting[n-1]+1, waiting[n]+1
+	c.Op, c.To = image.OpDeliver, skip.From
+	c.For = deliveryPatience
+	w.changePark(c)
+	c.For = 0
+	if w.ep.Setting.Lanes.LastProcessed {
+		skip.From--
+		skip.To--
+	}
+	for wait := time.Second; wait < deliveryPatience; wait += time.Second {
+		w.after(wait, func() {
+			for _, s := range w.parked() {
+				if s.ID == c.ID && s.Partition == c.Partition && s.Slot == c.Slot && s.Committed >= skip.From && s.Committed < skip.To {
+					w.changePark(c)
+					w.changePark(skip)
+				}
+			}
+		})
+	}
+	return true
 }
 
 func (w *world) changePark(c event.ChangePark) {

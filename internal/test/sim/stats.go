@@ -99,6 +99,7 @@ const (
 	KeyParked
 	KeyRetried
 	RecordSkipped
+	ParkDelivered
 	RecordBlamed
 	events
 )
@@ -124,7 +125,7 @@ var eventNames = [events]string{
 	"split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
-	"record blamed",
+	"parked key delivered in part", "record blamed",
 }
 
 func (e Event) String() string { return eventNames[e] }

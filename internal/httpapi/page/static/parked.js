@@ -23,7 +23,7 @@ export function parkedCard(parked, now) {
   const id = (k) => `${partitionName(k)} ${k.slot_hex}`;
   return card("Parked keys", filterField("parked"), paged("parked", parked, id, (page) => table(page, id, [
     ["Key", (k) => [name(partitionName(k)), h("p.muted", {}, `slot ${k.slot_hex}`)], "wide"],
-    ["Parked", (k) => [`${duration(now - Date.parse(k.since))} ago `, k.revoking && badge("warn", "revoking"), h("p.muted", {}, k.cause)]],
+    ["Parked", (k) => [`${duration(now - Date.parse(k.since))} ago `, k.revoking && badge("warn", k.delivering ? "delivering" : "revoking"), h("p.muted", {}, k.cause)]],
     ["Offset", (k) => number(k.offset), "num"],
     ["Waiting", (k) => [`${k.estimated ? "~" : ""}${number(k.waiting_records)} `, k.lost_records > 0 && badge("bad", `${number(k.lost_records)} or more lost`)], "num"],
     ["Retention", (k) => [

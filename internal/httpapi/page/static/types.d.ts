@@ -41,6 +41,7 @@ export interface ParkedKey extends Position {
   cause: string;
   since: string;
   revoking?: boolean;
+  delivering?: boolean;
   waiting_records?: Int64;
   estimated?: boolean;
   lost_records: Int64;
