@@ -73,6 +73,8 @@ func (p *Probe) stepSearch(f *Facts) {
 		p.GiveUp("the committed offsets have moved back")
 	case p.acquit():
 		p.GiveUp("the records of a failed trial have passed; if that recurs, raise --park-after above the time between two commits")
+	case slices.ContainsFunc(p.suspects, entry.isGone): // no member can commit it, so it would fail every trial
+		p.GiveUp("a suspect has been deleted from the log")
 	case p.state == Revoking:
 		p.stepRevoking(f, held)
 	case p.trial != nil:

@@ -34,6 +34,7 @@ type entry struct {
 }
 
 func (e entry) isCommitted() bool { return e.Committed > e.Offset }
+func (e entry) isGone() bool      { return e.next > e.Offset }
 func (e entry) isServed() bool    { return e.Served > e.Offset || e.Unseen }
 func (e entry) culprit() Culprit  { return Culprit{e.Log, e.Record} }
 
