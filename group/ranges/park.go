@@ -26,14 +26,24 @@ func (g *Group) fillParks(part *assignment.Partition, pi *image.PartitionImage) 
 	}
 }
 
-// withholdParks takes the parked slots out of the assignor's target for workers.
+// withholdParks takes the parked slots out of the workers' pieces. They need no lanes for that, so it holds where a cut is forbidden.
 func (g *Group) withholdParks(p *plan) {
 	for _, pi := range g.Image.Ranges.Partitions {
-		for _, k := range pi.Parks {
-			if i, planned := p.index[keyOf(pi)]; planned && g.wholeFor(p.pieces[i]) == nil {
-				p.pieces[i] = withSlot(p.pieces[i], k.Slot, 0)
-			}
+		i, planned := p.index[keyOf(pi)]
+		if !planned || !pi.HasParks() {
+			continue
 		}
+		var pieces []assignment.Piece
+		for _, piece := range p.pieces[i] {
+			parts := []assignment.Piece{piece}
+			if mb := g.workers[piece.Worker]; mb != nil && !mb.plain {
+				for _, k := range pi.ParksIn(piece.Range) {
+					parts = withSlot(parts, k.Slot, 0)
+				}
+			}
+			pieces = append(pieces, parts...)
+		}
+		p.pieces[i] = pieces
 	}
 }
 
