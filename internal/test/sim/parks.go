@@ -64,7 +64,7 @@ func (w *world) doUnpark(op Op) {
 	s := parked[op.Who%len(parked)]
 	c := event.ChangePark{Op: image.OpRetry, Topic: s.Topic, ID: s.ID, Partition: s.Partition, Slot: s.Slot, From: s.Committed, Stay: op.Arg2%3 == 0}
 	p := w.kafka.byID(s.ID).parts[s.Partition]
-	if op.Kind == OpSkip && op.Arg%3 == 1 && !w.ep.has(OpTruncate, OpDiverge) && w.skipBehind(p, c, 1+int(op.Arg2)%3) {
+	if op.Kind == OpSkip && op.Arg%2 == 1 && !w.ep.has(OpTruncate, OpDiverge) && w.skipBehind(p, c, 1+int(op.Arg2)%3) {
 		return
 	}
 	// A truncation could put other records at the offsets that the operator has read.

@@ -44,6 +44,9 @@ func TestLanes(t *testing.T) {
 func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"a split after a merge by force":          14278190344327520055,
+		"the last committed record is parked":     2582092976031747907,
+		"a suspect is deleted":                    1142862211225615598,
+		"a worker beside a forbidden cut":         2641973431781481150,
 		"a pause defers a hang":                   5901060392905390196,
 		"a joined partition follows late":         14288844362299961427,
 		"a joined partition has a stale epoch":    9303240594752032234,
