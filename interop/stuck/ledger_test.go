@@ -225,13 +225,18 @@ func (d *deployment) explain(call output, again int64) oracle.Cause {
 	}
 	var committed, disturbed, refused bool
 	for _, o := range d.others {
-		if o.process != call.process || o.Time < call.Time {
+		switch {
+		case o.process != call.process:
 			continue
+		case o.Event == "error": // the member may have lost the partition, whose commits are then acknowledged and dropped (D38)
+			refused = true
+		case o.Event == "assigned" && o.Time < call.Time:
+			refused = false
 		}
-		// After a refusal the member may have lost the partition, whose commit is then acknowledged and dropped (D38).
-		refused = refused || o.Event == "error"
-		committed = committed || !refused && o.Time < again && o.Offsets[call.Partition] > call.Offset
-		disturbed = disturbed || o.Time < call.Time+commitTime
+		if o.Time >= call.Time {
+			committed = committed || !refused && o.Time < again && o.Offsets[call.Partition] > call.Offset
+			disturbed = disturbed || o.Time < call.Time+commitTime
+		}
 	}
 	if committed || d.app.library == transactional || !d.app.printsCommits() && !disturbed {
 		return oracle.Unexplained
