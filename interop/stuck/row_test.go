@@ -83,10 +83,15 @@ func runRows(t *testing.T, rows []row) {
 		}
 		command := r.app.install(t)
 		t.Run(r.name(), func(t *testing.T) {
+			d := &deployment{app: r.app, group: r.name(), command: command, ledger: newLedger(), stopFeed: func() {}}
+			options := o
+			if r.prepare != nil { // before any row runs: a broker that starts among them times out
+				r.prepare(t, d, &options)
+			}
 			t.Parallel()
 			turn.Lock()
 			time.AfterFunc(r.app.startTime(), turn.Unlock)
-			r.run(t, o, shared, command)
+			r.run(t, d, options, shared)
 		})
 	}
 }
@@ -96,13 +101,11 @@ var producerOptions = []kgo.Opt{
 	kgo.ProducerBatchCompression(kgo.GzipCompression()), // kafkajs has no other codec
 }
 
-func (r row) run(t *testing.T, o testbed.Options, shared *testbed.Bed, command podCommand) {
-	d := &deployment{app: r.app, group: r.name(), command: command, ledger: newLedger(), stopFeed: func() {}}
+func (r row) run(t *testing.T, d *deployment, o testbed.Options, shared *testbed.Bed) {
 	o.Topic.Partitions = r.app.partitions
 	if r.prepare == nil {
 		d.Bed = shared.WithOtherTopic(t, o)
 	} else {
-		r.prepare(t, d, &o)
 		d.Bed = testbed.Start(t, o)
 	}
 	d.topics = []string{d.Topic}
