@@ -133,7 +133,7 @@ ifneq ($(INTEROP),quick)
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
-	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./cmd/coordinatord
+	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./internal/test/e2e
 	cd interop && $(GO) run ./differential/cmd/differential --target follower
 	cd interop && $(GO) run ./differential/cmd/differential selftest
 endif
@@ -296,7 +296,7 @@ rolling: ## kafka: upgrade three daemons one after another from v0.3.0 (FROM: an
 
 .PHONY: interop-migration
 interop-migration: ## part: 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
-	$(GO) test -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./cmd/coordinatord
+	$(GO) test -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./internal/test/e2e
 
 .PHONY: linearizability
 linearizability: ## faults: what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none

@@ -1,41 +1,23 @@
 package main
 
 import (
-	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
-// readManual returns the text of the pages whose file names match pattern.
-func readManual(t *testing.T, pattern string) string {
-	t.Helper()
-	files, err := filepath.Glob("../../docs/*/" + pattern)
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	var all []byte
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		all = append(all, text...)
-	}
-	return string(all)
-}
-
-// The reference pages name every setting with its default, every metric and every path, and no others.
-func TestReferencePages(t *testing.T) {
+// The reference names every setting with its default, and no others.
+func TestReferenceOfSettings(t *testing.T) {
 	t.Parallel()
-	settingsPage, metricsPage, httpPage := readManual(t, "settings.md"), readManual(t, "metrics.md"), readManual(t, "http.md")
+	settingsPage, err := os.ReadFile("../../docs/reference/settings.md")
+	require.NoError(t, err)
 
 	rows := make(map[string]string) // flag → default
-	for _, m := range regexp.MustCompile("(?m)^\\| `--([a-z.-]+)` \\| ([^|]*?) ?\\|").FindAllStringSubmatch(settingsPage, -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `--([a-z.-]+)` \\| ([^|]*?) ?\\|").FindAllStringSubmatch(string(settingsPage), -1) {
 		rows[m[1]] = m[2]
 	}
 	a := &app{}
@@ -59,39 +41,5 @@ func TestReferencePages(t *testing.T) {
 	}
 	for name := range rows {
 		require.Contains(t, flags, name, "a row for a flag that is not there")
-	}
-
-	files := certificates(t) // some metrics are there with TLS only
-	d := startDev(t, "--topics", "t:1", "--lag-interval", "100ms", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"),
-		"--tls-key", lab.Flag(files, "--peer-tls-key"))
-	// A metric with labels appears with its first use.
-	produce(t, d.Bootstrap, "t", 0, 1)
-	consumeGroup(t, d.Bootstrap, "g", "t", 1)
-	produce(t, d.Bootstrap, "t", 1, 2)
-	d.says(exitOK, "lanes enable g", "")
-	d.says(exitOK, "keys park g --partition 0 --offset 1", "")
-	var metrics string
-	lab.Await(t, func(a *lab.Attempt) {
-		_, metrics = d.get("/metrics")
-		require.Contains(a, metrics, "coordinatord_group_lag_seconds")
-		require.Contains(a, metrics, "coordinatord_parked_retention_seconds")
-	})
-	for _, m := range regexp.MustCompile(`(?m)^# HELP (coordinatord_\w+)`).FindAllStringSubmatch(metrics, -1) {
-		if !strings.Contains(metricsPage, "`"+m[1]) {
-			t.Errorf("%s is not described", m[1])
-		}
-	}
-	for _, m := range regexp.MustCompile("`(coordinatord_\\w+?)[`{]").FindAllStringSubmatch(readManual(t, "*.md"), -1) {
-		if !strings.Contains(metrics, "# HELP "+m[1]+" ") {
-			t.Errorf("%s is not there", m[1])
-		}
-	}
-	for path, query := range map[string]string{
-		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
-		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/keys": "", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
-	} {
-		status, _ := d.get(strings.ReplaceAll(path, "{group}", "g") + query)
-		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)
-		require.Contains(t, httpPage, "\n| `"+path+"` |")
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func TestKeysUsageErrors(t *testing.T) {
-	nobody := fmt.Sprint("--bootstrap=127.0.0.1:", freePort(t))
+	nobody := "--bootstrap=" + closedAddress(t)
 	for command, says := range map[string]string{
 		"keys list":                                "--group is required",
 		"keys skip g --all":                        "name a key",

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // result is what one command line did.
@@ -35,6 +37,15 @@ func runCommand(t *testing.T, env []string, args ...string) result {
 	var out, errs bytes.Buffer
 	code := run(t.Context(), args, env, &out, &errs)
 	return result{code, out.String(), errs.String()}
+}
+
+// closedAddress returns an address on loopback at which nothing listens until the test ends.
+func closedAddress(t *testing.T) string {
+	t.Helper()
+	ports, err := realkafka.ReservePorts(1)
+	require.NoError(t, err)
+	t.Cleanup(ports.Release)
+	return fmt.Sprint("127.0.0.1:", ports.Numbers[0])
 }
 
 func writeFile(t *testing.T, text string) string {

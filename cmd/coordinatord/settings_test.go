@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 func TestTildeInPaths(t *testing.T) {
@@ -51,9 +49,6 @@ func TestSecondDocumentOfTheFile(t *testing.T) {
 		require.Equal(t, versionLine(), r.stdout)
 		require.Equal(t, warned, strings.Contains(r.stderr, warning), text)
 	}
-	file := writeFile(t, "log-format: json\n---\nnode-id: 2\n")
-	d := startDev(t, "--config", file)
-	d.logged(`"warn".*` + warning)
 }
 
 func TestTheCacheVariableIsNoUnknownSetting(t *testing.T) {
@@ -68,7 +63,7 @@ func TestPastedFilesGetTheirCauseNamed(t *testing.T) {
 	} {
 		require.Contains(t, runCommand(t, nil, "version", "--config", writeFile(t, text)).stderr, want)
 	}
-	r := runCommand(t, nil, "status", "--http", lab.Flag(freePorts(t, 1).args(), "--http"), "--http-token-file", writeFile(t, "# token\nabc\n"))
+	r := runCommand(t, nil, "status", "--http", closedAddress(t), "--http-token-file", writeFile(t, "# token\nabc\n"))
 	require.Contains(t, r.stderr, "has several lines")
 }
 

@@ -120,6 +120,7 @@ var allowed = map[string][]string{
 	"internal/test/abuse":                {},
 	"internal/test/twin":                 {},
 	"internal/test/linear":               {},
+	"internal/test/e2e":                  {},
 	"internal/test/crash":                {},
 	"internal/test/bench":                {"internal/dev/oracle", "internal/view", "group", "group/image", "internal/test/testca", "internal/httpapi", "internal/test/lab", "internal/test/load", "internal/test/realkafka", "keyrange", "worker"},
 	"internal/dev/oracle":                {},

@@ -2,10 +2,12 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -13,7 +15,8 @@ import (
 )
 
 // Build builds the daemon with the build tags and returns the path of the binary in dir. The tag plant_NAME plants the fault NAME of
-// internal/plant. Binaries are cached in bin/linked of the repository: several packages need the same one, and linking takes seconds.
+// internal/plant, and the tag race turns the race detector on.
+// Binaries are cached in bin/linked of the repository: several packages need the same one, and linking takes seconds.
 func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	root, err := realkafka.RepoDir()
 	if err != nil {
@@ -43,9 +46,32 @@ func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	return bin, os.WriteFile(bin, binary, 0o755)
 }
 
+// BuildLikeCaller is [Build] with the tags of the running program, and with the race detector if that has it. The two then share their
+// compiled packages.
+func BuildLikeCaller(ctx context.Context, dir string) (string, error) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok || len(info.Settings) == 0 {
+		return "", errors.New("build the daemon: this program does not know its build flags")
+	}
+	var tags []string
+	for _, setting := range info.Settings {
+		switch setting.Key {
+		case "-race":
+			tags = append(tags, "race")
+		case "-tags":
+			tags = append(tags, strings.Split(setting.Value, ",")...)
+		}
+	}
+	return Build(ctx, dir, tags...)
+}
+
 // buildFlags turns tags into flags of go build.
 func buildFlags(tags []string) (flags []string) {
 	tags = slices.Clone(tags)
+	if i := slices.Index(tags, "race"); i >= 0 {
+		tags = slices.Delete(tags, i, i+1)
+		flags = append(flags, "-race")
+	}
 	for i, tag := range tags {
 		if name, ok := strings.CutPrefix(tag, "plant_"); ok {
 			tags[i] = "plant"

@@ -17,19 +17,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
-// asDaemon is set in the environment of the processes that a test binary starts from itself.
-const asDaemon = "TEST_AS_COORDINATORD"
-
-// TestBinary lets the test binary of the daemon's own package stand in for the daemon, so that the race detector covers it. TestMain
-// calls it first. In a process that a test has started it runs main, which must exit; otherwise it returns the path for [Options.Bin].
-func TestBinary(main func()) (string, error) {
-	if os.Getenv(asDaemon) != "" {
-		main()
-	}
-	bin, err := os.Executable()
-	return bin, errors.Join(err, os.Setenv(asDaemon, "1"))
-}
-
 // Daemon is a running daemon; it does not outlive the calling process.
 type Daemon struct {
 	*realkafka.Process

@@ -1,0 +1,60 @@
+package e2e
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+func TestLanesOptions(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	d := start(t, append([]string{"dev", "--data-dir", dir, "--topics", "failed:1"}, freePorts(t, 1).args()...)...)
+	enable := func(args ...string) (g laneconfig.Group) {
+		r := d.run(append([]string{"lanes", "enable", "--output", "json"}, args...)...)
+		require.NoError(t, json.Unmarshal([]byte(r.stdout), &g), r.stderr)
+		return g
+	}
+	topics := []string{"failed", "missing"}
+	require.Equal(t, lane.Options{Force: true, DeadLetterTopics: topics},
+		enable("g", "--force", "--dead-letter-topic", "missing", "--dead-letter-topic", "failed,missing").Options)
+	d.awaitOutput("lanes disable g", "^Lanes are off")
+	require.Equal(t, lane.Options{DeadLetterTopics: topics}, enable("g").Options)
+	require.Zero(t, enable("g", "--dead-letter-topic", "").Options)
+
+	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge", NoMergeByDefault: true}, enable("connect-s"))
+	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "on", Options: lane.Options{Merge: true}}, enable("connect-s", "--merge"))
+	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge"}, enable("connect-s", "--no-merge"))
+	d.awaitOutput("lanes enable connect-s --force --dead-letter-topic failed", "merge only with --merge")
+	d.awaitOutput("lanes list", `^connect-s +no-merge .* options: --force --dead-letter-topic=failed$`)
+
+	require.NoError(t, d.Stop())
+	require.Regexp(t, `connect-s +on +--force --dead-letter-topic=failed`, runCommand(t, nil, "inspect", "--data-dir", dir).stdout)
+}
+
+func TestLanesCheck(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "--topics", "orders:1")
+	kafkaClient(t, upstreamOf(d), kgo.ConsumerGroup("direct"), kgo.ConsumeTopics("orders"))
+	kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("own"), kgo.ConsumeTopics("orders"), kgo.Balancers(ownAssignor{kgo.RangeBalancer()}))
+	laneMember(t, d, "member")
+
+	r := d.awaitOutput("lanes check g", `^Lanes are off for g \(1 member\)`, "nothing that speaks against", "keyed by partition", "a pause")
+	require.Equal(t, exitOK, r.code)
+	require.Equal(t, exitOK, d.awaitOutput("lanes check own", `^note: withheld: .*view`).code)
+	var report laneconfig.Report
+	require.NoError(t, json.Unmarshal([]byte(d.run("lanes", "check", "own", "--output", "json").stdout), &report))
+	require.Equal(t, lane.CauseAssignor, report.Findings[0].Cause)
+	require.Equal(t, report.Group, getJSON[laneconfig.Report](d, "/v1/groups/own/lanes").Group)
+	require.Empty(t, getJSON[laneconfig.Groups](d, "/v1/lanes").Groups, "a check stores nothing")
+
+	for group, says := range map[string]string{"taem": "does not exist yet", "orders": "name of a topic", "direct": "runs on Kafka"} {
+		require.Equal(t, exitFailed, d.awaitOutput("lanes check "+group, says).code)
+		require.Equal(t, exitOK, d.awaitOutput("lanes enable "+group, "^Lanes are on", says).code)
+	}
+}
