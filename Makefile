@@ -18,6 +18,11 @@ LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_com
 PROBE_PLANTS = no_witness trial_leaks
 PARK_PLANTS = merge_passes_park park_forgotten parked_in_interim parked_loss_unseen skips_backlog
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
+HOME_PLANTS = lease_ignored offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned takeover_unrevoked
+FENCE_PLANTS = blind_serves draining_serves position_unchecked purge_uncapped witness_ignored
+TWIN_PLANTS = stale_epoch stale_end forgotten_stretch renumbered
+# $(call each-plant,FAULTS,COMMAND) runs a program with the tag plant once for each fault. It is linked only once.
+each-plant = set -euo pipefail; for plant in $(1); do echo "== $$plant"; export PLANTED_FAULT=$$plant; $(2); done
 
 # Under three minutes: tasks and counts of an application on a view, one that goes over with its state, and a streams group under kills.
 STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$|TestStreamsGroupUnderKills/brief
@@ -107,7 +112,7 @@ test-stalls: ## faults: make test, while its processes are stopped for 1.2 s of 
 .PHONY: interop all-suites
 interop: $(if $(SUITE),$(call part,interop,SUITE),all-suites) ## kafka: real clients on a real Apache Kafka (INTEROP=quick: a short form; SUITE=lanes: one suite; SUITE=list names them)
 all-suites:
-	cd interop && $(GO) test ./suite ./differential
+	cd interop && $(GO) test -vet=off ./suite ./differential
 	python3 -m unittest discover -q -s examples/python
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
@@ -122,7 +127,7 @@ all-suites:
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) interop-exactly-once INTEROP=quick
-	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
+	cd interop && COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
 	$(MAKE) interop-guard-member
@@ -130,10 +135,10 @@ ifneq ($(INTEROP),quick)
 	$(MAKE) interop-autoscaling
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
 	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views interop-exactly-once INTEROP=quick
-	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
-	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
-	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
-	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./internal/test/e2e
+	cd interop && COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 ./tokens
+	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 ./internal/test/realkafka
+	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -run TestCompaction ./worker
+	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./internal/test/e2e
 	cd interop && $(GO) run ./differential/cmd/differential --target follower
 	cd interop && $(GO) run ./differential/cmd/differential selftest
 endif
@@ -162,11 +167,11 @@ interop-exactly-once: ## part: transactions of five client libraries on a real A
 
 .PHONY: interop-franz
 interop-franz: ## part: franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
-	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
 
 .PHONY: interop-share
 interop-share: ## part: share groups and their tools through three daemons beside three real brokers; one of each is killed
-	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m ./share
 
 .PHONY: interop-one-port
 interop-one-port: ## part: three clients on lanes through one TLS port, behind HAProxy with the PROXY protocol, with broker ids 4 and 100 (part of a full make interop)
@@ -212,7 +217,7 @@ interop-lane-producers: ## part: producers of all libraries with the client id o
 
 .PHONY: interop-streams
 interop-streams: ## part: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
-	cd interop && $(GO) test -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
 
 .PHONY: interop-scale
 interop-scale: ## part: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
@@ -235,17 +240,17 @@ release: ## release: reproducible archives, Debian packages, SBOMs and checksums
 
 .PHONY: release-check
 release-check: ## release: two releases have the same bytes; the .deb in a bare Debian root; go install (as root; PLATFORMS=linux/amd64, COLD=1)
-	cd interop/deploy && ./with-tools release $(GO) test -count=1 -v -timeout 60m ./install -platforms '$(PLATFORMS)' $(if $(COLD),-cold)
+	cd interop/deploy && ./with-tools release $(GO) test -vet=off -count=1 -v -timeout 60m ./install -platforms '$(PLATFORMS)' $(if $(COLD),-cold)
 
 .PHONY: chart-check
 chart-check: ## release: the Helm chart in a real Kubernetes control plane; the dashboard and the alerts in a real Prometheus
-	cd interop/deploy && ./with-tools chart $(GO) test -count=1 -v ./chart
+	cd interop/deploy && ./with-tools chart $(GO) test -vet=off -count=1 -v ./chart
 
 .PHONY: deploy-check deploy
 deploy: deploy-check
 deploy-check: ## release: check Dockerfile, docker-compose.yml and deploy/, and run their commands without an engine (needs java, mvn, systemd-analyze)
-	cd interop/deploy && $(GO) test -count=1 .
-	cd interop/deploy && $(GO) test -count=1 -short ./install
+	cd interop/deploy && $(GO) test -vet=off -count=1 .
+	cd interop/deploy && $(GO) test -vet=off -count=1 -short ./install
 
 .PHONY: page
 page: build ## kafka: the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
@@ -272,13 +277,13 @@ bench-go: ## everyday: Go benchmarks; compare two runs with benchstat
 
 .PHONY: crash
 crash: ## faults: kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with each older log store: nothing acknowledged is lost
-	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS)
-	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS_WAL) -raft-log-store wal
-	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS_WAL) -raft-log-store bbolt
+	$(GO) test -vet=off -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS)
+	$(GO) test -vet=off -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS_WAL) -raft-log-store wal
+	$(GO) test -vet=off -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS_WAL) -raft-log-store bbolt
 
 .PHONY: faults
 faults: ## faults: every fault of internal/test/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
-	$(GO) test -count=1 -v -timeout 30m -parallel 1 -run TestFaults ./internal/test/crash -faults "$(or $(FAULTS),.)"
+	$(GO) test -vet=off -count=1 -v -timeout 30m -parallel 1 -run TestFaults ./internal/test/crash -faults "$(or $(FAULTS),.)"
 
 .PHONY: chaos
 chaos: ## faults: three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
@@ -287,7 +292,7 @@ chaos: ## faults: three daemons under load, the leader killed with -9 KILLS (100
 .PHONY: cuts
 cuts: TARGET = 15s
 cuts: ## faults: as root: CUTS (30) network cuts between three daemons, real brokers and clients, in namespaces of its own (ROWS=regexp: some rows, each once; TARGET=15s; 0: before the heal)
-	cd interop && $(GO) test ./cuts
+	cd interop && $(GO) test -vet=off ./cuts
 	cd interop && $(GO) run ./cmd/cuts -cuts $(or $(CUTS),$(if $(ROWS),0,30)) -rows '$(ROWS)' -target $(TARGET)
 
 .PHONY: rolling
@@ -296,16 +301,16 @@ rolling: ## kafka: upgrade three daemons one after another from v0.3.0 (FROM: an
 
 .PHONY: interop-migration
 interop-migration: ## part: 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
-	$(GO) test -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./internal/test/e2e
+	$(GO) test -vet=off -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./internal/test/e2e
 
 .PHONY: linearizability
 linearizability: ## faults: what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none
-	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/test/linear -faults "$(or $(FAULTS),.)"
+	$(GO) test -vet=off -count=1 -v -timeout 30m -tags planted ./internal/test/linear -faults "$(or $(FAULTS),.)"
 
 .PHONY: durability
 durability: ## faults: count the syncs of a serial client's commits (needs strace), and see a planted lack of them
 	@command -v strace >/dev/null || { echo "make durability needs strace (apt-get install strace)" >&2; exit 1; }
-	$(GO) test -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/test/crash
+	$(GO) test -vet=off -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/test/crash
 
 .PHONY: sim all-sims
 sim: $(if $(KIND),$(call part,sim,KIND),all-sims) ## faults: simulations in virtual time: SEED (1), STEPS (1000000) (KIND=lanes: one of them; KIND=list names them)
@@ -319,26 +324,20 @@ sim-ranges: ## part: simulate range groups and transactions: SEED (1), STEPS (10
 
 .PHONY: sim-homes
 sim-homes: ## part: simulate hand-overs between Kafka and the daemon: SEED (1), STEPS (1000000)
-	$(GO) test ./internal/home -run TestRandomRollouts -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
-
-HOME_PLANTS := lease_ignored offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned takeover_unrevoked
+	$(GO) test -vet=off ./internal/home -run TestRandomRollouts -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
 
 .PHONY: selftest-homes
 selftest-homes: ## part: plant faults in the hand-over
-	@set -eu; for plant in $(HOME_PLANTS); do \
-		echo "== $$plant"; \
-		{ $(GO) test -vet=off -failfast -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/home || true; } | grep violation:; \
-	done
+	$(GO) test -c -vet=off -tags plant -ldflags=-w -o bin/planted/homes ./internal/home
+	@$(call each-plant,$(HOME_PLANTS),{ bin/planted/homes -test.timeout 10m -test.failfast || true; } | grep violation:)
 
 .PHONY: sim-fence selftest-fence
 sim-fence: ## part: simulate stale, new and restored daemons before a scaled application: SEED (1), STEPS (1000000)
-	$(GO) test ./internal/streams/fence -run TestRandomScalings -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
+	$(GO) test -vet=off ./internal/streams/fence -run TestRandomScalings -seed $(SEED) -seeds $$(($(STEPS) / 500 + 1))
 
 selftest-fence: ## part: plant faults in the fence around scaled applications
-	@set -eu; for plant in blind_serves draining_serves position_unchecked purge_uncapped witness_ignored; do \
-		echo "== $$plant"; \
-		{ $(GO) test -vet=off -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/streams/fence -run TestRandomScalings || true; } | grep violation:; \
-	done
+	$(GO) test -c -vet=off -tags plant -ldflags=-w -o bin/planted/fence ./internal/streams/fence
+	@$(call each-plant,$(FENCE_PLANTS),{ bin/planted/fence -test.timeout 10m -test.run TestRandomScalings || true; } | grep violation:)
 
 .PHONY: sim-lanes
 sim-lanes: ## part: simulate lanes: SEED (1), STEPS (1000000); EPISODE plays one again
@@ -358,39 +357,21 @@ all-selftests: selftest-ranges selftest-lanes selftest-consumer selftest-streams
 
 .PHONY: selftest-ranges
 selftest-ranges: ## part: plant faults in range groups and transactions
-	@set -euo pipefail; for plant in $(PLANTS); do \
-		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
-	done
+	@$(call each-plant,$(PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000)
 
 .PHONY: selftest-lanes
 selftest-lanes: ## part: plant faults in lanes, parked keys and probes
-	@set -euo pipefail; for plant in $(LANE_PLANTS); do \
-		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -expect-violation -seed $(SEED) -steps 3000000; \
-	done
-	@set -euo pipefail; for plant in $(PARK_PLANTS); do \
-		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world parks -expect-violation -seed $(SEED) -steps 6000000; \
-	done
-	@set -euo pipefail; for plant in $(PROBE_PLANTS); do \
-		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -world probes -expect-violation -seed $(SEED) -steps 6000000; \
-	done
+	@$(call each-plant,$(LANE_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -expect-violation -seed $(SEED) -steps 3000000)
+	@$(call each-plant,$(PARK_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -world parks -expect-violation -seed $(SEED) -steps 6000000)
+	@$(call each-plant,$(PROBE_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -world probes -expect-violation -seed $(SEED) -steps 6000000)
 
 .PHONY: selftest-consumer
 selftest-consumer: ## part: plant faults in consumer groups
-	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
-		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -expect-violation -seed $(SEED); \
-	done
+	@$(call each-plant,null_releases strict_epoch growth_unseen,$(GO) run -tags plant ./internal/test/groupsim/cmd/sim -expect-violation -seed $(SEED))
 
 .PHONY: selftest-streams
 selftest-streams: ## part: plant faults in streams groups
-	@set -euo pipefail; for plant in $(STREAMS_PLANTS); do \
-		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -streams -expect-violation -seed $(SEED); \
-	done
+	@$(call each-plant,$(STREAMS_PLANTS),$(GO) run -tags plant ./internal/test/groupsim/cmd/sim -streams -expect-violation -seed $(SEED))
 
 .PHONY: selftest-worker
 selftest-worker: ## part: plant a fault in the worker library's filtered fetch: its test has to find it
@@ -399,19 +380,16 @@ selftest-worker: ## part: plant a fault in the worker library's filtered fetch: 
 
 .PHONY: interop-twin
 interop-twin: ## part: a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
-	$(GO) test -count=1 -v -timeout 0 -run TestKafka ./internal/test/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
+	$(GO) test -vet=off -count=1 -v -timeout 0 -run TestKafka ./internal/test/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
 
 .PHONY: sim-twin
 sim-twin: ## part: a view and a real topic of its size must agree, over a model of Kafka's log (only by name): SEED (1), OPERATIONS (100000; one minute)
-	$(GO) test -count=1 -v -timeout 0 -run TestModel ./internal/test/twin -seed $(SEED) -operations $(OPERATIONS)
+	$(GO) test -vet=off -count=1 -v -timeout 0 -run TestModel ./internal/test/twin -seed $(SEED) -operations $(OPERATIONS)
 
 .PHONY: selftest-twin
 selftest-twin: ## part: plant faults in views, one after another: the twin test has to find each
-	@set -euo pipefail; for plant in stale_epoch stale_end forgotten_stretch renumbered; do \
-		echo "== $$plant"; \
-		{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" -run TestModel ./internal/test/twin \
-			-seed $(SEED) -operations $(OPERATIONS) || true; } | grep -E 'DIFFERENCE|operations:$$' | grep -A1 DIFFERENCE; \
-	done
+	$(GO) test -c -vet=off -tags plant -ldflags=-w -o bin/planted/twin ./internal/test/twin
+	@$(call each-plant,$(TWIN_PLANTS),{ bin/planted/twin -test.timeout 10m -test.run TestModel -seed $(SEED) -operations $(OPERATIONS) || true; } | grep -E 'DIFFERENCE|operations:$$' | grep -A1 DIFFERENCE)
 
 .PHONY: fuzz
 fuzz: ## faults: run each fuzz target for FUZZTIME (30s)
@@ -423,11 +401,10 @@ fuzz: ## faults: run each fuzz target for FUZZTIME (30s)
 	done
 
 .PHONY: lint
-lint: ## everyday: golangci-lint over all modules, go vet, tidy go.mod
+lint: ## everyday: golangci-lint, which includes go vet, over all modules; tidy go.mod
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	cd interop && $(GO) tool -modfile=../internal/tools/go.mod golangci-lint run --allow-parallel-runners --config ../.golangci.yml ./...
 	cd interop/deploy && $(GO) tool -modfile=../../internal/tools/go.mod golangci-lint run --allow-parallel-runners --config ../../.golangci.yml ./...
-	$(GO) vet ./...
 	$(GO) mod tidy -diff
 
 .PHONY: fmt
@@ -450,8 +427,7 @@ ci: ## everyday: what CI runs
 	$(MAKE) test
 	$(MAKE) deploy-check
 	$(MAKE) page PAGE=quick
-	$(MAKE) sim
-	$(MAKE) selftest
+	$(MAKE) -j2 --output-sync sim selftest
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
 	$(MAKE) interop-engines ROWS=flink/retention-latest

@@ -3,7 +3,8 @@
 // Package plant holds the switches of planted faults: deliberate bugs that show that a test can fail.
 //
 // In an ordinary build every switch is the constant false, and the compiler removes the faulty code. With the build tag plant,
-// the linker turns on one switch by its name in on.go, so that all faults share one compilation:
+// the variable PLANTED_FAULT of the environment turns on one switch by its name in on.go, so that all faults share one binary.
+// The linker can also build a fault in:
 //
 //	go build -tags plant -ldflags '-X github.com/coordinatord/coordinatord/internal/plant.chosen=nosync' ./cmd/coordinatord
 package plant

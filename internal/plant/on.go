@@ -2,8 +2,16 @@
 
 package plant
 
-// chosen is the name of the fault to plant. The linker sets it.
+import (
+	"cmp"
+	"os"
+)
+
+// chosen is the name of a fault, if the linker has set one.
 var chosen string
+
+// planted is the name of the fault to plant.
+var planted = cmp.Or(chosen, os.Getenv("PLANTED_FAULT"))
 
 // The switches are described in off.go.
 var (
@@ -95,13 +103,13 @@ var (
 var known bool
 
 func named(name string) bool {
-	known = known || name == chosen
-	return name == chosen
+	known = known || name == planted
+	return name == planted
 }
 
 // A misspelt name must not pass for a fault that no test finds.
 func init() {
 	if !known {
-		panic(`plant: no fault is named "` + chosen + `"`)
+		panic(`plant: no fault is named "` + planted + `"`)
 	}
 }
