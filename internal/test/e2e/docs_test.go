@@ -33,14 +33,19 @@ func TestReferencePages(t *testing.T) {
 	t.Parallel()
 	metricsPage, httpPage := readManual(t, "metrics.md"), readManual(t, "http.md")
 	files := certificates(t) // some metrics are there with TLS only
-	d := startDev(t, "--topics", "t:1", "--lag-interval", "100ms", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"),
-		"--tls-key", lab.Flag(files, "--peer-tls-key"))
+	d := startDev(t, "--topics", "t:1", noInitialDelay,
+		"--lag-interval", "100ms", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"), "--tls-key", lab.Flag(files, "--peer-tls-key"))
 	// A metric with labels appears with its first use.
 	produce(t, d.Bootstrap, "t", 0, 1)
-	consumeGroup(t, d.Bootstrap, "g", "t", 1)
+	consumeGroup(t, d.Bootstrap, "h", "t", 1)
 	produce(t, d.Bootstrap, "t", 1, 2)
-	d.says(exitOK, "lanes enable g", "")
-	d.says(exitOK, "keys park g --partition 0 --offset 1", "")
+	d.says(exitOK, "lanes enable h", "")
+	d.says(exitOK, "keys park h --partition 0 --offset 1", "")
+	thread := newStreamThread(t, d.Bootstrap, "a", "t")
+	thread.await(1, 0, 0)
+	thread.leave()
+	require.NoError(t, commitOffset(t, adminClient(t, d.Bootstrap), "g", "t", 0, 2))
+	d.says(exitOK, "streams scale g --factor 2 --store counts=key-value", "")
 	var metrics string
 	lab.Await(t, func(a *lab.Attempt) {
 		_, metrics = d.get("/metrics")
@@ -61,7 +66,7 @@ func TestReferencePages(t *testing.T) {
 		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
 		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/keys": "", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
 	} {
-		status, _ := d.get(strings.ReplaceAll(path, "{group}", "g") + query)
+		status, _ := d.get(strings.ReplaceAll(path, "{group}", "h") + query)
 		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)
 		require.Contains(t, httpPage, "\n| `"+path+"` |")
 	}
