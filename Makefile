@@ -55,7 +55,7 @@ unknown-part-of-%:
 
 # Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim ./internal/auth/acl ./internal/balance ./internal/lane ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim ./internal/auth/acl ./internal/balance ./internal/home ./internal/lane ./internal/lane/probe ./internal/streams/fence ./internal/streams/scale ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 # These tests check a daemon that is built without the race detector, or read source files. The detector would only slow them down.
 BLACK_BOX = ./internal/test/abuse ./internal/test/arch ./internal/test/crash ./internal/test/linear
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
@@ -94,20 +94,35 @@ demo-streams: build-notice ## demos: a running Kafka Streams application goes fr
 cluster: build-notice ## demos: three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
 	@exec $(GO) run ./internal/test/lab/cmd/cluster
 
-.PHONY: test
-test: ## everyday: every test that needs nothing but Go, a C compiler and the module proxy
-	@$(MAKE) --no-print-directory -j2 -k test-plain test-race
+# make test leaves to make test-long the packages of LONG, but for SMOKE_TESTS, and the tests that long-tests.txt names.
+LONG = $(filter-out ./internal/test/arch,$(filter ./internal/test/%,$(PACKAGES))) ./internal/dev/demo
+SMOKE_TESTS = ^(TestDevSaysWhatToTypeNext|TestServeLifecycle|TestReferencePages|TestThreeDaemonsElectALeader)$$
+LONG_TESTS = ^($(shell awk '/^\./ {print $$2}' internal/test/long-tests.txt | paste -sd'|' -))$$
+WITH_LONG_TESTS = $(sort $(shell awk '/^\./ {print $$1}' internal/test/long-tests.txt))
+PACKAGES = $(patsubst github.com/coordinatord/coordinatord/%,./%,$(shell $(GO) list -e -find ./...))
+plain = $(filter $(BLACK_BOX) $(SERIAL),$(1))
+race = -race $(filter-out $(BLACK_BOX) $(SERIAL),$(1))
+
+.PHONY: test test-long
+test: ## everyday: the quick tests; they need nothing but Go, a C compiler and the module proxy
+	@$(MAKE) --no-print-directory -j2 -k quick-race quick-plain quick-smoke
+test-long: ## everyday: the other tests that need no more: daemons as processes, long random walks
+	@$(MAKE) --no-print-directory -j2 -k long-packages-race long-packages-plain long-tests-race long-tests-plain
 
 # Side by side, since the tests of processes mostly wait.
-.PHONY: test-plain test-race
-test-plain:
-	$(TEST) $(BLACK_BOX) $(SERIAL)
-test-race:
-	$(TEST) -race $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SERIAL) $(BLACK_BOX))")
+.PHONY: quick-race quick-plain quick-smoke long-packages-race long-packages-plain long-tests-race long-tests-plain
+quick-race quick-plain: quick-%:
+	@$(TEST) -skip '$(LONG_TESTS)' $(call $*,$(filter-out $(LONG),$(PACKAGES)))
+quick-smoke:
+	@$(TEST) -run '$(SMOKE_TESTS)' -race ./internal/test/e2e
+long-packages-race long-packages-plain: long-packages-%:
+	@$(TEST) -skip '$(SMOKE_TESTS)' $(call $*,$(LONG))
+long-tests-race long-tests-plain: long-tests-%:
+	@$(TEST) -run '$(LONG_TESTS)' $(call $*,$(WITH_LONG_TESTS))
 
 .PHONY: test-stalls
-test-stalls: ## faults: make test, while its processes are stopped for 1.2 s of every 3 s
-	internal/test/stalls.sh $(MAKE) test
+test-stalls: ## faults: make test test-long, while their processes are stopped for 1.2 s of every 3 s
+	internal/test/stalls.sh $(MAKE) -k test test-long
 
 .PHONY: interop all-suites
 interop: $(if $(SUITE),$(call part,interop,SUITE),all-suites) ## kafka: real clients on a real Apache Kafka (INTEROP=quick: a short form; SUITE=lanes: one suite; SUITE=list names them)
@@ -425,6 +440,7 @@ clean: ## everyday: remove what was built and installed
 ci: ## everyday: what CI runs
 	$(MAKE) lint
 	$(MAKE) test
+	$(MAKE) test-long
 	$(MAKE) deploy-check
 	$(MAKE) page PAGE=quick
 	$(MAKE) -j2 --output-sync sim selftest
@@ -435,7 +451,7 @@ ci: ## everyday: what CI runs
 	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0
 
 # Former names.
-.PHONY: exactly-once migration twin worker-releases twin-model sim-selftest sim-homes-selftest sim-fence-selftest twin-selftest worker-selftest
+.PHONY: test-plain test-race exactly-once migration twin worker-releases twin-model sim-selftest sim-homes-selftest sim-fence-selftest twin-selftest worker-selftest
 exactly-once: interop-exactly-once
 migration: interop-migration
 twin: interop-twin
@@ -446,3 +462,5 @@ sim-homes-selftest: selftest-homes
 sim-fence-selftest: selftest-fence
 twin-selftest: selftest-twin
 worker-selftest: selftest-worker
+test-plain: quick-plain long-packages-plain long-tests-plain
+test-race: quick-race quick-smoke long-packages-race long-tests-race
