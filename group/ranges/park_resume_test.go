@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/event"
 )
 
 // restingWorld has a consumer that resumes after its committed offset. The log ends with a processed record, whose key is parked.
@@ -37,16 +39,21 @@ func TestNoAdvanceBesideAParkedKeyPassesTheNextRecord(t *testing.T) {
 }
 
 func TestNoMergeBesideAParkedKeyPassesTheNextRecord(t *testing.T) {
-	for delay := time.Duration(0); delay < 2*time.Second; delay += 3 * laneStep {
+	merges := 0
+	for step := range 20 {
 		w := restingWorld(t)
 		w.park(badKey)
-		w.run(10 * time.Second)
-		w.consumers[0].commit()
-		w.consumers[0].positions = nil // it is paused until the next rebalance
+		w.run(10*time.Second + time.Duration(step/2)*laneStep)
+		w.oldTo = 1 << 20 // no lane is served
 		w.produceOne()
-		w.run(delay)
+		w.run(time.Duration(2+4*(step%2)) * laneStep)
 		w.retry(badKey)
-		w.run(20 * time.Second)
-		require.EqualValues(t, -1, w.firstWaiting(), delay)
+		w.consumers[0].join()
+		w.run(10 * time.Second)
+		merges += w.noticed(event.LanesMerged)
+		w.oldTo = 0
+		w.run(10 * time.Second)
+		w.requireWaiting()
 	}
+	require.Positive(t, merges)
 }
