@@ -92,8 +92,9 @@ func (g *Group) addUnpromised(like column, keys []partKey) {
 	if !anyCommitted && g.awaitsCommit(keys) {
 		lanes = len(g.piecesOf(keys, true))
 	}
+	cutForPark := func(key partKey) bool { return g.partitionOf(key).HasParks() || g.hasRetried(key) }
 	follows := func(key partKey) bool {
-		return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) && !g.partitionOf(key).HasParks() && !g.hasRetried(key)
+		return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) && !cutForPark(key)
 	}
 	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(g.piecesOf(keys, true)) <= g.maxLanes()) {
 		g.addJoined(like, keys, follows)
@@ -101,7 +102,7 @@ func (g *Group) addUnpromised(like column, keys []partKey) {
 	}
 	anyFollows := like.crowded && slices.ContainsFunc(keys, follows)
 	for _, key := range keys {
-		like.detached = anyFollows && !follows(key)
+		like.detached = anyFollows && !follows(key) || like.crowded && len(keys) > 1 && cutForPark(key)
 		g.addColumn(like, key)
 	}
 }

@@ -47,6 +47,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"the last committed record is parked":     2582092976031747907,
 		"a suspect is deleted":                    1142862211225615598,
 		"a worker beside a forbidden cut":         2641973431781481150,
+		"each topic has had a parked key":         781089924066523769,
 		"a pause defers a hang":                   5901060392905390196,
 		"a joined partition follows late":         14288844362299961427,
 		"a joined partition has a stale epoch":    9303240594752032234,
