@@ -91,10 +91,11 @@ const maxScaleChange = 900 << 10
 
 func (u *upstream) makeScaleChange(clientID, group string, text []byte, validateOnly bool) (*refusal, error) {
 	var change scale.Change
+	parsed := len(text) <= maxScaleChange && json.Unmarshal(text, &change) == nil
 	switch {
 	case !validGroupResource(group):
 		return errGroupResource, nil
-	case len(text) > maxScaleChange || json.Unmarshal(text, &change) != nil || change.Name != group:
+	case !parsed || change.Name != group:
 		return refusef(kerr.InvalidConfig, "%s takes a change of coordinatord streams scale, of at most %d bytes", scale.Config, maxScaleChange), nil
 	}
 	change.Check = change.Check || validateOnly

@@ -61,8 +61,11 @@ func TestOffsetFetchOfAScaledApplication(t *testing.T) {
 		return offset{Partition: partition, Offset: -1, LeaderEpoch: -1, Code: code}
 	}
 	stored := []offset{
-		{Partition: 0, Offset: 9}, {Partition: 1, Offset: 9}, none(2, image.None),
-		{Partition: 3, Offset: 5, LeaderEpoch: 1}, none(4, image.None), none(5, image.UnstableOffsetCommit),
+		{Partition: 0, Offset: 9},
+		{Partition: 1, Offset: 9},
+		none(2, image.None),
+		{Partition: 3, Offset: 5, LeaderEpoch: 1},
+		none(4, image.None), none(5, image.UnstableOffsetCommit),
 	}
 	request := func(partitions ...int32) *kmsg.OffsetFetchRequest {
 		return &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: partitions}}}

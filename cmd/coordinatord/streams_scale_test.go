@@ -11,7 +11,7 @@ import (
 )
 
 func TestOnlyYesConfirms(t *testing.T) {
-	for answer, confirmed := range map[string]bool{"y\n": true, " Yes\n": true, "\n": false, "no\n": false, "": false} {
+	for answer, confirmed := range map[string]bool{"y\n": true, "Yes \n": true, "\n": false, "no\n": false, "": false} {
 		require.Equal(t, confirmed, confirm(t.Context(), strings.NewReader(answer), io.Discard, "Go on?") == nil, "%q", answer)
 	}
 }

@@ -207,7 +207,7 @@ func (g *Group) mayRevoke(m *merge) bool {
 func (g *Group) heldLongEnough(m *merge) bool {
 	reached := true
 	for _, key := range sortedKeys(m.holds) {
-		spread := g.Tables.Of(key.topic).Spread
+		spread := g.Tables.Of(key.topic).AppliedByAll
 		if spread == nil || !slices.ContainsFunc(spread.Holds, func(h lane.Hold) bool {
 			return h.Group == g.Name && h.Partition == key.partition && h.Until == m.holdUntil
 		}) {

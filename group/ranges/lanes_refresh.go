@@ -18,7 +18,7 @@ import (
 // staleUntil returns the time until which a member's cached Metadata may lack a number that all daemons show it; 0 if that has passed.
 func (mb *member) staleUntil(t *kind.TopicLanes, number int32) time.Duration {
 	count, until := t.Usable(lane.Client(mb.Client), mb.addedAt)
-	if number < max(count, mb.sees[t.Spread.ID]) {
+	if number < max(count, mb.sees[t.AppliedByAll.ID]) {
 		return 0
 	}
 	return until

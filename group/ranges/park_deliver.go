@@ -83,7 +83,7 @@ func (g *Group) lacksHold(mb *member, pi *image.PartitionImage, r keyrange.Range
 		return false
 	}
 	t := g.Tables.Of(pi.Topic)
-	return slices.ContainsFunc([]*lane.Table{t.Table(), t.Spread}, func(table *lane.Table) bool {
+	return slices.ContainsFunc([]*lane.Table{t.Table(), t.AppliedByAll}, func(table *lane.Table) bool {
 		offset, held := table.HeldAt(lane.Client(mb.Client), lane.Lane{Partition: pi.Partition, Range: r}, g.Wall+holdRenewal.Milliseconds())
 		return !held || offset > pi.ParksIn(r)[0].DeliverBelow
 	})

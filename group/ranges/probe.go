@@ -227,7 +227,7 @@ func probeHolds(g *kind.Group, p *kind.Probing) (holds []partHold) {
 func holdsApply(g *kind.Group, p *kind.Probing) bool {
 	for _, h := range probeHolds(g, p) {
 		t := g.Tables.Of(h.key.topic)
-		for _, table := range []*lane.Table{t.Table(), t.Spread} {
+		for _, table := range []*lane.Table{t.Table(), t.AppliedByAll} {
 			if !slices.ContainsFunc(table.HoldsOf(g.Name), func(have lane.Hold) bool {
 				h.Until = max(have.Until, g.Wall+1)
 				return lane.SameHolds([]lane.Hold{have}, []lane.Hold{h.Hold})

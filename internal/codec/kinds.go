@@ -52,7 +52,7 @@ const (
 
 	KindHome = 36 // whether Kafka or the daemon coordinates a group
 
-	KindScaledApp = 37 // a Kafka Streams application that is scaled in place; may change committed offsets
+	KindScaledApp   = 37 // a Kafka Streams application that is scaled in place; may change committed offsets
 	KindParkUpdate  = 39 // parks, retries or skips slots of a group
 	KindParkImage   = 40 // a GroupImage with parked slots
 	KindParkOptions = 41 // as KindLaneOptions, with the time after which a stalled group is probed

@@ -84,7 +84,7 @@ func newRow(t *testing.T, topology *topology, o testbed.Options) *row {
 		fmt.Sprint("--group.streams.num.standby.replicas=", topology.standbys))
 	r := &row{Bed: testbed.Start(t, o), topology: topology, user: o.User}
 	var err error
-	r.dir, err = os.MkdirTemp("", "interop-scale-")
+	r.dir, err = os.MkdirTemp("", "interop-scale-") //nolint:usetesting // a failed row keeps its logs
 	require.NoError(t, err)
 	t.Cleanup(r.keepLogs)
 	r.onPlainKafka(1)

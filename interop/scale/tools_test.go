@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 

@@ -113,7 +113,7 @@ func (d *deployment) runProcess(ctx context.Context, p *pod, name string) {
 	})
 	d.note(name, "starts")
 	process, err := realkafka.StartProcess(cmd)
-	if !assert.NoError(d.T, err) {
+	if !assert.NoError(d.T, err) { //nolint:testifylint // not on the goroutine of the test
 		return
 	}
 	select {

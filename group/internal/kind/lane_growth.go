@@ -77,7 +77,7 @@ func (t *TopicLanes) renumber() {
 		next.Retired = true
 		t.propose(next, nil)
 		return
-	case t.Spread == nil || !t.Spread.Retired || t.Spread.First != table.First:
+	case t.AppliedByAll == nil || !t.AppliedByAll.Retired || t.AppliedByAll.First != table.First:
 		t.survey(nil)
 		return
 	case t.inKafka() <= table.First:

@@ -21,14 +21,14 @@ func (t *TopicLanes) noteRises(s *event.Survey) {
 	if t.rises == nil {
 		t.rises = make(map[lane.Client]rise)
 	}
-	for i := 0; t.surveyed != nil && t.surveyed != t.Spread && i < len(t.surveyed.Viewers); i++ {
+	for i := 0; t.surveyed != nil && t.surveyed != t.AppliedByAll && i < len(t.surveyed.Viewers); i++ {
 		v := t.surveyed.Viewers[i]
-		before := t.Spread.CountOf(v.Client)
+		before := t.AppliedByAll.CountOf(v.Client)
 		r, surveyed := t.rises[v.Client]
 		switch {
 		case v.Count <= before:
 			continue
-		case t.Spread == nil && !surveyed: // a former leader has raised it, before the time 0
+		case t.AppliedByAll == nil && !surveyed: // a former leader has raised it, before the time 0
 		case now < r.refresh.ReadyAt(r.at, r.at):
 			r.at = now
 		default:
@@ -48,14 +48,14 @@ func (t *TopicLanes) noteRises(s *event.Survey) {
 }
 
 // Usable returns the partition count that a member has, or gets if it refreshes its Metadata. If that is below its client's count in
-// [TopicLanes.Spread], it stays so until the returned time.
+// [TopicLanes.AppliedByAll], it stays so until the returned time.
 func (t *TopicLanes) Usable(c lane.Client, joinedAt time.Duration) (count int32, until time.Duration) {
-	count = t.Spread.CountOf(c)
+	count = t.AppliedByAll.CountOf(c)
 	r, ok := t.rises[c]
 	if !ok {
 		r, ok = t.rises[lane.Client{ID: c.ID}]
 	}
-	if reach, _ := t.Spread.ReachOf(c); reach != 0 && r.refresh == lane.RefreshThrottled && r.at < joinedAt {
+	if reach, _ := t.AppliedByAll.ReachOf(c); reach != 0 && r.refresh == lane.RefreshThrottled && r.at < joinedAt {
 		r.from, r.at = 0, joinedAt // its first request looked like a producer's, and was shown no lanes
 	}
 	if until = r.refresh.ReadyAt(r.at, joinedAt); ok && t.tables.reign.Now < until {

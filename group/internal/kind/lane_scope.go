@@ -117,7 +117,7 @@ func (t *TopicLanes) updateReach(next *lane.Table) *lane.Table {
 func (t *TopicLanes) NoteMember(c lane.Client, rejoining, missed bool) (widened bool) {
 	now, s := t.tables.reign.Now, t.client(c)
 	reach, _ := t.Table().ReachOf(c)
-	spread, _ := t.Spread.ReachOf(c)
+	spread, _ := t.AppliedByAll.ReachOf(c)
 	if rejoining || missed {
 		s.rejoiningUntil = now + reachLinger
 	}

@@ -162,7 +162,7 @@ func (c *Cache) evict(n int64) bool {
 		}
 		dropped[v.log][v.segment] = true
 		horizon = v.due
-		excess = excess - v.segment.overhead()
+		excess -= v.segment.overhead()
 	}
 	for l, segments := range dropped {
 		l.mu.Lock()

@@ -226,9 +226,9 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 				p.Records = p.markerOnly[:0]
 			}
 			p.Records = append(p.Records, marker)
-			p.Size = p.Size + n
+			p.Size += n
 			p.marked = true
-			f.size = f.size + n
+			f.size += n
 			s.counted, s.gap = s.counted+n, s.gap || p.behind && !p.Filtered() // or each batch would wake every worker
 		}
 	}

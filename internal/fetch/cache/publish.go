@@ -40,7 +40,7 @@ func (c *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) b
 			if sum, version := s.newest(keys[0]); sum != nil {
 				updates = append(updates, sum)
 				versions = append(versions, version)
-				size = size + sum.Size()
+				size += sum.Size()
 			}
 		}
 		if updates == nil {

@@ -78,8 +78,8 @@ func (s *Spill) write(r *region) (*spilled, error) {
 				s.failed = time.Now()
 				return nil, err
 			}
-			at = at + int64(len(piece))
-			done = done + len(piece)
+			at += int64(len(piece))
+			done += len(piece)
 			to.crc = crc32.Update(to.crc, castagnoli, piece)
 		}
 	}

@@ -291,7 +291,7 @@ func (p *Part) takeFrom(s *segment, limit limits) (whole bool) {
 func (p *Part) add(s *segment, size int, after int64) {
 	s.pins++
 	p.pinned = append(p.pinned, s)
-	p.Size = p.Size + size
+	p.Size += size
 	p.after = after
 	p.reached = position{after, -1}
 }

@@ -112,7 +112,7 @@ func (e *Encoder) add(from *header, offset, timestamp int64, record []byte, body
 		h.maxTime = max(h.maxTime, timestamp)
 	}
 	e.from = from
-	e.count = e.count + 1
+	e.count++
 	e.last = offset
 	e.out = appendPrefix(e.out, timestamp-h.baseTime, offset-h.base, len(record)-body)
 	if large {

@@ -104,8 +104,8 @@ func (x *Index) SelectWithin(ranges []keyrange.Range, w Window, limit int, atLea
 		if s.Size == 0 {
 			s.from = i
 		}
-		s.Size = s.Size + size
-		s.Records = s.Records + 1
+		s.Size += size
+		s.Records++
 		s.Last = x.offset(i)
 		s.to = i + 1
 	}

@@ -249,8 +249,8 @@ func (s *Splitter) decode() error {
 		return nil
 	}
 	c.Next = last + 1
-	c.Batches = c.Batches + 1
-	c.Stored = c.Stored + len(o.batch)
+	c.Batches++
+	c.Stored += len(o.batch)
 	c.Largest = max(c.Largest, len(o.batch))
 	*o = openBatch{}
 	return nil

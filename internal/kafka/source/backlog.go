@@ -93,7 +93,7 @@ func (b *backlog) next() (req *kmsg.FetchRequest, reads []*backlogRead) {
 		addPartition(req, r.Log, r.offset, r.epoch, limit)
 		reads = append(reads, r)
 		named[key] = true
-		room = room - limit
+		room -= limit
 		return true
 	})
 	if len(b.queue) > 0 {

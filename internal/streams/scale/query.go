@@ -1,6 +1,6 @@
 package scale
 
-// OffsetsConfig, followed by the name of an input, is a config that is read like [Config], and adds [Status.Offsets].
+// OffsetsConfig and the name of an input form a config that is read like [Config], and adds [Status.Offsets].
 const OffsetsConfig = Config + ".offsets."
 
 // Query asks for a [Status].

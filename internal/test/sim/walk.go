@@ -272,6 +272,6 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(2))
 	case OpReset:
 		op.Arg = []int64{0, 1, 1, 2, 3}[d.below(5)]
-	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpPark, OpRetry, OpSkip, opKinds:
+	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpPark, OpRetry, OpSkip, OpPoison, OpOutage, opKinds:
 	}
 }

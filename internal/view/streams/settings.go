@@ -92,7 +92,7 @@ func (t *times) add(timestamp int64) {
 	if t.records == 0 {
 		t.oldest, t.newest = timestamp, timestamp
 	}
-	t.records = t.records + 1
+	t.records++
 	t.oldest = min(t.oldest, timestamp)
 	t.newest = max(t.newest, timestamp)
 }

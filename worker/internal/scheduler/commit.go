@@ -240,7 +240,7 @@ func (p *Partition) mergeHeld() {
 			o := out[n-1]
 			o.slots.Hi = hr.slots.Hi
 			o.highest = max(o.highest, hr.highest)
-			o.openQueues = o.openQueues + hr.openQueues
+			o.openQueues += hr.openQueues
 			o.drainingSince, o.limit = min(o.drainingSince, hr.drainingSince), max(o.limit, hr.limit)
 			continue
 		}
