@@ -19,7 +19,7 @@ const (
 	// drainTimeout outlasts the default session of a dead instance and its transaction.
 	drainTimeout          = 2 * time.Minute
 	drainPoll, warmUpPoll = 50 * time.Millisecond, 500 * time.Millisecond
-	// The pause begins after a round of copying as short as shortRound, or after maxRounds if the application writes as fast.
+	// The pause begins after a round of copying as short as shortRound, one that is hardly shorter than the last, or maxRounds.
 	shortRound, maxRounds = time.Second, 5
 	abandonTimeout        = 5 * time.Second
 )
@@ -175,11 +175,15 @@ func (s *Scaling) catchUp(ctx context.Context) error {
 }
 
 func (s *Scaling) copyAhead(ctx context.Context) error {
-	for range maxRounds {
+	var previous time.Duration
+	for round := range maxRounds {
 		began := time.Now()
-		if err := s.catchUp(ctx); err != nil || time.Since(began) < shortRound {
+		err := s.catchUp(ctx)
+		took := time.Since(began)
+		if err != nil || took < shortRound || round > 0 && took > previous*3/4 {
 			return err
 		}
+		previous = took
 	}
 	return nil
 }
