@@ -100,6 +100,16 @@ func (d *deployment) parkedSlots(t require.TestingT) []parkedKey {
 	return g.Parked
 }
 
+// awaitRevoked waits until the parks have taken effect. Until then a healthy member goes on with the key.
+func (d *deployment) awaitRevoked() {
+	d.T.Helper()
+	d.await("the parked keys are revoked", func(a *lab.Attempt) {
+		for _, k := range d.parkedSlots(a) {
+			require.False(a, k.Revoking)
+		}
+	})
+}
+
 // requireParked requires that exactly these keys are parked.
 func (d *deployment) requireParked(keys ...string) {
 	d.T.Helper()

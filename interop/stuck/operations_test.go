@@ -62,6 +62,7 @@ func skipOne(d *deployment) {
 	d.awaitFlow()
 
 	d.must(d.byKey("park", badKey)...)
+	d.awaitRevoked()
 	d.awaitFlow(badKey)
 	d.refused("offset", d.byOffset("skip", bad.Partition, bad.Offset)...)
 	d.must(d.byKey("retry", badKey)...)
@@ -174,6 +175,7 @@ func joined(d *deployment) {
 	d.begin()
 	d.rewind(func() { d.parkBad() }) // the driver prints commits without their topic
 	d.awaitMembers()
+	d.awaitRevoked()
 	d.awaitFlow(badKey)
 	waiting := d.waiting(badKey)
 	own := slices.DeleteFunc(slices.Clone(waiting), func(e *entry) bool { return e.Topic == other })
