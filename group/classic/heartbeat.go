@@ -18,6 +18,9 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return image.IllegalGeneration
 	}
 	g.Renew(&mb.Member)
+	if g.State == kind.StateStable && !mb.unsynced {
+		mb.suspended = false
+	}
 	g.followScaling()
 	if g.State == kind.StatePreparing || plant.HeartbeatCompleting && g.State == kind.StateCompleting {
 		return image.RebalanceInProgress

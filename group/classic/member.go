@@ -14,6 +14,7 @@ type member struct {
 	joinVersion   int16
 	fresh         bool  // added, and its first join not yet completed
 	unsynced      bool  // has not sent SyncGroup in this generation
+	suspended     bool  // may have suspended its tasks, and has yet to close them on a paused assignment
 	durable       bool  // the image has it
 	oldGeneration int32 // its generation before the group was converted; 0: the member has joined since
 }

@@ -105,6 +105,10 @@ func (g *Group) pause(next *image.GroupMeta, why string) {
 	next.Phase = image.PhaseStable
 	for i := range next.Members {
 		s, _ := image.StreamsSubscription(next.Members[i].Protocols)
+		// An eager member revokes before it joins. If it missed this generation, it would resume its stores without their tombstones.
+		if had, _ := consumerproto.ReadAssignment(g.Members[i].assignment); len(had) > 0 && !s.Owns {
+			g.Members[i].suspended = true
+		}
 		s.Shutdown = shutdown
 		next.Members[i].Assignment = s.PausedAssignment()
 	}
@@ -177,8 +181,15 @@ func (g *Group) miscounted(members []image.MemberImage) string {
 	return ""
 }
 
-// DescribeScaling returns the inputs that need the factor.
-func (g *Group) DescribeScaling(*scale.Group) []string { return g.scaledInputs(g.Durable.App(g.Name)) }
+// DescribeScaling adds a member with suspended tasks, and returns the inputs that need the factor.
+func (g *Group) DescribeScaling(s *scale.Group) []string {
+	for _, mb := range g.Members {
+		if mb.suspended && s.Undrained == "" {
+			s.Undrained = fmt.Sprintf("the member %q has not closed its tasks", mb.ID)
+		}
+	}
+	return g.scaledInputs(g.Durable.App(g.Name))
+}
 
 // CheckScaling returns why the group forbids its application's next record.
 func (g *Group) CheckScaling(next *scale.App) error {

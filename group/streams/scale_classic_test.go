@@ -154,6 +154,21 @@ func TestAClassicScalingStopsAnAssignmentUnderWayAndCanBeAbandoned(t *testing.T)
 	a.lead(0, 1)
 }
 
+func TestAnEagerMemberIsDrainedOnlyAfterItsPausedAssignment(t *testing.T) {
+	w := newWorld(t)
+	a := w.classic("a")
+	a.lead(0, 1)
+	w.enter(scale.Draining)
+	a.beat(image.RebalanceInProgress)
+	a.owned = nil
+	a.joined(a.join())
+	a.beat(image.None)
+	require.Equal(t, image.None, a.sync())
+	require.Contains(t, w.status().Undrained, a.id, "the response may be lost")
+	a.beat(image.None)
+	require.Empty(t, w.status().Undrained)
+}
+
 func TestAStaticMemberRestartsDuringAClassicScaling(t *testing.T) {
 	w := newWorld(t)
 	restart := func(name string) *classicThread {
@@ -165,6 +180,7 @@ func TestAStaticMemberRestartsDuringAClassicScaling(t *testing.T) {
 	w.enter(scale.Draining)
 	for _, c := range []*classicThread{restart("b"), restart("c")} {
 		c.paused(c.join())
+		c.beat(image.None) // its join looks like that of an eager member
 	}
 	old := restart("old")
 	old.version = 10

@@ -90,7 +90,7 @@ func TestRefusedApplications(t *testing.T) {
 		{"versioned store", "extra=versioned", protocols, `versioned`},
 		{"input as changelog", "extra=table topology.optimization=all", []client{streamsProtocol}, `changelog`},
 		{"client id", "client.id=till", protocols, `client.id`},
-		{"eager", "upgrade.from=2.3", []client{classic39}, `version|eager`},
+		{"old assignor", "upgrade.from=1.1", []client{classic39}, `version`},
 		{"at Kafka", "bootstrap.servers=" + shared.Kafka.Bootstrap(), protocols, `Kafka`},
 	} {
 		for _, c := range tt.clients {

@@ -83,6 +83,14 @@ func (r *row) plainGroup() (requireUndisturbed func()) {
 	}
 }
 
+// A member's first join does not show that it is eager, so it cannot be refused.
+func TestEagerRebalancing(t *testing.T) {
+	a := newRow(t, shop, testbed.Options{}).application("shop", classic39, "upgrade.from=2.3").run(2)
+	a.grows(4)
+	a.completes(a.load.rounds() + 10)
+	a.ends()
+}
+
 func TestSettings(t *testing.T) {
 	table(t, map[string]func(*testing.T, client){
 		// At least once, with a cache and a commit every 30 s. Nothing crashes, so nothing may be counted twice.
