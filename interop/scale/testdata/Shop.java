@@ -1,6 +1,5 @@
 import java.time.Duration;
 import java.util.Properties;
-import java.util.regex.Pattern;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
@@ -39,7 +38,7 @@ public final class Shop {
     topic = settings.getProperty("topic");
     results = settings.getProperty("results");
     String extra = settings.getProperty("extra", "");
-    orders = extra.equals("pattern") ? builder.stream(Pattern.compile(topic)) : builder.stream(topic);
+    orders = builder.stream(topic);
     write("count", orders.groupByKey().count(Materialized.as("counts")).toStream());
     write("account", orders.groupBy((customer, order) -> "account-of-" + customer).count(Materialized.as("accounts")).toStream());
     if (topology.equals("shop")) {
@@ -65,7 +64,7 @@ public final class Shop {
   /** Adds a part that writes no results. Most of them cannot be scaled. */
   private void addExtra(String extra) {
     switch (extra) {
-      case "", "pattern" -> { }
+      case "" -> { }
       case "composite-keys" -> {
         builder.addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore("seen"), Serdes.String(), Serdes.String()));
         orders.processValues(Streams.Dedupe::new, "seen");
