@@ -112,6 +112,14 @@ func TestCompose(t *testing.T) {
 	member, err := kgo.NewClient(kgo.SeedBrokers(own[names[0]][5]), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 	require.NoError(t, err)
 	defer member.Close()
+	// Those about scaled applications need one. A stopped group without state is enough.
+	for _, args := range []string{
+		"groups reset-offsets --group counter --topic orders --to-earliest --execute",
+		"streams scale counter --factor 2 --assume-plain-topology",
+	} {
+		out, err := exec.CommandContext(t.Context(), img.healthcheck[0], append(strings.Fields(args), "--bootstrap", own[names[0]][5])...).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
 	var scraped []string
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		scraped = nil
