@@ -117,6 +117,11 @@ func TestServeWithoutKafka(t *testing.T) {
 	produce(t, d.Bootstrap, "orders", 0, 10)
 	require.Len(t, consumeGroup(t, d.Bootstrap, "g", "orders", 10), 10)
 	d.awaitEmpty("g")
+	lab.Await(t, func(a *lab.Attempt) { // an earlier save may have only the first of the consumer's permissions
+		saved, err := os.ReadFile(filepath.Join(dir, "rights.json"))
+		require.NoError(a, err)
+		require.Contains(a, string(saved), `"operation":"READ","name":"orders"`)
+	})
 	d.Kill()
 	kafka.Close()
 
