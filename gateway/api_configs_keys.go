@@ -135,9 +135,7 @@ func (u *upstream) askKeyAdmin(ask func(context.Context, KeyAdmin) error) *refus
 	if !ok {
 		return refusef(kerr.UnsupportedVersion, "this gateway cannot park keys")
 	}
-	ctx, closed := u.untilClosed()
-	defer closed()
-	ctx, cancel := context.WithTimeout(ctx, laneSwitchTimeout)
+	ctx, cancel := u.withTimeout(laneSwitchTimeout)
 	defer cancel()
 	err := ask(ctx, admin)
 	if refused, ok := errors.AsType[*laneconfig.KeyError](err); ok {

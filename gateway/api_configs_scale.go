@@ -112,9 +112,7 @@ func (u *upstream) makeScaleChange(clientID, group string, text []byte, validate
 
 // askScaleAdmin runs a call with a timeout, and returns its error as the command reads it.
 func (u *upstream) askScaleAdmin(call func(context.Context) error) *refusal {
-	ctx, closed := u.untilClosed()
-	defer closed()
-	ctx, cancel := context.WithTimeout(ctx, scaleTimeout)
+	ctx, cancel := u.withTimeout(scaleTimeout)
 	defer cancel()
 	err := call(ctx)
 	if err == nil {

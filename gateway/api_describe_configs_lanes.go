@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -24,9 +23,7 @@ type laneLister func() (laneconfig.Groups, error)
 
 func (u *upstream) laneLister(timeout time.Duration) laneLister {
 	return sync.OnceValues(func() (laneconfig.Groups, error) {
-		ctx, closed := u.untilClosed()
-		defer closed()
-		ctx, cancel := context.WithTimeout(ctx, timeout)
+		ctx, cancel := u.withTimeout(timeout)
 		defer cancel()
 		return u.srv.cfg.LaneSwitch.ListLanes(ctx)
 	})
@@ -110,9 +107,7 @@ func (u *upstream) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
 	if !ok {
 		return
 	}
-	ctx, closed := u.untilClosed()
-	defer closed()
-	ctx, cancel := context.WithTimeout(ctx, laneSwitchTimeout)
+	ctx, cancel := u.withTimeout(laneSwitchTimeout)
 	defer cancel()
 	switch report, err := admin.CheckLanes(ctx, r.ResourceName); {
 	case err == nil:

@@ -78,9 +78,7 @@ func refuseOnBrokerError(err error) (*refusal, error) {
 
 // change runs a change of the views within the client's timeout.
 func (u *upstream) change(timeoutMillis int32, do func(ctx context.Context) error) *refusal {
-	ctx, closed := u.untilClosed()
-	defer closed()
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(timeoutMillis)*time.Millisecond)
+	ctx, cancel := u.withTimeout(time.Duration(timeoutMillis) * time.Millisecond)
 	defer cancel()
 	return changeRefusal(do(ctx))
 }
