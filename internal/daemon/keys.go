@@ -122,10 +122,8 @@ func (p *process) storeKeyChange(ctx context.Context, group, user string, c lane
 		change.Offset = *c.Offset
 	}
 	switch result, err := loop.ChangePark(ctx, change); {
-	case errors.Is(err, coordinator.ErrNotLeading), errors.Is(err, coordinator.ErrClosed):
-		return raftstore.ErrNotLeader
 	case err != nil || result.Code == image.None:
-		return err
+		return asNotLeader(err)
 	case result.Code == image.InvalidRequest && isStored(loop, &change):
 		return nil
 	case result.Message != "":

@@ -11,7 +11,6 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
@@ -106,10 +105,8 @@ func (p *process) storeLaneSwitch(ctx context.Context, group string, update lane
 	}
 	result, err := loop.SetLanes(ctx, group, update)
 	switch {
-	case errors.Is(err, coordinator.ErrNotLeading), errors.Is(err, coordinator.ErrClosed):
-		return raftstore.ErrNotLeader
 	case err != nil:
-		return err
+		return asNotLeader(err)
 	case result.Code == image.InvalidConfig:
 		return fmt.Errorf("%w: %s", laneconfig.ErrRefused, result.Message)
 	case result.Code == image.UnsupportedVersion:
