@@ -52,17 +52,7 @@ func (g *Group) beforeReplacement(mb *member) *replacement {
 
 // proposeReplacement stores the members within their generation.
 func (g *Group) proposeReplacement(was *replacement) {
-	g.propose(proposalReplace, &image.GroupMeta{
-		Group:        g.Name,
-		Sequence:     g.Image.NextSequence(),
-		Phase:        image.PhaseStable,
-		Generation:   g.Generation,
-		ProtocolType: g.ProtocolType,
-		Protocol:     g.protocol,
-		Leader:       g.leader,
-		StateTime:    g.Image.StateTime,
-		Members:      g.memberImages(),
-	}, was)
+	g.propose(proposalReplace, g.stableMeta(g.memberImages(), g.Image.StateTime), was)
 }
 
 // rename gives a member another id; if it was the group leader, it stays so.

@@ -72,7 +72,12 @@ func (g *Group) assign(given []image.Assignment) {
 		return
 	}
 	g.withoutLanes(images)
-	g.propose(proposalAssignment, &image.GroupMeta{
+	g.propose(proposalAssignment, g.stableMeta(images, g.Wall), nil)
+}
+
+// stableMeta returns the record of the present generation, stable since a time in Unix milliseconds.
+func (g *Group) stableMeta(members []image.MemberImage, since int64) *image.GroupMeta {
+	return &image.GroupMeta{
 		Group:        g.Name,
 		Sequence:     g.Image.NextSequence(),
 		Phase:        image.PhaseStable,
@@ -80,9 +85,9 @@ func (g *Group) assign(given []image.Assignment) {
 		ProtocolType: g.ProtocolType,
 		Protocol:     g.protocol,
 		Leader:       g.leader,
-		StateTime:    g.Wall,
-		Members:      images,
-	}, nil)
+		StateTime:    since,
+		Members:      members,
+	}
 }
 
 // assignmentStored answers the syncs of a generation whose assignment is committed.
