@@ -319,7 +319,7 @@ func (s *Scaling) writeTombstones(ctx context.Context) error {
 }
 
 func (s *Scaling) noteShown(ctx context.Context) error {
-	if s.journal == nil || s.journal.Stage != moved { // the daemons also pass through Shown when they add an input
+	if s.journal == nil || s.journal.Stage != moved { // an earlier command has noted it
 		return nil
 	}
 	return s.commitStage(ctx, shown)
