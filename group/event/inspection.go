@@ -61,7 +61,7 @@ type Gap uint8
 const (
 	GapHarmless Gap = iota // it has no record of the range, or the log lacks the committed offset, so that the client had to reset
 	GapRecords
-	GapUnknown // the log could not be read
+	GapUnknown // the log could not be read, or a daemon replied too slowly to date the first fetch; another inspection may tell
 )
 
 // TopicAccess asks which subscribers of a topic have READ on it.

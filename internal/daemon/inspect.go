@@ -64,6 +64,9 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 			Served: r.Served, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted,
 		}
 		h.Own, h.Version = r.Own, r.Version
+		if r.Ambiguous && h.Low.Offset >= 0 {
+			h.Gap = event.GapUnknown
+		}
 	}
 	p.fillGaps(ctx, holdings)
 }
@@ -175,10 +178,12 @@ func (p *process) inspectGroup(ctx context.Context, group string) (findings []la
 		if err != nil {
 			return nil, nil, err
 		}
-		if !o.Unguarded && slices.ContainsFunc(o.Access, func(t event.TopicAccess) bool { return len(t.Allowed) < len(t.Members) }) {
-			if time.Now().Before(until) && await.Sleep(ctx, checkPause) {
-				continue
-			}
+		lacksAccess := !o.Unguarded && slices.ContainsFunc(o.Access, func(t event.TopicAccess) bool { return len(t.Allowed) < len(t.Members) })
+		lacksFirstFetch := slices.ContainsFunc(o.Holdings, func(h event.Holding) bool { return h.Gap == event.GapUnknown && !h.FirstKnown })
+		if (lacksAccess || lacksFirstFetch) && time.Now().Before(until) && await.Sleep(ctx, checkPause) {
+			continue
+		}
+		if lacksAccess {
 			o.Unseen = append(o.Unseen, "whether all members have READ on their topics: some have sent no heartbeat during the check; repeat it")
 		}
 		var producers sync.WaitGroup

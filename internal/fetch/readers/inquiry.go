@@ -77,6 +77,8 @@ type Reading struct {
 	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, else the lowest.
 	First      int64
 	FirstKnown bool
+	// Ambiguous says that a reply took too long to tell whether a fetch preceded the grant. A quicker one may make First known.
+	Ambiguous bool
 	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
 	Served int64
 	// If Fetched, these say that all its connections are closed, that one has lately gone back, and that all fetch read_uncommitted.
@@ -156,6 +158,7 @@ func (a *attribution) add(run *Run, reply *Reply) {
 		first = run.Last
 	default:
 		a.doubt = true
+		a.Ambiguous = a.Ambiguous || run.First.Age <= maybeSince || run.Last.Age > surelySince
 		return
 	}
 	a.firsts = append(a.firsts, first.Offset)

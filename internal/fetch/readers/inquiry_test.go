@@ -15,6 +15,7 @@ type grantRig struct {
 	*rig
 	at          time.Time
 	uncommitted bool
+	transit     time.Duration // of the inquiry, and again of its reply
 }
 
 func (r *grantRig) grant() {
@@ -38,6 +39,8 @@ func (r *grantRig) connect(offsets ...int64) *Conn {
 func (r *grantRig) reading() Reading {
 	q := Inquiry{Traces: []TraceQuery{{ClientID: ClientOf("app", ""), Topic: "orders", ID: ordersID, Within: time.Hour}}}
 	replies := []*Reply{r.registry.Reply(&q, r.now)}
+	replies[0].Sent = r.now.Add(-r.transit)
+	replies[0].Received = r.now.Add(r.transit)
 	if r.silent {
 		replies = append(replies, nil)
 	}
@@ -87,10 +90,33 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 		test.play(r, old)
 		got := r.reading()
 		require.True(t, got.Fetched, name)
+		require.False(t, got.Ambiguous, name)
 		if !got.FirstKnown {
 			got.First = unknown
 		}
 		require.Equal(t, test.want, got.First, name)
+	}
+}
+
+func TestASlowReplyIsAmbiguous(t *testing.T) {
+	for name, test := range map[string]struct {
+		first   int64
+		transit time.Duration
+	}{
+		"the member's first fetch may precede the grant":     {40, 200 * time.Millisecond},
+		"the former owner's last fetch may follow the grant": {500, 1050 * time.Millisecond},
+	} {
+		r := &grantRig{rig: newRig(), transit: test.transit}
+		r.connect(80, 90)
+		r.grant()
+		r.connect(test.first)
+		r.now = r.now.Add(2 * time.Second)
+		require.False(t, r.reading().FirstKnown, name)
+		require.True(t, r.reading().Ambiguous, name)
+
+		r.transit = time.Millisecond
+		require.Equal(t, test.first, r.reading().First, name)
+		require.False(t, r.reading().Ambiguous, name)
 	}
 }
 
