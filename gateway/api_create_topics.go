@@ -80,7 +80,9 @@ func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kms
 		}
 		if first {
 			requested := kmsg.NewCreateTopicsRequestTopic()
-			requested.Topic, requested.NumPartitions, requested.ReplicationFactor = name, 1, 1
+			requested.Topic = name
+			requested.NumPartitions = 1
+			requested.ReplicationFactor = 1
 			free, err := u.validateName(clientID, &requested)
 			if err != nil {
 				return nil, nil, err
@@ -98,7 +100,9 @@ func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kms
 // createView creates or updates one view, and returns its entry of the response.
 func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
 	out := kmsg.NewCreateTopicsResponseTopic()
-	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
+	out.Topic = t.Topic
+	out.NumPartitions = -1
+	out.ReplicationFactor = -1
 	change, refused, err := u.planView(clientID, t, req.TimeoutMillis)
 	if err != nil {
 		return out, err
@@ -117,7 +121,10 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 	out.NumPartitions, out.ReplicationFactor = v.Size(), change.replicas
 	for _, c := range viewConfigs(v) {
 		shown := kmsg.NewCreateTopicsResponseTopicConfig()
-		shown.Name, shown.Value, shown.ReadOnly, shown.Source = c.Name, c.Value, c.ReadOnly, int8(c.Source)
+		shown.Name = c.Name
+		shown.Value = c.Value
+		shown.ReadOnly = c.ReadOnly
+		shown.Source = int8(c.Source)
 		out.Configs = append(out.Configs, shown)
 	}
 	return out, nil

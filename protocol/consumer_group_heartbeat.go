@@ -105,12 +105,16 @@ func (h *ConsumerHeartbeat) Event(id event.ReqID) event.Event {
 // Answer implements [Request].
 func (h *ConsumerHeartbeat) Answer(res event.Result) kmsg.Response {
 	r, resp := res.(*event.ConsumerHeartbeatResult), &h.resp
-	resp.Version, resp.ErrorCode, resp.ErrorMessage = h.ev.Version, int16(r.Code), orNull(r.Message)
+	resp.Version = h.ev.Version
+	resp.ErrorCode = int16(r.Code)
+	resp.ErrorMessage = orNull(r.Message)
 	if r.Code != image.None {
 		return resp
 	}
 	h.memberID = r.MemberID
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &h.memberID, r.Epoch, int32(r.Interval.Milliseconds())
+	resp.MemberID = &h.memberID
+	resp.MemberEpoch = r.Epoch
+	resp.HeartbeatIntervalMillis = int32(r.Interval.Milliseconds())
 	if r.Assignment != nil {
 		topics := make([]kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic, len(r.Assignment))
 		for i, t := range r.Assignment {

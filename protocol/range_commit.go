@@ -67,7 +67,10 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 		return
 	}
 	if c := f.Coarse; c != nil {
-		out.Form, out.Worker, out.Applied, out.Position = image.CommitCoarse, c.Worker, keyrange.Lease(c.Applied), c.Position
+		out.Form = image.CommitCoarse
+		out.Worker = c.Worker
+		out.Applied = keyrange.Lease(c.Applied)
+		out.Position = c.Position
 	} else {
 		out.Entries = f.Ranges
 	}

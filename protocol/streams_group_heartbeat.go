@@ -119,7 +119,9 @@ func (h *StreamsHeartbeat) Answer(res event.Result) kmsg.Response {
 	}
 	if r.Tasks != nil {
 		a := streamsAssignment(*r.Tasks)
-		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = a.ActiveTasks, a.StandbyTasks, a.WarmupTasks
+		resp.ActiveTasks = a.ActiveTasks
+		resp.StandbyTasks = a.StandbyTasks
+		resp.WarmupTasks = a.WarmupTasks
 	}
 	if r.Endpoints != nil {
 		resp.PartitionsByUserEndpoint = endpointList(r.Endpoints)

@@ -155,7 +155,9 @@ func (p *proposer) next(delayTimer *time.Timer) *batch {
 	}
 	p.queued -= b.payload
 	p.sequence++
-	b.sequence, b.term, b.sentAt = p.sequence, p.term, now
+	b.sequence = p.sequence
+	b.term = p.term
+	b.sentAt = now
 	if cap(b.buf) <= maxKeptBuffer {
 		p.scratch.buf, p.scratch.refs = b.buf[:0], b.refs[:0]
 		b.buf, b.refs = slices.Clone(b.buf), slices.Clone(b.refs)

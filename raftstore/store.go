@@ -185,7 +185,9 @@ func (s *Store) startRaft(b *booted) error {
 		s.clusterTransport.passing.Go(s.clusterTransport.pass)
 	}
 	s.elections.watch(s.raft)
-	s.proposer.raft, s.proposer.lost, s.proposer.refused = s.raft, s.resign, s.refused
+	s.proposer.raft = s.raft
+	s.proposer.lost = s.resign
+	s.proposer.refused = s.refused
 	s.confirmer.raft, s.confirmer.voters = s.raft, s.voters
 	return nil
 }

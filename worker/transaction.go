@@ -189,13 +189,18 @@ func edited(commits []scheduler.Commit, edit func(*keyrange.CommitRange) (keep b
 // transactional returns the TxnOffsetCommit with the member and the frames of an OffsetCommit.
 func transactional(from *kmsg.OffsetCommitRequest) *kmsg.TxnOffsetCommitRequest {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.Group, req.Generation, req.MemberID, req.InstanceID = from.Group, from.Generation, from.MemberID, from.InstanceID
+	req.Group = from.Group
+	req.Generation = from.Generation
+	req.MemberID = from.MemberID
+	req.InstanceID = from.InstanceID
 	for _, t := range from.Topics {
 		topic := kmsg.NewTxnOffsetCommitRequestTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
 			part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-			part.Partition, part.Offset, part.UnknownTags = p.Partition, p.Offset, p.UnknownTags
+			part.Partition = p.Partition
+			part.Offset = p.Offset
+			part.UnknownTags = p.UnknownTags
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		req.Topics = append(req.Topics, topic)

@@ -91,7 +91,9 @@ func (g *Group) predecessor(id string, instance *string, reason string) image.Co
 	}
 	m := from.state
 	if replaced {
-		m.Epoch, m.Previous, m.Revoking = 0, 0, nil
+		m.Epoch = 0
+		m.Previous = 0
+		m.Revoking = nil
 	}
 	return m
 }

@@ -104,7 +104,10 @@ func readStreamsMember(r *reader) (m StreamsMember) {
 		m.Endpoint = &Endpoint{host, uint16(port)}
 	}
 	m.Tags = readList(r, func(r *reader) ClientTag { return ClientTag{r.Name(), r.Name()} })
-	m.TopologyEpoch, m.Away, m.Epoch, m.Previous = r.Int32(), r.flag(), r.Int32(), r.Int32()
+	m.TopologyEpoch = r.Int32()
+	m.Away = r.flag()
+	m.Epoch = r.Int32()
+	m.Previous = r.Int32()
 	for _, roles := range [...]*tasks.Roles{&m.Target, &m.Assigned, &m.Revoking} {
 		for role := range roles {
 			roles[role] = readTasks(r)

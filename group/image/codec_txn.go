@@ -42,7 +42,9 @@ func readTxn(r *reader) Txn {
 	if int32(t.ProducerEpoch) != epoch {
 		r.Fail(codec.ErrRange)
 	}
-	t.Partition, t.Floor, t.Start = r.Int32(), r.Varint(), r.Varint()
+	t.Partition = r.Int32()
+	t.Floor = r.Varint()
+	t.Start = r.Varint()
 	return t
 }
 

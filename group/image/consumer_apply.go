@@ -78,7 +78,9 @@ func (st *State) applyConsumerUpdate(r *ConsumerUpdate) Outcome {
 	im.Consumers.Members = removeMembers(im, im.Consumers.Members, r.Removed, func(m *ConsumerMember) string { return m.Member.MemberID })
 	im.putConsumers(r.Members)
 	st.members += len(im.Members) - before
-	im.Sequence, im.Generation, im.Consumers.ConsumerEpochs = r.Sequence, r.Epoch, r.ConsumerEpochs
+	im.Sequence = r.Sequence
+	im.Generation = r.Epoch
+	im.Consumers.ConsumerEpochs = r.ConsumerEpochs
 	im.Protocol, im.StateTime = keepString(im.Protocol, r.Protocol), r.Time
 	if r.End && len(im.Members) > 0 {
 		im.endConsumers(r.Rebalance)
@@ -91,7 +93,10 @@ func (im *Group) beginConsumers() {
 		im.Ranges.deactivate()
 	}
 	im.setMembers(nil)
-	im.Consumers, im.Streams, im.ProtocolType, im.Leader = &Consumers{Active: true}, nil, consumerproto.Type, ""
+	im.Consumers = &Consumers{Active: true}
+	im.Streams = nil
+	im.ProtocolType = consumerproto.Type
+	im.Leader = ""
 }
 
 func (im *Group) endConsumers(rebalance bool) {
@@ -99,7 +104,9 @@ func (im *Group) endConsumers(rebalance bool) {
 	for i := range c.Members {
 		im.Members[i].Assignment = c.Members[i].ClassicAssignment(c.Members[i].Held())
 	}
-	im.Leader, c.Active, c.Members = im.Members[0].MemberID, false, nil
+	im.Leader = im.Members[0].MemberID
+	c.Active = false
+	c.Members = nil
 	if !rebalance {
 		im.Consumers = nil
 	}
@@ -155,8 +162,12 @@ func (m *ConsumerMember) clone(like *ConsumerMember) ConsumerMember {
 	to := *m
 	to.Member = cloneWithoutAssignment(&m.Member, &like.Member)
 	to.Names, to.Matched = cloneStrings(like.Names, m.Names), cloneStrings(like.Matched, m.Matched)
-	to.Regex, to.Assignor, to.Rack = keepString(like.Regex, m.Regex), keepString(like.Assignor, m.Assignor), keepString(like.Rack, m.Rack)
-	to.Target, to.Assigned, to.Revoking = m.Target.clone(like.Target), m.Assigned.clone(like.Assigned), m.Revoking.clone(nil)
+	to.Regex = keepString(like.Regex, m.Regex)
+	to.Assignor = keepString(like.Assignor, m.Assignor)
+	to.Rack = keepString(like.Rack, m.Rack)
+	to.Target = m.Target.clone(like.Target)
+	to.Assigned = m.Assigned.clone(like.Assigned)
+	to.Revoking = m.Revoking.clone(nil)
 	return to
 }
 

@@ -37,7 +37,7 @@ func (st *State) mustHold() {
 
 // Check returns which invariant is broken, if any. Its cost grows with the whole state.
 func (st *State) Check() error {
-	members, count, withoutID := 0, 0, 0
+	var members, count, withoutID int
 	if len(st.order) != len(st.groups) {
 		return fmt.Errorf("invariant I1 (group index): the list has %d groups and the map has %d", len(st.order), len(st.groups))
 	}
@@ -132,7 +132,9 @@ func (im *Group) check() error {
 }
 
 func (o *Offsets) check() error {
-	n, extras, last := 0, 0, int32(-1)
+	n := 0
+	extras := 0
+	last := int32(-1)
 	bad := ""
 	o.Each(func(partition int32, p Offset) {
 		n++

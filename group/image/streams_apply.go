@@ -28,7 +28,9 @@ func (st *State) applyStreamsUpdate(r *StreamsUpdate) Outcome {
 	s.Members = removeMembers(im, s.Members, r.Removed, func(m *StreamsMember) string { return m.Member.MemberID })
 	im.putStreams(&r.StreamsState, r.Topology, r.Members)
 	st.members += len(im.Members) - before
-	im.Sequence, im.Generation, im.StateTime = r.Sequence, r.Epoch, r.Time
+	im.Sequence = r.Sequence
+	im.Generation = r.Epoch
+	im.StateTime = r.Time
 	return Outcome{}
 }
 
@@ -37,7 +39,11 @@ func (im *Group) beginStreams() {
 		im.Ranges.deactivate()
 	}
 	im.setMembers(nil)
-	im.Streams, im.Consumers, im.ProtocolType, im.Protocol, im.Leader = new(Streams), nil, StreamsProtocolType, tasks.AssignorName, ""
+	im.Streams = new(Streams)
+	im.Consumers = nil
+	im.ProtocolType = StreamsProtocolType
+	im.Protocol = tasks.AssignorName
+	im.Leader = ""
 }
 
 // putStreams stores the state, the topology unless it is nil, and new or changed members. It sets the phase by the number of members.

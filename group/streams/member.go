@@ -107,7 +107,10 @@ func (g *Group) predecessor(h *event.StreamsHeartbeat) (m image.StreamsMember, k
 func (g *Group) amend(m *image.StreamsMember, h *event.StreamsHeartbeat) {
 	mi, joins := &m.Member, h.Epoch == event.EpochJoin
 	if joins {
-		mi.MemberID, m.Away, m.TopologyEpoch, m.Endpoint = h.MemberID, false, h.Topology.Epoch, nil
+		mi.MemberID = h.MemberID
+		m.Away = false
+		m.TopologyEpoch = h.Topology.Epoch
+		m.Endpoint = nil
 		if h.InstanceID != nil {
 			mi.InstanceID = h.InstanceID
 		}

@@ -117,7 +117,9 @@ func (r *Report) countKeys(loads []load) (scattered int) {
 		}
 		i, seen := byHash[l.hash]
 		if !seen {
-			i, byHash[l.hash], totals = len(totals), len(totals), append(totals, total{unit: l.unit})
+			i = len(totals)
+			byHash[l.hash] = i
+			totals = append(totals, total{unit: l.unit})
 		}
 		totals[i].share += l.share
 		totals[i].partitions++
@@ -125,7 +127,9 @@ func (r *Report) countKeys(loads []load) (scattered int) {
 			scattered++
 		}
 	}
-	r.Keys, r.NullKeyShare, r.HeaviestKeys = len(totals), round(r.NullKeyShare, 6), []Key{}
+	r.Keys = len(totals)
+	r.NullKeyShare = round(r.NullKeyShare, 6)
+	r.HeaviestKeys = []Key{}
 	slices.SortFunc(totals, func(a, b total) int { return cmp.Or(cmp.Compare(b.share, a.share), cmp.Compare(a.prefix, b.prefix)) })
 	for _, t := range totals[:min(len(totals), heaviestKeys)] {
 		k := Key{Text: t.text(), Bytes: t.size, Truncated: len(t.prefix) < int(t.size), Share: round(t.share, 6)}

@@ -225,7 +225,10 @@ func singleGroupTopic(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchRes
 	for i := range t.Partitions {
 		p := kmsg.NewOffsetFetchResponseTopicPartition()
 		from := &t.Partitions[i]
-		p.Partition, p.Offset, p.Metadata, p.ErrorCode = from.Partition, from.Offset, from.Metadata, from.ErrorCode
+		p.Partition = from.Partition
+		p.Offset = from.Offset
+		p.Metadata = from.Metadata
+		p.ErrorCode = from.ErrorCode
 		out.Partitions = append(out.Partitions, p)
 	}
 	return out
@@ -252,7 +255,10 @@ func (f *fetchDecision) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes
 		t := kmsg.OffsetFetchResponseGroupTopic{Topic: topics[i].Topic, TopicID: topics[i].TopicID}
 		for _, partition := range topics[i].Partitions {
 			p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			p.Partition, p.Offset, p.Metadata, p.ErrorCode = partition, -1, new(string), code
+			p.Partition = partition
+			p.Offset = -1
+			p.Metadata = new(string)
+			p.ErrorCode = code
 			t.Partitions = append(t.Partitions, p)
 		}
 		f.refused = append(f.refused, t)

@@ -95,7 +95,9 @@ func readPEM(path string) ([]block, error) {
 				b.parseErr = b.errorf("the %s is not valid base64: copy it again", b.kind)
 			}
 		}
-		blocks, text, line = append(blocks, b), rest, b.line+strings.Count(body, "\n")
+		blocks = append(blocks, b)
+		text = rest
+		line = b.line + strings.Count(body, "\n")
 	}
 }
 

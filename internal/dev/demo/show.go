@@ -186,7 +186,9 @@ func (s *show) draw(ctx context.Context) (stop func()) {
 			s.mu.Lock()
 			f := &frame{phase: s.phase}
 			if s.shown == s.rangeTrace {
-				f.shared, f.workers, f.gone = shared, slices.Clone(s.names), maps.Clone(s.gone)
+				f.shared = shared
+				f.workers = slices.Clone(s.names)
+				f.gone = maps.Clone(s.gone)
 			}
 			if s.shown != of {
 				of, before = s.shown, s.since

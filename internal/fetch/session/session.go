@@ -162,7 +162,9 @@ func (s *Session) add(req *kmsg.FetchRequest) {
 			p := s.index[k]
 			if p == nil {
 				p = &Partition{Topic: topic}
-				s.index[k], s.Partitions, s.bytes = p, append(s.Partitions, p), s.bytes+bytesOf(t.Topic)
+				s.index[k] = p
+				s.Partitions = append(s.Partitions, p)
+				s.bytes = s.bytes + bytesOf(t.Topic)
 			}
 			p.Request = t.Partitions[j]
 			p.Request.UnknownTags = kmsg.Tags{} // they point into the request

@@ -169,7 +169,9 @@ func (s *Summary) Merge(o *Summary) {
 
 // Truncate makes the summary one of a later leader epoch, whose log is known to be the same below the offset end only.
 func (s *Summary) Truncate(epoch int32, end int64) {
-	s.Epoch, s.LogStart, s.AbortedEnd = epoch, min(s.LogStart, end), min(s.AbortedEnd, end)
+	s.Epoch = epoch
+	s.LogStart = min(s.LogStart, end)
+	s.AbortedEnd = min(s.AbortedEnd, end)
 	from := int64(0)
 	if end < s.AbortsBelow { // a transaction whose abort marker is gone may commit, so its offsets count as not read
 		s.AbortsBelow, from = end, s.AbortedEnd

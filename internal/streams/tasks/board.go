@@ -195,7 +195,10 @@ func (b *board) isEven(sub int32) bool {
 // it takes the one whose sub-topology is the most uneven between the two processes.
 func (b *board) spare(from, to int32) int32 {
 	const enough = 32 // lots to choose from; more would make the time quadratic
-	best, bestCost, bestGap, seen := int32(none), cost(0), int64(0), 0
+	best := int32(none)
+	bestCost := cost(0)
+	bestGap := int64(0)
+	seen := 0
 	p, q := b.g.process[from], b.g.process[to]
 	for n := len(b.byMember[from]) - 1; n >= 0 && seen < enough; n-- {
 		l := b.byMember[from][n]
@@ -210,7 +213,9 @@ func (b *board) spare(from, to int32) int32 {
 		i, c := b.cheapest(l, to)
 		gap := int64(b.inProcess[place{l.sub, p}])*int64(len(b.g.threads[q])) - int64(b.inProcess[place{l.sub, q}])*int64(len(b.g.threads[p]))
 		if best == none || c < bestCost || c == bestCost && gap > bestGap {
-			best, bestCost, bestGap = i, c, gap
+			best = i
+			bestCost = c
+			bestGap = gap
 		}
 	}
 	return best

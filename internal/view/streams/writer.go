@@ -22,7 +22,9 @@ const (
 	// maxRecordBytes is just below Kafka's default of socket.request.max.bytes.
 	maxRecordBytes = 99 << 20
 	// Upper bounds for the framing of a batch, a record and a header.
-	batchFraming, recordFraming, headerFraming = 96, 32, 10
+	batchFraming  = 96
+	recordFraming = 32
+	headerFraming = 10
 )
 
 // A writer writes records in steps, and reads each step back. After an error it must not be used again.

@@ -172,7 +172,9 @@ func (l *Log) nextSize() int { return min(2*l.active().size, l.options.maxSegmen
 
 // prepare begins to make the next segment, so that no append has to wait for that.
 func (l *Log) prepare() {
-	spare, number, size := make(chan *segment, 1), l.active().number+1, l.nextSize()
+	spare := make(chan *segment, 1)
+	number := l.active().number + 1
+	size := l.nextSize()
 	l.spare = spare
 	create := func() {
 		s, _ := l.options.createSegment(l.dir, number, size) // rotate tries again, and reports the error

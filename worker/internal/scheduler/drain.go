@@ -15,7 +15,10 @@ const fewUnstarted = 16
 // a retry are left to the next owner. If until is at least 0, the range is first processed up to that offset.
 func (sc *Scheduler) drain(hr *heldRange, now time.Duration, until int64) {
 	p := sc.partOf(hr)
-	hr.draining, hr.drainingSince, hr.until, hr.align = true, now, until, until >= 0
+	hr.draining = true
+	hr.drainingSince = now
+	hr.until = until
+	hr.align = until >= 0
 	hr.limit = max(hr.highest+1, until)
 	if !hr.align {
 		hr.limit = p.firstUnstarted(hr)
