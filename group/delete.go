@@ -106,7 +106,7 @@ func (m *Machine) deleteOne(call *deleteCall, entry int) {
 		g.Queue = append(g.Queue, kind.Queued{Retry: func() { m.deleteOne(call, entry) }, Refuse: respond})
 	case im == nil:
 		respond(image.GroupIDNotFound)
-	case m.stateOf(im) != kind.StateEmpty || m.pastCut(name):
+	case m.stateOf(im) != kind.StateEmpty || m.pastCutover(name):
 		respond(image.NonEmptyGroup)
 	default:
 		if g == nil {

@@ -26,7 +26,7 @@ func outOfPlace(app *scale.App, group, clientID string) string {
 }
 
 // checkScope refuses a joining client that would be shown other partitions than its group has. fatal is the code that stops the client.
-// Before the first cut it only waits, since the scaling may be abandoned.
+// Before the first cutover it only waits, since the scaling may be abandoned.
 func (m *Machine) checkScope(group, clientID string, isStreams bool, fatal image.Code) *kind.Refusal {
 	for _, app := range [...]*scale.App{m.image.App(group), m.image.Apps().OfClient(clientID)} {
 		if !app.Scaled() && !app.Paused() {
@@ -47,8 +47,8 @@ func (m *Machine) checkScope(group, clientID string, isStreams bool, fatal image
 	return nil
 }
 
-// pastCut reports whether a group's offsets must stay as they were at the cut.
-func (m *Machine) pastCut(group string) bool {
+// pastCutover reports whether a group's offsets must stay as they were at the cutover.
+func (m *Machine) pastCutover(group string) bool {
 	app := m.image.App(group)
 	return app != nil && app.Phase >= scale.Cut
 }
@@ -82,12 +82,12 @@ func (m *Machine) refuseIfScaled(ev event.Event) bool {
 	case *event.TxnCommit:
 		return m.refuseIfScaled(&ev.Commit)
 	case *event.Commit:
-		if m.pastCut(ev.Group) {
+		if m.pastCutover(ev.Group) {
 			m.reign.Reply(ev.Req, kind.CommitResult(image.UnknownMemberID)) // as for a group that is in use
 			return true
 		}
 	case event.DeleteOffsets:
-		if m.pastCut(ev.Group) {
+		if m.pastCutover(ev.Group) {
 			m.reign.Reply(ev.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
 			return true
 		}

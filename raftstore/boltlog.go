@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// A truncation is cut into transactions of this size, so that no append waits behind the whole of it.
+// A truncation is divided into transactions of this size, so that no append waits behind the whole of it.
 const (
 	truncateEntries = 512
 	truncateBytes   = 4 << 20

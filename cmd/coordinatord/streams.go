@@ -37,7 +37,7 @@ func oneApplication(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-// unlimitedTime makes --timeout optional: a limit that passes after the cut would leave the application down.
+// unlimitedTime makes --timeout optional: a limit that passes after the cutover would leave the application down.
 func (c *clientFlags) unlimitedTime(cmd *cobra.Command) {
 	flag := cmd.Flags().Lookup("timeout")
 	c.timeout, flag.DefValue = 0, "0"

@@ -180,7 +180,7 @@ func (p *process) start(ctx context.Context) error {
 	p.openReaders()
 	p.openLag()
 	registry.MustRegister(lagCollector{p.lastLag, p.cfg.LagMaxGauges}, parkedCollector{p.lastLag, p.retentionOf})
-	p.registerCuts(registry)
+	p.registerReachability(registry)
 	p.enter(waitingForKafka)
 	clusterID, reachable, err := p.findKafka(ctx)
 	if err != nil {

@@ -106,7 +106,7 @@ func (p *process) announce(ctx context.Context) error {
 		p.log.Warn("cannot announce this daemon to the cluster yet", zap.Error(err))
 	}
 	p.workers.Go(p.keepAnnounced)
-	p.watchCuts()
+	p.watchReachability()
 	return nil
 }
 

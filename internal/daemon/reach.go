@@ -67,8 +67,8 @@ func periodOf(c kafka.Contact) nodes.Period {
 	return nodes.Period{From: time.Since(c.From), To: time.Since(c.To)}
 }
 
-// watchCuts starts to detect network partitions between this daemon and Kafka or its peers. The gateway must exist.
-func (p *process) watchCuts() {
+// watchReachability starts to detect network partitions between this daemon and Kafka or its peers. The gateway must exist.
+func (p *process) watchReachability() {
 	prober := kafka.NewProber(p.directory)
 	p.reach.prober.Store(prober)
 	p.workers.Go(func() { prober.Run(p.ctx) })
@@ -225,7 +225,7 @@ func (p *process) watchIsolation() {
 	}
 }
 
-func (p *process) registerCuts(reg prometheus.Registerer) {
+func (p *process) registerReachability(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "coordinatord_kafka_brokers_cut_off", Help: "Brokers that another daemon can reach and this one cannot.",
 	}, func() float64 {

@@ -74,19 +74,19 @@ func (p *pager) page() Groups {
 
 // selection keeps the first n groups of an order.
 type selection struct {
-	n     int
-	order func(a, b GroupSummary) int
-	kept  []GroupSummary // at most 2n
-	cut   bool           // kept[:n] is sorted, and groups after kept[n-1] are not needed
+	n       int
+	order   func(a, b GroupSummary) int
+	kept    []GroupSummary // at most 2n
+	trimmed bool           // kept[:n] is sorted, and groups after kept[n-1] are not needed
 }
 
 func (s *selection) add(g GroupSummary) {
-	if s.cut && s.order(g, s.kept[s.n-1]) > 0 {
+	if s.trimmed && s.order(g, s.kept[s.n-1]) > 0 {
 		return
 	}
 	s.kept = append(s.kept, g)
 	if len(s.kept) == 2*s.n {
-		s.kept, s.cut = s.sorted(), true
+		s.kept, s.trimmed = s.sorted(), true
 	}
 }
 

@@ -116,7 +116,7 @@ const (
 // Faults of the fence around scaled applications, which its simulation must find.
 const (
 	BlindServes       = false // serves Kafka Streams before the daemon has caught up and listed the witnesses
-	DrainingServes    = false // serves inputs until the daemon learns of the cut
+	DrainingServes    = false // serves inputs until the daemon learns of the cutover
 	PositionUnchecked = false // confirms a position whose mark the daemon does not know
 	PurgeUncapped     = false // passes on one task's purge of a real partition
 	WitnessIgnored    = false // trusts a record that is older than its witness

@@ -228,7 +228,7 @@ func suspendedCommand(t *testing.T, c client) {
 	a.ends()
 }
 
-// The command dies before the cut. The application runs on as it was, also with a new instance, and is scaled further later.
+// The command dies before the cutover. The application runs on as it was, also with a new instance, and is scaled further later.
 func abandonedAttempt(t *testing.T, c client) {
 	a := newRow(t, count, testbed.Options{}).application("count", c).run(1)
 	a.stepper(2).runTo(scale.Draining).Kill()
@@ -267,7 +267,7 @@ func killsHalfway(t *testing.T, c client) {
 	}
 }
 
-// The daemon returns to a backup from just before the cut, and then to one without any record. Neither fits the changelogs.
+// The daemon returns to a backup from just before the cutover, and then to one without any record. Neither fits the changelogs.
 func restoredBackup(t *testing.T, c client) {
 	a := newRow(t, count, testbed.Options{Daemons: 1}).application("count", c, "group.instance.id=static-{n}")
 	if c == classic {

@@ -91,7 +91,7 @@ func (d *Driver) admit(ctx context.Context, status *scale.Status, next *scale.Ap
 	case next.Phase.Leased():
 		return d.admitAttempt(ctx, old, next, check)
 	case next.Phase == scale.Cut && old.Phase == scale.Draining:
-		return d.admitCut(ctx, status, next)
+		return d.admitCutover(ctx, status, next)
 	case old.Phase == scale.Shown:
 		d.show(ctx, old)
 	}
@@ -120,7 +120,7 @@ func (d *Driver) admitAttempt(ctx context.Context, old, next *scale.App, check b
 	return d.Loop.CheckScale(ctx, next)
 }
 
-func (d *Driver) admitCut(ctx context.Context, status *scale.Status, next *scale.App) error {
+func (d *Driver) admitCutover(ctx context.Context, status *scale.Status, next *scale.App) error {
 	if status.Undrained != "" {
 		return fmt.Errorf("%w: %s", scale.ErrWaiting, status.Undrained)
 	}
@@ -153,7 +153,7 @@ func (d *Driver) admitRemoval(ctx context.Context, status *scale.Status) error {
 	return nil
 }
 
-// remove forgets a scaled application. As before a cut, every daemon must first know it as paused: one that missed the removal would go
+// remove forgets a scaled application. As before a cutover, every daemon must first know it as paused: one that missed the removal would go
 // on dividing its partitions.
 func (d *Driver) remove(ctx context.Context, app *scale.App, cause zap.Field) (err error) {
 	if !app.Paused() || app.Phase == scale.Shown {

@@ -102,7 +102,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 
 var errDown = errors.New("node 3 is down")
 
-func TestTheCutWaitsForTheGroupAndEveryDaemon(t *testing.T) {
+func TestTheCutoverWaitsForTheGroupAndEveryDaemon(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.with(func() { w.down = errDown })
 		require.ErrorIs(t, w.enter(scale.Copying), scale.ErrRefused)
@@ -120,7 +120,7 @@ func TestTheCutWaitsForTheGroupAndEveryDaemon(t *testing.T) {
 		require.Equal(t, draining, w.acknowledged)
 
 		w.with(func() { w.down = errDown })
-		require.NoError(t, w.enter(scale.Copied, scale.Shown, scale.Open), "after the cut no daemon may hold the application up")
+		require.NoError(t, w.enter(scale.Copied, scale.Shown, scale.Open), "after the cutover no daemon may hold the application up")
 	})
 }
 

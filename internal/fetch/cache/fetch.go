@@ -197,7 +197,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 		s.failed = s.failed || p.Code != 0
 		s.records = s.records || p.Size > 0
 		s.backlog = s.backlog || p.backlog
-		s.more = s.more || p.backlog || p.Cut || p.full && limit.bytes < int(p.MaxBytes)
+		s.more = s.more || p.backlog || p.Limited || p.full && limit.bytes < int(p.MaxBytes)
 		s.counted += p.Size
 		if p.full {
 			s.counted += max(0, limit.bytes-p.Size) // a broker fills the limit with a part of the next batch

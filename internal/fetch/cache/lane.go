@@ -88,7 +88,7 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 			break
 		}
 		if !selection.Whole {
-			p.full, p.Cut = true, p.LaneRecords == records
+			p.full, p.Limited = true, p.LaneRecords == records
 			break
 		}
 		p.reached = l.skipEmpty(state, s.end())

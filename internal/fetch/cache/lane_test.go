@@ -90,7 +90,7 @@ func TestALaneEndsWithinABatch(t *testing.T) {
 			records   int
 			offsets   []int64
 			next      int64
-			cut       bool
+			limited   bool
 		}{
 			{0, 1, 9, []int64{0}, 1, false},
 			{0, 3, 9, []int64{0, 1}, 3, false},
@@ -103,7 +103,7 @@ func TestALaneEndsWithinABatch(t *testing.T) {
 			part := r.lanePart(1, c.from)
 			part.Lane = &Lane{End: c.end, MaxRecords: c.records}
 			got := r.fetchLanes(EmptyBatch, part)[0]
-			require.Equal(r.t, []any{c.offsets, c.next, c.cut}, []any{got.offsets, got.next, got.Cut}, "%+v", c)
+			require.Equal(r.t, []any{c.offsets, c.next, c.limited}, []any{got.offsets, got.next, got.Limited}, "%+v", c)
 		}
 	})
 }

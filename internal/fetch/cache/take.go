@@ -59,9 +59,9 @@ type Result struct {
 	Omit bool
 	// High, LastStable and LogStart are -1 where the leader has not confirmed them in time; there are no records then.
 	High, LastStable, LogStart int64
-	// LaneRecords counts the records of a lane. Cut says that a limit on that count has kept further ones out.
+	// LaneRecords counts the records of a lane. Limited says that a limit on that count has kept further ones out.
 	LaneRecords int
-	Cut         bool
+	Limited     bool
 
 	marked  bool     // Records ends with a marker
 	after   int64    // the offset after the last record

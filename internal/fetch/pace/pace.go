@@ -30,7 +30,7 @@ const (
 	overheadShare = 8
 	// minOverhead is the overhead that responses of the time slow make up for.
 	minOverhead = slow / overheadShare
-	// overheadLife is the number of cut responses after which the overhead is measured again: large responses do not show that it has gone.
+	// overheadLife is the number of limited responses after which the overhead is measured again: large responses do not show that it has gone.
 	overheadLife = 32
 )
 
@@ -48,7 +48,7 @@ type Pace struct {
 	// Of the last response:
 	sent    time.Time
 	records int // 0: it had none, or has been measured
-	cut     bool
+	limited bool
 
 	// before has the records of the response that was measured last. A client that prefetches spends its time on that one.
 	before int
@@ -56,14 +56,14 @@ type Pace struct {
 
 	trial        trial
 	overhead     time.Duration // of a response, whatever its size; 0, or at least minOverhead
-	overheadLeft int           // cut responses until it is forgotten
+	overheadLeft int           // limited responses until it is forgotten
 }
 
-// Sent notes a response with so many records. cut says that the limit has kept further ones out.
-func (p *Pace) Sent(records int, cut bool, now time.Time) {
+// Sent notes a response with so many records. limited says that the limit has kept further ones out.
+func (p *Pace) Sent(records int, limited bool, now time.Time) {
 	p.sent = now
 	p.records = records
-	p.cut = cut
+	p.limited = limited
 }
 
 // Limit returns the limit for the response to a fetch that has arrived just now, which so many lanes share; at least 1.
@@ -110,14 +110,14 @@ func (p *Pace) measure(took time.Duration) {
 	p.ageOverhead(took)
 	limit := min(max(p.resized(took), minRecords), maxRecords)
 	if p.overhead == 0 {
-		steady := p.cut && limit == p.limit && 4*p.before <= 5*p.records
+		steady := p.limited && limit == p.limit && 4*p.before <= 5*p.records
 		p.trial.consider(steady, p.records, p.recent)
 	}
 	p.limit = limit
 }
 
 func (p *Pace) ageOverhead(took time.Duration) {
-	if p.cut {
+	if p.limited {
 		p.overheadLeft--
 	}
 	p.overhead = min(p.overhead, took)
@@ -133,7 +133,7 @@ func (p *Pace) resized(took time.Duration) int {
 	case took > tolerated:
 		fitting := float64(max(p.records, p.before)) * float64(tolerated) / float64(took)
 		return min(p.limit, int(fitting/2))
-	case !p.cut: // the response says nothing about a larger one
+	case !p.limited: // the response says nothing about a larger one
 	case took < p.overhead+p.overhead/4:
 		return overheadShare * p.limit
 	case slices.Max(p.recent) < instant:

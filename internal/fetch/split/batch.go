@@ -115,9 +115,9 @@ func (h *header) put(b []byte, size int, with codec, lastDelta, count int32) {
 	be.PutUint32(b[recordCountAt:], uint32(count))
 }
 
-// cut returns the first batch of a record set, nil if the set ends before the batch does, and an error if it is not one that the
+// firstBatch returns the first batch of a record set, nil if the set ends before the batch does, and an error if it is not one that the
 // rest of the package can rely on.
-func cut(records []byte) (batch, error) {
+func firstBatch(records []byte) (batch, error) {
 	if len(records) <= magicAt {
 		return nil, nil
 	}

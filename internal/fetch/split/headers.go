@@ -81,7 +81,7 @@ type TxnMarker struct {
 // With an error, next is that before the damaged batch.
 func EachTxnMarker(set []byte, from int64, visit func(TxnMarker)) (next int64, err error) {
 	for next = from; ; {
-		b, err := cut(set)
+		b, err := firstBatch(set)
 		if b == nil {
 			return next, err
 		}

@@ -163,7 +163,7 @@ func (s *Splitter) Next() (Chunk, error) {
 // openNext opens the next batch; false if there is none, or if it belongs to the next chunk.
 func (s *Splitter) openNext() (bool, error) {
 	c := &s.chunk
-	b, err := cut(s.in.Records)
+	b, err := firstBatch(s.in.Records)
 	if b == nil {
 		return false, err
 	}

@@ -74,7 +74,7 @@ type logState struct {
 	served  []served     // by ascending epoch
 	checked watch.Bounds // of the last generation that has been checked; at first with the generation 0 and the epoch -1
 	check   *check       // in flight, or the last one if it has failed
-	cut     *cut         // the last truncation; nil: none
+	last    *truncation  // nil: none
 }
 
 // served is the highest position of a reader under a leader epoch.
@@ -90,8 +90,8 @@ type check struct {
 	done   chan struct{}
 }
 
-// cut is a truncation: positions above end, up to served, may be those of records that are gone.
-type cut struct {
+// truncation says that positions above end, up to served, may be those of records that are gone.
+type truncation struct {
 	end, served int64
 	until       time.Time
 	returned    map[Reader]struct{} // have fetched at or below end since
@@ -164,7 +164,7 @@ func (g *Guard) Prepare(log fetch.Log, epoch int32, patience time.Duration) {
 
 // judge compares the present log with the offsets that were served. former has the bounds of the check before: the log may have been
 // truncated and have regrown in between.
-func (g *Guard) judge(log fetch.Log, former watch.Bounds) (b watch.Bounds, found *cut, code int16) {
+func (g *Guard) judge(log fetch.Log, former watch.Bounds) (b watch.Bounds, found *truncation, code int16) {
 	ctx, cancel := context.WithTimeout(g.ctx, g.cfg.Watch.Patience(log, checkTimeout))
 	defer cancel()
 	if b = g.cfg.Watch.Bounds(ctx, log, watch.Need{Start: true}); b.Code != 0 || b.Generation == former.Generation {
@@ -213,19 +213,19 @@ func (g *Guard) run(log fetch.Log, s *logState, former watch.Bounds) {
 	g.cfg.Log.Warn("a new leader has truncated records that were served as lanes; their consumers get no records until they go back",
 		zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Int32("leader_epoch", b.Epoch),
 		zap.Int64("truncated_to", found.end), zap.Int64("served_to", found.served))
-	if s.cut != nil && now.Before(s.cut.until) {
-		found = found.with(s.cut.end, s.cut.served)
+	if s.last != nil && now.Before(s.last.until) {
+		found = found.with(s.last.end, s.last.served)
 	}
 	found.until, found.returned = now.Add(WithholdFor), map[Reader]struct{}{}
-	s.cut = found
+	s.last = found
 }
 
 // with returns a truncation that covers c, which may be nil, and another.
-func (c *cut) with(end, served int64) *cut {
-	if c != nil {
-		end, served = min(end, c.end), max(served, c.served)
+func (t *truncation) with(end, served int64) *truncation {
+	if t != nil {
+		end, served = min(end, t.end), max(served, t.served)
 	}
-	return &cut{end: end, served: served}
+	return &truncation{end: end, served: served}
 }
 
 // Admits reports whether a reader at an offset may get records under a leader epoch. None may before [Guard.Prepare] has checked it.
@@ -234,10 +234,10 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := g.state(log, now)
-	if s.cut != nil && !now.Before(s.cut.until) {
-		s.cut = nil
+	if s.last != nil && !now.Before(s.last.until) {
+		s.last = nil
 	}
-	switch c := s.cut; {
+	switch c := s.last; {
 	case !g.current(log, s, epoch):
 		return false
 	case c == nil || offset > c.served:
@@ -256,8 +256,8 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 func (g *Guard) TruncatedTo(log fetch.Log, epoch int32) (offset int64, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if s := g.logs[log]; s != nil && g.current(log, s, epoch) && s.cut != nil {
-		return s.cut.end, true
+	if s := g.logs[log]; s != nil && g.current(log, s, epoch) && s.last != nil {
+		return s.last.end, true
 	}
 	return 0, false
 }

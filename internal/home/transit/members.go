@@ -49,7 +49,7 @@ type note struct {
 	emptied    bool   // the gateway has answered its last JoinGroup, so the home's assignment is not the member's
 	opaque     bool   // the gateway cannot write an assignment for it
 
-	limits map[string]int32 // the partition counts to which its assignments as a leader were cut; never changed
+	limits map[string]int32 // the partition counts to which its assignments as a leader were limited; never changed
 }
 
 func (n note) exists() bool { return !n.seenAt.IsZero() }

@@ -120,7 +120,7 @@ func (w *world) command() {
 		}
 	case a.Phase == scale.Shown || a.Phase.Leased() && w.IntN(20) == 0:
 		w.commit(scale.Open)
-	case a.Phase == scale.Draining && !w.mayCut():
+	case a.Phase == scale.Draining && !w.mayCutOver():
 	case a.Phase == scale.Copied && w.stateFactor < a.Target:
 		w.topics = append(w.topics, fence.Witness(a.Name, a.Target))
 		w.stateFactor = a.Target
@@ -129,7 +129,7 @@ func (w *world) command() {
 	}
 }
 
-func (w *world) mayCut() bool {
+func (w *world) mayCutOver() bool {
 	awaited := func(d *daemon) bool { return !d.removed && (!d.cutOff || w.omits != awaitAll) }
 	return !slices.ContainsFunc(w.unacked, awaited) && !slices.ContainsFunc(w.consumers[:], func(c consumer) bool { return c.member })
 }

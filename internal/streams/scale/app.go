@@ -43,7 +43,7 @@ type Changelog struct {
 	Topic      string   `json:"topic"`
 	ID         [16]byte `json:"id"`
 	Partitions int32    `json:"partitions"` // at factor 1
-	// Ends are the log end offsets at the cut, of all partitions at the old factor. They are set in the phases Cut and Copied.
+	// Ends are the log end offsets at the cutover, of all partitions at the old factor. They are set in the phases Cut and Copied.
 	Ends []int64 `json:"ends,omitempty"`
 }
 

@@ -105,7 +105,7 @@ func (a *App) followedBy(wanted *App, now int64) *App {
 	return next
 }
 
-// admits returns why next would change the meaning of stored offsets or of the cut.
+// admits returns why next would change the meaning of stored offsets or of the cutover.
 func (a *App) admits(next *App) error {
 	if next.Target%a.Target != 0 {
 		return fmt.Errorf("the factor %d is no multiple of %d, to which the changelogs were grown", next.Target, a.Target)
@@ -124,7 +124,7 @@ func (a *App) admits(next *App) error {
 	}
 	if next.Target != a.Target || !slices.Equal(next.Inputs, a.Inputs) || !slices.Equal(next.ClientIDs, a.ClientIDs) ||
 		!slices.EqualFunc(next.Changelogs, a.Changelogs, same) {
-		return fmt.Errorf("from the cut on, the scaling to the factor %d can only be finished as it began", a.Target)
+		return fmt.Errorf("from the cutover on, the scaling to the factor %d can only be finished as it began", a.Target)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (a *App) validateChangelogs() error {
 		case a.Input(c.Topic) != nil:
 			return fmt.Errorf("%s is both an input and a changelog", c.Topic)
 		case a.Phase.AwaitsCommand() && len(c.Ends) != int(c.Partitions*a.Factor):
-			return fmt.Errorf("the cut has %d end offsets of %s, which has %d partitions", len(c.Ends), c.Topic, c.Partitions*a.Factor)
+			return fmt.Errorf("the cutover has %d end offsets of %s, which has %d partitions", len(c.Ends), c.Topic, c.Partitions*a.Factor)
 		}
 		previous = c.Topic
 	}

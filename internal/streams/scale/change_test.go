@@ -41,18 +41,18 @@ func TestRefusedChanges(t *testing.T) {
 		edit     func(*App)
 		reason   string
 	}{
-		"a cut without draining":    {Warming, Cut, same, "cannot follow"},
-		"back from the cut":         {Cut, Open, same, "cannot follow"},
-		"a copy after tombstones":   {Copied, Cut, same, "cannot follow"},
-		"no tombstones":             {Cut, Shown, same, "cannot follow"},
-		"no multiple":               {Open, Copying, func(a *App) { a.Target = 6 }, "no multiple"},
-		"no factor":                 {Open, Copying, func(a *App) { a.Target = 0 }, "not between"},
-		"beyond the marks":          {Open, Copying, func(a *App) { a.Target = 2 * MaxFactor }, "not between"},
-		"a grown input":             {Open, Copying, func(a *App) { a.Inputs[0].Partitions = 2 }, "was scaled with 1"},
-		"an input as changelog":     {Open, Copying, func(a *App) { a.Changelogs[0].Topic = "orders" }, "both an input"},
-		"another's client ids":      {Open, Copying, func(a *App) { a.ClientIDs = []string{"ship"} }, "shipping"},
-		"another scope at the cut":  {Draining, Cut, func(a *App) { a.ClientIDs = []string{"b"} }, "as it began"},
-		"another factor at the end": {Copied, Shown, func(a *App) { a.Target = 8 }, "as it began"},
+		"a cutover without draining":   {Warming, Cut, same, "cannot follow"},
+		"back from the cutover":        {Cut, Open, same, "cannot follow"},
+		"a copy after tombstones":      {Copied, Cut, same, "cannot follow"},
+		"no tombstones":                {Cut, Shown, same, "cannot follow"},
+		"no multiple":                  {Open, Copying, func(a *App) { a.Target = 6 }, "no multiple"},
+		"no factor":                    {Open, Copying, func(a *App) { a.Target = 0 }, "not between"},
+		"beyond the marks":             {Open, Copying, func(a *App) { a.Target = 2 * MaxFactor }, "not between"},
+		"a grown input":                {Open, Copying, func(a *App) { a.Inputs[0].Partitions = 2 }, "was scaled with 1"},
+		"an input as changelog":        {Open, Copying, func(a *App) { a.Changelogs[0].Topic = "orders" }, "both an input"},
+		"another's client ids":         {Open, Copying, func(a *App) { a.ClientIDs = []string{"ship"} }, "shipping"},
+		"another scope at the cutover": {Draining, Cut, func(a *App) { a.ClientIDs = []string{"b"} }, "as it began"},
+		"another factor at the end":    {Copied, Shown, func(a *App) { a.Target = 8 }, "as it began"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wanted := billingIn(c.to)

@@ -104,7 +104,7 @@ func (a *application) nextPhase(app *scale.App) scale.Phase {
 	return app.Phase + 1
 }
 
-// checkPause demands that no task is active from the cut on.
+// checkPause demands that no task is active from the cutover on.
 func (a *application) checkPause() {
 	if app := a.record(); app == nil || app.Phase < scale.Cut {
 		return

@@ -14,10 +14,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
-// From the cut on the application is down, so the command does not wait for a daemon that is frozen or cut off, nor for its operator.
+// From the cutover on the application is down, so the command does not wait for a daemon that is frozen or cut off, nor for its operator.
 
 const (
-	// firstPatience is how long the first attempt may make no progress after the cut. Each further one gets twice as long.
+	// firstPatience is how long the first attempt may make no progress after the cutover. Each further one gets twice as long.
 	firstPatience = 10 * time.Second
 	maxAttempts   = 5
 )
@@ -56,7 +56,7 @@ func fastestDaemon(ctx context.Context, client *kgo.Client, id string) (Applicat
 	return last.application, last.status, last.err
 }
 
-// failOver changes to a working daemon if the scaling is past its cut, and then returns the record; otherwise nil.
+// failOver changes to a working daemon if the scaling is past its cutover, and then returns the record; otherwise nil.
 func (a *Application) failOver(ctx context.Context) (*scale.App, error) {
 	other, status, err := a.reconnect(ctx)
 	if err != nil || status.App == nil || status.App.Phase < scale.Cut {

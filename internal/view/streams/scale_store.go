@@ -228,16 +228,16 @@ func (s *Scaling) pass(ctx context.Context, activity string, write func(*Topic, 
 	return nil
 }
 
-// deleteMoved writes the tombstones. It reads beyond the cut, where an instance without transactions may have written after its session.
+// deleteMoved writes the tombstones. It reads beyond the cutover, where an instance without transactions may have written after its session.
 func (s *Scaling) deleteMoved(ctx context.Context) error {
 	for _, t := range s.stores() {
 		logs, err := committedExtents(ctx, s.client, t.Name, t.before())
 		if err != nil {
 			return err
 		}
-		for p, cut := range s.App.Changelog(t.Name).Ends {
-			if logs[p].end < cut {
-				return fmt.Errorf("partition %d of %s ends at offset %d, before the cut at %d", p, t.Name, logs[p].end, cut)
+		for p, cutover := range s.App.Changelog(t.Name).Ends {
+			if logs[p].end < cutover {
+				return fmt.Errorf("partition %d of %s ends at offset %d, before the cutover at %d", p, t.Name, logs[p].end, cutover)
 			}
 		}
 		t.extents = logs

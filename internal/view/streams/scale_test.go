@@ -108,7 +108,7 @@ func TestAPlanFromBeforeAnotherCommandIsMadeAgain(t *testing.T) {
 	require.Equal(t, before, a.footprint())
 }
 
-func TestAfterTheCutTheCommandResumesByItself(t *testing.T) {
+func TestAfterTheCutoverTheCommandResumesByItself(t *testing.T) {
 	for _, point := range []string{"cut", "Writing tombstones 2", "shown"} {
 		t.Run(point, func(t *testing.T) {
 			a := newScaled(t, 2)
@@ -197,7 +197,7 @@ func TestARestoreBeforeTheTombstonesIsResumed(t *testing.T) {
 	a.scales(2)
 }
 
-func TestTheCutWaitsForTasksAndTransactions(t *testing.T) {
+func TestTheCutoverWaitsForTasksAndTransactions(t *testing.T) {
 	a := newScaled(t, 2)
 	late := written(400, none)[slices.IndexFunc(written(50, none), func(k keyed) bool { return partitionOf(k.key, 4) == 3 })+100]
 	instance := *a.world

@@ -94,7 +94,7 @@ func (l *Log) Append(base uint64, records [][]byte) error {
 func (l *Log) Delete(lo, hi uint64) error {
 	l.deleteMu.Lock()
 	defer l.deleteMu.Unlock()
-	unused, err := l.cut(lo, hi)
+	unused, err := l.dropRange(lo, hi)
 	for _, s := range unused {
 		// Each removal is synced, so that a crash leaves no gap among the segments.
 		if err = errors.Join(err, s.file.Close()); err == nil {
@@ -104,7 +104,7 @@ func (l *Log) Delete(lo, hi uint64) error {
 	return err
 }
 
-func (l *Log) cut(lo, hi uint64) (unused []*segment, err error) {
+func (l *Log) dropRange(lo, hi uint64) (unused []*segment, err error) {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
 	first, last := l.Bounds()
