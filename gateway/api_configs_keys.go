@@ -18,8 +18,8 @@ import (
 // KeyAdmin is a [LaneSwitch] that also parks keys. After any error but a [laneconfig.KeyError], the outcome of a change is unknown.
 type KeyAdmin interface {
 	ListKeys(ctx context.Context, group string) (laneconfig.Keys, error)
-	// FindKey returns at least one place, or an error.
-	FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.Place, error)
+	// FindKey returns at least one result, or an error.
+	FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.PartitionSlots, error)
 	// ChangeKey logs the change with its user.
 	ChangeKey(ctx context.Context, group, user string, c laneconfig.KeyChange) error
 }

@@ -47,7 +47,7 @@ func (u *upstream) growthRefusal(clientID, topic string, count int32) *refusal {
 	}
 	if partitions, shown, ok := u.viewedTopic(clientID, topic); ok && count >= shown {
 		return refusef(kerr.InvalidPartitions, "the real partition count of %s is %d: this client is shown %d, lanes included, because it has the client.id of a consumer; %s",
-			topic, partitions, shown, collisionCure)
+			topic, partitions, shown, collisionFix)
 	}
 	return nil
 }

@@ -69,9 +69,9 @@ const (
 	maxTopicWait      = 30 * time.Second // also if the client's timeout is longer
 )
 
-// topicBehind returns the metadata of a view's source topic. If the controller has created the topic and the broker does not know it
+// sourceTopic returns the metadata of a view's source topic. If the controller has created the topic and the broker does not know it
 // yet, the call waits up to the client's timeout.
-func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
+func (u *upstream) sourceTopic(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
 	end := time.Now().Add(min(time.Duration(timeoutMillis)*time.Millisecond, maxTopicWait))
 	for first := true; ; first = false {
 		found, refused, err := u.checkTopicAccess(clientID, name, operationRead)
@@ -145,7 +145,7 @@ func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, t
 	if views.Named(c.Topic) != nil {
 		return nil, refusef(kerr.InvalidConfig, "%s: %s is a view itself", view.ConfigOf, c.Topic), nil
 	}
-	topic, refused, err := u.topicBehind(clientID, c.Topic, timeoutMillis)
+	topic, refused, err := u.sourceTopic(clientID, c.Topic, timeoutMillis)
 	switch {
 	case refused != nil || err != nil:
 		return nil, refused, err

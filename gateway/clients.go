@@ -31,8 +31,8 @@ type clientTraits struct {
 	// standbyAliases: the client is slow to leave the only broker that it knows. Java keeps dialling that broker instead of the bootstrap
 	// servers; franz-go dials it between any two of them, and doubles its backoff each time.
 	standbyAliases bool
-	// lookupsBehindFetches: the client may send FindCoordinator on a connection that also carries its long polls.
-	lookupsBehindFetches bool
+	// lookupsAfterFetches: the client may send FindCoordinator on a connection that also carries its long polls.
+	lookupsAfterFetches bool
 	// retriesAdmin: the client is known to repeat the description or deletion of a group after NOT_COORDINATOR.
 	retriesAdmin bool
 }
@@ -40,7 +40,7 @@ type clientTraits struct {
 // kafkaGoFetch is the highest Fetch version of kafka-go's consumer.
 const kafkaGoFetch = 10
 
-var librdkafka = &clientTraits{library: libRdkafka, marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true, refresh: lane.RefreshOnDemand, refreshesAsLeader: true}
+var librdkafka = &clientTraits{library: libRdkafka, marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsAfterFetches: true, refresh: lane.RefreshOnDemand, refreshesAsLeader: true}
 
 // knownClients is keyed by the client software name of ApiVersions (KIP-511).
 var knownClients = map[string]*clientTraits{
@@ -49,7 +49,7 @@ var knownClients = map[string]*clientTraits{
 	"sarama":            {library: libSarama, marker: cache.EmptyBatch, allCodecs: true, refresh: lane.RefreshOnDemand},
 	"kafka-python":      {marker: cache.EmptyBatch, refresh: lane.RefreshOnDemand},
 	"aiokafka":          {marker: cache.CommitBatch, refresh: lane.RefreshOnDemand},
-	"rskafka":           {marker: cache.NoMarker, aliases: true, lookupsBehindFetches: true}, // its consumer advances by records only
+	"rskafka":           {marker: cache.NoMarker, aliases: true, lookupsAfterFetches: true}, // its consumer advances by records only
 	kafka.SoftwareName:  {marker: cache.EmptyBatch, allCodecs: true},
 
 	"librdkafka":                 librdkafka,
@@ -60,7 +60,7 @@ var knownClients = map[string]*clientTraits{
 }
 
 // unknownClient is for every other name. Applications can rename most libraries, so it may be librdkafka or franz-go.
-var unknownClient = &clientTraits{marker: cache.CommitBatch, aliases: true, lookupsBehindFetches: true, refreshesAsLeader: true}
+var unknownClient = &clientTraits{marker: cache.CommitBatch, aliases: true, lookupsAfterFetches: true, refreshesAsLeader: true}
 
 // Clients without a name, or without an ApiVersions request on the connection: kafkajs sends one on its first connection only. They get
 // no marker, because kafka-go takes an empty batch for the start of the log, and hands control records to its application.

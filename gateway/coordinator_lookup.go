@@ -34,7 +34,7 @@ func (u *upstream) beginLookup() {
 // expectLookup shortens polls from the first Fetch after a daemon's death, since the lookup would come too late to shorten the poll
 // before it.
 func (u *upstream) expectLookup() {
-	if !u.traits.Load().lookupsBehindFetches {
+	if !u.traits.Load().lookupsAfterFetches {
 		return
 	}
 	alias := u.srv.dir.metadata.Table().AnyAlias()

@@ -88,7 +88,7 @@ func compareOnSlowBroker(t *testing.T, delay, pause time.Duration, isolation int
 		{{v.Name, v.Virtual(0, v.RuleOf(0).Bucket(key, 0)), 0}, {v.Name, v.Virtual(1, 0), 0}},
 		{{"orders", 100, 0}, {"plain", 1, 0}},
 		{{"plain", 0, 0}, {"orders", 101, 0}},
-		{{"orders", v.Place(0, key, 0), 0}, {"orders", 1, 0}},
+		{{"orders", v.PartitionFor(0, key, 0), 0}, {"orders", 1, 0}},
 	}
 	late, records := make([]time.Duration, len(consumers)), make([]int, len(consumers))
 	var running sync.WaitGroup

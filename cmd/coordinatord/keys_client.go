@@ -101,11 +101,11 @@ func (c *keyClient) only(k *laneconfig.ParkedKey) *laneconfig.Keys {
 	return &laneconfig.Keys{Group: c.state.Group, Keys: []laneconfig.ParkedKey{*k}}
 }
 
-func (c *keyClient) find(ctx context.Context, q laneconfig.KeyQuery) (laneconfig.Place, error) {
+func (c *keyClient) find(ctx context.Context, q laneconfig.KeyQuery) (laneconfig.PartitionSlots, error) {
 	text, _ := json.Marshal(q) // strings and numbers always encode
-	var places []laneconfig.Place
+	var places []laneconfig.PartitionSlots
 	if err := c.keyConfig(ctx, c.asked.group, laneconfig.FindPrefix+string(text), &places); err != nil {
-		return laneconfig.Place{}, err
+		return laneconfig.PartitionSlots{}, err
 	}
 	if len(places) == 1 {
 		return places[0], nil
@@ -114,7 +114,7 @@ func (c *keyClient) find(ctx context.Context, q laneconfig.KeyQuery) (laneconfig
 	for _, p := range places {
 		partitions = append(partitions, p.Partition)
 	}
-	return laneconfig.Place{}, fmt.Errorf("the key occurs in the partitions %s", joinInts(partitions))
+	return laneconfig.PartitionSlots{}, fmt.Errorf("the key occurs in the partitions %s", joinInts(partitions))
 }
 
 // change stores a change or, with validateOnly, checks the user's rights for it.

@@ -102,12 +102,12 @@ func (c *keyClient) locate(ctx context.Context) (*namedKey, error) {
 	return t, nil
 }
 
-func (c *keyClient) place(ctx context.Context, topic string) (laneconfig.Place, error) {
+func (c *keyClient) place(ctx context.Context, topic string) (laneconfig.PartitionSlots, error) {
 	switch f := c.asked; {
 	case f.partition >= 0:
 		return c.find(ctx, laneconfig.KeyQuery{Topic: topic, Number: &f.partition})
 	case f.op != laneconfig.Park:
-		return laneconfig.Place{Partition: -1, Hi: keyrange.Whole().Hi}, nil
+		return laneconfig.PartitionSlots{Partition: -1, Hi: keyrange.Whole().Hi}, nil
 	}
 	place, err := c.find(ctx, laneconfig.KeyQuery{Topic: topic, Key: c.asked.key})
 	if err != nil {

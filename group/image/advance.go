@@ -39,8 +39,8 @@ type Advance struct {
 	// Evidence is a high watermark that the daemon saw after the search, with the epoch of the leader that reported it. The advance is
 	// valid while the log is unchanged below it. The advanced offset would not do: markers beyond it decide which records are aborted.
 	Evidence keyrange.Position
-	// Seen is when Evidence held, in Unix milliseconds. A log that has shrunk within a leader epoch reaches the same positions again.
-	Seen int64
+	// EvidenceAt is when Evidence held, in Unix milliseconds. A log that has shrunk within a leader epoch reaches the same positions again.
+	EvidenceAt int64
 }
 
 // Commit returns the offset that the group would have without the advance; -1: none.

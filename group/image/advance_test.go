@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	advanceOf200 = Advance{Origin: keyrange.Position{Offset: 200, LeaderEpoch: 3}, Evidence: keyrange.Position{Offset: 520, LeaderEpoch: 5}, Seen: 1764442800123}
+	advanceOf200 = Advance{Origin: keyrange.Position{Offset: 200, LeaderEpoch: 3}, Evidence: keyrange.Position{Offset: 520, LeaderEpoch: 5}, EvidenceAt: 1764442800123}
 	firstOffset  = Advance{First: true, Origin: keyrange.Position{Offset: 7, LeaderEpoch: -1}, Evidence: advanceOf200.Evidence}
 )
 

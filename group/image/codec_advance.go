@@ -69,15 +69,15 @@ func appendAdvance(dst []byte, a *Advance) []byte {
 		dst = codec.AppendVarint(dst, p.Offset)
 		dst = codec.AppendVarint(dst, int64(p.LeaderEpoch))
 	}
-	return codec.AppendVarint(dst, a.Seen)
+	return codec.AppendVarint(dst, a.EvidenceAt)
 }
 
 func readAdvance(r *reader) Advance {
 	return Advance{
-		First:    r.flag(),
-		Origin:   keyrange.Position{Offset: r.Varint(), LeaderEpoch: r.Int32()},
-		Evidence: keyrange.Position{Offset: r.Varint(), LeaderEpoch: r.Int32()},
-		Seen:     r.Varint(),
+		First:      r.flag(),
+		Origin:     keyrange.Position{Offset: r.Varint(), LeaderEpoch: r.Int32()},
+		Evidence:   keyrange.Position{Offset: r.Varint(), LeaderEpoch: r.Int32()},
+		EvidenceAt: r.Varint(),
 	}
 }
 

@@ -276,7 +276,7 @@ func spreadTopics(topics [][]*column, loads map[keyrange.Worker]int) {
 			t.Members = append(t.Members, mb.workers[0].Number)
 		}
 	}
-	lane.Spread(wholes, loads)
+	lane.AssignWholes(wholes, loads)
 	for i, columns := range topics {
 		for k, col := range columns {
 			col.pieces[0].Owner = wholes[i].Owners[k]

@@ -67,7 +67,7 @@ func TestUnfitMembersStayWhole(t *testing.T) {
 		"fetch_version":   {oldFetch: true},
 	} {
 		t.Run(cause, func(t *testing.T) {
-			for _, cure := range []string{"force", "rolling deployment"} {
+			for _, fix := range []string{"force", "rolling deployment"} {
 				w := newLookWorld(t, app)
 				w.begin()
 				w.grow(3, w.app)
@@ -77,7 +77,7 @@ func TestUnfitMembersStayWhole(t *testing.T) {
 				w.requireFindings("withheld " + cause)
 				require.Nil(t, w.table())
 
-				if cure == "force" {
+				if fix == "force" {
 					w.setSwitch(lane.On, lane.Options{Force: true})
 					w.run(15 * time.Second)
 					w.requireFindings("warning " + cause)
@@ -88,7 +88,7 @@ func TestUnfitMembersStayWhole(t *testing.T) {
 					w.run(15 * time.Second)
 					w.requireFindings()
 				}
-				require.Equal(t, 4, w.working(), cure)
+				require.Equal(t, 4, w.working(), fix)
 			}
 		})
 	}

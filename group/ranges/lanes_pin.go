@@ -11,7 +11,7 @@ import (
 // A member applies its reset policy at each assignment of a partition without a commit, and latest then skips the records that have come
 // meanwhile. Kafka would not rebalance for a backlog. So before the group does, it commits the offsets at which such partitions were begun.
 
-// maxPinnedLag bounds the offsets behind such a start in a topic without any commit, which the application may never commit.
+// maxPinnedLag bounds the offsets after such a start in a topic without any commit, which the application may never commit.
 const maxPinnedLag = 1000
 
 // pinStarts does that for the classes that are divided by work, or about to be.

@@ -369,7 +369,7 @@ func TestASlowKeyIsIsolated(t *testing.T) {
 	w.run(time.Minute)
 	joins := w.joins
 	w.run(time.Minute)
-	require.Equal(t, joins, w.joins, "the group comes to rest")
+	require.Equal(t, joins, w.joins, "the group settles")
 	require.Equal(t, 4, w.working())
 	require.Zero(t, w.finish())
 }

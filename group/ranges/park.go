@@ -102,7 +102,7 @@ func parkCursors(pi *image.PartitionImage) (cursors []event.RangeBacklog) {
 	return cursors
 }
 
-// followParks takes a lookup for the released parks of a partition. One that has lost records goes on behind them, and stays parked.
+// followParks takes a lookup for the released parks of a partition. One that has lost records goes on after them, and stays parked.
 // Among workers the others move up to their first records, as [Group.advanceLanes] moves lanes.
 func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Backlog) {
 	l := g.logOf(key)

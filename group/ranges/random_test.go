@@ -318,7 +318,7 @@ func (s *stage) startCommit(a *actor) {
 	})
 }
 
-// finish stops all faults: then everything comes to rest, and whatever somebody may have is owned.
+// finish stops all faults: then everything settles, and whatever somebody may have is owned.
 func (s *stage) finish() {
 	s.T.Helper()
 	s.silent, s.Hold, s.calm = false, false, true
@@ -364,7 +364,7 @@ func (s *stage) finish() {
 		}
 	}
 	if !s.atRest() {
-		s.T.Fatalf("it does not come to rest:\n%s", s.picture())
+		s.T.Fatalf("it does not settle:\n%s", s.picture())
 	}
 }
 

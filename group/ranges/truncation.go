@@ -43,9 +43,9 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 			b.Evidence = append(b.Evidence, event.Evidence{Position: p})
 		}
 	}
-	b.Seen = pi.LowSince
+	b.EvidenceAt = pi.LowSince
 	if l.judged {
-		b.Seen = l.judgedAt
+		b.EvidenceAt = l.judgedAt
 	}
 	key, low := keyOf(pi), pi.Frontier.LowWatermark()
 	floor := int64(0) // positions up to it may have a plain member's epoch

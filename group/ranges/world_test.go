@@ -194,7 +194,7 @@ func (w *rangeWorld) settle(clients ...*client) {
 		}
 		w.pass(w.Config.RebalancePause / 2)
 	}
-	w.T.Fatalf("the group does not come to rest: %s", w.picture())
+	w.T.Fatalf("the group does not settle: %s", w.picture())
 }
 
 // picture shows who holds what.

@@ -20,7 +20,7 @@ func report(id uint64, answered map[int32]nodes.Period) nodes.Report {
 // placed is an image in which broker 0 is on a node, and broker 1 on node 3.
 func placed(holder *nodes.Node) *nodes.Image {
 	im := (&nodes.Image{}).With(node(1)).With(node(2)).With(node(3)).With(*holder)
-	im.Placement = []nodes.Place{{Broker: 0, Node: holder.ID}, {Broker: 1, Node: 3}}
+	im.Placement = []nodes.BrokerNode{{Broker: 0, Node: holder.ID}, {Broker: 1, Node: 3}}
 	return im
 }
 

@@ -34,7 +34,7 @@ func (o *viewOffset) query(log fetch.Log, leaderEpoch int32, now time.Time) curs
 	seen := now
 	if o.advance != nil {
 		o.judged = append(o.judged, o.advance.Evidence)
-		seen = time.UnixMilli(o.advance.Seen)
+		seen = time.UnixMilli(o.advance.EvidenceAt)
 		leaderEpoch = max(leaderEpoch, o.advance.Evidence.LeaderEpoch+1)
 	}
 	// These may have a client's epoch, which may be any number. They are judged only in a former epoch, or below the evidence.
@@ -43,7 +43,7 @@ func (o *viewOffset) query(log fetch.Log, leaderEpoch int32, now time.Time) curs
 			o.judged = append(o.judged, p)
 		}
 	}
-	return cursor.Query{Log: log, Evidence: o.judged, Seen: seen}
+	return cursor.Query{Log: log, Evidence: o.judged, EvidenceAt: seen}
 }
 
 // verdict returns the verdict on a position; false if the query did not have it.
@@ -92,7 +92,7 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 		m.Advance = *o.advance
 	}
 	m.Advance.Evidence = keyrange.Position{Offset: b.High, LeaderEpoch: b.Epoch}
-	m.Advance.Seen = b.Requested.UnixMilli() + 1 // rounded up: a shrink that these very bounds have shown is not a later one
+	m.Advance.EvidenceAt = b.Requested.UnixMilli() + 1 // rounded up: a shrink that these very bounds have shown is not a later one
 	switch {
 	case o.stored == noOffset:
 		m.Advance.First = true

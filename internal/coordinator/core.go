@@ -50,11 +50,11 @@ type Core struct {
 // Request is one request inside the core.
 type Request struct {
 	protocol.Request
-	Key  int16
-	Term uint64  // see [Call]
-	To   Replier // receives the response
-	Read bool    // the response is held until leadership is verified
-	Seen []Topic // topics of the request that are missing or outdated in the image
+	Key           int16
+	Term          uint64  // see [Call]
+	To            Replier // receives the response
+	Read          bool    // the response is held until leadership is verified
+	ChangedTopics []Topic // topics of the request that are missing or outdated in the image
 }
 
 type pending struct {
@@ -88,8 +88,8 @@ func NewCore(cfg group.Config) *Core {
 
 // Serve takes a client's request.
 func (c *Core) Serve(now time.Time, r *Request) {
-	for _, t := range r.Seen {
-		c.Seen(now, t)
+	for _, t := range r.ChangedTopics {
+		c.ReportTopic(now, t)
 	}
 	if !c.serves(r) {
 		code := protocol.NotHere(r.Key)
@@ -107,8 +107,8 @@ func (c *Core) Serve(now time.Time, r *Request) {
 	c.effects(now, c.m.Step(now, ev))
 }
 
-// Seen reports a topic to the state machine.
-func (c *Core) Seen(now time.Time, t Topic) {
+// ReportTopic reports a topic to the state machine.
+func (c *Core) ReportTopic(now time.Time, t Topic) {
 	if s := c.seenTopics[t.Name]; !c.leading || s.topic == t && now.Before(s.until) {
 		return
 	}

@@ -235,7 +235,7 @@ func FuzzServe(f *testing.F) {
 				}
 				q.Accept(answer)
 			}
-			cr.Seen = []Topic{orders}
+			cr.ChangedTopics = []Topic{orders}
 			b.core.Serve(now, cr)
 			replies = append(replies, to)
 			b.settle(now)

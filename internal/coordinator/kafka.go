@@ -42,7 +42,7 @@ func (l loopGroups) Subscribed() []string { return l.core.assigned.subscribed() 
 
 func (l loopGroups) SubscriptionsChanged() <-chan struct{} { return l.core.assigned.changed }
 
-func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.Seen(now, t) }) }
+func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.ReportTopic(now, t) }) }
 
 func (l loopGroups) TopicGone(t Topic) { l.do(func(now time.Time) { l.core.Gone(now, t) }) }
 

@@ -57,7 +57,7 @@ func (c *Core) addLogEnds(ev event.Event) {
 	}
 }
 
-// lookUpLanes runs each survey on a goroutine of its own, so that a table that is slow to spread delays no other.
+// lookUpLanes runs each survey on a goroutine of its own, so that a table that is slow to replicate delays no other.
 func (l *Loop) lookUpLanes(all event.LaneLookups) {
 	for i := range all.Surveys {
 		l.done.Go(func() {

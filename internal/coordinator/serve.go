@@ -98,7 +98,7 @@ func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 	resolved, changed, ok := l.resolver.Resolve(q)
 	if ok {
 		req.Accept(resolved)
-		r.Seen = changed
+		r.ChangedTopics = changed
 		for _, part := range q.Refused {
 			n := event.Notice{Kind: event.RequestRefused, Group: part.Group, Reason: part.Reason}
 			l.do(func(now time.Time) { l.notices.write(now, &n) })

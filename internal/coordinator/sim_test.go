@@ -157,7 +157,7 @@ func (s *sim) serve(msg kmsg.Request, version int16, r *simReply) {
 	}
 	s.replies = append(s.replies, r)
 	key := msg.Key()
-	s.core.Serve(s.now, &Request{Request: req, Key: key, To: r, Read: key == 9 || key == 15 || key == 16, Seen: []Topic{orders}})
+	s.core.Serve(s.now, &Request{Request: req, Key: key, To: r, Read: key == 9 || key == 15 || key == 16, ChangedTopics: []Topic{orders}})
 }
 
 func (s *sim) client() {

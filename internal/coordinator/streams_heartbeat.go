@@ -30,7 +30,7 @@ func (l *Loop) prepareStreamsHeartbeat(r *Request, h *protocol.StreamsHeartbeat)
 	topics := slices.Concat(g.topics, h.Topics())
 	slices.Sort(topics)
 	var partitions map[string]int32
-	r.Seen, partitions = l.resolver.ConfirmTopics(slices.Compact(topics))
+	r.ChangedTopics, partitions = l.resolver.ConfirmTopics(slices.Compact(topics))
 	if partitions != nil {
 		h.Confirm(partitions)
 	}

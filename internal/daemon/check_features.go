@@ -67,7 +67,7 @@ func CheckFeatures(ctx context.Context, cfg Config, group string) []gateway.Find
 }
 
 func featureFindings(ctx context.Context, client migrate.Client, handOver bool, group string) ([]gateway.Finding, error) {
-	topics, err := client.SurveyTopics(ctx)
+	topics, err := client.ListTopicRights(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("the topics for lanes, views and hand-over: %w", err)
 	}
@@ -95,7 +95,7 @@ func featureFindings(ctx context.Context, client migrate.Client, handOver bool, 
 }
 
 // verdict judges a feature that also needs READ on the topics that it is used with.
-func verdict(feature string, obstacles []string, topics migrate.TopicSurvey) gateway.Finding {
+func verdict(feature string, obstacles []string, topics migrate.TopicRights) gateway.Finding {
 	answer, reasons := "no", obstacles
 	switch {
 	case len(topics.Unreadable) > 0:

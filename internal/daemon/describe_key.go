@@ -38,7 +38,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	if q.Partition < 0 {
 		k.Partition, k.PartitionBy = kafka.JavaPartition(q.Key, partitions), "murmur2"
 		if v := p.directory.Views().Named(q.Topic); v != nil {
-			k.Partition = v.Place(kafka.JavaPartition(q.Key, v.RealPartitions()), q.Key, 0)
+			k.Partition = v.PartitionFor(kafka.JavaPartition(q.Key, v.RealPartitions()), q.Key, 0)
 		}
 		if partitions > 1 {
 			p.findPartition(ctx, &k, q.Key, &d)

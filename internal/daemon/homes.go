@@ -4,14 +4,14 @@ import "github.com/coordinatord/coordinatord/internal/coordinator/homes"
 
 func (p *process) openHomes() (err error) {
 	p.homes, err = homes.New(homes.Config{
-		Directory: p.directory,
-		Logger:    p.log.Named("homes"),
-		Enabled:   p.adopts,
-		Mirrors:   p.mirrors,
-		Upgraded:  func() bool { return p.allSupport(featureHomes) },
-		Selected:  p.takes,
-		Survey:    p.surveyMembers,
-		Starts:    p.startOffsets,
+		Directory:    p.directory,
+		Logger:       p.log.Named("homes"),
+		Enabled:      p.adopts,
+		Mirrors:      p.mirrors,
+		Upgraded:     func() bool { return p.allSupport(featureHomes) },
+		Selected:     p.takes,
+		QueryMembers: p.queryMembers,
+		Starts:       p.startOffsets,
 	})
 	return err
 }

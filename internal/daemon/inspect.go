@@ -137,7 +137,7 @@ func (p *process) fillGaps(ctx context.Context, holdings []*event.Holding) {
 			q := searchOf(h, from)
 			q.Committed = true
 			if h.Low.LeaderEpoch >= 0 {
-				q.Evidence, q.Seen = []keyrange.Position{h.Low}, time.Now()
+				q.Evidence, q.EvidenceAt = []keyrange.Position{h.Low}, time.Now()
 			}
 			queries, strays = append(queries, q), append(strays, h)
 		}

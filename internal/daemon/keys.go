@@ -26,8 +26,8 @@ func refuseKeys(code image.Code, format string, args ...any) error {
 
 // canPark refuses a cluster with an older daemon, and a group whose home is Kafka.
 func (p *process) canPark(group string) error {
-	if behind := p.membersWithout(featureParks); behind != nil {
-		return refuseKeys(image.UnsupportedVersion, "parked keys need every daemon of the cluster to know them: upgrade or remove %s first", strings.Join(behind, " and "))
+	if outdated := p.membersWithout(featureParks); outdated != nil {
+		return refuseKeys(image.UnsupportedVersion, "parked keys need every daemon of the cluster to know them: upgrade or remove %s first", strings.Join(outdated, " and "))
 	}
 	if (routes{p}).Route(group).Kafka {
 		return refuseKeys(image.GroupIDNotFound, "the group's home is Kafka, which parks no keys; groups describe says why")
@@ -51,7 +51,7 @@ func (s laneSwitch) ListKeys(ctx context.Context, group string) (laneconfig.Keys
 }
 
 // FindKey implements gateway.KeyAdmin, from this node's replica.
-func (s laneSwitch) FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.Place, error) {
+func (s laneSwitch) FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.PartitionSlots, error) {
 	id, partitions, err := s.p.topic(ctx, q.Topic)
 	switch {
 	case errors.Is(err, httpapi.ErrNotFound):
@@ -63,16 +63,16 @@ func (s laneSwitch) FindKey(ctx context.Context, group string, q laneconfig.KeyQ
 	}
 	tables, _ := s.p.loop.Load().LaneTables()
 	if l, ok := tables.ByID(id).Lane(*q.Number); ok {
-		return []laneconfig.Place{{Partition: l.Partition, Lo: l.Range.Lo, Hi: l.Range.Hi}}, nil
+		return []laneconfig.PartitionSlots{{Partition: l.Partition, Lo: l.Range.Lo, Hi: l.Range.Hi}}, nil
 	}
 	if *q.Number < 0 || *q.Number >= partitions {
 		return nil, refuseKeys(image.InvalidConfig, "%d is neither a partition nor a lane of %s", *q.Number, q.Topic)
 	}
-	return []laneconfig.Place{{Partition: *q.Number, Hi: math.MaxUint32}}, nil
+	return []laneconfig.PartitionSlots{{Partition: *q.Number, Hi: math.MaxUint32}}, nil
 }
 
 // searchKey also looks at the committed offset of the key's own slot, which other parked keys may be far behind.
-func (p *process) searchKey(ctx context.Context, group string, q *laneconfig.KeyQuery, id image.TopicID, partitions int32) (places []laneconfig.Place, err error) {
+func (p *process) searchKey(ctx context.Context, group string, q *laneconfig.KeyQuery, id image.TopicID, partitions int32) (places []laneconfig.PartitionSlots, err error) {
 	key := append([]byte{}, q.Key...) // the empty key is not the null key
 	committed := make(map[int32]int64)
 	p.loop.Load().ReadImage(func(st *image.State) {
@@ -88,7 +88,7 @@ func (p *process) searchKey(ctx context.Context, group string, q *laneconfig.Key
 		return nil, refuseKeys(image.InvalidConfig, "the key was not found in %s: %v", q.Topic, err)
 	}
 	for _, f := range found {
-		places = append(places, laneconfig.Place{Partition: f.Partition, Hi: math.MaxUint32})
+		places = append(places, laneconfig.PartitionSlots{Partition: f.Partition, Hi: math.MaxUint32})
 	}
 	return places, nil
 }

@@ -30,7 +30,7 @@ func (c *Config) validateLag() error {
 // openLag makes the monitor of lag, before the loop exists. HTTP handlers may therefore use it once they find the loop.
 func (p *process) openLag() {
 	p.lag = &lag.Monitor{
-		Meter:    lag.NewMeter(lag.Config{Directory: p.directory, Source: p.source, Watch: p.watch, Known: p.cursors.Known, Readers: p.readers.Survey}),
+		Meter:    lag.NewMeter(lag.Config{Directory: p.directory, Source: p.source, Watch: p.watch, Known: p.cursors.Known, Readers: p.readers.Poll}),
 		Interval: p.cfg.LagInterval,
 		Groups:   func(ctx context.Context) ([]lag.Group, error) { return p.progress(ctx) },
 	}

@@ -78,8 +78,8 @@ func (s laneSwitch) askLeader(ctx context.Context, path string, response any) er
 
 // allKnow returns an error that names the daemons whose release could not store an update.
 func (p *process) allKnow(group string, update lane.Update) error {
-	if behind := p.membersWithout(featureLanes); behind != nil {
-		return fmt.Errorf("%w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(behind, " and "))
+	if outdated := p.membersWithout(featureLanes); outdated != nil {
+		return fmt.Errorf("%w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(outdated, " and "))
 	}
 	if _, ok := update.AsMode(group); ok && update.Keep&lane.FieldMode == 0 {
 		return nil
@@ -88,8 +88,8 @@ func (p *process) allKnow(group string, update lane.Update) error {
 	if update.ParkAfter != 0 {
 		needed = featureParks
 	}
-	if behind := p.membersWithout(needed); behind != nil {
-		return fmt.Errorf("the options of %w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(behind, " and "))
+	if outdated := p.membersWithout(needed); outdated != nil {
+		return fmt.Errorf("the options of %w: upgrade or remove %s first", laneconfig.ErrBehind, strings.Join(outdated, " and "))
 	}
 	return nil
 }

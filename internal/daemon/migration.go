@@ -119,8 +119,8 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 			if p.store.Load() == nil {
 				return errors.New("the daemon is starting")
 			}
-			if behind := p.membersWithout(featureLinks); len(behind) > 0 {
-				return fmt.Errorf("%s must run this release first", strings.Join(behind, " and "))
+			if outdated := p.membersWithout(featureLinks); len(outdated) > 0 {
+				return fmt.Errorf("%s must run this release first", strings.Join(outdated, " and "))
 			}
 			return nil
 		},

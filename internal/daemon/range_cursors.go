@@ -78,7 +78,7 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 
 func queryOf(b *event.Backlog, committed bool) cursor.Query {
 	q := cursor.Query{
-		Log: logOfGroup(&b.GroupPartition), Committed: committed, CheckRead: b.CheckRead, Seen: time.UnixMilli(b.Seen),
+		Log: logOfGroup(&b.GroupPartition), Committed: committed, CheckRead: b.CheckRead, EvidenceAt: time.UnixMilli(b.EvidenceAt),
 		Cursors: make([]fetch.Cursor, len(b.Ranges)), List: b.List,
 	}
 	for i := range b.Ranges {

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 )
 
-// readersTimeout is how long a frozen daemon holds up a survey of readers.
+// readersTimeout is how long a frozen daemon holds up a poll of readers.
 const readersTimeout = time.Second
 
 func (p *process) openReaders() {
@@ -29,15 +29,15 @@ func (p *process) readsCommitted(group, topic string) bool {
 	if !p.readers.ReadsCommitted(group, topic) {
 		return false
 	}
-	// A member may have joined since the last survey.
+	// A member may have joined since the last poll.
 	return p.readGroups(p.ctx, nil, group) == nil && p.readers.ReadsCommitted(group, topic)
 }
 
-// followReaders surveys the topics that readsCommitted is asked for, until the daemon stops.
+// followReaders polls the topics that readsCommitted is asked for, until the daemon stops.
 func (p *process) followReaders() {
 	for await.Sleep(p.ctx, readers.Interval) {
 		if questions := p.readers.Wanted(); len(questions) > 0 && p.readGroups(p.ctx, nil) == nil {
-			p.readers.Survey(p.ctx, questions)
+			p.readers.Poll(p.ctx, questions)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// transitTimeout is how long a frozen daemon holds up a survey of members.
+// transitTimeout is how long a frozen daemon holds up a query of members.
 const transitTimeout = time.Second
 
 // routes implements gateway.Homes from this node's replica, so that it needs no leader.
@@ -71,8 +71,8 @@ func (p *process) takes(group string) bool {
 // leavesGroups reports whether the operator leaves some groups to Kafka.
 func (p *process) leavesGroups() bool { return p.adopts() && p.cfg.Migration.Groups != allGroups }
 
-// surveyMembers returns the members of groups that the gateways have noted. Those of a daemon that does not respond are missing.
-func (p *process) surveyMembers(ctx context.Context, groups []string) map[string][]transit.Member {
+// queryMembers returns the members of groups that the gateways have noted. Those of a daemon that does not respond are missing.
+func (p *process) queryMembers(ctx context.Context, groups []string) map[string][]transit.Member {
 	ctx, cancel := context.WithTimeout(ctx, transitTimeout)
 	defer cancel()
 	responses := queryPeers(p, func(id uint64) [][]transit.Member { return p.clientOf(id).Transit(ctx, groups) })()

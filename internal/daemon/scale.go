@@ -41,8 +41,8 @@ func (s scaleAdmin) ChangeScale(ctx context.Context, c *scale.Change, user strin
 }
 
 func (p *process) allKnowScale() error {
-	if behind := p.membersWithout(featureScale); behind != nil {
-		return scale.Refusef("every daemon must know streams scale: upgrade or remove %s first", strings.Join(behind, " and "))
+	if outdated := p.membersWithout(featureScale); outdated != nil {
+		return scale.Refusef("every daemon must know streams scale: upgrade or remove %s first", strings.Join(outdated, " and "))
 	}
 	return nil
 }

@@ -58,8 +58,8 @@ func (p *process) growView(v *view.View) error {
 func (p *process) viewWarnings(d *kafka.Directory, v *view.View) (warnings []string) {
 	if partitions := d.TopicPartitions(v); partitions > v.RealPartitions() {
 		warning := fmt.Sprintf("it shows %d of the %d partitions of its topic, until the growth is recorded", v.RealPartitions(), partitions)
-		if behind := p.membersWithout(featureViewGrowth); behind != nil {
-			warning += ": " + strings.Join(behind, " and ") + " must be upgraded first"
+		if outdated := p.membersWithout(featureViewGrowth); outdated != nil {
+			warning += ": " + strings.Join(outdated, " and ") + " must be upgraded first"
 		}
 		warnings = append(warnings, warning)
 	}

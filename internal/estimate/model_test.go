@@ -123,7 +123,7 @@ func TestViewsAgreeWithThePlacementOfTheDaemon(t *testing.T) {
 			if random.IntN(5) == 0 {
 				key = nil
 			}
-			records[v.Place(p, key, s.partitions[p].retained)]++
+			records[v.PartitionFor(p, key, s.partitions[p].retained)]++
 			s.put(int(p), key)
 		}
 		require.InDelta(t, 3000/float64(slices.Max(records)), newModel(s).view(int(v.Size()), v.Factor), 1e-6, v.Layout())

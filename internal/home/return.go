@@ -62,10 +62,10 @@ func (m *Machine) awaitRevocation() Action {
 	}
 	switch {
 	case !m.leased() && m.lasted(&m.unsafe, urgentPatience), m.now.Sub(m.began) >= maxPatience, plant.ReturnUnrevoked,
-		m.did(Survey) && !slices.ContainsFunc(v.Own.Members, m.holdsUpReturn):
+		m.did(QueryMembers) && !slices.ContainsFunc(v.Own.Members, m.holdsUpReturn):
 		m.closed = true
 		return do(Close)
-	case m.last == Survey:
+	case m.last == QueryMembers:
 		return wait(handOverPoll)
 	case m.last == Wait:
 		return do(Unpark)
@@ -74,7 +74,7 @@ func (m *Machine) awaitRevocation() Action {
 	case m.last == Unpark && v.Guard.Contested && m.leased():
 		return do(Describe)
 	}
-	return do(Survey)
+	return do(QueryMembers)
 }
 
 func (m *Machine) holdsUpReturn(member Member) bool {

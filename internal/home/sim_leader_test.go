@@ -133,10 +133,10 @@ func (l *leader) perform() (r Result) {
 	case Describe:
 		r.Kafka = l.kafka.group(l.kind)
 		r.Kafka.HasGuard = l.guardAtKafka()
-	case Survey:
-		r.Seen = make(map[string]Sighting)
+	case QueryMembers:
+		r.Sightings = make(map[string]Sighting)
 		for _, g := range l.gateways {
-			maps.Copy(r.Seen, g.seen)
+			maps.Copy(r.Sightings, g.seen)
 		}
 	case Join:
 		r.Outcome = l.join()

@@ -55,8 +55,8 @@ func (m *Machine) onKafka() Action {
 	case m.now.Before(m.retryAt):
 		return wait(kafkaPoll)
 	case m.last == Describe:
-		return do(Survey)
-	case m.last == Survey:
+		return do(QueryMembers)
+	case m.last == QueryMembers:
 		return m.awaitMembers()
 	}
 	m.spec = m.kafka.Spec
@@ -81,25 +81,27 @@ func (m *Machine) awaitMembers() Action {
 		return m.stay(kafkaPoll, fmt.Sprintf("%d of its %d members connect to Kafka directly", n, len(m.kafka.Members)))
 	}
 	// A member that has died stays in the group for its session, and would never revoke.
-	silent := func(member Member) bool { return m.result.Seen[member.ID].At.Before(m.settled) }
+	silent := func(member Member) bool { return m.result.Sightings[member.ID].At.Before(m.settled) }
 	if m.settled.IsZero() || m.now.Sub(m.settled) < settleTime || slices.ContainsFunc(m.kafka.Members, silent) {
 		return m.stay(kafkaPoll, "the takeover waits for the group to be stable")
 	}
 	return do(Probe)
 }
 
-// strangers counts the members of Kafka's group that the last survey lacks.
+// strangers counts the members of Kafka's group that the last query lacks.
 func (m *Machine) strangers() (n int) {
 	for _, member := range m.kafka.Members {
-		if _, seen := m.result.Seen[member.ID]; !seen {
+		if _, seen := m.result.Sightings[member.ID]; !seen {
 			n++
 		}
 	}
 	return n
 }
 
-// mayOwn reports whether the last survey leaves it open that a member has partitions.
-func (m *Machine) mayOwn(member Member) bool { return m.result.Seen[member.ID].Released != m.epoch }
+// mayOwn reports whether the last query leaves it open that a member has partitions.
+func (m *Machine) mayOwn(member Member) bool {
+	return m.result.Sightings[member.ID].Released != m.epoch
+}
 
 func (m *Machine) patience() time.Duration { return min(firstPatience<<m.failures, maxPatience) }
 
@@ -117,7 +119,7 @@ func (m *Machine) takingOver() Action {
 	case m.did(Join), m.did(Describe) && wasEmpty && len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
 		m.joined = m.now
 		return do(Close)
-	case m.got(Join, InUse), m.did(Describe) && wasEmpty, m.did(Survey) && m.strangers() > 0:
+	case m.got(Join, InUse), m.did(Describe) && wasEmpty, m.did(QueryMembers) && m.strangers() > 0:
 		return m.abandon(joinedAtKafka)
 	case m.result.Outcome != OK && m.last != Wait:
 		return m.retryTakeover(m.began)
@@ -126,7 +128,7 @@ func (m *Machine) takingOver() Action {
 	case m.last == Wait:
 		return do(Describe)
 	case m.last == Describe:
-		return do(Survey)
+		return do(QueryMembers)
 	case !slices.ContainsFunc(m.kafka.Members, m.mayOwn) || plant.TakeoverUnrevoked:
 		a := Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
 		for _, member := range m.kafka.Members {

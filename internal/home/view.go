@@ -57,23 +57,23 @@ type Op uint8
 
 // All operations may be repeated. One that fails may still have had its effect.
 const (
-	Wait       Op = iota // for Action.Timeout, or until a member joins
-	Stop                 // the group needs no machine until it gets a member or its record changes
-	Store                // replace the view's record by Action.Record, unless it has changed
-	Describe             // read Result.Kafka
-	Survey               // read Result.Seen
-	Probe                // wait for the group's turn, and check that the daemon may join Kafka's group
-	Join                 // replace Action.Remove at Kafka by a guard member for Action.Spec
-	Resume               // continue the session of a guard member for Action.Spec
-	Leave                // remove any guard member
-	Open                 // let the daemon's group run as usual
-	Merge                // remove Action.Remove from it, and merge its lanes; Pending until that is done
-	Unpark               // send its waiting joins back to the gateways
-	Close                // remove its members, and refuse joins and commits; Pending while a transaction is open
-	Copy                 // store Kafka's offsets on the daemon; Pending while a transaction is open
-	Pin                  // store the members' start offsets of the partitions that have no commit
-	PinAtKafka           // commit those to Kafka instead
-	Write                // commit the daemon's offsets to Kafka, as the guard member if there is one
+	Wait         Op = iota // for Action.Timeout, or until a member joins
+	Stop                   // the group needs no machine until it gets a member or its record changes
+	Store                  // replace the view's record by Action.Record, unless it has changed
+	Describe               // read Result.Kafka
+	QueryMembers           // read Result.Sightings
+	Probe                  // wait for the group's turn, and check that the daemon may join Kafka's group
+	Join                   // replace Action.Remove at Kafka by a guard member for Action.Spec
+	Resume                 // continue the session of a guard member for Action.Spec
+	Leave                  // remove any guard member
+	Open                   // let the daemon's group run as usual
+	Merge                  // remove Action.Remove from it, and merge its lanes; Pending until that is done
+	Unpark                 // send its waiting joins back to the gateways
+	Close                  // remove its members, and refuse joins and commits; Pending while a transaction is open
+	Copy                   // store Kafka's offsets on the daemon; Pending while a transaction is open
+	Pin                    // store the members' start offsets of the partitions that have no commit
+	PinAtKafka             // commit those to Kafka instead
+	Write                  // commit the daemon's offsets to Kafka, as the guard member if there is one
 )
 
 // Action is the driver's next step.
@@ -100,8 +100,8 @@ const (
 
 // Result is the result of an [Action].
 type Result struct {
-	Outcome Outcome
-	Error   string // for operators, unless the outcome is OK
-	Kafka   Group
-	Seen    map[string]Sighting // by member id
+	Outcome   Outcome
+	Error     string // for operators, unless the outcome is OK
+	Kafka     Group
+	Sightings map[string]Sighting // by member id
 }

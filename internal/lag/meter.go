@@ -51,7 +51,7 @@ type Config struct {
 	Watch     *watch.Watch
 	// Known is that of the cursor loop: the next records that the daemon knows without a read, one for each cursor.
 	Known func([]fetch.Search) []fetch.NextRecord
-	// Readers is [readers.Tracker.Survey].
+	// Readers is [readers.Tracker.Poll].
 	Readers func(context.Context, []readers.Question) []readers.Answer
 }
 

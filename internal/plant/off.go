@@ -91,10 +91,10 @@ const (
 
 // Faults of views, which `make selftest KIND=twin` must find.
 const (
-	ForgottenStretch = false // knows deleted offsets to be empty only while the daemon that read them remembers
-	Renumbered       = false // numbers all virtual partitions anew when their topic grows
-	StaleEnd         = false // tells a reader the end that Kafka gave before the request came
-	StaleEpoch       = false // keeps the cache when a response shows a new leader epoch
+	ForgottenEmptyRange = false // knows deleted offsets to be empty only while the daemon that read them remembers
+	Renumbered          = false // numbers all virtual partitions anew when their topic grows
+	StaleEnd            = false // tells a reader the end that Kafka gave before the request came
+	StaleEpoch          = false // keeps the cache when a response shows a new leader epoch
 )
 
 // Faults of the worker library, which `make selftest KIND=worker` must find.

@@ -61,10 +61,10 @@ var (
 	TaskInProcessTwice = named("task_in_process_twice")
 	UnrevokedTask      = named("unrevoked_task")
 
-	ForgottenStretch = named("forgotten_stretch")
-	Renumbered       = named("renumbered")
-	StaleEnd         = named("stale_end")
-	StaleEpoch       = named("stale_epoch")
+	ForgottenEmptyRange = named("forgotten_stretch")
+	Renumbered          = named("renumbered")
+	StaleEnd            = named("stale_end")
+	StaleEpoch          = named("stale_epoch")
 
 	StaleFilter = named("stale_filter")
 

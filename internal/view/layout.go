@@ -99,8 +99,8 @@ func (v *View) Virtual(partition, bucket int32) int32 {
 // RuleOf returns the rule of a real partition that the view shows.
 func (v *View) RuleOf(partition int32) fetch.Rule { return v.spanOfReal(partition).Rule }
 
-// Place returns the virtual partition of a record of a real partition that the view shows. nil is the null key.
-func (v *View) Place(partition int32, key []byte, offset int64) int32 {
+// PartitionFor returns the virtual partition of a record of a real partition that the view shows. nil is the null key.
+func (v *View) PartitionFor(partition int32, key []byte, offset int64) int32 {
 	return v.Virtual(partition, v.RuleOf(partition).Bucket(key, offset))
 }
 

@@ -70,7 +70,7 @@ func TestGrowthNearTheLimit(t *testing.T) {
 	v := grown(t, 3000, 3, 6, 7)
 	require.Equal(t, "3x3000,6x333,7x1", v.Layout())
 	require.EqualValues(t, MaxPartitions, v.Size())
-	require.EqualValues(t, MaxPartitions-1, v.Place(6, []byte("key"), 5))
+	require.EqualValues(t, MaxPartitions-1, v.PartitionFor(6, []byte("key"), 5))
 	_, err := v.Grow(8)
 	require.ErrorIs(t, err, ErrFull)
 	_, err = grown(t, 4999, 2).Grow(5)

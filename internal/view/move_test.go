@@ -44,12 +44,12 @@ func TestAGroupThatMovesLosesNothing(t *testing.T) {
 				if random.IntN(4) == 0 {
 					key = nil
 				}
-				v := to.Place(p, key, offset)
+				v := to.PartitionFor(p, key, offset)
 				if p >= from.RealPartitions() {
 					require.Equal(t, Begin{starts[p], -1}, begins[v])
 					continue
 				}
-				u, sources := from.Place(p, key, offset), slices.Collect(Sources(from, to, v))
+				u, sources := from.PartitionFor(p, key, offset), slices.Collect(Sources(from, to, v))
 				lost := offset >= committed[u] && begins[v].Offset > offset || begins[v].Offset < 0 && committed[u] >= 0
 				if lost || !slices.Contains(sources, u) {
 					t.Fatalf("offset %d in %d of %s, then in %d of %s, which has the sources %v and begins at %v", offset, u, from.Layout(), v, to.Layout(), sources, begins[v])

@@ -175,7 +175,7 @@ func (r *row) change(apply func()) {
 	r.joinAll()
 }
 
-// end checks that all groups come to rest and still share the partition, and reports.
+// end checks that all groups settle and still share the partition, and reports.
 func (r *row) end() {
 	r.T.Helper()
 	r.rest("after the change")

@@ -15,7 +15,7 @@ type rise struct {
 	refresh lane.Refresh
 }
 
-// noteRises takes the libraries of a survey's clients, and dates the counts of the table that it has spread.
+// noteRises takes the libraries of a survey's clients, and dates the counts of the table that it has waited for.
 func (t *TopicLanes) noteRises(s *event.Survey) {
 	now := t.tables.reign.Now
 	if t.rises == nil {

@@ -15,7 +15,7 @@ type stray struct {
 	foundAt time.Duration
 }
 
-const resumeCure = "; let the application resume from its commits, or give it a view"
+const resumeFix = "; let the application resume from its commits, or give it a view"
 
 // Findings returns the reasons against lanes, one for each cause, and for each topic that members may not read.
 func (g *Group) Findings() (all []lane.Finding) {
@@ -29,7 +29,7 @@ func (g *Group) Findings() (all []lane.Finding) {
 		m := g.members[id]
 		if g.ignoresCommits(m) {
 			add(lane.CauseNoOffsetFetch, "", lane.KeepCut,
-				m.String()+" consumes, but has never sent OffsetFetch, so it does not begin a lane where the last owner stopped"+resumeCure)
+				m.String()+" consumes, but has never sent OffsetFetch, so it does not begin a lane where the last owner stopped"+resumeFix)
 		}
 		if m.oldFetch {
 			add(lane.CauseFetchVersion, "", lane.KeepWhole, m.String()+" uses Fetch version "+strconv.Itoa(int(m.version))+
@@ -42,7 +42,7 @@ func (g *Group) Findings() (all []lane.Finding) {
 		}
 	}
 	if g.stray != nil && !g.Disproves(lane.CauseFirstFetch) {
-		add(lane.CauseFirstFetch, "", lane.KeepCut, g.stray.String()+resumeCure)
+		add(lane.CauseFirstFetch, "", lane.KeepCut, g.stray.String()+resumeFix)
 	}
 	return all
 }

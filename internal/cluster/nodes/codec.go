@@ -89,7 +89,7 @@ func Decode(b []byte) (*Image, error) {
 		}
 	}
 	if n := r.Count(3); n > 0 {
-		im.Placement = make([]Place, n)
+		im.Placement = make([]BrokerNode, n)
 	}
 	before := int64(-1)
 	for i := range im.Placement {

@@ -29,7 +29,7 @@ func nodesSamples() map[string]*nodes.Image {
 				{ID: 2, Host: "c2.example.com", Draining: true},
 				{ID: math.MaxUint64, Bootstrap: math.MaxUint16, FirstPort: math.MaxUint16, LastPort: math.MaxUint16, FirstBroker: math.MaxInt32, Gone: true, Returning: true},
 			},
-			Placement: []nodes.Place{{Broker: 0, Node: 1}, {Broker: 1, Node: 2, Trail: []uint64{1, math.MaxUint64}}, {Broker: 7, Node: 1}, {Broker: math.MaxInt32, Node: math.MaxUint64}},
+			Placement: []nodes.BrokerNode{{Broker: 0, Node: 1}, {Broker: 1, Node: 2, Trail: []uint64{1, math.MaxUint64}}, {Broker: 7, Node: 1}, {Broker: math.MaxInt32, Node: math.MaxUint64}},
 		},
 	}
 }

@@ -41,11 +41,11 @@ type Setting struct {
 	Value string `json:"value"`
 }
 
-// SharedPorts is the key of the setting by which a node says that the broker ids behind its range begin again at its first port.
+// SharedPorts is the key of the setting by which a node says that the broker ids beyond its range begin again at its first port.
 // It is among the settings, where older releases ignore it.
 const SharedPorts = "broker-ports.shared"
 
-// sharesPorts reports whether ids behind the range begin again at the first port.
+// sharesPorts reports whether ids beyond the range begin again at the first port.
 func (n *Node) sharesPorts() bool {
 	_, ok := n.findSetting(SharedPorts)
 	return ok
@@ -115,23 +115,23 @@ func (n *Node) serves() bool { return !n.Draining && !n.Gone }
 // servesBroker reports whether the node serves clients on its port of a broker.
 func (n *Node) servesBroker(broker int32) bool { return n.serves() && n.Reaches(broker) }
 
-// Place says which node is advertised for a broker id.
-type Place struct {
+// BrokerNode says which node is advertised for a broker id.
+type BrokerNode struct {
 	Broker int32
 	Node   uint64
 	// Trail lists the nodes that were advertised for it before and that clients may still have cached, ascending by id.
 	Trail []uint64
 }
 
-func (p Place) same(o Place) bool {
+func (p BrokerNode) same(o BrokerNode) bool {
 	return p.Broker == o.Broker && p.Node == o.Node && slices.Equal(p.Trail, o.Trail)
 }
 
 // Image is the replicated state of the registry. It is immutable.
 type Image struct {
-	Sequence  uint64  // one more than that of the image before; 0: nothing was ever written
-	Nodes     []Node  // by id
-	Placement []Place // by broker id
+	Sequence  uint64       // one more than that of the image before; 0: nothing was ever written
+	Nodes     []Node       // by id
+	Placement []BrokerNode // by broker id
 }
 
 // Node returns a node; false when there is no such node.
@@ -150,10 +150,10 @@ func (im *Image) HasAnnouncement(n *Node) bool {
 }
 
 // place returns where a broker id is placed.
-func (im *Image) place(broker int32) (p Place, ok bool) {
-	i, ok := slices.BinarySearchFunc(im.Placement, broker, func(p Place, id int32) int { return cmp.Compare(p.Broker, id) })
+func (im *Image) place(broker int32) (p BrokerNode, ok bool) {
+	i, ok := slices.BinarySearchFunc(im.Placement, broker, func(p BrokerNode, id int32) int { return cmp.Compare(p.Broker, id) })
 	if !ok {
-		return Place{Broker: broker}, false
+		return BrokerNode{Broker: broker}, false
 	}
 	return im.Placement[i], true
 }
@@ -251,7 +251,7 @@ func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequ
 
 // Same reports whether two images are equal, apart from their sequence numbers.
 func (im *Image) Same(o *Image) bool {
-	return slices.EqualFunc(im.Placement, o.Placement, Place.same) &&
+	return slices.EqualFunc(im.Placement, o.Placement, BrokerNode.same) &&
 		slices.EqualFunc(im.Nodes, o.Nodes, func(a, b Node) bool { return a.Gone == b.Gone && a.Returning == b.Returning && a.sameAnnouncement(&b) })
 }
 

@@ -33,7 +33,7 @@ func TestSharedPorts(t *testing.T) {
 
 	// Where fewer ports are shared, two ids can meet that have ports of their own elsewhere.
 	few := Node{ID: 2, FirstPort: 9193, LastPort: 9194, Settings: shared}
-	im := &Image{Nodes: []Node{n, few}, Placement: []Place{{Broker: 1001, Node: 2}, {Broker: 1002, Node: 2}, {Broker: 1003, Node: 2}}}
+	im := &Image{Nodes: []Node{n, few}, Placement: []BrokerNode{{Broker: 1001, Node: 2}, {Broker: 1002, Node: 2}, {Broker: 1003, Node: 2}}}
 	for id, want := range map[int32]uint64{1001: 2, 1002: 2, 1003: 1} {
 		told, ok := im.Advertiser(id)
 		require.True(t, ok)
@@ -58,7 +58,7 @@ func TestAnIDWithoutAPlaceHasAnAdvertiser(t *testing.T) {
 	_, ok = im.Advertiser(99)
 	require.False(t, ok, "nobody has a port for it")
 
-	im.Placement = []Place{{Broker: 1, Node: 2}}
+	im.Placement = []BrokerNode{{Broker: 1, Node: 2}}
 	n, _ = im.Advertiser(1)
 	require.Equal(t, uint64(2), n.ID, "what is placed counts")
 	im.Nodes[1].LastPort = im.Nodes[1].FirstPort

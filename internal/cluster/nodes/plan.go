@@ -64,7 +64,7 @@ func (im *Image) Plan(members []Member, brokers []int32, racks Racks) *Image {
 }
 
 // orphaned reports whether a broker id is placed on a node that does not serve it any more.
-func (im *Image) orphaned(p Place) bool {
+func (im *Image) orphaned(p BrokerNode) bool {
 	n, ok := im.Node(p.Node)
 	return !ok || !n.servesBroker(p.Broker)
 }
@@ -90,7 +90,7 @@ func (im *Image) rebalance(before *Image, brokers []int32, racks Racks) {
 		}
 	}
 	if len(eligible) == 0 {
-		im.Placement = slices.DeleteFunc(slices.Clone(before.Placement), func(p Place) bool { _, ok := im.Node(p.Node); return !ok })
+		im.Placement = slices.DeleteFunc(slices.Clone(before.Placement), func(p BrokerNode) bool { _, ok := im.Node(p.Node); return !ok })
 		return
 	}
 	all := slices.Clone(brokers)
@@ -100,13 +100,13 @@ func (im *Image) rebalance(before *Image, brokers []int32, racks Racks) {
 	slices.Sort(all)
 	all = slices.Compact(all)
 	im.Placement = im.spreadReachable(all, racks, eligible, before.placeOrDefault)
-	if len(brokers) > 0 && !slices.EqualFunc(im.Placement, before.Placement, Place.same) {
+	if len(brokers) > 0 && !slices.EqualFunc(im.Placement, before.Placement, BrokerNode.same) {
 		im.Placement = im.spreadReachable(brokers, racks, eligible, before.placeOrDefault)
 	}
 }
 
 // placeOrDefault returns the place of a broker id, or the default of [Image.Advertiser] if it has none; the node may then be 0.
-func (im *Image) placeOrDefault(broker int32) Place {
+func (im *Image) placeOrDefault(broker int32) BrokerNode {
 	p, ok := im.place(broker)
 	if !ok {
 		n, _ := im.Advertiser(broker)
@@ -116,8 +116,8 @@ func (im *Image) placeOrDefault(broker int32) Place {
 }
 
 // spread divides the broker ids evenly among the nodes and moves as few as possible. A moved id prefers a node of its trail.
-func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Place {
-	out := make([]Place, len(brokers))
+func spread(brokers []int32, among []uint64, held func(broker int32) BrokerNode) []BrokerNode {
+	out := make([]BrokerNode, len(brokers))
 	has := make(map[uint64]int, len(among))
 	for i, b := range brokers {
 		out[i] = held(b)
@@ -140,7 +140,7 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 		}
 	}
 	// An id is the first to move if a node that needs ids had it before: clients may still know that address.
-	wanted := func(p *Place) bool {
+	wanted := func(p *BrokerNode) bool {
 		return slices.ContainsFunc(p.Trail, func(n uint64) bool { return slices.Contains(short, n) })
 	}
 	moves := make([]bool, len(out))
@@ -173,7 +173,7 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 }
 
 // move puts a broker id on another node.
-func (p *Place) move(to uint64) {
+func (p *BrokerNode) move(to uint64) {
 	trail := slices.DeleteFunc(slices.Clone(p.Trail), func(n uint64) bool { return n == to })
 	if i, ok := slices.BinarySearch(trail, p.Node); !ok && p.Node != 0 {
 		trail = slices.Insert(trail, i, p.Node)

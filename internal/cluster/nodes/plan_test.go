@@ -168,7 +168,7 @@ func TestPlanIsBalancedAndMovesLeast(t *testing.T) {
 		ids := brokers(int32(rapid.IntRange(0, 6).Draw(t, "brokers")))
 		for _, b := range ids {
 			if n := rapid.SampledFrom(append([]uint64{0}, all...)).Draw(t, "place"); n != 0 {
-				im.Placement = append(im.Placement, Place{Broker: b, Node: n})
+				im.Placement = append(im.Placement, BrokerNode{Broker: b, Node: n})
 			}
 		}
 		var seen []Member

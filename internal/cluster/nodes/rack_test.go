@@ -58,7 +58,7 @@ func TestPlanWithRacksMovesLeast(t *testing.T) {
 		ids := brokers(int32(rapid.IntRange(1, 5).Draw(t, "brokers")))
 		for _, b := range ids {
 			racks[b] = rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "broker's rack")
-			im.Placement = append(im.Placement, Place{Broker: b, Node: rapid.SampledFrom(all).Draw(t, "place")})
+			im.Placement = append(im.Placement, BrokerNode{Broker: b, Node: rapid.SampledFrom(all).Draw(t, "place")})
 		}
 		valid := func(p []uint64) bool {
 			byRack := map[string][]uint64{}

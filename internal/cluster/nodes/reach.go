@@ -61,7 +61,7 @@ func (p Period) Overlap(o Period) time.Duration { return max(0, min(p.From, o.Fr
 
 // spreadReachable is spread, except that a broker id goes only to nodes that reach the broker, and of those to the ones in its rack.
 // If none reaches it, the id stays where it is.
-func (im *Image) spreadReachable(brokers []int32, racks Racks, eligible []uint64, held func(broker int32) Place) []Place {
+func (im *Image) spreadReachable(brokers []int32, racks Racks, eligible []uint64, held func(broker int32) BrokerNode) []BrokerNode {
 	type class struct {
 		nodes   []uint64
 		brokers []int32
@@ -81,10 +81,10 @@ func (im *Image) spreadReachable(brokers []int32, racks Racks, eligible []uint64
 		}
 		classes[i].brokers = append(classes[i].brokers, b)
 	}
-	out := make([]Place, 0, len(brokers))
+	out := make([]BrokerNode, 0, len(brokers))
 	for _, c := range classes {
 		out = append(out, spread(c.brokers, c.nodes, held)...)
 	}
-	slices.SortFunc(out, func(a, b Place) int { return cmp.Compare(a.Broker, b.Broker) })
+	slices.SortFunc(out, func(a, b BrokerNode) int { return cmp.Compare(a.Broker, b.Broker) })
 	return out
 }

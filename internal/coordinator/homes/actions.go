@@ -34,8 +34,8 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 		err = r.store(ctx, r.group, record, a.Record, r.machine.Reason())
 	case home.Describe:
 		result.Kafka, err = r.describe(ctx)
-	case home.Survey:
-		result.Seen, err = r.survey(ctx, r.group)
+	case home.QueryMembers:
+		result.Sightings, err = r.querySightings(ctx, r.group)
 	case home.Probe:
 		err = r.probe(ctx)
 	case home.Join:

@@ -31,8 +31,8 @@ type Config struct {
 	Enabled, Mirrors, Upgraded func() bool
 	// Selected reports whether the operator wants the daemon to coordinate a group.
 	Selected func(group string) bool
-	// Survey returns the gateways' notes of members, by group.
-	Survey func(ctx context.Context, groups []string) map[string][]transit.Member
+	// QueryMembers returns the gateways' notes of members, by group.
+	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
 	// Starts returns the offsets at which the members of a record began in the partitions that are not committed, as far as they are known.
 	Starts func(ctx context.Context, group string, record home.Record, committed map[migrate.Partition]bool) (migrate.Offsets, error)
 }
@@ -43,7 +43,7 @@ type Driver struct {
 	pool    *guardmember.Pool
 	loop    *coordinator.Loop
 	mirror  *migrate.Mirror
-	surveys chan surveyRequest
+	queries chan memberQuery
 	elected chan struct{} // capacity 1
 	turns   chan struct{} // a semaphore of takeovers
 	leads   atomic.Bool
@@ -62,7 +62,7 @@ func New(cfg Config) (*Driver, error) {
 		return nil, err
 	}
 	return &Driver{
-		cfg: cfg, pool: pool, surveys: make(chan surveyRequest), elected: make(chan struct{}, 1), endTerm: func() {},
+		cfg: cfg, pool: pool, queries: make(chan memberQuery), elected: make(chan struct{}, 1), endTerm: func() {},
 		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
 	}, nil
 }
@@ -122,7 +122,7 @@ func (d *Driver) runTerm(ctx context.Context) {
 	d.mu.Lock()
 	d.term, d.endTerm = ctx, cancel
 	d.mu.Unlock()
-	d.running.Go(func() { d.serveSurveys(ctx) })
+	d.running.Go(func() { d.serveQueries(ctx) })
 	for more := d.leads.Load(); more; more = await.Sleep(ctx, scanInterval) {
 		d.scan()
 	}

@@ -61,7 +61,7 @@ func (r *runner) senders(ctx context.Context) (senders []guardmember.Identity) {
 	if guard, held := r.pool.Identity(r.group); held {
 		return append(senders, guard)
 	}
-	for _, m := range r.cfg.Survey(ctx, []string{r.group})[r.group] {
+	for _, m := range r.cfg.QueryMembers(ctx, []string{r.group})[r.group] {
 		senders = append(senders, guardmember.Identity{MemberID: m.ID, Generation: m.Generation})
 	}
 	return append(senders, guardmember.Identity{Generation: -1}) // a failed join has removed them all

@@ -38,7 +38,7 @@ func (c Client) MissingACLs(ctx context.Context, mirror bool) (missing []string,
 	if deleted.ErrorCode == kerr.GroupAuthorizationFailed.Code {
 		missing = append(missing, "DELETE on all groups")
 	}
-	topics, err := c.SurveyTopics(ctx)
+	topics, err := c.ListTopicRights(ctx)
 	if len(topics.Unreadable) > 0 {
 		missing = append(missing, topics.MissingACL())
 	}
@@ -59,21 +59,21 @@ func (c Client) MayJoin(ctx context.Context, group string) (bool, error) {
 	return false, failed
 }
 
-// TopicSurvey describes the topics that a user may describe, without internal ones. A topic whose operations the broker does not report
+// TopicRights describes the topics that a user may describe, without internal ones. A topic whose operations the broker does not report
 // is neither readable nor unreadable.
-type TopicSurvey struct {
+type TopicRights struct {
 	Readable   int
 	Unreadable []string // sorted
 	WithoutIDs bool     // some have no topic id
 }
 
 // MissingACL names the ACL for the unreadable topics.
-func (s TopicSurvey) MissingACL() string {
+func (s TopicRights) MissingACL() string {
 	return fmt.Sprintf("READ on %d of the topics, such as %s", len(s.Unreadable), strings.Join(s.Unreadable[:min(3, len(s.Unreadable))], ", "))
 }
 
-// SurveyTopics lists all topics as the client's user.
-func (c Client) SurveyTopics(ctx context.Context) (s TopicSurvey, err error) {
+// ListTopicRights lists all topics as the client's user.
+func (c Client) ListTopicRights(ctx context.Context) (s TopicRights, err error) {
 	resp, err := (&kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}).RequestWith(ctx, c)
 	if err != nil {
 		return s, err

@@ -10,7 +10,7 @@ const (
 	maxMarkerBytes = headerBytes + 17 // with commitRecord
 )
 
-// Marker is a kind of batch without data, and no transaction marker. A client that reads one goes on behind it, although it got no record from there: so it comes to the end
+// Marker is a kind of batch without data, and no transaction marker. A client that reads one goes on after it, although it got no record from there: so it comes to the end
 // of a log whose last records are another partition's.
 type Marker int
 

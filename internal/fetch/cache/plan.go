@@ -72,7 +72,7 @@ func (l *logCache) plan(offsets int64) (maxBytes int32, takes int64) {
 }
 
 // readAhead begins the next read of a reader that is at an offset, if the log's share of the cache has space for it; takes is that of
-// [logCache.plan]. It looks behind segments in memory, and behind responses that are being divided: readers that are faster than the daemon
+// [logCache.plan]. It looks beyond segments in memory, and beyond responses that are being divided: readers that are faster than the daemon
 // thus keep Kafka and two processors busy with one log.
 func (l *logCache) readAhead(bucket int32, from, takes int64, now time.Time) {
 	if l.sizes.batches == 0 {

@@ -122,7 +122,7 @@ func (s *summaries) judge(k summary.Key, epoch, bucket int32, span summary.Span)
 		all = append(all, current...)
 	}
 	verdict = summary.Judge(all, k.Committed, bucket, span)
-	if plant.ForgottenStretch && verdict == summary.Empty && s.logs[k] == nil {
+	if plant.ForgottenEmptyRange && verdict == summary.Empty && s.logs[k] == nil {
 		verdict = summary.Unknown
 	}
 	return verdict, true

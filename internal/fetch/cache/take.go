@@ -67,8 +67,8 @@ type Result struct {
 	after   int64    // the offset after the last record
 	reached position // from after up to here the log has no record of the part
 	full    bool     // the next batch exceeds a limit
-	backlog bool     // the log goes on behind reached, and is being read
-	// deferred says that the records behind reached stay in the spill file while the fetch waits for bounds.
+	backlog bool     // the log goes on after reached, and is being read
+	// deferred says that the records after reached stay in the spill file while the fetch waits for bounds.
 	deferred bool
 	// verifying is when the request was sent without which the result lacks bounds; zero: there is none.
 	verifying time.Time
@@ -192,7 +192,7 @@ func (p *Part) unpinLocked() {
 	p.Records = nil
 }
 
-// readOn has the log read behind the records of a result, and returns the error of the read for which the part waits.
+// readOn has the log read after the records of a result, and returns the error of the read for which the part waits.
 func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	if p.withheld(l.bounds) {
 		return 0

@@ -28,9 +28,9 @@ type Query struct {
 	Cursors []fetch.Cursor
 	// List is how many of the next records of each cursor are wanted. The cursors must be of key ranges.
 	List int
-	// Evidence has positions that a daemon has seen the log reach, and Seen is when they last held; see [watch.Watch.Judge].
-	Evidence []keyrange.Position
-	Seen     time.Time
+	// Evidence has positions that a daemon has seen the log reach, and EvidenceAt is when they last held; see [watch.Watch.Judge].
+	Evidence   []keyrange.Position
+	EvidenceAt time.Time
 }
 
 // Result answers a [Query]. All of it describes one and the same log.

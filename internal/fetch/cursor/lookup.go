@@ -142,7 +142,7 @@ func (r *lookup) result(ctx context.Context, w *logWork, q *Query) Result {
 	}
 	out := Result{Bounds: w.bounds, Next: make([]Next, len(q.Cursors))}
 	for _, p := range q.Evidence {
-		verdict := r.cfg.Watch.Judge(ctx, w.log, p, q.Seen)
+		verdict := r.cfg.Watch.Judge(ctx, w.log, p, q.EvidenceAt)
 		if verdict.Code != 0 || verdict.Generation != w.bounds.Generation {
 			return Result{Code: cmp.Or(verdict.Code, codeNotLeader)}
 		}

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// Interval is the time between two surveys of the topics that [Tracker.ReadsCommitted] is asked for.
+	// Interval is the time between two polls of the topics that [Tracker.ReadsCommitted] is asked for.
 	Interval = time.Second
-	// validFor is how long a survey vouches for read_committed.
+	// validFor is how long a poll vouches for read_committed.
 	validFor = 5 * Interval
-	// wantedFor is how long a topic is surveyed after it was asked for.
+	// wantedFor is how long a topic is polled after it was asked for.
 	wantedFor = 30 * time.Second
 	// standbyAfter is when a member without a partition of a topic is no longer expected to fetch it.
 	standbyAfter = 10 * time.Second
@@ -64,9 +64,9 @@ type group struct {
 	topics  map[string]*isolation
 }
 
-// isolation is the result of the surveys of a group's topic.
+// isolation is the result of the polls of a group's topic.
 type isolation struct {
-	surveyed    time.Time
+	polled      time.Time
 	committed   bool // certain, for the present members
 	uncommitted bool // likely; it outlasts the members
 }
@@ -208,10 +208,10 @@ func (t *Tracker) ReadsCommitted(group, topic string) bool {
 	if g == nil || g.topics[topic] == nil {
 		return false
 	}
-	return g.topics[topic].committed && now.Sub(g.topics[topic].surveyed) < validFor
+	return g.topics[topic].committed && now.Sub(g.topics[topic].polled) < validFor
 }
 
-// Wanted returns the questions that keep [Tracker.ReadsCommitted] informed. All groups must be updated before they are surveyed.
+// Wanted returns the questions that keep [Tracker.ReadsCommitted] informed. All groups must be updated before they are polled.
 func (t *Tracker) Wanted() (questions []Question) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -75,14 +75,14 @@ func (r *rig) run() bool {
 			r.Update(group, Version{Sequence: sequence}, nil)
 		}
 		r.Sweep(r.now)
-		r.Survey(context.Background(), r.Wanted())
+		r.Poll(context.Background(), r.Wanted())
 	}
 	return r.ReadsCommitted("g", "orders")
 }
 
 func (r *rig) answer() Answer {
 	r.run()
-	return r.Survey(context.Background(), []Question{{Group: "g", Topic: "orders", Partitions: []int32{0}}})[0]
+	return r.Poll(context.Background(), []Question{{Group: "g", Topic: "orders", Partitions: []int32{0}}})[0]
 }
 
 func TestAnyDoubtDeniesReadCommitted(t *testing.T) {
@@ -125,10 +125,10 @@ func TestMembersAndGroupsMayShareAClientID(t *testing.T) {
 	r.consumers = nil
 	require.True(t, r.run(), "members that pause keep their level")
 	r.now = r.now.Add(validFor)
-	require.False(t, r.ReadsCommitted("g", "orders"), "the survey is old")
+	require.False(t, r.ReadsCommitted("g", "orders"), "the poll is old")
 	require.True(t, r.run())
 	r.assign("g", assignment{"a": {0}, "c": {1}})
-	require.False(t, r.ReadsCommitted("g", "orders"), "before the next survey")
+	require.False(t, r.ReadsCommitted("g", "orders"), "before the next poll")
 }
 
 func TestAnEmptyGroupKeepsTheLevelOfItsLastMembers(t *testing.T) {

@@ -35,7 +35,7 @@ const (
 // last byte is the checksum of the two before.
 var lz4Header = []byte{0x04, 0x22, 0x4D, 0x18, lz4Version | lz4Independent, 0x40, 0x82}
 
-// unlz4 appends the content of the first frame of src to dst. As in Kafka's clients, bytes behind the frame are ignored.
+// unlz4 appends the content of the first frame of src to dst. As in Kafka's clients, bytes after the frame are ignored.
 func unlz4(dst, src []byte) ([]byte, error) {
 	if len(src) < len(lz4Header) {
 		return dst, io.ErrUnexpectedEOF

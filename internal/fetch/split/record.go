@@ -44,7 +44,7 @@ func next(records []byte) (r record, err error) {
 	return r, nil
 }
 
-// varint reads the number at an index of b and returns the index behind it, or -1 if there is none. Most numbers of a record have one
+// varint reads the number at an index of b and returns the index after it, or -1 if there is none. Most numbers of a record have one
 // byte or two.
 func varint(b []byte, at int) (int64, int) {
 	if at+1 < len(b) {

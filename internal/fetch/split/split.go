@@ -238,7 +238,7 @@ func (s *Splitter) decode() error {
 	}
 	if !c.Partial && at < len(o.records) {
 		s.entries = s.entries[:before]
-		return errors.New("there is more behind its last record")
+		return errors.New("there is more after its last record")
 	}
 	if size > 0 {
 		s.sources = append(s.sources, source{o.header, o.records[:at], o.aborted})

@@ -39,8 +39,8 @@ const (
 
 var errSearchLimit = errors.New("the key is not among the newest records")
 
-// KeyPlace is a record that has a key.
-type KeyPlace struct {
+// KeyRecord is a record that has a key.
+type KeyRecord struct {
 	Partition int32
 	Offset    int64
 	timestamp int64
@@ -59,7 +59,7 @@ type keyQuery struct {
 }
 
 type keyResult struct {
-	places []KeyPlace
+	places []KeyRecord
 	err    error
 	at     time.Time
 }
@@ -67,7 +67,7 @@ type keyResult struct {
 // Find returns one record with the key for each partition of a known topic or view in which it found the key, the newest first. If it
 // found none, the error says why. It reads backwards from the log end offsets, for at most 64 MiB and 3 s (longer at slow brokers),
 // and at the offsets in committed (by partition), where a stuck key would be.
-func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs *watch.Watch, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
+func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs *watch.Watch, topic string, key []byte, committed map[int32]int64) ([]KeyRecord, error) {
 	bounded, cancel := context.WithTimeout(ctx, from.dir.Patience(searchTime))
 	defer cancel()
 	f.mu.Lock()
@@ -79,14 +79,14 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs 
 	if r, ok := f.results[q]; ok {
 		return r.places, r.err
 	}
-	s := keySearch{source: from, batches: new(split.Splitter), key: key, found: map[int32]KeyPlace{}}
+	s := keySearch{source: from, batches: new(split.Splitter), key: key, found: map[int32]KeyRecord{}}
 	s.view = d.Views().Named(topic)
 	if s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
 	}
 	s.run(bounded, logs, committed)
 	r := keyResult{at: now}
-	r.places = slices.SortedFunc(maps.Values(s.found), func(a, b KeyPlace) int {
+	r.places = slices.SortedFunc(maps.Values(s.found), func(a, b KeyRecord) int {
 		return cmp.Or(cmp.Compare(b.timestamp, a.timestamp), cmp.Compare(a.Partition, b.Partition))
 	})
 	if len(r.places) == 0 {
@@ -108,9 +108,9 @@ type keySearch struct {
 	view    *view.View
 	key     []byte
 
-	found map[int32]KeyPlace // by real partition
-	read  int                // bytes
-	err   error              // the first reason why records were left out
+	found map[int32]KeyRecord // by real partition
+	read  int                 // bytes
+	err   error               // the first reason why records were left out
 }
 
 func (s *keySearch) run(ctx context.Context, w *watch.Watch, committed map[int32]int64) {
@@ -130,7 +130,7 @@ func (s *keySearch) run(ctx context.Context, w *watch.Watch, committed map[int32
 			start, end := bounds[p].Start, bounds[p].High
 			from := max(start, end-window)
 			err := s.search(ctx, logs[p], from, end)
-			if at, ok := committed[s.view.Place(p, s.key, 0)]; ok && err == nil && window == searchWindow {
+			if at, ok := committed[s.view.PartitionFor(p, s.key, 0)]; ok && err == nil && window == searchWindow {
 				err = s.search(ctx, logs[p], max(at, start), min(at+window, from))
 			}
 			bounds[p].High, s.err = from, cmp.Or(s.err, err)
@@ -159,7 +159,7 @@ func (s *keySearch) fetch(ctx context.Context, q scan.Request) (scan.Response, e
 func (s *keySearch) search(ctx context.Context, log fetch.Log, from, end int64) error {
 	visit := func(r split.Record) {
 		if r.Key != nil && bytes.Equal(r.Key, s.key) && r.Offset >= s.found[log.Partition].Offset {
-			s.found[log.Partition] = KeyPlace{s.view.Place(log.Partition, r.Key, r.Offset), r.Offset, r.Timestamp}
+			s.found[log.Partition] = KeyRecord{s.view.PartitionFor(log.Partition, r.Key, r.Offset), r.Offset, r.Timestamp}
 		}
 	}
 	for page, err := range scan.Fetch(s.fetch).Scan(ctx, log, from, end, scan.ReadUncommitted) {

@@ -47,7 +47,7 @@ type Facts struct {
 	Wall    int64 // Unix milliseconds
 	Lanes   int   // the most that one partition has; 0: none is split
 	Known   bool  // every lane has a recent lookup
-	Repeats bool  // a committed record may lie behind an unprocessed one, and would come again after a merge
+	Repeats bool  // a committed record may lie after an unprocessed one, and would come again after a merge
 	// NoMerge is the reason why the lanes must not be merged; "": they may.
 	NoMerge string
 

@@ -15,7 +15,7 @@ import (
 const (
 	// ParkedKeys is read as [Keys], and set to a [KeyChange], both in JSON.
 	ParkedKeys = "coordinatord.keys"
-	// FindPrefix and a [KeyQuery] in JSON form the name of a read-only config, whose value is a list of [Place].
+	// FindPrefix and a [KeyQuery] in JSON form the name of a read-only config, whose value is a list of [PartitionSlots].
 	FindPrefix = "coordinatord.keys.find="
 )
 
@@ -130,8 +130,8 @@ type KeyQuery struct {
 	Key    []byte `json:"key,omitempty"`
 }
 
-// Place is the slots from Lo to Hi, inclusive, of a real partition.
-type Place struct {
+// PartitionSlots is the slots from Lo to Hi, inclusive, of a real partition.
+type PartitionSlots struct {
 	Partition int32  `json:"partition"`
 	Lo        uint32 `json:"lo"`
 	Hi        uint32 `json:"hi"`

@@ -19,7 +19,7 @@ const calm = 5 * time.Second
 
 // settled waits until exactly these workers have each a part of the one partition, and nothing moves.
 func settled(ctx context.Context, api, group string, workers []string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, fmt.Errorf("%d workers did not come to rest", len(workers)))
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, fmt.Errorf("%d workers did not settle", len(workers)))
 	defer cancel()
 	var last []httpapi.Range
 	var since time.Time

@@ -18,7 +18,7 @@ const (
 )
 
 // rangeSpeed compares workers that share the one partition of a topic with a plain consumer of it, and with a share group.
-// A backlog becomes visible to the workers, all of it at once, when they have come to rest.
+// A backlog becomes visible to the workers, all of it at once, when they have settled.
 func rangeSpeed(ctx context.Context, e *env) error {
 	d, api, err := speedDaemon(ctx, e)
 	if err != nil {

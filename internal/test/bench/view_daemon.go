@@ -62,7 +62,7 @@ func (d *viewDaemon) createView(ctx context.Context, t *filledTopic, factor int)
 	var key []byte
 	for offset := range t.perPartition {
 		key = appendKey(key[:0], offset)
-		b.shares[v.Bucket(v.Place(0, key, int64(offset))).Index].records += t.partitions
+		b.shares[v.Bucket(v.PartitionFor(0, key, int64(offset))).Index].records += t.partitions
 	}
 	return b, nil
 }

@@ -71,7 +71,7 @@ func TestStagedOffsetsOfAView(t *testing.T) {
 	lab.Until(t, func() bool {
 		offsets, err := admin.FetchOffsets(testContext(t), "g")
 		return err == nil && offsets["v"][0].At == 1
-	}, "the lag of partition 0 comes to rest")
+	}, "the lag of partition 0 reaches 0")
 	awaitStable(t, d, "g", "v", unstable)
 
 	_, err := admin.UpdatePartitions(testContext(t), 2, "in")

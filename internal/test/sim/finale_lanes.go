@@ -17,7 +17,7 @@ const quiet = 15 * time.Second
 // finale plays the two acts, and then calls last.
 func (l *laneWorld) finale(last func()) {
 	if l.stalls() {
-		l.cure(func() { l.finale(last) })
+		l.fix(func() { l.finale(last) })
 		return
 	}
 	w := l.w

@@ -94,8 +94,8 @@ func (h *numbered) hasBacklog() bool {
 	return slices.ContainsFunc(p.records[min(max(h.next, 0), p.end()):], func(r record) bool { return h.means.slots.Has(r.key.slot) })
 }
 
-// cure awaits the end of all stalls. Then the operator mends the consumers, and ends the back-off by switching lanes off and on.
-func (l *laneWorld) cure(then func()) {
+// fix awaits the end of all stalls. Then the operator mends the consumers, and ends the back-off by switching lanes off and on.
+func (l *laneWorld) fix(then func()) {
 	l.await("relief", l.stalledLane, func() {
 		l.cured = true
 		l.w.wakeAll()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// read is a stretch of a virtual partition that a daemon has shown to a reader. The reads are the least that the daemons know, so they
+// read is a range of a virtual partition that a daemon has shown to a reader. The reads are the least that the daemons know, so they
 // bound their doubt about deleted offsets.
 type read struct {
 	from, to   int64
@@ -105,7 +105,7 @@ func (r *run) wasRead(x *exchange, partition int32, from, to int64) bool {
 }
 
 // mustKnowEmpty tells whether the daemons must know that a virtual partition had no record from a fetch's offset up to the log start.
-// Their memory is bounded, so this is demanded only of the stretch behind the last record.
+// Their memory is bounded, so this is demanded only of the range after the last record.
 func (r *run) mustKnowEmpty(x *exchange, p requestPartition, l *ledger) bool {
 	later := l.between(p.partition, p.offset, l.end)
 	return !slices.ContainsFunc(later, func(e entry) bool { return !e.aborted || !x.committed }) && r.wasRead(x, p.partition, p.offset, l.start)

@@ -43,7 +43,7 @@ func (m *Move) unreadFrom(v *view.View, partition int32) int64 {
 
 // hasRead reports whether the application has committed a record of the topic behind v.
 func (m *Move) hasRead(v *view.View, r *kgo.Record) bool {
-	return r.Partition < v.RealPartitions() && r.Offset < m.committed(v.Name, v.Place(r.Partition, r.Key, r.Offset))
+	return r.Partition < v.RealPartitions() && r.Offset < m.committed(v.Name, v.PartitionFor(r.Partition, r.Key, r.Offset))
 }
 
 // offsets sets the offsets of the new id.
@@ -180,7 +180,7 @@ func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 
 func (a *aligner) visit(r *kgo.Record) error {
 	from, to := a.in.From, a.in.To
-	v := to.Place(r.Partition, r.Key, r.Offset)
+	v := to.PartitionFor(r.Partition, r.Key, r.Offset)
 	read := a.hasRead(from, r)
 	first, blocked := a.unread[v]
 	if read && !blocked {

@@ -110,7 +110,7 @@ func grown(w *world, before, factor, after int32, read, unread []string) (from *
 	var state []keyed
 	for p, keys := range input {
 		for offset, key := range keys {
-			committed[old.Place(int32(p), []byte(key), int64(offset))] = int64(offset) + 1
+			committed[old.PartitionFor(int32(p), []byte(key), int64(offset))] = int64(offset) + 1
 			state = append(state, entry(0, key, key))
 		}
 	}
@@ -137,8 +137,8 @@ func requireEachOnce(t *testing.T, input log, from, to *view.View, old map[int32
 	t.Helper()
 	for p, keys := range input {
 		for offset, key := range keys {
-			v := to.Place(int32(p), []byte(key), int64(offset))
-			read := int64(offset) < old[from.Place(int32(p), []byte(key), int64(offset))]
+			v := to.PartitionFor(int32(p), []byte(key), int64(offset))
+			read := int64(offset) < old[from.PartitionFor(int32(p), []byte(key), int64(offset))]
 			reads := int64(offset) >= moved[to.Name][v].At
 			if reads && v != partitionOf(key, to.Size()) {
 				misplaced++

@@ -74,7 +74,7 @@ func (t *Topic) verify(ctx context.Context, client *kgo.Client, ledgers []ledger
 			if written.first == nil {
 				continue
 			}
-			start = written.first.Offset // behind the markers of earlier transactions
+			start = written.first.Offset // after the markers of earlier transactions
 		}
 		t.written[p] = start + written.records
 		if logs[p].end != t.written[p] || t.settings.deleted && (logs[p].start > start || logs[p].start > 0 && !t.inPlace()) {

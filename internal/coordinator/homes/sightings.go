@@ -7,18 +7,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/home"
 )
 
-// maxSurveyed bounds the groups of one survey.
-const maxSurveyed = 256
+// maxQueried bounds the groups of one query.
+const maxQueried = 256
 
-type surveyRequest struct {
+type memberQuery struct {
 	group string
 	seen  chan map[string]home.Sighting // with a buffer
 }
 
-func (d *Driver) survey(ctx context.Context, group string) (map[string]home.Sighting, error) {
-	req := surveyRequest{group, make(chan map[string]home.Sighting, 1)}
+func (d *Driver) querySightings(ctx context.Context, group string) (map[string]home.Sighting, error) {
+	req := memberQuery{group, make(chan map[string]home.Sighting, 1)}
 	select {
-	case d.surveys <- req:
+	case d.queries <- req:
 	case <-ctx.Done():
 	}
 	select {
@@ -29,22 +29,22 @@ func (d *Driver) survey(ctx context.Context, group string) (map[string]home.Sigh
 	}
 }
 
-// serveSurveys asks the gateways once for all groups that wait.
-func (d *Driver) serveSurveys(ctx context.Context) {
+// serveQueries asks the gateways once for all groups that wait.
+func (d *Driver) serveQueries(ctx context.Context) {
 	for {
 		select {
-		case first := <-d.surveys:
-			d.surveyAll(ctx, d.waitingSurveys(first))
+		case first := <-d.queries:
+			d.queryAll(ctx, d.waitingQueries(first))
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (d *Driver) waitingSurveys(requests ...surveyRequest) []surveyRequest {
-	for len(requests) < maxSurveyed {
+func (d *Driver) waitingQueries(requests ...memberQuery) []memberQuery {
+	for len(requests) < maxQueried {
 		select {
-		case req := <-d.surveys:
+		case req := <-d.queries:
 			requests = append(requests, req)
 		default:
 			return requests
@@ -53,13 +53,13 @@ func (d *Driver) waitingSurveys(requests ...surveyRequest) []surveyRequest {
 	return requests
 }
 
-func (d *Driver) surveyAll(ctx context.Context, requests []surveyRequest) {
+func (d *Driver) queryAll(ctx context.Context, requests []memberQuery) {
 	groups := make([]string, len(requests))
 	for i, req := range requests {
 		groups[i] = req.group
 	}
 	began := time.Now()
-	members := d.cfg.Survey(ctx, groups)
+	members := d.cfg.QueryMembers(ctx, groups)
 	for _, req := range requests {
 		seen := make(map[string]home.Sighting)
 		for _, m := range members[req.group] {

@@ -14,10 +14,10 @@ type Wholes struct {
 	Load    int               // of each partition; at least 1
 }
 
-// Spread gives whole partitions their owners, and moves few. Since any topic may be the only busy one, the members' numbers of each differ by
+// AssignWholes gives whole partitions their owners, and moves few. Since any topic may be the only busy one, the members' numbers of each differ by
 // one at most. Within that it evens out the loads, and leaves no member without a load if any assignment can. loads has the members' other
 // work, and gets these partitions added. The result is a fixed point.
-func Spread(topics []Wholes, loads map[keyrange.Worker]int) {
+func AssignWholes(topics []Wholes, loads map[keyrange.Worker]int) {
 	s := make(spreader, len(topics))
 	for i, t := range topics {
 		s[i] = spread{Wholes: t, loads: loads, held: make(map[keyrange.Worker][]int, len(t.Members)+1)}

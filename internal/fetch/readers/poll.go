@@ -27,8 +27,8 @@ type Answer struct {
 // Position has the first and the last fetch offset of a partition's owner, the lowest ones if it has several; -1: not known.
 type Position struct{ Began, Last int64 }
 
-// survey is one call of [Tracker.Survey].
-type survey struct {
+// poll is one call of [Tracker.Poll].
+type poll struct {
 	*Tracker
 	began    time.Time
 	queries  []Query
@@ -42,9 +42,9 @@ type clientTopic struct {
 	topic  string
 }
 
-// Survey asks all daemons, and returns an answer for each question.
-func (t *Tracker) Survey(ctx context.Context, questions []Question) []Answer {
-	s := survey{Tracker: t, began: t.cfg.Now(), index: make(map[clientTopic]int), complete: true}
+// Poll asks all daemons, and returns an answer for each question.
+func (t *Tracker) Poll(ctx context.Context, questions []Question) []Answer {
+	s := poll{Tracker: t, began: t.cfg.Now(), index: make(map[clientTopic]int), complete: true}
 	for i := range questions {
 		s.plan(&questions[i])
 	}
@@ -64,7 +64,7 @@ func (q *Question) wants(partition int32) bool {
 }
 
 // plan adds the queries for a question.
-func (s *survey) plan(q *Question) {
+func (s *poll) plan(q *Question) {
 	id, known := s.cfg.TopicID(q.Topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +95,7 @@ func (s *survey) plan(q *Question) {
 	}
 }
 
-func (s *survey) ask(ctx context.Context) {
+func (s *poll) ask(ctx context.Context) {
 	for i := range s.queries {
 		slices.Sort(s.queries[i].Numbers)
 		s.queries[i].Numbers = slices.Compact(s.queries[i].Numbers)
@@ -112,7 +112,7 @@ func (s *survey) ask(ctx context.Context) {
 	}
 }
 
-func (s *survey) answer(q *Question) (a Answer) {
+func (s *poll) answer(q *Question) (a Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.groups[q.Group]
@@ -134,7 +134,7 @@ func (s *survey) answer(q *Question) (a Answer) {
 		seen.Add(Report{Committed: r.Committed || m.committed, Uncommitted: r.Uncommitted})
 		if q.prove {
 			mt.refuted = r.Uncommitted
-			mt.proven = !r.Uncommitted && (mt.proven || s.proves(r, m, q.Topic, level.surveyed))
+			mt.proven = !r.Uncommitted && (mt.proven || s.proves(r, m, q.Topic, level.polled))
 		}
 		for assigned, h := range mt.holdings {
 			if q.wants(assigned.Partition) {
@@ -146,7 +146,7 @@ func (s *survey) answer(q *Question) (a Answer) {
 		level.uncommitted = !seen.Committed
 	}
 	if q.prove {
-		level.surveyed = s.began
+		level.polled = s.began
 		level.committed = s.complete && g.allProven(q.Topic, s.began)
 	}
 	a.Uncommitted = level.uncommitted
@@ -171,14 +171,14 @@ func (r *Report) of(number int32) []Fetch {
 }
 
 // proves reports whether one of the fetches is a member's. Others may share its client id and host: a former owner, or members of
-// other groups. So one of its numbers must have been fetched since it was assigned and since the last survey, on a connection for each
+// other groups. So one of its numbers must have been fetched since it was assigned and since the last poll, on a connection for each
 // member that holds it.
-func (s *survey) proves(r *Report, m *member, topic string, surveyed time.Time) bool {
-	if !s.complete || s.began.Sub(surveyed) >= validFor {
+func (s *poll) proves(r *Report, m *member, topic string, polled time.Time) bool {
+	if !s.complete || s.began.Sub(polled) >= validFor {
 		return false
 	}
 	for a, h := range m.topics[topic].holdings {
-		recent := s.fetchedAfter(s.fetchedAfter(r.of(a.Number), h.before), surveyed)
+		recent := s.fetchedAfter(s.fetchedAfter(r.of(a.Number), h.before), polled)
 		if len(recent) >= s.holders[holderKey{m.client, topic, a.Number}] {
 			return true
 		}
@@ -186,14 +186,14 @@ func (s *survey) proves(r *Report, m *member, topic string, surveyed time.Time) 
 	return false
 }
 
-// fetchedAfter returns the fetches with a request after a time. Reports are made after the survey began, so it errs towards none.
-func (s *survey) fetchedAfter(fetches []Fetch, t time.Time) []Fetch {
+// fetchedAfter returns the fetches with a request after a time. Reports are made after the poll began, so it errs towards none.
+func (s *poll) fetchedAfter(fetches []Fetch, t time.Time) []Fetch {
 	return slices.DeleteFunc(slices.Clone(fetches), func(f Fetch) bool { return !s.began.Add(-f.Idle).After(t) })
 }
 
 // position returns the position of a holding's member, given the fetches of its number by its client, and how many members these may
 // belong to. Among fetches that it cannot tell apart it takes the lowest offsets, so that lag errs upwards.
-func (s *survey) position(h *holding, fetches []Fetch, holders int) Position {
+func (s *poll) position(h *holding, fetches []Fetch, holders int) Position {
 	active := s.fetchedAfter(fetches, h.before)
 	if len(active) >= holders { // the others are of former owners
 		fetches = active

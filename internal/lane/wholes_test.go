@@ -32,7 +32,7 @@ func mostAtWork(topics []Wholes, busy uint) (most int) {
 	return most
 }
 
-func TestSpreadEmploysAsManyMembersAsAnyAssignor(t *testing.T) {
+func TestAssignWholesEmploysAsManyMembersAsAnyAssignor(t *testing.T) {
 	worker := rapid.SampledFrom([]keyrange.Worker{1, 2, 3, 4, 5, 6})
 	rapid.Check(t, func(t *rapid.T) {
 		topics := make([]Wholes, rapid.IntRange(1, 5).Draw(t, "topics"))
@@ -44,7 +44,7 @@ func TestSpreadEmploysAsManyMembersAsAnyAssignor(t *testing.T) {
 			}
 		}
 		busy := worker.Draw(t, "busy")
-		Spread(topics, map[keyrange.Worker]int{busy: 1})
+		AssignWholes(topics, map[keyrange.Worker]int{busy: 1})
 		atWork := map[keyrange.Worker]bool{busy: true}
 		for _, topic := range topics {
 			require.Subset(t, topic.Members, topic.Owners)
@@ -57,14 +57,14 @@ func TestSpreadEmploysAsManyMembersAsAnyAssignor(t *testing.T) {
 		}
 		require.Len(t, atWork, mostAtWork(topics, 1<<busy))
 		before := fmt.Sprint(topics)
-		Spread(topics, map[keyrange.Worker]int{busy: 1})
+		AssignWholes(topics, map[keyrange.Worker]int{busy: 1})
 		require.Equal(t, before, fmt.Sprint(topics), "a fixed point")
 	})
 }
 
-func TestSpreadMovesAChainOfPartitionsForAnIdleMember(t *testing.T) {
+func TestAssignWholesMovesAChainOfPartitionsForAnIdleMember(t *testing.T) {
 	type workers = []keyrange.Worker
 	topics := []Wholes{{workers{2}, workers{1, 2}, 1}, {workers{3}, workers{2, 3}, 1}, {workers{3}, workers{3}, 1}}
-	Spread(topics, make(map[keyrange.Worker]int))
+	AssignWholes(topics, make(map[keyrange.Worker]int))
 	require.Equal(t, workers{1, 2, 3}, slices.Concat(topics[0].Owners, topics[1].Owners, topics[2].Owners))
 }
