@@ -40,14 +40,14 @@ const (
 // Balancer is the state of one set of members with the same topics. The zero value is ready.
 type Balancer struct {
 	state     State
-	members   map[keyrange.Worker]*member
-	typical   float64         // the rate of an ordinary member at the last trial; 0: there was none
-	movedAt   time.Duration   // of the last division
-	cause     Cause           // likewise
-	settledAt time.Duration   // when the members had it
-	moveTime  time.Duration   // between the two
-	trialAt   time.Duration   // the earliest time for the next trial
-	recent    []time.Duration // of the divisions for a backlog within the horizon, since the members last changed
+	members   map[keyrange.Worker]*member // exactly those of the last input; nil before the first
+	typical   float64                     // the rate of an ordinary member at the last trial; 0: there was none
+	movedAt   time.Duration               // of the last division
+	cause     Cause                       // likewise
+	settledAt time.Duration               // when the members had it
+	moveTime  time.Duration               // between the two
+	trialAt   time.Duration               // the earliest time for the next trial
+	recent    []time.Duration             // of the divisions for a backlog within the horizon, since the members last changed
 	use       Use
 }
 

@@ -40,8 +40,8 @@ type Machine struct {
 
 // phaseState starts anew with each record.
 type phaseState struct {
-	epoch   uint64
-	began   time.Time
+	epoch   uint64    // of the record; another one resets all these fields
+	began   time.Time // when Next first saw that epoch; zero before the first call
 	last    Op        // the action whose result Next gets; Wait at first
 	kafka   Group     // its last description
 	settled time.Time // since when that has had the same members and no rebalance; zero: not so

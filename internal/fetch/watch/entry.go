@@ -52,12 +52,12 @@ type entry struct {
 	high        atomic.Int64 // equals bounds.High
 
 	mu         sync.Mutex
-	used       time.Time
-	bounds     Bounds    // has an error code until the first response
-	doubted    time.Time // when a position of a higher epoch was first judged in this generation; zero: never
-	lowerSince time.Time // since when all listed epochs are below bounds.Epoch; zero: the last one was not
-	shrinks    []shrink  // oldest first
-	ends       []*endLookup
+	used       time.Time    // the entry may be dropped keptFor after it
+	bounds     Bounds       // has an error code until the first response
+	doubted    time.Time    // when a position of a higher epoch was first judged in this generation; zero: never
+	lowerSince time.Time    // since when all listed epochs are below bounds.Epoch; zero: the last one was not
+	shrinks    []shrink     // oldest first
+	ends       []*endLookup // at most maxEnds, oldest first; one for each epoch and generation
 	marks      marks
 }
 

@@ -64,23 +64,23 @@ func (c Culprit) String() string {
 
 // Probe watches one group, and searches when it stalls. The zero value has seen nothing.
 type Probe struct {
-	state      State
-	enteredAt  time.Duration
+	state      State         // only enter changes it
+	enteredAt  time.Duration // when state was set; at most now
 	now, after time.Duration // as of the last step
-	version    uint64
-	events     []Event
-	note       string
+	version    uint64        // never falls
+	events     []Event       // not yet taken, oldest first
+	note       string        // empty unless BackedOff
 
 	logs     map[Log]logState
-	rests    []*rest // in the order of the positions
-	byPart   map[Part]*rest
-	convicts []convict
+	rests    []*rest        // in the order of the positions
+	byPart   map[Part]*rest // indexes rests
+	convicts []convict      // oldest first; at most maxConvicts
 
-	search  // zero unless it is running
-	culprit Culprit
+	search          // zero unless it is running
+	culprit Culprit // valid in the state Parking
 
-	vain       int // probes in a row that ended without blame
-	backoffEnd time.Duration
+	vain       int           // probes in a row that ended without blame
+	backoffEnd time.Duration // no search begins before it
 }
 
 // State returns the present state.

@@ -22,8 +22,8 @@ type App struct {
 	// Target is the factor to which the changelogs may have been grown: a multiple of Factor. In the phase Open, a higher one is left
 	// from an abandoned attempt.
 	Target     int32       `json:"target"`
-	Inputs     []Input     `json:"inputs"`               // by name
-	Changelogs []Changelog `json:"changelogs,omitempty"` // by name
+	Inputs     []Input     `json:"inputs"`               // ascending by name; empty only in the phase None
+	Changelogs []Changelog `json:"changelogs,omitempty"` // ascending by name; none is also an input
 	// ClientIDs are prefixes of the client.id that the application sets. Its default client ids are always in the scope.
 	ClientIDs []string `json:"client_ids,omitempty"`
 	// Note is the command's own text, for a later run. The daemon does not read it.
