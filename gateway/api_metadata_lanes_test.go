@@ -47,7 +47,7 @@ func (c *rawClient) describedPartitions(clientID string, limit int32, names ...s
 	}
 }
 
-func TestMetadataShowsLanesToViewersOnly(t *testing.T) {
+func TestMetadataShowsLanesToScopedClientsOnly(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newScopeStand(t, 3, 3)
 		c := dialRaw(t, s.port(0))
@@ -56,7 +56,7 @@ func TestMetadataShowsLanesToViewersOnly(t *testing.T) {
 				if version == 0 && names == nil {
 					continue // the fake Kafka lists no topics then
 				}
-				require.Equal(t, map[string]int{"orders": 129, "other": 3}, c.partitionCounts(viewerID, version, names...), version)
+				require.Equal(t, map[string]int{"orders": 129, "other": 3}, c.partitionCounts(scopedID, version, names...), version)
 				require.Equal(t, map[string]int{"orders": 3, "other": 3}, c.partitionCounts(outsiderID, version, names...), version)
 			}
 		}
@@ -64,7 +64,7 @@ func TestMetadataShowsLanesToViewersOnly(t *testing.T) {
 		req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{{TopicID: s.table.ID}}
 		inKafka := c.requestAs(outsiderID, req).(*kmsg.MetadataResponse).Topics[0].Partitions
 		slices.SortFunc(inKafka, func(a, b kmsg.MetadataResponseTopicPartition) int { return int(a.Partition - b.Partition) })
-		shown := c.requestAs(viewerID, req).(*kmsg.MetadataResponse).Topics[0].Partitions
+		shown := c.requestAs(scopedID, req).(*kmsg.MetadataResponse).Topics[0].Partitions
 		require.Len(t, shown, 129)
 		for v, p := range shown {
 			want := inKafka[v%3]
@@ -82,8 +82,8 @@ func TestScopeHasTheHost(t *testing.T) {
 	s := newScopeStand(t, 1, 1)
 	c := dialRaw(t, s.port(0))
 	for host, want := range map[string]int{"/127.0.0.1": 128, "/127.0.0.2": 1} {
-		s.split(s.table.ID, 1, lane.Client{ID: viewerID, Host: host})
-		require.Equal(t, want, c.partitionCounts(viewerID, 12, "orders")["orders"], host)
+		s.split(s.table.ID, 1, lane.Client{ID: scopedID, Host: host})
+		require.Equal(t, want, c.partitionCounts(scopedID, 12, "orders")["orders"], host)
 	}
 }
 
@@ -93,9 +93,9 @@ func TestLanesBesideAViewAndWithoutKafka(t *testing.T) {
 		s.show("orders.x2", "orders", 3, 2)
 		c := dialRaw(t, s.port(0))
 		for range 2 {
-			require.Equal(t, map[string]int{"orders": 129, "orders.x2": 6}, c.partitionCounts(viewerID, 9, "orders.x2", "orders"))
-			require.Equal(t, map[string]int{"orders.x2": 6}, c.partitionCounts(viewerID, 9, "orders.x2"))
-			require.Equal(t, map[string]int{"orders": 129}, c.partitionCounts(viewerID, 9, "orders"))
+			require.Equal(t, map[string]int{"orders": 129, "orders.x2": 6}, c.partitionCounts(scopedID, 9, "orders.x2", "orders"))
+			require.Equal(t, map[string]int{"orders.x2": 6}, c.partitionCounts(scopedID, 9, "orders.x2"))
+			require.Equal(t, map[string]int{"orders": 129}, c.partitionCounts(scopedID, 9, "orders"))
 			s.cluster.Close()
 			c = dialRaw(t, s.port(0))
 		}
@@ -106,9 +106,9 @@ func TestGrowthIsHiddenOnceItReachesTheLanes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newScopeStand(t, 1, 3)
 		c := dialRaw(t, s.port(0))
-		shown := func(viewer, outsider int) {
+		shown := func(scopedClient, outsider int) {
 			t.Helper()
-			for id, want := range map[string]int{viewerID: viewer, outsiderID: outsider} {
+			for id, want := range map[string]int{scopedID: scopedClient, outsiderID: outsider} {
 				for _, version := range []int16{5, 12} {
 					require.Equal(t, want, c.partitionCounts(id, version)["orders"], id)
 				}
@@ -118,11 +118,11 @@ func TestGrowthIsHiddenOnceItReachesTheLanes(t *testing.T) {
 		}
 		s.grow(5)
 		shown(130, 5)
-		s.split(s.table.ID, 5, lane.Client{ID: viewerID}) // as the leader does
+		s.split(s.table.ID, 5, lane.Client{ID: scopedID}) // as the leader does
 		s.grow(150)
 		time.Sleep(2 * time.Second)
 		shown(130, 5)
-		s.split(s.table.ID, 150, lane.Client{ID: viewerID})
+		s.split(s.table.ID, 150, lane.Client{ID: scopedID})
 		shown(2100, 150)
 		s.recreate(2)
 		time.Sleep(2 * time.Second)
@@ -136,7 +136,7 @@ func TestDescribeTopicPartitionsShowsLanesInPages(t *testing.T) {
 		c := dialRaw(t, s.port(0))
 		for _, limit := range []int32{0, 2, 50, 2000} {
 			for _, names := range [][]string{nil, {"other", "orders"}} {
-				topics := c.describedPartitions(viewerID, limit, names...)
+				topics := c.describedPartitions(scopedID, limit, names...)
 				require.Len(t, topics["other"], 3)
 				require.Len(t, topics["orders"], 129)
 				for v, p := range topics["orders"] {
@@ -150,7 +150,7 @@ func TestDescribeTopicPartitionsShowsLanesInPages(t *testing.T) {
 	})
 }
 
-func TestAdminRequestsOfAViewerChangeNoRealPartition(t *testing.T) {
+func TestAdminRequestsOfAScopedClientChangeNoRealPartition(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newScopeStand(t, 1, 3)
 		c := dialRaw(t, s.port(0))
@@ -159,7 +159,7 @@ func TestAdminRequestsOfAViewerChangeNoRealPartition(t *testing.T) {
 		}
 		deletion := kmsg.NewPtrDeleteRecordsRequest()
 		deletion.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 100, Offset: 1}, {Partition: 2, Offset: 1}}}}
-		deleted := c.requestAs(viewerID, deletion).(*kmsg.DeleteRecordsResponse)
+		deleted := c.requestAs(scopedID, deletion).(*kmsg.DeleteRecordsResponse)
 		require.Len(t, deleted.Topics, 1)
 		require.Equal(t, []kmsg.DeleteRecordsResponseTopicPartition{
 			{Partition: 2, LowWatermark: 1}, {Partition: 100, LowWatermark: -1, ErrorCode: kerr.PolicyViolation.Code},
@@ -171,10 +171,10 @@ func TestAdminRequestsOfAViewerChangeNoRealPartition(t *testing.T) {
 			req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: count}}
 			return c.requestAs(clientID, req).(*kmsg.CreatePartitionsResponse).Topics[0]
 		}
-		refused := grow(viewerID, 130)
+		refused := grow(scopedID, 130)
 		require.Equal(t, kerr.InvalidPartitions.Code, refused.ErrorCode)
 		require.Contains(t, *refused.ErrorMessage, "client.id")
-		require.Zero(t, grow(viewerID, 4).ErrorCode)
+		require.Zero(t, grow(scopedID, 4).ErrorCode)
 		require.Zero(t, grow(outsiderID, 130).ErrorCode)
 	})
 }

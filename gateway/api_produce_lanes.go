@@ -15,7 +15,7 @@ import (
 )
 
 // A producer that is shown the lanes of a topic chooses among all of its numbers. Their count is a multiple of the real one, so number v
-// stands for partition v modulo the real count. Only requests of viewers are translated: for any other client a high number may be a new
+// stands for partition v modulo the real count. Only requests of scoped clients are translated: for any other client a high number may be a new
 // partition that this daemon does not know yet.
 
 // inspectProduce handles a request that [upstream.PeekProduce] has selected.
@@ -86,7 +86,7 @@ func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.Pr
 	return true
 }
 
-// noteTranslated remembers a viewer that produces to numbers above the real partitions.
+// noteTranslated remembers a scoped client that produces to numbers above the real partitions.
 func (u *upstream) noteTranslated(c *producer, t *lane.Table, transactional bool) {
 	if t.CountOf(c.Client) == 0 || t.BlanksOnly() {
 		return // dead letters

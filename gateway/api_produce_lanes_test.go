@@ -55,7 +55,7 @@ func (s *scopeStand) withOtherFirst(req *kmsg.ProduceRequest, value string) *kms
 	return req
 }
 
-// produceTo sends a request as the viewer, and returns the results of its last topic by number.
+// produceTo sends a request as the scoped client, and returns the results of its last topic by number.
 func (c *rawClient) produceTo(req *kmsg.ProduceRequest) map[int32]kmsg.ProduceResponseTopicPartition {
 	c.t.Helper()
 	resp, last := c.ask(1, req).(*kmsg.ProduceResponse), req.Topics[len(req.Topics)-1]
@@ -119,7 +119,7 @@ func TestAProducerThatIsShownLanesKeepsKeysInTheirPartitions(t *testing.T) {
 	for _, opts := range [][]kgo.Opt{nil, {kgo.DisableIdempotentWrite()}, {kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck())}} {
 		inBubble(t, func(t *testing.T) {
 			s := newScopeStand(t, 3, 3)
-			cl, hasher := s.client(append(opts, kgo.ClientID(viewerID))...), kgo.StickyKeyPartitioner(nil).ForTopic("orders")
+			cl, hasher := s.client(append(opts, kgo.ClientID(scopedID))...), kgo.StickyKeyPartitioner(nil).ForTopic("orders")
 			var records []*kgo.Record
 			for i := range 1000 {
 				records = append(records, &kgo.Record{Topic: "orders", Key: []byte(strconv.Itoa(i % 200)), Value: []byte(strconv.Itoa(i))})
@@ -172,7 +172,7 @@ func TestRequestsOfOneConnectionKeepTheirOrder(t *testing.T) {
 func TestALaneNumberBehindLargeRecords(t *testing.T) {
 	s := new(scopeStand)
 	s.stand = newStand(t, 1, localFunc(echo), s.configure, kfake.SeedTopics(1, "orders", "other"), kfake.BrokerConfigs(map[string]string{"message.max.bytes": "20000000"}))
-	s.split(s.topicID("orders"), 1, lane.Client{ID: viewerID})
+	s.split(s.topicID("orders"), 1, lane.Client{ID: scopedID})
 	c := dialRaw(t, s.port(0))
 	for i, size := range []int{30 << 10, 300 << 10, 17 << 20} {
 		result := c.produceTo(s.withOtherFirst(s.request(12, -1, entry(100, batchOf(5, int32(i), "v"))), strings.Repeat("x", size)))[100]
@@ -191,25 +191,25 @@ func TestNumbersThatAreNotTranslated(t *testing.T) {
 		}
 		unknown := kerr.UnknownTopicOrPartition.Code
 		require.Equal(t, unknown, code(outsiderID, 100))
-		require.Equal(t, unknown, code(viewerID, 5000))
-		require.Equal(t, unknown, code(viewerID, -1))
+		require.Equal(t, unknown, code(scopedID, 5000))
+		require.Equal(t, unknown, code(scopedID, -1))
 
 		s.grow(4)
 		require.Zero(t, code(outsiderID, 3), "before the daemon knows of the growth")
 		time.Sleep(2 * time.Second)
-		require.Zero(t, code(viewerID, 3))
-		require.Zero(t, code(viewerID, 7))
+		require.Zero(t, code(scopedID, 3))
+		require.Zero(t, code(scopedID, 7))
 		require.Len(t, s.stored(3), 3)
-		require.Zero(t, code(viewerID, 128), "the last number of the former count")
+		require.Zero(t, code(scopedID, 128), "the last number of the former count")
 
 		s.grow(5)
-		s.split(s.table.ID, 5, lane.Client{ID: viewerID})
+		s.split(s.table.ID, 5, lane.Client{ID: scopedID})
 		c.produceTo(s.request(12, -1, entry(4, batchOf(-1, 0, "a")), entry(9, batchOf(-1, 0, "b"))))
 		require.Equal(t, []string{"a", "b"}, s.stored(4), "the table knows of the growth before this daemon")
 
 		s.recreate(1)
 		time.Sleep(2 * time.Second)
-		require.Equal(t, unknown, code(viewerID, 100))
+		require.Equal(t, unknown, code(scopedID, 100))
 	})
 }
 
@@ -305,16 +305,16 @@ func TestProducersAreRememberedForFiveMinutes(t *testing.T) {
 			otherOnly := *req
 			otherOnly.Topics = req.Topics[:1]
 			send(&otherOnly)
-			require.False(t, produces(viewerID), tc)
+			require.False(t, produces(scopedID), tc)
 			for range 3 {
 				send(req)
 				time.Sleep(4*time.Minute + 59*time.Second)
-				require.True(t, produces(viewerID), tc)
+				require.True(t, produces(scopedID), tc)
 			}
 			require.False(t, produces(outsiderID))
-			require.False(t, s.srv.Produces(lane.Client{ID: viewerID, Host: "/10.0.0.9"}, "orders", s.table.ID))
+			require.False(t, s.srv.Produces(lane.Client{ID: scopedID, Host: "/10.0.0.9"}, "orders", s.table.ID))
 			time.Sleep(time.Minute)
-			require.False(t, produces(viewerID), tc)
+			require.False(t, produces(scopedID), tc)
 			require.EqualValues(t, 3, s.cluster.PartitionInfo("orders", 0).HighWatermark)
 		})
 	}

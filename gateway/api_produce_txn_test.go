@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// txnProducer is a viewer with an open transaction in partition 1 of three.
+// txnProducer is a scoped client with an open transaction in partition 1 of three.
 type txnProducer struct {
 	*scopeStand
 	conn *rawClient

@@ -40,7 +40,7 @@ func TestALaneKeepsALeaderWhileAnotherPartitionIsOffline(t *testing.T) {
 		s.takeOffline(1)
 		req := newMetadata("orders")
 		req.Version = 12
-		shown := dialRaw(t, s.port(0)).requestAs(viewerID, req).(*kmsg.MetadataResponse).Topics[0].Partitions
+		shown := dialRaw(t, s.port(0)).requestAs(scopedID, req).(*kmsg.MetadataResponse).Topics[0].Partitions
 		for _, number := range []int{100, 101} {
 			require.Zero(t, shown[number].ErrorCode)
 			require.Equal(t, shown[0].Leader, shown[number].Leader)

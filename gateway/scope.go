@@ -166,7 +166,7 @@ func (u *upstream) mayPublish(clientID string) bool {
 	return u.traits.Load().java && !consumerID.MatchString(clientID) || producerID.MatchString(clientID)
 }
 
-// countFor returns the [lane.Viewer.Count] that applies to a request. hidden says that the client is a viewer, and the request does not
+// countFor returns the [lane.ScopedClient.Count] that applies to a request. hidden says that the client is a scoped client, and the request does not
 // look like a consumer's.
 func (s *Server) countFor(q *requester, t *lane.Table) (count int32, hidden bool) {
 	if reach, ok := t.ReachOf(q.Client); ok {
@@ -180,16 +180,16 @@ func (s *Server) countFor(q *requester, t *lane.Table) (count int32, hidden bool
 	return count, hidden
 }
 
-// reaches reports whether a request of a viewer is shown the lanes. This daemon's own observations count before the leader has stored them.
+// reaches reports whether a request of a scoped client is shown the lanes. This daemon's own observations count before the leader has stored them.
 func (s *Server) reaches(q *requester, t *lane.Table, reach lane.Reach) bool {
 	if reach == 0 || q.library == nil {
 		return true
 	}
-	viewer := q.Client
+	scopedClient := q.Client
 	if anyHost := (lane.Client{ID: q.ID}); t.CountOf(anyHost) > 0 {
-		viewer = anyHost
+		scopedClient = anyHost
 	}
-	signs := s.Activity(viewer, t.Topic, t.ID).Signs
+	signs := s.Activity(scopedClient, t.Topic, t.ID).Signs
 	alone := !reach.Has(lane.HasProducer) && !signs.Has(lane.Produced)
 	switch {
 	case signs.Has(lane.NeedsCount):

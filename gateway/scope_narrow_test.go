@@ -18,7 +18,7 @@ func (*scopeStand) MayHoldLanes(group, _ string) bool { return group == "billing
 
 func (s *scopeStand) showOnly(c lane.Client, reach lane.Reach) {
 	s.table = s.table.Successor()
-	s.table.Viewers = []lane.Viewer{{Client: c, Count: 128, Reach: reach}}
+	s.table.Scope = []lane.ScopedClient{{Client: c, Count: 128, Reach: reach}}
 	s.tables.Store(lane.NewTables([]*lane.Table{s.table}))
 }
 
@@ -99,12 +99,12 @@ func TestOnlyAProducerThatSeesLanesHoldsTheCount(t *testing.T) {
 		sees     bool
 	}{{"kgo", 0, false}, {"kgo", 100, true}, {java, 0, true}} {
 		inBubble(t, func(t *testing.T) {
-			s, client := newScopeStand(t, 1, 1), lane.Client{ID: viewerID}
+			s, client := newScopeStand(t, 1, 1), lane.Client{ID: scopedID}
 			s.showOnly(client, lane.Narrow)
 			holds := func() bool { return s.srv.ProducesInScope(client, "orders", s.table.ID, true) }
 			c := s.dialAs(s.port(0), tc.software)
 			require.Zero(t, c.produceTo(s.request(9, -1, entry(tc.number, batchOf(-1, 0, "v"))))[tc.number].ErrorCode)
-			require.Equal(t, tc.sees, s.dialAs(s.port(0), tc.software).seesLanes(viewerID, true), "on its other connections")
+			require.Equal(t, tc.sees, s.dialAs(s.port(0), tc.software).seesLanes(scopedID, true), "on its other connections")
 			c.nc.Close()
 			synctest.Wait()
 			require.Equal(t, tc.sees, holds(), "it may reconnect")

@@ -18,11 +18,11 @@ import (
 
 // Client ids in the tests of the scope.
 const (
-	viewerID   = "load" // that of rawClient
+	scopedID   = "load" // that of rawClient
 	outsiderID = "outsider"
 )
 
-// scopeStand is a stand whose topic "orders" has lanes, which viewerID is shown from any host. The topic "other" has none.
+// scopeStand is a stand whose topic "orders" has lanes, which scopedID is shown from any host. The topic "other" has none.
 type scopeStand struct {
 	*stand
 	tables   atomic.Pointer[lane.Tables]
@@ -36,7 +36,7 @@ func newScopeStand(t *testing.T, brokers int, partitions int32) *scopeStand {
 	t.Helper()
 	s := new(scopeStand)
 	s.stand = newStand(t, brokers, localFunc(echo), s.configure, kfake.SeedTopics(partitions, "orders", "other"))
-	s.split(s.topicID("orders"), partitions, lane.Client{ID: viewerID})
+	s.split(s.topicID("orders"), partitions, lane.Client{ID: scopedID})
 	return s
 }
 
@@ -46,10 +46,10 @@ func (s *scopeStand) configure(cfg *gateway.Config) {
 }
 
 // split publishes a table of "orders" with the halves of partition 0.
-func (s *scopeStand) split(id [16]byte, partitions int32, viewer lane.Client) {
+func (s *scopeStand) split(id [16]byte, partitions int32, scopedClient lane.Client) {
 	low, high := lane.Halves(keyrange.Range{Hi: 1<<32 - 1})
 	s.table = &lane.Table{Topic: "orders", ID: id, Sequence: 1, Partitions: partitions, First: lane.FirstFor(partitions), Lanes: []lane.Lane{{Range: low}, {Range: high}}}
-	s.table.Show(viewer, lane.CountFor(s.table.Next()))
+	s.table.Show(scopedClient, lane.CountFor(s.table.Next()))
 	s.tables.Store(lane.NewTables([]*lane.Table{s.table}))
 }
 

@@ -16,12 +16,12 @@ type inspectLaneMode struct {
 
 // inspectLaneTable is the lane table of a topic.
 type inspectLaneTable struct {
-	Topic    string          `json:"topic"`
-	TopicID  string          `json:"topic_id"`
-	Sequence uint64          `json:"sequence"`
-	First    int32           `json:"first"` // the lowest lane number
-	Lanes    []inspectLane   `json:"lanes"`
-	Scope    []inspectViewer `json:"scope"`
+	Topic    string                `json:"topic"`
+	TopicID  string                `json:"topic_id"`
+	Sequence uint64                `json:"sequence"`
+	First    int32                 `json:"first"` // the lowest lane number
+	Lanes    []inspectLane         `json:"lanes"`
+	Scope    []inspectScopedClient `json:"scope"`
 }
 
 type inspectLane struct {
@@ -32,7 +32,7 @@ type inspectLane struct {
 	Fixed     bool   `json:"fixed"` // the number means the same in every data directory
 }
 
-type inspectViewer struct {
+type inspectScopedClient struct {
 	ClientID string `json:"client_id"`
 	Host     string `json:"host"`  // "": any
 	Count    int32  `json:"count"` // it is shown at least the numbers below this one
@@ -50,13 +50,13 @@ func (out *inspection) readLanes(st *image.State, group string) {
 	}
 	for _, t := range st.LaneTables() {
 		table := inspectLaneTable{
-			Topic: t.Topic, TopicID: fmt.Sprintf("%x", t.ID), Sequence: t.Sequence, First: t.First, Lanes: []inspectLane{}, Scope: []inspectViewer{},
+			Topic: t.Topic, TopicID: fmt.Sprintf("%x", t.ID), Sequence: t.Sequence, First: t.First, Lanes: []inspectLane{}, Scope: []inspectScopedClient{},
 		}
 		for n, l := range t.All() {
 			table.Lanes = append(table.Lanes, inspectLane{n, l.Partition, l.Range.Lo, l.Range.Hi, n >= t.Next() && !lane.InPool(n)})
 		}
-		for _, v := range t.Viewers {
-			table.Scope = append(table.Scope, inspectViewer{v.ID, v.Host, v.Count})
+		for _, v := range t.Scope {
+			table.Scope = append(table.Scope, inspectScopedClient{v.ID, v.Host, v.Count})
 		}
 		out.LaneTables = append(out.LaneTables, table)
 	}

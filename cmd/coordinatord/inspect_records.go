@@ -60,7 +60,7 @@ func recordText(rec image.Record) string {
 		return strings.TrimSpace(fmt.Sprintf("LaneSwitch group=%q mode=%s %s", r.Group, r.Mode, optionWords(r.Switch().Options)))
 	case *image.LaneTable:
 		return fmt.Sprintf("LaneTable topic=%q id=%x sequence=%d first=%d lanes=%d scope=%d holds=%d",
-			r.Topic, r.ID, r.Sequence, r.First, len(r.Lanes)+len(r.Numbered), len(r.Viewers), len(r.Holds))
+			r.Topic, r.ID, r.Sequence, r.First, len(r.Lanes)+len(r.Numbered), len(r.Scope), len(r.Holds))
 	case *image.LaneDiff:
 		return laneDiffText(r)
 	case *image.RangeUpdate:

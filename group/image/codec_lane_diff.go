@@ -50,7 +50,7 @@ func appendLaneDiff(dst []byte, d *lane.Diff) []byte {
 	for _, e := range d.Numbered {
 		dst = appendLane(codec.AppendVarint(dst, int64(e.Number)), e.Lane)
 	}
-	dst = appendViewers(dst, d.Shown)
+	dst = appendScope(dst, d.Shown)
 	for _, v := range d.Shown {
 		dst = append(dst, byte(v.Reach))
 	}
@@ -78,7 +78,7 @@ func readLaneDiff(r *reader) *lane.Diff {
 		}
 		d.Numbered = append(d.Numbered, e)
 	}
-	d.Shown = r.viewers()
+	d.Shown = r.scope()
 	for i := range d.Shown {
 		d.Shown[i].Reach = lane.Reach(r.Byte())
 	}

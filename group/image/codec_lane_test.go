@@ -28,7 +28,7 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 	diff := &lane.Diff{
 		Topic: "orders", ID: id, Sequence: 301, Partitions: 3, First: 100, NextFirst: 2000, Retired: true, Moved: []string{"billing"},
 		Numbered: []lane.Numbered{{Number: 2001, Lane: lane.Lane{Range: half}}, {Number: 2075, Lane: lane.Lane{Partition: 2, Range: slot}}},
-		Shown:    []lane.Viewer{{Client: member, Count: 2112, Reach: 1}}, Hidden: []lane.Client{{ID: "any"}}, Released: []string{"billing"},
+		Shown:    []lane.ScopedClient{{Client: member, Count: 2112, Reach: 1}}, Hidden: []lane.Client{{ID: "any"}}, Released: []string{"billing"},
 		Holds: []lane.Hold{{
 			Group: "billing", Partition: 2, Ranges: []keyrange.Range{slot, half}, Offset: 1300, Until: 1764442800123, Clients: []lane.Client{member},
 		}},
@@ -58,9 +58,9 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		"split_image_intervals": &odd,
 		"lane_table": &LaneTable{&lane.Table{
 			Topic: "orders", ID: id, Sequence: 300, Partitions: 3, First: 100,
-			Lanes:   []lane.Lane{{Partition: 2, Range: half}, {Range: deepest}},
-			Viewers: []lane.Viewer{{Client: lane.Client{ID: "any"}, Count: 192}, {Client: member, Count: 128}},
-			Holds:   []lane.Hold{{Group: "billing", Partition: 2, Offset: 1200, Until: 1764442800123, Clients: []lane.Client{member}}},
+			Lanes: []lane.Lane{{Partition: 2, Range: half}, {Range: deepest}},
+			Scope: []lane.ScopedClient{{Client: lane.Client{ID: "any"}, Count: 192}, {Client: member, Count: 128}},
+			Holds: []lane.Hold{{Group: "billing", Partition: 2, Offset: 1200, Until: 1764442800123, Clients: []lane.Client{member}}},
 		}},
 		"lane_switch":         &LaneSwitch{Group: "billing", Mode: lane.NoMerge},
 		"lane_switch_options": &LaneSwitch{Group: "billing", Mode: lane.On, Options: &lane.Options{Force: true, DeadLetterTopics: []string{"failed", "retry"}}},

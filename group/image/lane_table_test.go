@@ -20,10 +20,10 @@ func TestADifferenceDoesNotGrowWithItsTable(t *testing.T) {
 		numbering := next.Numbering("g", false)
 		numbering.Enter(next, []lane.Lane{{Range: slot}})
 		next.Show(client, 128)
-		next.Viewers[0].Count++
+		next.Scope[0].Count++
 		next.Holds = append(next.Holds, lane.Hold{Group: client.ID, Ranges: []keyrange.Range{slot}, Clients: []lane.Client{client}})
 		if i%3 == 2 {
-			next.Viewers, next.Holds = next.Viewers[1:], next.Holds[1:]
+			next.Scope, next.Holds = next.Scope[1:], next.Holds[1:]
 		}
 		encoded := AppendRecord(nil, &LaneDiff{st.LaneTable("t").DiffTo(next)})
 		require.Less(t, len(encoded), 100)

@@ -109,15 +109,15 @@ func (g *Group) provideDeadLetters(topic string, members []lane.Client) {
 		if name == topic || !slices.Contains(existing, name) {
 			continue
 		}
-		var blanks []lane.Viewer
+		var blanks []lane.ScopedClient
 		for _, c := range members {
 			count := t.Table().CountOf(c)
 			if count == 0 {
 				continue
 			}
-			blanks = append(blanks, lane.Viewer{Client: lane.ProducersAt(c.Host), Count: count})
+			blanks = append(blanks, lane.ScopedClient{Client: lane.ProducersAt(c.Host), Count: count})
 			if slices.Contains(g.LaneOptions(g.Name).DeadLetterTopics, name) { // in some libraries a producer has the consumer's id
-				blanks = append(blanks, lane.Viewer{Client: c, Count: count})
+				blanks = append(blanks, lane.ScopedClient{Client: c, Count: count})
 			}
 		}
 		g.Tables.Of(name).Provide(g.Name, &kind.LaneNeeds{Blanks: blanks, BlanksOnly: true})

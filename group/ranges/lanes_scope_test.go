@@ -42,7 +42,7 @@ func TestTheReachFollowsTheProducers(t *testing.T) {
 	}
 }
 
-func TestAViewerFromAMixedClusterIsNeverNarrowed(t *testing.T) {
+func TestAScopedClientFromAMixedClusterIsNeverNarrowed(t *testing.T) {
 	w := newGuardWorld(t, "g", application{})
 	w.mixed = true
 	w.split()

@@ -62,9 +62,9 @@ func TestLanesSplitAndMergeWithoutARepeat(t *testing.T) {
 
 	w.keep(0)
 	w.run(14 * time.Minute)
-	require.NotEmpty(t, w.table().Viewers)
+	require.NotEmpty(t, w.table().Scope)
 	w.run(2 * time.Minute)
-	require.Empty(t, w.table().Viewers)
+	require.Empty(t, w.table().Scope)
 }
 
 func TestACommitOfANumberThatIsNotHeldIsDropped(t *testing.T) {

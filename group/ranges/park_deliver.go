@@ -64,13 +64,13 @@ func (g *Group) recipient(pieces []assignment.Piece, preferred keyrange.Worker) 
 }
 
 // deliveryHolds returns the holds of a partition. One outlasts its delivery until the lane is released, and no grant can be in flight.
-func (g *Group) deliveryHolds(key partKey, viewers []lane.Client) (holds []lane.Hold) {
+func (g *Group) deliveryHolds(key partKey, scope []lane.Client) (holds []lane.Hold) {
 	pi := g.partitionOf(key)
 	for _, k := range pi.ParksIn(keyrange.Whole()) {
 		if k.DeliverBelow > 0 && (g.Wall < k.DeliverUntil+holdRenewal.Milliseconds() || !pi.FreeIn(k.Range())) {
 			holds = append(holds, lane.Hold{
 				Group: g.Name, Partition: key.partition, Ranges: []keyrange.Range{k.Range()},
-				Offset: k.DeliverBelow, Until: renewedUntil(g.Wall), Clients: viewers,
+				Offset: k.DeliverBelow, Until: renewedUntil(g.Wall), Clients: scope,
 			})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // Some frameworks send a failed record to another topic under its own partition number, which may be a lane's. Such a dead-letter topic
 // gets a table with blank numbers only, so that the producer finds the number.
 
-// ProducersAt returns the viewer that stands for all producers on a host. Their client ids need not resemble those of the members.
+// ProducersAt returns the scoped client that stands for all producers on a host. Their client ids need not resemble those of the members.
 func ProducersAt(host string) Client { return Client{ID: "*producers", Host: host} }
 
 // isSpringSuffix reports whether a suffix is a default of Spring Kafka. A retry topic may end in a delay, an index, or both.

@@ -17,11 +17,11 @@ type Diff struct {
 	Retired    bool
 	Moved      []string
 
-	Numbered []Numbered // new ones
-	Shown    []Viewer   // new and changed ones
-	Hidden   []Client   // leave the scope
-	Released []string   // groups whose former holds end
-	Holds    []Hold     // new ones
+	Numbered []Numbered     // new ones
+	Shown    []ScopedClient // new and changed ones
+	Hidden   []Client       // leave the scope
+	Released []string       // groups whose former holds end
+	Holds    []Hold         // new ones
 }
 
 // DiffTo returns the difference to a successor.
@@ -38,13 +38,13 @@ func (t *Table) DiffTo(next *Table) *Diff {
 			d.Numbered = append(d.Numbered, e)
 		}
 	}
-	for _, v := range next.Viewers {
-		if i, ok := t.findViewer(v.Client); !ok || t.Viewers[i] != v {
+	for _, v := range next.Scope {
+		if i, ok := t.findInScope(v.Client); !ok || t.Scope[i] != v {
 			d.Shown = append(d.Shown, v)
 		}
 	}
-	for _, v := range t.Viewers {
-		if _, ok := next.findViewer(v.Client); !ok {
+	for _, v := range t.Scope {
+		if _, ok := next.findInScope(v.Client); !ok {
 			d.Hidden = append(d.Hidden, v.Client)
 		}
 	}
@@ -86,13 +86,13 @@ func (t *Table) With(d *Diff) *Table {
 	for _, c := range d.Hidden {
 		hidden[c] = true
 	}
-	for _, v := range t.Viewers {
+	for _, v := range t.Scope {
 		if !hidden[v.Client] {
-			next.Viewers = append(next.Viewers, v)
+			next.Scope = append(next.Scope, v)
 		}
 	}
 	for _, v := range d.Shown {
-		*next.Viewer(v.Client) = v
+		*next.ScopeEntry(v.Client) = v
 	}
 	for _, h := range t.Holds {
 		if !slices.Contains(d.Released, h.Group) {
@@ -126,8 +126,8 @@ func (t *Table) Valid() bool {
 		}
 		least = e.Number + 1
 	}
-	for i, v := range t.Viewers {
-		if v.Count < 1 || v.Count > MaxNumbers || i > 0 && Compare(t.Viewers[i-1].Client, v.Client) >= 0 {
+	for i, v := range t.Scope {
+		if v.Count < 1 || v.Count > MaxNumbers || i > 0 && Compare(t.Scope[i-1].Client, v.Client) >= 0 {
 			return false
 		}
 	}
@@ -138,5 +138,5 @@ func (t *Table) Valid() bool {
 func (t *Table) Extended() bool {
 	return t != nil && (len(t.Numbered) > 0 || t.NextFirst != 0 ||
 		slices.ContainsFunc(t.Holds, func(h Hold) bool { return len(h.Ranges) > 0 }) ||
-		slices.ContainsFunc(t.Viewers, func(v Viewer) bool { return v.Count > MaxSerialNumbers || v.Reach != 0 }))
+		slices.ContainsFunc(t.Scope, func(v ScopedClient) bool { return v.Count > MaxSerialNumbers || v.Reach != 0 }))
 }

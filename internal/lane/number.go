@@ -199,7 +199,7 @@ func (n *Numbering) Enter(next *Table, lanes []Lane) (highest int32, added bool)
 	return highest, len(numbered) > 0
 }
 
-// Limit returns the highest [Viewer.Count] that the table can store.
+// Limit returns the highest [ScopedClient.Count] that the table can store.
 func (n Numbering) Limit() int32 {
 	if n.serial {
 		return MaxSerialNumbers
@@ -210,7 +210,7 @@ func (n Numbering) Limit() int32 {
 // maxHeadroom bounds the numbers that a client is shown beyond those that its group needs.
 const maxHeadroom = 512
 
-// Count returns the [Viewer.Count] for a group whose numbers go up to highest; 0 if the topic can have no lanes. It leaves room for
+// Count returns the [ScopedClient.Count] for a group whose numbers go up to highest; 0 if the topic can have no lanes. It leaves room for
 // further splits: clients take seconds to learn of a higher count, and that of a producer cannot rise.
 func (n Numbering) Count(highest, partitions int32) int32 {
 	switch {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Reach says which Metadata requests of a viewer are shown the lanes. It is a set of flags, whose values are stored. The zero value means
+// Reach says which Metadata requests of a scoped client are shown the lanes. It is a set of flags, whose values are stored. The zero value means
 // all requests; the other flags come only with Narrow.
 type Reach uint8
 
@@ -13,7 +13,7 @@ type Reach uint8
 const (
 	// Narrow shows lanes only to the requests of consumers, in the libraries in which these can be told from those of producers.
 	Narrow Reach = 1 << iota
-	// HasProducer says that a producer of the topic has the viewer's client id and host. It stays, since a producer may idle for long.
+	// HasProducer says that a producer of the topic has the scoped client's client id and host. It stays, since a producer may idle for long.
 	HasProducer
 	// Missed says that a member has asked on a connection without a role. Without HasProducer, such connections are shown lanes.
 	Missed
@@ -24,14 +24,14 @@ const (
 // Has reports whether r includes all of some flags.
 func (r Reach) Has(flags Reach) bool { return r&flags == flags }
 
-// ReachOf returns the [Viewer.Reach] of a client; ok is false if it is outside the scope.
+// ReachOf returns the [ScopedClient.Reach] of a client; ok is false if it is outside the scope.
 func (t *Table) ReachOf(c Client) (r Reach, ok bool) {
 	if t == nil {
 		return 0, false
 	}
 	for _, as := range [...]Client{c, {ID: c.ID}} {
-		if i, ok := t.findViewer(as); ok {
-			return t.Viewers[i].Reach, true
+		if i, ok := t.findInScope(as); ok {
+			return t.Scope[i].Reach, true
 		}
 	}
 	return 0, false

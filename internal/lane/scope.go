@@ -14,7 +14,7 @@ func (ts *Tables) Any(f func(*Table) bool) bool {
 	return false
 }
 
-// HasViewer reports whether a client is in the scope of any table.
-func (ts *Tables) HasViewer(c Client) bool {
+// InAnyScope reports whether a client is in the scope of any table.
+func (ts *Tables) InAnyScope(c Client) bool {
 	return ts.Any(func(t *Table) bool { return t.CountOf(c) > 0 })
 }

@@ -21,8 +21,8 @@ func (t *TopicLanes) noteRises(s *event.Survey) {
 	if t.rises == nil {
 		t.rises = make(map[lane.Client]rise)
 	}
-	for i := 0; t.surveyed != nil && t.surveyed != t.AppliedByAll && i < len(t.surveyed.Viewers); i++ {
-		v := t.surveyed.Viewers[i]
+	for i := 0; t.surveyed != nil && t.surveyed != t.AppliedByAll && i < len(t.surveyed.Scope); i++ {
+		v := t.surveyed.Scope[i]
 		before := t.AppliedByAll.CountOf(v.Client)
 		r, surveyed := t.rises[v.Client]
 		switch {

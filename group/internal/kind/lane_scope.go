@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// The daemons are polled for the activity of a topic's viewers once in pollPause, and once in urgentPollPause while a member idles.
+	// The daemons are polled for the activity of a topic's scoped clients once in pollPause, and once in urgentPollPause while a member idles.
 	pollPause       = 3 * time.Second
 	urgentPollPause = 900 * time.Millisecond
 	// reachLinger is how long a reach stays wider after a group has last needed that.
@@ -19,7 +19,7 @@ const (
 	needLasts = 30 * time.Second
 )
 
-// scopeState is the leader's knowledge of the clients behind the viewers of a topic.
+// scopeState is the leader's knowledge of the clients in the scope of a topic.
 type scopeState struct {
 	clients  map[lane.Client]*clientState
 	polling  bool
@@ -55,13 +55,13 @@ func (t *TopicLanes) Activity(c lane.Client) (signs lane.Signs, hiddenAt time.Du
 	return 0, 0
 }
 
-// narrows reports whether new viewers are [lane.Narrow].
+// narrows reports whether new scoped clients are [lane.Narrow].
 func (t *TopicLanes) narrows() bool { return !t.Serial() && !t.tables.reign.Config.Lanes.AllRequests }
 
 // show adds a surveyed client to the scope of a successor, or raises its count.
 func (t *TopicLanes) show(next *lane.Table, c lane.Client, count int32) {
 	if next.CountOf(c) == 0 && t.narrows() && len(next.Lanes) <= t.serialLanes() { // a record with serial numbers has no reach
-		next.Viewer(c).Reach = t.dueReach(c, lane.Narrow)
+		next.ScopeEntry(c).Reach = t.dueReach(c, lane.Narrow)
 	}
 	next.Show(c, count)
 }
@@ -73,7 +73,7 @@ func (t *TopicLanes) serialLanes() int {
 	return 0
 }
 
-// dueReach returns the reach that a viewer should have. One that is not narrow stays so, or the count of its producers would fall.
+// dueReach returns the reach that a scoped client should have. One that is not narrow stays so, or the count of its producers would fall.
 func (t *TopicLanes) dueReach(c lane.Client, present lane.Reach) lane.Reach {
 	r, s := t.tables.reign, t.client(c)
 	if present == 0 || s.signs.Has(lane.NeedsCount) || r.Config.Lanes.AllRequests {
@@ -92,22 +92,22 @@ func (t *TopicLanes) dueReach(c lane.Client, present lane.Reach) lane.Reach {
 	return reach
 }
 
-// reachOutdated reports whether a viewer lacks its due reach.
+// reachOutdated reports whether a scoped client lacks its due reach.
 func (t *TopicLanes) reachOutdated() bool {
 	table := t.Table()
-	return table != nil && slices.ContainsFunc(table.Viewers, func(v lane.Viewer) bool { return v.Reach != t.dueReach(v.Client, v.Reach) })
+	return table != nil && slices.ContainsFunc(table.Scope, func(v lane.ScopedClient) bool { return v.Reach != t.dueReach(v.Client, v.Reach) })
 }
 
 // lacksReach is reachOutdated for one client.
 func (t *TopicLanes) lacksReach(c lane.Client) bool {
 	reach, shown := t.Table().ReachOf(c)
-	return shown && reach != t.dueReach(c, reach) && t.reachOutdated() // its reach may be that of a viewer for any host
+	return shown && reach != t.dueReach(c, reach) && t.reachOutdated() // its reach may be that of a scoped client for any host
 }
 
-// updateReach gives the viewers of a successor their due reach, and returns it.
+// updateReach gives the scoped clients of a successor their due reach, and returns it.
 func (t *TopicLanes) updateReach(next *lane.Table) *lane.Table {
-	for i, v := range next.Viewers {
-		next.Viewers[i].Reach = t.dueReach(v.Client, v.Reach)
+	for i, v := range next.Scope {
+		next.Scope[i].Reach = t.dueReach(v.Client, v.Reach)
 	}
 	return next
 }
@@ -134,7 +134,7 @@ func (t *TopicLanes) NoteMember(c lane.Client, rejoining, missed bool) (widened 
 	return spread == 0 || spread.Has(lane.Missed)
 }
 
-// Poll asks the daemons for the activity of the viewers and for dead-letter topics, if that is due. named has those that the group names.
+// Poll asks the daemons for the activity of the scoped clients and for dead-letter topics, if that is due. named has those that the group names.
 // The groups are woken if there is news.
 func (t *TopicLanes) Poll(named []string, urgent bool) {
 	r := t.tables.reign
@@ -160,7 +160,7 @@ func (t *TopicLanes) Poll(named []string, urgent bool) {
 	s.polled, s.polledAt = true, r.Now
 	maps.DeleteFunc(s.named, func(_ string, at time.Duration) bool { return r.Now-at > needLasts })
 	survey := event.Survey{Topic: t.name, ID: t.id, Poll: true, DeadLetterNames: slices.Sorted(maps.Keys(s.named))}
-	for _, v := range table.Viewers {
+	for _, v := range table.Scope {
 		survey.Clients = append(survey.Clients, v.Client)
 	}
 	r.Effects.Lanes.Surveys = append(r.Effects.Lanes.Surveys, survey)

@@ -14,7 +14,7 @@ type Survey struct {
 	Sequence uint64 `json:"sequence,omitempty"`
 	// Clients are those of which the leader needs to know whether they produce to the topic.
 	Clients []SurveyClient `json:"clients,omitempty"`
-	// Narrow leaves out the producers that would not be shown the lanes of a [lane.Narrow] viewer.
+	// Narrow leaves out the producers that would not be shown the lanes of a [lane.Narrow] scoped client.
 	Narrow bool `json:"narrow,omitempty"`
 	// Epoch requests [Surveyed.Served]; may be nil.
 	Epoch *PartitionEpoch `json:"epoch,omitempty"`

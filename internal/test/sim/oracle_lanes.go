@@ -123,7 +123,7 @@ func (l *laneWorld) checkTable(was, now *lane.Table) {
 	}
 	was = was.Successor()
 	was.Resize(now.Partitions) // growth stores the rounded count that clients were shown
-	for _, v := range slices.Concat(was.Viewers, now.Viewers) {
+	for _, v := range slices.Concat(was.Scope, now.Scope) {
 		// A producer that began while a survey was on its way cannot be known.
 		if since, ok := l.producers[v.Client]; ok && w.now > since+10*time.Second && now.CountOf(v.Client) > was.CountOf(v.Client) {
 			w.fail("scope: %v produces since %v, and its count goes from %d to %d", v.Client, since, was.CountOf(v.Client), now.CountOf(v.Client))
