@@ -100,10 +100,11 @@ func (r *reader) plan(ctx context.Context, s *Sample, limits Limits) (windows []
 	if starts, err = scan.Offsets(ctx, r.admin.ListStartOffsets, r.topic.Name, int32(len(s.partitions))); err != nil {
 		return nil, err
 	}
-	if stable, err = scan.Offsets(ctx, r.admin.ListCommittedOffsets, r.topic.Name, int32(len(s.partitions))); err != nil {
+	// The ends come first, or records that arrive between the two requests would look like an open transaction.
+	if ends, err = scan.Offsets(ctx, r.admin.ListEndOffsets, r.topic.Name, int32(len(s.partitions))); err != nil {
 		return nil, err
 	}
-	if ends, err = scan.Offsets(ctx, r.admin.ListEndOffsets, r.topic.Name, int32(len(s.partitions))); err != nil {
+	if stable, err = scan.Offsets(ctx, r.admin.ListCommittedOffsets, r.topic.Name, int32(len(s.partitions))); err != nil {
 		return nil, err
 	}
 	var retained, unstable int64

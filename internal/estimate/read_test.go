@@ -230,3 +230,16 @@ func TestAFailingPartitionEndsTheSample(t *testing.T) {
 		})
 	}
 }
+
+func TestABusyProducerIsNoOpenTransaction(t *testing.T) {
+	withTopic(t, 1, func(t *testing.T, r *rig) {
+		producer := r.client()
+		r.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			r.SleepControl(func() { r.produce(producer, 0, "k", 10, 0) })
+			return nil, nil, false
+		})
+		s, err := r.read("t", unlimited)
+		require.NoError(t, err)
+		require.Zero(t, s.partitions[0].unstable)
+	})
+}
