@@ -56,8 +56,12 @@ func (r *laneReport) text() string {
 	default:
 		verdict = "The daemon has seen nothing that speaks against lanes.\n"
 	}
+	members := plural(r.Members, "member")
+	if r.OnKafka {
+		members = "its members are on Kafka"
+	}
 	return fmt.Sprintf("Lanes are %s for %s (%s).\n%s%s%s",
-		modeWords(&r.Group), printable(r.Group.Group), plural(r.Members, "member"), verdict, noteLines(&r.Group), unseenLines(r.Unseen))
+		modeWords(&r.Group), printable(r.Group.Group), members, verdict, noteLines(&r.Group), unseenLines(r.Unseen))
 }
 
 // absence returns a line if the name is likely a mistake, or the consumers do not use the daemon.
@@ -65,7 +69,8 @@ func (r *laneReport) absence() string {
 	name := printable(r.Group.Group)
 	switch {
 	case r.OnKafka:
-		return "The group " + name + " runs on Kafka itself. For lanes, its consumers need the daemon in bootstrap.servers; see groups import --help.\n"
+		return "The group " + name + " runs on Kafka itself. For lanes, all its consumers need the daemon in bootstrap.servers.\n" +
+			"A rolling deploy suffices; groups list shows what the takeover waits for.\n"
 	case r.IsTopic:
 		return "The group " + name + " does not exist: that is the name of a topic. Lanes are switched by the consumers' group.id; see groups list.\n"
 	case !r.Exists:

@@ -24,3 +24,11 @@ func TestLanesUsageErrors(t *testing.T) {
 		require.Contains(t, r.stderr, says)
 	}
 }
+
+func TestAGroupOnKafkaIsToldToRollOver(t *testing.T) {
+	var r laneReport
+	r.Group.Group = "billing"
+	r.OnKafka = true
+	require.Contains(t, r.text(), "rolling deploy")
+	require.NotContains(t, r.text(), "0 members", "its members are on Kafka")
+}

@@ -100,11 +100,13 @@ func (a *app) printExport(output format, r exportReport) error {
 		return err
 	}
 	summary := "Each input of %s gets a partition for each task. That cannot be undone, moves keys for all its readers, and stops other " +
-		"Kafka Streams applications with state. All producers need the default partitioner of the Java client. Nothing has been changed."
+		"Kafka Streams applications with state. Nothing has been changed."
 	if r.Executed {
 		summary = "Restart the producers, so that they know the new partitions. Then start %s with Kafka in bootstrap.servers."
 	}
-	_, err := fmt.Fprintf(a.stdout, "\n"+summary+"\n", r.Application)
+	const partitioner = "All producers need the default partitioner of the Java client, or records miss the state of their key. " +
+		"With librdkafka, set partitioner=murmur2_random."
+	_, err := fmt.Fprintf(a.stdout, "\n"+partitioner+"\n"+summary+"\n", r.Application)
 	return err
 }
 

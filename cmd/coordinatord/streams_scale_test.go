@@ -23,3 +23,13 @@ func TestProgressBar(t *testing.T) {
 	bar.Phase(scale.Cut)
 	require.Equal(t, eraseLine+"Copying [==========                    ] 33 %"+eraseLine+"phase: cut\n", out.String())
 }
+
+// An input of one partition does not show its partitioner, and without a terminal nobody sees the plan.
+func TestAnExportNamesThePartitionerBeforeAndAfter(t *testing.T) {
+	for _, executed := range []bool{false, true} {
+		var out strings.Builder
+		a := app{stdout: &out}
+		require.NoError(t, a.printExport(formatText, exportReport{Application: "count", Executed: executed}))
+		require.Contains(t, out.String(), "partitioner=murmur2_random")
+	}
+}
