@@ -26,7 +26,7 @@ const (
 	shareGroupsPause = 20 * time.Second
 )
 
-// reach is the state by which a daemon of a cluster moves away the clients of brokers that it cannot reach (ADR 29).
+// reach is the state by which a daemon of a cluster moves away the clients of brokers that it cannot reach (ADR 30).
 type reach struct {
 	prober   atomic.Pointer[kafka.Prober] // nil: a single node, or not started yet
 	verdict  atomic.Pointer[cluster.Verdict]
