@@ -219,3 +219,21 @@ func TestARetriedRecordAtTheCommittedOffsetMayBeProcessed(t *testing.T) {
 	m.run(time.Minute)
 	require.Empty(t, m.told)
 }
+
+func TestAMemberThatDiesBeforeItIsServedFailsNoTrial(t *testing.T) {
+	for name, due := range map[string]func(*trial) bool{
+		"backlog": func(*trial) bool { return true },
+		"suspect": func(t *trial) bool { return t.confirms },
+	} {
+		m := newModel(1, 1, client{fault: crashes})
+		bad := m.poison(20, 10)
+		m.runUntil(time.Hour, func() bool { return m.trial != nil && due(m.trial) })
+		require.NotNil(t, m.trial, name)
+		failed := len(m.events(TrialFailed))
+		m.kill()
+		m.changesAt = m.clock + answerLasts/2
+		m.run(answerLasts / 2)
+		assert.Len(t, m.events(TrialFailed), failed, name)
+		m.requireBlame(t, bad)
+	}
+}

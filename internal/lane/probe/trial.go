@@ -59,6 +59,7 @@ type trial struct {
 	// confirms says that its one record has failed alone before, and that a witness has passed since.
 	confirms bool
 	served   bool
+	closed   bool          // the holder had no connection at the last step, so served lacks no fetch
 	since    time.Duration // the release, the first sign that a record was served, or the last progress
 	opened   bool
 	escort   *entry // is released in place of later records of the lane, which has none
@@ -100,8 +101,12 @@ const closeTime = time.Second
 // mayBeClosing reports whether the commit of the last trial, so long ago, may have been the holder's last. In a deploy each member would
 // pass a witness as it shuts down, and then seem to fail the suspect.
 func (p *Probe) mayBeClosing(ago time.Duration) bool {
-	connected := slices.ContainsFunc(p.lanes, func(t *track) bool { return !t.Disconnected })
-	return p.alone && (ago < closeTime || !connected && ago < p.patience())
+	return p.alone && (ago < closeTime || !p.isConnected() && ago < p.patience())
+}
+
+// isConnected reports whether the holder may have an open connection for a lane.
+func (p *Probe) isConnected() bool {
+	return slices.ContainsFunc(p.lanes, func(t *track) bool { return !t.Disconnected })
 }
 
 func (p *Probe) tryBacklog() {
@@ -187,7 +192,7 @@ func (p *Probe) stepTrial(f *Facts) {
 		}
 	case t.escort != nil && t.escort.isCommitted():
 		p.GiveUp("the record at " + t.pending[0].culprit().String() + " is not committed, but holds back no other")
-	case holder == nil && (t.served || waited < answerLasts): // it may go before the leader learns of its fetch
+	case holder == nil && (t.served || waited < answerLasts && !t.closed): // it may go before the leader learns of its fetch
 		p.fail(true)
 	case !isFit(holder):
 		p.loseHolder()
@@ -202,6 +207,7 @@ func (p *Probe) stepTrial(f *Facts) {
 	case waited >= p.after:
 		p.fail(false)
 	}
+	t.closed = !p.isConnected()
 }
 
 // open releases the records after the suspect. An application that commits nothing for a record that it filters out commits them.

@@ -50,6 +50,7 @@ type numbered struct {
 	told      int64             // the last commit that was answered without an error
 	stored    int64             // likewise, while the member was sure to hold the number
 	first     int64             // its first fetch offset
+	served    int64             // the position after the last response
 	takenAt   time.Duration
 	fetched   bool
 	revoked   bool
@@ -151,6 +152,9 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	if h.next < 0 || h.revoked || h.topic.gone || !m.knows(h) || h.unfetched() {
 		return nil, 0, false
 	}
+	if !h.fetched && w.ep.Setting.Lanes.ParkAfter > 0 {
+		w.lanes.fetchers = append(w.lanes.fetchers, h)
+	}
 	h.fetched = true
 	served := resolve(m.daemon.tables, h.topic, h.number)
 	if _, ok := m.daemon.tables.ByID(h.topic.id).Served(h.number, m.daemon.partitions(h.topic)); served.isLane() && !ok {
@@ -178,6 +182,7 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	if served.isLane() {
 		m.daemon.serve(p, to)
 	}
+	h.served = to
 	return offsets, to, true
 }
 

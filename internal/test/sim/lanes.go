@@ -52,6 +52,7 @@ type laneWorld struct {
 	mended    bool                          // bad records pass
 	outageTo  time.Duration                 // until then no record does
 	drainedAt time.Duration                 // in the world of work: from then on no member has a backlog
+	fetchers  []*numbered                   // in episodes with probes: all that have fetched, the latest last
 	slow      *key
 	wasByWork bool
 	byWork    bool // shares may follow the work instead of the slots

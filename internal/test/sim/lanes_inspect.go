@@ -52,6 +52,9 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 		}
 		q.First, q.FirstKnown = h.first, c.w.now-h.takenAt <= q.Age
 	}
+	if !q.Own {
+		c.fillClosed(group, p, q)
+	}
 	from, to := q.GapOffsets()
 	if from >= to || p.epoch() > 0 || q.Low.Offset < p.start || to > p.end() {
 		return
@@ -60,6 +63,20 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 		if q.Range.Has(p.records[offset].key.slot) {
 			q.Gap = event.GapRecords
 		}
+	}
+}
+
+// fillClosed reports the fetches of an owner that has died. The gateway remembers them, and sees its connections close.
+func (c *cursorLoop) fillClosed(group string, p *partition, q *event.Holding) {
+	for _, h := range slices.Backward(c.w.lanes.fetchers) {
+		if h.means.part != p || h.number != q.Number || h.of.group != group {
+			continue
+		}
+		if !h.of.alive && h.of.client == lane.Client(q.Client) && c.w.now-h.takenAt <= q.Age {
+			q.Fetched, q.Closed = true, true
+			q.Last, q.Served = h.next, h.served
+		}
+		return
 	}
 }
 
