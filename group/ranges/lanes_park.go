@@ -213,7 +213,7 @@ func (g *Group) parkJoined() {
 	var changes []image.ParkChange
 	for _, pi := range g.Image.Ranges.Partitions {
 		col := g.lanes.columns[keyOf(pi)]
-		if col == nil {
+		if col == nil || pi.Lanes == nil && !g.hasCommit(keyOf(pi)) { // its first record would call the split off
 			continue
 		}
 		for _, slot := range col.parked {

@@ -380,3 +380,24 @@ func TestASlotIsParkedInJoinedTopicsOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestAJoinedPartitionWithoutACommitIsParkedOnlyOnceItIsSplit(t *testing.T) {
+	for _, getsRecords := range []bool{false, true} {
+		w := newTopicsWorld(t, "range", []subscribedTopic{{"a", topicCommitted, 1}, {"b", topicQuiet, 1}})
+		w.logOf("b", 0)[0] = 10
+		w.resize(1)
+		require.Zero(t, w.changePark(event.ChangePark{Op: image.OpPark, Topic: "a", Slot: slotOf(badKey)}))
+		w.run(5 * time.Second) // the member has yet to release the partitions
+		parks := 2
+		if getsRecords {
+			w.logOf("b", 0)[1]++
+			w.run(2 * time.Second)
+			parks = 1
+		}
+		w.resize(1)
+		require.Len(t, w.describe().Parked, parks, w.picture())
+		for _, s := range w.describe().Parked {
+			require.False(t, s.Revoking, s.Topic)
+		}
+	}
+}
