@@ -368,3 +368,20 @@ func TestAGroupWithoutLanesRefusesTheirNumbers(t *testing.T) {
 	require.Equal(t, []image.Code{image.None, image.UnknownTopicOrPartition}, w.replies[commit.Req].(*event.CommitResult).Partitions)
 	require.EqualValues(t, 1, w.committed(0))
 }
+
+func TestMetadataWithoutALaterRecordPostponesNoSplit(t *testing.T) {
+	w := newLaneWorld(t)
+	w.lastProcessed = true
+	w.metadata = func(int64) string { return w.Now.String() }
+	w.add(1)
+	w.run(10 * time.Second)
+	w.park(badKey)
+	w.run(15 * time.Second)
+	w.endedKey = badKey
+	w.retry(badKey)
+	w.run(15 * time.Second)
+	w.add(3)
+	w.run(30 * time.Second)
+	require.NotContains(t, w.notes(), "commit metadata")
+	require.Equal(t, 4, w.working())
+}

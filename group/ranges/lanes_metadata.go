@@ -114,7 +114,7 @@ func (g *Group) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
 	retrying := false
 	for r := range unparkedCut(pi) {
 		b := w.backlogs[r]
-		if b.atEnd {
+		if b.atEnd || w.endsAtCommit(r) && b.Age >= stuckAfter { // for that long there has been no later record to note
 			continue
 		}
 		if t, known := w.trails[r]; known {
