@@ -24,6 +24,8 @@ const (
 	maxSlack       = time.Minute
 	minMergeDelay  = 5 * time.Second
 	maxMergeDelay  = 5 * time.Minute
+
+	notLevel = "some lanes are ahead of unprocessed records of others"
 )
 
 // merge is an attempt to make the partitions of a column whole, or each range between their parked slots.
@@ -35,6 +37,7 @@ type merge struct {
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
 	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
+	tentative  bool              // the holds have yet to be raised to the log end; see [Group.settleHolds]
 	revoking   bool
 	revokedAt  time.Duration // when the revocation after a hold began
 	released   bool
@@ -88,6 +91,7 @@ func (g *Group) beginMerge(col *column) {
 		m.revoking = true
 	case caughtUp && (l.settled || col.mustMerge != "") || g.returns():
 		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(m.patience+releaseTimeout+2*m.slack).Milliseconds()
+		m.tentative = col.mustMerge == "" && l.mergeDelay > 0 && l.notMerged == notLevel
 		for _, key := range col.keys {
 			if caughtUp && g.hasLanes(key) {
 				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
@@ -140,12 +144,15 @@ func (w *watch) endSoon(now time.Duration) int64 {
 }
 
 func (g *Group) continueMerge(m *merge, col *column) {
+	if m.tentative && m.heldAt > 0 && !m.revoking {
+		g.settleHolds(m)
+	}
 	late := g.Now >= m.since+m.patience+m.slack
 	if !m.revoking {
 		if g.returns() {
 			g.raiseHolds(m)
 		}
-		m.revoking = g.heldLongEnough(m) && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != "" || g.triesEarly(m)
+		m.revoking = g.heldLongEnough(m) && !m.tentative && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != "" || g.triesEarly(m)
 		m.revokedAt = g.Now
 		if late && !m.revoking {
 			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
@@ -181,9 +188,28 @@ func (g *Group) continueMerge(m *merge, col *column) {
 		if m.holds != nil && slices.ContainsFunc(col.class.members, func(mb *member) bool { return mb.committedAt < m.revokedAt }) {
 			g.lanes.revocationRepeats = true
 		}
-		g.giveUpMerge(m, "some lanes are ahead of unprocessed records of others")
+		g.giveUpMerge(m, notLevel)
 	default:
 		g.giveUpMerge(m, "the backlog of the lanes could not be looked up")
+	}
+}
+
+// settleHolds raises the holds to a log end from after they took effect, which no member can have passed. A burst can outrun the estimate
+// of [watch.endSoon]. The wait begins anew, so only a repeated attempt pays for that.
+func (g *Group) settleHolds(m *merge) {
+	keys := sortedKeys(m.holds)
+	if slices.ContainsFunc(keys, func(key partKey) bool {
+		return g.lanes.watchOf(key).backlogs[g.partitionOf(key).LaneAt(0)].askedAt <= m.heldAt
+	}) {
+		return
+	}
+	m.tentative = false
+	for _, key := range keys {
+		if end := g.logOf(key).end; end > m.holds[key] {
+			m.holds[key] = end
+			m.holdUntil += (g.Now - m.since).Milliseconds()
+			m.since, m.heldAt = g.Now, 0
+		}
 	}
 }
 
