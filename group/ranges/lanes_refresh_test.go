@@ -70,3 +70,18 @@ func TestAMemberWaitsOnlyAsLongAsItsLibraryNeeds(t *testing.T) {
 		require.Equal(t, 4, w.working())
 	}
 }
+
+func TestAParkCostsACooperativeMemberTwoRebalancesAlsoWithASlowBroker(t *testing.T) {
+	for _, lookupTime := range []time.Duration{0, 2 * time.Second} {
+		w := newLaneWorld(t)
+		w.cooperative = true
+		w.add(1)
+		w.run(10 * time.Second)
+		w.lookupTime = lookupTime
+		joins := w.joins
+		w.park(badKey)
+		w.run(30 * time.Second)
+		w.requireWaiting(badKey)
+		require.Equal(t, 2, w.joins-joins, "lookups take %v", lookupTime)
+	}
+}

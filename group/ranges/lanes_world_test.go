@@ -42,6 +42,7 @@ type laneWorld struct {
 	rebalance     time.Duration // the rebalance timeout; 0: a minute
 	topics        []string      // of the subscription, sorted; only t has records
 	spreads       bool          // a classic leader assigns in turns
+	cooperative   bool          // the consumers keep their numbers while they join
 	compactedTo   int64         // no record is left below
 	endedKey      int           // its records get the next key instead; 0: none
 	slowKey       int           // takes two seconds; -1: none
@@ -67,6 +68,7 @@ type plainConsumer struct {
 	waitsFor   event.ReqID
 	count      int32 // of partitions: it reads Metadata only before a join
 	positions  map[int32]int64
+	owned      []int32 // by its last assignment, if it is cooperative
 	mustJoin   bool
 	handled    int
 	readAt     time.Time
@@ -206,10 +208,15 @@ func (c *plainConsumer) join() {
 	c.mustJoin = false
 	c.positions, c.waitsFor = nil, w.Request("join")
 	c.readMetadata()
+	assignor, subscription := "range", &event.Subscription{Topics: w.topics, Cooperative: w.cooperative}
+	if w.cooperative {
+		assignor = "cooperative-sticky"
+		subscription.Owned = []image.PartitionSet{{Topic: "t", Partitions: c.owned}}
+	}
 	w.do(event.Join{
 		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
-		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: &event.Subscription{Topics: w.topics},
-		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, w.topics...)}},
+		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: subscription,
+		Protocols: []image.Protocol{{Name: assignor, Metadata: grouptest.Subscription(0, w.topics...)}},
 	})
 }
 
@@ -259,6 +266,10 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 	}
 	for i := 0; r.Shared != nil && len(r.Shared.Topics) > 0 && r.Shared.Topics[0].Topic == "t" && i < len(r.Shared.Topics[0].Partitions); i++ {
 		numbers = append(numbers, r.Shared.Topics[0].Partitions[i].Partition)
+	}
+	if c.w.cooperative {
+		c.mustJoin = slices.ContainsFunc(c.owned, func(n int32) bool { return !slices.Contains(numbers, n) })
+		c.owned = numbers
 	}
 	for _, n := range numbers {
 		known := n < c.count || n < c.w.Leader.Image().Topic("t").Partitions
