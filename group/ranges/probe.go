@@ -112,7 +112,9 @@ func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) 
 			at.Committed = low.Offset
 		}
 		if pi != nil && im.Ranges.IsPlain(pi.SoleOwner(r).Worker) {
-			at.Owner = im.Members[im.Ranges.Holders[pi.SoleOwner(r).Worker].Member].MemberID
+			owner := &im.Members[im.Ranges.Holders[pi.SoleOwner(r).Worker].Member]
+			at.Owner = owner.MemberID
+			_, at.Held = g.Durable.LaneTable(at.Topic).HeldAt(lane.Client(owner.Client), lane.Lane{Partition: at.Partition, Range: r}, g.Wall)
 		}
 		addReading(g, &at)
 		positions = append(positions, at)

@@ -53,6 +53,7 @@ type Position struct {
 	Idle         time.Duration
 	Disconnected bool // all its connections that fetched the part are closed
 	Retries      bool // it has lately gone back to a lower offset
+	Held         bool // a hold, as of a merge, may keep records from it
 	ReadsAborted bool // it fetches read_uncommitted
 }
 

@@ -214,7 +214,7 @@ func (m *model) poll() {
 			below = holds[i]
 		}
 		records := m.list(h.Part, h.next, below, room)
-		if len(records) == 0 || m.starved {
+		if len(records) == 0 || m.starved || h.Held {
 			continue
 		}
 		h.Served = records[len(records)-1].Offset + 1

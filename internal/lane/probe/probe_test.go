@@ -108,6 +108,11 @@ func TestHealthyClientsAreNeverProbed(t *testing.T) {
 			m.run(after)
 			m.rate = 0
 		},
+		"commits its last record under the hold of a merge": func(m *model) {
+			m.offByOne = true
+			m.run(after)
+			m.holdings[0].Held = true
+		},
 		"busy with another partition": func(m *model) {
 			m.batch = 2
 			m.poison(2000, -1)

@@ -136,12 +136,12 @@ func (r *rest) followOwner(members map[string]bool, now time.Duration) {
 }
 
 // isServed reports whether a live owner has the first pending record. A single record at the committed offset does not count: some
-// clients commit the offset of their last record.
+// clients commit the offset of their last record. Under a hold it may be the only one that they were sent.
 func (p *Probe) isServed(r *rest) bool {
 	switch l := p.logs[r.Log]; {
 	case r.Owner == "" || r.Disconnected || len(r.records) == 0:
 		return false
-	case len(r.records) == 1 && r.first == r.Committed && !r.Retries:
+	case (len(r.records) == 1 || r.Held) && r.first == r.Committed && !r.Retries:
 		return false
 	case r.Served > r.first:
 		return true
