@@ -47,6 +47,7 @@ func (g *Group) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlog) 
 			*c = claim{state: claimValidated, position: b.End}
 		}
 	case b.Claim.Offset != low.Offset: // a commit has come since
+	case b.Claim.LeaderEpoch < low.LeaderEpoch && low.LeaderEpoch <= b.End.LeaderEpoch: // the question did not know of an election
 	case low.Offset <= b.End.Offset && c.validatedIn(b.End.LeaderEpoch):
 	case !b.Claim.Truncated && low.Offset <= b.End.Offset:
 		*c = claim{state: claimHolds, position: low}

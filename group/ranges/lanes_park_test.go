@@ -401,3 +401,22 @@ func TestAJoinedPartitionWithoutACommitIsParkedOnlyOnceItIsSplit(t *testing.T) {
 		}
 	}
 }
+
+func TestACleanElectionDuringTheCutDeliversNoParkedKey(t *testing.T) {
+	w := runningWorld(t, 1)
+	c := w.consumers[0]
+	c.beatAt = w.Now.Add(time.Minute)
+	w.park(badKey)
+	w.run(3 * time.Second)
+
+	w.silent = true
+	w.epochs["t-0"]++
+	w.epochEnd, w.commitEpoch = int64(len(w.keys)), w.epochs["t-0"]
+	w.run(time.Second / 2)
+	c.commit()
+	c.join()
+	w.silent = false
+	w.run(15 * time.Second)
+	require.Zero(t, w.noticed(event.LanesWithheld))
+	w.requireWaiting(badKey)
+}
