@@ -16,13 +16,16 @@ func TestOnlyAMembersOffsetFetchCounts(t *testing.T) {
 			MemberID: "m", InstanceID: new("i"), Client: image.Client{ID: "predecessor"},
 			Assignment: consumerproto.EncodeAssignment([]consumerproto.PartitionSet{{Topic: "t", Partitions: []int32{0}}}),
 		}}}
-		var g Group
-		g.Rejoins(im, "i", "replacement")
-		g.Changed(st, im, true, 1)
-		g.Told(st, im, asker, nil, 2)
-		in := g.Inspect(st, im, 3)
-		in.Holdings[0].Committed = 10
-		g.Take(&in, 4)
-		require.Len(t, g.Findings(), findings, asker)
+		for _, atJoin := range []*image.Group{im, {}} { // the predecessor may not be stored yet
+			var g Group
+			g.Rejoins(atJoin, "i", "replacement")
+			g.Rejoins(atJoin, "j", "other")
+			g.Changed(st, im, true, 1)
+			g.Told(st, im, asker, nil, 2)
+			in := g.Inspect(st, im, 3)
+			in.Holdings[0].Committed = 10
+			g.Take(&in, 4)
+			require.Len(t, g.Findings(), findings, asker)
+		}
 	}
 }
