@@ -41,7 +41,10 @@ func RoleOf(clientID string) (role Role, base string) {
 	return Consumer, base
 }
 
+// processID follows the application's id in a default client.id.
 var processID = regexp.MustCompile(`^-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+const processIDLength = 37
 
 // InScope reports whether a client belongs to the application, and is shown its virtual partitions.
 func (a *App) InScope(clientID string) bool {
@@ -54,10 +57,18 @@ func (a *App) hasPrefixOf(clientID string) bool {
 	return slices.ContainsFunc(a.ClientIDs, func(prefix string) bool { return strings.HasPrefix(clientID, prefix) })
 }
 
-// OfClient returns the application in whose scope a client is, or nil. Scopes do not overlap.
+// OfClient returns the application in whose scope a client is, or nil. Scopes do not overlap. It runs for each fetch, so a default
+// client id is looked up by name; only the declared prefixes are compared one by one.
 func (as Apps) OfClient(clientID string) *App {
+	role, base := RoleOf(clientID)
+	if role == Outside {
+		return nil
+	}
+	if a := as.Named(base[:max(0, len(base)-processIDLength)]); a != nil && a.InScope(clientID) {
+		return a
+	}
 	for _, a := range as {
-		if a.InScope(clientID) {
+		if len(a.ClientIDs) > 0 && a.hasPrefixOf(base) {
 			return a
 		}
 	}
