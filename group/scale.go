@@ -38,7 +38,7 @@ func (m *Machine) unlisted(app *scale.App, inputs []string) (list []scale.Input)
 	layout := m.reign.Config.Streams.Layout
 	for _, name := range inputs {
 		if t := m.image.Topic(name); app.Input(name) == nil && t.Exists() && (layout == nil || layout(name) == "") {
-			list = append(list, scale.Input{Topic: t.Name, ID: t.ID, Partitions: t.Partitions, Repartition: image.IsRepartitionTopic(app.Name, name)})
+			list = append(list, scale.Input{Topic: t.Name, ID: t.ID, Partitions: t.Partitions, Repartition: scale.IsRepartitionTopic(app.Name, name)})
 		}
 	}
 	return list

@@ -32,7 +32,7 @@ func (g *Group) scaledInputs(app *scale.App) []string {
 		consumerproto.ReadTopics(mb.metadata(consumerproto.StreamsAssignor), topics)
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), func(name string) bool {
-		return app.Input(name) == nil && image.IsRepartitionTopic(g.Name, name)
+		return app.Input(name) == nil && scale.IsRepartitionTopic(g.Name, name)
 	})
 }
 
@@ -172,7 +172,7 @@ func (g *Group) miscounted(members []image.MemberImage) string {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		switch in := app.Input(topic); {
-		case in == nil && !image.IsRepartitionTopic(g.Name, topic):
+		case in == nil && !scale.IsRepartitionTopic(g.Name, topic):
 			return fmt.Sprintf("the group leader has assigned %q, which is not scaled", topic)
 		case in != nil && counts[topic] != in.Partitions*app.Factor:
 			return fmt.Sprintf("the group leader has assigned %d of the %d partitions of %q", counts[topic], in.Partitions*app.Factor, topic)
@@ -204,7 +204,7 @@ func (g *Group) CheckScaling(next *scale.App) error {
 	}
 	app, subscribed := g.Durable.App(g.Name), g.Image.Subscribed()
 	for _, in := range next.Inputs {
-		if app.Scaled() && app.Input(in.Topic) == nil && image.IsRepartitionTopic(g.Name, in.Topic) &&
+		if app.Scaled() && app.Input(in.Topic) == nil && scale.IsRepartitionTopic(g.Name, in.Topic) &&
 			(subscribed.Has(in.Topic) || g.Image.PlainOffsets(in.Topic, in.ID) != nil) {
 			return scale.Refusef("the repartition topic %q was created after the last scaling, with a partition for each task; let the application "+
 				"catch up, stop it, and recreate the topic with %d partitions", in.Topic, max(in.Partitions/app.Factor, 1))

@@ -3,7 +3,6 @@ package image
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -78,10 +77,4 @@ func (st *State) Withheld(app *scale.App, inputs []string) string {
 		}
 	}
 	return ""
-}
-
-// IsRepartitionTopic reports whether a topic has the name that Kafka Streams gives to a repartition topic of an application.
-func IsRepartitionTopic(application, topic string) bool {
-	return strings.HasPrefix(topic, application+"-") && (strings.HasSuffix(topic, "-repartition") ||
-		strings.HasSuffix(topic, "-topic") && strings.Contains(strings.ToLower(topic), "-subscription-re")) // of a foreign-key join
 }

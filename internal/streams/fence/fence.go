@@ -109,7 +109,7 @@ func (k Knowledge) Views() (views []view.View) {
 // Purge returns the applications whose tasks must all have committed an offset before a client may delete the records below it. ok is
 // false if no record may be deleted now. A source topic is its owner's to delete from, as in Kafka.
 func (k Knowledge) Purge(c Client, topic string) (readers scale.Apps, ok bool) {
-	repartition := strings.HasSuffix(topic, "-repartition")
+	repartition := scale.HasRepartitionSuffix(topic) // of any application: a blind daemon knows none
 	lost := func(w *scale.App) bool { return strings.HasPrefix(topic, w.Name+"-") && k.Lost(w.Name) }
 	if repartition && (k.blind() || slices.ContainsFunc(k.Witnessed, lost)) {
 		return nil, false
