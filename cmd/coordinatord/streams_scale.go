@@ -64,10 +64,13 @@ failure, run the same command again.`,
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner. Can be repeated")
 	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,
 		"declare that there is no source by pattern, no versioned store and no input as a changelog; needed with the classic protocol")
+	fs.BoolVar(&f.state.move.AssumeEarliest, "assume-earliest", false,
+		"declare that all sources have auto.offset.reset=earliest; needed if a running task has no committed offset")
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
-	onlyOnCommandLine(cmd, "factor", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "accept-expired-windows", "client-id", "warm-up-timeout")
+	onlyOnCommandLine(cmd, "factor", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "assume-earliest",
+		"accept-expired-windows", "client-id", "warm-up-timeout")
 	f.kafkaFlags(cmd)
 	f.unlimitedTime(cmd)
 	return cmd

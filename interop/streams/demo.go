@@ -90,7 +90,7 @@ func (d *demo) play(ctx context.Context) error {
 	if err := d.write(ctx, endDuring); err != nil {
 		return err
 	}
-	args := []string{"streams", "scale", demoApp, "--factor", fmt.Sprint(factor)}
+	args := []string{"streams", "scale", demoApp, "--factor", fmt.Sprint(factor), "--assume-earliest"} // its first commit may take 30 s
 	d.say("$ coordinatord %s", strings.Join(args, " "))
 	out, err := exec.CommandContext(ctx, d.lab.bin, append(args, "--bootstrap", d.lab.daemon.Bootstrap())...).CombinedOutput()
 	d.print(string(out))

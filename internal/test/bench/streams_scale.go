@@ -135,7 +135,7 @@ func (e *env) withState(ctx context.Context, topic string, entries int, f func(*
 }
 
 func (d *viewDaemon) scale(ctx context.Context, app string) (peakMiB float64, err error) {
-	return d.command(ctx, "streams", "scale", app, "--factor", fmt.Sprint(scaleFactor), scaleStore)
+	return d.command(ctx, "streams", "scale", app, "--factor", fmt.Sprint(scaleFactor), scaleStore, "--assume-earliest")
 }
 
 // command runs an operator's command, and returns its peak resident memory. That of wait4 would include this process's.

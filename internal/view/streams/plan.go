@@ -34,6 +34,8 @@ type Move struct {
 	AcceptMisplaced bool
 	// AssumePlain declares, for a scaling in place, that the topology has no source by pattern, no input as a changelog and no versioned store.
 	AssumePlain bool
+	// AssumeEarliest declares, for a scaling in place, that a task without a valid offset begins at the log start.
+	AssumeEarliest bool
 	// Record is that of an application for which a scaling in place has begun, or nil. Committed then has the offsets of its tasks.
 	Record *scale.App
 

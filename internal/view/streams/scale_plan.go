@@ -16,7 +16,7 @@ import (
 // Request asks for a scaling in place.
 type Request struct {
 	Factor int32 // tasks for each real partition
-	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired and AssumePlain.
+	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired, AssumePlain and AssumeEarliest.
 	Declared      Move
 	ClientIDs     []string      // prefixes, besides those of the record
 	WarmUpTimeout time.Duration // 0: no warm-ups
@@ -103,10 +103,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 		return err
 	}
 	s.classifier = s.move.classifier(s.client, s.topics)
-	if err := s.survey(ctx); err != nil {
-		return err
-	}
-	return s.validate(ctx)
+	return inOrder(ctx, s.survey, s.validate, s.refuseUncommitted)
 }
 
 // checkChange has the daemons check a change. The lease of a dead command may end meanwhile.

@@ -107,14 +107,6 @@ func (s *Scaling) warnings() []string {
 	if slices.ContainsFunc(s.wanted.Inputs, func(in scale.Input) bool { return in.Partitions*s.move.factor() == 1 }) {
 		warnings = append(warnings, "Each task has its own stream time: windows close later, and behind a repartition topic a short grace period can drop records.")
 	}
-	for _, in := range s.move.Inputs {
-		for p := range in.From.Partitions {
-			if s.move.unreadFrom(in.From, p) < 0 {
-				warnings = append(warnings, fmt.Sprintf("A partition of %s has no committed offset. With auto.offset.reset=latest its records of the pause are skipped.", in.From.Name))
-				break
-			}
-		}
-	}
 	if len(s.stores()) > 0 {
 		warnings = append(warnings, "The changelogs keep tombstones for ten years (delete.retention.ms). Wipe each state directory that has not run since the scaling before you lower that.")
 	}

@@ -51,7 +51,7 @@ func (s *Scaling) run(ctx context.Context) error {
 		s.request.Observer.Phase(s.App.Phase)
 		return inOrder(ctx, s.checkCopies, s.finish)
 	}
-	return inOrder(ctx, s.prepare, s.copyAhead, s.warmUp, s.drain, s.finish)
+	return inOrder(ctx, s.prepare, s.copyAhead, s.warmUp, s.poll, s.refuseUncommitted, s.drain, s.finish)
 }
 
 func inOrder(ctx context.Context, steps ...func(context.Context) error) error {

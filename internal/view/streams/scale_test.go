@@ -99,7 +99,7 @@ func TestACommandThatWakesUpIsFenced(t *testing.T) {
 func TestAPlanFromBeforeAnotherCommandIsMadeAgain(t *testing.T) {
 	a := newScaled(t, 2)
 	c := a.command(nil)
-	s, err := c.application().Plan(t.Context(), Request{Factor: 2, Observer: c})
+	s, err := c.application().Plan(t.Context(), Request{Factor: 2, Declared: a.declared, Observer: c})
 	require.NoError(t, err)
 	a.scales(2)
 	a.process(50)

@@ -37,6 +37,7 @@ type scaled struct {
 func newScaled(t *testing.T, partitions int32) *scaled {
 	a := &scaled{world: newWorld(t), partitions: partitions, state: map[string]map[string]keyed{counts: {}, hourly: {}}}
 	a.group = scale.Group{Members: 1, Inputs: []string{"orders"}}
+	a.declared.AssumeEarliest = true // its tasks commit no offsets
 	a.client = a.connect()
 	a.admin = kadm.NewClient(a.client)
 	a.topic("orders", partitions, "delete")

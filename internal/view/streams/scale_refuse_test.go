@@ -1,0 +1,52 @@
+package streams
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+)
+
+// withUnknownReset returns an application that has committed only partition 0 of its two, and may have any auto.offset.reset.
+func withUnknownReset(t *testing.T) *scaled {
+	a := newScaled(t, 2)
+	a.declared.AssumeEarliest = false
+	a.commit("app", "orders", 0, 1, metadata(0))
+	return a
+}
+
+func TestOnlyTasksWithValidOffsetsArePaused(t *testing.T) {
+	a := withUnknownReset(t)
+	a.refuses(2, "partition 1 of orders")
+	a.commit("app", "orders", 1, 1, metadata(0))
+	a.purge("orders", 1, 2)
+	a.refuses(2, "partition 1 of orders")
+	a.commit("app", "orders", 1, 2, metadata(0))
+	a.scales(2)
+
+	a.offsets = []scale.Offset{{Partition: 0, Offset: 2}, {Partition: 1, Offset: 2}, {Partition: 3, Offset: 2}}
+	a.refuses(4, "partition 0 of orders")
+	a.declared.AssumeEarliest = true
+	a.scales(4)
+}
+
+func TestARepartitionTopicNeedsOffsetsToo(t *testing.T) {
+	a := withUnknownReset(t)
+	a.commit("app", "orders", 1, 1, metadata(0))
+	a.topic("app-idle"+repartition, 2, "delete")
+	a.stored.Subtopologies[0].RepartitionSources = []topology.InternalTopic{{Name: "app-idle" + repartition}}
+	a.declared.Repartitions = map[string]Kind{"idle": KeyValue}
+	a.refuses(2, "partition 0 of app-idle-repartition")
+}
+
+func TestAStoppedApplicationNeedsNoOffsetsUnlessItStarts(t *testing.T) {
+	a := withUnknownReset(t)
+	a.group.Members = 0
+	err := a.command(events{"copying": func(*command) { a.group.Members = 1 }}).scale(2)
+	require.ErrorContains(t, err, "partition 1 of orders")
+	require.Equal(t, scale.Open, a.record().Phase)
+	a.group.Members = 0
+	a.scales(2)
+}
