@@ -15,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// steady is a setting for applications whose rebalances are counted. A transaction that times out on a busy machine would cause one.
+const steady = "producer.transaction.timeout.ms=60000"
+
 // An application reads the inputs of a row through its daemons, exactly once unless its settings say otherwise.
 type application struct {
 	*row

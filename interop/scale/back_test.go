@@ -13,7 +13,7 @@ func TestBack(t *testing.T) {
 	table(t, map[string]func(*testing.T, client){
 		// The application runs on plain Kafka with its id and its disk, on inputs that have grown.
 		"export": func(t *testing.T, c client) {
-			a := newRow(t, shop, testbed.Options{}).application("shop", c).run(1)
+			a := newRow(t, shop, testbed.Options{}).application("shop", c, steady).run(1)
 			a.grows(4)
 			export := []string{"streams", "export", a.id, "--to", a.Kafka.Bootstrap()}
 			a.refuses("member", export...)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -32,6 +33,11 @@ func (r *row) must(args ...string) string {
 
 func (a *application) scaleArgs(factor int, flags ...string) []string {
 	return slices.Concat([]string{"streams", "scale", a.id, "--factor", fmt.Sprint(factor)}, a.flags, flags)
+}
+
+// scaleArgsWithout returns the arguments for the factor 2, but for one flag.
+func (a *application) scaleArgsWithout(flag string) []string {
+	return slices.DeleteFunc(a.scaleArgs(2), func(arg string) bool { return strings.HasPrefix(arg, flag) })
 }
 
 func (a *application) scale(factor int, flags ...string) {

@@ -82,8 +82,10 @@ func TestKills(t *testing.T) {
 		}
 		a.ends()
 	}
+	t.Run("command,instance", func(t *testing.T) {
+		forEach(t, protocols, func(t *testing.T, c client) { underKills(t, c, killCommand, killInstance) })
+	})
 	for _, c := range protocols { // one at a time: all rows share the brokers
-		t.Run("command,instance/"+string(c), func(t *testing.T) { underKills(t, c, killCommand, killInstance) })
 		t.Run("leader,broker/"+string(c), func(t *testing.T) { underKills(t, c, killLeader, killBroker) })
 	}
 }

@@ -46,7 +46,7 @@ func (r *row) runOnPlainKafka(rounds int) [][]result {
 	plain.Bed = r.WithOtherTopic(r.T, testbed.Options{Topic: testbed.Topic{Partitions: partitions}})
 	plain.load = newLoad(&plain)
 	plain.load.write(plain.Producer(), rounds)
-	a := plain.application("reference", classic, "bootstrap.servers="+r.Kafka.Bootstrap(), "producer.transaction.timeout.ms=60000")
+	a := plain.application("reference", classic, "bootstrap.servers="+r.Kafka.Bootstrap(), steady)
 	defer a.start(1).Kill()
 	reference := make([][]result, rounds)
 	for round := range reference {

@@ -97,7 +97,7 @@ func TestRefusedApplications(t *testing.T) {
 			t.Run(tt.name+"/"+string(c), func(t *testing.T) {
 				r, bed := *shared, *shared.Bed
 				r.Bed, bed.T = &bed, t
-				a := r.application(fmt.Sprint("refused", n, ".", c), c, strings.Fields(tt.setting)...).run(1)
+				a := r.application(fmt.Sprint("refused", n, ".", c), c, append(strings.Fields(tt.setting), steady)...).run(1)
 				a.refuses(tt.reason, a.scaleArgs(2)...)
 			})
 		}
@@ -107,11 +107,11 @@ func TestRefusedApplications(t *testing.T) {
 // One application is refused for each circumstance in turn, and scaled once that is over.
 func TestRefusedCircumstances(t *testing.T) {
 	forEach(t, protocols, func(t *testing.T, c client) {
-		a := newRow(t, count, testbed.Options{Daemons: 3}).application("count", c).run(1)
+		a := newRow(t, count, testbed.Options{Daemons: 3}).application("count", c, steady).run(1)
 		a.changesNothing(func() { require.Contains(t, a.must(a.scaleArgs(2, "--dry-run")...), "counts") })
 		if c == classic { // the daemons see neither patterns nor optimized tables
 			for _, flag := range []string{"--assume-plain-topology", "--repartition"} {
-				a.refuses(flag, slices.DeleteFunc(a.scaleArgs(2), func(arg string) bool { return strings.HasPrefix(arg, flag) })...)
+				a.refuses(flag, a.scaleArgsWithout(flag)...)
 			}
 		}
 
@@ -146,7 +146,7 @@ func TestRefusedBesideAnOlderDaemon(t *testing.T) {
 			n.Bin = old
 		}
 	}})
-	a := r.application("count", streamsProtocol).run(1)
+	a := r.application("count", streamsProtocol, steady).run(1)
 	for _, leader := range r.Daemons.Nodes[1:] {
 		require.NoError(t, r.Daemons.Transfer(t.Context(), leader))
 		a.runsWith(partitions)
@@ -162,7 +162,7 @@ func TestRefusedByACLs(t *testing.T) {
 	o.SASL = &realkafka.SASL{Users: map[string]string{admin: admin, operator: operator}}
 	o.Properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	o.Properties["super.users"] = "User:" + admin + ";User:ANONYMOUS" // the broker does not log in to itself
-	a := newRow(t, count, testbed.Options{Kafka: testbed.StartKafka(t, o), Daemons: 1, User: admin}).application("count", streamsProtocol).run(1)
+	a := newRow(t, count, testbed.Options{Kafka: testbed.StartKafka(t, o), Daemons: 1, User: admin}).application("count", streamsProtocol, steady).run(1)
 	a.flags = append(a.flags, "--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username="+operator, "--kafka-sasl-password="+operator)
 	allow := func(op kadm.ACLOperation) *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:" + operator).AllowHosts("*").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(op)

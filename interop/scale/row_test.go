@@ -2,10 +2,13 @@ package scale
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -86,11 +89,26 @@ func newRow(t *testing.T, topology *topology, o testbed.Options) *row {
 	var err error
 	r.dir, err = os.MkdirTemp("", "interop-scale-") //nolint:usetesting // a failed row keeps its logs
 	require.NoError(t, err)
+	t.Cleanup(r.deleteTopics)
 	t.Cleanup(r.keepLogs)
 	r.onPlainKafka(1)
 	r.load = newLoad(r)
 	r.load.resume()
 	return r
+}
+
+// deleteTopics deletes the topics that are named after the row's input. Each partition that stays slows the replication for later rows.
+func (r *row) deleteTopics() {
+	ctx, cancel := context.WithTimeout(context.Background(), *patience)
+	defer cancel()
+	own := regexp.MustCompile(`\b` + r.Topic + `\b`)
+	topics, err := r.Admin().ListTopics(ctx)
+	if err == nil {
+		_, err = r.Admin().DeleteTopics(ctx, slices.DeleteFunc(topics.Names(), func(name string) bool { return !own.MatchString(name) })...)
+	}
+	if err != nil {
+		r.note("the topics stay: %v", err)
+	}
 }
 
 func (r *row) keepLogs() {

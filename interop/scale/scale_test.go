@@ -42,7 +42,7 @@ func TestCount(t *testing.T) {
 func TestShop(t *testing.T) {
 	forEach(t, []client{streamsProtocol, classic, classic39}, func(t *testing.T, c client) {
 		r := newRow(t, shop, testbed.Options{})
-		a, other := r.application("shop", c).run(2), r.application("other", c).run(1)
+		a, other := r.application("shop", c).run(2), r.application("other", c, steady).run(1)
 		requireUndisturbed := r.plainGroup()
 		rebalances := other.instances[1].rebalances()
 		for _, factor := range []int{2, 4} {
@@ -85,6 +85,7 @@ func (r *row) plainGroup() (requireUndisturbed func()) {
 
 // A member's first join does not show that it is eager, so it cannot be refused.
 func TestEagerRebalancing(t *testing.T) {
+	t.Parallel()
 	a := newRow(t, shop, testbed.Options{}).application("shop", classic39, "upgrade.from=2.3").run(2)
 	a.grows(4)
 	a.completes(a.load.rounds() + 10)
@@ -102,7 +103,7 @@ func TestSettings(t *testing.T) {
 				a.settings = append(a.settings, "consumer.session.timeout.ms=45000", "consumer.heartbeat.interval.ms=3000")
 			}
 			a.judge.cached = true
-			a.run(2).grows(4)
+			a.run(2).grows(4, "--assume-earliest") // a task may be before its first commit
 			a.ends()
 		},
 		"client id, static, threads": func(t *testing.T, c client) {

@@ -1,8 +1,11 @@
 import java.time.Duration;
 import java.util.Properties;
+import java.util.regex.Pattern;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.EmitStrategy;
 import org.apache.kafka.streams.kstream.JoinWindows;
 import org.apache.kafka.streams.kstream.KStream;
@@ -38,7 +41,7 @@ public final class Shop {
     topic = settings.getProperty("topic");
     results = settings.getProperty("results");
     String extra = settings.getProperty("extra", "");
-    orders = builder.stream(topic);
+    orders = settings.containsKey("pattern") ? builder.stream(Pattern.compile(settings.getProperty("pattern"))) : builder.stream(topic);
     write("count", orders.groupByKey().count(Materialized.as("counts")).toStream());
     write("account", orders.groupBy((customer, order) -> "account-of-" + customer).count(Materialized.as("accounts")).toStream());
     if (topology.equals("shop")) {
@@ -76,6 +79,7 @@ public final class Shop {
           .groupByKey().count(Materialized.as("fixed"));
       case "versioned" -> builder.table(topic + "-names",
           Materialized.<String, String>as(Stores.persistentVersionedKeyValueStore("versions", Duration.ofHours(2))));
+      case "idle" -> builder.stream(topic + "-idle", Consumed.with(Topology.AutoOffsetReset.LATEST)).to(topic + "-copies");
       case "table" -> orders.join(names(), Shop::both);
       default -> throw new IllegalArgumentException(extra);
     }
