@@ -21,7 +21,7 @@ func TestAnApplicationIsScaledMovedAndForgotten(t *testing.T) {
 	for _, line := range []string{"scale --factor 2", "scale g", "scale g --factor 1025", "scale a/b --factor 2", "scale g --factor 2 --client-id=", "export g"} {
 		run(exitUsage, "streams "+line)
 	}
-	require.Contains(t, run(exitFailed, "streams scale g --factor 4").stderr, "knows no Kafka Streams application")
+	require.Regexp(t, "knows no Kafka Streams application.*wait until groups list shows it as Empty", run(exitFailed, "streams scale g --factor 4").stderr)
 	thread := newStreamThread(t, d.Bootstrap, "a", "orders")
 	thread.await(1, 0, 0)
 	thread.leave()

@@ -162,7 +162,8 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	m := &s.move
 	m.Inputs = nil
 	if len(s.Inputs) == 0 && m.topology == nil {
-		return errors.New("the daemon knows no Kafka Streams application with this id, or its home is Kafka: start it with the daemon in bootstrap.servers first")
+		return errors.New("the daemon knows no Kafka Streams application with this id, or its home is Kafka: " +
+			"stop all instances, wait until groups list shows it as Empty, and start them with the daemon in bootstrap.servers")
 	}
 	m.Committed, err = s.TaskOffsets(ctx, m.Record)
 	if err != nil {
