@@ -11,14 +11,14 @@ import (
 // followGrants shows a change of the image to the group's observer.
 func (m *Machine) followGrants(g *kind.Group) {
 	if m.reign.Config.Lanes.Inspects {
-		g.Seen.Changed(m.image, g.Image, m.LanesOn(g.Name), m.reign.Now)
+		g.Observed.Changed(m.image, g.Image, m.LanesOn(g.Name), m.reign.Now)
 	}
 }
 
 // noteTold shows the response to a client's OffsetFetch to the group's observer.
 func (m *Machine) noteTold(f *event.Fetch, r *event.FetchedGroup) {
 	if g := m.loaded[r.Group]; g != nil && f.ClientID != nil && m.reign.Config.Lanes.Inspects {
-		g.Seen.Told(m.image, g.Image, *f.ClientID, r.Topics, m.reign.Now)
+		g.Observed.Told(m.image, g.Image, *f.ClientID, r.Topics, m.reign.Now)
 	}
 }
 
@@ -29,8 +29,8 @@ func (m *Machine) listInspection(g *loadedGroup) {
 	if r, ok := g.Kind.(laneKind); ok {
 		interest = max(interest, r.Interest())
 	}
-	if m.inspects(g) && g.Seen.Due(interest, m.reign.Now) && m.LanesOn(g.Name) {
-		m.reign.Effects.Lanes.Inspections = append(m.reign.Effects.Lanes.Inspections, g.Seen.Inspect(m.image, g.Image, m.reign.Now))
+	if m.inspects(g) && g.Observed.Due(interest, m.reign.Now) && m.LanesOn(g.Name) {
+		m.reign.Effects.Lanes.Inspections = append(m.reign.Effects.Lanes.Inspections, g.Observed.Inspect(m.image, g.Image, m.reign.Now))
 	}
 }
 
@@ -40,7 +40,7 @@ func (m *Machine) inspects(g *loadedGroup) bool {
 
 func (m *Machine) takeInspection(in *event.Inspection) {
 	if g := m.enter(in.Group); m.inspects(g) {
-		accessChanged := g.Seen.Take(in, m.reign.Now)
+		accessChanged := g.Observed.Take(in, m.reign.Now)
 		if r, ok := g.Kind.(laneKind); ok {
 			r.Inspected(accessChanged)
 		}
@@ -52,7 +52,7 @@ func (m *Machine) takeInspection(in *event.Inspection) {
 func (m *Machine) Inspect(now time.Time, group string) []event.Inspection {
 	if g := m.loaded[group]; m.inspects(g) {
 		m.reign.Now = max(m.reign.Now, now.Sub(m.leadingSince))
-		return []event.Inspection{g.Seen.Inspect(m.image, g.Image, m.reign.Now)}
+		return []event.Inspection{g.Observed.Inspect(m.image, g.Image, m.reign.Now)}
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (m *Machine) Inspect(now time.Time, group string) []event.Inspection {
 // Observed returns the reasons against lanes that the inspections of a group have found, and the facts that they lack.
 func (m *Machine) Observed(group string) (findings []lane.Finding, unseen []string) {
 	if g := m.loaded[group]; m.inspects(g) {
-		return g.Seen.Findings(), g.Seen.Unseen()
+		return g.Observed.Findings(), g.Observed.Unseen()
 	}
 	return nil, nil
 }

@@ -33,7 +33,7 @@ func (m *Machine) join(j event.Join) {
 		return
 	}
 	if j.InstanceID != nil && m.inspects(g) {
-		g.Seen.Rejoins(g.Image, *j.InstanceID, j.Client.ID)
+		g.Observed.Rejoins(g.Image, *j.InstanceID, j.Client.ID)
 	}
 	if g.needsLanes(&j) && !m.admitsTool(g, &j) || !g.Kind.Join(&j) {
 		g.convertFor(&j)

@@ -154,7 +154,7 @@ func (g *Group) nothingToRead(pi *image.PartitionImage, w *watch, end int64) boo
 	if col == nil || !col.class.joins || !col.detached && !slices.ContainsFunc(col.keys, g.hasCommit) {
 		return false
 	}
-	if r := g.Seen.Reading(pi, keyrange.Whole()); r.FirstKnown {
+	if r := g.Observed.Reading(pi, keyrange.Whole()); r.FirstKnown {
 		w.beganAt = r.First
 	}
 	return w.beganAt == end

@@ -80,7 +80,7 @@ func (g *Group) reviewFacts() (news bool) {
 	if l == nil || !g.Config.Lanes.Inspects || !l.mode.Enabled() {
 		return false
 	}
-	news = g.endLooks() || !slices.Equal(l.observed, g.Seen.Findings()) || !slices.Equal(l.oldFetchers, g.oldFetchers()) ||
+	news = g.endLooks() || !slices.Equal(l.observed, g.Observed.Findings()) || !slices.Equal(l.oldFetchers, g.oldFetchers()) ||
 		slices.ContainsFunc(lastingCauses, g.disproved)
 	if news {
 		g.structure++
@@ -101,7 +101,7 @@ func (g *Group) endLooks() bool {
 			w.wantedAt = g.Now
 		}
 		if _, known := patience[key.topic]; !known {
-			patience[key.topic] = g.Seen.Patience(key.topic)
+			patience[key.topic] = g.Observed.Patience(key.topic)
 		}
 		waiting = append(waiting, w)
 		until = max(until, w.wantedAt+patience[key.topic])
@@ -124,7 +124,7 @@ func (g *Group) findObserved() {
 			g.drop(cause)
 		}
 	}
-	l.observed, l.oldFetchers = g.Seen.Findings(), g.oldFetchers()
+	l.observed, l.oldFetchers = g.Observed.Findings(), g.oldFetchers()
 	for _, f := range l.observed {
 		switch {
 		case !slices.Contains(lastingCauses, f.Cause):
@@ -156,13 +156,13 @@ func (g *Group) keptFor(cause lane.Cause) *guard.Kept {
 // disproved reports whether a kept finding is to be withdrawn. A warning of skipped or repeated records never is.
 func (g *Group) disproved(cause lane.Cause) bool {
 	k := g.keptFor(cause)
-	return k != nil && (k.Kind == lane.Withheld || cause == lane.CauseNoOffsetFetch) && g.Seen.Disproves(cause)
+	return k != nil && (k.Kind == lane.Withheld || cause == lane.CauseNoOffsetFetch) && g.Observed.Disproves(cause)
 }
 
 // oldFetchers returns the members that hold whole partitions only, because of their Fetch version.
 func (g *Group) oldFetchers() (members []*member) {
 	for _, mb := range g.Members {
-		if g.Seen.OldFetch(mb.ID) && !g.LaneOptions(g.Name).Force {
+		if g.Observed.OldFetch(mb.ID) && !g.LaneOptions(g.Name).Force {
 			members = append(members, mb)
 		}
 	}
@@ -214,12 +214,12 @@ func (g *Group) looksFit(c *class, key partKey) bool {
 		return true
 	case w == nil || !w.looked || len(w.ends) == 0:
 		return false
-	case g.Seen.Unguarded():
+	case g.Observed.Unguarded():
 		return true
 	}
 	readers, others := 0, 0
 	for _, mb := range c.members {
-		if allowed, _ := g.Seen.MayRead(mb.ID, key.topic); allowed {
+		if allowed, _ := g.Observed.MayRead(mb.ID, key.topic); allowed {
 			readers += len(mb.workers)
 		} else {
 			others++
@@ -235,7 +235,7 @@ func (g *Group) keptOut(c *class, mb *member) (out, unchecked bool) {
 		return false, false
 	}
 	for _, topic := range c.laneTopics {
-		switch allowed, known := g.Seen.MayRead(mb.ID, topic); {
+		switch allowed, known := g.Observed.MayRead(mb.ID, topic); {
 		case slices.Contains(g.lanes.oldFetchers, mb):
 			mb.noLanes = "its Fetch version is too old for lanes"
 			return true, false

@@ -99,7 +99,7 @@ func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uin
 		}
 		limit = col.class.limitOf(key.topic)
 	}
-	for _, f := range slices.Concat(StoredFindings(g), g.Seen.Findings()) {
+	for _, f := range slices.Concat(StoredFindings(g), g.Observed.Findings()) {
 		if g.LaneOptions(g.Name).Force {
 			f = f.Forced()
 		}

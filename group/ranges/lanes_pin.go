@@ -43,7 +43,7 @@ func (g *Group) startToPin(c *class, key partKey) (offset int64, ok bool) {
 	if owner == nil || !slices.ContainsFunc(c.laneTopics, known) { // another library may resume after the committed offset
 		return 0, false
 	}
-	r := g.Seen.Reading(pi, keyrange.Whole())
+	r := g.Observed.Reading(pi, keyrange.Whole())
 	if !r.FirstKnown {
 		return l.start, l.start == l.end
 	}

@@ -123,7 +123,7 @@ func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) 
 }
 
 func addReading(g *kind.Group, at *probe.Position) {
-	r, complete := g.Seen.ReadingOf(at.Topic, at.Partition, at.Range)
+	r, complete := g.Observed.ReadingOf(at.Topic, at.Partition, at.Range)
 	at.Fetched = r.Fetched || !g.Config.Lanes.Inspects
 	at.Served = r.Served
 	at.Unseen = !complete

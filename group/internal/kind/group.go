@@ -31,7 +31,7 @@ type Group struct {
 
 	Tickets map[string]*Ticket // the pending members, by member id
 
-	Seen observe.Group // empty unless [LaneConfig.Inspects]
+	Observed observe.Group // empty unless [LaneConfig.Inspects]
 
 	Loads Loads
 
