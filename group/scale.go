@@ -44,7 +44,7 @@ func (m *Machine) unlisted(app *scale.App, inputs []string) (list []scale.Input)
 	return list
 }
 
-// CheckScale returns why the groups forbid an application's next record, up to the cut. The error wraps [scale.ErrRefused].
+// CheckScale returns why the groups forbid an application's next record, up to the cutover. The error wraps [scale.ErrRefused].
 func (m *Machine) CheckScale(next *scale.App) error {
 	if im := m.image.Group(next.Name); im != nil {
 		if err := m.checkOwnGroup(im, next); err != nil {

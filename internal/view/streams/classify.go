@@ -21,7 +21,7 @@ type classifier struct {
 	topics  []Topic
 	samples map[string]*sample  // by topic or view
 	sampled map[string]bool     // in this call of classify
-	report  func(offsets int64) // gets the progress of the surveys
+	report  func(offsets int64) // gets the progress of the examinations
 }
 
 func (m *Move) classifier(client *kgo.Client, topics []Topic) *classifier {
@@ -42,7 +42,7 @@ func (c *classifier) classify(ctx context.Context, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if err := t.survey(ctx, c.client, samples, c.report); err != nil {
+		if err := t.examine(ctx, c.client, samples, c.report); err != nil {
 			return err
 		}
 		t.Kind, t.Refusal = c.kind(t, t.evidence, samples)
@@ -132,7 +132,7 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 	return samples, nil
 }
 
-func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) {
+func (c *classifier) kind(t *Topic, s *examination, samples []*sample) (Kind, error) {
 	declared := c.declared(t)
 	if t.inPlace() {
 		if err := c.refuseInPlace(t); err != nil {
@@ -164,7 +164,7 @@ func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) 
 	return KeyValue, nil
 }
 
-func (c *classifier) storeKind(t *Topic, s *survey, samples []*sample) (Kind, error) {
+func (c *classifier) storeKind(t *Topic, s *examination, samples []*sample) (Kind, error) {
 	if s.values > 0 && s.suppressed == s.values {
 		return "", needsFlag(t, "its headers are those of "+suppressBuffer+", which cannot be moved")
 	}
@@ -227,7 +227,7 @@ func needsFlag(t *Topic, reason string) error {
 }
 
 // refuseUnfit reports evidence against a kind that no declaration overrules.
-func (c *classifier) refuseUnfit(t *Topic, s *survey, kind Kind) error {
+func (c *classifier) refuseUnfit(t *Topic, s *examination, kind Kind) error {
 	f := s.fits[kind]
 	switch {
 	case f.malformed.n > 0:
@@ -243,7 +243,7 @@ func (c *classifier) refuseUnfit(t *Topic, s *survey, kind Kind) error {
 		t.Name, f.misplaced.n, s.records, f.misplaced.first, cause)
 }
 
-func (c *classifier) refuseExpired(t *Topic, s *survey, now time.Time) error {
+func (c *classifier) refuseExpired(t *Topic, s *examination, now time.Time) error {
 	windowed := t.Kind == Window || t.Kind == Session || t.Kind == Keep && (s.fits[Window].malformed.n == 0 || s.fits[Session].malformed.n == 0)
 	if t.repartition || !windowed || c.AcceptExpired {
 		return nil

@@ -69,9 +69,9 @@ type Topic struct {
 	leftOver    bool                  // an unfinished earlier copy exists
 	replicas    int16
 	settings    settings
-	extents     []extent // to be copied, by partition
-	evidence    *survey  // of the extents
-	written     []int64  // the offset behind the last record that was read back, by partition of the copy
+	extents     []extent     // to be copied, by partition
+	evidence    *examination // of the extents
+	written     []int64      // the offset after the last record that was read back, by partition of the copy
 
 	id       [16]byte
 	factor   int32                  // tasks for each partition: above 1 for a repartition topic of a scaled application

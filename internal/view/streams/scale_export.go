@@ -104,7 +104,7 @@ func (e *Export) plan(ctx context.Context) (err error) {
 		return err
 	case e.App == nil:
 		return errors.New("it is not scaled: groups export copies its offsets")
-	case e.App.Target != e.App.Factor || e.pastCut():
+	case e.App.Target != e.App.Factor || e.pastCutover():
 		return errUnfinished(e.App)
 	case e.Members > 0:
 		return errMembers

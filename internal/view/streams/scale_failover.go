@@ -84,7 +84,7 @@ func (s *Scaling) attempt(ctx context.Context, patience time.Duration) (err erro
 	defer stalled.Stop()
 	s.progressed = func() {
 		stalled.Stop()
-		if s.pastCut() {
+		if s.pastCutover() {
 			stalled.Reset(patience)
 		}
 	}

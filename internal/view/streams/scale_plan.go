@@ -39,7 +39,7 @@ type Scaling struct {
 	token   string // marks the records of this run
 
 	move       Move
-	topics     []Topic    // the changelogs, and before the cut the repartition topics
+	topics     []Topic    // the changelogs, and before the cutover the repartition topics
 	wanted     *scale.App // the record, but for phase and sequence
 	classifier *classifier
 
@@ -69,9 +69,9 @@ func (a Application) Plan(ctx context.Context, q Request) (*Scaling, error) {
 }
 
 // Begins reports whether [Scaling.Run] will pause the application. Otherwise it finishes an earlier scaling, or has none to do.
-func (s *Scaling) Begins() bool { return !s.pastCut() && s.request.Factor != s.move.factor() }
+func (s *Scaling) Begins() bool { return !s.pastCutover() && s.request.Factor != s.move.factor() }
 
-func (s *snapshot) pastCut() bool { return s.App != nil && s.App.Phase >= scale.Cut }
+func (s *snapshot) pastCutover() bool { return s.App != nil && s.App.Phase >= scale.Cut }
 
 func (s *Scaling) plan(ctx context.Context) error {
 	s.move, s.topics = s.request.Declared, nil
@@ -103,7 +103,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 		return err
 	}
 	s.classifier = s.move.classifier(s.client, s.topics)
-	return inOrder(ctx, s.survey, s.validate, s.refuseUncommitted)
+	return inOrder(ctx, s.examine, s.validate, s.refuseUncommitted)
 }
 
 // checkChange has the daemons check a change. The lease of a dead command may end meanwhile.
@@ -138,7 +138,7 @@ func (s *Scaling) clientIDs() []string {
 	return slices.Compact(ids)
 }
 
-// resume takes the topics from the record and the journal: from the cut on, nothing is decided again.
+// resume takes the topics from the record and the journal: from the cutover on, nothing is decided again.
 func (s *Scaling) resume(ctx context.Context) error {
 	s.wanted = s.App.Clone()
 	if !s.App.Phase.AwaitsCommand() {
@@ -259,15 +259,15 @@ func (s *Scaling) configure(ctx context.Context) error {
 		return err
 	}
 	for _, t := range s.stores() {
-		if p := s.journal.store(t.Name); p != nil && p.Retention >= 0 && (s.journal.Stage == copying || s.pastCut()) {
+		if p := s.journal.store(t.Name); p != nil && p.Retention >= 0 && (s.journal.Stage == copying || s.pastCutover()) {
 			t.Retention = min(t.Retention, p.Retention)
 		}
 	}
 	return nil
 }
 
-// survey judges the topics by all that is committed in them now. It reads only the records that it has not seen.
-func (s *Scaling) survey(ctx context.Context) (err error) {
+// examine judges the topics by all that is committed in them now. It reads only the records that it has not seen.
+func (s *Scaling) examine(ctx context.Context) (err error) {
 	var done, total int64
 	for i := range s.topics {
 		t := &s.topics[i]

@@ -22,7 +22,7 @@ import (
 func (s *Scaling) refuseFactor() error {
 	switch factor, record := s.request.Factor, s.App; {
 	case record == nil:
-	case s.pastCut() && factor != record.Target:
+	case s.pastCutover() && factor != record.Target:
 		return errUnfinished(record)
 	case factor%record.Factor != 0:
 		return fmt.Errorf("the factor %d is no multiple of the present one, %d", factor, record.Factor)

@@ -38,7 +38,7 @@ type StoreReport struct {
 	Verdict   string `json:"verdict"` // a [Kind], "empty" or "refused"
 	Declared  bool   `json:"declared"`
 	Refusal   string `json:"refusal,omitempty"`
-	// Records and Bytes are those of the changelog, uncompressed; 0 for a run that began after the cut.
+	// Records and Bytes are those of the changelog, uncompressed; 0 for a run that began after the cutover.
 	Records int64 `json:"records"`
 	Bytes   int64 `json:"bytes"`
 	Tasks   int32 `json:"tasks"`
@@ -69,7 +69,7 @@ func (s *Scaling) Report() Report {
 	}
 	pause := rebalanceTime
 	for _, t := range s.stores() {
-		evidence := cmp.Or(t.evidence, &survey{})
+		evidence := cmp.Or(t.evidence, &examination{})
 		store := StoreReport{
 			Name: t.stem, Changelog: t.Name, Verdict: cmp.Or(string(t.Kind), "empty"), Declared: s.move.Stores[t.stem] != "",
 			Records: evidence.records, Bytes: evidence.bytes, Tasks: t.size, Copied: t.Records, Tombstones: t.Tombstones,

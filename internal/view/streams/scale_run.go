@@ -24,10 +24,10 @@ const (
 	abandonTimeout        = 5 * time.Second
 )
 
-// Run scales the application. After an error before the cut the application runs as it did, and after a later one it waits; the error
+// Run scales the application. After an error before the cutover the application runs as it did, and after a later one it waits; the error
 // says which. A new [Application.Plan] and Run go on from there.
 func (s *Scaling) Run(ctx context.Context) (err error) {
-	if !s.Begins() && !s.pastCut() {
+	if !s.Begins() && !s.pastCutover() {
 		return s.addClientIDs(ctx)
 	}
 	for n := range maxAttempts {
@@ -43,11 +43,11 @@ func (s *Scaling) Run(ctx context.Context) (err error) {
 }
 
 func (s *Scaling) run(ctx context.Context) error {
-	if err := s.takeOver(ctx); err != nil || !s.Begins() && !s.pastCut() {
+	if err := s.takeOver(ctx); err != nil || !s.Begins() && !s.pastCutover() {
 		return err
 	}
 	s.progressed()
-	if s.pastCut() {
+	if s.pastCutover() {
 		s.request.Observer.Phase(s.App.Phase)
 		return inOrder(ctx, s.checkCopies, s.finish)
 	}
@@ -112,7 +112,7 @@ func (s *Scaling) takeOver(ctx context.Context) error {
 	}
 	s.snapshot = found
 	deleted := func(t *Topic) bool { return found.journal.store(t.Name) == nil }
-	if found.pastCut() && found.App.Note == s.token && !slices.ContainsFunc(s.stores(), deleted) { // an earlier attempt of this run
+	if found.pastCutover() && found.App.Note == s.token && !slices.ContainsFunc(s.stores(), deleted) { // an earlier attempt of this run
 		return nil
 	}
 	if sequenceOf(found.App) == sequenceOf(planned.App) && reflect.DeepEqual(found.journal, planned.journal) {
@@ -123,7 +123,7 @@ func (s *Scaling) takeOver(ctx context.Context) error {
 
 // prepare grows the changelogs, once the daemons hide the new partitions and the journal accounts for them.
 func (s *Scaling) prepare(ctx context.Context) error {
-	if err := inOrder(ctx, s.unchanged, s.survey, s.openJournal, s.createJournal); err != nil {
+	if err := inOrder(ctx, s.unchanged, s.examine, s.openJournal, s.createJournal); err != nil {
 		return err
 	}
 	if err := s.enter(ctx, scale.Copying); err != nil {
@@ -163,7 +163,7 @@ func (s *Scaling) unchanged(ctx context.Context) (err error) {
 
 // catchUp checks and copies the entries that were committed since its last call.
 func (s *Scaling) catchUp(ctx context.Context) error {
-	if err := s.survey(ctx); err != nil {
+	if err := s.examine(ctx); err != nil {
 		return err
 	}
 	for _, t := range s.stores() {
@@ -211,14 +211,14 @@ func (s *Scaling) warmUp(ctx context.Context) error {
 	return nil
 }
 
-// drain pauses the application, and ends with the cut.
+// drain pauses the application, and ends with the cutover.
 func (s *Scaling) drain(ctx context.Context) error {
 	s.pausedAt = time.Now()
 	if err := s.advance(ctx, scale.Draining); err != nil {
 		return err
 	}
 	for began := time.Now(); ; {
-		err := s.cut(ctx)
+		err := s.cutOver(ctx)
 		if !errors.Is(err, scale.ErrWaiting) {
 			return err
 		}
@@ -232,8 +232,8 @@ func (s *Scaling) drain(ctx context.Context) error {
 	}
 }
 
-// cut copies the tails before it stores the phase, so that the application can still go on if one of their entries is refused.
-func (s *Scaling) cut(ctx context.Context) error {
+// cutOver copies the tails before it stores the phase, so that the application can still go on if one of their entries is refused.
+func (s *Scaling) cutOver(ctx context.Context) error {
 	if s.Undrained != "" {
 		return fmt.Errorf("%w: %s", scale.ErrWaiting, s.Undrained)
 	}
@@ -258,7 +258,7 @@ func (s *Scaling) cut(ctx context.Context) error {
 	return s.advance(ctx, scale.Cut)
 }
 
-// checkCopies makes sure that the new partitions are as an earlier command left them after the cut.
+// checkCopies makes sure that the new partitions are as an earlier command left them after the cutover.
 func (s *Scaling) checkCopies(ctx context.Context) error {
 	if !s.App.Phase.AwaitsCommand() {
 		return nil
@@ -270,11 +270,11 @@ func (s *Scaling) checkCopies(ctx context.Context) error {
 			return err
 		}
 		if p.Spoilt || len(logs) != int(p.After) || p.truncated(logs) {
-			return fmt.Errorf("%s has lost records since the cut: %w", t.Name, errRestored)
+			return fmt.Errorf("%s has lost records since the cutover: %w", t.Name, errRestored)
 		}
-		for v, cut := range s.App.Changelog(t.Name).Ends {
-			if s.journal.Stage == copying && (p.Read[v] > cut || max(p.Read[v], logs[v].start) < cut) {
-				return fmt.Errorf("the copy of %s does not end at the cut: %w", t.Name, errRestored)
+		for v, cutover := range s.App.Changelog(t.Name).Ends {
+			if s.journal.Stage == copying && (p.Read[v] > cutover || max(p.Read[v], logs[v].start) < cutover) {
+				return fmt.Errorf("the copy of %s does not end at the cutover: %w", t.Name, errRestored)
 			}
 		}
 		if err := s.hold(ctx, t, execute); err != nil {
@@ -284,7 +284,7 @@ func (s *Scaling) checkCopies(ctx context.Context) error {
 	return nil
 }
 
-// finish leads from the cut, or a later phase, to the end.
+// finish leads from the cutover, or a later phase, to the end.
 func (s *Scaling) finish(ctx context.Context) error {
 	for s.App.Phase != scale.Open {
 		work, next := s.noteShown, scale.Open

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A survey is the result of reading all of an internal topic.
-type survey struct {
+// An examination is the result of reading all of an internal topic.
+type examination struct {
 	next           []int64 // the first offset that was not read, by partition
 	records, bytes int64
 	partitions     []times
@@ -55,10 +55,10 @@ func (f *fit) placementProves(partitions int32) bool {
 // crossedOften tolerates timestamps that are equal by chance.
 func (f *fit) crossedOften(records int64) bool { return f.crossed.n*10 > records }
 
-// survey reads the part of the extents that t.evidence lacks. report gets the number of offsets of each page.
-func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sample, report func(offsets int64)) error {
+// examine reads the part of the extents that t.evidence lacks. report gets the number of offsets of each page.
+func (t *Topic) examine(ctx context.Context, client *kgo.Client, samples []*sample, report func(offsets int64)) error {
 	if t.evidence == nil {
-		t.evidence = &survey{next: make([]int64, t.before()), partitions: make([]times, t.before()), fits: map[Kind]*fit{}}
+		t.evidence = &examination{next: make([]int64, t.before()), partitions: make([]times, t.before()), fits: map[Kind]*fit{}}
 		for _, kind := range keyedKinds {
 			t.evidence.fits[kind] = &fit{keys: map[uint64]struct{}{}}
 		}
@@ -83,7 +83,7 @@ func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sampl
 	return nil
 }
 
-func (s *survey) add(r *kgo.Record, samples []*sample) {
+func (s *examination) add(r *kgo.Record, samples []*sample) {
 	timestamp := r.Timestamp.UnixMilli()
 	s.records++
 	s.bytes += sizeOf(r)
@@ -117,7 +117,7 @@ func (s *survey) add(r *kgo.Record, samples []*sample) {
 }
 
 // likeliest returns the kind with the least evidence against it, for an error message.
-func (s *survey) likeliest() Kind {
+func (s *examination) likeliest() Kind {
 	best := KeyValue
 	for _, kind := range keyedKinds {
 		f, b := s.fits[kind], s.fits[best]
