@@ -32,7 +32,7 @@ func (m *Machine) join(j event.Join) {
 		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
 		return
 	}
-	if j.InstanceID != nil && m.inspects(g) {
+	if j.InstanceID != nil && m.reign.Config.Lanes.Inspects {
 		g.Observed.Rejoins(g.Image, *j.InstanceID, j.Client.ID)
 	}
 	if g.needsLanes(&j) && !m.admitsTool(g, &j) || !g.Kind.Join(&j) {

@@ -20,6 +20,7 @@ func TestOnlyAMembersOffsetFetchCounts(t *testing.T) {
 			var g Group
 			g.Rejoins(atJoin, "i", "replacement")
 			g.Rejoins(atJoin, "j", "other")
+			g.Changed(st, atJoin, true, 1)
 			g.Changed(st, im, true, 1)
 			g.Told(st, im, asker, nil, 2)
 			in := g.Inspect(st, im, 3)
