@@ -164,7 +164,7 @@ func (s *Session) add(req *kmsg.FetchRequest) {
 				p = &Partition{Topic: topic}
 				s.index[k] = p
 				s.Partitions = append(s.Partitions, p)
-				s.bytes = s.bytes + bytesOf(t.Topic)
+				s.bytes += bytesOf(t.Topic)
 			}
 			p.Request = t.Partitions[j]
 			p.Request.UnknownTags = kmsg.Tags{} // they point into the request

@@ -124,7 +124,7 @@ func (m *Move) inputOffsets(ctx context.Context, client *kgo.Client, p *Plan, in
 	}
 	if a.misplaced.n > 0 && !m.AcceptMisplaced {
 		return fmt.Errorf("%d records that the application would read from %s are not where the default partitioner puts their key since %s has grown, such as %s. "+
-			"They would reach a task that does not have the state of their key. Add --accept-misplaced-records if that does no harm, as when all stores lie behind a repartition",
+			"They would reach a task that does not have the state of their key. Add --accept-misplaced-records if that does no harm, as when all stores lie after a repartition",
 			a.misplaced.n, in.To.Name, in.To.Topic, a.misplaced.first)
 	}
 	p.Misplaced += a.misplaced.n

@@ -105,7 +105,7 @@ func reportInputs(record *scale.App, factor int32) (inputs []InputReport) {
 func (s *Scaling) warnings() []string {
 	warnings := []string{"The command cannot see stores without a changelog, nor processors that read the entries of other keys. Both give wrong results after a scaling."}
 	if slices.ContainsFunc(s.wanted.Inputs, func(in scale.Input) bool { return in.Partitions*s.move.factor() == 1 }) {
-		warnings = append(warnings, "Each task has its own stream time: windows close later, and behind a repartition topic a short grace period can drop records.")
+		warnings = append(warnings, "Each task has its own stream time: windows close later, and after a repartition topic a short grace period can drop records.")
 	}
 	if len(s.stores()) > 0 {
 		warnings = append(warnings, "The changelogs keep tombstones for ten years (delete.retention.ms). Wipe each state directory that has not run since the scaling before you lower that.")
