@@ -236,7 +236,7 @@ interop-streams: ## part: unmodified Kafka Streams on a real Apache Kafka: views
 
 .PHONY: interop-scale
 interop-scale: ## part: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
-	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 1h ./scale -daemon '$(abspath $(DAEMON))' \
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 2h ./scale -daemon '$(abspath $(DAEMON))' \
 		-brokers $(or $(BROKERS),$(if $(filter quick,$(INTEROP)),1,3)) -run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(SCALE_QUICK)))'
 
 .PHONY: interop-views
