@@ -288,7 +288,7 @@ func TestBatchesThatCannotBeSplit(t *testing.T) {
 		{"lz4", changed(one(7, packers[0]), 22, 3), "LZ4"},
 		{"zstd", changed(one(7, packers[0]), 22, 4), "magic"},
 		{"fewer records", changed(one(7, packers[0]), 57, 0, 0, 0, 2), "broken"},
-		{"more records", encodeBatch(nil, kmsg.RecordBatch{FirstOffset: 7}, packer{pack: func(b []byte) []byte { return append(b, b...) }}, record), "behind its last record"},
+		{"more records", encodeBatch(nil, kmsg.RecordBatch{FirstOffset: 7}, packer{pack: func(b []byte) []byte { return append(b, b...) }}, record), "after its last record"},
 		{"length of a record", changed(one(7, packers[0]), 61, 0x7f), "broken"},
 		{"length of a key", changed(one(7, packers[0]), 66, 0xfe, 0x7f), "broken"},
 		{"offsets of records", encodeBatch(nil, kmsg.RecordBatch{FirstOffset: 7, LastOffsetDelta: 1}, packers[0], kmsg.Record{OffsetDelta: 1}, record), "descend"},
