@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"maps"
+	"slices"
 )
 
 // unknownTime is version 1 and the time -1.
@@ -33,6 +34,45 @@ func parseMetadata(metadata string) (taskMetadata, bool) {
 		b = b[end+8:]
 	}
 	return m, true
+}
+
+// encode returns version 2 of the format.
+func (m taskMetadata) encode() string {
+	b := binary.BigEndian.AppendUint64([]byte{2}, uint64(m.time))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(m.emitted)))
+	for _, store := range slices.Sorted(maps.Keys(m.emitted)) {
+		b = binary.BigEndian.AppendUint32(b, uint32(len(store)))
+		b = append(b, store...)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.emitted[store]))
+	}
+	return base64.StdEncoding.EncodeToString(b)
+}
+
+// latestEmits returns the latest time of each store in some metadata.
+func latestEmits(all []string) map[string]int64 {
+	latest := map[string]int64{}
+	for _, metadata := range all {
+		m, _ := parseMetadata(metadata)
+		for store, emitted := range m.emitted {
+			if known, ok := latest[store]; !ok || emitted > known {
+				latest[store] = emitted
+			}
+		}
+	}
+	return latest
+}
+
+// withEmits returns the metadata with other times for its stores.
+func withEmits(metadata string, emitted map[string]int64) string {
+	m, ok := parseMetadata(metadata)
+	if maps.Equal(m.emitted, emitted) {
+		return metadata
+	}
+	if !ok {
+		m.time = -1
+	}
+	m.emitted = emitted
+	return m.encode()
 }
 
 // isStreamsMetadata reports whether an offset's metadata was written by Kafka Streams.

@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -75,10 +77,11 @@ func (m *Move) offsets(ctx context.Context, client *kgo.Client, p *Plan) error {
 // keys from the old ones with the same remainder by classes.
 func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 	inherited := make([]string, classes)
+	byTask := m.metadataByTask(topic, tasks)
 	for class := range classes {
 		var all []string
 		for u := class; u < tasks; u += classes {
-			all = append(all, m.Committed[topic][u].Metadata)
+			all = append(all, byTask[u])
 		}
 		var ok bool
 		inherited[class], ok = mergeMetadata(all)
@@ -88,6 +91,36 @@ func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 		}
 	}
 	return inherited, nil
+}
+
+// metadataByTask returns the metadata of a topic's tasks, with the times up to which they have really emitted. A task does not commit a
+// partition from which it has read nothing since its start, and takes the latest time of each store from all its partitions.
+func (m *Move) metadataByTask(topic string, tasks int32) []string {
+	byTask := make([]string, tasks)
+	for task := range tasks {
+		byTask[task] = m.Committed[topic][task].Metadata
+	}
+	stores := latestEmits(byTask)
+	if len(stores) == 0 {
+		return byTask
+	}
+	sources := slices.DeleteFunc(slices.Collect(maps.Keys(m.Committed)), func(name string) bool {
+		isInput := slices.ContainsFunc(m.Inputs, func(in Input) bool { return in.From.Name == name })
+		return name != topic && !isInput && !scale.IsRepartitionTopic(m.From, name)
+	})
+	for task := range tasks {
+		var all []string
+		for _, source := range sources {
+			all = append(all, m.Committed[source][task].Metadata)
+		}
+		emitted := latestEmits(all)
+		maps.DeleteFunc(emitted, func(store string, _ int64) bool {
+			_, sameSubtopology := stores[store]
+			return !sameSubtopology
+		})
+		byTask[task] = withEmits(byTask[task], emitted)
+	}
+	return byTask
 }
 
 // repartitionOffsets commits the start of the copy, which holds the unread records only.

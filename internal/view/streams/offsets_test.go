@@ -77,6 +77,37 @@ func TestTasksInheritTheirMetadata(t *testing.T) {
 	}
 }
 
+// A task does not commit a partition from which it has read nothing since its start, such as that of a quiet table.
+func TestATaskHasEmittedUpToTheLatestTimeOfItsPartitions(t *testing.T) {
+	for name, tt := range map[string]struct {
+		input, repartition [2]string // by task
+		want               string    // for the input; empty: refused
+	}{
+		"a quiet topic":       {[2]string{metadata(1, 3), metadata(2)}, [2]string{metadata(9, 7), metadata(9, 7)}, metadata(2, 7)},
+		"each its own":        {[2]string{metadata(9, 3), metadata(8, 7)}, [2]string{metadata(8, 7), metadata(9, 3)}, metadata(9, 7)},
+		"unequal":             {[2]string{metadata(1, 3), metadata(2, 3)}, [2]string{metadata(9, 7), metadata(9, 5)}, ""},
+		"unequal, each alone": {[2]string{metadata(9, 7), unknownTime}, [2]string{unknownTime, metadata(5, 3)}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.topic("orders", 1, "delete")
+			m := moveOf(w.view("orders", 1, 2), w.view("orders", 1, 1))
+			w.store("counts"+changelog, 2, windows, nil)
+			w.store("counts"+repartition, 2, "delete", nil)
+			for task := range int32(2) {
+				w.commit("app", m.Inputs[0].From.Name, task, 0, tt.input[task])
+				w.commit("app", "app-counts"+repartition, task, 0, tt.repartition[task])
+			}
+			if tt.want == "" {
+				w.requireRefusal(m, "up to different times")
+				return
+			}
+			w.requireMove(m)
+			require.Equal(t, tt.want, w.committed("new")[m.Inputs[0].To.Name][0].Metadata)
+		})
+	}
+}
+
 func TestUnreadRepartitionRecordsAreNotMergedBeforeWindows(t *testing.T) {
 	w := newWorld(t)
 	w.topic("orders", 1, "delete")
