@@ -126,7 +126,7 @@ func (a application) environment() []string {
 		settings += ",metadata.max.age.ms=15000"
 	case a.protocol == consumer:
 	case a.timed:
-		settings += ",heartbeat.interval.ms=3000,session.timeout.ms=45000"
+		settings += fmt.Sprint(",heartbeat.interval.ms=", defaultHeartbeat.Milliseconds(), ",session.timeout.ms=45000")
 	default:
 		settings += fmt.Sprint(",heartbeat.interval.ms=1000,session.timeout.ms=", sessionTimeout.Milliseconds())
 	}
