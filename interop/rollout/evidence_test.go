@@ -36,3 +36,19 @@ func TestEvidence(t *testing.T) {
 	h.unmerged = []oracle.Span{{From: 2500, To: 4500}}
 	assert.Equal(t, map[oracle.Cause]int{byLanes: 1, oracle.Unexplained: 1}, h.verdict().Duplicates, "only records of lanes are excused")
 }
+
+func TestOnlyABlockedPodMayReportItsRevocationLate(t *testing.T) {
+	h := newHistory()
+	old, next := &pod{name: "old", side: daemon}, &pod{name: "next", side: kafka}
+	h.add(old, member.Line{Time: 1000, Event: "assigned", Partitions: []int32{0}})
+	h.add(old, member.Line{Time: 2000, Event: "record", Key: new(keyOf(0, 0))})
+	h.add(next, member.Line{Time: 3000, Event: "assigned", Partitions: []int32{0}})
+	h.add(old, member.Line{Time: 6000, Event: "revoked", Partitions: []int32{0}})
+	assert.Len(t, h.doubleOwners(), 1, "there was no fault")
+
+	h.reconnected = 5000
+	assert.Empty(t, h.doubleOwners())
+
+	h.add(old, member.Line{Time: 4000, Event: "record", Offset: 1, Key: new(keyOf(0, 1))})
+	assert.Len(t, h.doubleOwners(), 1, "it went on")
+}

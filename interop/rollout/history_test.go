@@ -23,6 +23,9 @@ type history struct {
 	outages  []oracle.Span
 	unmerged []oracle.Span // returns for which the daemon has reported lanes that were not level
 
+	// reconnected is when a fault ended that had kept the daemon's pods from their coordinator; 0: there was none.
+	reconnected int64
+
 	mu       sync.Mutex
 	progress [partitions]progress
 	calls    []oracle.HandlerCall // Worker is the partition number that the pod saw
@@ -143,12 +146,21 @@ func (h *history) doubleOwners() (found []string) {
 	for _, a := range h.tenures {
 		for _, b := range h.tenures {
 			partition, known := h.realOf[b.number]
-			if a.pod.side == kafka && b.pod.side == daemon && known && partition == a.number && a.From < b.To && b.From < a.To {
+			if a.pod.side == kafka && b.pod.side == daemon && known && partition == a.number && a.From < b.To && b.From < a.To && !h.wasBlocked(b, a.From) {
 				found = append(found, fmt.Sprintf("%s: %s holds %d, and %s holds %d", testbed.Clock(max(a.From, b.From)), a.pod.name, a.number, b.pod.name, b.number))
 			}
 		}
 	}
 	return found
+}
+
+// wasBlocked reports whether a pod handled nothing from an instant of its tenure until it could reach its coordinator again. A client
+// that waits for a response reports a revocation only afterwards, as on Kafka.
+func (h *history) wasBlocked(t tenure, since int64) bool {
+	handled := slices.ContainsFunc(h.calls, func(c oracle.HandlerCall) bool {
+		return c.Member == t.pod.name && since <= c.Begun && c.Begun < h.reconnected
+	})
+	return t.From < since && since < h.reconnected && t.To != open && !handled
 }
 
 const byLanes oracle.Cause = "lanes that were not level"

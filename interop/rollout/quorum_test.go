@@ -11,8 +11,7 @@ import (
 
 func TestGuardedGroupsWithoutAQuorum(t *testing.T) {
 	var rows []row
-	// With KIP-848, Java blocks in its commit: it handles no records, but reports the revocation only afterwards.
-	for _, app := range []application{plain(java, cooperative), plain(librdkafka, consumer), plain(franz, eager)} {
+	for _, app := range []application{plain(java, cooperative), plain(java, consumer), plain(librdkafka, consumer), plain(franz, eager)} {
 		rows = append(rows, row{story: "guard-expires", app: app, daemons: 3, play: guardExpires})
 	}
 	runRows(t, func(t *testing.T) testbed.Options {
@@ -32,6 +31,7 @@ func guardExpires(d *deployment) {
 	d.Daemons.Kill(lost...)
 	p := d.start(kafka)
 	d.await("the pod on Kafka works", func(a *lab.Attempt) { require.Greater(a, p.work.Load(), int64(partitions*backlog)) })
+	d.reconnected = now()
 	require.NoError(d.T, d.Daemons.Start(d.T.Context(), lost...))
 	d.awaitHome(kafka)
 	d.awaitWork()
