@@ -1,0 +1,71 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// endSoon estimates the log end offset half a second from now. No member may have passed a hold when it reaches the daemons.
+func (w *watch) endSoon(now time.Duration) int64 {
+	first, last := w.ends[max(0, len(w.ends)-4)], w.ends[len(w.ends)-1]
+	span, ahead := (last.at - first.at).Milliseconds(), (now - last.at + time.Second/2).Milliseconds()
+	if span <= 0 {
+		return last.end
+	}
+	return last.end + ((last.end-first.end)*ahead+span-1)/span
+}
+
+// settleHolds raises the holds to a log end from after they took effect, which no member can have passed. A burst can outrun the estimate
+// of [watch.endSoon]. The wait begins anew, so only a repeated attempt pays for that.
+func (g *Group) settleHolds(m *merge) {
+	keys := sortedKeys(m.holds)
+	if slices.ContainsFunc(keys, func(key partKey) bool {
+		return g.lanes.watchOf(key).backlogs[g.partitionOf(key).LaneAt(0)].askedAt <= m.heldAt
+	}) {
+		return
+	}
+	m.tentative = false
+	for _, key := range keys {
+		if end := g.logOf(key).end; end > m.holds[key] {
+			m.holds[key] = end
+			m.holdUntil += (g.Now - m.since).Milliseconds()
+			m.since, m.heldAt = g.Now, 0
+		}
+	}
+}
+
+// heldLongEnough reports whether the members have had the time to process all records below the holds.
+func (g *Group) heldLongEnough(m *merge) bool {
+	reached := true
+	for _, key := range sortedKeys(m.holds) {
+		spread := g.Tables.Of(key.topic).AppliedByAll
+		if spread == nil || !slices.ContainsFunc(spread.Holds, func(h lane.Hold) bool {
+			return h.Group == g.Name && h.Partition == key.partition && h.Until == m.holdUntil
+		}) {
+			return false
+		}
+		reached = reached && g.logs[key].end >= m.holds[key]
+	}
+	if m.heldAt == 0 {
+		m.heldAt = g.Now
+	}
+	return reached && g.Now >= m.heldAt+holdLeast+m.slack/2 || g.Now >= m.heldAt+holdMost+m.slack/2
+}
+
+// mayRevoke reports whether a revocation would repeat nothing, as far as is known. Members that do not commit then must have committed all
+// records below the holds, or each attempt would cost them a commit interval.
+func (g *Group) mayRevoke(m *merge) bool {
+	if !g.lanes.revocationRepeats && !g.returns() {
+		return true
+	}
+	for _, key := range sortedKeys(m.holds) {
+		for r := range unparkedCut(g.partitionOf(key)) {
+			if b := g.lanes.watchOf(key).backlogs[r]; !b.atEnd && b.Next.Offset < m.holds[key] {
+				return false
+			}
+		}
+	}
+	return true
+}
