@@ -46,19 +46,32 @@ func daemons(p *types.Project) (names []string) {
 	return names
 }
 
+// startComposeKafka starts a stand-in with the broker ids of the compose file. Each broker leads a partition of "orders", so that a
+// broker without a port on the daemons fails every run. It returns pairs: an address in the file, then the stand-in's.
+func startComposeKafka(t *testing.T, p *types.Project) (addresses []string) {
+	const brokers = 3
+	// kfake numbers its brokers from 0, the file from 1.
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(brokers+1), kfake.SeedTopics(brokers, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(kafka.Close)
+	byID := kafka.ListenAddrs()
+	require.NoError(t, kafka.RemoveNode(0))
+	for id := int32(1); id <= brokers; id++ {
+		name := fmt.Sprintf("kafka-%d", id)
+		require.Equal(t, fmt.Sprint(id), *p.Services[name].Environment["KAFKA_NODE_ID"])
+		require.NoError(t, kafka.MoveTopicPartition("orders", id-1, id))
+		addresses = append(addresses, name+":9092", byID[id])
+	}
+	return addresses
+}
+
 // TestCompose runs the daemons of the compose file, with its variables and the image's commands, as processes beside a
 // stand-in for Kafka. Only names and ports are others.
 func TestCompose(t *testing.T) {
 	img, p := buildImage(t), loadCompose(t)
 	names := daemons(p)
 	require.Len(t, names, 3)
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
-	require.NoError(t, err)
-	defer kafka.Close()
-	var replace []string
-	for i, addr := range kafka.ListenAddrs() {
-		replace = append(replace, fmt.Sprintf("kafka-%d:9092", i+1), addr)
-	}
+	replace := startComposeKafka(t, p)
 	own := map[string][]string{}
 	const portsEach = 6
 	for _, name := range names {
