@@ -22,7 +22,7 @@ func TestLagOfAClientThatRepeatsItsCommit(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, setup{factor: 8})
 	admin := r.DaemonAdmin()
-	aiokafka := r.joinWithDefaults(admin, "aiokafka")
+	aiokafka := r.join("aiokafka", "repeats")
 	r.awaitRecords(slices.Concat(r.write(400, 10), r.write(400, 10, 0)), aiokafka)
 	r.awaitNoLag(admin, aiokafka.name)
 	for range 20 {
@@ -31,5 +31,7 @@ func TestLagOfAClientThatRepeatsItsCommit(t *testing.T) {
 		require.Zero(t, r.lag(t, admin, aiokafka.name))
 	}
 	commits := aiokafka.lines("committed")
-	require.Less(t, commits[len(commits)-1].Offsets[1], r.End, "the client itself has moved on, so the test shows nothing")
+	repeated := commits[len(commits)-1].Offsets[1]
+	require.Positive(t, repeated)
+	require.Less(t, repeated, r.End, "the client itself has moved on, so the test shows nothing")
 }

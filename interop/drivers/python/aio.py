@@ -40,13 +40,15 @@ async def run(a):
     consumer = aiokafka.AIOKafkaConsumer(**config)
     consumer.subscribe([a.topic], listener=Listener())
     await started(consumer, stop)
+    offsets: dict[int, int] = {}
     while not stop:
         try:
             batches = await consumer.getmany(timeout_ms=200, max_records=member.MAX_POLL)
         except errors.KafkaError as e:
             member.problem("poll", repr(e))
             continue
-        offsets = {}
+        if a.variant != "repeats":  # that variant commits all it has handled after every poll, so it must be its group's only member
+            offsets = {}
         for tp, records in batches.items():
             for r in records:
                 member.record(r.topic, r.partition, r.offset, r.key)
