@@ -52,7 +52,8 @@ func startDaemons(ctx context.Context, mode lab.Mode, binary string, p Profile, 
 		return nil, err
 	}
 	d := &daemons{cluster: cluster}
-	d.target = &Target{Name: "coordinatord", Daemon: true, Broker: kafka.Broker, Topics: kafka.Topics, ClusterID: kafka.ClusterID, Unanswered: d.unanswered}
+	d.target = &Target{Name: "coordinatord", Daemon: true, Broker: kafka.Broker, Topics: kafka.Topics, ClusterID: kafka.ClusterID}
+	d.target.Unanswered = (&sampler{read: d.unanswered}).since
 	d.target.earlyProducer = kafka.earlyProducer
 	if _, err := topicIDs(kafka.Broker, map[string]int32{offsetsTopic: offsetsPartitions}); err != nil {
 		return nil, errors.Join(fmt.Errorf("the daemon has to make Kafka create %s: %w", offsetsTopic, err), d.Close())

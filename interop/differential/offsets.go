@@ -2,6 +2,7 @@ package differential
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -102,7 +103,7 @@ func (g *Group) Fetch(c *Conn) kmsg.Response {
 		// A Kafka that has just started may stall, and the daemon then answers 14 (D2). A restart cannot be played again.
 		label := call.label
 		s.until("Kafka to answer the daemon", func() bool {
-			if !slices.Contains(codes(call.unrecorded()), 14) || s.target.Unanswered() <= 0 {
+			if !slices.Contains(codes(call.unrecorded()), 14) || s.target.Unanswered(time.Now()) <= 0 {
 				return true
 			}
 			call = s.control().Send(r)

@@ -103,13 +103,13 @@ func playBoth(seq Sequence, pair Pair, locks *sync.Map, known map[string]bool) R
 
 func playOnce(seq Sequence, try int, pair Pair, locks *sync.Map, known map[string]bool) (Result, bool) {
 	start := time.Now()
-	unanswered := func() int64 {
+	unanswered := func(earliest time.Time) int64 {
 		if pair.B.Unanswered == nil {
 			return 0
 		}
-		return pair.B.Unanswered()
+		return pair.B.Unanswered(earliest)
 	}
-	before := unanswered()
+	before := unanswered(start.Add(-time.Second)) // a scrape for each play would itself slow the daemons
 	var wg sync.WaitGroup
 	var a, b *Script
 	var slowA, slowB bool
@@ -148,7 +148,7 @@ func playOnce(seq Sequence, try int, pair Pair, locks *sync.Map, known map[strin
 		r.unfit = r.unfit || (!pair.B.Daemon && st.unfit() != "")
 	}
 	compare(&r, known)
-	if len(r.Differences) > 0 && unanswered() != before {
+	if len(r.Differences) > 0 && unanswered(time.Now()) != before {
 		r.unfit = true
 	}
 	return r, slowA || slowB

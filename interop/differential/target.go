@@ -112,7 +112,8 @@ type Target struct {
 	// Restart is what restarts the target, in the profile of that name.
 	Restart *restart
 	// Unanswered is how many questions of the daemon about topics and groups its broker did not answer in time; nil for a broker.
-	Unanswered func() int64
+	// The count is read at or after the given time.
+	Unanswered func(earliest time.Time) int64
 	// Side tells the two targets of a run apart in group names.
 	Side string
 	// earlyProducer has committed a transaction before __consumer_offsets existed, in the profile Fresh.
