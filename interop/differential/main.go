@@ -55,6 +55,8 @@ func Main(ctx context.Context, o Options) (err error) {
 	// everything is warm.
 	order := func(s Sequence) int {
 		switch {
+		case s.Profile == Restart: // see Run
+			return -1
 		case s.Long:
 			return 0
 		case s.Profile == Plain, s.Profile == Fresh:

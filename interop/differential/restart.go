@@ -15,11 +15,12 @@ type restart struct {
 	waiting int // plays that have not reached the point
 	err     error
 	once    sync.Once
+	begun   chan struct{} // closed once every play has reached the point
 	over    chan struct{}
 }
 
 func newRestart(ctx context.Context, plays int, again func(context.Context) error) *restart {
-	return &restart{ctx: ctx, again: again, waiting: plays, over: make(chan struct{})}
+	return &restart{ctx: ctx, again: again, waiting: plays, begun: make(chan struct{}), over: make(chan struct{})}
 }
 
 // arrive counts one play; the last one restarts.
@@ -30,6 +31,7 @@ func (c *restart) arrive() {
 	c.mu.Unlock()
 	if last {
 		c.once.Do(func() {
+			close(c.begun)
 			c.err = c.again(c.ctx)
 			close(c.over)
 		})

@@ -47,6 +47,7 @@ type Difference struct {
 }
 
 // Run plays sequences, at most parallel at a time (each against both targets), and hands every result to done.
+// Sequences of the profile Restart must come first. They cannot be played again, so the others wait until the restart begins.
 func Run(ctx context.Context, seqs []Sequence, pairs map[Profile]Pair, parallel int, known map[string]bool, done func(Result)) {
 	var (
 		wg    sync.WaitGroup
@@ -55,6 +56,12 @@ func Run(ctx context.Context, seqs []Sequence, pairs map[Profile]Pair, parallel 
 		locks sync.Map
 	)
 	for _, seq := range seqs {
+		if pair, ok := pairs[Restart]; ok && seq.Profile != Restart {
+			select {
+			case <-pair.A.Restart.begun:
+			case <-ctx.Done():
+			}
+		}
 		if !seq.Long {
 			select {
 			case slots <- struct{}{}:
