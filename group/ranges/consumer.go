@@ -30,7 +30,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	}
 	if mb != nil && mb.profile != nil {
 		mb.reported.Note(h.Owned)
-		mb.acknowledgeForfeits()
+		g.acknowledgeForfeits(mb)
 		g.acknowledgeGrants(mb, h)
 	}
 	g.heartbeats[h.Req] = h

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
 // deleted reports whether a partition's topic was deleted or recreated.
@@ -19,7 +20,12 @@ func (g *Group) freeDeleted(pi *image.PartitionImage) {
 			continue
 		}
 		g.revokeByForce(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
-		if mb := g.workers[owner.Worker]; mb != nil && mb.plain && mb.cooperative {
+		mb := g.workers[owner.Worker]
+		if mb == nil {
+			continue
+		}
+		g.noteStaleReader(mb, pi)
+		if mb.plain && mb.cooperative {
 			if mb.forfeited == nil {
 				mb.forfeited = make(map[string]image.TopicID)
 			}
@@ -30,8 +36,35 @@ func (g *Group) freeDeleted(pi *image.PartitionImage) {
 
 // acknowledgeForfeits makes a member eligible for recreated topics once it has given up their deleted predecessors. A classic member
 // gives them up when it receives its assignment; a member of the consumer protocol reports it.
-func (mb *member) acknowledgeForfeits() {
+func (g *Group) acknowledgeForfeits(mb *member) {
 	maps.DeleteFunc(mb.forfeited, func(_ string, id image.TopicID) bool { return mb.profile == nil || mb.reported.Lacks(id) })
+	g.Tables.DropStaleReader(g.Name, mb.ID, func(r kind.StaleReader) bool { return !mb.reported.Has(r.ID) && !g.listedLane(mb, r.Topic) })
+}
+
+// listedLane reports whether the last join of a cooperative classic member had a number that is no real partition of a topic.
+func (g *Group) listedLane(mb *member, topic string) bool {
+	t := g.Durable.Topic(topic)
+	return slices.ContainsFunc(mb.listedNumbers, func(set image.PartitionSet) bool {
+		return set.Topic == topic && slices.ContainsFunc(set.Partitions, func(n int32) bool { return !t.Exists() || n >= t.Partitions })
+	})
+}
+
+// noteStaleReader notes that a member may still fetch lanes of a deleted partition, if that was split.
+func (g *Group) noteStaleReader(mb *member, pi *image.PartitionImage) {
+	if mb.plain && pi.Lanes != nil {
+		until := g.Now + 2*mb.Rebalance // a cooperative member joins twice
+		g.Tables.AddStaleReader(kind.StaleReader{Group: g.Name, Member: mb.ID, Topic: pi.Topic, ID: pi.ID, Until: until})
+	}
+}
+
+// awaitsStaleReaders reports whether a recreated topic has to stay whole for now, and notes why.
+func (g *Group) awaitsStaleReaders(topic string) bool {
+	why := g.Tables.Of(topic).WhyNoLanes()
+	if why != "" {
+		g.lanes.note(why)
+		g.lanes.replanBy(g.Now + laneInterval)
+	}
+	return why != ""
 }
 
 // recallDeleted makes the subscribers of a deleted topic rejoin. The previous Raft leader may have freed their ranges and failed
@@ -39,13 +72,14 @@ func (mb *member) acknowledgeForfeits() {
 func (g *Group) recallDeleted() {
 	done := ""
 	for _, pi := range g.Image.Ranges.Partitions {
-		if pi.Topic == done || !g.deleted(pi) {
+		if pi.Topic == done && pi.Lanes == nil || !g.deleted(pi) {
 			continue
 		}
 		done = pi.Topic
 		for _, mb := range g.Members {
 			if slices.Contains(mb.topics, pi.Topic) {
 				g.demandRejoin(mb)
+				g.noteStaleReader(mb, pi)
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func (g *Group) awaitsFirstLookups(c *class) bool {
 // or has to be.
 func (g *Group) addPromised(like column, keys []partKey) {
 	mayCut := func(key partKey) bool { // a partition with a doubted commit has to be granted whole first
-		return g.hasCommit(key) && (g.watchAt(key) == nil || g.watchAt(key).claim.state != claimDoubted)
+		return g.hasCommit(key) && (g.watchAt(key) == nil || g.watchAt(key).claim.state != claimDoubted) && !g.awaitsStaleReaders(key.topic)
 	}
 	forced := slices.ContainsFunc(keys, func(key partKey) bool { return g.forcesLanes(key) && mayCut(key) })
 	split := forced || slices.ContainsFunc(keys, g.hasLanes)

@@ -107,6 +107,9 @@ func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uin
 			return partText(key) + " cannot be split: " + f.Text
 		}
 	}
+	if why := g.Tables.Of(key.topic).WhyNoLanes(); why != "" {
+		return why
+	}
 	if !g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, parts, limit) {
 		return noNumbersText(key.topic, limit)
 	}
