@@ -36,6 +36,9 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 
 // topicGone proposes to drop the offsets of a deleted topic in all groups.
 func (m *Machine) topicGone(e *event.TopicGone) {
+	if m.reign.Tables.HasStaleReaders(e.ID) {
+		return // the next Raft leader finds them by the topic's frontiers; the event is repeated
+	}
 	name := strings.Clone(e.Name)
 	lost := m.parksGoneWith(name, e.ID)
 	m.reign.Propose(&image.TopicDrop{Name: name, ID: e.ID}, &kind.Waiter{Landed: func(o image.Outcome) {

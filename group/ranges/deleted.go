@@ -25,27 +25,42 @@ func (g *Group) freeDeleted(pi *image.PartitionImage) {
 			continue
 		}
 		g.noteStaleReader(mb, pi)
-		if mb.plain && mb.cooperative {
-			if mb.forfeited == nil {
-				mb.forfeited = make(map[string]image.TopicID)
-			}
-			mb.forfeited[pi.Topic] = pi.ID
-		}
+		mb.forfeit(pi)
 	}
+}
+
+func (mb *member) forfeit(pi *image.PartitionImage) {
+	if !mb.plain || !mb.cooperative {
+		return
+	}
+	if mb.forfeited == nil {
+		mb.forfeited = make(map[string]image.TopicID)
+	}
+	mb.forfeited[pi.Topic] = pi.ID
 }
 
 // acknowledgeForfeits makes a member eligible for recreated topics once it has given up their deleted predecessors. A classic member
 // gives them up when it receives its assignment; a member of the consumer protocol reports it.
 func (g *Group) acknowledgeForfeits(mb *member) {
-	maps.DeleteFunc(mb.forfeited, func(_ string, id image.TopicID) bool { return mb.profile == nil || mb.reported.Lacks(id) })
-	g.Tables.DropStaleReader(g.Name, mb.ID, func(r kind.StaleReader) bool { return !mb.reported.Has(r.ID) && !g.listedLane(mb, r.Topic) })
+	gaveUp := func(_ string, id image.TopicID) bool { return mb.profile == nil || mb.reported.Lacks(id) }
+	maps.DeleteFunc(mb.forfeited, gaveUp)
+	g.Tables.DropStaleReader(g.Name, mb.ID, func(r kind.StaleReader) bool { return gaveUp(r.Topic, r.ID) && !g.listedUnheld(mb, r.Topic) })
 }
 
-// listedLane reports whether the last join of a cooperative classic member had a number that is no real partition of a topic.
-func (g *Group) listedLane(mb *member, topic string) bool {
-	t := g.Durable.Topic(topic)
+// listedUnheld reports whether the last join of a cooperative classic member had a number of a topic that the member does not hold. It
+// has yet to commit and revoke that number.
+func (g *Group) listedUnheld(mb *member, topic string) bool {
+	id, table := g.Durable.PresentID(topic, image.TopicID{}), g.Durable.LaneTable(topic)
+	unheld := func(number int32) bool {
+		l, isLane := table.Lane(number)
+		if !isLane {
+			return !g.holdsWhole(mb, partKey{topic, id, number})
+		}
+		pi := g.partitionOf(partKey{topic, id, l.Partition})
+		return pi == nil || g.workers[pi.SoleOwner(l.Range).Worker] != mb
+	}
 	return slices.ContainsFunc(mb.listedNumbers, func(set image.PartitionSet) bool {
-		return set.Topic == topic && slices.ContainsFunc(set.Partitions, func(n int32) bool { return !t.Exists() || n >= t.Partitions })
+		return set.Topic == topic && slices.ContainsFunc(set.Partitions, unheld)
 	})
 }
 
@@ -77,9 +92,13 @@ func (g *Group) recallDeleted() {
 		}
 		done = pi.Topic
 		for _, mb := range g.Members {
-			if slices.Contains(mb.topics, pi.Topic) {
-				g.demandRejoin(mb)
-				g.noteStaleReader(mb, pi)
+			if !slices.Contains(mb.topics, pi.Topic) {
+				continue
+			}
+			g.demandRejoin(mb)
+			g.noteStaleReader(mb, pi)
+			if mb.profile == nil { // a member of the consumer protocol that has given the topic up does not report that again
+				mb.forfeit(pi)
 			}
 		}
 	}

@@ -124,6 +124,20 @@ func (m *manualMember) fetch(ctx context.Context, t require.TestingT, offset int
 	return got
 }
 
+func (r *rig) recreateTopic() {
+	r.T.Helper()
+	_, err := r.Admin().DeleteTopic(r.T.Context(), r.Topic)
+	require.NoError(r.T, err)
+	r.Await("the broker no longer shows the old id", func(c *assert.CollectT) {
+		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}
+		resp, err := req.RequestWith(r.T.Context(), r.Direct)
+		require.NoError(c, err)
+		require.Equal(c, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
+	})
+	r.CreateTopic(r.Topic, testbed.Topic{})
+	r.Direct = r.plainProducer() // franz-go keeps a topic's id
+}
+
 // A fetch by name does not say which topic its position belongs to, and the lanes of both topics have the same numbers.
 func TestAnOldLaneGetsNoRecordsOfARecreatedTopic(t *testing.T) {
 	t.Parallel()
@@ -137,16 +151,7 @@ func TestAnOldLaneGetsNoRecordsOfARecreatedTopic(t *testing.T) {
 	})
 
 	rounds := int(r.End)/spread + 1
-	_, err := r.Admin().DeleteTopic(t.Context(), r.Topic)
-	require.NoError(t, err)
-	r.Await("the broker no longer shows the old id", func(c *assert.CollectT) {
-		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}
-		resp, err := req.RequestWith(t.Context(), r.Direct)
-		require.NoError(c, err)
-		require.Equal(c, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
-	})
-	r.CreateTopic(r.Topic, testbed.Topic{})
-	r.Direct = r.plainProducer() // franz-go keeps a topic's id
+	r.recreateTopic()
 	r.write("new", spread, rounds)
 
 	var ahead []delivery

@@ -44,12 +44,16 @@ func TestATopicGrows(t *testing.T) {
 func TestATopicIsRecreated(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, testbed.Options{})
-	r.split(2, []driver{{client: "java-4.4"}, {client: "kcat"}, {client: "sarama"}})
+	r.split(2, []driver{
+		{client: "java-4.4"},
+		{client: "java-4.4", variant: "consumer"},
+		{client: "confluent-kafka", variant: "cooperative"},
+		{client: "confluent-kafka", variant: "consumer"},
+		{client: "kcat"},
+		{client: "sarama"},
+	})
 	rounds := int(r.End)/spread + 2
-	_, err := r.Admin().DeleteTopic(t.Context(), r.Topic)
-	require.NoError(t, err)
-	r.CreateTopic(r.Topic, testbed.Topic{})
-	r.Direct = r.plainProducer() // franz-go keeps a topic's id
+	r.recreateTopic()
 	r.expect(r.write("new", spread, rounds))
 	r.forget()
 	r.awaitLanes(firstLane)

@@ -142,9 +142,6 @@ func (r *Reported) Note(owned []event.TopicPartitions) {
 	}
 }
 
-// Has reports whether there is a report, and it has a partition of the topic.
-func (r *Reported) Has(id image.TopicID) bool { return slices.Contains(r.ids, id) }
-
 // Lacks reports whether there is a report, and it has no partition of the topic.
 func (r *Reported) Lacks(id image.TopicID) bool { return r.hasReport && !slices.Contains(r.ids, id) }
 

@@ -38,10 +38,26 @@ func (ts *LaneTables) DropStaleReader(group, member string, gaveUp func(StaleRea
 	}
 }
 
+// IsStaleReader reports whether a member may still use numbers of a deleted topic of this name.
+func (ts *LaneTables) IsStaleReader(group, member, topic string) bool {
+	return slices.ContainsFunc(ts.stale[memberKey{group, member}], func(r StaleReader) bool { return r.Topic == topic })
+}
+
+// HasStaleReaders reports whether any member may still fetch lanes of a deleted topic.
+func (ts *LaneTables) HasStaleReaders(id image.TopicID) bool {
+	ts.expireStaleReaders()
+	for _, readers := range ts.stale { // the order is not seen
+		if slices.ContainsFunc(readers, func(r StaleReader) bool { return r.ID == id }) {
+			return true
+		}
+	}
+	return false
+}
+
 type memberKey struct{ group, member string }
 
 func (ts *LaneTables) expireStaleReaders() {
-	for key := range ts.stale {
+	for key := range ts.stale { // the order is not seen
 		im := ts.reign.Durable.Group(key.group)
 		left := im == nil || im.MemberIndex(key.member) < 0
 		ts.DropStaleReader(key.group, key.member, func(r StaleReader) bool { return left || r.Until <= ts.reign.Now })
@@ -73,7 +89,7 @@ func (t *TopicLanes) staleReader() string {
 	}
 	t.tables.expireStaleReaders()
 	var names []string
-	for _, readers := range t.tables.stale {
+	for _, readers := range t.tables.stale { // the order is not seen
 		for _, r := range readers {
 			if r.Topic == t.name && r.ID != t.id {
 				names = append(names, "member "+strconv.Quote(r.Member)+" of group "+strconv.Quote(r.Group))
