@@ -19,6 +19,8 @@ import (
 const (
 	// lastFetchByName is the last version of Fetch without topic ids.
 	lastFetchByName = 12
+	// lastCommitByName is the last version of OffsetCommit without topic ids.
+	lastCommitByName = 9
 	// laneNumbers covers the lanes of a small group.
 	laneNumbers = 32
 )
@@ -37,6 +39,7 @@ func (r *rig) joinManually(g *group) *manualMember {
 	r.T.Helper()
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), lastFetchByName)
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), lastCommitByName)
 	client := testbed.NewClient(r.T, r.Daemons.Bootstrap(), kgo.ClientID("unhurried"), kgo.MaxVersions(versions))
 	m := &manualMember{r: r, group: g.name, client: client}
 	m.awaitLanes()
@@ -124,7 +127,29 @@ func (m *manualMember) fetch(ctx context.Context, t require.TestingT, offset int
 	return got
 }
 
-func (r *rig) recreateTopic() {
+// commit commits one offset for all numbers of the member's last assignment.
+func (m *manualMember) commit(ctx context.Context, t require.TestingT, offset int64) {
+	topic := kmsg.OffsetCommitRequestTopic{Topic: m.r.Topic}
+	for _, number := range m.numbers {
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: number, Offset: offset, LeaderEpoch: -1})
+	}
+	req := kmsg.OffsetCommitRequest{Group: m.group, MemberID: m.id, Generation: m.generation, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
+	resp, err := req.RequestWith(ctx, m.client)
+	require.NoError(t, err)
+	require.Len(t, resp.Topics, 1)
+	for _, p := range resp.Topics[0].Partitions {
+		require.NoError(t, kerr.ErrorForCode(p.ErrorCode))
+	}
+}
+
+func (m *manualMember) leave(ctx context.Context, t require.TestingT) {
+	req := kmsg.LeaveGroupRequest{Group: m.group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}
+	resp, err := req.RequestWith(ctx, m.client)
+	require.NoError(t, err)
+	require.NoError(t, kerr.ErrorForCode(resp.ErrorCode))
+}
+
+func (r *rig) recreateTopic(partitions int32) {
 	r.T.Helper()
 	_, err := r.Admin().DeleteTopic(r.T.Context(), r.Topic)
 	require.NoError(r.T, err)
@@ -134,7 +159,7 @@ func (r *rig) recreateTopic() {
 		require.NoError(c, err)
 		require.Equal(c, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
 	})
-	r.CreateTopic(r.Topic, testbed.Topic{})
+	r.CreateTopic(r.Topic, testbed.Topic{Partitions: partitions})
 	r.Direct = r.plainProducer() // franz-go keeps a topic's id
 }
 
@@ -151,7 +176,7 @@ func TestAnOldLaneGetsNoRecordsOfARecreatedTopic(t *testing.T) {
 	})
 
 	rounds := int(r.End)/spread + 1
-	r.recreateTopic()
+	r.recreateTopic(1)
 	r.write("new", spread, rounds)
 
 	var ahead []delivery
@@ -171,4 +196,27 @@ func TestAnOldLaneGetsNoRecordsOfARecreatedTopic(t *testing.T) {
 	}
 
 	late.awaitLanes()
+}
+
+// The recreated topic has real partitions with the numbers of the old lanes.
+func TestACommitOfAnOldLaneSkipsNoRecordsOfARecreatedTopic(t *testing.T) {
+	t.Parallel()
+	r := startRig(t, testbed.Options{})
+	r.split(2, []driver{{client: "sarama"}})
+	late := r.joinManually(r.groups[0])
+	position := r.End
+	r.leave(2) // they would read the new partitions before the commit
+
+	partitions := slices.Max(late.numbers) + 1
+	r.recreateTopic(partitions)
+	var records []*kgo.Record
+	for _, number := range late.numbers {
+		records = append(records, r.Produce(r.Direct, recordsOf(number, "new", spread, int(position)/spread+1))...)
+	}
+	r.AwaitPartitions(r.DaemonAdmin(), r.Topic, int(partitions))
+	r.Await("the commit is answered", func(c *assert.CollectT) { late.commit(t.Context(), c, position) })
+	late.leave(t.Context(), t)
+
+	r.join(r.groups[0], 1)
+	r.expect(records)
 }

@@ -53,7 +53,7 @@ func TestATopicIsRecreated(t *testing.T) {
 		{client: "sarama"},
 	})
 	rounds := int(r.End)/spread + 2
-	r.recreateTopic()
+	r.recreateTopic(1)
 	r.expect(r.write("new", spread, rounds))
 	r.forget()
 	r.awaitLanes(firstLane)
