@@ -32,6 +32,7 @@ type manualMember struct {
 	group, id  string
 	generation int32
 	numbers    []int32
+	committed  map[int32]int64 // by number, when they were assigned
 }
 
 // joinManually returns a further member of a group, once it holds lanes.
@@ -96,17 +97,32 @@ func (m *manualMember) rejoin(ctx context.Context, t require.TestingT) {
 
 	// Nothing is split in a group whose member never asks for its offsets.
 	offsets := kmsg.OffsetFetchRequest{Group: m.group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: m.r.Topic, Partitions: m.numbers}}}
-	_, err = offsets.RequestWith(ctx, m.client)
+	fetched, err := offsets.RequestWith(ctx, m.client)
 	require.NoError(t, err)
+	m.committed = map[int32]int64{}
+	for _, topic := range fetched.Topics {
+		for _, p := range topic.Partitions {
+			require.NoError(t, kerr.ErrorForCode(p.ErrorCode))
+			m.committed[p.Partition] = p.Offset
+		}
+	}
 }
 
-// fetch returns the records of lanes from an offset on; a refused one has none. It asks for all that the member might hold, because the cuts
-// differ from run to run.
-func (m *manualMember) fetch(ctx context.Context, t require.TestingT, offset int64) (got []delivery) {
-	topic := kmsg.FetchRequestTopic{Topic: m.r.Topic}
+// allLanesAt returns one position for all lanes that a member might hold, because the cuts differ from run to run.
+func allLanesAt(offset int64) map[int32]int64 {
+	positions := map[int32]int64{}
 	for i := range int32(laneNumbers) {
+		positions[firstLane+i] = offset
+	}
+	return positions
+}
+
+// fetch returns the records of lanes from their positions on; a refused one has none.
+func (m *manualMember) fetch(ctx context.Context, t require.TestingT, positions map[int32]int64) (got []delivery) {
+	topic := kmsg.FetchRequestTopic{Topic: m.r.Topic}
+	for number, offset := range positions {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition = firstLane + i
+		p.Partition = number
 		p.FetchOffset = offset
 		p.PartitionMaxBytes = 1 << 20
 		topic.Partitions = append(topic.Partitions, p)
@@ -119,7 +135,7 @@ func (m *manualMember) fetch(ctx context.Context, t require.TestingT, offset int
 	require.NoError(t, err)
 	require.Len(t, resp.Topics, 1)
 	for _, p := range resp.Topics[0].Partitions {
-		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset}, &p, kgo.DefaultDecompressor(), nil)
+		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: positions[p.Partition]}, &p, kgo.DefaultDecompressor(), nil)
 		for _, r := range fetched.Records {
 			got = append(got, delivery{record: record{string(r.Key), r.Offset}, number: p.Partition})
 		}
@@ -169,10 +185,11 @@ func TestAnOldLaneGetsNoRecordsOfARecreatedTopic(t *testing.T) {
 	r := startRig(t, testbed.Options{})
 	r.split(2, []driver{{client: "sarama"}})
 	late := r.joinManually(r.groups[0])
-	position := r.End
 	r.write("old", spread, 1)
+	position := r.End
+	// A member that begins elsewhere than at the committed offsets would keep its group from being split again.
 	r.Await("the old lanes are served", func(c *assert.CollectT) {
-		require.NotEmpty(c, late.fetch(t.Context(), c, position))
+		require.NotEmpty(c, late.fetch(t.Context(), c, late.committed))
 	})
 
 	rounds := int(r.End)/spread + 1
@@ -185,7 +202,7 @@ func TestAnOldLaneGetsNoRecordsOfARecreatedTopic(t *testing.T) {
 		late.readMetadata(t.Context(), c)
 		out, err := r.Cmd("lanes", "list").CombinedOutput()
 		require.NoError(c, err, "%s", out)
-		ahead = late.fetch(t.Context(), c, position)
+		ahead = late.fetch(t.Context(), c, allLanesAt(position))
 		ahead = slices.DeleteFunc(ahead, func(d delivery) bool { return !strings.HasPrefix(d.key, "new") }) // the old log may be cached
 		if len(ahead) == 0 {
 			require.Contains(c, string(out), `stays whole until member "`+late.id)
