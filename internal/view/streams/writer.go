@@ -19,6 +19,8 @@ const (
 	stepBytes = 32 << 20
 	// stepTime ends a step of a slow copy well within transactionTimeout.
 	stepTime, transactionTimeout = 10 * time.Second, time.Minute
+	// flushInterval repeats a flush, which misses the partitions that the producer does not list yet: see [writer.awaitPartitions].
+	flushInterval = time.Second
 	// maxRecordBytes is just below Kafka's default of socket.request.max.bytes.
 	maxRecordBytes = 99 << 20
 	// Upper bounds for the framing of a batch, a record and a header.
@@ -132,22 +134,36 @@ func (w *writer) acknowledged(r *kgo.Record, err error) {
 
 // flush waits until Kafka has the buffered records. The producer alone would wait for ever while Kafka is down.
 func (w *writer) flush(ctx context.Context) error {
+	progressed := time.Now()
 	for {
 		before := w.producer.BufferedProduceRecords()
-		limited, cancel := context.WithTimeout(ctx, stallTimeout)
+		limited, cancel := context.WithTimeout(ctx, flushInterval)
 		err := w.producer.Flush(limited)
 		cancel()
 		switch failure := w.failure.Load(); {
 		case failure != nil:
 			return *failure
-		case err == nil || ctx.Err() != nil:
+		case err == nil:
 			clear(w.batches)
 			w.buffered = 0
+			return w.awaitPartitions(ctx)
+		case ctx.Err() != nil:
 			return err
-		case w.producer.BufferedProduceRecords() == before:
+		case w.producer.BufferedProduceRecords() != before:
+			progressed = time.Now()
+		case time.Since(progressed) >= stallTimeout:
 			return fmt.Errorf("no record could be written for %v", stallTimeout)
 		}
 	}
+}
+
+// awaitPartitions waits until the producer lists all partitions that it has written to. No record may be buffered.
+//
+// franz-go sends a topic's first records before it lists the topic's partitions (storePartitionsUpdate, v1.22). A transaction that ends
+// in between leaves their sequence numbers as they are, and the next one fails with OUT_OF_ORDER_SEQUENCE_NUMBER. Without records to
+// abort, this call only waits for the lock of that update.
+func (w *writer) awaitPartitions(ctx context.Context) error {
+	return w.producer.AbortBufferedRecords(ctx)
 }
 
 // verify ends a step: it reads the step's records back, and advances the written offsets of their topics.
