@@ -53,6 +53,8 @@ const (
 	featureScale feature = "feature.streams-scale"
 	// featureParks: the records and peer messages of parked keys and of the probe.
 	featureParks feature = "feature.parks"
+	// featurePositions: the records and peer messages that v0.4.0 lacks (docs/internals/format.md).
+	featurePositions feature = "feature.positions"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -66,7 +68,7 @@ func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
 		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins, featureLanes2, featureHomes,
-		featureScale, featureParks,
+		featureScale, featureParks, featurePositions,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

@@ -28,6 +28,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups := p.cfg.Group
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
+	groups.Positions = func() bool { return p.allSupport(featurePositions) }
 	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
 	groups.Lanes.Inspects = true
 	groups.Lanes.Upgraded = func() bool { return p.allSupport(featureLanes2) }

@@ -59,7 +59,12 @@ type Config struct {
 
 	// IsView reports whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
 	IsView func(topic string) bool
+	// Positions reports whether every daemon knows the records that v0.4.0 lacks; nil: they do. It must not block.
+	Positions func() bool
 }
+
+// AllKnowPositions is the result of [Config.Positions].
+func (c *Config) AllKnowPositions() bool { return c.Positions == nil || c.Positions() }
 
 // LaneConfig holds the settings of lanes. Its functions must not block.
 type LaneConfig struct {
