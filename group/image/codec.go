@@ -55,10 +55,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *LaneSwitch:
 		return appendLaneSwitch(dst, r)
 	case *GroupImage:
-		if r.hasAdvances() {
-			return appendAdvancedImage(append(dst, codec.Format, codec.KindAdvance, formImage), r)
-		}
-		return appendImage(dst, r)
+		return appendTaggedImage(dst, r, sections)
 	case *ConsumerUpdate:
 		return appendConsumerUpdate(append(dst, codec.Format, codec.KindConsumerUpdate), r)
 	case *StreamsUpdate:
@@ -81,6 +78,14 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetRest), r)
 	}
 	panic(fmt.Sprintf("cannot encode %T", rec))
+}
+
+// appendUntaggedImage appends a group without its tagged sections.
+func appendUntaggedImage(dst []byte, r *GroupImage) []byte {
+	if r.hasAdvances() {
+		return appendAdvancedImage(append(dst, codec.Format, codec.KindAdvance, formImage), r)
+	}
+	return appendImage(dst, r)
 }
 
 // appendImage appends a group without its advances, as the oldest kind that can hold it.
@@ -199,6 +204,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readOffsetRest(&r, kind)
 	case codec.KindAdvance:
 		rec = readAdvanceRecord(&r)
+	case codec.KindTaggedImage:
+		rec = readTaggedImage(&r, sections)
 	default:
 		g := readImage(&r, kind)
 		if g == nil {

@@ -56,6 +56,8 @@ const (
 	KindParkUpdate  = 39 // parks, retries or skips slots of a group
 	KindParkImage   = 40 // a GroupImage with parked slots
 	KindParkOptions = 41 // as KindLaneOptions, with the time after which a stalled group is probed
+
+	KindTaggedImage = 44 // a GroupImage with tagged sections
 )
 
 // ErrFormat means that a record was written by a newer release.
