@@ -45,7 +45,7 @@ func (f *front) awaitNames() {
 }
 
 func TestNamesWaitForTheLastUpgrade(t *testing.T) {
-	released, err := lab.LastRelease.Build(t.Context(), t.TempDir())
+	released, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
 	require.NoError(t, err)
 	f := start(t, released)
 	old := f.Daemons.Nodes[daemons-1]

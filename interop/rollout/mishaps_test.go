@@ -35,8 +35,8 @@ func TestMishaps(t *testing.T) {
 		{story: "mirrored", app: plain(librdkafka, cooperative), args: []string{"--mirror-offsets"}, play: beginsOnDaemon},
 		{story: "daemons-lost", app: plain(franz, cooperative), daemons: 1, play: daemonsLost},
 		{story: "no-quorum", app: plain(franz, eager), daemons: 3, args: []string{"--coordinate-groups=other"}, play: noQuorum},
-		{story: "old-follower", app: plain(librdkafka, eager), daemons: 3, prepare: withLastRelease, play: mixedCluster(1)},
-		{story: "old-leader", app: plain(franz, eager), daemons: 3, args: []string{"--adopt-offsets"}, prepare: withLastRelease, play: mixedCluster(0)},
+		{story: "old-follower", app: plain(librdkafka, eager), daemons: 3, prepare: withOldDaemon, play: mixedCluster(1)},
+		{story: "old-leader", app: plain(franz, eager), daemons: 3, args: []string{"--adopt-offsets"}, prepare: withOldDaemon, play: mixedCluster(0)},
 		{story: "quiet-partition", app: plain(librdkafka, cooperative), play: firstRecordsInTakeover},
 		{story: "quiet-partition", app: plain(franz, consumer), play: firstRecordsInTakeover},
 		{story: "quiet-partition", app: plain(java, cooperative), play: firstRecordsInTakeover},
@@ -198,8 +198,8 @@ func (d *deployment) leader() *lab.Node {
 	return leader
 }
 
-func withLastRelease(t *testing.T, _ *deployment, o *testbed.Options) {
-	bin, err := lab.LastRelease.Build(t.Context(), t.TempDir())
+func withOldDaemon(t *testing.T, _ *deployment, o *testbed.Options) {
+	bin, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
 	require.NoError(t, err)
 	o.Prepare = func(n *lab.Node) {
 		if n.ID == 1 {

@@ -139,7 +139,7 @@ func TestRefusedCircumstances(t *testing.T) {
 
 func TestRefusedBesideAnOlderDaemon(t *testing.T) {
 	t.Parallel()
-	old, err := lab.LastRelease.Build(t.Context(), t.TempDir())
+	old, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
 	require.NoError(t, err)
 	r := newRow(t, count, testbed.Options{Daemons: 3, Prepare: func(n *lab.Node) {
 		if n.ID == 3 {

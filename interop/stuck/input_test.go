@@ -27,7 +27,7 @@ func inputRows() []row {
 		{story: "input-no-lanes", play: withoutLanes, app: cheap},
 		{story: "input-no-commit", play: withoutCommit, app: cheap},
 		{story: "input-acls", play: permissions, app: cheap, prepare: secured},
-		{story: "input-old-daemon", play: oldDaemon, app: cheap, prepare: withLastRelease},
+		{story: "input-old-daemon", play: oldDaemon, app: cheap, prepare: withOldDaemon},
 	}
 }
 
@@ -201,8 +201,8 @@ func permissions(d *deployment) {
 	d.awaitLog("skipped.*by user .*" + operator)
 }
 
-func withLastRelease(t *testing.T, _ *deployment, o *testbed.Options) {
-	released, err := lab.LastRelease.Build(t.Context(), t.TempDir())
+func withOldDaemon(t *testing.T, _ *deployment, o *testbed.Options) {
+	released, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
 	require.NoError(t, err)
 	o.Prepare = func(n *lab.Node) {
 		if n.ID == 1 {

@@ -391,10 +391,10 @@ func TestAStrayTopic(t *testing.T) {
 	gauges(1, 0)
 }
 
-// TestViewsOfTheLastRelease opens a data directory of dev as v0.2.0 has left it. Each topic has a view NAME.x4, of which the group NAME has
+// TestViewsOfAnEarlierRelease opens a data directory of dev as v0.2.0 has left it. Each topic has a view NAME.x4, of which the group NAME has
 // read the values below 100, and 100 more have followed. "updated" had grown and was updated before all that; "grown" has grown between
 // the two, which stopped its view; "anew" was deleted and created anew in the end.
-func TestViewsOfTheLastRelease(t *testing.T) {
+func TestViewsOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	dir := goldenDirectory(t, "views-v0.2.0")
 	d := start(t, append([]string{"dev", "--data-dir", dir, "--offsets.retention.minutes", "50000000"}, freePorts(t, 1).args()...)...)

@@ -14,8 +14,10 @@ import (
 type Release string
 
 const (
-	// LastRelease is v0.3.0, from which a cluster is upgraded daemon by daemon.
-	LastRelease Release = "af2690e"
+	// LastRelease is v0.4.0, from which a cluster is upgraded daemon by daemon.
+	LastRelease Release = "eda3f0c0"
+	// BeforeHomes is v0.3.0, which has no homes, parked keys, scaling in place or templates of addresses.
+	BeforeHomes Release = "af2690e"
 	// BeforeLanes is v0.2.0, which has no lanes, streams groups, filtered fetch or views that grow.
 	BeforeLanes Release = "6aca5b6"
 )
