@@ -77,7 +77,12 @@ func (g *loadedGroup) commitForTool(c *event.Commit) bool {
 	if !g.hasTool() || !g.Config.Lanes.AllUpgraded() || c.Ranges != nil || c.Compact != nil || c.MemberID != g.Image.Members[0].MemberID {
 		return false
 	}
-	r := &image.RangeCommit{Group: g.Name, Guard: image.Guard{Generation: c.Generation, MemberID: c.MemberID}, CommitTime: g.Wall, MaxSteps: 1}
+	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
+	if g.Image.HasParks() {
+		g.ResetOffsets(g.Name, c, guard)
+		return true
+	}
+	r := &image.RangeCommit{Group: g.Name, Guard: guard, CommitTime: g.Wall, MaxSteps: 1}
 	for _, t := range c.Topics {
 		topic := image.RangeTopic{Name: t.Name, ID: t.ID}
 		for _, p := range t.Partitions {

@@ -18,6 +18,9 @@ func (m *Machine) replicate(ev *event.Replicate) {
 				m.reign.Reply(req, &event.CommitResult{Partitions: codes})
 			}
 		}
+		if c, ok := r.(*image.OffsetCommit); ok && c.Guard.Simple {
+			r = m.reign.SparingParks(c)
+		}
 		m.reign.Propose(r, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(o image.Outcome) { respond(o.Code) }})
 	}
 }

@@ -80,6 +80,7 @@ const (
 	KeyParked         NoticeKind = "key parked"
 	KeyRetried        NoticeKind = "parked key retried"
 	KeySkipped        NoticeKind = "parked records skipped"
+	ParkSpared        NoticeKind = "reset leaves parked records waiting"
 	ParkEnded         NoticeKind = "key can no longer be parked"
 	ParkedRecordsGone NoticeKind = "parked records deleted"
 )

@@ -225,7 +225,11 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 	}
 	refused := false
 	for i := range r.Topics {
-		if !st.putTopic(im, &r.Topics[i], r.CommitTime, r.ExpireTime, r.Guard.Simple) {
+		t := &r.Topics[i]
+		if r.Reset {
+			t = st.resetBesideParks(im, t, r.CommitTime)
+		}
+		if !st.putTopic(im, t, r.CommitTime, r.ExpireTime, r.Guard.Simple || r.Reset) {
 			refused = true
 		}
 	}

@@ -19,6 +19,9 @@ type reader struct{ codec.Reader }
 func AppendRecord(dst []byte, rec Record) []byte {
 	switch r := rec.(type) {
 	case *OffsetCommit:
+		if r.Reset {
+			return appendOffsetCommit(append(dst, codec.Format, codec.KindOffsetReset), r)
+		}
 		return appendOffsetCommit(append(dst, codec.Format, codec.KindOffsetCommit), r)
 	case *OffsetDelete:
 		return appendOffsetDelete(append(dst, codec.Format, codec.KindOffsetDelete), r)
@@ -152,8 +155,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	}
 	var rec Record
 	switch kind {
-	case codec.KindOffsetCommit:
-		rec = readOffsetCommit(&r)
+	case codec.KindOffsetCommit, codec.KindOffsetReset:
+		c := readOffsetCommit(&r)
+		c.Reset = kind == codec.KindOffsetReset
+		rec = c
 	case codec.KindOffsetDelete:
 		rec = readOffsetDelete(&r)
 	case codec.KindGroupMeta:

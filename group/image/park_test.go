@@ -29,6 +29,10 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 			{Op: OpSkip, Topic: "orders", ID: id, Slot: 77, From: 900, To: 1101},
 			{Op: OpRetry, Topic: "orders", ID: id, Slot: 77},
 		}},
+		"offset_reset": &OffsetCommit{
+			Group: "billing", Guard: Guard{Generation: -1, Simple: true}, CommitTime: 1764442800123, ExpireTime: -1, Reset: true,
+			Topics: []OffsetTopic{{Name: "orders", ID: id, Partitions: []OffsetPartition{{Offset: 1901, LeaderEpoch: -1}}}},
+		},
 		"park_options": &LaneSwitch{Group: "billing", Mode: lane.On, Options: &lane.Options{ParkAfter: time.Minute}},
 		"shared_update_merge_range": &RangeUpdate{Group: "billing", Sequence: 304, Changes: []RangeChange{
 			{Kind: ChangeMergeRange, Topic: "orders", ID: id, Range: keyrange.Range{Hi: 76}, Until: -1},

@@ -24,6 +24,8 @@ type OffsetCommit struct {
 	CommitTime int64 // Unix milliseconds
 	ExpireTime int64 // -1: by the retention of the group (v2-4 requests may give a time)
 	Topics     []OffsetTopic
+	// Reset says that the offsets are set from outside, and are no progress: they move all lanes, but raise no parked slot.
+	Reset bool `json:",omitempty"`
 }
 
 // OffsetDelete removes offsets of one group. It also removes expired offsets; DropEmpty then removes the group as

@@ -58,6 +58,8 @@ const (
 	KindParkOptions = 41 // as KindLaneOptions, with the time after which a stalled group is probed
 
 	KindTaggedImage = 44 // a GroupImage with tagged sections
+
+	KindOffsetReset = 51 // an OffsetCommit that raises no parked slot
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -27,6 +27,15 @@ func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
 // CommitOffsets proposes the plain offsets of a commit whose sender may commit. Any number of a group's commits may be in
 // flight; the guard of each is checked again when it is applied.
 func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
+	r.commitOffsets(group, c, guard, guard.Simple)
+}
+
+// ResetOffsets is [Reign.CommitOffsets] for a member that has joined only to set offsets.
+func (r *Reign) ResetOffsets(group string, c *event.Commit, guard image.Guard) {
+	r.commitOffsets(group, c, guard, true)
+}
+
+func (r *Reign) commitOffsets(group string, c *event.Commit, guard image.Guard, resets bool) {
 	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
 	if c.Ranges != nil || r.anyTooLarge(topics) {
@@ -38,6 +47,10 @@ func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) 
 	record := &image.OffsetCommit{Group: group, Guard: guard, CommitTime: r.Wall, ExpireTime: -1, Topics: topics}
 	if c.Retention >= 0 && c.Version < 5 {
 		record.ExpireTime = r.Wall + c.Retention.Milliseconds()
+	}
+	if resets && !r.SpareParks(record) {
+		r.Reply(c.Req, CommitResult(image.InvalidRequest))
+		return
 	}
 	r.AwaitCommit(r.Propose(record, nil), group, c, codes)
 }

@@ -1,0 +1,66 @@
+package kind
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// SpareParks makes a commit that sets a group's offsets from outside leave its parked records waiting. It returns false if it cannot, and
+// the commit must then not be proposed as it is. Both outcomes are logged.
+func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
+	im := r.Durable.Group(c.Group)
+	if im == nil || im.Ranges == nil && !r.LaneMode(im.Name).Enabled() { // no park exists, or is in flight
+		return true
+	}
+	c.Reset = r.Config.AllKnowPositions()
+	n := event.Notice{Kind: event.ParkSpared, Group: im.Name, Generation: im.Generation}
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		for _, at := range t.Partitions {
+			lowest, passed := r.Durable.ParkedBelow(im, t, &at)
+			if !passed {
+				continue
+			}
+			n.Count++
+			n.Reason = fmt.Sprintf("%s-%d: records of parked keys wait from offset %d on, and ", t.Name, at.Partition, lowest)
+			switch {
+			case at.Offset < 0:
+				n.Reason += "a negative offset could pass them; name an offset of the log"
+			case !c.Reset:
+				n.Reason += fmt.Sprintf("the other keys cannot be moved to offset %d until every daemon is upgraded", at.Offset)
+			default:
+				n.Reason += fmt.Sprintf("only the other keys move to offset %d", at.Offset)
+				continue
+			}
+			r.Notice(n)
+			return false
+		}
+	}
+	if n.Count > 0 {
+		r.Notice(n)
+	}
+	return true
+}
+
+// SparingParks is [Reign.SpareParks] for offsets from Kafka, whose refusal would keep the group from starting. It returns a copy, in which
+// a partition that cannot spare its parked records goes back to the first of them.
+func (r *Reign) SparingParks(from *image.OffsetCommit) *image.OffsetCommit {
+	c := *from
+	if r.SpareParks(&c) {
+		return &c
+	}
+	c.Topics = slices.Clone(c.Topics)
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		t.Partitions = slices.Clone(t.Partitions)
+		for j, at := range t.Partitions {
+			if lowest, passed := r.Durable.ParkedBelow(r.Durable.Group(c.Group), t, &at); passed {
+				t.Partitions[j] = image.OffsetPartition{Partition: at.Partition, Offset: lowest, LeaderEpoch: -1}
+			}
+		}
+	}
+	return &c
+}

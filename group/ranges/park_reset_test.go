@@ -1,0 +1,79 @@
+package ranges_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+func (w *laneWorld) offsetsAt(offset int64) []image.OffsetTopic {
+	return []image.OffsetTopic{{Name: "t", ID: w.id, Partitions: []image.OffsetPartition{{Offset: offset, LeaderEpoch: -1}}}}
+}
+
+func (w *laneWorld) resetByAdmin(offset int64) image.Code {
+	req := w.Request("reset")
+	w.do(&event.Commit{Req: req, Version: 8, Group: w.group, Generation: -1, Retention: -1, Topics: w.offsetsAt(offset)})
+	return w.replies[req].(*event.CommitResult).Code
+}
+
+func (w *laneWorld) resetAtKafka(offset int64) image.Code {
+	req, adoption := w.Request("adopt"), image.OffsetAdopt{Group: w.group, CommitTime: w.Now.UnixMilli(), Topics: w.offsetsAt(offset)}
+	w.do(event.Replicate{Req: req, Records: []image.Record{adoption.Commit()}})
+	return w.replies[req].(*event.CommitResult).Partitions[0]
+}
+
+func TestAReplaySparesParkedRecords(t *testing.T) {
+	for name, reset := range map[string]func(*laneWorld, int64) image.Code{"admin": (*laneWorld).resetByAdmin, "Kafka": (*laneWorld).resetAtKafka} {
+		t.Run(name, func(t *testing.T) {
+			for _, retriesFirst := range []bool{false, true} {
+				w := parkedWorld(t, 2)
+				w.keep(0)
+				to := len(w.keys) - 30
+				require.Zero(t, reset(w, int64(to)))
+				clear(w.processed[to:])
+				w.requireWaiting(badKey)
+				w.requireRestorable()
+				if retriesFirst {
+					w.retry(badKey)
+				}
+				w.add(1)
+				w.run(15 * time.Second)
+				if !retriesFirst {
+					w.requireWaiting(badKey)
+					w.retry(badKey)
+				}
+				w.run(time.Minute)
+				w.requireWaiting()
+				require.Equal(t, 1, slices.Max(w.processed), "other keys repeat only the replay")
+			}
+		})
+	}
+}
+
+func TestAResetToNoOffsetIsRefusedBesideAParkedKey(t *testing.T) {
+	w := parkedWorld(t, 1)
+	w.keep(0)
+	before := w.Leader.Hash()
+	require.Equal(t, image.InvalidRequest, w.resetByAdmin(-1))
+	require.Equal(t, before, w.Leader.Hash())
+}
+
+func TestAResetPassesNoParkedRecordDuringAnUpgrade(t *testing.T) {
+	w := newLaneWorld(t, func(c *group.Config) { c.Positions = func() bool { return false } })
+	w.add(1)
+	w.run(10 * time.Second)
+	w.park(badKey)
+	w.run(20 * time.Second)
+	w.keep(0)
+	end := int64(len(w.keys))
+	require.Equal(t, image.InvalidRequest, w.resetByAdmin(end))
+	require.Zero(t, w.resetAtKafka(end))
+	w.requireWaiting(badKey)
+	require.Zero(t, w.resetByAdmin(0))
+}
