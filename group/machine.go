@@ -19,6 +19,7 @@ type Machine struct {
 	entered      *loadedGroup            // nil or in loaded: the group of the last event, since consecutive events often have the same
 	image        *image.State            // holds only committed records
 	reign        kind.Reign
+	folder       folder
 
 	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
@@ -39,6 +40,7 @@ func New(cfg Config) *Machine {
 		}
 	})
 	m.reign = kind.Reign{Config: cfg, Durable: m.image, Flights: kind.NewFlights(), Dispatch: m.redispatch}
+	m.folder = folder{reign: &m.reign, answer: m.fetch, starts: make(map[logName]logStart)}
 	m.sweep.Action, m.reign.Tables.Wake = m.expireOffsets, m.lanesChanged
 	return m
 }
@@ -125,7 +127,9 @@ func (m *Machine) dispatch(ev event.Event) {
 	case event.Leave:
 		m.leave(ev)
 	case event.Fetch:
-		m.fetch(&ev)
+		if !m.folder.await(&ev) {
+			m.fetch(&ev)
+		}
 	case event.DeleteOffsets:
 		m.deleteOffsets(&ev)
 	case event.Describe:
@@ -193,6 +197,7 @@ func (m *Machine) end() event.Effects {
 
 func (m *Machine) resign() {
 	m.reign.AbandonFlights()
+	m.folder.resign()
 	for _, g := range m.order {
 		g.eachKind(kind.Kind.Resign)
 		for _, q := range g.Queue {

@@ -68,6 +68,7 @@ func (m *Machine) parksGoneWith(topic string, id image.TopicID) (notices []event
 
 // offsetsListed passes the results of a group's ListOffsets lookups to its kind.
 func (m *Machine) offsetsListed(e *event.OffsetsListed) {
+	m.folder.listed(e.Answers)
 	if g := m.enter(e.Group); g != nil {
 		g.eachKind(func(k kind.Kind) { k.OffsetsListed(e.Answers) })
 		m.unloadIfIdle(g)
