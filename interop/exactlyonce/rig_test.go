@@ -34,7 +34,14 @@ const (
 	patience   = 5 * time.Minute // for any one event, on a busy machine
 )
 
-func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
+var brokerProperties = map[string]string{
+	"offsets.topic.num.partitions":                                "3",
+	"transaction.state.log.num.partitions":                        "3",
+	"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+	"leader.imbalance.check.interval.seconds":                     "20", // A restarted broker leads again.
+}
+
+func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{Properties: brokerProperties}) }
 
 // A rig is a test bed of three daemons, and the state that the rows share.
 type rig struct {
@@ -56,12 +63,10 @@ func startRig(t *testing.T, brokers int) *rig {
 	}
 	// Up to eleven short-lived JVMs share the machine.
 	t.Setenv("_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
-	kafka := testbed.StartKafka(t, realkafka.Options{Brokers: brokers, Dir: filepath.Join(g.dir, "kafka"), Properties: map[string]string{
-		"offsets.topic.num.partitions":                                "3",
-		"transaction.state.log.num.partitions":                        "3",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
-		"leader.imbalance.check.interval.seconds":                     "20", // A restarted broker leads again.
-	}})
+	var kafka *realkafka.Cluster // A single broker is never killed, so it is the shared one.
+	if brokers > 1 {
+		kafka = testbed.StartKafka(t, realkafka.Options{Brokers: brokers, Dir: filepath.Join(g.dir, "kafka"), Properties: brokerProperties})
+	}
 	g.Bed = testbed.Start(t, testbed.Options{
 		Kafka: kafka, Name: topic, Topic: testbed.Topic{Partitions: partitions}, Daemons: 3, Dir: filepath.Join(g.dir, "daemons"),
 		Args: []string{"--group.keyrange.rebalance.pause.ms=500", "--transaction-version=" + *version, "--lanes-groups=.*-on-" + lanes},

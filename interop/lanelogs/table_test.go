@@ -28,6 +28,10 @@ func TestTable(t *testing.T) {
 		options.Listeners = []realkafka.Listener{proxy.Listener}
 		o := testbed.Options{Kafka: testbed.StartKafka(t, options)}
 		t.Run("shrunken log", func(t *testing.T) { shrunkenLog(t, o) }) // restarts the broker
+		t.Run("slow broker", func(t *testing.T) { slowBroker(t, o, proxy) })
+	})
+	t.Run("shared broker", func(t *testing.T) {
+		o := testbed.Options{Kafka: testbed.SharedKafka(t)}
 		for name, play := range map[string]func(*testing.T, testbed.Options){
 			"retention":        retention,
 			"unread retention": unreadRetention,
@@ -35,7 +39,6 @@ func TestTable(t *testing.T) {
 			"aborted tail":     abortedTail,
 			"open transaction": openTransaction,
 			"recreated topic":  recreatedTopic,
-			"slow broker":      func(t *testing.T, o testbed.Options) { slowBroker(t, o, proxy) },
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

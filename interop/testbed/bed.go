@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -33,6 +34,13 @@ const (
 )
 
 var topics atomic.Int32 // created so far
+
+func newTopicName() string {
+	if os.Getenv(realkafka.SharedVariable) != "" { // That broker has the topics of other packages.
+		return fmt.Sprint("p", os.Getpid(), "t", topics.Add(1))
+	}
+	return fmt.Sprint("t", topics.Add(1))
+}
 
 // A Bed is a topic, and daemons beside its Kafka. They end with the test.
 type Bed struct {
@@ -111,7 +119,7 @@ func (b *Bed) WithOtherTopic(t *testing.T, o Options) *Bed {
 
 func (b *Bed) addTopic(o Options) {
 	b.T.Helper()
-	b.Topic = cmp.Or(o.Name, fmt.Sprint("t", topics.Add(1)))
+	b.Topic = cmp.Or(o.Name, newTopicName())
 	b.End = 0
 	b.Direct = b.Producer(append(slices.Clone(o.Producer), kgo.DisableIdempotentWrite())...)
 	b.CreateTopic(b.Topic, o.Topic)

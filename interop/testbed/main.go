@@ -23,6 +23,7 @@ var (
 )
 
 // Main runs the tests of a package. The options are those of the shared Kafka, which the first test that needs it starts.
+// Under make ci the package attaches to a running broker instead: see [realkafka.AttachOrStart].
 func Main(m *testing.M, kafka realkafka.Options) {
 	flag.Parse()
 	_ = os.Unsetenv("COORDINATORD_KAFKA") // It switches on tests of the main module, and the daemon would take it for a setting.
@@ -45,7 +46,7 @@ func run(m *testing.M, kafka realkafka.Options) error {
 	}
 	var started *realkafka.Cluster
 	sharedKafka = sync.OnceValues(func() (_ *realkafka.Cluster, err error) {
-		started, err = realkafka.Start(context.Background(), kafka)
+		started, err = realkafka.AttachOrStart(context.Background(), kafka)
 		return started, err
 	})
 	if m.Run(); started != nil {

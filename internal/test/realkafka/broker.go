@@ -33,6 +33,7 @@ type Broker struct {
 	libs, dir   string
 	heap, level string
 	measured    bool
+	attached    bool // Another process has started it.
 	log         io.Writer
 	proc        *Process
 	console     *os.File
@@ -41,6 +42,7 @@ type Broker struct {
 // Kill ends the broker with SIGKILL and waits until it is gone. A broker that
 // does not run is left alone.
 func (b *Broker) Kill() {
+	b.mustBeOwn()
 	if b.proc == nil {
 		return
 	}
@@ -51,6 +53,7 @@ func (b *Broker) Kill() {
 // Stop shuts the broker down in order (SIGTERM: leadership moves first). Once
 // ctx is done it kills it and returns an error.
 func (b *Broker) Stop(ctx context.Context) error {
+	b.mustBeOwn()
 	if b.proc == nil {
 		return nil
 	}

@@ -312,7 +312,9 @@ func (c *Cluster) Broker(id int) *Broker {
 func (c *Cluster) Close() error {
 	c.close.Do(func() {
 		for _, b := range c.brokers {
-			b.Kill()
+			if !b.attached {
+				b.Kill()
+			}
 		}
 		if c.ports != nil {
 			c.ports.Release()

@@ -42,7 +42,7 @@ func (r *runner) prepare(ctx context.Context) error {
 			r.brokers = 1
 		}
 	}
-	r.kafka, err = realkafka.Start(ctx, realkafka.Options{Brokers: r.brokers, Heap: "768m"})
+	r.kafka, err = realkafka.AttachOrStart(ctx, realkafka.Options{Brokers: r.brokers, Heap: "768m"})
 	return err
 }
 
