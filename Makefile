@@ -29,11 +29,9 @@ STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestSta
 # About a minute: deleted records, retention across a restart, the marker of a renamed client, and a quota.
 VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds|TestQuotaHoldsOnAView
 # About a minute: four rows of the table, side by side.
-LOGS_QUICK = TestTable/one_broker/^(retention|aborted_tail|open_transaction|recreated_topic)$$
+LOGS_QUICK = TestTable/shared_broker/^(retention|aborted_tail|open_transaction|recreated_topic)$$
 # Under a minute: a running application of each protocol.
 SCALE_QUICK = TestJudge|TestCount/running/^(streams|classic)$$
-# The oldest broker that is tested: OldVersion in internal/test/realkafka.
-OLD_KAFKA = 3.7.2
 
 .PHONY: help
 help: ## everyday: show this list
@@ -121,52 +119,50 @@ long-tests-race long-tests-plain: long-tests-%:
 	@$(TEST) -run '$(LONG_TESTS)' $(call $*,$(WITH_LONG_TESTS))
 
 .PHONY: test-stalls
-test-stalls: ## faults: make test test-long, while their processes are stopped for 1.2 s of every 3 s
-	internal/test/stalls.sh $(MAKE) -k test test-long
+STALLED = test test-long
+test-stalls: ## faults: make test test-long (STALLED: other targets), while their processes are stopped for 1.2 s of every 3 s
+	internal/test/stalls.sh $(MAKE) -k $(STALLED)
 
 .PHONY: interop all-suites
 interop: $(if $(SUITE),$(call part,interop,SUITE),all-suites) ## kafka: real clients on a real Apache Kafka (INTEROP=quick: a short form; SUITE=lanes: one suite; SUITE=list names them)
-all-suites:
-	cd interop && $(GO) test -vet=off ./suite ./differential
+all-suites: bin/jobs
+	@exec bin/jobs -again -jobs 'harnesses|quick-differential|$(if $(filter quick,$(INTEROP)),quick,interop)-.*'
+
+.PHONY: interop-harnesses
+interop-harnesses: ## part: the unit tests of the harnesses and of the Python example; they need no Kafka
+	cd interop && $(GO) test -vet=off ./suite ./differential ./shard
 	python3 -m unittest discover -q -s examples/python
-	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
+
+.PHONY: interop-matrix
+interop-matrix: ## part: every client in every scenario, on Kafka and through the daemon; Kafka's tools (INTEROP=quick: one scenario each; SHARD=1/8: an eighth)
+	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop --shard '$(SHARD)'
+
+.PHONY: interop-differential interop-follower interop-deviations
+interop-differential: ## part: the same raw requests get the same responses from Kafka and from the daemon
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
-	$(MAKE) interop-streams INTEROP=quick
-	$(MAKE) interop-scale
-	$(MAKE) interop-views
-	$(MAKE) interop-lane-logs
-	$(MAKE) interop-lane-producers
-	$(MAKE) interop-habits
-	$(MAKE) interop-rollout
-	$(MAKE) interop-stuck
-	$(MAKE) interop-lag
-	$(MAKE) interop-worker
-	$(MAKE) interop-exactly-once INTEROP=quick
-	cd interop && COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
-ifneq ($(INTEROP),quick)
-	$(MAKE) interop-share
-	$(MAKE) interop-guard-member
-	$(MAKE) interop-one-port
-	$(MAKE) interop-autoscaling
-	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
-	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views interop-exactly-once INTEROP=quick
-	cd interop && COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 ./tokens
+interop-follower: ## part: the differential test through a daemon that does not lead
+	cd interop && $(GO) run ./differential/cmd/differential --target follower
+interop-deviations: ## part: the differential test finds planted deviations
+	cd interop && $(GO) run ./differential/cmd/differential selftest
+
+.PHONY: interop-acl interop-tokens
+interop-acl: ## part: each kind of user has the same rights on groups at Kafka and through the daemons (INTEROP=quick: fewer requests)
+	cd interop && $(GO) test -vet=off -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
+interop-tokens: ## part: clients with only a certificate, before a Kafka with ACLs
+	cd interop && $(GO) test -vet=off -count=1 ./tokens
+
+.PHONY: interop-go
+interop-go: ## part: the tests of the main module that take a real Kafka in place of the fake one
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -run TestCompaction ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./internal/test/e2e
-	cd interop && $(GO) run ./differential/cmd/differential --target follower
-	cd interop && $(GO) run ./differential/cmd/differential selftest
-endif
 
 .PHONY: interop-lanes
-interop-lanes: ## part: every plain client on lanes, from 1 to 8 members and back; ACLs, joined topics, the way back to Kafka (part of make interop; INTEROP=quick: two rows)
+interop-lanes: ## part: every plain client on lanes, from 1 to 8 members and back; ACLs, joined topics, the way back to Kafka (part of SUITE=matrix; INTEROP=quick: one row for each library)
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop --scenarios lanes --brokers 1 --tools=false
 
 .PHONY: interop-worker
-interop-worker: ## part: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch; Python's types
-	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
-	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
-	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py interop/habits/testdata
+interop-worker: ## part: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestExactlyOnceOnKafka$(if $(filter quick,$(INTEROP)),/(joins|Python))' ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestFilteredFetchOnKafka' ./worker
 	$(if $(filter quick,$(INTEROP)),,$(MAKE) interop-worker-releases)
@@ -195,12 +191,12 @@ interop-one-port: ## part: three clients on lanes through one TLS port, behind H
 .PHONY: interop-lane-logs
 interop-lane-logs: ## part: topics, views, lanes and workers whose logs change, beside a plain consumer; real clients on such lanes (INTEROP=quick: four rows; ROWS=TestTable/./regrown; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 45m ./lanelogs -daemon '$(abspath $(DAEMON))' \
-		-run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(LOGS_QUICK)))'
+		-run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(LOGS_QUICK)))' $$PART
 
 .PHONY: interop-habits
 interop-habits: ## part: application habits on plain Kafka and on lanes; the quick start in a cluster (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./habits \
-		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))'
+		-daemon '$(abspath $(DAEMON))' -run '/($(ROWS))' $$PART
 
 .PHONY: interop-guard-member
 interop-guard-member: ## part: the guard member holds off newcomers of each protocol, across new leaders and moved coordinators; 1,000 groups
@@ -209,12 +205,12 @@ interop-guard-member: ## part: the guard member holds off newcomers of each prot
 .PHONY: interop-rollout
 interop-rollout: ## part: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
-		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
+		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)' $$PART
 
 .PHONY: interop-stuck
 interop-stuck: ## part: one bad record in six clients; its key is parked by hand and by the probe (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 20 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./stuck \
-		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)'
+		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)' $$PART
 
 .PHONY: interop-lag
 interop-lag: ## part: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
@@ -226,18 +222,16 @@ interop-autoscaling: ## part: the ScaledObjects of deploy/keda take real consume
 
 .PHONY: interop-lane-producers
 interop-lane-producers: ## part: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade (INTEROP=quick: the Go libraries, one round)
-	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
-	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/producers/testdata/produce.py
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-short) ./producers
 
 .PHONY: interop-streams
 interop-streams: ## part: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
-	cd interop && $(GO) test -vet=off -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams $$PART
 
 .PHONY: interop-scale
 interop-scale: ## part: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 2h ./scale -daemon '$(abspath $(DAEMON))' \
-		-brokers $(or $(BROKERS),$(if $(filter quick,$(INTEROP)),1,3)) -run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(SCALE_QUICK)))'
+		-brokers $(or $(BROKERS),$(if $(filter quick,$(INTEROP)),1,3)) -run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(SCALE_QUICK)))' $$PART
 
 .PHONY: interop-views
 interop-views: ## part: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)
@@ -245,9 +239,7 @@ interop-views: ## part: clients on views of a real Apache Kafka: truncation, ret
 
 .PHONY: interop-engines
 interop-engines: ## part: Flink, Spark, Connect, Spring Kafka, Quix Streams and MirrorMaker 2 on views and lanes of a real Apache Kafka, in one table (ROWS=regexp: some rows, such as flink/growth)
-	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
-	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/engines/testdata/python
-	cd interop/engines && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 1h -rows '$(ROWS)'
+	cd interop/engines && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 1h -rows '$(ROWS)' -shard '$(SHARD)'
 
 .PHONY: release
 release: ## release: reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
@@ -268,10 +260,10 @@ deploy-check: ## release: check Dockerfile, docker-compose.yml and deploy/, and 
 	cd interop/deploy && $(GO) test -vet=off -count=1 -short ./install
 
 .PHONY: page
-page: build ## kafka: the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
+page: build page-types ## kafka: the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
 	$(if $(filter quick,$(PAGE)),,$(GO) build -o bin/cluster ./internal/test/lab/cmd/cluster)
 	cd interop && $(GO) build -o ../bin/page-client ./page/client
-	cd interop/page && npm ci --no-audit --no-fund --ignore-scripts && npx tsc && PAGE=$(PAGE) node --test-reporter=spec page.test.js
+	cd interop/page && PAGE=$(PAGE) node --test-reporter=spec page.test.js
 
 .PHONY: interop-flights
 interop-flights: ## part: 336,776 real flights: three groups of three clients, two kills; then key ranges beside plain consumers, two kills
@@ -311,7 +303,7 @@ cuts: ## faults: as root: CUTS (30) network cuts between three daemons, real bro
 	cd interop && $(GO) run ./cmd/cuts -cuts $(or $(CUTS),$(if $(ROWS),0,30)) -rows '$(ROWS)' -target $(TARGET)
 
 .PHONY: rolling
-rolling: ## kafka: upgrade three daemons one after another from v0.3.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
+rolling: ## kafka: upgrade three daemons one after another from v0.4.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling $(if $(FROM),-from $(FROM))
 
 .PHONY: interop-migration
@@ -407,20 +399,38 @@ selftest-twin: ## part: plant faults in views, one after another: the twin test 
 	@$(call each-plant,$(TWIN_PLANTS),{ bin/planted/twin -test.timeout 10m -test.run TestModel -seed $(SEED) -operations $(OPERATIONS) || true; } | grep -E 'DIFFERENCE|operations:$$' | grep -A1 DIFFERENCE)
 
 .PHONY: fuzz
-fuzz: ## faults: run each fuzz target for FUZZTIME (30s)
-	@set -euo pipefail; for pkg in $$($(GO) list ./...); do \
-		for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
-			echo "== $$pkg $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg; \
-		done; \
+fuzz: ## faults: run each fuzz target for FUZZTIME (30s; SHARD=1/5: a fifth of them)
+	@set -euo pipefail; grep -roE --include='*_test.go' '^func Fuzz\w+' * | LC_ALL=C sort | \
+	awk -F':func ' -v shard='$(or $(SHARD),1/1)' 'BEGIN {split(shard, s, "/")} (NR - 1) % s[2] + 1 == s[1] {print $$1, $$2; n++} END {exit !n}' | \
+	while read -r file target; do \
+		echo "== $$file $$target"; \
+		$(GO) test -C "$${file%/*}" -vet=off -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) </dev/null; \
 	done
 
 .PHONY: lint
-lint: ## everyday: golangci-lint, which includes go vet, over all modules; tidy go.mod
+lint: ## everyday: golangci-lint, which includes go vet, over all modules; tidy go.mod; actionlint
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	cd interop && $(GO) tool -modfile=../internal/tools/go.mod golangci-lint run --allow-parallel-runners --config ../.golangci.yml ./...
 	cd interop/deploy && $(GO) tool -modfile=../../internal/tools/go.mod golangci-lint run --allow-parallel-runners --config ../../.golangci.yml ./...
 	$(GO) mod tidy -diff
+	$(GO) tool -modfile=internal/tools/actionlint/go.mod actionlint .github/workflows/*.yml
+
+.PHONY: types page-types
+MYPY = .venv/bin/mypy --cache-dir .cache/mypy
+types: page-types ## everyday: check the type annotations of the Python sources and of the web page
+	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
+	$(MYPY) --config-file examples/python/mypy.ini
+	$(MYPY) --strict --ignore-missing-imports interop/drivers/python/transform.py $(wildcard interop/*/testdata/*.py interop/*/testdata/python)
+page-types:
+	cd interop/page && npm ci --no-audit --no-fund --ignore-scripts && npx tsc
+
+# make test runs these too. The flags are the same, so that nothing is compiled twice.
+DOCS_TESTS = ^Test(Reference|Docs|LinksAndDocs|Readme|TheProtocolPage|.*Documented)
+WITH_DOCS_TESTS = ./cmd/coordinatord ./internal/daemon/setting ./internal/test/arch ./internal/test/e2e ./wire ./wire/krframe ./worker
+.PHONY: docs-check
+docs-check: ## everyday: the tests that compare the docs with the code, and follow their links
+	@$(TEST) -run '$(DOCS_TESTS)' $(call plain,$(WITH_DOCS_TESTS))
+	@$(TEST) -run '$(DOCS_TESTS)' $(call race,$(WITH_DOCS_TESTS))
 
 .PHONY: fmt
 fmt: ## everyday: format all modules
@@ -436,19 +446,18 @@ vuln: ## release: known vulnerabilities in what is called (asks the Go vulnerabi
 clean: ## everyday: remove what was built and installed
 	rm -rf bin dist .cache bench.txt bench-go.txt
 
-.PHONY: ci
-ci: ## everyday: what CI runs
-	$(MAKE) lint
-	$(MAKE) test
-	$(MAKE) test-long
-	$(MAKE) deploy-check
-	$(MAKE) page PAGE=quick
-	$(MAKE) -j2 --output-sync sim selftest
-	$(MAKE) chaos KILLS=10 TARGET=0
-	$(MAKE) interop INTEROP=quick
-	$(MAKE) interop-engines ROWS=flink/retention-latest
-	$(MAKE) bench-conditions
-	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0
+# The table of jobs is .ci/jobs.yaml. Only the command line sets JOBS and AGAIN.
+JOBS =
+AGAIN =
+.PHONY: ci verify jobs bin/jobs
+ci: bin/jobs ## everyday: the gate that CI runs on each change; about 20 minutes
+	@exec bin/jobs -again -tier gate -jobs '$(value JOBS)'
+verify: bin/jobs ## everyday: every job that has not passed on this code; hours, and resumable (JOBS=regexp: some; AGAIN=1: passed ones too)
+	@exec bin/jobs $(if $(AGAIN),-again) -jobs '$(value JOBS)'
+jobs: bin/jobs ## everyday: list the jobs, with their results on this code
+	@exec bin/jobs -list -jobs '$(value JOBS)'
+bin/jobs:
+	@$(GO) build -o $@ ./internal/test/jobs
 
 # Former names.
 .PHONY: test-plain test-race exactly-once migration twin worker-releases twin-model sim-selftest sim-homes-selftest sim-fence-selftest twin-selftest worker-selftest

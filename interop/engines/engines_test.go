@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/interop/shard"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -33,7 +34,10 @@ type scenario struct {
 	run  func(*row)
 }
 
+var share shard.Shard
+
 func TestMain(m *testing.M) {
+	flag.Var(&share, "shard", "a share of the engines, such as 2/3")
 	testbed.Main(m, realkafka.Options{Properties: testbed.Properties(nil)})
 	results.print()
 }
@@ -42,14 +46,14 @@ func TestEngines(t *testing.T) {
 	pattern, err := regexp.Compile(*chosen)
 	require.NoError(t, err)
 	var names []string
-	for _, e := range []engine{flink, spark, connect, iceberg, spring, cloudStream, parallel, platformatic, quix, registry, mirrorMaker} {
+	for i, e := range []engine{flink, spark, connect, iceberg, spring, cloudStream, parallel, platformatic, quix, registry, mirrorMaker} {
 		var rows []scenario
 		for _, s := range e.rows {
 			if names = append(names, e.name+"/"+s.name); pattern.MatchString(e.name + "/" + s.name) {
 				rows = append(rows, s)
 			}
 		}
-		if rows != nil {
+		if rows != nil && share.Has(i) {
 			t.Run(e.name, func(t *testing.T) { runRows(t, e, rows) })
 		}
 	}

@@ -110,6 +110,7 @@ var allowed = map[string][]string{
 	"internal/test/arch":                 {},
 	"internal/plant":                     {},
 	"internal/test/bubble":               {},
+	"internal/test/jobs":                 {"internal/test/realkafka"},
 	"internal/test/leak":                 {},
 	"internal/test/realkafka":            {},
 	"internal/test/realkafka/cmd/kafka":  {"internal/test/realkafka"},

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/interop/shard"
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
 
@@ -147,10 +148,15 @@ func laneJobs(clients []*suite.Client, o options) (out []*job) {
 	}{
 		{suite.LanesSecure, onCluster, "java-4.4 confluent-kafka franz-go", ""},
 		{suite.LanesJoined, onDaemon, "java-4.4", ""},
-		{suite.Lanes1, onDaemon, "java-4.4-cooperative java-4.4-consumer kcat confluent-kafka-cooperative kafka-python kafkajs franz-go sarama", "franz-go"},
+		{
+			suite.Lanes1, onDaemon,
+			"java-4.4-cooperative java-4.4-consumer kcat confluent-kafka-cooperative kafka-python kafkajs franz-go sarama",
+			"kafka-python kafkajs franz-go sarama",
+		},
 		{
 			suite.Lanes3, onDaemon,
-			"java-4.4 java-3.9 confluent-kafka confluent-kafka-consumer aiokafka franz-go-eager franz-go-consumer sarama-0.11 kafka-go", "franz-go-consumer",
+			"java-4.4 java-3.9 confluent-kafka confluent-kafka-consumer aiokafka franz-go-eager franz-go-consumer sarama-0.11 kafka-go",
+			"java-4.4 confluent-kafka aiokafka franz-go-consumer kafka-go",
 		},
 		{suite.LanesMirror, onDaemon, "franz-go", ""},
 		{suite.LanesExport, onDaemon, "confluent-kafka", ""},
@@ -164,6 +170,20 @@ func laneJobs(clients []*suite.Client, o options) (out []*job) {
 			if wanted && !o.direct && strings.Contains(o.on, string(row.on)) {
 				out = append(out, &job{name: c.Name, clients: []*suite.Client{c}, kind: row.kind, on: row.on, pair: &suite.Pair{}})
 			}
+		}
+	}
+	return out
+}
+
+// inShard returns the jobs of a shard. A control stays with the jobs that are compared with it.
+func inShard(all []*job, s shard.Shard) (out []*job) {
+	row := 0
+	for i, j := range all {
+		if i > 0 && j.pair != all[i-1].pair {
+			row++
+		}
+		if s.Has(row) {
+			out = append(out, j)
 		}
 	}
 	return out

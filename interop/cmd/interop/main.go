@@ -19,6 +19,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 
+	"github.com/coordinatord/coordinatord/interop/shard"
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
 
@@ -35,6 +36,7 @@ type options struct {
 	brokers  int
 	binary   string
 	logs     string
+	shard    shard.Shard
 }
 
 func main() {
@@ -50,6 +52,7 @@ func main() {
 	flag.IntVar(&o.brokers, "brokers", 0, "how many brokers are behind the daemons; default 3, with --quick 1")
 	flag.StringVar(&o.binary, "binary", "", "the daemon to run; built from the source by default")
 	flag.StringVar(&o.logs, "logs", "", "where logs go; default a temporary directory, kept when something fails")
+	flag.Var(&o.shard, "shard", "a share of the rows, such as 2/8; the first also compares the tools")
 	flag.Parse()
 	if o.quick {
 		given := false
@@ -89,6 +92,7 @@ func run(ctx context.Context, o options) (bad int, err error) {
 	ranged := slices.DeleteFunc(suite.RangeMembers(), unwanted)
 	consumers := slices.DeleteFunc(suite.Consumers(), unwanted)
 	all := slices.Concat(jobs(clients, ranged, o), consumerJobs(consumers, o), laneJobs(slices.Concat(clients, consumers), o))
+	all = inShard(all, o.shard)
 	needed := clientsOf(all)
 	begin := time.Now()
 	if _, err := realkafka.Install(ctx); err != nil {
@@ -121,7 +125,7 @@ func run(ctx context.Context, o options) (bad int, err error) {
 	}
 	pairs, err := r.play(ctx, all)
 	var cases []suite.ToolCase
-	if err == nil && o.tools && !o.direct {
+	if err == nil && o.tools && !o.direct && o.shard.Has(0) {
 		cases, err = r.compareTools(ctx)
 	}
 	if err := errors.Join(err, r.close()); err != nil {

@@ -1,0 +1,24 @@
+name: tools
+description: Installs the tools of a tier of .ci/jobs.yaml.
+inputs:
+  tier:
+    description: gate or full
+    required: true
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-go@v6
+      with:
+        go-version-file: internal/tools/go.mod
+        cache-dependency-path: "**/go.sum"
+    - uses: actions/setup-java@v5
+      with:
+        distribution: temurin
+        java-version: "17"
+        cache: maven
+    - if: inputs.tier == 'full'
+      uses: mamba-org/setup-micromamba@v2
+    - shell: bash
+      env:
+        TIER: ${{ inputs.tier }}
+      run: sudo apt-get update -qq && sudo env "PATH=$PATH" .ci/install "$TIER"

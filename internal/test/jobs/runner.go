@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+)
+
+const (
+	// stopTimeout is the time that a job gets to remove its servers and namespaces.
+	stopTimeout = 10 * time.Second
+	// excerptLines is the length of each of the two excerpts of a failed job's log. A CI machine may keep nothing else.
+	excerptLines = 150
+)
+
+// A runner runs one job at a time: on a small machine, suites side by side starve each other's brokers.
+type runner struct {
+	table table
+	tree  tree
+	out   io.Writer
+	kafka *realkafka.Cluster // shared by consecutive jobs; nil if none runs
+}
+
+// run runs a job and records the attempt. An error ends the whole run, and records nothing.
+func (r *runner) run(ctx context.Context, j job, h history) (verdict, error) {
+	if missing := r.missingTools(j); len(missing) > 0 {
+		// This is no attempt: a later pass is not flaky.
+		return verdict{status: failed, note: "needs " + strings.Join(missing, ", ") + "; see .ci/install"}, nil
+	}
+	dir := r.tree.dir(j)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return verdict{}, err
+	}
+	a := attempt{Began: time.Now(), Log: filepath.Join(dir, fmt.Sprint(len(h)+1, ".log"))}
+	fmt.Fprintf(r.out, "    %s > %s\n", j.Command, a.Log)
+	failure := r.execute(ctx, j, a.Log)
+	a.Seconds = time.Since(a.Began).Seconds()
+	if ctx.Err() != nil {
+		return verdict{}, fmt.Errorf("interrupted in %s; make verify resumes there", j.Name)
+	}
+	if failure != nil {
+		a.Error = failure.Error()
+		r.printExcerpts(a.Log)
+		r.stopKafka() // The next job must not inherit the cause.
+	}
+	after, err := readTree(r.table.Variables)
+	if err != nil {
+		return verdict{}, err
+	}
+	if after.dir(j) != dir {
+		return verdict{}, fmt.Errorf("files changed during the run, so the result of %s is not kept; see git status", j.Name)
+	}
+	h = append(h, a)
+	return h.verdict(), h.write(dir)
+}
+
+func (r *runner) missingTools(j job) []string {
+	return slices.DeleteFunc(slices.Clone(j.Tools), func(tool string) bool {
+		return exec.Command("bash", "-c", cmp.Or(r.table.Tools[tool], "hash "+tool)).Run() == nil
+	})
+}
+
+func (r *runner) execute(ctx context.Context, j job, logPath string) error {
+	log, err := os.Create(logPath)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	ctx, cancel := context.WithTimeoutCause(ctx, j.Timeout, fmt.Errorf("timed out after %v", j.Timeout))
+	defer cancel()
+	broker, err := r.brokerFor(ctx, j)
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command("bash", "-euo", "pipefail", "-c", j.Command)
+	// An inherited make -i would turn failures into passes.
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=", realkafka.SharedVariable+"="+broker)
+	cmd.Stdout, cmd.Stderr = log, log
+	process, err := realkafka.StartProcess(cmd)
+	if err != nil {
+		return err
+	}
+	defer stopGroup(process.Pid())
+	for minutes := 1; ; minutes++ {
+		select {
+		case <-process.Done():
+			return process.Err()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Minute):
+			fmt.Fprintf(r.out, "    %d of at most %.0f minutes\n", minutes, j.Timeout.Minutes())
+		}
+	}
+}
+
+// stopGroup ends a job's process group. Brokers and daemons have their own groups, and die with their parents.
+func stopGroup(leader int) {
+	err := syscall.Kill(-leader, syscall.SIGTERM)
+	for deadline := time.Now().Add(stopTimeout); err == nil && time.Now().Before(deadline); {
+		time.Sleep(20 * time.Millisecond)
+		err = syscall.Kill(-leader, 0)
+	}
+	if err == nil {
+		_ = syscall.Kill(-leader, syscall.SIGKILL)
+	}
+}
+
+// brokerFor returns the address of the shared Kafka, or "" for a job that does not use it.
+func (r *runner) brokerFor(ctx context.Context, j job) (address string, err error) {
+	if !j.Shared {
+		r.stopKafka()
+		return "", nil
+	}
+	if r.kafka == nil {
+		r.kafka, err = realkafka.StartShared(ctx)
+		if err != nil {
+			return "", err
+		}
+	}
+	return r.kafka.Bootstrap(), nil
+}
+
+func (r *runner) stopKafka() {
+	if r.kafka != nil {
+		_ = r.kafka.Close() // Only the removal of its temporary directory can fail.
+		r.kafka = nil
+	}
+}
+
+// printExcerpts prints the lines around the first failed test, and the end of the log.
+func (r *runner) printExcerpts(logPath string) {
+	text, _ := os.ReadFile(logPath) // Without a log, the attempt's error has the reason.
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	first := slices.IndexFunc(lines, func(line string) bool {
+		return strings.Contains(line, "Error Trace:") || strings.Contains(line, "--- FAIL") || strings.HasPrefix(line, "panic:")
+	})
+	for i, line := range lines {
+		if first >= 0 && i >= first-5 && i < first+excerptLines || i >= len(lines)-excerptLines {
+			fmt.Fprintf(r.out, "%8d| %.500s\n", i+1, line)
+		}
+	}
+}
