@@ -87,7 +87,8 @@ func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
 	default:
 		j.once(CapMerge)
 		p.mayRepeat(pi.Frontier.LowWatermark().Offset, p.end())
-		if 2*pi.Frontier.Len() < j.w.ep.Setting.MaxSteps {
+		// The cap reserves two steps for each park, also for one that is level with its neighbours. Its last merge can remove two steps.
+		if fewest := j.w.ep.Setting.MaxSteps - 2*len(pi.Parks) - 1; pi.Frontier.Len() < fewest {
 			j.w.fail("a commit lowered the frontier of %s, which has %d steps only", p, pi.Frontier.Len())
 		}
 	}

@@ -90,6 +90,17 @@ func TestEpisodesOfParksAndProbesThatHaveFailed(t *testing.T) {
 	}
 }
 
+// In this episode six steps meet a cap of five, and two are left: the parked slot needs none of the two that are reserved for it.
+func TestTheCapReservesStepsForAParkThatIsLevel(t *testing.T) {
+	ep := Walk(17207263883687141775)
+	stats, f := Play(ep)
+	if f != nil {
+		fail(t, ep, f)
+	}
+	require.Positive(t, stats.Count[CapMerge])
+	require.Positive(t, stats.Count[KeyParked])
+}
+
 // fail ends a test with the shortest history of a failure.
 func fail(t *testing.T, ep *Episode, f *Failure) {
 	t.Helper()
