@@ -4,13 +4,11 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // doAdmin does what an operator's tools do. Offsets can be reset only while nobody is in the group.
 func (w *world) doAdmin(op Op) {
-	admin := newProcess(w, 0)
-	admin.explained = "it is no member"
+	admin := w.newOperator()
 	if w.oracle.image != nil && len(w.oracle.image.Meta.Members) == 0 {
 		op.Arg = 2 // the only time at which that is taken
 	}
@@ -38,21 +36,6 @@ func (w *world) resetOffsets(admin *process, op Op) {
 	if !ok {
 		return
 	}
-	to := was - 3
-	for _, k := range p.keys { // it skips nothing, whatever has become of the log
-		to = min(to, k.firstOpen())
-	}
-	for _, k := range p.nulls {
-		to = min(to, k.firstOpen())
-	}
-	to = max(to, p.start)
-	at := p.position(to)
-	c := &event.Commit{Version: 8, Group: groupName, Generation: -1, Retention: -1, Topics: []image.OffsetTopic{{
-		Name: t.name, Partitions: []image.OffsetPartition{{Partition: p.number, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch}},
-	}}}
-	admin.conn.send("commit", func(id event.ReqID) event.Event { c.Req = id; return c }, time.Second, func(res event.Result) {
-		if r, ok := res.(*event.CommitResult); ok && r.Code == image.None {
-			w.stats.add(AdminReset)
-		}
-	})
+	to := min(was-3, p.firstOpen()) // it skips nothing, whatever has become of the log
+	w.setOffset(admin, p, max(to, p.start), AdminReset)
 }

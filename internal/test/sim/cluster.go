@@ -319,6 +319,8 @@ func refused(ev event.Event, code image.Code) event.Result {
 		return event.FetchResult{Groups: []event.FetchedGroup{{Group: groupName, Code: code}}}
 	case event.Describe:
 		return event.DescribeResult{Groups: []event.DescribedGroup{{Group: groupName, Code: code}}}
+	case event.DeleteGroups:
+		return event.DeleteGroupsResult{Groups: []event.DeletedGroup{{Group: groupName, Code: code}}}
 	case event.DeleteOffsets:
 		return event.DeleteOffsetsResult{Code: code}
 	default:

@@ -61,7 +61,7 @@ func (l *laneWorld) seatConsumer(seat int, seed uint64, traits Trait) {
 	if m.has(TraitOneTopic) && !w.ended {
 		m.topics = []string{m.topics[d.below(len(m.topics))]}
 	}
-	if m.has(TraitMap) || s.LastProcessed {
+	if m.has(TraitMap) || s.LastProcessed || w.ep.Setting.QuietPartition {
 		m.traits |= TraitRecordsOnly
 	}
 	if m.has(TraitStatic) {

@@ -48,6 +48,7 @@ func (w *world) doProcess(p *process, op Op) {
 			m.giveBack(int(op.Arg), op.Arg2 == 1)
 		}
 	case OpRejoin:
+		w.changedAt = w.now
 		p.wantJoin()
 	}
 }

@@ -58,6 +58,9 @@ type Setting struct {
 
 	Ungated bool // a daemon of an older release has no gate, so markers decide; no broker is deposed
 
+	Retention      time.Duration // of offsets; 0: longer than any episode
+	QuietPartition bool          // partition 0 gets records only in bursts, and consumers commit only after a record
+
 	Lanes LaneSetting
 }
 
@@ -134,6 +137,13 @@ const (
 	OpSkip   // skips records of it
 	OpPoison // Arg records at once, the last of which crashes its consumer
 	OpOutage // for Arg seconds every record does
+
+	// The operations of the world of operators.
+	OpStop      // all members leave, or are killed
+	OpSetOffset // a partition is reset to Arg records before its end
+	OpDelete    // the group is deleted, or one offset of it
+	OpExport    // Kafka gets the offsets, and its group goes on by Arg records
+	OpImport    // the group gets Kafka's offsets
 	opKinds
 )
 
@@ -141,6 +151,7 @@ var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
 	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip", "poison", "outage",
+	"stop", "set offset", "delete", "export", "import",
 }
 
 func (k OpKind) String() string { return opNames[k] }

@@ -62,6 +62,7 @@ type record struct {
 	bad     bool // see OpPoison
 	named   bool // an operator has asked to skip it
 	written time.Duration
+	deleted time.Duration // by retention
 
 	repeatable bool         // transactions may publish it more than once
 	publisher  *transaction // the last that did
@@ -182,6 +183,7 @@ func (k *kafka) grow(t *topic) *partition {
 // changed lets the coordinator hear soon of what has come or gone.
 func (k *kafka) changed() {
 	k.shape++
+	k.w.changedAt = k.w.now
 	k.w.after(k.w.dice.around(200*time.Millisecond), func() { k.w.cluster.watch() })
 }
 
@@ -215,6 +217,17 @@ func (k *kafka) byID(id image.TopicID) *topic {
 		}
 	}
 	return nil
+}
+
+// partitions yields those of all topics that exist.
+func (k *kafka) partitions(yield func(*partition) bool) {
+	for _, t := range k.topics {
+		for i := 0; t != nil && i < len(t.parts); i++ {
+			if !yield(t.parts[i]) {
+				return
+			}
+		}
+	}
 }
 
 // partition finds a partition of what now has the name.
@@ -278,10 +291,19 @@ func (p *partition) overshadow(k *key, frontier int64) {
 func (p *partition) moveStart(to int64) {
 	to = min(to, p.end())
 	for o := p.start; o < to; o++ {
-		p.records[o].done = true
+		p.records[o].done, p.records[o].deleted = true, p.view.w.now
 	}
 	p.start = max(p.start, to)
 	p.settleAll()
+}
+
+// startAt returns the log start of an earlier time.
+func (p *partition) startAt(then time.Duration) int64 {
+	start := p.start
+	for start > 0 && p.records[start-1].deleted > then {
+		start--
+	}
+	return start
 }
 
 // skip takes what lies below an offset out of what must be processed.

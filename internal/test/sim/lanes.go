@@ -31,8 +31,9 @@ type LaneSetting struct {
 
 	Work bool // bursts are backlogs, keys are even, and every third seat is slow
 
-	NoFetches int  // of a thousand consumers, those that never fetch a lane, as behind source NAT
-	NoCommits bool // no consumer commits a lane, as in a sink that elects by partition
+	NoFetches    int  // of a thousand consumers, those that never fetch a lane, as behind source NAT
+	NeverCommits bool // no consumer commits anything, as in a live feed
+	NoCommits    bool // no consumer commits a lane, as in a sink that elects by partition
 }
 
 // neighbourName is the second group. It shares the tables with the first. The two are alike, so the oracle judges the first only.

@@ -26,7 +26,7 @@ var stallsProfile = profile{
 // stalls tells whether consumers of the episode still have their habit.
 func (l *laneWorld) stalls() bool {
 	s := &l.w.ep.Setting.Lanes
-	return !l.cured && (s.NoFetches > 0 || s.NoCommits)
+	return !l.cured && (s.NoFetches > 0 || s.NoCommits || s.NeverCommits)
 }
 
 func (h *numbered) unfetched() bool {
@@ -34,7 +34,8 @@ func (h *numbered) unfetched() bool {
 }
 
 func (h *numbered) uncommitted() bool {
-	return h.means.isLane() && h.of.w.ep.Setting.Lanes.NoCommits && h.of.w.lanes.stalls()
+	s := &h.of.w.ep.Setting.Lanes
+	return (s.NeverCommits || h.means.isLane() && s.NoCommits) && h.of.w.lanes.stalls()
 }
 
 // reading returns how the holder of a range has fetched it. Fetches at the log end are not played, so a consumer never pauses after its first.
@@ -55,7 +56,7 @@ func (l *laneWorld) reading(group string, of meaning) event.Reading {
 
 // fellBack judges a fall-back.
 func (l *laneWorld) fellBack(n event.Notice) {
-	if s := &l.w.ep.Setting.Lanes; s.NoFetches == 0 && !s.NoCommits && l.w.now > l.faultsEnd {
+	if s := &l.w.ep.Setting.Lanes; s.NoFetches == 0 && !s.NoCommits && !s.NeverCommits && l.w.now > l.faultsEnd {
 		l.w.fail("false fall-back: %s", n.Reason)
 	}
 	l.w.stats.add(FellBack)

@@ -63,6 +63,8 @@ func (w *world) do(op Op) {
 		w.doPark(op)
 	case OpRetry, OpSkip:
 		w.doUnpark(op)
+	case OpStop, OpSetOffset, OpDelete, OpExport, OpImport:
+		w.doCommand(op)
 	case opKinds:
 	}
 }

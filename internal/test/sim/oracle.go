@@ -27,6 +27,9 @@ type oracle struct {
 
 	parks []parkView
 
+	emptySince time.Duration // 0: the group has members, or does not exist
+	hadMembers bool
+
 	txns   map[image.Txn]*transaction // by name
 	staged []stagedCommit             // undecided, in the order of the log
 }
@@ -74,6 +77,7 @@ type partView struct {
 	image *image.PartitionImage // nil: it has no frontier
 
 	revoked []revocation
+	positionView
 
 	// Kept in worlds with transactions.
 	offset      int64 // that plain clients see

@@ -220,6 +220,7 @@ func (l *laneWorld) checkBegin(h *numbered, committed int64, sent time.Duration)
 	if !h.of.judged() {
 		return
 	}
+	w.oracle.checkStart(h, committed)
 	if committed < 0 {
 		if first := p.view.firstCommit; first != 0 && first < sent && !h.outOfStep() {
 			w.fail("no offset: %s is told none for number %d, which is %s", h.of, h.number, h.means)
@@ -273,6 +274,7 @@ func (l *laneWorld) checkRepeat(h *handler, r receipt) {
 	case l.w.ep.Setting.Lanes.LastProcessed && (l.w.silent || h.offset == 0): // see [numbered.begin]
 	case h.offset < first.stored:
 		l.w.fail("repeat: %s starts offset %d of %s, and %s has committed %d for number %d", h.p, h.offset, p, first.of, first.stored, first.number)
+	case l.w.ep.Setting.Lanes.NeverCommits:
 	case first.of.has(TraitCareless | TraitLate), first.refusable, r.at <= l.faultsEnd, l.w.ep.Setting.Lanes.NoCommits && first.means.isLane():
 	default:
 		l.w.fail("repeat: %s starts offset %d of %s, which %s has handled under number %d, and nothing has gone wrong", h.p, h.offset, p, first.of, first.number)

@@ -36,6 +36,7 @@ func (o *oracle) judgeParks(rec image.Record) {
 		case p.topic.gone:
 		case i >= 0:
 			o.judgePark(rec, p, was, &now[i])
+		case o.deletes(p):
 		case update == nil:
 			w.fail("forgotten: slot %08x of %s is no longer parked after %s", was.Slot, p, recordText(rec))
 		default:

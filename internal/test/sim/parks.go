@@ -124,8 +124,7 @@ func (w *world) skipBehind(p *partition, c event.ChangePark, n int) bool {
 
 func (w *world) changePark(c event.ChangePark) {
 	c.Group = groupName
-	admin := newProcess(w, 0)
-	admin.explained = "it is no member"
+	admin := w.newOperator()
 	admin.conn.send("keys", func(id event.ReqID) event.Event { c.Req = id; return c }, time.Second, func(event.Result) {})
 }
 

@@ -199,6 +199,7 @@ func (p *process) leave() {
 		return
 	}
 	p.stand = leaving
+	p.w.changedAt = p.w.now
 	if _, waits := p.member.(*consumer); !waits { // a consumer's thread finishes its poll
 		p.after(p.w.ep.Setting.Session, p.sayGoodbye)
 	}
@@ -236,6 +237,7 @@ func (p *process) end() {
 		return
 	}
 	p.alive = false
+	p.w.changedAt = p.w.now
 	for _, h := range p.handlers {
 		p.w.oracle.abort(h)
 	}

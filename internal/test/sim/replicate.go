@@ -107,7 +107,9 @@ func (c *cluster) observe(rec image.Record) image.Outcome {
 	o := c.observer.ApplyAt(c.index, rec)
 	c.observer.TakeDirty(c.w.oracle.changed)
 	active := c.w.oracle.active
+	c.w.oracle.takeCommit(rec, &o)
 	c.w.oracle.applied(rec)
+	c.w.oracle.judgePositions(rec)
 	if c.w.lanes != nil {
 		if c.w.trace != nil {
 			c.w.trace("applied, %s: %s", o.Code, recordText(rec))

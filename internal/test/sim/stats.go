@@ -101,6 +101,10 @@ const (
 	RecordSkipped
 	ParkDelivered
 	RecordBlamed
+	OffsetDeleted
+	OffsetExpired
+	OffsetExported
+	OffsetImported
 	events
 )
 
@@ -125,7 +129,7 @@ var eventNames = [events]string{
 	"split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
-	"parked key delivered in part", "record blamed",
+	"parked key delivered in part", "record blamed", "offset deleted", "offset expired", "offset exported", "offset imported",
 }
 
 func (e Event) String() string { return eventNames[e] }

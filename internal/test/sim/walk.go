@@ -18,7 +18,7 @@ type profile struct {
 	without int64  // that none has
 	steady  bool   // operations come regularly
 	only    bool   // does without the operations that it has no weight for
-	extra   uint64 // of a world with transactions: its steps for every hundred of the worlds without
+	extra   uint64 // of a world with transactions or operators: its steps for every hundred of the other worlds
 	shape   func(d dice, s *Setting)
 }
 
@@ -121,6 +121,7 @@ var profiles = []profile{
 		s.Transactional, s.SkippedMarkers, s.CrashesInTxn = 1000, 300, 700
 		gateways(d, s, 200)
 	}, weights: [opKinds]int{OpStartRange: 100, OpLead: 8, OpRestart: 8}},
+	{name: operatorsWorld, extra: 10}, // the last: see [start]
 }
 
 // gateways leaves so many of a thousand episodes without gates, and gives the others the faults that gates have to bear.
@@ -159,7 +160,11 @@ func Walk(seed uint64) *Episode {
 // start returns the dice of an episode and the world that they choose.
 func start(seed uint64) (dice, *profile) {
 	d := dice{rand.New(rand.NewPCG(seed, 0x5bd1e995))}
-	return d, &profiles[d.below(len(profiles))]
+	last := len(profiles) - 1
+	if hasOperator(seed) {
+		return d, &profiles[last]
+	}
+	return d, &profiles[d.below(last)]
 }
 
 // Profiles returns the names of the worlds.
@@ -188,6 +193,9 @@ func walk(seed uint64, d dice, p *profile) *Episode {
 	s := &ep.Setting
 	s.Partitions = 1 + d.below(3)
 	s.Seats = 3 + d.below(4)
+	if p.name == operatorsWorld {
+		return walkOperators(seed, d, *s)
+	}
 	p.shape(d, s)
 	weights, total := usual, 0
 	for i := range weights {
@@ -239,7 +247,7 @@ func detail(d dice, s *Setting, op *Op) {
 		}
 	case OpRewind:
 		op.Arg = int64(1 + d.below(10))
-	case OpMischief, OpHot, OpAdmin, OpProduce, OpSlowKey:
+	case OpMischief, OpHot, OpAdmin, OpProduce, OpSlowKey, OpStop, OpSetOffset, OpDelete, OpExport:
 		op.Arg = int64(d.below(60))
 	case OpRelease:
 		op.Arg, op.Arg2 = int64(d.below(4)), int64(d.below(2))
@@ -272,6 +280,6 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(2))
 	case OpReset:
 		op.Arg = []int64{0, 1, 1, 2, 3}[d.below(5)]
-	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpPark, OpRetry, OpSkip, OpPoison, OpOutage, opKinds:
+	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpPark, OpRetry, OpSkip, OpPoison, OpOutage, OpImport, opKinds:
 	}
 }

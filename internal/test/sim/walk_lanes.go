@@ -91,6 +91,9 @@ func twoGroups(d dice, s *Setting) {
 // startLanes returns the dice of an episode of lanes and the world that they choose.
 func startLanes(seed uint64) (dice, *profile) {
 	d := dice{rand.New(rand.NewPCG(seed, 0x1a9e5))}
+	if hasOperator(seed) {
+		return d, &laneOperators
+	}
 	if newDice(seed, 11).chance(80) { // by dice of its own, so that the seeds of episodes that have failed keep their worlds
 		return d, &stallsProfile
 	}
@@ -102,7 +105,7 @@ func startLanes(seed uint64) (dice, *profile) {
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {
-	return append(names(laneProfiles), stallsProfile.name, workProfile.name, parksWorld, probesWorld)
+	return append(names(laneProfiles), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld)
 }
 
 // WalkLanes makes the episode of lanes of a seed.
@@ -112,6 +115,9 @@ func walkLanes(seed uint64) *Episode {
 	d, p := startLanes(seed)
 	ep := &Episode{Seed: seed, Setting: laneSetting(d), Calm: time.Minute}
 	s := &ep.Setting
+	if p == &laneOperators {
+		return walkOperators(seed, d, *s)
+	}
 	if p.shape != nil {
 		p.shape(d, s)
 	}

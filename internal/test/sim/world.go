@@ -33,6 +33,7 @@ type world struct {
 	ended     bool          // the operations are over: nothing goes wrong any more
 	calm      time.Duration // until then nothing goes wrong
 	silent    bool          // producers have stopped
+	changedAt time.Duration // when a member last came, went or rejoined by itself, or a topic changed
 	recreated time.Duration // when a topic was created again
 	act       int           // of the end: 1 while handlers may hang on, 2 when they may not
 	actEnds   time.Duration
@@ -167,7 +168,7 @@ func (w *world) produce(place int) {
 	}
 	if t := w.kafka.topics[place]; t != nil {
 		p := t.parts[w.dice.below(len(t.parts))]
-		if w.now >= p.closedTo {
+		if quiet := s.QuietPartition && p.number == 0 && !w.ended; w.now >= p.closedTo && !quiet {
 			w.append(p, 1+w.dice.below(s.Batch))
 		}
 	}
@@ -196,6 +197,7 @@ func (w *world) enlist(p *process) {
 	w.live = slices.DeleteFunc(w.live, func(o *process) bool { return !o.alive })
 	w.live = append(w.live, p)
 	w.seats[p.seat] = p
+	w.changedAt = w.now
 	if w.txns.dice.chance(w.ep.Setting.Transactional) {
 		w.txns.initProducer(p)
 	}
@@ -244,6 +246,9 @@ func (w *world) config() group.Config {
 	cfg.PlainJoin, cfg.AlignTimeout = s.PlainJoin, s.Align
 	cfg.MaxSteps, cfg.MaxRanges, cfg.MaxOwners = s.MaxSteps, s.MaxRanges, s.MaxOwners
 	cfg.RebalancePause, cfg.LogCheck = s.Pause, s.LogCheck
+	if s.Retention > 0 {
+		cfg.OffsetsRetention, cfg.RetentionCheckInterval = s.Retention, s.Retention/10
+	}
 	if s.Lanes.On {
 		cfg.Consumer.SessionTimeout = s.Session
 		cfg.Lanes = group.LaneConfig{Inspects: true, Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// The commands that move or remove offsets. Each tells the oracle what the operator has named, before the coordinator hears of it.
+
+func (w *world) doCommand(op Op) {
+	t := w.kafka.topics[op.Who%len(w.kafka.topics)]
+	p := t.parts[int(op.Arg2)%len(t.parts)]
+	switch op.Kind { //nolint:exhaustive // the others are for other parts of the world
+	case OpStop:
+		w.stopGroup(op.Arg%4 == 0)
+	case OpSetOffset:
+		w.setOffset(w.newOperator(), p, max(p.start, p.end()-op.Arg), AdminReset)
+	case OpDelete:
+		if op.Arg%2 == 0 {
+			w.deleteGroup()
+		} else {
+			w.deleteOffset(p)
+		}
+	case OpExport:
+		w.export(op.Arg)
+	case OpImport:
+		for p := range w.kafka.partitions {
+			if p.view.onKafka != nil {
+				w.setOffset(w.newOperator(), p, *p.view.onKafka, OffsetImported)
+			}
+		}
+	}
+}
+
+func (w *world) newOperator() *process {
+	admin := newProcess(w, 0)
+	admin.explained = "it is no member"
+	return admin
+}
+
+func (w *world) stopGroup(kill bool) {
+	for _, p := range w.live {
+		switch {
+		case !p.alive:
+		case kill:
+			p.crash()
+		default:
+			p.leave()
+		}
+	}
+}
+
+// stopped tells whether no process of the group runs.
+func (w *world) stopped() bool {
+	return !slices.ContainsFunc(w.live, func(p *process) bool { return p.alive && p.judged() })
+}
+
+// setOffset commits from outside the group, as a reset and an import do, and counts a success.
+func (w *world) setOffset(admin *process, p *partition, to int64, count Event) {
+	p.view.resets = append(p.view.resets, to)
+	c := &event.Commit{Version: 8, Group: groupName, Generation: -1, Retention: -1, Topics: []image.OffsetTopic{{
+		Name: p.topic.name, Partitions: []image.OffsetPartition{{Partition: p.number, Offset: to, LeaderEpoch: p.position(to).LeaderEpoch}},
+	}}}
+	admin.conn.send("commit", func(id event.ReqID) event.Event { c.Req = id; return c }, time.Second, func(res event.Result) {
+		if r, ok := res.(*event.CommitResult); ok && r.Code == image.None {
+			w.stats.add(count)
+		}
+	})
+}
+
+// commandTime bounds the time from a command to its record.
+const commandTime = 2 * time.Second
+
+func (w *world) deleteGroup() {
+	for p := range w.kafka.partitions {
+		p.view.deletableTo = w.now + commandTime
+	}
+	request := func(id event.ReqID) event.Event { return event.DeleteGroups{Req: id, Groups: []string{groupName}} }
+	w.newOperator().conn.send("delete group", request, time.Second, func(event.Result) {})
+}
+
+func (w *world) deleteOffset(p *partition) {
+	p.view.deletableTo = w.now + commandTime
+	d := event.DeleteOffsets{Group: groupName, Topics: []image.PartitionSet{{Topic: p.topic.name, Partitions: []int32{p.number}}}}
+	w.newOperator().conn.send("delete offset", func(id event.ReqID) event.Event { d.Req = id; return d }, time.Second, func(event.Result) {})
+}
+
+// export gives Kafka the offsets of a stopped group. A consumer there then handles and commits up to n records of each partition.
+func (w *world) export(n int64) {
+	if !w.stopped() || len(w.oracle.seen) > 0 {
+		return
+	}
+	for p := range w.kafka.partitions {
+		offset := w.offsetForKafka(p)
+		if offset < 0 {
+			continue
+		}
+		w.stats.add(OffsetExported)
+		w.oracle.checkOffset(p, offset, "an export")
+		p.view.onKafka = new(min(max(offset, p.start)+n, p.end()))
+	}
+}
+
+// offsetForKafka returns the offset that an export and the mirror write; -1: none.
+func (w *world) offsetForKafka(p *partition) int64 {
+	offset, ok := w.oracle.offset(p)
+	if !ok {
+		return -1
+	}
+	return offset
+}
