@@ -34,6 +34,10 @@ type Holding struct {
 	High int64
 	// Committed is the present committed offset; negative if there is none.
 	Committed int64
+	// Held says that a hold has kept all records from the member since the grant.
+	Held bool
+	// Ended says that the member has given the lane up, before its first fetch was judged.
+	Ended bool
 
 	Reading // result, but for GrantedAt
 	// Own is a result: the member itself is among the readers, with a Fetch version of at most Version.

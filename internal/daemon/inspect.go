@@ -57,6 +57,7 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 	for i, h := range holdings {
 		r := p.readers.Attribute(readers.Grant{
 			Client: readers.ClientOf(h.Client.ID, h.Client.Host), Topic: h.Topic, Number: h.Number, At: asked.Add(-h.Age), Low: h.Low.Offset, High: h.High,
+			Held: h.Held,
 		}, replies, i)
 		// A daemon that is gone serves no fetch now, but may have served the first one.
 		h.Reading = event.Reading{

@@ -62,7 +62,14 @@ type Grant struct {
 	At     time.Time
 	// A first fetch from Low to High, inclusive, is as expected.
 	Low, High int64
+	// Held says that the member has been served no record since, so that it still fetches at its first offset.
+	Held bool
 }
+
+// heldDoubt is for how long after a held grant an unexpected offset may be that of another reader, before the member's own first fetch.
+const heldDoubt = 2 * time.Second
+
+func (g *Grant) expects(offset int64) bool { return g.Low <= offset && offset <= g.High }
 
 // Reading is the part of the replies that can belong to a [Grant].
 type Reading struct {
@@ -107,11 +114,13 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 		}
 	}
 	a.Idle = max(a.Idle, 0)
-	a.Own = a.open >= max(1, t.holders[holderKey{g.Client, g.Topic, g.Number}])
-	a.FirstKnown = a.Own && a.prompt && !a.doubt
+	holders := t.holders[holderKey{g.Client, g.Topic, g.Number}]
+	a.Own = a.open >= max(1, holders)
+	died := a.closed > 0 && holders <= 1 // a member in a crash loop may never be seen alive
+	a.FirstKnown = (a.Own || died) && a.prompt && !a.doubt
 	if a.FirstKnown {
 		a.First = slices.Min(a.firsts)
-		if i := slices.IndexFunc(a.firsts, func(offset int64) bool { return g.Low <= offset && offset <= g.High }); i >= 0 {
+		if i := slices.IndexFunc(a.firsts, g.expects); i >= 0 {
 			a.First = a.firsts[i]
 		}
 	}
@@ -122,6 +131,7 @@ type attribution struct {
 	Grant
 	Reading
 	open    int // connections of the member's client
+	closed  int
 	lastAge time.Duration
 	firsts  []int64
 	prompt  bool // one of firsts came so soon after the grant that no history has expired in between
@@ -147,6 +157,8 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	a.Version = max(a.Version, run.Version)
 	if run.Client == a.Client && !run.Closed {
 		a.open++
+	} else if run.Client == a.Client {
+		a.closed++
 	}
 	var first Mark
 	switch {
@@ -156,9 +168,11 @@ func (a *attribution) add(run *Run, reply *Reply) {
 		first = run.Resumed
 	case a.Low < 0 && run.First.Offset == run.Last.Offset && run.Resumed.Offset == run.Last.Offset: // it has never asked for another
 		first = run.Last
+	case a.Held && run.Last.Age <= surelySince && (a.expects(run.Last.Offset) || surelySince >= heldDoubt):
+		first = run.Last
 	default:
 		a.doubt = true
-		a.Ambiguous = a.Ambiguous || run.First.Age <= maybeSince || run.Last.Age > surelySince
+		a.Ambiguous = a.Ambiguous || a.Held || run.First.Age <= maybeSince || run.Last.Age > surelySince
 		return
 	}
 	a.firsts = append(a.firsts, first.Offset)

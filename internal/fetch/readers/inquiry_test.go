@@ -15,6 +15,7 @@ type grantRig struct {
 	*rig
 	at          time.Time
 	uncommitted bool
+	held        bool
 	transit     time.Duration // of the inquiry, and again of its reply
 }
 
@@ -44,7 +45,7 @@ func (r *grantRig) reading() Reading {
 	if r.silent {
 		replies = append(replies, nil)
 	}
-	g := Grant{Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101}
+	g := Grant{Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101, Held: r.held}
 	if r.uncommitted {
 		g.Low, g.High = -1, 0
 	}
@@ -71,6 +72,7 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 		"source NAT":        {func(r *grantRig, _ *Conn) { r.fetchFrom(r.registry.Open(), "/nat", 100).Close(); r.connect(150) }, 100},
 		"a silent daemon":   {func(r *grantRig, _ *Conn) { r.silent = true; r.connect(150) }, unknown},
 		"a restart":         {func(r *grantRig, _ *Conn) { r.registry.CoverFrom(r.now.Add(1)); r.connect(150) }, unknown},
+		"a crash":           {func(r *grantRig, _ *Conn) { r.connect(40).Close() }, 40},
 		"many reconnects": {func(r *grantRig, _ *Conn) {
 			for i := range int64(maxClosedRuns + 1) {
 				r.connect(100 + 10*i).Close()
@@ -95,6 +97,19 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 			got.First = unknown
 		}
 		require.Equal(t, test.want, got.First, name)
+	}
+}
+
+func TestAHeldMemberShowsItsStartOnAnOldConnection(t *testing.T) {
+	for _, first := range []int64{95, 100, 500} {
+		r := &grantRig{rig: newRig(), held: true}
+		old := r.connect(90)
+		r.grant()
+		r.fetchFrom(old, host, first)
+		require.Equal(t, first == 100, r.reading().FirstKnown)
+		require.Equal(t, first != 100, r.reading().Ambiguous, "it may be another reader")
+		r.now = r.now.Add(heldDoubt)
+		require.Equal(t, first, r.reading().First)
 	}
 }
 
