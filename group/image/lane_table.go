@@ -118,6 +118,9 @@ func (im *Group) HoldsLanes(topic string) bool {
 
 // StopsOthers reports whether a hold would stop a lane that a member of another group holds. Its cost grows with the number of groups.
 func (st *State) StopsOthers(topic string, id TopicID, h *lane.Hold) bool {
+	if h.IsWhole() {
+		return slices.ContainsFunc(st.order, func(im *Group) bool { return im.Name != h.Group && st.stopsWholeOf(im, topic, h) })
+	}
 	for _, im := range st.order {
 		if !im.IsRange() || im.Name == h.Group {
 			continue
@@ -134,6 +137,19 @@ func (st *State) StopsOthers(topic string, id TopicID, h *lane.Hold) bool {
 		}
 	}
 	return false
+}
+
+// stopsWholeOf reports whether a hold for a whole partition applies to its owner in a group of any kind.
+func (st *State) stopsWholeOf(im *Group, topic string, h *lane.Hold) (stops bool) {
+	applies := func(m MemberImage) bool {
+		return h.Stops(lane.Client(m.Client), lane.Lane{Partition: h.Partition, Range: h.Ranges[0]})
+	}
+	if slices.ContainsFunc(im.Members, applies) {
+		st.EachHeld(im, func(member int, name string, _, number int32) {
+			stops = stops || name == topic && number == h.Partition && applies(im.Members[member])
+		})
+	}
+	return stops
 }
 
 // laneKeys lists the keys of all lane tables, modes and guards, in their order.

@@ -51,3 +51,23 @@ func (t *Table) HeldAt(c Client, l Lane, now int64) (offset int64, held bool) {
 	}
 	return offset, held
 }
+
+// IsWhole reports whether the hold is for the whole partition under its own number. Such a hold withholds all records.
+func (h *Hold) IsWhole() bool { return len(h.Ranges) == 1 && h.Ranges[0] == keyrange.Whole() }
+
+func (h *Hold) stopsWhole(c Client, partition int32, now int64) bool {
+	return h.IsWhole() && now < h.Until && h.Stops(c, Lane{Partition: partition, Range: keyrange.Whole()})
+}
+
+// HoldsWhole reports whether a client gets no records of a whole partition at the time now, in Unix milliseconds. t may be nil.
+func (t *Table) HoldsWhole(c Client, partition int32, now int64) bool {
+	return t != nil && slices.ContainsFunc(t.Holds, func(h Hold) bool { return h.stopsWhole(c, partition, now) })
+}
+
+// HasWholeHolds reports whether any table has a hold for a whole partition, which may have ended.
+func (ts *Tables) HasWholeHolds() bool { return ts != nil && len(ts.wholeHolds) > 0 }
+
+// HoldsAnyWhole is [Table.HoldsWhole] for any partition of any topic.
+func (ts *Tables) HoldsAnyWhole(c Client, now int64) bool {
+	return ts != nil && slices.ContainsFunc(ts.wholeHolds, func(h Hold) bool { return h.stopsWhole(c, h.Partition, now) })
+}

@@ -203,6 +203,9 @@ func (f *cachedFetch) fetchFromBroker(wait time.Duration) (err error) {
 	}
 	req.MaxBytes = max(1, req.MaxBytes-size)
 	f.fromBroker, err = f.conn.client.FetchFromBroker(f.clientID, &req)
+	if err == nil && f.lanes.withheld {
+		f.removeHeldRecords()
+	}
 	return err
 }
 

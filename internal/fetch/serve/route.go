@@ -57,7 +57,7 @@ func (c *Conn) Fetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	req := msg.(*kmsg.FetchRequest)
 	filter := c.filterOf(req.Rack)
 	resolver := c.Resolver(h.ClientID)
-	needsCache := filter != nil || resolver.Scope.Confined() || c.namesCached(resolver, req)
+	needsCache := filter != nil || resolver.Scope.Confined() || c.namesCached(resolver, req) || c.holdsWhole(resolver, h.ClientID)
 	if session.Incremental(req) {
 		return c.incrementalFetch(h, req, filter, needsCache)
 	}
