@@ -203,8 +203,8 @@ func (c *client) commit() {
 	request := &event.Commit{Version: 9, Group: groupName, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch, Retention: -1}
 	for _, h := range c.held {
 		if t := c.w.topic(h.topic); t.name != "c" { // which may be deleted before the commit is applied
-			request.Topics = append(request.Topics, image.OffsetTopic{Name: t.name, ID: t.id, Partitions: []image.OffsetPartition{{Partition: h.partition}}})
-			request.Ends = append(request.Ends, 0)
+			request.Topics = append(request.Topics, image.OffsetTopic{Name: t.name, ID: t.id, Partitions: []image.OffsetPartition{c.w.newOffset(t, h.partition)}})
+			request.Ends = append(request.Ends, int64(len(c.w.sent)))
 		}
 	}
 	if len(request.Topics) == 0 || c.protocol == keyRange {

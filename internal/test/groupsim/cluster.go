@@ -31,6 +31,11 @@ type entry struct {
 }
 
 func (w *world) boot() {
+	if w.operatorLeaves > 0 {
+		w.config.OffsetsRetention, w.config.RetentionCheckInterval = offsetsRetention, offsetsRetention/4
+		w.deletableTo = make(map[string]time.Duration)
+		w.after(time.Second, w.operate)
+	}
 	w.leader, w.follower, w.stored = group.New(w.config), group.New(w.config), make(map[image.Key][]byte)
 	w.take(w.leader.Lead(origin))
 }
@@ -154,6 +159,10 @@ func (w *world) apply(e *entry) image.Outcome {
 	outcome := w.leader.ApplyAt(w.index, e.Record)
 	w.follower.ApplyAt(w.index, decode(e.bytes))
 	w.log("apply", outcome)
+	if before != "empty" {
+		w.occupiedAt = w.now
+	}
+	w.checkPositions()
 	if outcome.Stale {
 		w.count("stale record")
 	}

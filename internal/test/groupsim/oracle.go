@@ -96,6 +96,7 @@ func (w *world) finale() {
 
 // checkEmptied demands that the members of clients that have stopped are removed.
 func (w *world) checkEmptied() {
+	w.operatorLeaves = w.now + offsetsRetention
 	w.run(settlingTime)
 	if s := w.leader.Stats(); len(w.pending) > 0 || s.Parked != 0 || s.Members != 0 {
 		w.violate("without clients, %d requests are not answered, %d count as parked, %d members stay", len(w.pending), s.Parked, s.Members)

@@ -18,7 +18,7 @@ var consumerCases = []string{
 	"revocation", "stuck revocation", "static leave", "leave", "crash", "stall", "removal by an operator", "new subscription", "new assignor",
 	"owner's commit", "owner's commit in an older epoch", "lost answer", "failed proposal", "late commit of a failed proposal",
 	"stale record", "delayed outcome", "election", "restart", "topic grown", "topic deleted", "topic recreated",
-	"settled as classic", "settled as consumer", "settled as range",
+	"settled as classic", "settled as consumer", "settled as range", "offset expired",
 }
 
 var streamsCases = []string{

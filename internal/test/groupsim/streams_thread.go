@@ -232,7 +232,7 @@ func (t *thread) commit() {
 		offsets := image.OffsetTopic{Name: topic.name, ID: topic.id}
 		for _, p := range partitions {
 			if p < a.shown(topic.name) && a.chance(70) {
-				offsets.Partitions = append(offsets.Partitions, image.OffsetPartition{Partition: p})
+				offsets.Partitions = append(offsets.Partitions, a.newOffset(topic, p))
 				claim.add(tasks.ID{Subtopology: subtopology, Partition: p})
 			}
 		}

@@ -25,6 +25,7 @@ const (
 // world is one episode.
 type world struct {
 	cluster
+	positions
 	dice   *rand.Rand
 	stats  *Stats
 	trace  io.Writer // nil: none
@@ -71,6 +72,9 @@ func (s Subject) Play(seed uint64, stats *Stats, trace io.Writer) (violation err
 			violation = fmt.Errorf("episode %d at %v: panic: %v\n%s", seed, w.now, p, debug.Stack())
 		}
 	}()
+	if seed%5 == 1 { // no roll, so that recorded episodes stay as they are
+		w.operatorLeaves = time.Hour
+	}
 	finale := w.finale
 	if s == Streams {
 		w.setUpStreams()
