@@ -201,7 +201,7 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneSwitch(&r)
 	case codec.KindLaneGuard:
 		rec = readLaneGuard(&r)
-	case codec.KindLaneOptions, codec.KindParkOptions:
+	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:
 		rec = readParkUpdate(&r)

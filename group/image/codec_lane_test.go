@@ -44,7 +44,16 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 	noted.Staged = []Staged{{Txn: Txn{TransactionalID: "tx"}, Partitions: []StagedPartition{
 		{Topic: "orders", ID: id, Ranges: []StagedRange{{Range: half}}, Rewinds: true},
 	}}}
+	txn, txnShared, txnFirst := split, shared, first
+	txnFirst.Lanes = &LaneImage{Starts: first.Lanes.Starts, Verified: first.Lanes.Verified, Transactional: true}
+	txnShared.Partitions = append([]*PartitionImage{&txnFirst}, shared.Partitions[1:]...)
+	txn.Shared = &txnShared
 	return map[string]Record{
+		"split_image_transactional": &txn,
+		"lane_switch_level":         &LaneSwitch{Group: "billing", Mode: lane.Off, Options: &lane.Options{}, Level: true},
+		"shared_update_transactional": &RangeUpdate{Group: "billing", Sequence: 303, Changes: []RangeChange{
+			{Kind: ChangeTransactional, Topic: "orders", ID: id, Range: keyrange.Whole(), Until: -1},
+		}},
 		"lane_commit_image": &noted,
 		"shared_commit_verbatim": &RangeCommit{Group: "billing", MaxSteps: 64, Topics: []RangeTopic{{Name: "orders", ID: id, Partitions: []RangePartition{
 			{Position: keyrange.Position{Offset: -2, LeaderEpoch: -1}, Verbatim: true},

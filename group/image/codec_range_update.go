@@ -295,7 +295,7 @@ func readChanges(r *reader) []RangeChange {
 		c := &changes[i]
 		c.Kind = ChangeKind(r.Byte())
 		flags := r.Byte()
-		if c.Kind < ChangeOpen || c.Kind > ChangeSplitEmpty && c.Kind != ChangeCommitStart && c.Kind != ChangeMergeRange || flags > changeFields {
+		if !c.Kind.known() || flags > changeFields {
 			r.Fail(codec.ErrRange)
 			return nil
 		}

@@ -17,7 +17,9 @@ type section struct {
 }
 
 // sections lists the sections of this release, ascending by tag.
-var sections = []section{}
+var sections = []section{
+	transactionalSection,
+}
 
 // appendTaggedImage appends a whole group. One that needs no section keeps a kind that earlier releases read.
 func appendTaggedImage(dst []byte, g *GroupImage, known []section) []byte {

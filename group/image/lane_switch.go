@@ -16,14 +16,15 @@ type LaneSwitch struct {
 	Group   string
 	Mode    lane.Mode     // Default without an option removes the switch
 	Options *lane.Options `json:",omitempty"` // nil: those of [lane.ModeOnly], in the format of v0.3.0
+	Level   bool          `json:",omitempty"` // see [lane.Switch]; it needs Options
 }
 
 func (*LaneSwitch) record() {}
 
 // NewLaneSwitch returns the record of a switch, in the oldest format that can hold it.
 func NewLaneSwitch(group string, s lane.Switch) *LaneSwitch {
-	r := &LaneSwitch{Group: group, Mode: s.Mode}
-	if !s.IsModeOnly(group) {
+	r := &LaneSwitch{Group: group, Mode: s.Mode, Level: s.Level}
+	if s.Level || !s.IsModeOnly(group) {
 		r.Options = &s.Options
 	}
 	return r
@@ -34,7 +35,7 @@ func (r *LaneSwitch) Switch() lane.Switch {
 	if r.Options == nil {
 		return lane.ModeOnly(r.Group, r.Mode)
 	}
-	return lane.Switch{Mode: r.Mode, Options: *r.Options}
+	return lane.Switch{Mode: r.Mode, Options: *r.Options, Level: r.Level}
 }
 
 // LaneSwitch returns the switch that is stored for a group, or the zero value.
@@ -61,9 +62,12 @@ func (st *State) applyLaneSwitch(r *LaneSwitch) {
 
 func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 	kind := byte(codec.KindLaneOptions)
-	if r.Options == nil {
+	switch {
+	case r.Options == nil:
 		kind = codec.KindLaneSwitch
-	} else if r.Options.ParkAfter != 0 {
+	case r.Level:
+		kind = codec.KindLevelSwitch
+	case r.Options.ParkAfter != 0:
 		kind = codec.KindParkOptions
 	}
 	dst = append(codec.AppendString(append(dst, codec.Format, kind), r.Group), byte(r.Mode))
@@ -74,7 +78,7 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 			dst = codec.AppendString(dst, topic)
 		}
 	}
-	if kind == codec.KindParkOptions {
+	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch {
 		dst = codec.AppendVarint(dst, int64(r.Options.ParkAfter))
 	}
 	return dst
@@ -86,10 +90,11 @@ func readLaneOptions(r *reader, kind byte) *LaneSwitch {
 	for range r.Count(2) {
 		s.Options.DeadLetterTopics = append(s.Options.DeadLetterTopics, r.Name())
 	}
-	if kind == codec.KindParkOptions {
+	s.Level = kind == codec.KindLevelSwitch
+	if kind == codec.KindParkOptions || s.Level {
 		s.Options.ParkAfter = time.Duration(r.Varint())
 	}
-	if s.Options.Validate() != nil || kind == codec.KindParkOptions && s.Options.ParkAfter == 0 {
+	if s.Options.Validate() != nil || kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || s.Level && s.Mode != lane.Off {
 		r.Fail(codec.ErrRange)
 	}
 	return s

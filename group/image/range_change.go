@@ -57,7 +57,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 			p.Frontier = keyrange.NewFrontier(c.Position)
 			st.storeLowWatermark(im, p, now, "")
 		}
-	case ChangeAdvance, ChangeMerge, ChangeMergeRange, ChangeVerify, ChangeCommitStart:
+	case ChangeAdvance, ChangeMerge, ChangeMergeRange, ChangeVerify, ChangeCommitStart, ChangeTransactional:
 		st.applyLaneChange(im, p, c, now)
 	case ChangeSplitEmpty:
 		im.splitEmpty(p, c)

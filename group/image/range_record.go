@@ -52,6 +52,14 @@ const ChangeCommitStart ChangeKind = 20
 // ChangeMergeRange is [ChangeMerge] for the lanes between parked slots: Range becomes one lane.
 const ChangeMergeRange ChangeKind = 21
 
+// ChangeTransactional sets [LaneImage.Transactional] of a split partition.
+const ChangeTransactional ChangeKind = 26
+
+// known reports whether this release has a kind of change.
+func (k ChangeKind) known() bool {
+	return ChangeOpen <= k && k <= ChangeSplitEmpty || k == ChangeCommitStart || k == ChangeMergeRange || k == ChangeTransactional
+}
+
 // RangeChange is one change of a partition. Changes of a record take effect in their order.
 type RangeChange struct {
 	Kind      ChangeKind

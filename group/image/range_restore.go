@@ -35,7 +35,7 @@ func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 			Frontier: from.Frontier.Clone(), LowSince: from.LowSince, PlainAt: max(from.PlainAt, -1), Parks: slices.Clone(from.Parks),
 		}
 		if from.Lanes != nil && from.Lanes.valid() {
-			p.Lanes = &LaneImage{Starts: slices.Clone(from.Lanes.Starts), Verified: from.Lanes.Verified}
+			p.Lanes = &LaneImage{Starts: slices.Clone(from.Lanes.Starts), Verified: from.Lanes.Verified, Transactional: from.Lanes.Transactional}
 			p.Commits = cloneCommits(from.Commits)
 		}
 		if s.active {

@@ -59,6 +59,8 @@ const (
 
 	KindTaggedImage = 44 // a GroupImage with tagged sections
 
+	KindLevelSwitch = 47 // as KindParkOptions, for lanes that are off and merge only once they are level
+
 	KindOffsetReset = 51 // an OffsetCommit that raises no parked slot
 )
 

@@ -66,6 +66,8 @@ func MergesByDefault(group string) bool { return !strings.HasPrefix(group, "conn
 type Switch struct {
 	Mode Mode `json:"mode"`
 	Options
+	// Level, with the mode Off, keeps the lanes until a merge repeats nothing. The leader derives it from [Update.EndParks].
+	Level bool `json:"-"`
 }
 
 // ModeOnly returns the meaning of a mode that is stored without options, as v0.3.0 stores it: there, On merges every group.
@@ -104,7 +106,7 @@ const (
 type Update struct {
 	Switch
 	Keep Fields `json:"keep,omitempty"`
-	// EndParks lets the update switch lanes off although keys are parked.
+	// EndParks switches lanes off by force: parks end, and the lanes merge at their lowest offset without a wait.
 	EndParks bool `json:"end_parks,omitempty"`
 }
 
