@@ -112,9 +112,11 @@ func (m *Machine) deleteOne(call *deleteCall, entry int) {
 		if g == nil {
 			g = m.load(name)
 		}
+		parks := im.CountParks()
 		g.ProposeAlone(&image.GroupDelete{Group: g.Name}, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(o image.Outcome) {
 			if o.Code == image.None {
 				m.reign.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "on request", Count: o.Removed})
+				m.noticeDeletedParks(g.Name, parks)
 			}
 			respond(o.Code)
 			if g.Image == nil {
@@ -140,10 +142,22 @@ func (m *Machine) proposeOffsetDelete(req event.ReqID, r *image.OffsetDelete, co
 		m.reign.Reply(req, result)
 	}
 	refuse := func(code image.Code) { respond(event.DeleteOffsetsResult{Code: code}) }
+	parks := m.image.Group(r.Group).CountParks()
 	m.reign.Propose(r, &kind.Waiter{Failed: refuse, Abandoned: refuse, Landed: func(o image.Outcome) {
 		if o.Removed > 0 {
 			m.reign.Notice(event.Notice{Kind: event.OffsetsDeleted, Group: r.Group, Count: o.Removed})
+			m.noticeDeletedParks(r.Group, parks)
 		}
 		respond(event.DeleteOffsetsResult{Code: o.Code, Partitions: codes})
 	}})
+}
+
+// noticeDeletedParks warns if a group has fewer parked keys than before a deletion.
+func (m *Machine) noticeDeletedParks(group string, before int) {
+	if ended := before - m.image.Group(group).CountParks(); ended > 0 {
+		m.reign.Notice(event.Notice{
+			Kind: event.ParkEnded, Group: group, Count: ended,
+			Reason: "its offset was deleted on request, so auto.offset.reset decides whether its records are delivered",
+		})
+	}
 }

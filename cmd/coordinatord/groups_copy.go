@@ -251,7 +251,7 @@ func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names 
 
 func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group string) (migrate.Copied, error) {
 	if f.flag != exportFlag {
-		return copier.Copy(ctx, group)
+		return f.importOne(ctx, copier, group)
 	}
 	warning, err := (&laneClient{&f.clientFlags, copier.From.Client.Client}).parkedWarning(ctx, group)
 	if warning != "" && !f.force {
@@ -263,6 +263,21 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 	report, err := copier.Copy(ctx, group)
 	report.Warning = warning
 	return report, err
+}
+
+func (f *copyFlags) importOne(ctx context.Context, copier *migrate.Copier, group string) (migrate.Copied, error) {
+	report, err := copier.Copy(ctx, group)
+	if !slices.ContainsFunc(report.Partitions, func(p migrate.CopiedPartition) bool { return p.Current != nil && *p.Current < p.New }) {
+		return report, err
+	}
+	keys, spared := (&laneClient{&f.clientFlags, copier.To.Client.Client}).parkedKeysForNote(ctx, group), 0
+	for _, p := range report.Partitions {
+		spared += countSpared(keys, p.Topic, p.Partition, p.New)
+	}
+	if spared > 0 {
+		report.Warning = sparedText(spared)
+	}
+	return report, explainSpared(err, spared)
 }
 
 func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {

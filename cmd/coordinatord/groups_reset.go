@@ -39,7 +39,8 @@ func (a *app) groupsResetCommand() *cobra.Command {
 		Short: "Reset the committed offsets of a group that has no members",
 		Long: `Shows the new offsets, and commits them with --execute. A target outside the log
 is clamped to its start or end. A group that has members is refused: their next
-commit would undo the reset.`,
+commit would undo the reset. A parked key goes back with the others, but never
+forward: only keys skip drops its records.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usagef("expected exactly one GROUP")
@@ -112,6 +113,8 @@ type move struct {
 	LogStart  int64  `json:"log_start"`
 	LogEnd    int64  `json:"log_end"`
 	Note      string `json:"note,omitempty"`
+	// SparedKeys counts the parked keys that stay below the new offset.
+	SparedKeys int `json:"spared_keys,omitempty"`
 }
 
 // resetReport is the JSON output of reset-offsets.
@@ -143,8 +146,9 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	if err != nil {
 		return err
 	}
+	spared := noteSpared(moves, (&laneClient{&f.clientFlags, client}).parkedKeysForNote(ctx, group))
 	if f.execute {
-		if err := commitMoves(ctx, admin, group, moves); err != nil {
+		if err := commitMoves(ctx, admin, group, moves, spared); err != nil {
 			return err
 		}
 	}
@@ -161,6 +165,9 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	}
 	if err := a.printTable(&t); err != nil {
 		return err
+	}
+	if spared > 0 {
+		fmt.Fprintln(a.stdout, prefixed("note: ", sparedText(spared)))
 	}
 	if !f.execute {
 		_, err = fmt.Fprintln(a.stdout, "Nothing has been changed; add --execute to apply.")
@@ -329,7 +336,7 @@ func parseTime(s string) (time.Time, error) {
 	return time.Time{}, usagef("--to-datetime: %q is not a time such as 2026-01-31T15:04:05Z", s)
 }
 
-func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []move) error {
+func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []move, spared int) error {
 	offsets := make(kadm.Offsets)
 	for _, m := range moves {
 		offsets.AddOffset(m.Topic, m.Partition, m.New, -1)
@@ -339,7 +346,7 @@ func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []
 		err = resps.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("cannot commit the new offsets of group %s: %s", printable(group), groupError(rootCause(err)))
+		return fmt.Errorf("cannot commit the new offsets of group %s: %s", printable(group), groupError(explainSpared(rootCause(err), spared)))
 	}
 	return nil
 }

@@ -55,8 +55,9 @@ on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
 			Use:   "skip --group G",
 			Short: "Drop a record of a parked key, and deliver the rest",
 			Long: `Drops one record for this group, and retries its key. Without --offset it is the
-record for which the key was parked, or else its first waiting one. Records of the
-key that wait before it are delivered first, so the consumers must be running.
+record for which the key was parked, or else its first waiting one; if Kafka has
+deleted that since the park, nothing is dropped. Records of the key that wait
+before it are delivered first, so the consumers must be running.
 The user also needs READ on the group and the topic.` + keyNaming,
 			Example: "  coordinatord keys skip --group billing --key customer-7 --to orders-dead",
 		}),

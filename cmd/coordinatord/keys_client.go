@@ -72,14 +72,7 @@ func (c *laneClient) keyConfig(ctx context.Context, group, name string, v any) e
 
 // parkedWarning says what a group would repeat on whole partitions; "" if it has no parked key.
 func (c *laneClient) parkedWarning(ctx context.Context, group string) (string, error) {
-	var list laneconfig.Keys
-	err := c.keyConfig(ctx, group, laneconfig.ParkedKeys, &list)
-	// A user who may not list the keys can neither switch lanes nor read offsets, and is told so next. An older daemon leaves the request to Kafka.
-	for _, none := range []error{errNoKeys, kerr.GroupIDNotFound, kerr.UnsupportedVersion, kerr.GroupAuthorizationFailed} {
-		if errors.Is(err, none) {
-			return "", nil
-		}
-	}
+	list, err := c.parkedKeys(ctx, group)
 	if err != nil || len(list.Keys) == 0 {
 		return "", err
 	}

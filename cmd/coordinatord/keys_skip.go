@@ -77,7 +77,11 @@ func (a *app) prepareSkip(ctx context.Context, c *keyClient, s *skip) (k *laneco
 		if k, err = a.awaitRevoked(ctx, c, s.namedKey); err != nil {
 			return nil, change, err
 		}
-		if err := s.choose(c.logOf(k).records(ctx, k.Committed+s.resumeGap(), math.MaxInt64)); err != nil {
+		err = s.choose(c.logOf(k).records(ctx, k.Committed+s.resumeGap(), math.MaxInt64))
+		if err == nil && s.offset < 0 && !s.all {
+			err = c.checkFirst(ctx, k, s.first)
+		}
+		if err != nil {
 			return nil, change, fmt.Errorf("nothing was skipped: %w", err)
 		}
 		change.From, change.To = k.Committed, s.last+1-s.resumeGap()

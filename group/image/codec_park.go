@@ -12,6 +12,22 @@ const (
 	minParkBytes       = 7  // slot, cause, five numbers
 )
 
+// packNamed stores a park's first offset in the place of its named one, as a number below -1. A daemon of v0.4.0 keeps that number, and
+// takes it for none.
+func packNamed(named, first int64, firstKnown bool) int64 {
+	if firstKnown {
+		return -2 - first
+	}
+	return named
+}
+
+func unpackFirst(packed int64) (first int64, known bool) {
+	if packed < -1 {
+		return -2 - packed, true
+	}
+	return 0, false
+}
+
 func appendParkUpdate(dst []byte, r *ParkUpdate) []byte {
 	dst = codec.AppendVarint(codec.AppendString(dst, r.Group), r.Time)
 	dst = binary.AppendUvarint(dst, uint64(len(r.Changes)))
@@ -19,7 +35,7 @@ func appendParkUpdate(dst []byte, r *ParkUpdate) []byte {
 		dst = codec.AppendString(append(dst, byte(c.Op), byte(c.Cause)), c.Topic)
 		dst = codec.AppendVarint(append(dst, c.ID[:]...), int64(c.Partition))
 		dst = binary.AppendUvarint(dst, uint64(c.Slot))
-		for _, n := range [...]int64{c.Offset, c.From, c.To, c.Lost, c.Until} {
+		for _, n := range [...]int64{packNamed(c.Offset, c.First, c.FirstKnown), c.From, c.To, c.Lost, c.Until} {
 			dst = codec.AppendVarint(dst, n)
 		}
 	}
@@ -33,6 +49,8 @@ func readParkUpdate(r *reader) *ParkUpdate {
 			Op: ParkOp(r.Byte()), Cause: ParkCause(r.Byte()), Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Slot: r.uint32(),
 			Offset: r.Varint(), From: r.Varint(), To: r.Varint(), Lost: r.Varint(), Until: r.Varint(),
 		}
+		c.First, c.FirstKnown = unpackFirst(c.Offset)
+		c.Offset = max(c.Offset, -1)
 		if c.Op < OpPark || c.Op > OpDeliver || c.Cause > ParkedWithJoined || c.Partition < 0 {
 			r.Fail(codec.ErrRange)
 		}
@@ -51,7 +69,7 @@ func appendParks(dst []byte, r *GroupImage) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(p.Parks)))
 		for _, k := range p.Parks {
 			dst = append(binary.AppendUvarint(dst, uint64(k.Slot)), byte(k.Cause))
-			for _, n := range [...]int64{k.Offset, k.Since, k.Lost, k.DeliverBelow, k.DeliverUntil} {
+			for _, n := range [...]int64{packNamed(k.Offset, k.First, k.FirstKnown), k.Since, k.Lost, k.DeliverBelow, k.DeliverUntil} {
 				dst = codec.AppendVarint(dst, n)
 			}
 		}
@@ -72,6 +90,8 @@ func readParkImage(r *reader) *GroupImage {
 		for i := range r.Count(minParkBytes) {
 			k := Park{Slot: r.uint32(), Cause: ParkCause(r.Byte()), Offset: r.Varint(), Since: r.Varint(), Lost: r.Varint()}
 			k.DeliverBelow, k.DeliverUntil = r.Varint(), r.Varint()
+			k.First, k.FirstKnown = unpackFirst(k.Offset)
+			k.Offset = max(k.Offset, -1)
 			if k.Cause > ParkedWithJoined || i > 0 && p.Parks[i-1].Slot >= k.Slot {
 				r.Fail(codec.ErrRange)
 			}

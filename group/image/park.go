@@ -34,6 +34,10 @@ type Park struct {
 	Since  int64 // Unix milliseconds
 	Lost   int64 // at least so many of its records were deleted from the log while it was parked
 
+	// First stands in for a named record: when the slot was parked, its first waiting record was at this offset, or not yet found below it.
+	First      int64 `json:",omitempty"`
+	FirstKnown bool  `json:",omitempty"` // never together with an Offset
+
 	// Before DeliverUntil, in Unix milliseconds, a consumer is to get the records below the offset DeliverBelow. Both are 0 at first.
 	DeliverBelow, DeliverUntil int64
 }

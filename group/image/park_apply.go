@@ -32,6 +32,9 @@ type ParkChange struct {
 	From, To  int64
 	Lost      int64
 	Until     int64 // with OpDeliver: Unix milliseconds
+
+	First      int64 `json:",omitempty"` // with OpPark: see [Park.First]
+	FirstKnown bool  `json:",omitempty"`
 }
 
 // ParkUpdate changes the parked slots of a group of any kind. It is stale, and has no effect, unless the image allows each change.
@@ -98,10 +101,11 @@ func (st *State) applyParkChange(im *Group, c *ParkChange, now int64) {
 	switch p, k := im.ParkAt(c); {
 	case c.Op == OpPark && k == nil:
 		i, _ := p.findPark(c.Slot)
-		p.Parks = slices.Insert(p.Parks, i, Park{Slot: c.Slot, Cause: c.Cause, Offset: c.Offset, Since: now})
+		p.Parks = slices.Insert(p.Parks, i, Park{Slot: c.Slot, Cause: c.Cause, Offset: c.Offset, First: c.First, FirstKnown: c.FirstKnown, Since: now})
 	case k == nil:
 	case c.Op == OpPark && k.Cause == ParkedWithJoined:
 		k.Cause, k.Offset = c.Cause, c.Offset
+		k.First, k.FirstKnown = c.First, c.FirstKnown
 	case c.Op == OpRetry:
 		p.dropParks(func(k Park) bool { return k.Slot == c.Slot })
 	case c.Op == OpDeliver:

@@ -29,6 +29,9 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 			{Op: OpSkip, Topic: "orders", ID: id, Slot: 77, From: 900, To: 1101},
 			{Op: OpRetry, Topic: "orders", ID: id, Slot: 77},
 		}},
+		"park_update_first": &ParkUpdate{Group: "billing", Time: 1764442800123, Changes: []ParkChange{
+			{Op: OpPark, Topic: "orders", ID: id, Slot: 77, Offset: -1, First: 100, FirstKnown: true},
+		}},
 		"offset_reset": &OffsetCommit{
 			Group: "billing", Guard: Guard{Generation: -1, Simple: true}, CommitTime: 1764442800123, ExpireTime: -1, Reset: true,
 			Topics: []OffsetTopic{{Name: "orders", ID: id, Partitions: []OffsetPartition{{Offset: 1901, LeaderEpoch: -1}}}},

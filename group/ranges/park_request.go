@@ -3,6 +3,7 @@ package ranges
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -81,6 +82,9 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 			return nil, refusePark("%s", why)
 		}
 		change.Cause, change.Offset = cause, max(c.Offset, -1)
+		if c.Offset < 0 {
+			change.First, change.FirstKnown = min(max(c.First, 0), math.MaxInt64-1), true
+		}
 	case c.Op != image.OpRetry && c.Op != image.OpSkip && c.Op != image.OpDeliver:
 		return nil, refusePark("the operation %d is not known", c.Op)
 	case park == nil:

@@ -77,3 +77,12 @@ func TestAResetPassesNoParkedRecordDuringAnUpgrade(t *testing.T) {
 	w.requireWaiting(badKey)
 	require.Zero(t, w.resetByAdmin(0))
 }
+
+func TestTheAdminClientOfKafkajsSparesParkedRecords(t *testing.T) {
+	w := parkedWorld(t, 2)
+	w.keep(0)
+	to := int64(len(w.keys) - 30)
+	w.visitAsKafkajs(true, to)
+	w.requireWaiting(badKey)
+	require.Equal(t, to, w.image().Parked()[0].Ahead)
+}

@@ -41,6 +41,9 @@ func (p *process) parkedJSON(slots []image.ParkedSlot, measured *lag.GroupLag) (
 			Since: time.UnixMilli(s.Since).UTC(), Revoking: s.Revoking, Committed: s.Committed, Offset: -1, BadOffset: s.Offset,
 			Repeats: s.Ahead - s.Committed, LostRecords: s.Lost, Delivering: time.Now().UnixMilli() < s.DeliverUntil,
 		}
+		if s.FirstKnown {
+			k.FirstOffset = &s.First
+		}
 		t := measured.Topic(s.Topic)
 		if waiting := t.ParkedAt(s.Partition, s.Slot); waiting != nil && waiting.Err == nil {
 			addWaiting(&k, waiting, p.retentionOf(t), measured.Time)

@@ -120,6 +120,8 @@ func (p *process) storeKeyChange(ctx context.Context, group, user string, c lane
 	}
 	if c.Offset != nil {
 		change.Offset = *c.Offset
+	} else if change.Op == image.OpPark {
+		change.First = firstWaiting(ctx, loop, p.cache, &change)
 	}
 	switch result, err := loop.ChangePark(ctx, change); {
 	case err != nil || result.Code == image.None:

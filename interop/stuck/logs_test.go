@@ -89,16 +89,9 @@ func compacted(d *deployment) {
 	bad := d.parkBad()
 	waiting := d.waiting(badKey)
 	d.setFate(optional, waiting[:len(waiting)-1]...)
-	d.Configure("cleanup.policy", "compact")
-	n := keyCount
-	d.await("the log is compacted", func(a *lab.Attempt) {
-		n++
-		d.write(d.good(keyOf(n))) // rolls the segment
-		require.Len(a, slices.DeleteFunc(d.read(d.Topic), func(r *kgo.Record) bool { return string(r.Key) != badKey }), 1)
-	})
+	d.compactBadKey()
 	d.requireParked(badKey)
 	d.awaitLog(lossLogged)
-	d.Configure("cleanup.policy", "delete") // further records must not erase unread ones
 	d.refused("offset", d.byOffset("skip", bad.Partition, bad.Offset)...)
 	d.release(badKey)
 }

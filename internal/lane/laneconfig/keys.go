@@ -43,6 +43,8 @@ type ParkedKey struct {
 	Committed int64 `json:"committed"`  // its records from this offset on wait
 	Offset    int64 `json:"offset"`     // of the first of them; -1: there is none, or it is not known
 	BadOffset int64 `json:"bad_offset"` // of the record that was named or blamed; -1: none
+	// FirstOffset is that of the first waiting record when the key was parked without a named one, or a lower bound; absent: not known.
+	FirstOffset *int64 `json:"first_offset,omitempty"`
 	// Repeats bounds the processed records of other keys that come again if the partition is read whole.
 	Repeats int64 `json:"repeats"`
 
