@@ -1,6 +1,7 @@
 package image
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/coordinatord/coordinatord/internal/codec"
@@ -18,6 +19,9 @@ const (
 	minLinkedPartitionBytes = 3 // partition, seen, sent
 )
 
+// lookedMark is a topic without name and partitions, which v0.3.0 ignores. A new flag in each group's link would prevent a downgrade.
+const lookedMark = "\x00\x00"
+
 func appendLink(dst []byte, l *Link) []byte {
 	var flags byte
 	if l.Mirrored {
@@ -30,12 +34,18 @@ func appendLink(dst []byte, l *Link) []byte {
 		flags |= linkDrop
 	}
 	dst = binary.AppendUvarint(codec.AppendString(append(dst, flags), l.Group), l.Sequence)
-	topics := l.Topics
-	if l.Looked { // earlier releases ignore a topic without partitions; a new flag in each group's link would prevent a downgrade
-		topics = append([]LinkedTopic{{}}, topics...)
+	var marks []byte
+	count := len(l.Topics)
+	if l.Looked {
+		marks = append(marks, lookedMark...)
+		count++
 	}
-	dst = binary.AppendUvarint(codec.AppendVarint(dst, l.LastCommit), uint64(len(topics)))
-	for _, t := range topics {
+	if l.Terms != (LinkTerms{}) {
+		marks = appendLinkTerms(marks, l.Terms)
+		count++
+	}
+	dst = append(binary.AppendUvarint(codec.AppendVarint(dst, l.LastCommit), uint64(count)), marks...)
+	for _, t := range l.Topics {
 		dst = binary.AppendUvarint(codec.AppendString(dst, t.Name), uint64(len(t.Partitions)))
 		next := int64(0)
 		for _, p := range t.Partitions {
@@ -57,7 +67,16 @@ func readLink(r *reader) *Link {
 		Group: r.Name(), Sequence: r.Uvarint(), LastCommit: r.Varint(),
 		Mirrored: flags&linkMirrored != 0, Deleted: flags&linkDeleted != 0, Drop: flags&linkDrop != 0,
 	}
-	if n := r.Count(minLinkedTopicBytes); n > 0 {
+	n := r.Count(minLinkedTopicBytes)
+	if rest, ok := bytes.CutPrefix(r.Src, []byte(lookedMark)); ok && n > 0 {
+		l.Looked, r.Src = true, rest
+		n--
+	}
+	if terms, rest := cutLinkTerms(r.Src); terms != (LinkTerms{}) && n > 0 {
+		l.Terms, r.Src = terms, rest
+		n--
+	}
+	if n > 0 {
 		l.Topics = make([]LinkedTopic, n)
 	}
 	for i := range l.Topics {
@@ -72,10 +91,6 @@ func readLink(r *reader) *Link {
 			p.Partition, p.Seen = r.near(next), r.Varint()
 			p.Sent, next = p.Seen+r.Varint(), int64(p.Partition)+1
 		}
-	}
-	if len(l.Topics) > 0 && l.Topics[0].Name == "" && l.Topics[0].Partitions == nil {
-		l.Looked = true
-		l.Topics = append([]LinkedTopic(nil), l.Topics[1:]...)
 	}
 	return l
 }

@@ -71,6 +71,10 @@ func samples() map[string]Record {
 		"link": &Link{Group: "billing", Sequence: 300, Mirrored: true, Deleted: true, LastCommit: 1764442800123, Topics: []LinkedTopic{{
 			Name: "orders", Partitions: []LinkedPartition{{Seen: 10, Sent: 12}, {Partition: 1, Seen: -1, Sent: math.MaxInt64}, {Partition: 7, Seen: 5, Sent: -1}},
 		}, {Name: "empty"}}},
+		"link_terms": &Link{
+			Group: "billing", Sequence: 2, Looked: true, Terms: LinkTerms{Claim: ClaimNone, CopiedCommit: 1764442800123, RetainedSince: 1764442801000},
+			Topics: []LinkedTopic{{Name: "orders", Partitions: []LinkedPartition{{Seen: 10, Sent: SentIgnored}}}},
+		},
 		"link_looked":      &Link{Group: "billing", Sequence: 2, Looked: true, Topics: []LinkedTopic{{Name: "orders", Partitions: []LinkedPartition{{Seen: 10, Sent: -1}}}}},
 		"link_drop":        &Link{Group: "billing", Sequence: 301, Drop: true},
 		"offset_adopt":     &OffsetAdopt{Group: "billing", CommitTime: 1764442800123, Topics: []OffsetTopic{ten}},

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Link ties a group to Kafka's own group of the same name. It outlives the group: a group that was deleted, or has expired, must not
+// Link ties a group to Kafka's own group of the same name. It outlives the group: a group that was deleted must not
 // adopt Kafka's offsets again. As a record it replaces the link whose sequence is one less, or a missing one.
 type Link struct {
 	Group    string
@@ -24,6 +24,7 @@ type Link struct {
 	// LastCommit is the time of the group's newest commit when Kafka's group was last found in use; 0 if it never was.
 	LastCommit int64
 	Topics     []LinkedTopic // by name
+	Terms      LinkTerms     `json:",omitzero"`
 }
 
 // LinkedTopic is one real topic of a [Link].
@@ -36,7 +37,7 @@ type LinkedTopic struct {
 type LinkedPartition struct {
 	Partition int32
 	Seen      int64 // the offset last read from Kafka; -1: none
-	Sent      int64 // the offset that the mirror has written, or is about to; -1: the offset is not the mirror's
+	Sent      int64 // the offset that the mirror has written, or is about to; -1 or [SentIgnored]: the offset is not the mirror's
 }
 
 // OffsetAdopt creates a group with the offsets that Kafka has for it, and its [Link]. It is stale if either exists.
