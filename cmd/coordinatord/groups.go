@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -181,10 +182,25 @@ func (a *app) deleteGroups(ctx context.Context, c *clientFlags, names []string) 
 		}
 		err = a.printTable(&t)
 	}
+	a.noteCopies(ctx, admin, results)
 	if err == nil && failed {
 		err = errReported
 	}
 	return err
+}
+
+// noteCopies names the deleted groups for which the daemon still shows offsets, which are then Kafka's.
+func (a *app) noteCopies(ctx context.Context, admin *kadm.Client, results []deletion) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for _, d := range results {
+		if !d.Deleted {
+			continue
+		}
+		if offsets, _ := admin.FetchOffsets(ctx, d.Group); len(offsets) > 0 {
+			a.warnf("group %s: only the daemon's copy is deleted. The group resumes at Kafka's offsets, unless you delete it at Kafka's address too.", printable(d.Group))
+		}
+	}
 }
 
 // rootCause returns the innermost error; of a request to several brokers, that of the first one.

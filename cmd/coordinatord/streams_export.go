@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/view/streams"
 )
 
@@ -87,6 +88,10 @@ func (a *app) export(ctx context.Context, daemon *kgo.Client, name string, f *ex
 	}
 	if err := export.Run(ctx); err != nil {
 		return err
+	}
+	input := export.App.Inputs[0]
+	if err := (migrate.Client{Client: daemon}).EndClaim(ctx, name, input.Topic, input.ID); err != nil {
+		return fmt.Errorf("run groups export before the application starts at Kafka: %w", err)
 	}
 	report.Executed = true
 	return a.printExport(f.output, report)

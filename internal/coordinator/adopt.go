@@ -23,6 +23,8 @@ type Adopter interface {
 	// Look stores those of Kafka's offsets that replace the daemon's. For a read it returns them instead, by topic and partition. It
 	// may keep the names, which are distinct. After an error the client has to retry.
 	Look(ctx context.Context, groups []string, use Use) (map[string][]image.OffsetTopic, error)
+	// EndClaim notes that an empty group is a copy of Kafka's. It is called even if Enabled is false, and may keep the name.
+	EndClaim(ctx context.Context, group string) error
 }
 
 // ErrOnKafka means that the client has to look for the group's coordinator again, which is Kafka's.
@@ -30,6 +32,9 @@ var ErrOnKafka = errors.New("coordinator: the group's home is Kafka")
 
 // CopierClientID begins the client id of groups import and groups export, which read only the offsets that the daemon has stored.
 const CopierClientID = "coordinatord-cli-copy-"
+
+// CopierMemberID is the member id of the commit by which an import or an export reports its end. The commit itself is refused.
+const CopierMemberID = "coordinatord-cli-copied"
 
 // Use is the kind of access that a request makes to a group.
 type Use uint8
@@ -97,6 +102,14 @@ func groupsOf(groups []string, msg kmsg.Request) ([]string, Use) {
 
 // admit has the adopter look at the groups of a request first. False means that the request has been failed with a retriable error.
 func (l *Loop) admit(r *Request, msg kmsg.Request, clientID string) bool {
+	if c, ok := msg.(*kmsg.OffsetCommitRequest); ok && c.MemberID == CopierMemberID && l.cfg.Adopter != nil {
+		code := image.UnknownMemberID
+		if l.cfg.Adopter.EndClaim(l.ctx, strings.Clone(c.Group)) != nil {
+			code = image.CoordinatorLoadInProgress
+		}
+		l.refuse(r, code)
+		return false
+	}
 	if l.cfg.Adopter == nil || !l.cfg.Adopter.Enabled() {
 		return true
 	}

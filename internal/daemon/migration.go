@@ -112,6 +112,8 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 		Follows:   p.homes.Follows,
 		OnKafka:   p.homes.OnKafka,
 		Adopted:   p.homes.Adopted,
+		AtKafka:   func(group string) bool { return p.loop.Load().Home(group).Phase.AtKafka() },
+		Retention: p.cfg.Group.OffsetsRetention,
 		Upgraded: func() error {
 			if !p.cfg.clustered() {
 				return nil

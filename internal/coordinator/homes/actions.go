@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -31,6 +32,9 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 		case <-r.wake:
 		}
 	case home.Store:
+		if a.Record.Phase == home.None {
+			r.mirrorDeletion(ctx)
+		}
 		err = r.store(ctx, r.group, record, a.Record, r.machine.Reason())
 	case home.Describe:
 		result.Kafka, err = r.describe(ctx)
@@ -53,7 +57,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.Close:
 		err = r.release(ctx, event.ReleaseClose)
 	case home.Copy:
-		err = r.copyOffsets(ctx, record.Spec.Topics)
+		err = r.copyOffsets(ctx, record.Spec)
 	case home.Pin:
 		err = r.pin(ctx, record)
 	case home.PinAtKafka:
@@ -126,15 +130,27 @@ func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
 	return err
 }
 
-func (r *runner) copyOffsets(ctx context.Context, topics []string) error {
-	offsets, err := r.mirror.StableOffsets(ctx, r.group, topics)
+func (r *runner) copyOffsets(ctx context.Context, members home.Spec) error {
+	offsets, err := r.mirror.StableOffsets(ctx, r.group, members.Topics)
 	if err != nil {
 		return err
 	}
 	if err := r.mirror.DropDeleted(ctx, r.group, offsets); err != nil {
 		return err
 	}
-	return r.commit(ctx, offsets)
+	if err := r.commit(ctx, offsets); err != nil || len(members.ClientIDs) > 0 {
+		return err
+	}
+	return r.mirror.EndClaim(ctx, r.group) // an empty group may start on Kafka again
+}
+
+// mirrorDeletion runs before a record is dropped, which ends the mirroring of a group from Kafka. After an error Kafka keeps its offsets.
+func (r *runner) mirrorDeletion(ctx context.Context) {
+	if r.Follows(r.group) && !r.loop.Stores(r.group) {
+		if err := r.mirror.Sync(ctx, r.group); err != nil && ctx.Err() == nil {
+			r.cfg.Logger.Warn("a group is gone from the daemon, and Kafka may keep its offsets", zap.String("group", r.group), zap.Error(err))
+		}
+	}
 }
 
 // commit stores offsets in the daemon's empty group.

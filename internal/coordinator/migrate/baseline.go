@@ -76,9 +76,10 @@ func runningOnKafka(own *coordinator.LinkedGroup, onKafka Offsets) *image.Link {
 
 func hasBaseline(l *image.Link) bool { return l != nil && l.Looked }
 
-// upToDate reports whether a link, which may be nil, accounts for all of Kafka's offsets.
+// upToDate reports whether a link, which may be nil, accounts for all of Kafka's offsets, and has no others.
 func upToDate(l *image.Link, onKafka Offsets) bool {
-	return hasBaseline(l) && len(partitionsOf(l).unexplained(onKafka)) == 0
+	linked := partitionsOf(l)
+	return hasBaseline(l) && len(linked.unexplained(onKafka)) == 0 && len(linked.missing(onKafka)) == 0
 }
 
 // successor returns a copy of a link, which may be nil, with the next sequence.
@@ -111,14 +112,11 @@ func toTake(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) O
 	stored, take := ownOffsets(own), partitionsOf(own.Link).unexplained(onKafka)
 
 	// An export is no news, and taking it would drop the progress of the lanes that are ahead.
-	folded := maps.Clone(stored)
-	for _, v := range views {
-		folded.Fold(v, make([]int64, v.RealPartitions()))
-	}
+	byRealPartition := folded(own, views)
 	used := make(map[string]bool) // topics
 	maps.DeleteFunc(take, func(p Partition, o Offset) bool {
 		mine, direct := stored[p]
-		lowest, ok := folded[p] // offsets of views advance by themselves
+		lowest, ok := byRealPartition[p] // offsets of views advance by themselves
 		exported := direct && mine.At == o.At || ok && (lowest.At == o.At || !direct && lowest.At > o.At)
 		used[p.Topic] = used[p.Topic] || !exported
 		return exported

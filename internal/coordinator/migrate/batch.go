@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ type job struct {
 	*coordinator.LinkedGroup
 	step
 	writing  bool // the group's offsets are to be written
+	final    bool // for [Mirror.Sync]: the group has just run, or is about to
 	standing standing
 	sender   guardmember.Identity
 	want     Offsets
@@ -40,6 +42,7 @@ func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup, fi
 	jobs := make([]*job, len(groups))
 	for i := range groups {
 		jobs[i] = m.newJob(&groups[i], final)
+		jobs[i].final = final
 	}
 	m.inParallel(ctx, jobs, m.realOffsets)
 	m.decide(ctx, jobs)
@@ -115,10 +118,12 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 		default: // adoption needs only the name and the baseline
 			j.before = successor(j.Name, j.Link)
 			j.before.Mirrored, j.before.Deleted = false, false
+			carryOver(j.LinkedGroup, m.covered(j.LinkedGroup), j.before)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
+	began := m.cfg.Clock.Now()
 	onKafka := m.client.Read(ctx, names...)
 	for _, j := range jobs {
 		g := onKafka[j.Name]
@@ -129,9 +134,29 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 		case g.Err != nil && (!g.HasMembers || j.standing >= guarded):
 			j.err = g.Err
 		default:
-			j.step = plan(j.LinkedGroup, j.want, g, j.standing)
+			j.err = m.planJob(ctx, j, g, began)
 		}
 	}
+}
+
+// planJob sets a job's step. readAt precedes the read of onKafka.
+func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt time.Time) error {
+	own, stopped := j.LinkedGroup, j.standing < guarded && !j.HasMembers && !j.final
+	if stopped && onKafka.Err == nil && m.cfg.Adopts() {
+		if followed, err := m.followDeletion(ctx, own, onKafka); followed || err != nil {
+			return err // the group has changed, so the next round has it again
+		}
+	}
+	covered := m.covered(own)
+	maps.Copy(covered, j.want)
+	j.step = planWithinClaim(own, j.want, onKafka, j.standing)
+	carryOver(own, covered, j.before)
+	carryOver(own, covered, j.after)
+	j.noteRetention(onKafka, readAt)
+	if stopped && j.commit != nil {
+		m.warnOfKept(own, j.want, onKafka.Offsets)
+	}
+	return nil
 }
 
 // expired reports whether a link has had no group on either side for keepUnused. onKafka is nil if Kafka was not read.

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,22 +36,26 @@ type Config struct {
 	// loop, and must not block. Nil: no group has one.
 	Guard func(group string) (guardmember.Identity, bool)
 	// Follows reports whether a group is mirrored whatever Mirrors says, even without a guard member. It is called like Guard, and may be nil.
-	Follows  func(group string) bool
-	Interval time.Duration // between rounds of the mirror, positive
-	Metrics  prometheus.Registerer
-	Logger   *zap.Logger
+	Follows func(group string) bool
+	// AtKafka reports whether a group's home is Kafka. It must not block.
+	AtKafka   func(group string) bool
+	Retention time.Duration // of the daemon's offsets
+	Interval  time.Duration // between rounds of the mirror, positive
+	Metrics   prometheus.Registerer
+	Logger    *zap.Logger
 }
 
 // Bridge is the daemon's access to Kafka's own groups. It implements [coordinator.Adopter].
 type Bridge struct {
-	cfg       Config
-	client    Client
-	metrics   metrics
-	warnings  *zap.Logger       // sampled, since clients and the mirror retry without end
-	loop      *coordinator.Loop // set by [Bridge.Mirror], before the first request
-	pace      *pace
-	queues    queues                          // of looks
-	bothSides atomic.Pointer[map[string]bool] // never nil
+	cfg        Config
+	client     Client
+	metrics    metrics
+	warnings   *zap.Logger       // sampled, since clients and the mirror retry without end
+	loop       *coordinator.Loop // set by [Bridge.Mirror], before the first request
+	pace       *pace
+	queues     queues                          // of looks
+	retentions sync.Map                        // broker id to brokerRetention
+	bothSides  atomic.Pointer[map[string]bool] // never nil
 }
 
 // New registers the metrics. It starts nothing.

@@ -91,18 +91,25 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	if err := c.From.stopped(c.From.Read(ctx, group)[group]); err != nil {
 		return report, fmt.Errorf("the copy may be outdated: %w", err)
 	}
+	first := offsets.Sorted()[0]
+	if err := c.daemon().EndClaim(ctx, group, first.Topic, offsets[first].TopicID); err != nil {
+		return report, fmt.Errorf("the offsets are copied, but the command must be repeated: %w", err)
+	}
 	report.Copied = true
 	return report, nil
+}
+
+func (c *Copier) daemon() Side {
+	if c.From.IsKafka {
+		return c.To
+	}
+	return c.From
 }
 
 // refuseScaled refuses an application that is scaled in place: its state fits only the daemon's offsets. An older daemon has none, and a
 // copy needs no right to the group's configs.
 func (c *Copier) refuseScaled(ctx context.Context, group string) error {
-	daemon := c.From
-	if daemon.IsKafka {
-		daemon = c.To
-	}
-	if status, _ := (scaleclient.Client{Daemon: daemon.Client.Client}).Status(ctx, group); status.App != nil {
+	if status, _ := (scaleclient.Client{Daemon: c.daemon().Client.Client}).Status(ctx, group); status.App != nil {
 		return errors.New("the application is scaled in place: coordinatord streams export takes it to Kafka")
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -146,16 +145,9 @@ func (b *Bridge) DropDeleted(ctx context.Context, group string, present []image.
 		}
 	}
 	gone := partitionsOf(groups[0].Link).deleted(ownOffsets(&groups[0]), onKafka)
-	if len(gone) == 0 {
+	if len(gone) == 0 || groups[0].HasParks { // only these offsets lead to parked records
 		return nil
 	}
-	deletion := &image.OffsetDelete{Group: group}
-	for _, p := range slices.SortedFunc(maps.Keys(gone), comparePartitions) {
-		if n := len(deletion.Topics); n == 0 || deletion.Topics[n-1].Topic != p.Topic {
-			deletion.Topics = append(deletion.Topics, image.PartitionSet{Topic: p.Topic})
-		}
-		t := &deletion.Topics[len(deletion.Topics)-1]
-		t.Partitions = append(t.Partitions, p.Number)
-	}
+	deletion := &image.OffsetDelete{Group: group, Topics: gone.partitionSets()}
 	return b.loop.Replicate(ctx, []image.Record{deletion})[0]
 }

@@ -1,9 +1,11 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -56,6 +58,13 @@ func (b *Bridge) Look(ctx context.Context, names []string, use coordinator.Use) 
 }
 
 func (l *look) run(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if l.use == coordinator.ToDelete && l.cfg.AtKafka(name) {
+			if err := l.EndClaim(ctx, name); err != nil {
+				return err
+			}
+		}
+	}
 	groups, err := l.loop.Standings(names)
 	if err != nil {
 		return err
@@ -140,10 +149,10 @@ func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Grou
 		return l.besideMembers(ctx, g, onKafka)
 	case onKafka.Err != nil:
 		return l.blindly(ctx, g, onKafka.Err)
-	case l.use == coordinator.ToResume, upToDate(g.Link, onKafka.Offsets):
+	case l.use == coordinator.ToResume, upToDate(g.Link, onKafka.Offsets) && len(onKafka.Offsets) == 0 && deletesAtKafka(g.Link):
 		return nil
 	case g.Known() || len(onKafka.Offsets) > 0:
-		return l.take(ctx, g, onKafka.Offsets, onKafka.lookedUp)
+		return l.take(ctx, g, onKafka)
 	case l.use == coordinator.ToCommit && l.cfg.Upgraded() == nil: // it shares the commit's sync; the patrol replaces a lost link
 		l.loop.Propose(&image.Link{Group: g.Name, Sequence: 1, Looked: true})
 	case l.use.Joins():
@@ -154,11 +163,10 @@ func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Grou
 
 // besideMembers settles a request for a group that has members on Kafka.
 func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafka *Group) error {
-	groups, err := l.loop.Linked(ctx, []string{g.Name})
+	own, err := l.linked(ctx, g.Name)
 	if err != nil {
 		return err
 	}
-	own := &groups[0]
 	if g.Known() && !hasBaseline(own.Link) {
 		if err := l.link(ctx, runningOnKafka(own, onKafka.Offsets)); err != nil {
 			return err
@@ -166,7 +174,7 @@ func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafk
 	}
 	switch {
 	case l.use == coordinator.ToDelete: // it concerns only the daemon's group
-		return nil
+		return l.EndClaim(ctx, g.Name)
 	case l.use != coordinator.ToResume && wouldLoseProgress(own, l.viewsOf(own), onKafka.Offsets):
 		return fmt.Errorf("%w, which lacks the daemon's offsets: stop them, or delete the daemon's group", errMembersOnKafka)
 	case !onKafka.Guarded && l.cfg.OnKafka != nil && l.cfg.OnKafka(g.Name):
@@ -183,7 +191,7 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 	switch {
 	case errors.Is(cause, kerr.UnstableOffsetCommit):
 		return fmt.Errorf("a transaction holds offsets of the group on Kafka: %w", cause)
-	case !g.Known() && (!denied || l.cfg.MustAdopt()):
+	case (!denied || l.cfg.MustAdopt()) && (!g.Known() || l.needsKafkasOffsets(ctx, g)):
 		return fmt.Errorf("cannot read the group on Kafka: %w", cause)
 	case l.use.Reads(), l.use == coordinator.ToResume, l.use == coordinator.ToDelete && !g.Known():
 		return nil
@@ -209,25 +217,44 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 	return l.link(ctx, next)
 }
 
-// take stores the offsets that clients have committed on Kafka, and then the new baseline. After a crash in between, the next look finds
-// them equal on both sides. A read only returns them.
-func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka Offsets, lookedUp []string) error {
-	groups, err := l.loop.Linked(ctx, []string{g.Name})
-	if err != nil {
+// needsKafkasOffsets reports whether a request would miss offsets of a known group that only Kafka still has.
+func (l *look) needsKafkasOffsets(ctx context.Context, g coordinator.Standing) bool {
+	if g.Link == nil || g.Link.Topics == nil && g.Exists || l.use == coordinator.ToResume || l.use == coordinator.ToDelete || l.use == coordinator.ToCommit && g.Exists {
+		return false
+	}
+	own, err := l.linked(ctx, g.Name)
+	return err != nil || isCopy(own) && !own.Exists || len(expiredHere(own, l.covered(own))) > 0
+}
+
+// take follows the deletions on Kafka. It stores the offsets that clients have committed there or that have expired only here, and then
+// the new baseline. After a crash in between, the next look finds them equal on both sides. A read only returns them.
+func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka *Group) error {
+	own, err := l.linked(ctx, g.Name)
+	switch {
+	case err != nil:
 		return err
-	}
-	own := &groups[0]
-	if own.Link != g.Link { // the offsets may be the mirror's
+	case own.Link != g.Link && l.unaffected(own, g.Link, onKafka.Offsets):
+		return nil
+	case own.Link != g.Link: // the offsets may be the mirror's
 		return errLinkChanged
+	case l.use == coordinator.ToDelete && isCopy(own) && !own.Exists:
+		return nil
 	}
-	taken := toTake(own, l.viewsOf(own), onKafka)
-	unknown := slices.DeleteFunc(taken.Topics(), func(name string) bool { return slices.Contains(lookedUp, name) })
+	if followed, err := l.followDeletion(ctx, own, onKafka); followed || err != nil {
+		return cmp.Or(err, errLinkChanged)
+	}
+	covered := l.covered(own)
+	taken := l.restorable(ctx, own, covered, onKafka)
+	maps.Copy(taken, toTake(own, l.viewsOf(own), onKafka.Offsets))
+	unknown := slices.DeleteFunc(taken.Topics(), func(name string) bool { return slices.Contains(onKafka.lookedUp, name) })
 	if err := l.refresh(ctx, unknown); err != nil {
 		return err
 	}
 	topics := l.withIDs(taken)
 	if l.use.Reads() {
-		l.found[g.Name] = topics
+		if topics != nil {
+			l.found[g.Name] = topics
+		}
 		return nil
 	}
 	if topics != nil {
@@ -240,13 +267,31 @@ func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka Offsets
 			defer l.cfg.Adopted(g.Name)
 		}
 	}
+	if l.use.Starts() {
+		l.warnOfKept(own, covered, onKafka.Offsets)
+	}
 	// The deletion of a group that has moved back must not reach Kafka.
-	return l.link(ctx, rebased(own, onKafka, topics != nil && (l.use.Starts() || !g.Known())))
+	next := rebased(own, onKafka.Offsets, topics != nil && (l.use.Starts() || !g.Known()))
+	maps.Copy(covered, taken)
+	carryOver(own, covered, next)
+	next.Terms = termsAfter(own, l.use)
+	if sameLink(own.Link, next) {
+		return nil
+	}
+	return l.link(ctx, next)
+}
+
+// unaffected reports whether a look that began with an earlier link has nothing to do. The mirror changes the link of a busy group often.
+func (l *look) unaffected(own *coordinator.LinkedGroup, earlier *image.Link, onKafka Offsets) bool {
+	return upToDate(earlier, onKafka) && own.Link != nil && own.Link.Terms == termsAfter(own, l.use) && len(toRestore(own, l.covered(own), onKafka)) == 0
 }
 
 // store commits offsets in an empty group, and keeps the sequence of own.Link current.
 func (l *look) store(ctx context.Context, own *coordinator.LinkedGroup, topics []image.OffsetTopic) error {
 	adoption := &image.OffsetAdopt{Group: own.Name, CommitTime: l.cfg.Clock.Now().UnixMilli(), Topics: topics}
+	if l.use == coordinator.ToDelete && isCopy(own) { // it stays a copy
+		adoption.CommitTime = own.Link.Terms.CopiedCommit
+	}
 	var record image.Record = adoption.Commit()
 	switch err := l.cfg.Upgraded(); {
 	case own.Exists || own.Link != nil:
@@ -256,19 +301,27 @@ func (l *look) store(ctx context.Context, own *coordinator.LinkedGroup, topics [
 		return err
 	}
 	l.loop.SeeTopics(topics)
-	return l.replicate(ctx, record)
+	return l.replicateOne(ctx, record)
 }
 
 // link stores a link, unless a daemon of the cluster would not know the record.
-func (l *look) link(ctx context.Context, link *image.Link) error {
-	if l.cfg.Upgraded() == nil {
-		return l.replicate(ctx, link)
+func (b *Bridge) link(ctx context.Context, link *image.Link) error {
+	if b.cfg.Upgraded() == nil {
+		return b.replicateOne(ctx, link)
 	}
 	return nil
 }
 
-func (l *look) replicate(ctx context.Context, record image.Record) error {
-	if err := l.loop.Replicate(ctx, []image.Record{record})[0]; err != nil {
+func (b *Bridge) linked(ctx context.Context, group string) (*coordinator.LinkedGroup, error) {
+	groups, err := b.loop.Linked(ctx, []string{group})
+	if err != nil {
+		return nil, err
+	}
+	return &groups[0], nil
+}
+
+func (b *Bridge) replicateOne(ctx context.Context, record image.Record) error {
+	if err := b.loop.Replicate(ctx, []image.Record{record})[0]; err != nil {
 		return fmt.Errorf("%w: %w", errLinkChanged, err)
 	}
 	return nil

@@ -101,7 +101,9 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 		case theirs.HasMembers && !g.HasMembers:
 			links = append(links, runningOnKafka(&groups[i], theirs.Offsets))
 		default:
-			links = append(links, rebased(&groups[i], theirs.Offsets, false))
+			next, covered := rebased(&groups[i], theirs.Offsets, false), b.covered(&groups[i])
+			carryOver(&groups[i], covered, next)
+			links = append(links, next)
 		}
 	}
 	b.loop.Replicate(ctx, links)

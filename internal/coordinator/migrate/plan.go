@@ -168,6 +168,6 @@ func (all linkedPartitions) link(group string) *image.Link {
 
 // sameLink compares all but the sequence; old may be nil.
 func sameLink(old, l *image.Link) bool {
-	return old != nil && !l.Drop && old.Mirrored == l.Mirrored && old.Deleted == l.Deleted && old.Looked == l.Looked && old.LastCommit == l.LastCommit &&
+	return old != nil && !l.Drop && old.Mirrored == l.Mirrored && old.Deleted == l.Deleted && old.Looked == l.Looked && old.LastCommit == l.LastCommit && old.Terms == l.Terms &&
 		slices.EqualFunc(old.Topics, l.Topics, func(a, b image.LinkedTopic) bool { return a.Name == b.Name && slices.Equal(a.Partitions, b.Partitions) })
 }

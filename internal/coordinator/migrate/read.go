@@ -27,6 +27,8 @@ type Group struct {
 	notClassic bool     // by the response to DescribeGroups
 	broker     int32    // its coordinator, or noBroker
 	lookedUp   []string // topics for which reading.lookUp has succeeded
+	// expiresAsGroup is true for a classic group that has had members. Its retention begins when it becomes empty, and no commit renews it.
+	expiresAsGroup bool
 }
 
 const noBroker = -1
@@ -214,6 +216,7 @@ func setClassic(resp *kmsg.DescribeGroupsResponse, groups map[string]*Group) {
 			}
 			g.Err = nil
 			g.setState(d.State, clientIDs)
+			g.expiresAsGroup = d.ProtocolType != ""
 			g.notClassic = g.HasMembers && clientIDs == nil // dev's fake Kafka describes a consumer group without its members
 		}
 	}

@@ -123,7 +123,8 @@ func startRealKafka(t *testing.T, o realkafka.Options) string {
 	return kafka.Bootstrap()
 }
 
-// Even groups move by the commands, odd groups by adoption and the mirror alone.
+// Even groups move by the commands, odd groups by adoption and the mirror alone. Half of the exported ones lose their copy on the
+// daemon before they start on Kafka.
 func TestMigrationOfFiftyGroups(t *testing.T) {
 	kafka := sideAt(t, startRealKafka(t, realkafka.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}))
 	_, err := kafka.CreateTopic(testContext(t), movingPartitions, 1, nil, "t")
@@ -164,6 +165,7 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 			assert.LessOrEqual(t, committed, handled, "Kafka could take %s over without a loss", g.name)
 		}
 	})
+	daemon := sideAt(t, d.Bootstrap)
 	for _, way := range []struct{ name, to, command, flag string }{{"the daemon", d.Bootstrap, "import", "--from"}, {"Kafka", kafka.addr, "export", "--to"}} {
 		for i, g := range groups {
 			g.stop()
@@ -172,6 +174,10 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 				require.Equal(t, exitOK, r.code, r.stderr)
 			} else {
 				g.awaitOnKafka(kafka, g.handledSoFar())
+			}
+			if i%4 == 0 && way.command == "export" {
+				daemon.remove(g.name)
+				daemon.awaitMirrorRound(kafka)
 			}
 			g.start(way.to, kgo.NewOffset().AtEnd())
 			if moved := i + 1; moved%(movingGroups/2) == 0 {
@@ -185,7 +191,6 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 		g.stop()
 		repeated += g.repeated
 	}
-	daemon := sideAt(t, d.Bootstrap)
 	for _, name := range names {
 		daemon.remove(name)
 	}
