@@ -13,20 +13,28 @@ import (
 // offsets while retention goes on. A fetch of its offsets therefore looks up the log starts first; see [image.PartitionImage.Fold]. The
 // export, the mirror and a return to Kafka all read offsets by such a fetch.
 
-// logStartTimeout is how long a fetch, and the requests after it on its connection, wait for Kafka.
-const logStartTimeout = 2 * time.Second
+const (
+	// logStartTimeout is how long a fetch, and the requests after it on its connection, wait for Kafka.
+	logStartTimeout = 2 * time.Second
+	// logStartRetry is the pause before a failed lookup is repeated.
+	logStartRetry = 250 * time.Millisecond
+	// logStartValid is how long a result counts as known. So one that comes too late for a fetch serves its retry.
+	logStartValid = 5 * time.Second
+)
 
 // folder holds the fetches that wait for log start offsets, during one term of leadership.
 type folder struct {
 	reign   *kind.Reign
 	answer  func(*event.Fetch)
 	waiting []*waitingFetch
-	starts  map[logName]logStart // the last results, which stand in when a lookup fails
+	starts  map[logName]logStart // the last results
 }
 
 type waitingFetch struct {
 	fetch   event.Fetch
 	missing map[event.Ask]bool
+	failed  []event.Ask // those of missing that are to be repeated
+	until   time.Duration
 	timer   kind.Deadline
 }
 
@@ -38,10 +46,8 @@ type logName struct {
 type logStart struct {
 	id     image.TopicID
 	offset int64
+	at     time.Duration
 }
-
-// hasLeftFrontiers reports whether a group, which may be nil, has frontiers that no range group maintains.
-func hasLeftFrontiers(im *image.Group) bool { return len(rangePartitions(im)) > 0 && !im.IsRange() }
 
 // await reports whether a fetch needs lookups, after which it is answered.
 func (f *folder) await(fetch *event.Fetch) bool {
@@ -49,30 +55,42 @@ func (f *folder) await(fetch *event.Fetch) bool {
 	if len(missing) == 0 {
 		return false
 	}
-	w := &waitingFetch{fetch: *fetch, missing: missing}
-	w.timer.Action = func() { f.answer(f.release(w)) }
-	f.reign.Timers.Arm(&w.timer, f.reign.Now+logStartTimeout)
+	w := &waitingFetch{fetch: *fetch, missing: missing, until: f.reign.Now + logStartTimeout}
+	w.timer.Action = func() { f.retry(w) }
+	f.reign.Timers.Arm(&w.timer, f.reign.Now+logStartRetry)
 	f.reign.Parked++
 	f.waiting = append(f.waiting, w)
 	return true
+}
+
+// retry repeats the failed lookups of a fetch, or answers it without them when its time is over.
+func (f *folder) retry(w *waitingFetch) {
+	if f.reign.Now >= w.until {
+		f.answer(f.release(w))
+		return
+	}
+	f.reign.Effects.Asks = append(f.reign.Effects.Asks, w.failed...)
+	w.failed = nil
+	f.reign.Timers.Arm(&w.timer, f.reign.Now+logStartRetry)
 }
 
 // lookUp asks for the log starts of the uneven partitions that a fetch names, and returns those lookups.
 func (f *folder) lookUp(groups []event.FetchGroup) (asked map[event.Ask]bool) {
 	for i := range groups {
 		im := f.reign.Durable.Group(groups[i].Group)
-		if !hasLeftFrontiers(im) {
+		if im == nil || im.Ranges == nil {
 			continue
-		}
-		if asked == nil {
-			asked = make(map[event.Ask]bool)
 		}
 		for _, pi := range im.Ranges.Partitions {
 			ask := event.Ask{Group: im.Name, Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, At: event.AskEarliest}
-			if !asked[ask] && pi.Spread() > 0 && namesPartition(&groups[i], pi) {
-				asked[ask] = true
-				f.reign.Effects.Asks = append(f.reign.Effects.Asks, ask)
+			if !im.NeedsFold(pi) || asked[ask] || !namesPartition(&groups[i], pi) {
+				continue
 			}
+			if asked == nil {
+				asked = make(map[event.Ask]bool)
+			}
+			asked[ask] = true
+			f.reign.Effects.Asks = append(f.reign.Effects.Asks, ask)
 		}
 	}
 	return asked
@@ -94,12 +112,18 @@ func (f *folder) release(w *waitingFetch) *event.Fetch {
 
 // listed takes the results of any lookups, and answers the fetches that have all of theirs.
 func (f *folder) listed(answers []event.ListedOffset) {
-	for i := range answers {
-		f.remember(&answers[i])
+	for _, a := range answers {
+		if a.At == event.AskEarliest && isFinal(a.Code) {
+			f.starts[logName{a.Topic, a.Partition}] = logStart{a.ID, a.Offset, f.reign.Now}
+		}
 	}
 	for _, w := range slices.Clone(f.waiting) {
-		for i := range answers {
-			delete(w.missing, answers[i].Ask)
+		for _, a := range answers {
+			if isFinal(a.Code) {
+				delete(w.missing, a.Ask)
+			} else if w.missing[a.Ask] && !slices.Contains(w.failed, a.Ask) {
+				w.failed = append(w.failed, a.Ask)
+			}
 		}
 		if len(w.missing) == 0 {
 			f.answer(f.release(w))
@@ -107,21 +131,14 @@ func (f *folder) listed(answers []event.ListedOffset) {
 	}
 }
 
-func (f *folder) remember(a *event.ListedOffset) {
-	name := logName{a.Topic, a.Partition}
-	_, known := f.starts[name]
-	switch {
-	case a.At != event.AskEarliest:
-	case a.Code == image.None:
-		f.starts[name] = logStart{a.ID, a.Offset}
-	case !known && (a.Code == image.TopicAuthorizationFailed || a.Code == image.UnknownTopicID): // no retry would help
-		f.starts[name] = logStart{id: a.ID}
-	}
+// isFinal reports whether a lookup has succeeded, or would fail again. The offset of a failed one raises nothing.
+func isFinal(code image.Code) bool {
+	return code == image.None || code == image.TopicAuthorizationFailed || code == image.UnknownTopicID
 }
 
 // fold raises the fetched offsets of a group, which may be nil. It reports whether it knew all the log starts that matter.
 func (f *folder) fold(im *image.Group, topics []event.FetchedTopic) (known bool) {
-	if !hasLeftFrontiers(im) {
+	if im == nil || im.Ranges == nil {
 		return true
 	}
 	known = true
@@ -129,13 +146,13 @@ func (f *folder) fold(im *image.Group, topics []event.FetchedTopic) (known bool)
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			pi := im.Ranges.Partition(t.Topic, t.ID, p.Partition)
-			if pi == nil || p.Offset < 0 || pi.Spread() == 0 {
+			if pi == nil || p.Offset < 0 || !im.NeedsFold(pi) {
 				continue
 			}
 			start, ok := f.starts[logName{t.Topic, p.Partition}]
-			if !ok || start.id != pi.ID {
-				known = false
-			} else if at := pi.Fold(start.offset); at.Offset > p.Offset {
+			ok = ok && start.id == pi.ID
+			known = known && ok && f.reign.Now-start.at <= logStartValid
+			if at := pi.Fold(start.offset); ok && at.Offset > p.Offset {
 				*p = event.FetchedPartition{Partition: p.Partition, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch}
 			}
 		}

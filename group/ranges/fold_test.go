@@ -64,4 +64,32 @@ func TestNoClientGetsOneOffsetOfLanesWithoutALogStart(t *testing.T) {
 	retried := w.fetchAllAs(new("c"))
 	w.pass(3 * time.Second)
 	require.Equal(t, start, w.fetchedGroup(retried).Topics[0].Partitions[0].Offset, "a late result serves the retry")
+
+	w.pass(time.Minute)
+	outdated := w.fetchAllAs(new("c"))
+	w.pass(3 * time.Second)
+	require.Equal(t, image.CoordinatorLoadInProgress, w.fetchedGroup(outdated).Code)
+}
+
+func TestAFailedLookupOfTheLogStartIsRepeated(t *testing.T) {
+	w := stoppedApart(t)["a parked key"]
+	start := w.committed(0) + 10
+	w.logOf("t", 0)[0] = start
+	w.silent = true
+	req := w.fetchAllAs(nil)
+	w.Step(event.OffsetsListed{Group: w.group, Answers: []event.ListedOffset{{Ask: w.asked[0], Offset: -1, Code: image.CoordinatorNotAvailable}}})
+	w.asked, w.silent = nil, false
+	w.pass(time.Second)
+	require.Equal(t, start, w.fetchedGroup(req).Topics[0].Partitions[0].Offset)
+}
+
+func TestTheReaderOfAMergedPartitionGetsThePresentLogStart(t *testing.T) {
+	w := parkedWorld(t, 1)
+	w.consumers[0].silent = true
+	w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: lane.Off, EndParks: true})
+	w.run(15 * time.Second)
+	w.requireWhole()
+	start := w.committed(0) + 10
+	w.logOf("t", 0)[0] = start
+	require.Equal(t, start, w.committed(0))
 }
