@@ -43,6 +43,8 @@ type Holding struct {
 	// Own is a result: the member itself is among the readers, with a Fetch version of at most Version.
 	Own     bool
 	Version int16
+	// UnknownLibrary is a result: the daemon does not know the client library of some reader.
+	UnknownLibrary bool
 	// Gap is a result: the content of [Holding.GapOffsets].
 	Gap Gap
 }

@@ -21,7 +21,7 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyOffsetDelete(r)
 		st.trimLaneGuard(r.Group)
 	case *GroupMeta:
-		o = st.applyMeta(r)
+		o = st.followMembers(r.Group, r.StateTime, func() Outcome { return st.applyMeta(r) })
 		st.trimLaneGuard(r.Group)
 	case *GroupDelete:
 		o = st.applyGroupDelete(r)
@@ -51,18 +51,20 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.applyLaneGuard(r)
 	case *ParkUpdate:
 		o = st.applyParkUpdate(r)
+	case *PositionUpdate:
+		o = st.applyPositionUpdate(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
 	case *ViewGrowth:
 		st.applyViewGrowth(r)
 	case *RangeUpdate:
-		o = st.applyRangeUpdate(index, r)
+		o = st.followMembers(r.Group, r.Time, func() Outcome { return st.applyRangeUpdate(index, r) })
 		st.trimLaneGuard(r.Group)
 	case *ConsumerUpdate:
-		o = st.applyConsumerUpdate(r)
+		o = st.followMembers(r.Group, r.Time, func() Outcome { return st.applyConsumerUpdate(r) })
 		st.trimLaneGuard(r.Group)
 	case *StreamsUpdate:
-		o = st.applyStreamsUpdate(r)
+		o = st.followMembers(r.Group, r.Time, func() Outcome { return st.applyStreamsUpdate(r) })
 	case *RangeCommit:
 		o = st.applyRangeCommit(r)
 	case *OffsetRest:
@@ -169,6 +171,7 @@ func (st *State) applyImage(r *GroupImage) {
 	if r.Streams != nil {
 		st.restoreStreams(im, r.Streams)
 	}
+	im.setPositions(r.Positions)
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())
 	}

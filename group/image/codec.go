@@ -55,6 +55,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuard), r)
 	case *ParkUpdate:
 		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
+	case *PositionUpdate:
+		return appendPositionUpdate(append(dst, codec.Format, codec.KindPositionUpdate), r)
 	case *LaneSwitch:
 		return appendLaneSwitch(dst, r)
 	case *GroupImage:
@@ -209,6 +211,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readOffsetRest(&r, kind)
 	case codec.KindAdvance:
 		rec = readAdvanceRecord(&r)
+	case codec.KindPositionUpdate:
+		rec = readPositionUpdate(&r)
 	case codec.KindTaggedImage:
 		rec = readTaggedImage(&r, sections)
 	default:

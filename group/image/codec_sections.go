@@ -18,6 +18,7 @@ type section struct {
 
 // sections lists the sections of this release, ascending by tag.
 var sections = []section{
+	positionsSection,
 	transactionalSection,
 }
 

@@ -18,6 +18,7 @@ type Group struct {
 	Consumers    *Consumers // nil: the group is not a consumer group
 	Streams      *Streams   // nil: the group is not a streams group
 	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
+	Positions    *Positions // of partitions without a commit; nil: none
 
 	index map[string]int // member id → index in Members; nil for a small group
 	place int            // index in State.order
@@ -124,6 +125,7 @@ func (im *Group) fill(r *GroupImage) {
 	}
 	r.Topics = topics
 	r.Shared = im.Ranges.image()
+	r.Positions = im.Positions
 	r.Staged = im.Staged
 	r.Consumers = im.Consumers
 	r.Streams = im.Streams

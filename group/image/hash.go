@@ -34,6 +34,9 @@ func (h hasher) group(r *GroupImage) {
 	for i := range r.Meta.Members {
 		h.member(&r.Meta.Members[i])
 	}
+	if r.Positions != nil {
+		h.bytes(appendPositions(nil, r.Positions))
+	}
 	h.number(int64(len(r.Topics)))
 	for _, t := range r.Topics {
 		h.text(t.Name)

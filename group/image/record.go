@@ -114,6 +114,8 @@ type GroupImage struct {
 
 	Consumers *Consumers // nil: the group is not a consumer group
 	Streams   *Streams   // nil: the group is not a streams group
+
+	Positions *Positions `json:",omitempty"` // nil: none
 }
 
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.

@@ -270,6 +270,9 @@ func (g *Group) becomeConsumerGroup() bool {
 		}
 		return false
 	}
+	if !g.securesAll() { // the assignor of the consumer group may move any partition
+		return false
+	}
 	im := g.Image
 	r := &image.ConsumerUpdate{
 		Group: g.Name, Sequence: im.NextSequence(), Time: g.Wall, Begin: true, Protocol: kind.AssignorUniform,

@@ -69,6 +69,8 @@ type Group struct {
 	lanes       *laneState    // nil: plain members hold whole partitions only
 	promptUntil time.Duration // see [Group.promptCommits]
 
+	securing securing
+
 	timer kind.Deadline
 
 	work workerBalance
@@ -94,6 +96,7 @@ func (g *Group) Proceed() {
 		g.plan()
 		g.reconcile()
 	}
+	g.anticipateRevocations()
 	g.compose()
 	g.rearm()
 }

@@ -48,8 +48,11 @@ func (mb *member) inGeneration(generation int32) bool {
 		(mb.joined && generation == mb.oldGeneration || mb.profile != nil && generation < mb.generation)
 }
 
-// mustRejoin reports whether a member must be told to rejoin. It is false for a member that is already rejoining.
-func (g *Group) mustRejoin(mb *member) bool {
+// mustRejoin reports whether a member must be told to rejoin now.
+func (g *Group) mustRejoin(mb *member) bool { return g.needsRejoin(mb) && g.mayRejoin(mb) }
+
+// needsRejoin reports whether the target needs a member to rejoin. It is false for a member that is already rejoining.
+func (g *Group) needsRejoin(mb *member) bool {
 	switch {
 	case mb.joined || mb.joining > 0 || mb.Sync != 0:
 		return false

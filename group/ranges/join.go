@@ -258,6 +258,7 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 	if !in.wasMember {
 		if in.InstanceID == nil { // Kafka does not rebalance for a static member that restarts
 			g.promptUntil = g.Now + promptWithin
+			g.securing.noteRebalance(g.Now)
 		}
 		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // newWideLookWorld is like wideWorld, with inspections and without members.
@@ -21,43 +20,6 @@ func newWideLookWorld(t *testing.T, app application) *lookWorld {
 	w.rate, w.batchTime = 1, time.Second
 	w.spreads = true
 	return w
-}
-
-func TestASplitDoesNotResetAQuietPartitionWithoutACommit(t *testing.T) {
-	const quiet = 5
-	for name, tc := range map[string]struct {
-		refresh   lane.Refresh
-		failover  bool
-		end, want int64
-	}{
-		"its owner began at the end":            {refresh: lane.RefreshOnDemand, end: 7, want: 7},
-		"a new leader has seen it empty":        {refresh: lane.RefreshOnDemand, failover: true},
-		"the library may resume after a commit": {refresh: lane.RefreshOnExpiry, end: 7, want: -1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWideLookWorld(t, application{onlyProgress: true})
-			w.refresh = tc.refresh
-			w.logOf("t", quiet)[1] = tc.end
-			w.app.seek = func(number int32, committed int64) int64 {
-				if number == quiet && committed < 0 {
-					return w.logOf("t", quiet)[1]
-				}
-				return committed
-			}
-			w.grow(4, w.app)
-			if tc.failover {
-				w.Failover(true)
-			} else {
-				w.logOf("t", quiet)[1]++
-			}
-			w.run(10 * time.Second)
-			require.EqualValues(t, -1, w.committed(quiet))
-			w.burst(10_000)
-			w.run(40 * time.Second)
-			require.Equal(t, 1, w.describe().Lanes.Split, w.notes())
-			require.Equal(t, tc.want, w.committed(quiet))
-		})
-	}
 }
 
 func TestMembersThatCommitInTransactionsShareAHotPartition(t *testing.T) {

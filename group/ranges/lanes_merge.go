@@ -84,7 +84,7 @@ func (g *Group) beginMerge(col *column) {
 	l := g.lanes
 	m := &merge{keys: col.keys, since: g.Now, patience: g.levelPatience(), slack: min(3*g.lookupTime(col.keys...), maxSlack)}
 	switch caughtUp := g.caughtUp(col, nil); {
-	case col.mustMerge == "" && (g.Now < l.mergeAt || !caughtUp && g.hasRetried(col.keys...)):
+	case col.mustMerge == "" && (g.Now < l.mergeAt || !caughtUp && g.hasRetried(col.keys...) || g.whyUnsecured() != ""):
 		return
 	case !g.holdsLanes(col.keys):
 		m.revoking = true
@@ -227,7 +227,7 @@ func (g *Group) completeMerge(m *merge, col *column) {
 			g.levelLanes(key, pi)
 		case !g.Image.Uncommitted(pi):
 			repeated = g.levelLanes(key, pi)
-		case fallsBack && g.Config.Lanes.AllUpgraded(): // a reset to the log end would skip the backlog that the lanes have caused
+		case fallsBack && g.Config.Lanes.AllUpgraded() && !g.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
 			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
 		if pi := g.partitionOf(key); pi.HasParks() && col.mustMerge == "" {
@@ -319,6 +319,8 @@ func (g *Group) whyNotMerged(col *column) string {
 	case l.merges[col.keys[0]] != nil || !slices.ContainsFunc(col.keys, g.hasLanes):
 	case g.Now < l.mergeAt:
 		return prefix + l.notMerged + "; it is tried again at " + moment(g.Wall+(l.mergeAt-g.Now).Milliseconds())
+	case g.whyUnsecured() != "":
+		return prefix + "the merge " + g.whyUnsecured()
 	case !l.settled:
 		return prefix + "lanes of the group are still moving to other members"
 	}

@@ -89,6 +89,9 @@ func (g *Group) mirror() {
 	if !changed {
 		return
 	}
+	if g.workers != nil {
+		g.securing.noteRebalance(g.Now)
+	}
 	g.structure++
 	g.policies = nil
 	maps.DeleteFunc(g.starts, func(_ partKey, s *start) bool { return s.none })

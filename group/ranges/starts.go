@@ -51,6 +51,9 @@ func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 	if g.active && g.hasLanes(key) { // it was empty, so every reset policy gave this offset
 		return g.partitionOf(key).Frontier.LowWatermark(), true
 	}
+	if p := g.Image.Positions.Find(key.topic, key.id, key.partition); p.Secured() {
+		return keyrange.Position{Offset: p.Resume, LeaderEpoch: keyrange.NoLeaderEpoch}, true
+	}
 	if s := g.starts[key]; s != nil && s.resolved {
 		return s.position, true
 	}

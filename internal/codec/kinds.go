@@ -57,7 +57,8 @@ const (
 	KindParkImage   = 40 // a GroupImage with parked slots
 	KindParkOptions = 41 // as KindLaneOptions, with the time after which a stalled group is probed
 
-	KindTaggedImage = 44 // a GroupImage with tagged sections
+	KindTaggedImage    = 44 // a GroupImage with tagged sections
+	KindPositionUpdate = 45 // the positions of a group's partitions without a commit
 
 	KindLevelSwitch = 47 // as KindParkOptions, for lanes that are off and merge only once they are level
 

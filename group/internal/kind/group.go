@@ -35,6 +35,8 @@ type Group struct {
 
 	Loads Loads
 
+	PositionWrites PositionWrites
+
 	Commits guard.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }
 

@@ -63,9 +63,3 @@ func (t *TopicLanes) Usable(c lane.Client, joinedAt time.Duration) (count int32,
 	}
 	return count, 0
 }
-
-// KnowsLibrary reports whether a survey has found a client of the scope to use a library whose habits the daemon knows.
-func (t *TopicLanes) KnowsLibrary(c lane.Client) bool {
-	refresh := t.rises[c].refresh
-	return refresh == lane.RefreshOnDemand || refresh == lane.RefreshThrottled
-}

@@ -339,6 +339,8 @@ func recordText(r image.Record) string {
 		return fmt.Sprintf("a table: %+v", *r.Table)
 	case *image.ParkUpdate:
 		return fmt.Sprintf("a change of parks: %+v", r.Changes)
+	case *image.PositionUpdate:
+		return fmt.Sprintf("positions: %+v", r.Positions)
 	case *image.LaneSwitch:
 		return fmt.Sprintf("a switch: %+v", *r)
 	case *image.RangeUpdate:

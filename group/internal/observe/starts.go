@@ -1,0 +1,82 @@
+package observe
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// beginPatience is when an owner counts as having begun although that was not seen: the default of max.poll.interval.ms.
+const beginPatience = 5 * time.Minute
+
+// Start is the knowledge of where the owner of a whole partition has begun.
+type Start struct {
+	Member    string
+	GrantedAt time.Duration
+	Offset    int64 // it has not begun below; -1: not known
+	Exact     bool  // it began there
+	// Unasked says that it has not asked for its offset since the grant, and so has not applied its reset policy.
+	Unasked bool
+}
+
+// StartOf returns the start of the present owner of a whole partition.
+func (g *Group) StartOf(topic string, partition int32) Start {
+	h := g.holdings[part{topic, partition, keyrange.Whole()}]
+	if h == nil || h.sequence != g.sequence {
+		return Start{Offset: -1}
+	}
+	s := Start{Member: h.member.id, GrantedAt: h.GrantedAt, Offset: -1, Unasked: h.timing == timely && !h.told && !h.kept && len(g.renamed) == 0}
+	if h.FirstKnown {
+		s.Offset, s.Exact = h.First, true
+	} else if h.LowestKnown {
+		s.Offset = h.Lowest
+	}
+	return s
+}
+
+// LacksStart reports whether an inspection could show the start of a partition that was granted without a commit.
+func (g *Group) LacksStart() bool {
+	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.low.Offset < 0 && !h.judged })
+}
+
+// HasBegun reports whether the owners of a partition have their positions in memory, and have had them for some time.
+func (g *Group) HasBegun(topic string, partition int32, steady, now time.Duration) bool {
+	if g.behind || now-g.changedAt < steady {
+		return false
+	}
+	begun := func(h *holding) bool { return h.told && (h.Fetched || h.FirstKnown) }
+	if h := g.holdings[part{topic, partition, keyrange.Whole()}]; h != nil && h.sequence == g.sequence {
+		return begun(h) || now-h.GrantedAt >= beginPatience
+	}
+	owned, all := false, true
+	for _, h := range g.held {
+		if h.topic == topic && h.partition == partition {
+			owned, all = true, all && begun(h)
+		}
+	}
+	return owned && all || now-g.changedAt >= beginPatience
+}
+
+// resumption is the evidence of how the members read a committed offset.
+type resumption struct{ at, after bool }
+
+// takeStart takes the facts of an inspection that positions depend on.
+func (g *Group) takeStart(h *holding, found *event.Holding) {
+	if found.Own {
+		h.member.unknownLibrary = found.UnknownLibrary
+	}
+	if found.LowestKnown && h.timing == timely && !h.LowestKnown {
+		h.Lowest, h.LowestKnown = found.Lowest, true
+	}
+	if h.FirstKnown && h.low.Offset >= 0 {
+		g.resumes.at = g.resumes.at || h.First == h.low.Offset
+		g.resumes.after = g.resumes.after || h.First == h.high+1
+	}
+}
+
+// MayResumeAfter reports whether some member may begin one offset after the committed one.
+func (g *Group) MayResumeAfter() bool {
+	return !g.resumes.at && (g.resumes.after || slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.unknownLibrary }))
+}
