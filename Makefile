@@ -17,6 +17,7 @@ PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_a
 LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit fall_back_past_commit backlog_ignored
 PROBE_PLANTS = no_witness trial_leaks
 PARK_PLANTS = merge_passes_park park_forgotten parked_in_interim parked_loss_unseen skips_backlog
+POSITION_PLANTS = reset_passes_park fold_below_start
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
 HOME_PLANTS = lease_ignored offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned takeover_unrevoked
 FENCE_PLANTS = blind_serves draining_serves position_unchecked purge_uncapped witness_ignored
@@ -370,6 +371,7 @@ selftest-ranges: ## part: plant faults in range groups and transactions
 selftest-lanes: ## part: plant faults in lanes, parked keys and probes
 	@$(call each-plant,$(LANE_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -expect-violation -seed $(SEED) -steps 3000000)
 	@$(call each-plant,$(PARK_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -world parks -expect-violation -seed $(SEED) -steps 6000000)
+	@$(call each-plant,$(POSITION_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -world operators -expect-violation -seed $(SEED) -steps 3000000)
 	@$(call each-plant,$(PROBE_PLANTS),$(GO) run -tags plant ./internal/test/sim/cmd/sim -lanes -world probes -expect-violation -seed $(SEED) -steps 6000000)
 
 .PHONY: selftest-consumer

@@ -1,12 +1,15 @@
 package image
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // Fold returns the one position that stands for all slots of a partition: the lowest, but not below the log start offset unless all
 // unparked slots are. Below the log start a consumer follows auto.offset.reset, and latest would skip the records of keys that have lost none.
 func (p *PartitionImage) Fold(logStart int64) keyrange.Position {
 	low := p.Frontier.LowWatermark()
-	if high, _ := p.UnparkedFrontier().High(keyrange.Whole()); low.Offset < logStart && logStart <= high.Offset {
+	if high, _ := p.UnparkedFrontier().High(keyrange.Whole()); low.Offset < logStart && logStart <= high.Offset && !plant.FoldBelowStart {
 		return keyrange.Position{Offset: logStart, LeaderEpoch: keyrange.NoLeaderEpoch}
 	}
 	return low

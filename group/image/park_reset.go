@@ -1,6 +1,9 @@
 package image
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // A reset names one offset for a partition, and says nothing of the records that wait there under a parked key. So it may lower a parked
 // slot, but never raises one.
@@ -27,7 +30,7 @@ func (st *State) resetBesideParks(im *Group, t *OffsetTopic, now int64) *OffsetT
 	rest := &OffsetTopic{Name: t.Name, ID: t.ID, Partitions: make([]OffsetPartition, 0, len(t.Partitions))}
 	for _, at := range t.Partitions {
 		switch _, passed := st.ParkedBelow(im, t, &at); {
-		case !passed:
+		case !passed, plant.ResetPassesPark:
 			rest.Partitions = append(rest.Partitions, at)
 		case at.Offset >= 0: // the leader refuses a negative one, unless the park was still in flight
 			p := im.Ranges.Partition(t.Name, st.PresentID(t.Name, t.ID), at.Partition)

@@ -42,6 +42,12 @@ const (
 	SkipsBacklog     = false // skips all waiting records of a key where one was named
 )
 
+// Faults against the rule of positions, which `make selftest` must find.
+const (
+	FoldBelowStart  = false // gives a partition the offset of its slowest slot, although the log start has passed only that
+	ResetPassesPark = false // lets a reset or an import raise a parked slot
+)
+
 // Faults of probes, which `make selftest` must find.
 const (
 	NoWitness  = false // blames a record although no other has passed between its failures

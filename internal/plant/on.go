@@ -48,6 +48,9 @@ var (
 	ParkedLossUnseen = named("parked_loss_unseen")
 	SkipsBacklog     = named("skips_backlog")
 
+	FoldBelowStart  = named("fold_below_start")
+	ResetPassesPark = named("reset_passes_park")
+
 	GrowthUnseen = named("growth_unseen")
 	NullReleases = named("null_releases")
 	StrictEpoch  = named("strict_epoch")

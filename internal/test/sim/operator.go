@@ -88,27 +88,28 @@ func (w *world) deleteOffset(p *partition) {
 	w.newOperator().conn.send("delete offset", func(id event.ReqID) event.Event { d.Req = id; return d }, time.Second, func(event.Result) {})
 }
 
-// export gives Kafka the offsets of a stopped group. A consumer there then handles and commits up to n records of each partition.
+// export reads the offsets of a stopped group as the export, the mirror and a return do, and gives them to Kafka. A consumer there then
+// commits up to n more records of each partition.
 func (w *world) export(n int64) {
 	if !w.stopped() || len(w.oracle.seen) > 0 {
 		return
 	}
-	for p := range w.kafka.partitions {
-		offset := w.offsetForKafka(p)
-		if offset < 0 {
-			continue
+	f := event.Fetch{RequireStable: true, Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, All: true}}}
+	sent, records := w.now, len(w.cluster.log)
+	w.newOperator().conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, time.Second, func(res event.Result) {
+		r, ok := res.(event.FetchResult)
+		if !ok || len(w.cluster.log) > records { // another command has overtaken it
+			return
 		}
-		w.stats.add(OffsetExported)
-		w.oracle.checkOffset(p, offset, "an export")
-		p.view.onKafka = new(min(max(offset, p.start)+n, p.end()))
-	}
-}
-
-// offsetForKafka returns the offset that an export and the mirror write; -1: none.
-func (w *world) offsetForKafka(p *partition) int64 {
-	offset, ok := w.oracle.offset(p)
-	if !ok {
-		return -1
-	}
-	return offset
+		for _, t := range r.Groups[0].Topics {
+			for _, got := range t.Partitions {
+				if p := w.kafka.partition(t.Topic, got.Partition); got.Code == image.None && got.Offset >= 0 {
+					w.stats.add(OffsetExported)
+					w.oracle.checkOffset(p, got.Offset, "an export")
+					w.oracle.checkInLog(p, got.Offset, p.startAt(sent), "Kafka")
+					p.view.onKafka = new(min(max(got.Offset, p.start)+n, p.end()))
+				}
+			}
+		}
+	})
 }

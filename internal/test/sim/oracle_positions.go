@@ -71,6 +71,7 @@ func (o *oracle) takeReset(p *partition, to int64) {
 	for at := p.start; at < p.end(); at++ {
 		r := &p.records[at]
 		switch {
+		case at < to && o.wasParked(r.key):
 		case at < to:
 			r.done = true
 		case replays && r.done:
@@ -171,6 +172,8 @@ func (o *oracle) checkStart(h *numbered, told int64) {
 	w, p := o.w, h.means.part
 	switch {
 	case h.outOfStep() || !w.ep.Setting.Lanes.Latest:
+	case told >= 0 && !h.means.isLane():
+		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
 	case told < 0 && p.view.begun > 0 && !w.lanes.kafkaRebalances():
 		for at := p.start; at < h.next; at++ {
 			if r := &p.records[at]; !r.done && h.means.slots.Has(r.key.slot) {
