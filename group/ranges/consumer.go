@@ -229,6 +229,9 @@ func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
 	case code != image.None:
 		result = &event.ConsumerHeartbeatResult{Code: code}
 	case joined:
+		if h.Epoch == event.EpochJoin { // the member did not exist when the report arrived, and may never send another
+			mb.reported.Note(h.Owned)
+		}
 		g.parkSync(mb, req)
 		return
 	default:

@@ -48,3 +48,9 @@ func TestNoMemberKeepsADeletedTopic(t *testing.T) {
 		require.NoError(t, Consumers.Play(episode, new(Stats), new(strings.Builder)))
 	}
 }
+
+// In this episode the first grant of a new member is of a topic that is recreated before the member hears of it. Its only report of owned
+// partitions is that of its join.
+func TestAMemberThatNeverHeardOfADeletedTopicGetsItsSuccessor(t *testing.T) {
+	require.NoError(t, Consumers.Play(5000419, new(Stats), new(strings.Builder)))
+}
