@@ -17,7 +17,7 @@ type positionView struct {
 	stored    bool // the group has an offset
 	storedAt  int64
 	committed time.Duration // when a member or an operator last committed it; 0: Kafka would have no offset
-	reached   int64         // the offset of the slot that was furthest ahead, since the last commit
+	reached   int64         // the offset of the unparked key that was furthest ahead, since the last commit
 	begun     time.Duration // when a consumer last began to read the partition; 0: none has
 	onKafka   *int64        // the offset of Kafka's own group, after an export
 
@@ -34,6 +34,16 @@ func (p *partition) firstOpen() int64 {
 		}
 	}
 	return first
+}
+
+// foremost returns the highest offset of a key that is not parked.
+func (p *partition) foremost() (offset int64) {
+	for _, k := range p.keys {
+		if k.view.frontier > offset && !k.isParked() {
+			offset = k.view.frontier
+		}
+	}
+	return offset
 }
 
 // takeCommit notes an accepted commit. It comes before the record is judged, and sees the parks from before it.
@@ -104,9 +114,11 @@ func (o *oracle) judgePositions(rec image.Record) {
 			o.judgeRemoval(p, rec)
 		}
 		v.stored, v.storedAt = ok, offset
+		if _, parks := rec.(*image.ParkUpdate); parks && v.image.HasParks() { // the foremost key may be among them
+			v.reached = 0
+		}
 		if ok && v.image != nil {
-			high, _ := v.image.Frontier.High(keyrange.Whole())
-			v.reached = max(v.reached, high.Offset)
+			v.reached = max(v.reached, p.foremost())
 		}
 	}
 	switch {
@@ -170,16 +182,16 @@ func (o *oracle) checkInLog(p *partition, offset, logStart int64, reader string)
 // checkStart judges where a consumer begins a number, given the offset that it was told.
 func (o *oracle) checkStart(h *numbered, told int64) {
 	w, p := o.w, h.means.part
+	passed := slices.IndexFunc(p.keys, func(k *key) bool { return h.means.slots.Has(k.slot) && k.firstOpen() < told })
 	switch {
-	case h.outOfStep() || !w.ep.Setting.Lanes.Latest:
+	case h.outOfStep():
+	case passed >= 0 && p.cutWhen == 0:
+		w.fail("passed over: %s is told offset %d of %s, and offset %d was never processed", h.of, told, h.means, p.keys[passed].firstOpen())
+	case !w.ep.Setting.Lanes.Latest:
 	case told >= 0 && !h.means.isLane():
 		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
 	case told < 0 && p.view.begun > 0 && !w.lanes.kafkaRebalances():
-		for at := p.start; at < h.next; at++ {
-			if r := &p.records[at]; !r.done && h.means.slots.Has(r.key.slot) {
-				w.fail("reset again: %s begins %s at its end, past offset %d, and Kafka would not have rebalanced", h.of, h.means, at)
-			}
-		}
+		w.fail("reset again: %s begins %s at its end, past any record of the pause, and Kafka would not have rebalanced", h.of, h.means)
 	}
 	p.view.begun = w.now
 }

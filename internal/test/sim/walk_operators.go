@@ -39,6 +39,9 @@ type schedule struct {
 func walkOperators(seed uint64, d dice, setting Setting) *Episode {
 	s := schedule{Episode: &Episode{Seed: seed, Setting: setting, Calm: time.Minute}, dice: d}
 	shapeOperators(d, &s.Setting)
+	if d.chance(500) { // records from before the group, also in a quiet partition
+		s.Ops = append(s.Ops, Op{Kind: OpBurst, Arg: 10})
+	}
 	for range 2 + d.below(3) {
 		if setting.Lanes.On && d.chance(600) {
 			s.Ops = append(s.Ops, Op{At: s.now, Kind: OpSwitch, Arg: int64(lane.On)})
