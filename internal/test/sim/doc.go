@@ -15,4 +15,5 @@
 // shrink.go. Transactions have txn_kafka.go (Kafka's side), txn_gate.go and txn_watch.go (the daemon's),
 // member_txn.go and oracle_txn.go. Lanes have lanes.go and lanes_lookup.go (the daemons' side), consumer_*.go (consumers that know
 // partition numbers only), oracle_lanes.go, finale_lanes.go and walk_lanes.go. Parked keys have parks.go and oracle_parks.go.
+// The rule of positions has operator.go, oracle_positions.go and walk_operators.go.
 package sim

@@ -125,6 +125,7 @@ func (o *oracle) members() {
 		if _, still := now[id]; still {
 			continue
 		}
+		o.w.changedAt = o.w.now
 		for _, p := range o.w.live {
 			if p.alive && p.id == id {
 				o.removed(p)

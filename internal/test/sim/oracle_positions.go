@@ -54,7 +54,8 @@ func (o *oracle) takeCommit(rec image.Record, outcome *image.Outcome) {
 	switch r := rec.(type) {
 	case *image.RangeCommit:
 		for p := range o.w.kafka.partitions {
-			if r.Group == groupName && partitionOf(r, p) != nil {
+			c := partitionOf(r, p) // that of a former lane is empty
+			if r.Group == groupName && c != nil && (c.Form != image.CommitFine || len(c.Entries) > 0) {
 				p.view.committed, p.view.reached = o.w.now, 0
 			}
 		}
@@ -190,14 +191,15 @@ func (o *oracle) checkStart(h *numbered, told int64) {
 	case !w.ep.Setting.Lanes.Latest:
 	case told >= 0 && !h.means.isLane():
 		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
-	case told < 0 && p.view.begun > 0 && !w.lanes.kafkaRebalances():
+	case told < 0 && p.view.begun > 0 && !w.lanes.kafkaReassigns(p):
 		w.fail("reset again: %s begins %s at its end, past any record of the pause, and Kafka would not have rebalanced", h.of, h.means)
 	}
 	p.view.begun = w.now
 }
 
-// kafkaRebalances tells whether Kafka's own group could be in a rebalance now, for a fault or a change of members or topics.
-func (l *laneWorld) kafkaRebalances() bool {
-	s := &l.w.ep.Setting
-	return l.w.now <= max(l.faultsEnd, l.w.changedAt+2*s.Session+s.Rebalance)
+// kafkaReassigns tells whether Kafka's own group could assign a partition now: after a fault, or once for a change of members or topics.
+// For a heartbeat after that change, an assignment may still belong to the one before.
+func (l *laneWorld) kafkaReassigns(p *partition) bool {
+	w, s := l.w, &l.w.ep.Setting
+	return w.now <= l.faultsEnd || w.now <= w.changedAt+2*s.Session+s.Rebalance && p.view.begun <= w.changedAt+s.Session/3
 }

@@ -68,6 +68,10 @@ func shapeOperators(d dice, s *Setting) {
 		s.Lanes.Latest = s.Reset == keyrange.ResetLatest
 		s.Lanes.NeverCommits = d.chance(200)
 	}
+	if !s.Lanes.NeverCommits && d.chance(150) {
+		s.Transactional = 1000
+		s.Lanes.Traits &^= TraitAnonymous
+	}
 }
 
 func (s *schedule) startMembers() {
