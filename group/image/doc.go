@@ -8,6 +8,14 @@
 // offset of each slot of a partition. A lease is the fencing token under which a worker owns a range of slots. Staged offsets are
 // Kafka's pending transactional offsets.
 //
+// The rule of positions: an offset or a frontier moves forward, or is removed, only because
+//  1. a member has committed it,
+//  2. no record of these keys lies between,
+//  3. an operator has named the records, or
+//  4. Kafka would have done the same.
+//
+// The code that proposes a record must have one of these reasons, and is listed under it in docs/internals/positions.md.
+//
 // The exported fields of the state are for reading. Only records change them.
 //
 // To read the package: record.go and range_record.go (the records), state.go and group.go (the state), apply.go. The files range_*.go hold
