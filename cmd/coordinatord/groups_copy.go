@@ -79,7 +79,7 @@ func (a *app) copyCommand(flag string, cmd *cobra.Command) *cobra.Command {
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the offsets")
 	if flag == exportFlag {
-		fs.BoolVar(&f.force, "force", false, "export although keys are parked: Kafka delivers their records, and repeats all since")
+		fs.BoolVar(&f.force, "force", false, "export although records would be repeated or skipped, as with parked keys or later commits on Kafka")
 	}
 	for _, name := range []string{"force", "group", "all-groups", "dry-run", "execute"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
@@ -238,7 +238,7 @@ func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names 
 			ctx, cancel := context.WithTimeout(ctx, f.timeout)
 			defer cancel()
 			var err error
-			groups[i], err = f.copyOne(ctx, copier, name)
+			groups[i], err = f.copyUnlessOutdated(ctx, copier, name)
 			if err != nil && (!f.all || !errors.Is(err, migrate.ErrNoOffsets)) {
 				groups[i].Error = err.Error()
 			}

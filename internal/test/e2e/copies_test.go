@@ -187,3 +187,25 @@ func TestAnExpiredGroupResumesAtKafkasOffsets(t *testing.T) {
 		require.Equal(t, want, record.Offset, group)
 	}
 }
+
+func TestARepeatedExportSparesLaterCommitsOnKafka(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t)
+	daemon.commit("g", "t", 5)
+	daemon.copyGroup("export", "g", kafka)
+	daemon.copyGroup("export", "g", kafka)
+	export := []string{"groups", "export", "--to", kafka.addr, "--group", "g", "--execute"}
+	for offset, harm := range map[int64]string{9: "repeats up to 4 records", 2: "skips up to 3"} {
+		kafka.commit("g", "t", offset)
+		r := d.run(export...)
+		require.Equal(t, exitFailed, r.code)
+		require.Regexp(t, harm+".*--force", r.stderr)
+		require.Equal(t, offset, kafka.offset("g"))
+	}
+	require.Equal(t, exitOK, d.run(append(export, "--force")...).code)
+	require.EqualValues(t, 5, kafka.offset("g"))
+
+	daemon.commit("g", "t", 1) // a later reset on the daemon needs no force
+	daemon.copyGroup("export", "g", kafka)
+	require.EqualValues(t, 1, kafka.offset("g"))
+}
