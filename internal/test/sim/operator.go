@@ -88,17 +88,18 @@ func (w *world) deleteOffset(p *partition) {
 	w.newOperator().conn.send("delete offset", func(id event.ReqID) event.Event { d.Req = id; return d }, time.Second, func(event.Result) {})
 }
 
-// export reads the offsets of a stopped group as the export, the mirror and a return do, and gives them to Kafka. A consumer there then
+// export reads the offsets of the group as the export, the mirror and a return do, and gives them to Kafka. A consumer there then
 // commits up to n more records of each partition.
 func (w *world) export(n int64) {
-	if !w.stopped() || len(w.oracle.seen) > 0 {
-		return
+	noticed := w.now
+	if len(w.oracle.seen) > 0 { // a running group learns of retention by its own checks
+		noticed -= 2 * w.ep.Setting.LogCheck
 	}
 	f := event.Fetch{RequireStable: true, Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, All: true}}}
-	sent, records := w.now, len(w.cluster.log)
+	records := len(w.cluster.log)
 	w.newOperator().conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, time.Second, func(res event.Result) {
 		r, ok := res.(event.FetchResult)
-		if !ok || len(w.cluster.log) > records { // another command has overtaken it
+		if !ok || len(w.cluster.log) > records { // a record has overtaken it
 			return
 		}
 		for _, t := range r.Groups[0].Topics {
@@ -106,7 +107,7 @@ func (w *world) export(n int64) {
 				if p := w.kafka.partition(t.Topic, got.Partition); got.Code == image.None && got.Offset >= 0 {
 					w.stats.add(OffsetExported)
 					w.oracle.checkOffset(p, got.Offset, "an export")
-					w.oracle.checkInLog(p, got.Offset, p.startAt(sent), "Kafka")
+					w.oracle.checkInLog(p, got.Offset, p.startAt(noticed), "Kafka")
 					p.view.onKafka = new(min(max(got.Offset, p.start)+n, p.end()))
 				}
 			}

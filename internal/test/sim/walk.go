@@ -247,7 +247,7 @@ func detail(d dice, s *Setting, op *Op) {
 		}
 	case OpRewind:
 		op.Arg = int64(1 + d.below(10))
-	case OpMischief, OpHot, OpAdmin, OpProduce, OpSlowKey, OpStop, OpSetOffset, OpDelete, OpExport:
+	case OpMischief, OpHot, OpAdmin, OpProduce, OpSlowKey, OpPark, OpSkip, OpStop, OpSetOffset, OpDelete, OpExport:
 		op.Arg = int64(d.below(60))
 	case OpRelease:
 		op.Arg, op.Arg2 = int64(d.below(4)), int64(d.below(2))
@@ -280,6 +280,6 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(2))
 	case OpReset:
 		op.Arg = []int64{0, 1, 1, 2, 3}[d.below(5)]
-	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpPark, OpRetry, OpSkip, OpPoison, OpOutage, OpImport, opKinds:
+	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpRetry, OpPoison, OpOutage, OpImport, opKinds:
 	}
 }
