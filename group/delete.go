@@ -1,9 +1,6 @@
 package group
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -120,16 +117,9 @@ func (m *Machine) deleteOne(call *deleteCall, entry int) {
 			}
 			respond(o.Code)
 			if g.Image == nil {
-				g.revokeTickets()
+				g.RevokeTickets()
 			}
 		}})
-	}
-}
-
-// revokeTickets forgets the pending members of a deleted group.
-func (g *loadedGroup) revokeTickets() {
-	for _, id := range slices.Sorted(maps.Keys(g.Tickets)) {
-		g.UseTicket(g.Tickets[id])
 	}
 }
 

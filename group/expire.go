@@ -135,7 +135,7 @@ func (g *loadedGroup) proposeExpiry(r *image.OffsetDelete) {
 		}
 		if g.Image == nil {
 			g.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "empty and without offsets"})
-			g.revokeTickets()
+			g.RevokeTickets()
 		}
 	}})
 }

@@ -49,6 +49,7 @@ func (g *Group) convert() {
 		if g.Image == nil { // deleted meanwhile; the next join creates it
 			g.refuseUpdate(&update{joins: g.waiting}, image.CoordinatorNotAvailable)
 			g.waiting = nil
+			g.RevokeTickets() // they would keep the group loaded, and only one that is not loaded is created
 			return
 		}
 		if g.rebalancing() {

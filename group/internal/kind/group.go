@@ -1,6 +1,8 @@
 package kind
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -139,6 +141,13 @@ func (g *Group) AddTicket(id string, within time.Duration) {
 func (g *Group) UseTicket(t *Ticket) {
 	g.Timers.Disarm(&t.expiry)
 	delete(g.Tickets, t.ID)
+}
+
+// RevokeTickets forgets the pending members of a deleted group.
+func (g *Group) RevokeTickets() {
+	for _, id := range slices.Sorted(maps.Keys(g.Tickets)) {
+		g.UseTicket(g.Tickets[id])
+	}
 }
 
 // NoticeFenced reports a request that was refused because another process has replaced its static member. It ignores other codes.

@@ -101,6 +101,26 @@ func TestTheCapReservesStepsForAParkThatIsLevel(t *testing.T) {
 	require.Positive(t, stats.Count[KeyParked])
 }
 
+// In this episode an empty group expires by a record that was reported as failed, while a worker has a member id to join with.
+func TestAGroupThatExpiresDuringAJoinIsCreatedAgain(t *testing.T) {
+	ep := Walk(10640493981095175953)
+	if _, f := Play(ep); f != nil {
+		fail(t, ep, f)
+	}
+}
+
+func TestOperators(t *testing.T) {
+	for _, run := range []func(string, uint64, uint64, func(*Stats)) (*Stats, *Episode, *Failure){Run, RunLanes} {
+		stats, ep, f := run(operatorsWorld, 20260601, 100_000, nil)
+		if f != nil {
+			fail(t, ep, f)
+		}
+		for _, e := range []Event{AdminReset, OffsetDeleted, OffsetExpired, OffsetExported, OffsetImported, KeyParked, KeyRetried, RecordSkipped, LogStartPassed} {
+			require.Positive(t, stats.Count[e], e.String())
+		}
+	}
+}
+
 // fail ends a test with the shortest history of a failure.
 func fail(t *testing.T, ep *Episode, f *Failure) {
 	t.Helper()
