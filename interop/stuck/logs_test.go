@@ -92,6 +92,7 @@ func compacted(d *deployment) {
 	d.compactBadKey()
 	d.requireParked(badKey)
 	d.awaitLog(lossLogged)
+	d.Configure("cleanup.policy", "delete") // further records must not erase unread ones
 	d.refused("offset", d.byOffset("skip", bad.Partition, bad.Offset)...)
 	d.release(badKey)
 }

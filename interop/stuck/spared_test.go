@@ -77,6 +77,7 @@ func skipAfterCorrection(pods int) func(*deployment) {
 		d.setFate(optional, d.waiting(badKey)...)
 		correction := d.write(d.good(badKey))[0]
 		d.compactBadKey()
+		d.Configure("cleanup.policy", "delete") // further records must not erase unread ones
 		d.refused(fmt.Sprint("nothing was skipped.*deleted.*now at offset ", correction.Offset), d.byKey("skip", badKey)...)
 		d.release(badKey)
 	}
@@ -91,5 +92,4 @@ func (d *deployment) compactBadKey() {
 		d.write(d.good(keyOf(n))) // rolls the segment
 		require.Len(a, slices.DeleteFunc(d.read(d.Topic), func(r *kgo.Record) bool { return string(r.Key) != badKey }), 1)
 	})
-	d.Configure("cleanup.policy", "delete") // further records must not erase unread ones
 }
