@@ -151,6 +151,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Views:        p.views,
 		Scaling:      scopes{p},
 		Lanes:        p.loop.Load(),
+		LaneDoubt:    startDoubter(p),
 		UnpacedLanes: !p.cfg.LanePacing,
 		ScaleAdmin:   scaleAdmin{p},
 		LaneSwitch:   laneSwitch{p},

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
@@ -38,11 +37,8 @@ type manualMember struct {
 // joinManually returns a further member of a group, once it holds lanes.
 func (r *rig) joinManually(g *group) *manualMember {
 	r.T.Helper()
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), lastFetchByName)
-	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), lastCommitByName)
-	client := testbed.NewClient(r.T, r.Daemons.Bootstrap(), kgo.ClientID("unhurried"), kgo.MaxVersions(versions))
-	m := &manualMember{r: r, group: g.name, client: client}
+	m := r.readerAt(r.Daemons.Bootstrap())
+	m.group = g.name
 	m.awaitLanes()
 	return m
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -85,6 +86,8 @@ func (f *cachedFetch) plan() error {
 			c.marked = true
 		case target.Kind == Virtual:
 			f.viewPart(&part, t, target.Bucket, denied[target.Topic])
+		case target.Kind == Withheld:
+			f.withhold(&part, t)
 		case target.Numbered():
 			if r.Partition == t.lanes.First-1 { // a blank that no member is assigned
 				f.conn.client.WarnSelfAssigned(target.Topic, f.clientID)
@@ -127,5 +130,14 @@ func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, bucket fetch.Buck
 		part.Refused = codeNotLeader // clients refresh their metadata, which has no leader
 	default:
 		part.Bucket, part.Refused = bucket, f.cfg.Metadata.EpochError(v, part.Partition, part.LeaderEpoch)
+	}
+}
+
+// withhold refuses a part so that its client reads Metadata and tries again. The first one of each doubt is logged.
+func (f *cachedFetch) withhold(part *cache.Part, t fetchTopic) {
+	part.Refused = codeNotLeader
+	if f.conn.service.withheldLogged.Swap(t.doubt) != t.doubt {
+		f.cfg.Log.Warn("a partition is not served until this daemon has caught up with a leader: its number may have become a lane's",
+			zap.String("topic", t.requested.Name), zap.Int32("partition", part.Partition), zap.String("client", f.clientID))
 	}
 }

@@ -29,6 +29,8 @@ const (
 	Blank
 	// Scaled is any number of an input, for a client of its scaled application. It is a virtual partition with marked leader epochs.
 	Scaled
+	// Withheld may be a lane that this daemon does not know; see [lane.Doubt]. It has no real partition.
+	Withheld
 )
 
 // Target is the meaning of a partition number.
@@ -49,13 +51,14 @@ type Resolver struct {
 	conn   *Conn
 	views  *view.Image
 	tables *lane.Tables
+	doubt  *lane.Doubt
 	Scope  fence.Client
 }
 
 // Resolver returns a resolver for a request that has just arrived.
 func (c *Conn) Resolver(clientID string) Resolver {
 	cfg := &c.service.cfg
-	return Resolver{conn: c, views: cfg.Metadata.Views(), tables: cfg.LaneTables(), Scope: cfg.Scope(clientID)}
+	return Resolver{conn: c, doubt: cfg.Doubt(), views: cfg.Metadata.Views(), tables: cfg.LaneTables(), Scope: cfg.Scope(clientID)}
 }
 
 // Resolve returns the meaning of a partition number. It may wait for the topic's metadata.
@@ -68,6 +71,7 @@ type numbering struct {
 	requested session.Topic
 	view      *view.View
 	lanes     *lane.Table
+	doubt     *lane.Doubt
 	scaled    bool // view is that of a scaled application
 }
 
@@ -75,7 +79,7 @@ func (r Resolver) topic(t session.Topic) numbering {
 	if v := r.Scope.View(t.Name, t.ID); v != nil {
 		return numbering{requested: t, view: v, scaled: true}
 	}
-	n := numbering{requested: t}
+	n := numbering{requested: t, doubt: r.doubt}
 	if t.Name == "" {
 		n.view, n.lanes = r.views.WithID(t.ID), r.tables.ByID(t.ID)
 	} else {
@@ -108,6 +112,9 @@ func (c *Conn) resolve(n numbering, number int32) Target {
 			}
 			return Target{Kind: Blank, Bucket: whole(t.Topic, t.ID, shownAs), shownAs: shownAs}
 		}
+	}
+	if n.doubt.Covers(n.requested.Name, n.requested.ID, n.lanes, number) {
+		return Target{Kind: Withheld, Bucket: whole(n.requested.Name, n.requested.ID, -1), shownAs: -1}
 	}
 	return Target{Kind: Real, Bucket: whole(n.requested.Name, n.requested.ID, number), shownAs: number}
 }

@@ -98,6 +98,9 @@ func (c *Conn) closeSession() {
 
 // namesCached reports whether a request names a virtual partition, a lane or a blank.
 func (c *Conn) namesCached(resolver Resolver, req *kmsg.FetchRequest) bool {
+	if d := resolver.doubt; d != nil && !c.checkedIn.Equal(d.Since) {
+		c.strayLane, c.checkedIn = true, d.Since
+	}
 	c.strayLane = c.strayLane && session.Incremental(req)
 	for i := range req.Topics {
 		t := &req.Topics[i]

@@ -1,0 +1,71 @@
+package daemon
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+type fakeReplica struct {
+	leader, caughtUp bool
+	inKafka          int32
+}
+
+func (r *fakeReplica) hasLeader() bool              { return r.leader }
+func (r *fakeReplica) catchUp(context.Context) bool { return r.caughtUp }
+func (*fakeReplica) storedCounts(d *lane.Doubt)     { d.Know("stored", [16]byte{1}, 120) }
+
+func (r *fakeReplica) countsInKafka(_ context.Context, d *lane.Doubt) {
+	d.Know("t", [16]byte{2}, r.inKafka)
+}
+
+func TestADaemonDoubtsNewPartitionsUntilItHasCaughtUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &fakeReplica{inKafka: 150}
+		d, counted := newDoubter(r), true
+		run := func(period time.Duration) {
+			for range period / doubtInterval {
+				counted = d.check(t.Context(), counted)
+				time.Sleep(doubtInterval)
+			}
+		}
+		requireServed := func(topic string, count int32) {
+			t.Helper()
+			require.False(t, d.doubt().Covers(topic, [16]byte{}, nil, count-1))
+			require.True(t, d.doubt().Covers(topic, [16]byte{}, nil, count))
+		}
+		run(time.Minute)
+		requireServed("stored", 120)
+		requireServed("t", 100) // it may have grown while the daemon was down
+
+		r.leader, r.caughtUp = true, true
+		run(time.Second)
+		r.leader, r.caughtUp = false, false
+		run(2 * time.Second)
+		require.Nil(t, d.doubt(), "an election")
+		r.inKafka = 700
+		run(time.Minute)
+		requireServed("t", 150)
+		require.False(t, d.doubt().Covers("", [16]byte{2}, nil, 149))
+		require.True(t, d.doubt().Covers("t", [16]byte{}, &lane.Table{First: 100}, 149), "a hidden partition")
+
+		r.leader = true
+		run(time.Minute)
+		requireServed("t", 150)
+		r.caughtUp = true
+		run(time.Second)
+		require.Nil(t, d.doubt())
+
+		r.caughtUp = false
+		time.Sleep(time.Minute) // frozen
+		requireServed("t", 100)
+		run(time.Second)
+		requireServed("t", 100)
+		requireServed("stored", 120)
+	})
+}
