@@ -200,7 +200,7 @@ var changeNames = map[image.ChangeKind]string{
 	image.ChangeFree: "free", image.ChangeCarve: "carve", image.ChangeLower: "lower", image.ChangeRaise: "raise", image.ChangeClose: "close",
 	image.ChangeOpenUncommitted: "open-uncommitted", image.ChangeVerify: "verify", image.ChangeMerge: "merge", image.ChangeAdvance: "advance",
 	image.ChangeSplitEmpty: "split-empty", image.ChangeCommitStart: "commit-start", image.ChangeMergeRange: "merge-range",
-	image.ChangeTransactional: "transactional",
+	image.ChangeTransactional: "transactional", image.ChangeReplay: "replay",
 }
 
 // rangeUpdateText formats a RangeUpdate as one line, with the number of changes of each kind. Its label there is SharedUpdate.

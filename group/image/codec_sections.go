@@ -20,6 +20,7 @@ type section struct {
 var sections = []section{
 	positionsSection,
 	transactionalSection,
+	replaySection,
 }
 
 // appendTaggedImage appends a whole group. One that needs no section keeps a kind that earlier releases read.

@@ -60,6 +60,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.hasLaneCommits() {
 		h.bytes(appendLaneCommits(nil, r))
 	}
+	if hasReplays(r) {
+		h.bytes(appendReplays(nil, r))
+	}
 	if r.hasParks() {
 		h.bytes(appendParks(nil, r))
 	}

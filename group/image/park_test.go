@@ -1,6 +1,7 @@
 package image
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// parkSamples adds the records of parked keys to the others.
+// parkSamples adds the records of parked keys and replays to the others.
 func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 	parked := *others["split_image_intervals"].(*GroupImage)
 	shared, first := *parked.Shared, *parked.Shared.Partitions[0]
@@ -20,7 +21,7 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 	}
 	shared.Partitions = append([]*PartitionImage{&first}, shared.Partitions[1:]...)
 	parked.Shared = &shared
-	return map[string]Record{
+	samples := map[string]Record{
 		"park_image": &parked,
 		"park_update": &ParkUpdate{Group: "billing", Time: 1764442800123, Changes: []ParkChange{
 			{Op: OpPark, Topic: "orders", ID: id, Partition: 2, Slot: 1<<32 - 1, Cause: ParkedWithJoined, Offset: -1},
@@ -41,6 +42,8 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 			{Kind: ChangeMergeRange, Topic: "orders", ID: id, Range: keyrange.Range{Hi: 76}, Until: -1},
 		}},
 	}
+	maps.Copy(samples, replaySamples(id, others))
+	return samples
 }
 
 func TestTheCapLowersNoSlotToAParkedOne(t *testing.T) {

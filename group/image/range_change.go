@@ -59,6 +59,8 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 		}
 	case ChangeAdvance, ChangeMerge, ChangeMergeRange, ChangeVerify, ChangeCommitStart, ChangeTransactional:
 		st.applyLaneChange(im, p, c, now)
+	case ChangeReplay:
+		p.ReplayEnd = max(p.ReplayEnd, c.Position.Offset)
 	case ChangeSplitEmpty:
 		im.splitEmpty(p, c)
 	case ChangeOpenUncommitted:

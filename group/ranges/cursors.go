@@ -21,9 +21,11 @@ func (g *Group) ListBacklogs() {
 	forgetLoads(g.Group)
 	workers := g.balancesWorkers()
 	measures := workers || g.lanes != nil && g.lanes.mode.Enabled() && len(g.workers) > 1
+	overdue := false
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
 		l, w := g.logOf(key), g.watchAt(key)
+		overdue = overdue || l.truncation != nil && g.Now >= l.foundAt+resetPatience
 		if g.outdated(pi) || !g.lookupDue(l, w != nil || pi.HasParks() || workers && g.loadOf(key).Hot() || measures && followsEnd(g.Group, key)) {
 			continue
 		}
@@ -43,6 +45,10 @@ func (g *Group) ListBacklogs() {
 			b.Ranges = parkCursors(pi)
 		}
 		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
+	}
+	if overdue {
+		g.version++
+		g.Proceed()
 	}
 }
 

@@ -25,9 +25,10 @@ type logState struct {
 	unreadable       bool          // the daemon's user was refused the records, which workers do not need it to read
 	validFrom        time.Duration // lookups from before this time, and lanes granted until then, could be of a truncated log
 
-	judged     bool        // a lookup has had evidence
-	judgedAt   int64       // Unix milliseconds, after the last verdict
-	truncation *truncation // no result is taken while it is not nil
+	judged     bool         // a lookup has had evidence
+	judgedAt   int64        // Unix milliseconds, after the last verdict
+	truncation *truncation  // no result is taken while it is not nil
+	resets     []resetRange // since the log was last found intact
 
 	waiting map[uint32]int64                 // the first record of each parked slot, as of the last lookup that found one
 	deleted map[keyrange.Range]deletedOffset // by lane; under the whole range if the log start has passed all

@@ -28,6 +28,8 @@ const (
 type truncation struct {
 	at    int64 // the log is unchanged below it
 	epoch int32 // positions with a later leader epoch are of the present log
+	// awaited has the ranges whose workers may yet go back by themselves. Their later commits could hide that they are affected.
+	awaited []keyrange.Range
 }
 
 func (t *truncation) removes(p keyrange.Position) bool {
@@ -124,6 +126,9 @@ func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
 			g.lanes.balanceAt = g.Now + lane.WithholdFor
 		}
 	}
+	if l.truncation == nil {
+		l.forgetResets()
+	}
 	return l.truncation != nil
 }
 
@@ -155,7 +160,9 @@ func (g *Group) reconcileLog(key partKey, pi *image.PartitionImage) {
 		before := len(g.dueChanges)
 		g.lowerFrontier(key, pi, l)
 		if len(g.dueChanges) == before {
-			l.truncation = nil // its readers have gone back by themselves
+			if l.truncation.awaited == nil { // its readers have gone back by themselves
+				l.truncation, l.resets = nil, nil
+			}
 			return
 		}
 		g.lowering = append(g.lowering, key)
@@ -188,6 +195,16 @@ func (g *Group) lowerFrontier(key partKey, pi *image.PartitionImage, l *logState
 			step(r, p)
 		}
 		g.eachStaged(key, step)
+	}
+	if pi.Lanes == nil {
+		for _, r := range t.awaited {
+			lowered = append(withoutRange(lowered, r), r)
+		}
+		lowered = l.notRewound(pi, lowered)
+		t.awaited = lowered
+		if g.awaitsResets(pi, l, lowered) {
+			return
+		}
 	}
 	for _, r := range lowered {
 		lower := changeOf(image.ChangeLower, key, r, 0, 0)
@@ -224,6 +241,7 @@ func (g *Group) lowered(key partKey) {
 			strconv.Itoa(int(l.epoch)) + "; its records are read again from there",
 	})
 	l.truncation, l.validFrom = nil, g.Now+cacheLag
+	l.resets = nil
 }
 
 // logVerified reports whether the frontier of a partition describes the present log, so that its lanes may be granted and advanced.
@@ -243,7 +261,8 @@ func (g *Group) awaitsJudgement(mb *member) (waits bool) {
 		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset == 0 {
 			continue
 		}
-		if l := g.logs[key]; l != nil && (l.judged && g.Now-l.foundAt <= maxLogStartAge || l.failedAt > mb.syncAt) {
+		// No lookup is made from the verdict of a truncation until validFrom.
+		if l := g.logs[key]; l != nil && (l.judged && g.Now-max(l.foundAt, l.validFrom) <= maxLogStartAge || l.failedAt > mb.syncAt) {
 			continue
 		}
 		overlay(pi, g.target.pieces[i], func(_ keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {

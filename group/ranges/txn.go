@@ -40,6 +40,9 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 		g.lanes.transacts = true
 	}
 	g.Stage(c, r, nil)
+	if pc != nil && pc.beginsReplay {
+		g.Proceed()
+	}
 }
 
 // awaitsVerdict reports whether a free range has to wait for the end of a transaction, and notes that the group waits.

@@ -44,8 +44,7 @@ type row struct {
 // An entry is a record that was written.
 type entry struct {
 	*kgo.Record
-	fate     fate
-	replaces bool // it is among the first records after a truncation
+	fate fate
 }
 
 // A fate says whether groups must get a record.
@@ -142,9 +141,6 @@ func (r *row) replace(from int64, rounds int) {
 	r.T.Helper()
 	entries := r.send(r.Direct, spread, rounds)
 	require.Equal(r.T, from, entries[0].Offset, "the log was not truncated")
-	for _, e := range entries {
-		e.replaces = true
-	}
 }
 
 // begin brings all groups to rest, with the partition shared among their members.
@@ -348,12 +344,9 @@ func (r *row) judge(c *cell) *oracle.Verdict {
 			indexes = append(indexes, i)
 		}
 	}
-	evidence := oracle.Evidence{Keys: map[int32][]*string{0: keys}, Explain: func(before, again *oracle.HandlerCall) oracle.Cause {
+	evidence := oracle.Evidence{Keys: map[int32][]*string{0: keys}, Explain: func(_, again *oracle.HandlerCall) oracle.Cause {
 		if control[indexes[again.Offset]] > 1 {
 			return "as on Kafka"
-		}
-		if r.written[indexes[again.Offset]].replaces && again.Lease > before.Lease {
-			return "truncation" // the worker rewound by itself, and its range was revoked before it could commit
 		}
 		return oracle.Unexplained
 	}}
