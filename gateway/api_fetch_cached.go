@@ -39,6 +39,7 @@ func (u *upstream) Inspects(h wire.Header, body []byte) bool {
 
 func (u *upstream) noteFetch(h wire.Header, body []byte) {
 	if u.fetchNotes != nil {
+		u.fetchNotes.UnknownLibrary = !u.knowsLibrary(h)
 		u.fetchNotes.Note(h.ClientID, u.host, h.Version, body, time.Now())
 	}
 }

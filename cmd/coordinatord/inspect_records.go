@@ -54,6 +54,8 @@ func recordText(rec image.Record) string {
 			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.Topology != nil, len(r.Members), len(r.Removed))
 	case *image.ParkUpdate:
 		return parkUpdateText(r)
+	case *image.PositionUpdate:
+		return fmt.Sprintf("PositionUpdate group=%q positions=%d secured=%t awaited=%d", r.Group, len(r.List), r.AnySecured(), r.Awaited)
 	case *image.LaneGuard:
 		return fmt.Sprintf("LaneGuard group=%q state=%s findings=%d merges=%d", r.Group, r.Memory.State, len(r.Memory.Kept), len(r.Memory.Merges))
 	case *image.LaneSwitch:

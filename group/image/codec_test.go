@@ -107,6 +107,7 @@ func samples() map[string]Record {
 	maps.Copy(all, consumerSamples(id, all))
 	maps.Copy(all, laneSamples(id, all))
 	maps.Copy(all, parkSamples(id, all))
+	maps.Copy(all, positionSamples(id, all))
 	maps.Copy(all, streamsSamples(id, all))
 	maps.Copy(all, advanceSamples(id, &meta))
 	return all
@@ -127,6 +128,8 @@ func newOfKind(kind string) Record {
 		return new(OffsetDelete)
 	case "GroupMeta":
 		return new(GroupMeta)
+	case "PositionUpdate":
+		return new(PositionUpdate)
 	case "ParkUpdate":
 		return new(ParkUpdate)
 	case "GroupDelete":
@@ -232,7 +235,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 29, "a golden record of each kind")
+	require.Len(t, seen, 30, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

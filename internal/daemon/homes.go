@@ -12,6 +12,7 @@ func (p *process) openHomes() (err error) {
 		Selected:     p.takes,
 		QueryMembers: p.queryMembers,
 		Starts:       p.startOffsets,
+		Positions:    func() bool { return p.allSupport(featurePositions) },
 	})
 	return err
 }

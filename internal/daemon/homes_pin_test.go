@@ -10,45 +10,35 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
-func TestOnlyTheGroupsOwnFirstFetchIsPinned(t *testing.T) {
-	const within, none = time.Minute, -1
+func TestAStartIsNeverAboveThatOfAnyReader(t *testing.T) {
 	from := func(offset int64) readers.Run {
 		first := readers.Mark{Offset: offset, Age: 30 * time.Second}
 		return readers.Run{First: first, Resumed: first, Last: readers.Mark{Offset: 90, Age: time.Second}}
 	}
-	closed, canceled := from(10), from(50)
-	closed.Closed, canceled.Closed = true, true
-	closed.Last.Age = 25 * time.Second
-	busy, paused := from(50), from(50)
-	busy.Last.Age = 0
-	paused.First = readers.Mark{Offset: 10, Age: time.Hour}
+	closed, former, paused := from(20), from(50), from(50)
+	closed.Closed = true
+	former.First.Age, former.Last.Age = 50*time.Second, 40*time.Second
+	paused.First.Offset = 20
 	for name, c := range map[string]struct {
-		runs              []readers.Run
-		restarted, shared bool
-		want              int64
+		runs           []readers.Run
+		partial, doubt bool
+		want           int64
 	}{
-		"no fetch":                     {want: none},
-		"closed at the revocation":     {runs: []readers.Run{canceled}, want: 50},
-		"two owners":                   {runs: []readers.Run{from(70), from(50)}, want: 50},
+		"no fetch":                     {want: 10, doubt: true},
+		"closed at the revocation":     {runs: []readers.Run{closed}, want: 20},
+		"two owners in turn":           {runs: []readers.Run{from(70), former}, want: 50},
 		"deleted since":                {runs: []readers.Run{from(0)}, want: 10},
-		"a tool, or a reconnect":       {runs: []readers.Run{from(50), closed}, want: none},
-		"a reconnect without records":  {runs: []readers.Run{closed, from(10)}, want: 10},
-		"a reader goes on":             {runs: []readers.Run{busy}, want: none},
-		"another group":                {runs: []readers.Run{from(50)}, shared: true, want: none},
-		"a pause of the prefetch":      {runs: []readers.Run{paused}, want: none},
-		"a restart":                    {runs: []readers.Run{from(50)}, restarted: true, want: none},
-		"a restart, but the log start": {runs: []readers.Run{from(10)}, restarted: true, want: 10},
+		"a tool, or a reconnect":       {runs: []readers.Run{from(50), closed}, want: 20, doubt: true},
+		"a reconnect without records":  {runs: []readers.Run{closed, from(20)}, want: 20},
+		"another group from the same":  {runs: []readers.Run{from(50), from(50)}, want: 50},
+		"another group from elsewhere": {runs: []readers.Run{from(50), from(30)}, want: 30, doubt: true},
+		"a pause of the prefetch":      {runs: []readers.Run{paused}, want: 20},
+		"a restart":                    {runs: []readers.Run{from(50)}, partial: true, want: 10, doubt: true},
+		"a restart, but the log start": {runs: []readers.Run{from(10)}, partial: true, want: 10},
 	} {
-		trace := readers.Trace{Runs: c.runs, Covered: time.Hour}
-		if c.restarted {
-			trace.Covered = within - time.Second
-		}
-		var r firstRead
-		r.add(trace, within, 3*time.Second)
-		got, doubt := r.pin(watch.Bounds{Start: 10, High: 100}, c.shared)
-		if doubt != "" {
-			got = none
-		}
+		start := logReads{c.runs, c.partial}.start(watch.Bounds{Start: 10, High: 100})
+		got, doubt := start.Earliest()
 		require.Equal(t, c.want, got, name)
+		require.Equal(t, c.doubt, doubt != "", name)
 	}
 }

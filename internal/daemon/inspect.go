@@ -64,6 +64,8 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 			GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && !someGone,
 			Served: r.Served, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted,
 		}
+		h.Lowest, h.LowestKnown = r.Lowest, r.LowestKnown && !someGone
+		h.UnknownLibrary = r.UnknownLibrary
 		h.Own, h.Version = r.Own, r.Version
 		if r.Ambiguous && h.Low.Offset >= 0 {
 			h.Gap = event.GapUnknown

@@ -46,12 +46,14 @@ type phaseState struct {
 	kafka   Group     // its last description
 	settled time.Time // since when that has had the same members and no rebalance; zero: not so
 	spec    Spec      // of the daemon's last members
+	pins    pinState
 
 	leavesAt  time.Time // when an empty group gives up its guard member
 	merging   time.Time // when the merge of lanes began
 	unsafe    time.Time // when the lease was first found to end
 	writing   time.Time // when the last offsets were first written
 	joined    time.Time // when the guard member replaced Kafka's members
+	pinning   time.Time // when an abandoned takeover first failed to give Kafka the positions
 	abandoned string    // why the takeover ends; empty: it goes on
 	wasBound  bool      // Kafka's group has had members that cannot change their home
 	closed    bool      // the daemon's members have been removed
@@ -109,7 +111,7 @@ func (m *Machine) decide() Action {
 	case !m.open && !phase.Revokes() && m.merging.IsZero():
 		return do(Open)
 	case phase == OnKafka:
-		return m.onKafka()
+		return m.onKafkaWithPins()
 	case phase == TakingOver:
 		return m.takingOver()
 	case phase == Guarded:

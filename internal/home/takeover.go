@@ -58,6 +58,8 @@ func (m *Machine) onKafka() Action {
 		return do(QueryMembers)
 	case m.last == QueryMembers:
 		return m.awaitMembers()
+	case m.last == Probe:
+		return m.forMembers(Secure)
 	}
 	m.spec = m.kafka.Spec
 	return m.enter(TakingOver, "all members come through the daemons")
@@ -110,6 +112,8 @@ func (m *Machine) takingOver() Action {
 	m.spec = m.view.Record.Spec
 	wasEmpty := len(m.spec.ClientIDs) == 0
 	switch {
+	case m.got(PinAtKafka, Failed) && !m.lasted(&m.pinning, requestTimeout):
+		return wait(retryPoll)
 	case m.last == PinAtKafka: // if it has failed, the revocation was like any eager rebalance
 		return m.enter(OnKafka, m.abandoned)
 	case m.abandoned != "":

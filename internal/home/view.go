@@ -71,9 +71,12 @@ const (
 	Unpark                 // send its waiting joins back to the gateways
 	Close                  // remove its members, and refuse joins and commits; Pending while a transaction is open
 	Copy                   // store Kafka's offsets on the daemon; Pending while a transaction is open
-	Pin                    // store the members' start offsets of the partitions that have no commit
-	PinAtKafka             // commit those to Kafka instead
+	Pin                    // complete the secured positions of the partitions that have no commit, with the earliest possible ones
+	PinAtKafka             // commit those to Kafka, as pins
 	Write                  // commit the daemon's offsets to Kafka, as the guard member if there is one
+	Secure                 // store the positions of Action.Members and Action.Spec, which are Kafka's; Failed while one is in doubt
+	FindPins               // Pending if Kafka's group has pins
+	EndPins                // remove them, in the name of one of Action.Members if there are any; Pending if that has to wait until it is empty
 )
 
 // Action is the driver's next step.
@@ -83,6 +86,7 @@ type Action struct {
 	Record  Record
 	Spec    Spec
 	Remove  []string // member ids
+	Members []string // likewise
 }
 
 // Outcome classifies a [Result].

@@ -35,7 +35,10 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 		if a.Record.Phase == home.None {
 			r.mirrorDeletion(ctx)
 		}
-		err = r.store(ctx, r.group, record, a.Record, r.machine.Reason())
+		var positions []image.Record
+		if positions, err = r.carryPositions(ctx, record, a.Record.Phase); err == nil {
+			err = r.store(ctx, r.group, record, a.Record, r.machine.Reason(), positions...)
+		}
 	case home.Describe:
 		result.Kafka, err = r.describe(ctx)
 	case home.QueryMembers:
@@ -61,7 +64,13 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.Pin:
 		err = r.pin(ctx, record)
 	case home.PinAtKafka:
-		err = r.pinAtKafka(ctx, record)
+		err = r.pinAtKafka(ctx)
+	case home.Secure:
+		err = r.secure(ctx, a.Spec, a.Members)
+	case home.FindPins:
+		err = r.findPins(ctx, record.Spec.Topics)
+	case home.EndPins:
+		err = r.endPins(ctx, record.Spec.Topics, a.Members)
 	case home.Write:
 		err = r.mirror.Sync(ctx, r.group)
 	}

@@ -33,8 +33,10 @@ type Config struct {
 	Selected func(group string) bool
 	// QueryMembers returns the gateways' notes of members, by group.
 	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
-	// Starts returns the offsets at which the members of a record began in the partitions that are not committed, as far as they are known.
-	Starts func(ctx context.Context, group string, record home.Record, committed map[migrate.Partition]bool) (migrate.Offsets, error)
+	// Starts returns the evidence of each partition without a commit.
+	Starts func(ctx context.Context, q StartQuery) ([]Start, error)
+	// Positions reports whether all daemons know the record of positions.
+	Positions func() bool
 }
 
 // Driver is safe for concurrent use after [Driver.Attach].
@@ -182,8 +184,8 @@ func (d *Driver) startLocked(group string) *runner {
 }
 
 // store replaces a record. It has no timeout, since no machine may act while the outcome is open.
-func (d *Driver) store(ctx context.Context, group string, old, next home.Record, reason string) error {
-	err := d.loop.Replicate(ctx, []image.Record{&image.Home{Group: group, Previous: old.Epoch, Record: next}})[0]
+func (d *Driver) store(ctx context.Context, group string, old, next home.Record, reason string, following ...image.Record) error {
+	err := d.loop.Replicate(ctx, append([]image.Record{&image.Home{Group: group, Previous: old.Epoch, Record: next}}, following...))[0]
 	if err == nil && next.Phase != old.Phase {
 		d.cfg.Logger.Info("the group changes its phase", zap.String("group", group), zap.Stringer("phase", next.Phase), zap.String("reason", reason))
 	}

@@ -24,6 +24,9 @@ type runner struct {
 	hasTurn bool // it holds one of Driver.turns
 	own     home.Group
 	version groupVersion // of own
+
+	revoked    bool  // the last return began with members
+	generation int32 // of the guard member, at its last pin
 }
 
 // published is the part of a machine's state that requests need.
@@ -64,7 +67,7 @@ func (r *runner) drive(ctx context.Context) {
 		if action.Op == home.Stop {
 			return
 		}
-		if view.Record.Phase != home.TakingOver && action.Record.Phase != home.TakingOver {
+		if view.Record.Phase != home.TakingOver && action.Record.Phase != home.TakingOver && action.Op != home.Secure {
 			r.endTurn()
 		}
 		r.publish(view, action.Op)

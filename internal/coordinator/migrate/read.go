@@ -14,6 +14,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
+	"github.com/coordinatord/coordinatord/internal/position"
 )
 
 // Group is a coordinator's state of a group.
@@ -312,7 +313,7 @@ func (o Offsets) add(g *kmsg.OffsetFetchResponseGroup) (err error) {
 	for _, t := range g.Topics {
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-			if p.ErrorCode == 0 && p.Offset >= 0 {
+			if p.ErrorCode == 0 && p.Offset >= 0 && !position.Marked(p.Offset, p.Metadata) {
 				o[Partition{t.Topic, p.Partition}] = Offset{At: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: orEmpty(p.Metadata)}
 			}
 		}

@@ -8,12 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/position"
 )
 
 // Stable returns UNSTABLE_OFFSET_COMMIT if an open transaction holds an offset of the group in one of the topics. It names every
 // partition, because a fetch of all offsets omits a partition whose first offset is still in its transaction.
 func (c Client) Stable(ctx context.Context, group string, topics ...string) error {
-	return c.eachOffset(ctx, group, topics, func(_ Partition, _ int64, code int16) error {
+	return c.eachOffset(ctx, group, topics, func(_ Partition, _ Offset, code int16) error {
 		if code == kerr.UnstableOffsetCommit.Code {
 			return kerr.UnstableOffsetCommit
 		}
@@ -21,19 +23,22 @@ func (c Client) Stable(ctx context.Context, group string, topics ...string) erro
 	})
 }
 
-// Committed returns the set of the topics' partitions in which a group has an offset, or may have one in an open transaction.
-func (c Client) Committed(ctx context.Context, group string, topics []string) (map[Partition]bool, error) {
-	committed := make(map[Partition]bool)
-	return committed, c.eachOffset(ctx, group, topics, func(p Partition, offset int64, code int16) error {
-		if offset >= 0 || code != 0 {
-			committed[p] = true
+// Positions returns a group's offsets in some topics: its commits, and the pins that [position.Metadata] marks. A partition that may have
+// a commit in an open transaction, or cannot be read, is among the commits with the offset -1.
+func (c Client) Positions(ctx context.Context, group string, topics []string) (commits, pins Offsets, err error) {
+	commits, pins = make(Offsets), make(Offsets)
+	return commits, pins, c.eachOffset(ctx, group, topics, func(p Partition, o Offset, code int16) error {
+		if position.Marked(o.At, &o.Metadata) {
+			pins[p] = o
+		} else if o.At >= 0 || code != 0 {
+			commits[p] = o
 		}
 		return nil
 	})
 }
 
 // eachOffset visits the stable offset of each partition, until visit fails.
-func (c Client) eachOffset(ctx context.Context, group string, topics []string, visit func(p Partition, offset int64, code int16) error) error {
+func (c Client) eachOffset(ctx context.Context, group string, topics []string, visit func(p Partition, o Offset, code int16) error) error {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -61,8 +66,10 @@ func (c Client) eachOffset(ctx context.Context, group string, topics []string, v
 			return err
 		}
 		for _, t := range g.Topics {
+			topic := cmp.Or(t.Topic, names[t.TopicID])
 			for _, p := range t.Partitions {
-				if err := visit(Partition{cmp.Or(t.Topic, names[t.TopicID]), p.Partition}, p.Offset, p.ErrorCode); err != nil {
+				o := Offset{At: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: orEmpty(p.Metadata), TopicID: [16]byte(details[topic].ID)}
+				if err := visit(Partition{topic, p.Partition}, o, p.ErrorCode); err != nil {
 					return err
 				}
 			}

@@ -10,6 +10,9 @@ const maxTopicName = 249
 
 // Conn notes the fetches of one connection. One goroutine calls its methods.
 type Conn struct {
+	// UnknownLibrary is for [Run.UnknownLibrary]. The caller sets it before [Conn.Note].
+	UnknownLibrary bool
+
 	registry *Registry
 	clientID string // of the last request
 	client   Client // 0: there was none
@@ -32,6 +35,7 @@ type topicFetch struct {
 	client     Client
 	version    int16 // of the first request
 	committed  bool
+	unknown    bool // see [Run.UnknownLibrary]
 	historyKey string
 }
 
@@ -137,7 +141,7 @@ func (c *Conn) nextTopic(req *request) *topicFetch {
 	}
 	key, t := string(c.key), &topicFetch{conn: c, partitions: make(map[int32]*partitionFetch)}
 	t.client, t.version = c.client, req.version
-	t.committed = req.committed
+	t.committed, t.unknown = req.committed, c.UnknownLibrary
 	t.historyKey = historyKey(ClientOf(c.clientID, ""), byID, topic)
 	c.topics[key] = t
 	c.registry.add(key, t)

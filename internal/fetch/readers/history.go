@@ -40,6 +40,7 @@ type runState struct {
 	client         Client
 	version        int16
 	committed      bool
+	unknown        bool
 }
 
 // TraceQuery asks for the fetches of a partition or lane under a client id. Daemons exchange it as JSON.
@@ -72,7 +73,12 @@ type Run struct {
 	// Rewound says that a request of the last [rewindLasts] went back.
 	Rewound     bool `json:"rewound,omitempty"`
 	Uncommitted bool `json:"uncommitted,omitempty"` // its isolation level
+	// UnknownLibrary says that the daemon does not know the habits of the client's library.
+	UnknownLibrary bool `json:"unknown_library,omitempty"`
 }
+
+// Lowest returns the lowest offset at which the connection has begun or resumed.
+func (r Run) Lowest() int64 { return min(r.First.Offset, r.Resumed.Offset) }
 
 // Mark is one request of a [Run].
 type Mark struct {
@@ -159,7 +165,7 @@ func (r *Registry) closeHistory(t *topicFetch) {
 }
 
 func (t *topicFetch) snapshot(p *partitionFetch) runState {
-	run := runState{*p, t.client, t.version, t.committed}
+	run := runState{*p, t.client, t.version, t.committed, t.unknown}
 	run.named = t.lastFetch(p)
 	return run
 }
@@ -173,7 +179,7 @@ func (tr *Trace) add(q *TraceQuery, run runState, closed bool, now time.Time) {
 		tr.Runs = append(tr.Runs, Run{
 			Client: run.client, Version: run.version, Closed: closed,
 			First: Mark{run.first, now.Sub(run.began)}, Resumed: Mark{run.resumed, now.Sub(run.resumedAt)}, Last: Mark{run.last, now.Sub(run.named)},
-			Rewound: now.Sub(run.rewoundAt) < rewindLasts, Uncommitted: !run.committed,
+			Rewound: now.Sub(run.rewoundAt) < rewindLasts, Uncommitted: !run.committed, UnknownLibrary: run.unknown,
 		})
 		if run.served > 0 {
 			tr.Runs[len(tr.Runs)-1].Served = Mark{run.served, now.Sub(run.servedAt)}

@@ -84,6 +84,11 @@ type Reading struct {
 	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, else the lowest.
 	First      int64
 	FirstKnown bool
+	// Lowest is an offset below which it has not begun, if LowestKnown. They are set only if First is not known.
+	Lowest      int64
+	LowestKnown bool
+	// UnknownLibrary is that of any [Run] that may be its own.
+	UnknownLibrary bool
 	// Ambiguous says that a reply took too long to tell whether a fetch preceded the grant. A quicker one may make First known.
 	Ambiguous bool
 	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
@@ -100,12 +105,12 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 	a := attribution{Grant: g, Reading: Reading{Idle: t.cfg.Now().Sub(g.At)}}
 	for _, reply := range replies {
 		if reply == nil {
-			a.Idle, a.doubt = 0, true
+			a.Idle, a.partial = 0, true
 			continue
 		}
 		trace := &reply.Traces[index]
 		a.Idle = min(a.Idle, trace.Covered, reply.Sent.Sub(g.At))
-		a.doubt = a.doubt || trace.Covered < reply.Received.Sub(g.At)
+		a.partial = a.partial || trace.Covered < reply.Received.Sub(g.At)
 		for _, run := range trace.Runs {
 			// Behind source NAT a member fetches from other hosts than it has joined from.
 			if run.Client == g.Client || t.holders[holderKey{run.Client, g.Topic, g.Number}] == 0 {
@@ -117,7 +122,10 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 	holders := t.holders[holderKey{g.Client, g.Topic, g.Number}]
 	a.Own = a.open >= max(1, holders)
 	died := a.closed > 0 && holders <= 1 // a member in a crash loop may never be seen alive
-	a.FirstKnown = (a.Own || died) && a.prompt && !a.doubt
+	a.FirstKnown = (a.Own || died) && a.prompt && !a.doubt && !a.partial
+	if a.Own && a.early && !a.partial && !a.FirstKnown {
+		a.Lowest, a.LowestKnown = a.lowest, true
+	}
 	if a.FirstKnown {
 		a.First = slices.Min(a.firsts)
 		if i := slices.IndexFunc(a.firsts, g.expects); i >= 0 {
@@ -134,8 +142,11 @@ type attribution struct {
 	closed  int
 	lastAge time.Duration
 	firsts  []int64
-	prompt  bool // one of firsts came so soon after the grant that no history has expired in between
-	doubt   bool // the member's first fetch may be missing from firsts
+	prompt  bool  // one of firsts came so soon after the grant that no history has expired in between
+	doubt   bool  // the member's first fetch may be missing from firsts
+	partial bool  // it may be missing from the replies
+	lowest  int64 // of all runs
+	early   bool  // like prompt, of any run
 }
 
 func (a *attribution) add(run *Run, reply *Reply) {
@@ -153,6 +164,11 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	if run.Served.Age <= maybeSince {
 		a.Served = max(a.Served, run.Served.Offset)
 	}
+	if !a.Fetched || run.Lowest() < a.lowest {
+		a.lowest = run.Lowest()
+	}
+	a.early = a.early || maybeSince-run.First.Age < historyLinger
+	a.UnknownLibrary = a.UnknownLibrary || run.UnknownLibrary
 	a.Fetched = true
 	a.Version = max(a.Version, run.Version)
 	if run.Client == a.Client && !run.Closed {

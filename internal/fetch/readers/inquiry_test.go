@@ -185,7 +185,7 @@ func TestAccessIsCheckedOnlyWhileAskedFor(t *testing.T) {
 
 func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 	mark, access := Mark{math.MaxInt64, math.MaxInt64}, Access{}
-	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, mark, true, true}}, maxRuns), Covered: math.MaxInt64}
+	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, mark, true, true, true}}, maxRuns), Covered: math.MaxInt64}
 	for i := range uint64(maxVerdicts) {
 		access[math.MaxUint64-i] = false
 	}

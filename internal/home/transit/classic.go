@@ -101,7 +101,9 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 		case isOpaque(req), owns && !isCurrent(code):
 			return c.passJoin(homes, route, req)
 		case owns:
-			c.Members.update(key, func(n *note) { *n = note{seenAt: n.seenAt, generation: probe.Generation, emptied: true} })
+			c.Members.update(key, func(n *note) {
+				*n = note{seenAt: n.seenAt, joinedAt: n.joinedAt, generation: probe.Generation, emptied: true}
+			})
 			return joinAsFollower(req, protocol, probe.Generation), nil
 		default:
 			c.Members.update(key, func(n *note) { n.released = route.Epoch })
@@ -134,7 +136,9 @@ func hold(ctx context.Context, homes Homes, route Route, heartbeat *kmsg.Heartbe
 // passJoin leaves a join to the home. A member of the other home gets UNKNOWN_MEMBER_ID there, and joins as a new one.
 func (c *Conn) passJoin(homes Homes, route Route, req *kmsg.JoinGroupRequest) (kmsg.Response, error) {
 	if key := (memberKey{req.Group, req.MemberID}); c.Members.get(key).exists() {
-		c.Members.update(key, func(n *note) { *n = note{seenAt: n.seenAt, generation: n.generation, opaque: isOpaque(req)} })
+		c.Members.update(key, func(n *note) {
+			*n = note{seenAt: n.seenAt, joinedAt: n.joinedAt, generation: n.generation, opaque: isOpaque(req)}
+		})
 	}
 	if route.toDaemon() {
 		return nil, nil
@@ -145,6 +149,9 @@ func (c *Conn) passJoin(homes Homes, route Route, req *kmsg.JoinGroupRequest) (k
 		c.Members.update(memberKey{req.Group, resp.MemberID}, func(n *note) {
 			n.generation = resp.Generation
 			n.opaque = isOpaque(req)
+			if _, owns := ownedUnder(req); !owns {
+				n.joinedAt = n.seenAt
+			}
 		})
 	}
 	return resp, err

@@ -115,10 +115,16 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	case resp.Assignment != nil:
 		m.emptied = 0
 	}
-	if key.id != "" { // in version 0 the coordinator chooses the id
+	if key.id == "" && resp.MemberID != nil { // in version 0 the coordinator chooses the id
+		key.id = *resp.MemberID
+	}
+	if key.id != "" {
 		c.Members.update(key, func(n *note) {
 			n.released = released
 			n.generation = resp.MemberEpoch
+			if !isMember {
+				n.joinedAt = n.seenAt
+			}
 		})
 	}
 	return resp, nil

@@ -25,6 +25,8 @@ type Member struct {
 	Generation int32 `json:"generation,omitempty"`
 	// Age is the time since the member's last request.
 	Age time.Duration `json:"age"`
+	// Joined is the time since it last joined Kafka's group without partitions; 0: that was not seen.
+	Joined time.Duration `json:"joined,omitempty"`
 }
 
 // Merge combines the gateways' reports of a group, ordered by id. For each member the latest counts: it may have moved to a gateway that
@@ -34,6 +36,11 @@ func Merge(reports ...[]Member) []Member {
 	slices.SortFunc(all, func(a, b Member) int {
 		return cmp.Or(strings.Compare(a.ID, b.ID), cmp.Compare(a.Age, b.Age), cmp.Compare(a.Released, b.Released))
 	})
+	for i := len(all) - 2; i >= 0; i-- {
+		if all[i].ID == all[i+1].ID {
+			all[i].Joined = cmp.Or(all[i].Joined, all[i+1].Joined)
+		}
+	}
 	return slices.CompactFunc(all, func(a, b Member) bool { return a.ID == b.ID })
 }
 
@@ -44,15 +51,23 @@ func (k memberKey) size() int { return noteOverhead + len(k.group) + len(k.id) }
 // note is the state of a member that its connections share: franz-go joins on one, and sends heartbeats on another.
 type note struct {
 	seenAt     time.Time
-	released   uint64 // see Member
-	generation int32  // see Member
-	emptied    bool   // the gateway has answered its last JoinGroup, so the home's assignment is not the member's
-	opaque     bool   // the gateway cannot write an assignment for it
+	joinedAt   time.Time // see Member; zero: not seen
+	released   uint64    // see Member
+	generation int32     // see Member
+	emptied    bool      // the gateway has answered its last JoinGroup, so the home's assignment is not the member's
+	opaque     bool      // the gateway cannot write an assignment for it
 
 	limits map[string]int32 // the partition counts to which its assignments as a leader were limited; never changed
 }
 
 func (n note) exists() bool { return !n.seenAt.IsZero() }
+
+func (n note) sinceJoin() time.Duration {
+	if n.joinedAt.IsZero() {
+		return 0
+	}
+	return time.Since(n.joinedAt)
+}
 
 // Members holds the members whose requests a home has accepted through this gateway. The zero value is ready, and is safe for
 // concurrent use.
@@ -69,7 +84,7 @@ func (m *Members) Report(group string) (members []Member) {
 	defer m.mu.RUnlock()
 	for id, n := range m.groups[group] {
 		if age := time.Since(n.seenAt); age < memberMemory {
-			members = append(members, Member{ID: id, Released: n.released, Generation: n.generation, Age: age})
+			members = append(members, Member{ID: id, Released: n.released, Generation: n.generation, Age: age, Joined: n.sinceJoin()})
 		}
 	}
 	return members

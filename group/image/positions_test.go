@@ -1,0 +1,58 @@
+package image
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+)
+
+// positionSamples adds the records of positions to the others.
+func positionSamples(id TopicID, others map[string]Record) map[string]Record {
+	group := *others["group_image"].(*GroupImage)
+	group.Positions = &Positions{Awaited: 2, Until: 1_700_000_060_000, List: []Position{
+		{Topic: "orders", ID: id, Partition: 8, Start: 70, Exact: true, Since: 1_700_000_000_000, Resume: 69},
+		{Topic: "orders", ID: id, Partition: 9, Member: group.Meta.Members[0].MemberID, Start: 5, Resume: -1},
+	}}
+	return map[string]Record{
+		"position_update": &PositionUpdate{Group: "g", HandOver: true, Positions: *group.Positions},
+		"position_image":  &group,
+	}
+}
+
+func TestPositionsEndWithTheirMembers(t *testing.T) {
+	st := New(nil)
+	setMembers := func(now int64, ids ...string) {
+		meta := &GroupMeta{Group: "g", Sequence: st.Group("g").NextSequence(), StateTime: now}
+		for _, id := range ids {
+			meta.Phase, meta.Leader = PhaseStable, id
+			meta.Members = append(meta.Members, MemberImage{MemberID: id})
+		}
+		require.Zero(t, st.Apply(meta))
+	}
+	left := func() int { return len(st.Group("g").Positions.Clone().List) }
+	handOver := &PositionUpdate{Group: "g", HandOver: true, Positions: Positions{Awaited: 1, Until: 100, List: []Position{{Topic: "t"}}}}
+	own := &PositionUpdate{Group: "g", Positions: Positions{List: []Position{{Topic: "t"}, {Topic: "u", Member: "b"}}}}
+
+	require.True(t, st.Apply(own).Stale, "there are no members")
+	st.Apply(handOver)
+	setMembers(100, "a", "b")
+	require.Equal(t, 1, left(), "the members have come in time")
+	st.Apply(own)
+	require.Equal(t, 2, left())
+	setMembers(200, "a")
+	require.Equal(t, 1, left())
+	setMembers(200)
+	require.Zero(t, left())
+
+	st.Apply(handOver)
+	setMembers(101, "a")
+	require.Zero(t, left(), "this is a new start")
+
+	st.Apply(&Home{Group: "g", Record: home.Record{Phase: home.Returning, Epoch: 1}})
+	st.Apply(handOver)
+	require.True(t, st.Apply(own).Stale)
+	setMembers(200)
+	require.Equal(t, 1, left(), "a return removes the members itself")
+}
