@@ -52,7 +52,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		}
 		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
 	case *LaneGuard:
-		return appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuard), r)
+		return appendLaneGuardRecord(dst, r)
 	case *ParkUpdate:
 		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
 	case *PositionUpdate:
@@ -203,6 +203,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneSwitch(&r)
 	case codec.KindLaneGuard:
 		rec = readLaneGuard(&r)
+	case codec.KindLaneGuardStarts:
+		rec = readLaneGuardStarts(&r)
 	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:

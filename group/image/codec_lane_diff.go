@@ -19,11 +19,19 @@ func appendInterval(dst []byte, r keyrange.Range) []byte {
 }
 
 func (r *reader) interval() keyrange.Range {
+	slots := r.intervalOrWhole()
+	if slots == keyrange.Whole() {
+		r.Fail(codec.ErrRange)
+	}
+	return slots
+}
+
+func (r *reader) intervalOrWhole() keyrange.Range {
 	if depth := r.Byte(); depth > 0 {
 		return r.half(depth)
 	}
 	slots := keyrange.Range{Lo: r.uint32(), Hi: r.uint32()}
-	if _, isHalf := lane.Depth(slots); isHalf || slots.Empty() {
+	if depth, isHalf := lane.Depth(slots); isHalf && depth > 0 || slots.Empty() {
 		r.Fail(codec.ErrRange)
 	}
 	return slots
@@ -87,7 +95,7 @@ func readLaneDiff(r *reader) *lane.Diff {
 	for range r.Count(minHoldBytes + 1) {
 		h := r.hold()
 		for range r.Count(minIntervalBytes) {
-			h.Ranges = append(h.Ranges, r.interval())
+			h.Ranges = append(h.Ranges, r.intervalOrWhole())
 		}
 		d.Holds = append(d.Holds, h)
 	}

@@ -84,6 +84,12 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 			}}},
 			Merges: []guard.Merge{{Topic: "orders", ID: id, Partition: 2, Offset: 1200}},
 		}},
+		"lane_diff_whole_hold": &LaneDiff{&lane.Diff{Topic: "orders", ID: id, Sequence: 302, Partitions: 3, First: 100, Holds: []lane.Hold{
+			{Group: "billing", Partition: 2, Ranges: []keyrange.Range{keyrange.Whole()}, Until: 1764442800123, Clients: []lane.Client{member}},
+		}}},
+		"lane_guard_starts": &LaneGuard{Group: "billing", Memory: guard.Memory{
+			State: guard.OnTrial, Resumed: true, Undos: []guard.Undo{{Topic: "orders", ID: id, Partition: 2, Offset: 143, Owner: "billing-1"}},
+		}},
 		"shared_update_commit_start": &RangeUpdate{Group: "billing", Sequence: 303, Changes: []RangeChange{
 			{Kind: ChangeCommitStart, Topic: "orders", ID: id, Partition: 1, Until: -1},
 		}},

@@ -2,6 +2,7 @@ package image
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,6 +60,34 @@ const (
 	minKeptBytes  = 7  // five strings, restraint, until
 	minMergeBytes = 19 // topic, id, partition, offset
 )
+
+// appendLaneGuardRecord appends the record with its header, in the older kind if that can hold it.
+func appendLaneGuardRecord(dst []byte, r *LaneGuard) []byte {
+	m := &r.Memory
+	if !m.HasStarts() {
+		return appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuard), r)
+	}
+	dst = appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuardStarts), r)
+	dst = binary.AppendUvarint(appendFlag(appendFlag(dst, m.Resumed), m.ResumesAfter), uint64(len(m.Undos)))
+	for _, u := range m.Undos {
+		dst = append(codec.AppendString(dst, u.Topic), u.ID[:]...)
+		dst = codec.AppendString(codec.AppendVarint(codec.AppendVarint(dst, int64(u.Partition)), u.Offset), u.Owner)
+	}
+	return dst
+}
+
+func readLaneGuardStarts(r *reader) *LaneGuard {
+	g := readLaneGuard(r)
+	m := &g.Memory
+	m.Resumed, m.ResumesAfter = r.flag(), r.flag()
+	for range r.Count(minMergeBytes + 1) {
+		m.Undos = append(m.Undos, guard.Undo{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint(), Owner: r.Name()})
+	}
+	if !m.HasStarts() || slices.ContainsFunc(m.Undos, func(u guard.Undo) bool { return u.Offset < 0 }) {
+		r.Fail(codec.ErrRange)
+	}
+	return g
+}
 
 func appendLaneGuard(dst []byte, r *LaneGuard) []byte {
 	m := &r.Memory

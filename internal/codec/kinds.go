@@ -63,6 +63,8 @@ const (
 	KindLevelSwitch = 47 // as KindParkOptions, for lanes that are off and merge only once they are level
 
 	KindOffsetReset = 51 // an OffsetCommit that raises no parked slot
+
+	KindLaneGuardStarts = 49 // as KindLaneGuard, with where members begin, and the splits that are being undone
 )
 
 // ErrFormat means that a record was written by a newer release.

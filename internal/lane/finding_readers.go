@@ -6,6 +6,7 @@ import "strconv"
 const (
 	CauseNoOffsetFetch Cause = "no_offset_fetch" // a member never asks for its committed offsets
 	CauseFirstFetch    Cause = "first_fetch"     // a member did not begin at its committed offset
+	CauseSkip          Cause = "skip"            // a member has passed records at the start of a new lane
 	CauseFetchVersion  Cause = "fetch_version"   // a member's Fetch requests are too old for lanes
 	CauseFormat        Cause = "format"          // the backlog has a batch that cannot be divided
 )

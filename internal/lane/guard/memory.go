@@ -14,6 +14,11 @@ type Memory struct {
 	Pace      Pace    // before the last split
 	Kept      []Kept  // at most MaxKept, beside those about the whole group
 	Merges    []Merge // at most MaxMerges
+	Undos     []Undo  // at most one for each partition
+	// Resumed says that a member has been seen to resume a whole partition at its committed offset.
+	Resumed bool
+	// ResumesAfter says that the last member that was seen to begin has done so one offset after the committed one.
+	ResumesAfter bool
 
 	changed bool
 }
@@ -39,7 +44,9 @@ const (
 // Ended reports whether the finding's time has passed at wall, in Unix milliseconds.
 func (k *Kept) Ended(wall int64) bool { return k.Until != WhileMembers && wall >= k.Until }
 
-func (k *Kept) isFallBack() bool { return k.Restraint.Has(lane.MergeNow) && k.Until != WhileMembers }
+func (k *Kept) isFallBack() bool {
+	return k.Restraint.Has(lane.MergeNow) && k.Until != WhileMembers && k.Cause != lane.CauseSkip
+}
 
 // Merge is a partition that was merged, and whose owner has yet to be seen going on from there.
 type Merge struct {
@@ -93,10 +100,11 @@ func (m *Memory) DropMerges(match func(Merge) bool) {
 	m.changed = m.changed || len(m.Merges) < before
 }
 
-// Emptied forgets the parts that end with the group's last member. Merges are among them: an operator may now reset the offsets.
+// Emptied forgets the parts that end with the group's last member. Merges and undos are among them: an operator may now reset the offsets.
 func (m *Memory) Emptied() {
 	m.Drop(func(k *Kept) bool { return k.Until == WhileMembers || k.Member != "" })
 	m.DropMerges(func(Merge) bool { return true })
+	m.DropUndos(func(Undo) bool { return true })
 }
 
 // TakeChanged reports whether a method has changed the memory since the last call.
@@ -108,8 +116,11 @@ func (m *Memory) TakeChanged() bool {
 
 // IsZero reports whether there is nothing to store.
 func (m *Memory) IsZero() bool {
-	return m.State == Whole && m.FallBacks == 0 && len(m.Kept)+len(m.Merges) == 0
+	return m.State == Whole && m.FallBacks == 0 && len(m.Kept)+len(m.Merges) == 0 && !m.HasStarts()
 }
+
+// HasStarts reports whether the memory has any fact about where members begin, for which the first stored format has no room.
+func (m *Memory) HasStarts() bool { return m.Resumed || m.ResumesAfter || len(m.Undos) > 0 }
 
 // Valid reports whether decoded values are within their bounds.
 func (m *Memory) Valid() bool {
@@ -118,5 +129,8 @@ func (m *Memory) Valid() bool {
 
 // Clone returns a copy that shares no slice.
 func (m *Memory) Clone() Memory {
-	return Memory{State: m.State, FallBacks: m.FallBacks, Pace: m.Pace, Kept: slices.Clone(m.Kept), Merges: slices.Clone(m.Merges)}
+	return Memory{
+		State: m.State, FallBacks: m.FallBacks, Pace: m.Pace, Kept: slices.Clone(m.Kept), Merges: slices.Clone(m.Merges),
+		Undos: slices.Clone(m.Undos), Resumed: m.Resumed, ResumesAfter: m.ResumesAfter,
+	}
 }
