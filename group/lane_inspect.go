@@ -44,6 +44,8 @@ func (m *Machine) takeInspection(in *event.Inspection) {
 		g.tendPositions(in)
 		if r, ok := g.Kind.(laneKind); ok {
 			r.Inspected(accessChanged)
+		} else {
+			g.rememberHabits()
 		}
 	}
 }

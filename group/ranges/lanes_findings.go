@@ -57,17 +57,11 @@ func (g *Group) keep(f lane.Finding) {
 	}
 }
 
-// drop withdraws the kept findings of a cause.
-func (g *Group) drop(cause lane.Cause) {
-	g.lanes.guard.Drop(func(k *guard.Kept) bool { return k.Cause == cause })
-	g.storeGuard()
-}
-
 // findKept finds the kept findings again. A member whose lanes went to others gets them back when the last of those has left: without a
 // holder they would be merged at any cost.
 func (g *Group) findKept() {
 	l := g.lanes
-	if !l.mode.Enabled() {
+	if !l.mode.Enabled() && len(l.guard.Undos) == 0 {
 		l.guard = guard.Memory{}
 		clear(l.splits)
 		clear(l.merged)
@@ -118,7 +112,7 @@ func StoredFindings(g *kind.Group) (findings []lane.Finding) {
 		findings = append(findings, electionFinding(g.Name))
 	}
 	for _, k := range g.Durable.LaneGuard(g.Name).Kept {
-		if !k.Ended(g.Wall) && len(findings) < maxNotes {
+		if !k.Ended(g.Wall) && !g.Observed.Clears(&k.Finding) && len(findings) < maxNotes {
 			findings = append(findings, k.Finding)
 		}
 	}

@@ -26,6 +26,7 @@ const (
 func (g *Group) awaitFirstCommit(c *class, key partKey, w *watch) {
 	l, text := g.lanes, partText(key)+" stays whole until the group has committed an offset of it"
 	c.uncommitted = append(c.uncommitted, key)
+	w.awaitedCommit = true
 	if g.Now >= w.since+commitPatience {
 		l.note(text)
 		return

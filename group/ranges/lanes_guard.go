@@ -51,6 +51,7 @@ type resumption struct {
 func (g *Group) loadGuard() {
 	l := g.lanes
 	l.guardState = guardState{guard: g.Durable.LaneGuard(g.Name), splits: make(map[partKey]*split), merged: make(map[partKey]*merged), movingAt: g.Now}
+	l.openings = make(map[partKey]*opening)
 	for _, k := range l.guard.Kept {
 		l.findings = append(l.findings, g.effective(k.Finding))
 	}
@@ -78,7 +79,7 @@ func (g *Group) storeGuard() {
 	}
 	if l.unstored && g.Config.Lanes.AllUpgraded() {
 		l.unstored = false
-		g.Propose(&image.LaneGuard{Group: g.Name, Memory: l.guard.Clone()}, &kind.Waiter{Failed: func(image.Code) { l.unstored = true }})
+		g.Propose(guardRecord(g.Group, &l.guard), &kind.Waiter{Failed: func(image.Code) { l.unstored = true }})
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/internal/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
 
 // This file is the look before a split: it applies the facts of package observe, and those of the log's format.
@@ -19,20 +18,22 @@ const (
 	refusedPatience = 30 * time.Second
 )
 
-// lastingCauses are habits of the application, which show only when a member is given a partition. Their findings are kept.
-var lastingCauses = []lane.Cause{lane.CauseNoOffsetFetch, lane.CauseFirstFetch}
-
 // lookState has the facts that the last target was computed from.
 type lookState struct {
 	observed    []lane.Finding
 	oldFetchers []*member
+
+	openings   map[partKey]*opening
+	hurriedAt  time.Duration // when an opening last asked for a round
+	seeksToEnd bool          // a member has begun a whole partition at the log end, so it skips on Kafka too
 }
 
 // look is the part of a [watch] that can keep its partition whole.
 type look struct {
-	wantedAt time.Duration // when the split began to await facts; 0: not yet
-	looked   bool          // it awaits none; this stays, since members rejoin for the split itself
-	refusal  *refusal
+	wantedAt      time.Duration // when the split began to await facts; 0: not yet
+	looked        bool          // it awaits none; this stays, since members rejoin for the split itself
+	refusal       *refusal
+	awaitedCommit bool // the split had to wait for the first commit
 }
 
 // refusal is a batch in the backlog that cannot be divided.
@@ -69,7 +70,10 @@ func (g *Group) Inspected(accessChanged bool) {
 			g.Effects.Lanes.BacklogsDue = true
 		}
 	}
-	if news || accessChanged {
+	if g.Observed.ExpectsFirstFetch(g.Now) {
+		g.Effects.Lanes.BacklogsDue = true
+	}
+	if news || accessChanged || g.openingsDue() {
 		g.LanesChanged()
 	}
 }
@@ -80,8 +84,11 @@ func (g *Group) reviewFacts() (news bool) {
 	if l == nil || !g.Config.Lanes.Inspects || !l.mode.Enabled() {
 		return false
 	}
+	before := g.structure
+	g.takeSkips()
+	g.rememberHabits()
 	news = g.endLooks() || !slices.Equal(l.observed, g.Observed.Findings()) || !slices.Equal(l.oldFetchers, g.oldFetchers()) ||
-		slices.ContainsFunc(lastingCauses, g.disproved)
+		g.structure != before
 	if news {
 		g.structure++
 	}
@@ -119,23 +126,11 @@ func (g *Group) findObserved() {
 	if !l.mode.Enabled() {
 		return
 	}
-	for _, cause := range lastingCauses {
-		if g.disproved(cause) {
-			g.drop(cause)
-		}
-	}
+	g.rememberHabits()
 	l.observed, l.oldFetchers = g.Observed.Findings(), g.oldFetchers()
 	for _, f := range l.observed {
-		switch {
-		case !slices.Contains(lastingCauses, f.Cause):
+		if !observe.IsHabit(f.Cause) {
 			g.find(f)
-		case g.keptFor(f.Cause) != nil:
-		case hasSplit(g.Image):
-			f.Kind = lane.Warning
-			f.Text += "; the lanes are neither split further nor merged"
-			g.keep(f)
-		default:
-			g.keep(f)
 		}
 	}
 	for _, key := range sortedKeys(l.watches) {
@@ -145,18 +140,9 @@ func (g *Group) findObserved() {
 	}
 }
 
-func (g *Group) keptFor(cause lane.Cause) *guard.Kept {
-	kept := g.lanes.guard.Kept
-	if i := slices.IndexFunc(kept, func(k guard.Kept) bool { return k.Cause == cause }); i >= 0 {
-		return &kept[i]
-	}
-	return nil
-}
-
-// disproved reports whether a kept finding is to be withdrawn. A warning of skipped or repeated records never is.
-func (g *Group) disproved(cause lane.Cause) bool {
-	k := g.keptFor(cause)
-	return k != nil && (k.Kind == lane.Withheld || cause == lane.CauseNoOffsetFetch) && g.Observed.Disproves(cause)
+func (g *Group) rememberHabits() {
+	g.Observed.Remember(&g.lanes.guard, hasSplit(g.Image))
+	g.storeGuard()
 }
 
 // oldFetchers returns the members that hold whole partitions only, because of their Fetch version.

@@ -227,6 +227,7 @@ func TestAQuietJoinedTopicIsCutLikeTheBusyOne(t *testing.T) {
 		w.inspect = func(in *event.Inspection) {
 			in.Complete, in.Unguarded = true, true
 			for i := range in.Holdings {
+				in.Holdings[i].Own, in.Holdings[i].Version = true, 11
 				if h := &in.Holdings[i]; h.Topic == "q" {
 					h.FirstKnown, h.First = true, firstFetch
 				}

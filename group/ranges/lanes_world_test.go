@@ -51,6 +51,7 @@ type laneWorld struct {
 	commitEpoch   int32         // the leader epoch of all commits
 	validates     bool          // the consumers validate a fetched offset by its leader epoch
 	mixed         bool          // a daemon cannot split a partition without a commit
+	unordered     bool          // a record may overtake one that was skipped
 	joins         int
 
 	metadata   func(offset int64) string // of commits; nil: none
@@ -315,7 +316,7 @@ func (c *plainConsumer) poll() {
 		w.processed[offset]++
 		c.handled++
 		c.busyUntil = w.Now.Add(w.batchTime)
-		if offset >= laneKeys && w.keys[offset] == w.keys[offset-laneKeys] {
+		if offset >= laneKeys && w.keys[offset] == w.keys[offset-laneKeys] && !w.unordered {
 			require.NotZero(w.T, w.processed[offset-laneKeys], "offset %d overtook the one before it of its key", offset)
 		}
 		if w.keys[offset] == w.slowKey {
@@ -349,6 +350,9 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 			l = lane.Lane{Partition: n, Range: keyrange.Whole()}
 		} else if at, held := w.table().HeldAt(lane.Client(c.client), l, w.Now.UnixMilli()); held {
 			end = min(end, at)
+		}
+		if w.table().HoldsWhole(lane.Client(c.client), n, w.Now.UnixMilli()) {
+			end = 0
 		}
 		if isLane && position < w.oldTo {
 			end = min(end, w.oldFrom)

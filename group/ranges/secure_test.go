@@ -159,9 +159,11 @@ func TestAParkSecuresTheEarliestPositionThatAMemberCouldHave(t *testing.T) {
 		blur func(*event.Holding)
 		want int64
 	}{
-		"the first fetch":   {seeAll, oldRecords + 1},
-		"the lowest reader": {func(h *event.Holding) { h.Reading = event.Reading{GrantedAt: h.GrantedAt, Lowest: 3, LowestKnown: true} }, 3},
-		"the log start":     {missFirstFetch, 0},
+		"the first fetch": {seeAll, oldRecords + 1},
+		"the lowest reader": {func(h *event.Holding) {
+			h.Reading = event.Reading{GrantedAt: h.GrantedAt, Lowest: 3, LowestKnown: true}
+		}, 3},
+		"the log start": {missFirstFetch, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newQuietWorld(t, c.blur)

@@ -41,8 +41,8 @@ func (g *Group) Findings() (all []lane.Finding) {
 			}
 		}
 	}
-	if g.stray != nil && !g.Disproves(lane.CauseFirstFetch) {
-		add(lane.CauseFirstFetch, "", lane.KeepCut, g.stray.String()+resumeFix)
+	if g.stray != nil && !g.disproves(lane.CauseFirstFetch) {
+		add(lane.CauseFirstFetch, "", lane.KeepCut, g.stray.startText()+"; a split or a merge can lose or repeat records of such a member"+resumeFix)
 	}
 	return all
 }
@@ -55,8 +55,8 @@ func (g *Group) OldFetch(memberID string) bool {
 	return m != nil && m.oldFetch
 }
 
-// Disproves reports whether the present members are known to be free of a habit, which a former leader may have found.
-func (g *Group) Disproves(cause lane.Cause) bool {
+// disproves reports whether the present members are known to be free of a habit, which a former leader may have found.
+func (g *Group) disproves(cause lane.Cause) bool {
 	var suspect func(*member) bool
 	var open func(*holding) bool
 	if cause == lane.CauseNoOffsetFetch {
@@ -65,6 +65,9 @@ func (g *Group) Disproves(cause lane.Cause) bool {
 	} else { // a seek may be rare, so only a new deployment clears it
 		suspect = func(m *member) bool { return g.inherited[m.id] || g.stray != nil && m.seenAt <= g.stray.foundAt }
 		open = func(h *holding) bool { return !h.judged }
+		if !slices.ContainsFunc(g.held, (*holding).showsResumption) {
+			return false
+		}
 	}
 	for _, m := range g.members { // the order is not seen
 		if suspect(m) {
@@ -93,14 +96,14 @@ func (m *member) String() string {
 	return "the member with client id " + strconv.Quote(m.client.ID) + " on host " + m.client.Host
 }
 
-func (s *stray) String() string {
+func (h *holding) startText() string {
 	name, effect := "partition ", "skips"
-	if s.number != s.partition {
+	if h.number != h.partition {
 		name = "lane "
 	}
-	if s.First < s.low.Offset {
+	if h.First < h.low.Offset {
 		effect = "repeats"
 	}
-	return s.member.String() + " began " + name + strconv.Itoa(int(s.number)) + " of topic " + s.topic + " at offset " + strconv.FormatInt(s.First, 10) +
-		", not at the committed offset " + strconv.FormatInt(s.low.Offset, 10) + ", which " + effect + " records; a split or a merge can lose or repeat records of such a member"
+	return h.member.String() + " began " + name + strconv.Itoa(int(h.number)) + " of topic " + h.topic + " at offset " + strconv.FormatInt(h.First, 10) +
+		", not at the committed offset " + strconv.FormatInt(h.low.Offset, 10) + ", which " + effect + " records"
 }

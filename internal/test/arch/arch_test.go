@@ -26,7 +26,7 @@ var allowed = map[string][]string{
 	"group/internal/build":               {},
 	"group/internal/grouptest":           {"group", "group/event", "group/image"},
 	"group/internal/kind":                {"assignment", "group/event", "group/image", "group/internal/observe", "internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
-	"group/internal/observe":             {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "keyrange"},
+	"group/internal/observe":             {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "keyrange"},
 	"group/consumer":                     {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
 	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
 	"internal/await":                     {},

@@ -170,6 +170,8 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 		if held, ok := m.daemon.tables.ByID(h.topic.id).HeldAt(m.client, lane.Lane{Partition: p.number, Range: served.slots}, w.time().UnixMilli()); ok {
 			limit = min(limit, held)
 		}
+	} else if m.daemon.tables.ByID(h.topic.id).HoldsWhole(m.client, p.number, w.time().UnixMilli()) {
+		limit = 0
 	}
 	if to = max(h.next, p.start); to >= limit && to == h.next || w.now < h.withheld {
 		return nil, 0, false
