@@ -127,7 +127,6 @@ func storesOffsets(m *instance) error {
 
 // seeksToEndOnce is one process whose consumers skip the backlog of a partition that none of them has had.
 func seeksToEndOnce(m *instance) error {
-	const logEnd = -1
 	return m.consume(m.slowly(m.processAndCommit), m.startAt(func(number int32, committed int64) int64 {
 		if _, known := m.store.LoadOrStore(number, true); known {
 			return committed

@@ -54,8 +54,8 @@ type row struct {
 	staysSplit bool
 	// reason matches the note with which the group may stay whole, or become whole again.
 	reason string
-	// losesWith and repeatsWith match the warning that must stand if lanes do that harm, for habits that the daemon cannot see beforehand.
-	losesWith, repeatsWith string
+	// repeatsWith matches the warning that must stand if lanes repeat records, for habits that the daemon cannot see beforehand.
+	repeatsWith string
 }
 
 func TestHabits(t *testing.T) {
@@ -119,9 +119,7 @@ func (r row) compare(t *testing.T, control, lanes outcome) {
 	}
 	// Kafka needs one or two batches, so a smaller factor would measure chance.
 	assert.LessOrEqual(t, lanes.drain, 4*control.drain, "lanes drain a backlog more slowly")
-	if lanes.lost+lanes.reordered > 0 {
-		assert.True(t, matches(r.losesWith, lanes.notes), "lanes lose or reorder records: %q", lanes.examples)
-	}
+	assert.Zero(t, lanes.lost+lanes.reordered, "lanes lose or reorder records: %q", lanes.examples)
 	if lanes.repeated > control.repeated {
 		assert.True(t, matches(r.repeatsWith, lanes.notes), "lanes repeat more than a rebalance: %q", lanes.examples)
 	}

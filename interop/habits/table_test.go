@@ -19,6 +19,7 @@ const (
 	noteNoRead       = `READ`
 	noteNotResuming  = `resume|OffsetFetch`
 	noteRewound      = `rew[io]u?nd`
+	noteSkipped      = `before the skipped records`
 	noteUnfetched    = `fetch`
 )
 
@@ -33,7 +34,7 @@ var (
 )
 
 func table() []row {
-	rows := slices.Concat(unsafeHabits, consumerHabits, logHabits, bystanders, reportedHabits)
+	rows := slices.Concat(unsafeHabits, startHabits, consumerHabits, logHabits, bystanders, reportedHabits)
 	if *long {
 		rows = append(rows, row{name: "idle producers outlast the scope", app: threeLibraries, play: idleProducers(outlastScope)})
 	}
@@ -47,11 +48,8 @@ var unsafeHabits = []row{
 	{name: "ignores its commits", short: true, app: library{ignoresCommits: true}.run, fromLatest: true, reason: noteNotResuming},
 	{name: "stores offsets", app: storesOffsets, play: replaysOnce, staysSplit: true, reason: noteNotResuming, repeatsWith: noteRewound},
 	{name: "stores offsets in Connect", short: true, app: storesOffsets, groupPrefix: "connect-", staysSplit: true},
-	{name: "stores offsets behind its commits", app: librdkafka("sink"), enable: noMerge, staysSplit: true, reason: noteNotResuming, losesWith: noteNotResuming},
-	{
-		name: "seeks to the end once", app: seeksToEndOnce, play: enableUnderBacklog, enablesLate: true, fromLatest: true,
-		staysSplit: true, reason: noteNotResuming, losesWith: noteNotResuming,
-	},
+	{name: "stores offsets behind its commits", app: librdkafka("sink"), enable: noMerge, reason: noteNotResuming},
+	{name: "seeks to the end once", app: seeksToEndOnce, play: enableUnderBacklog, enablesLate: true, fromLatest: true, reason: noteSkipped},
 	{name: "notes progress in metadata", app: notesProgressInMetadata, play: keyRetries, reason: noteMetadata},
 	{name: "old Fetch version", app: saramaConsumer(sarama.V0_10_2_0), bed: oldKafka, reason: noteFetchVersion},
 	{name: "old message format", app: slowHandler, play: scaleOutInBacklog, bed: oldKafka, prepare: writeOldFormat, reason: noteFormat},

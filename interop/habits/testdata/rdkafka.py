@@ -113,6 +113,9 @@ class Sink(Plain):
             stored = directory / str(p.partition)
             if stored.exists():
                 p.offset = int(stored.read_text())
+        self.assign(partitions)
+
+    def assign(self, partitions: list[TopicPartition]) -> None:
         self.consumer.assign(partitions)
 
     def handle(self, m: Message) -> None:
@@ -120,13 +123,25 @@ class Sink(Plain):
         self.received = time.monotonic()
 
     def before_poll(self) -> None:
-        if len(self.buffered) < 101 and time.monotonic() - self.received < 5:
+        if in_outage() or (len(self.buffered) < 101 and time.monotonic() - self.received < 5):
             return
         for m in self.buffered:
             process(m)
         for number, offset in {m.partition(): m.offset() for m in self.buffered}.items():
             (directory / str(number)).write_text(str(offset + 1))
         self.buffered.clear()
+
+
+class CooperativeSink(Sink):
+    settings: dict[str, object] = {"partition.assignment.strategy": "cooperative-sticky"}
+
+    def assign(self, partitions: list[TopicPartition]) -> None:
+        self.consumer.incremental_assign(partitions)
+
+
+class ConsumerProtocolSink(CooperativeSink):
+    protocol = {"group.protocol": "consumer"}
+    settings = {}
 
 
 class Watermarks(Plain):
@@ -216,6 +231,8 @@ CONSUMERS: dict[str, type[Plain]] = {
     "pause": Pause,
     "requeue": Requeue,
     "sink": Sink,
+    "cooperative-sink": CooperativeSink,
+    "sink-848": ConsumerProtocolSink,
     "watermarks": Watermarks,
     "watermarks-848": ConsumerProtocolWatermarks,
     "explicit": Explicit,
