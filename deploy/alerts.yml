@@ -176,7 +176,7 @@ groups:
         expr: max by (job, cause) (coordinatord_lane_findings{kind="fell_back"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: A group stalled on lanes ({{ $labels.cause }}) and has returned to whole partitions. See coordinatord lanes list.
+          summary: A group stalled or skipped records on lanes ({{ $labels.cause }}) and has returned to whole partitions. See coordinatord lanes list.
 
       - alert: CoordinatordLanesWarning
         expr: max by (job, cause) (coordinatord_lane_findings{kind="warning"}) > 0

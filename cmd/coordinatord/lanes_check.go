@@ -24,8 +24,8 @@ func (a *app) lanesCheckCommand() *cobra.Command {
 		Use:   "check GROUP",
 		Short: "Show whether a running group is fit for lanes",
 		Long: `Prints what the daemon has seen of a running group that speaks against lanes,
-whether they are on or not, and the habits that it cannot see. It changes
-nothing. The exit code is 0 with any findings, and 1 if there is no such group.`,
+whether they are on or not, and the habits that it cannot see. It does not disturb
+the group. The exit code is 0 with any findings, and 1 if there is no such group.`,
 		Args: oneLaneGroup,
 		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
 			r, err := client.check(ctx, args[0])
