@@ -33,7 +33,8 @@ func New(base *kind.Group) *Group {
 }
 
 // Begin loads the members of the image, each with a full session.
-func (g *Group) Begin(*kind.Legacy) {
+func (g *Group) Begin(from *kind.Legacy) {
+	g.securing.inherited = from == nil
 	g.active = true
 	g.sweepAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 	g.mirror()

@@ -23,6 +23,7 @@ type securing struct {
 	// owed says that members, subscriptions or topics have changed, last at changedAt, and that the group has not come to rest since.
 	owed      bool
 	changedAt time.Duration
+	inherited bool // this leader has loaded it as a range group, and has not seen it at rest
 
 	reason   string // why revocations wait; empty: they do not
 	since    time.Duration
@@ -102,7 +103,7 @@ func (g *Group) anticipateRevocations() {
 		g.securePositions()
 		return
 	}
-	g.securing.owed = false
+	g.securing.owed, g.securing.inherited = false, false
 	g.noteDoubt("")
 }
 
@@ -127,9 +128,11 @@ func (g *Group) secure(exposed []exposure) (result clearance, reason string) {
 	var secured []image.Position
 	for _, e := range exposed {
 		rejoins := e.owner != nil && e.owner.joining > 0
+		// Kafka would lose the position too. A group that never commits would replay records from it.
+		lost := !urgent && (s.excuses(e.owner, g.Now) || s.owed && !e.quiet && (e.owner == nil || e.owner.cooperative))
 		switch {
-		case !urgent && s.excuses(e.owner, g.Now) && (e.doubt != "" || !commits):
-		case e.doubt == "" && (!likeKafka || e.quiet || commits):
+		case lost && (e.doubt != "" || !commits):
+		case e.doubt == "":
 			secured = append(secured, e.Position)
 		case likeKafka || !e.atRisk || rejoins && !urgent:
 		case mayWait && !g.cannotWait(e.owner):
@@ -222,7 +225,7 @@ func (g *Group) cannotWait(mb *member) bool {
 // rebalancesLikeKafka reports whether Kafka would move partitions too. A new leader has not seen the cause, but sees an idle member
 // that is to get a whole partition.
 func (g *Group) rebalancesLikeKafka() bool {
-	return g.securing.owed || slices.ContainsFunc(g.target.pieces, func(pieces []assignment.Piece) bool {
+	return g.securing.owed || g.securing.inherited && slices.ContainsFunc(g.target.pieces, func(pieces []assignment.Piece) bool {
 		mb := g.wholeFor(pieces)
 		return mb != nil && !mb.holds && !mb.canAcquire && !mb.joined && !mb.parked()
 	})
