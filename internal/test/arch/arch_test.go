@@ -28,7 +28,7 @@ var allowed = map[string][]string{
 	"group/internal/kind":                {"assignment", "group/event", "group/image", "group/internal/observe", "internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
 	"group/internal/observe":             {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "keyrange"},
 	"group/consumer":                     {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
-	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
+	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange", "internal/position"},
 	"internal/await":                     {},
 	"internal/codec":                     {},
 	"internal/codec/consumerproto":       {},
@@ -47,7 +47,7 @@ var allowed = map[string][]string{
 	"worker/workertest":                  {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                            {"internal/auth/acl", "internal/auth/aclcache", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicname", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
 	"internal/coordinator":               {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
-	"internal/coordinator/homes":         {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "wire/krframe"},
+	"internal/coordinator/homes":         {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "wire/krframe", "internal/position"},
 	"internal/home":                      {"internal/plant"},
 	"internal/home/transit":              {"internal/await", "internal/codec/consumerproto", "internal/lane/whole", "wire/krframe"},
 	"internal/httpapi":                   {"internal/httpapi/page", "internal/lane/laneconfig"},
@@ -82,6 +82,7 @@ var allowed = map[string][]string{
 	"internal/lane/whole":                {"internal/codec/consumerproto"},
 	"internal/balance":                   {"internal/lane", "internal/plant", "keyrange"},
 	"internal/lane/guard":                {"internal/lane", "internal/plant"},
+	"internal/position":                  {},
 	"internal/lane/laneconfig":           {"internal/codec/topicname", "internal/lane"},
 	"internal/lane/probe":                {"internal/lane", "internal/plant", "keyrange"},
 	"internal/streams/tasks":             {"internal/plant"},
@@ -102,7 +103,7 @@ var allowed = map[string][]string{
 	"internal/streams/fence":             {"internal/plant", "internal/streams/scale", "internal/view"},
 	"internal/streams/scale":             {"internal/codec/topicname", "internal/view"},
 	"internal/streams/scale/scaleclient": {"internal/streams/scale"},
-	"internal/coordinator/migrate":       {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/streams/scale/scaleclient", "internal/view"},
+	"internal/coordinator/migrate":       {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/streams/scale/scaleclient", "internal/view", "internal/position"},
 	"internal/cluster":                   {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":             {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/summary", "internal/home/transit", "internal/lane", "internal/lane/laneconfig", "internal/streams/scale", "internal/view", "internal/view/registry", "raftstore"},
 	"internal/cluster/relay":             {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
@@ -140,7 +141,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/fence", "internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
-	"internal/balance", "internal/home", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/balance", "internal/home", "internal/position", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.
