@@ -21,6 +21,8 @@ const (
 	loadBurst = 25                    // records
 	loadPace  = 25 * time.Millisecond // between two bursts
 	patience  = 2 * time.Minute
+
+	groupReader = "the group"
 )
 
 // A load writes numbered records to a topic during the upgrade. Each of its readers must get each record once, in the order of its key.
@@ -31,6 +33,11 @@ type load struct {
 	stopWriting func()
 	cleanup     []func()
 	running     sync.WaitGroup
+
+	// number returns the number of the written record from which a reader's record stems.
+	number func(*kgo.Record) int64
+	// afterwards checks and uses a feature on the upgraded daemons, still under load. It may cause rebalances, and may be nil.
+	afterwards func(context.Context) error
 
 	// epoch returns a number that changes with each rebalance of the load's group.
 	epoch      func(context.Context) (int32, error)
@@ -47,7 +54,7 @@ type load struct {
 // start creates the topic, lets setUp add the readers, and returns once they all get records. The caller must call close in any case.
 func (l *load) start(ctx context.Context, kafka string, partitions int32, setUp func(*load, context.Context) error) (err error) {
 	l.calls = make(map[string][]oracle.HandlerCall)
-	l.epoch = l.assignments
+	l.epoch, l.number = l.assignments, numberInValue
 	if l.kafka, err = l.connect(kafka, kgo.UnknownTopicRetries(-1)); err != nil {
 		return err
 	}
@@ -77,15 +84,15 @@ func (l *load) connect(addrs string, opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 // join starts a member of the group that is named after the topic.
-func (l *load) join(topic, clientID string, reset kgo.Offset) error {
-	member, err := l.connect(l.daemons, kgo.ClientID(clientID), kgo.ConsumerGroup(l.topic), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(reset),
+func (l *load) join(bootstrap, topic, clientID string, reset kgo.Offset) error {
+	member, err := l.connect(bootstrap, kgo.ClientID(clientID), kgo.ConsumerGroup(l.topic), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(reset),
 		kgo.AutoCommitInterval(100*time.Millisecond), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, _ map[string][]int32) {
 			_ = client.CommitUncommittedOffsets(ctx) // a failure shows as repeats
 		}),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { l.locked(func() { l.assigned++ }) }))
 	if err == nil {
-		l.read("the group", clientID, member)
+		l.read(groupReader, clientID, member)
 	}
 	return err
 }
@@ -139,13 +146,17 @@ func (l *load) read(reader, member string, client *kgo.Client) {
 	})
 }
 
-func (l *load) process(reader, member string, r *kgo.Record) {
+func numberInValue(r *kgo.Record) int64 {
 	number, _ := strconv.ParseInt(string(r.Value), 10, 64)
+	return number
+}
+
+func (l *load) process(reader, member string, r *kgo.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	instant := int64(len(l.calls[reader]))
 	l.calls[reader] = append(l.calls[reader], oracle.HandlerCall{
-		Member: member, Offset: number, Key: new(string(r.Key)), Begun: instant, Ended: instant, Done: true,
+		Member: member, Offset: l.number(r), Key: new(string(r.Key)), Begun: instant, Ended: instant, Done: true,
 	})
 }
 
@@ -178,15 +189,23 @@ func (l *load) awaitReaders(ctx context.Context) error {
 	})
 }
 
-// finish stops writing, and judges the readers.
+// finish runs afterwards, stops writing, and judges the readers.
 func (l *load) finish(ctx context.Context) error {
-	l.stopWriting()
 	if err := l.awaitReaders(ctx); err != nil {
 		return err
 	}
 	epoch, err := l.epoch(ctx)
 	if err == nil && epoch != l.firstEpoch && !l.grown {
 		err = errors.New("the group has rebalanced")
+	}
+	if l.afterwards != nil {
+		if failed := l.afterwards(ctx); failed != nil {
+			return errors.Join(err, fmt.Errorf("after the upgrade: %w", failed))
+		}
+	}
+	l.stopWriting()
+	if behind := l.awaitReaders(ctx); behind != nil {
+		return errors.Join(err, behind)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -195,6 +214,9 @@ func (l *load) finish(ctx context.Context) error {
 		keys[n] = new(keyOf(n))
 	}
 	for reader, calls := range l.calls {
+		if len(calls) > l.written { // a record that was counted twice has a number of its own
+			err = errors.Join(err, fmt.Errorf("%s has read %d records, of %d", reader, len(calls), l.written))
+		}
 		evidence := oracle.Evidence{
 			Keys: map[int32][]*string{0: keys}, HandlerCalls: calls,
 			Explain: func(_, _ *oracle.HandlerCall) oracle.Cause { return oracle.Unexplained },

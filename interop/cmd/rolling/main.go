@@ -1,5 +1,6 @@
 // Command rolling restarts the daemons of a cluster one after another under load: to upgrade them from the release before, as they are,
-// with views, lanes and a streams group under load, and to take up TLS. Before that it restarts the brokers of the Kafka behind them, with clients of their own. It exits 1 when the daemons'
+// with views, lanes, a streams group, a guarded group, a parked key and a scaled application under load, and to take up TLS.
+// Before that it restarts the brokers of the Kafka behind them, with clients of their own. It exits 1 when the daemons'
 // clients see more of it than Kafka's.
 package main
 
@@ -83,7 +84,7 @@ func run(ctx context.Context, target time.Duration, from lab.Release, bin string
 	if err != nil {
 		return err
 	}
-	ours, err := roll(ctx, cluster, from, clients, dir, bin)
+	ours, err := roll(ctx, cluster, from, clients, dir, binaries{released, bin})
 	if err := errors.Join(err, cluster.Close()); err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ type rolled struct {
 }
 
 // roll upgrades daemons of the release before, converts their logs, and has them take up TLS: first for who wants it, then for everybody.
-func roll(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir, bin string) (all []rolled, err error) {
+func roll(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir string, bin binaries) (all []rolled, err error) {
 	encryption, err := testca.New(dir)
 	if err != nil {
 		return nil, err
@@ -124,7 +125,7 @@ func roll(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients
 	}{
 		{"convert-log", false, func(n *lab.Node) {
 			n.Args = slices.DeleteFunc(n.Args, func(arg string) bool { return arg == oldLogStore })
-			if out, err := exec.CommandContext(ctx, bin, "convert-log", "--data-dir", n.Dir, "--to", "segments").CombinedOutput(); err != nil {
+			if out, err := exec.CommandContext(ctx, bin.new, "convert-log", "--data-dir", n.Dir, "--to", "segments").CombinedOutput(); err != nil {
 				unconverted = fmt.Errorf("node %d: %w: %s", n.ID, err, out)
 			}
 		}},

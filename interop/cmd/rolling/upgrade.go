@@ -27,22 +27,44 @@ const (
 	streamsThreads = 2
 )
 
-// upgrade replaces the daemons under the load of two views, a split group and a streams group, as far as the old release has them. The
-// topic of one view grows when the first daemon is upgraded.
-func upgrade(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir, bin string) (*suite.Rolled, error) {
-	fmt.Fprintln(os.Stdout, "restarting the daemons: upgrade from", from)
-	kinds := []struct {
-		name       string
-		partitions int32
-		setUp      func(*load, context.Context) error
-	}{
-		{"a view that grows", 1, (*load).readView},
-		{"a view", 1, (*load).readView},
-		{"a split group", 1, func(l *load, ctx context.Context) error { return l.readLanes(ctx, bin) }},
-		{"a streams group", streamsThreads, func(l *load, ctx context.Context) error { return l.runStreams(ctx, cluster.Kafka(), dir) }},
+// A loadKind describes a load.
+type loadKind struct {
+	name       string
+	since      lab.Release // the first with its feature
+	partitions int32
+	setUp      func(*load, context.Context) error
+}
+
+// loadKinds returns the loads whose features a release has. The first is the view that grows.
+func loadKinds(ctx context.Context, from lab.Release, bin binaries, kafka, dir string) (kinds []loadKind, err error) {
+	for _, kind := range []loadKind{
+		{"a view that grows", from, 1, (*load).readView},
+		{"a view", from, 1, (*load).readView},
+		{"a split group", lab.BeforeHomes, 1, func(l *load, ctx context.Context) error { return l.readLanes(ctx, bin.old) }},
+		{"a streams group", lab.BeforeHomes, streamsThreads, func(l *load, ctx context.Context) error { return l.runStreams(ctx, "copy", kafka, dir) }},
+		{"a scaled application", lab.WithHomes, 1, func(l *load, ctx context.Context) error { return l.runScaled(ctx, bin, kafka, dir) }},
+		{"a guarded group", lab.WithHomes, 2, func(l *load, ctx context.Context) error { return l.readGuarded(ctx, kafka) }},
+		{"a group with a parked key", lab.WithHomes, 1, func(l *load, ctx context.Context) error { return l.readParked(ctx, bin) }},
+	} {
+		has, err := from.Includes(ctx, kind.since)
+		switch {
+		case err != nil:
+			return nil, err
+		case has:
+			kinds = append(kinds, kind)
+		default:
+			fmt.Fprintf(os.Stdout, "%s: left out, since %s is older than %s\n", kind.name, from, kind.since)
+		}
 	}
-	if from == lab.BeforeLanes {
-		kinds = kinds[:2]
+	return kinds, nil
+}
+
+// upgrade replaces the daemons under loads that the old release has set up. The topic of one view grows when the first daemon is upgraded.
+func upgrade(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir string, bin binaries) (*suite.Rolled, error) {
+	fmt.Fprintln(os.Stdout, "restarting the daemons: upgrade from", from)
+	kinds, err := loadKinds(ctx, from, bin, cluster.Kafka(), dir)
+	if err != nil {
+		return nil, err
 	}
 	var loads []*load
 	for i, kind := range kinds {
@@ -64,7 +86,7 @@ func upgrade(ctx context.Context, cluster *suite.Cluster, from lab.Release, clie
 	}
 	defer func() { cluster.BeforeRoll = nil }()
 	cluster.Change = func(n *lab.Node) {
-		n.Bin = bin
+		n.Bin = bin.new
 		switch n.ID {
 		case 1:
 			first = n
@@ -114,7 +136,7 @@ func (l *load) readView(ctx context.Context) error {
 	own.AddConsumeTopics(view)
 	l.read("the reader with its own offsets", "own", own)
 	// The member would skip the records of a partition in which its group has no offset.
-	return l.join(view, "member", kgo.NewOffset().AtEnd())
+	return l.join(l.daemons, view, "member", kgo.NewOffset().AtEnd())
 }
 
 // grow adds two partitions to the topic, and returns once they have records.
@@ -148,18 +170,19 @@ func awaitHeldBack(ctx context.Context, n *lab.Node) error {
 
 // readLanes starts a group with lanes, and returns once all its members share the partition.
 func (l *load) readLanes(ctx context.Context, bin string) error {
-	err := await(ctx, func() error { // the daemons of a new cluster may not have announced the feature yet
-		if out, err := exec.CommandContext(ctx, bin, "lanes", "enable", l.topic, "--bootstrap", l.daemons).CombinedOutput(); err != nil {
-			return fmt.Errorf("enable lanes: %w: %s", err, out)
-		}
-		return nil
-	})
+	err := l.prepare(ctx, bin, "lanes", "enable", l.topic)
 	for i := 0; i < laneMembers && err == nil; i++ {
-		err = l.join(l.topic, fmt.Sprint("lanes-", i), kgo.NewOffset().AtStart())
+		err = l.join(l.daemons, l.topic, fmt.Sprint("lanes-", i), kgo.NewOffset().AtStart())
 	}
 	if err != nil {
 		return err
 	}
+	l.afterwards = l.awaitSplit
+	return l.awaitSplit(ctx)
+}
+
+// awaitSplit waits until the latest records have gone to all members.
+func (l *load) awaitSplit(ctx context.Context) error {
 	return await(ctx, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -176,8 +199,8 @@ func (l *load) readLanes(ctx context.Context, bin string) error {
 	})
 }
 
-// runStreams has Kafka Streams copy the topic, in a streams group, and reads the copy from Kafka itself.
-func (l *load) runStreams(ctx context.Context, kafka, dir string) error {
+// runStreams runs a topology of Streams.java on the topic, in a streams group, and reads its output from Kafka itself.
+func (l *load) runStreams(ctx context.Context, topology, kafka, dir string) error {
 	results := l.topic + "-results"
 	if _, err := kadm.NewClient(l.kafka).CreateTopic(ctx, 1, 3, nil, results); err != nil {
 		return fmt.Errorf("create its output: %w", err)
@@ -186,13 +209,13 @@ func (l *load) runStreams(ctx context.Context, kafka, dir string) error {
 	if err != nil {
 		return err
 	}
-	log, err := os.Create(filepath.Join(dir, "streams.log"))
+	log, err := os.Create(filepath.Join(dir, "streams-"+topology+".log"))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }() // The child has its own.
 	cmd := exec.Command(java[0], slices.Concat([]string{"-Djava.io.tmpdir=" + dir, "-Dorg.apache.logging.log4j.level=WARN"}, java[1:], []string{
-		"copy", "topic=" + l.topic, "application.id=" + l.topic, "bootstrap.servers=" + l.daemons,
+		topology, "topic=" + l.topic, "application.id=" + l.topic, "bootstrap.servers=" + l.daemons,
 		"group.protocol=streams", fmt.Sprint("num.stream.threads=", streamsThreads),
 	})...)
 	cmd.Stdout, cmd.Stderr = log, log
