@@ -17,8 +17,7 @@ import (
 func (g *Group) takeSkips() {
 	l := g.lanes
 	if s := g.Observed.TakeWholeSkip(); s != nil {
-		w := l.watches[partKey{s.Topic, g.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition}]
-		l.seeksToEnd = w != nil && len(w.ends) > 0 && s.Offset >= w.ends[0].end
+		l.seeksToEnd = l.wasAtEnd(partKey{s.Topic, g.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition}, s.Offset)
 	}
 	evidence, from := g.Observed.TakeSkips()
 	if evidence == "" || l.seeksToEnd || g.LaneOptions(g.Name).Force {
@@ -37,6 +36,15 @@ func (g *Group) takeSkips() {
 		}
 		l.guard.AddUndo(u)
 	}
+}
+
+// wasAtEnd reports whether a first fetch had reached the log end from about the time of its grant. The verdict comes seconds later.
+func (l *laneState) wasAtEnd(key partKey, offset int64) bool {
+	if o := l.openings[key]; o != nil && o.end > 0 {
+		return offset >= o.end
+	}
+	w := l.watches[key]
+	return w != nil && len(w.ends) > 0 && offset >= w.ends[0].end
 }
 
 // undoSkips takes back the commits that came before the verdict, and forgets the partitions that are whole again and have an owner.

@@ -131,6 +131,34 @@ func TestSkipsThatAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestASeekAtEachAssignmentIsKnownByALateVerdict(t *testing.T) {
+	w := newSeekingWorld(t, true)
+	w.unordered = true
+	w.app.seek = func(number int32, committed int64) int64 {
+		if number == 0 && !w.table().HoldsWhole(lane.Client(w.consumers[0].client), 0, 0) {
+			return committed // the model asks again at each sync
+		}
+		return int64(len(w.keys))
+	}
+	w.inspect = func(in *event.Inspection) {
+		w.answerInspection(in)
+		for i := range in.Holdings {
+			if h := &in.Holdings[i]; h.Held && h.Age < 6*time.Second {
+				h.FirstKnown, h.Gap = false, event.GapUnknown
+			}
+		}
+	}
+	w.run(20 * time.Second)
+	w.requireFindings("warning first_fetch")
+}
+
+func TestATransactionCannotPassSkippedRecords(t *testing.T) {
+	w := newSeekingWorld(t, false)
+	w.runUntil(func() bool { return len(w.describe().Lanes.Findings) > 0 })
+	c := w.consumers[slices.IndexFunc(w.consumers, func(c *plainConsumer) bool { return len(c.positions) > 0 })]
+	require.Equal(t, image.IllegalGeneration, c.transact(c.positions, image.TxnAborted))
+}
+
 // newLateWorld has four members, of which the first has never resumed from a commit. Lanes are still off.
 func newLateWorld(t *testing.T, cooperative bool, app application) *lookWorld {
 	t.Helper()

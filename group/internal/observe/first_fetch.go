@@ -141,7 +141,11 @@ func (g *Group) LastOwner(pi *image.PartitionImage) string {
 // Settled reports whether the first fetch of the present grant of a lane or a whole partition has been judged, or cannot be.
 func (g *Group) Settled(pi *image.PartitionImage, slots keyrange.Range) bool {
 	h := g.holdings[part{pi.Topic, pi.Partition, slots}]
-	return h != nil && h.sequence == g.sequence && (h.judged || h.withheld && h.progressed || h.doubtful && g.foundAt-h.GrantedAt >= fetchPatience)
+	if h == nil || h.sequence != g.sequence {
+		return false
+	}
+	keptRecords := h.withheld && h.progressed && !h.told
+	return h.judged || keptRecords || h.doubtful && g.foundAt-h.GrantedAt >= fetchPatience
 }
 
 // WentOnUnfetched reports whether the last owner of a whole partition has got it back in a rebalance, and committed further records without
