@@ -20,7 +20,7 @@ type keyFlags struct {
 	partition                int32 // or a lane's number; -1: not given
 	offset                   int64 // -1: not given
 	all, withEarlier         bool
-	resumesAfter             bool
+	resumesAfter, resumeSet  bool
 
 	// check sets these:
 	key  []byte // nil: not given
@@ -44,7 +44,7 @@ func (f *keyFlags) register(cmd *cobra.Command) {
 	if f.op == laneconfig.Skip {
 		fs.BoolVar(&f.all, "all", false, "drop all waiting records of the key")
 		fs.BoolVar(&f.withEarlier, "with-earlier", false, "drop the key's records that wait before this one, instead of delivering them")
-		fs.BoolVar(&f.resumesAfter, "resumes-after", false, "the application commits the offset of its last record, and resumes after it")
+		fs.BoolVar(&f.resumesAfter, "resumes-after", false, "the application commits the offset of its last record, and resumes after it (default: as the daemon has seen it resume)")
 		fs.StringVar(&f.to, "to", "", "first copy the records to this dead-letter `topic`, which must exist")
 	}
 	fs.VisitAll(func(flag *pflag.Flag) { _ = fs.SetAnnotation(flag.Name, commandLineOnly, []string{"yes"}) })
@@ -62,6 +62,7 @@ func (f *keyFlags) check(cmd *cobra.Command) error {
 		return err
 	}
 	given := cmd.Flags().Changed
+	f.resumeSet = given("resumes-after")
 	names := slices.DeleteFunc([]string{"key", "key-hex", "offset", "slot"}, func(name string) bool { return !given(name) })
 	allKeys := f.all && f.op == laneconfig.Retry
 	switch {

@@ -34,6 +34,10 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 		return err
 	}
 	s := &skip{namedKey: t, offset: c.asked.offset, all: c.asked.all, withEarlier: c.asked.withEarlier, resumesAfter: c.asked.resumesAfter}
+	if c.state.ResumesAfter && !s.resumesAfter && !c.asked.resumeSet {
+		s.resumesAfter = true
+		fmt.Fprintln(a.stderr, "The consumers were seen to resume after their committed offsets, so --resumes-after applies.")
+	}
 	k, change, err := a.prepareSkip(ctx, c, s)
 	if err != nil {
 		return err

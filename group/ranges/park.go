@@ -111,6 +111,7 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 		return
 	}
 	waiting := make(map[uint32]int64, len(pi.Parks))
+	gap := g.resumeGap()
 	var losses []image.ParkChange
 	for _, k := range pi.Parks {
 		at := pi.Frontier.At(k.Slot).Offset
@@ -128,11 +129,11 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 		loss := parkChangeOf(image.OpLose, key, k.Slot)
 		switch next := max(at, found.Next.Offset); {
 		case !g.Image.Released(pi, k), i >= 0 && (found.From > at || found.Next.Offset < at): // the slot has moved since the question
-		case next < b.Start && !plant.ParkedLossUnseen:
-			loss.From, loss.To = at, b.Start
+		case next+gap < b.Start && !plant.ParkedLossUnseen:
+			loss.From, loss.To = at, b.Start-gap
 			loss.Lost = int64(btoi(found.Lost || next <= k.Offset && k.Offset < b.Start))
 			losses = append(losses, loss)
-		case known && at <= first && first < next: // compaction has removed it
+		case known && at+gap <= first && first < next: // compaction has removed it
 			loss.From, loss.To = at, max(next-1, at+1)
 			loss.Lost = 1
 			losses = append(losses, loss)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 )
 
@@ -56,4 +57,31 @@ func TestNoMergeBesideAParkedKeyPassesTheNextRecord(t *testing.T) {
 		w.requireWaiting()
 	}
 	require.Positive(t, merges)
+}
+
+func TestAConsumerThatResumesAfterItsCommitGetsAParkedRecordAtTheLogStart(t *testing.T) {
+	w := newLaneWorld(t, func(c *group.Config) { c.Lanes.Inspects = true })
+	w.lastProcessed = true
+	w.inspect = func(in *event.Inspection) {
+		in.Complete, in.Unguarded = true, true
+		for i := range in.Holdings {
+			h := &in.Holdings[i]
+			h.Own, h.Version = true, 11
+			h.Fetched, h.Last = true, h.Committed+1
+			h.FirstKnown, h.First = true, h.High
+		}
+	}
+	w.add(1)
+	w.run(10 * time.Second)
+	w.park(badKey)
+	w.run(20 * time.Second)
+	require.True(t, w.Leader.Image().LaneGuard(w.group).ResumesAfter)
+	w.processed[w.firstWaiting()] = 1 // retention takes it
+	w.logOf("t", 0)[0] = w.firstWaiting()
+	w.run(10 * time.Second)
+	require.Equal(t, 1, w.noticed(event.ParkedRecordsGone))
+	require.Equal(t, w.firstWaiting()-1, w.image().Parked()[0].Committed)
+	w.retry(badKey)
+	w.run(20 * time.Second)
+	w.requireWaiting()
 }

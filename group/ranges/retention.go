@@ -32,7 +32,8 @@ func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int
 		at, _ := pi.Frontier.Low(r)
 		low = min(low, at.Offset)
 	}
-	if low >= logStart {
+	lowestValid := logStart - g.resumeGap()
+	if low >= lowestValid {
 		l.deleted = nil
 		return
 	}
@@ -46,10 +47,15 @@ func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int
 		g.passLanes(key, pi, l)
 	default:
 		for _, r := range running {
-			g.raise(key, r, logStart)
+			g.raise(key, r, lowestValid)
 		}
 		g.noticeDeleted(key, low, logStart)
 	}
+}
+
+// resumeGap returns the distance from a committed offset to the one at which the group's consumers are known to resume: 0 or 1.
+func (g *Group) resumeGap() int64 {
+	return int64(btoi(g.onlyConsumers() && g.Durable.LaneGuard(g.Name).ResumesAfter))
 }
 
 // showsLoss reports whether the log start has passed all slots of a partition whose consumers are to learn that.

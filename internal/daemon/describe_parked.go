@@ -30,6 +30,7 @@ func (p *process) ParkedKeys(ctx context.Context, group string) (laneconfig.Keys
 		ctx, cancel := context.WithTimeout(ctx, parkedTimeout)
 		defer cancel()
 		list.Keys = p.parkedJSON(d.Parked, new(p.measure(ctx, &d, nil)))
+		p.loop.Load().ReadImage(func(st *image.State) { list.ResumesAfter = st.LaneGuard(group).ResumesAfter })
 	}
 	return list, nil
 }

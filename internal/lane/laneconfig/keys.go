@@ -24,6 +24,8 @@ type Keys struct {
 	Group  string      `json:"group"`
 	Topics []string    `json:"topics,omitempty"` // that the group reads
 	Keys   []ParkedKey `json:"keys"`             // by topic, partition and slot
+	// ResumesAfter says that the group's consumers were last seen to begin one offset after the committed one.
+	ResumesAfter bool `json:"resumes_after,omitempty"`
 	// Skipped and Copied count the records of keys skip.
 	Skipped int `json:"skipped,omitempty"`
 	Copied  int `json:"copied,omitempty"`

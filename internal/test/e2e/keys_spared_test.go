@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestOnlyANamedParkedRecordIsDropped(t *testing.T) {
@@ -32,4 +35,27 @@ func TestOnlyANamedParkedRecordIsDropped(t *testing.T) {
 
 	d.says(exitOK, "groups delete g", "true")
 	d.logged(`WARN.*no longer be parked.*deleted`)
+}
+
+func TestASkipKnowsThatAnApplicationResumesAfterItsCommit(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t)
+	kafka.withOrders("a", "k", "k", "b") // processed, bad, good, good
+	daemon.commitOrders(0)
+	d.says(exitOK, "lanes enable g", "Lanes are on")
+	d.says(exitOK, "keys park g --key k", "Parked")
+	member := kafkaClient(t, d.Bootstrap, kgo.ClientID("app"), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
+		kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond), kgo.AdjustFetchOffsetsFn(resumeAfter))
+	require.EqualValues(t, 3, member.PollRecords(testContext(t), 1).Records()[0].Offset)
+	d.awaitOutput("keys list g --output json", `"resumes_after": true`)
+	member.Close()
+	d.says(exitOK, "keys skip g --key k", "^Skipped the record at offset 1 ")
+	d.says(exitOK, "keys park g --key k --output json", `"committed": 1,`)
+}
+
+func resumeAfter(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	for number, at := range offsets["orders"] {
+		offsets["orders"][number] = kgo.NewOffset().At(at.EpochOffset().Offset + 1)
+	}
+	return offsets, nil
 }
