@@ -59,6 +59,7 @@ func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 		"OffsetFetch precedes the conversion":     12868541172672220533,
 		"a map has both numbers of a lane":        5197039298975939176,
 		"a conversion follows an election":        1842336696770658665,
+		"lanes give an idle member a partition":   9098742392190992884,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ep := walkLanes(seed)
