@@ -11,7 +11,7 @@ import (
 // followGrants shows a change of the image to the group's observer.
 func (m *Machine) followGrants(g *kind.Group) {
 	if m.reign.Config.Lanes.Inspects {
-		g.Observed.Changed(m.image, g.Image, m.LanesOn(g.Name) || g.Image != nil && g.Image.Positions.AnySecured(), m.reign.Now)
+		g.Observed.Changed(m.image, g.Image, m.servesLanes(g.Name) || g.Image != nil && g.Image.Positions.AnySecured(), m.reign.Now)
 	}
 }
 
@@ -29,7 +29,7 @@ func (m *Machine) listInspection(g *loadedGroup) {
 	if r, ok := g.Kind.(laneKind); ok {
 		interest = max(interest, r.Interest())
 	}
-	if m.inspects(g) && (g.Observed.Due(interest, m.reign.Now) && m.LanesOn(g.Name) || m.positionsDue(g)) {
+	if m.inspects(g) && (g.Observed.Due(interest, m.reign.Now) && m.servesLanes(g.Name) || m.positionsDue(g)) {
 		m.reign.Effects.Lanes.Inspections = append(m.reign.Effects.Lanes.Inspections, g.Observed.Inspect(m.image, g.Image, m.reign.Now))
 	}
 }

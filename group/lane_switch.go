@@ -54,6 +54,8 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
+	levels := next.Mode == lane.Off && !s.EndParks && m.reign.MayLevel(name)
+	next.Level = levels && (current.Level || m.reign.Config.AllKnowPositions())
 	oldMode, fitsOldFormat := next.AsMode(name)
 	group, cfg := m.reign.NewGroup(name), &m.reign.Config
 	refusal := event.SetLanesResult{Code: image.InvalidConfig}
@@ -72,9 +74,12 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = why
 	case m.endsParks(name, next.Mode) && !s.EndParks:
 		refusal.Message = parksText(group.Image.Parked())
+	case levels && !next.Level && group.Image.LaneSpread() > 0:
+		refusal.Message = fmt.Sprintf("the wait for the slowest lane needs a release after v0.4.0 on every daemon; without it up to %d records repeat: "+
+			"finish the upgrade, or use --force", group.Image.LaneSpread())
 	case next.ParkAfter > 0 && current.ParkAfter == 0 && !cfg.Lanes.AllPark():
 		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}
-	case cfg.Lanes.AllUpgraded() || !current.IsModeOnly(name): // stored options show that all daemons know them
+	case cfg.Lanes.AllUpgraded() || next.Level || !current.IsModeOnly(name): // stored options show that all daemons know them
 		return image.NewLaneSwitch(name, next), event.SetLanesResult{}
 	case fitsOldFormat:
 		return &image.LaneSwitch{Group: name, Mode: oldMode}, event.SetLanesResult{}

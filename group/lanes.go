@@ -79,6 +79,9 @@ func (m *Machine) reconsiderLanes(g *loadedGroup) {
 // LanesOn reports whether a group has lanes switched on, by its own mode or by the setting. It may be called on a follower.
 func (m *Machine) LanesOn(group string) bool { return m.lanesOnIn(group, m.image.LaneMode(group)) }
 
+// servesLanes reports whether the members of a group may be given lanes.
+func (m *Machine) servesLanes(group string) bool { return m.LanesOn(group) || m.reign.Levels(group) }
+
 func (m *Machine) lanesOnIn(group string, mode lane.Mode) bool {
 	c := &m.reign.Config.Lanes
 	return mode.Enabled() || mode == lane.Default && c.Groups != nil && c.Groups(group)
@@ -156,6 +159,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	d.NoMergeByDefault = m.reign.NoMergeByDefault(name)
 	if im := m.image.Group(name); im != nil {
 		d.Members = len(im.Members)
+		d.Spread, d.Levelling = im.LaneSpread(), m.reign.Levels(name)
 		for i := 0; im.Ranges != nil && i < len(im.Ranges.Partitions); i++ {
 			if l := im.Ranges.Partitions[i].Lanes; l != nil {
 				d.Split, d.Lanes = d.Split+1, d.Lanes+len(l.Starts)
@@ -174,6 +178,9 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	}
 	if d.Mode.Enabled() {
 		m.addStoredFindings(&d)
+	}
+	if r := m.reign.Releases[name]; r != nil && r.Blocked {
+		d.Add(blockedFinding(d.Spread))
 	}
 	m.describeUse(&d)
 	m.describeProbe(&d)

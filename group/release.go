@@ -9,12 +9,16 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // release sets the step of a group that returns to Kafka, and reports its progress.
 func (m *Machine) release(ev event.Release) {
 	name := strings.Clone(ev.Group)
+	if before := m.reign.Releases[name]; before != nil && before.Returns && m.isAtKafka(name) {
+		before.Returns = false
+		m.reportDivided(m.image.Group(name))
+	}
 	state := m.setRelease(name, ev.Step)
 	if ev.Step == event.ReleaseRevoke {
 		m.unpark(name)
@@ -31,21 +35,67 @@ func (m *Machine) release(ev event.Release) {
 	if im != nil {
 		empty = empty && len(im.Members) == 0
 		r.OpenTxns = len(im.Staged)
-		r.Merged = empty || !slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.Lanes != nil && !pi.HasParks() })
+		r.Merged = empty || m.laneKindOf(name) == nil || !awaitsMerge(im)
 	}
 	if g != nil && g.id == classicKind && !empty && g.State != kind.StateStable {
 		r.Merged = false
 	}
 	if state != nil {
 		r.Final = state.Closed && empty && r.OpenTxns == 0
-		state.Unreported = state.Unreported || !empty
-		if r.Final && state.Unreported {
-			state.Unreported = false
-			m.reportDivided(im)
-		}
 		r.Repeated = max(0, m.reign.Repeated[name]-state.RepeatedBefore)
+		if r.Final && state.Returns {
+			r.Repeated += im.LaneSpread()
+		}
+	}
+	if ev.Step == event.ReleaseMerge {
+		r.WaitsFor = m.returnWaitsFor(name, state, r.Merged)
+		r.Merged = r.Merged && r.WaitsFor == ""
+	}
+	if state != nil {
+		state.Waits = r.WaitsFor != ""
+		state.Blocked = state.Blocked && state.Waits
 	}
 	m.reign.Reply(ev.Req, r)
+}
+
+// awaitsMerge reports whether members read lanes that a return merges.
+func awaitsMerge(im *image.Group) bool {
+	subscribed := im.Subscribed()
+	return slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
+		return !pi.HasParks() && (subscribed.Unknown || subscribed.Has(pi.Topic))
+	})
+}
+
+// returnWaitsFor returns [event.ReleaseResult.WaitsFor]. Lanes that no member can level return at their lowest offset, so that a rollback
+// does not deadlock. But duplicates in the output of transactions cannot be taken back, so those need an operator's consent.
+func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) string {
+	var d event.LaneDescription
+	if r := m.laneKindOf(name); r != nil && !merged {
+		r.DescribeLanes(&d)
+	}
+	im, wasBlocked := m.image.Group(name), state.Blocked
+	state.Blocked = d.WaitsFor == "" && m.reign.Levels(name) && slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
+		return pi.Lanes.Transactional && pi.Spread() > 0
+	})
+	switch {
+	case state.Blocked:
+		f := blockedFinding(im.LaneSpread())
+		if !wasBlocked {
+			m.reign.Notice(event.NoticeOf(&f, name, im.Generation))
+		}
+		return f.Text
+	case merged && m.reign.Levels(name) && len(im.Members) == 0 && len(im.Staged) > 0:
+		return "an open transaction may still move its lanes apart"
+	}
+	return d.WaitsFor
+}
+
+func blockedFinding(spread int64) lane.Finding {
+	return lane.Finding{
+		Kind: lane.Warning, Cause: lane.CauseReturnBlocked,
+		Text: "the group commits in transactions, and its return to Kafka would repeat up to " + strconv.FormatInt(spread, 10) +
+			" records; retry or skip its parked keys and run a member on the daemon until the lanes are level, or use coordinatord lanes disable --force",
+	}
 }
 
 // unpark answers the requests that wait for other members, whose joins the gateways now hold.
@@ -66,7 +116,7 @@ func (m *Machine) setRelease(name string, step event.ReleaseStep) *kind.Release 
 	case step == event.ReleaseOff:
 		delete(m.reign.Releases, name)
 	case before == nil:
-		m.reign.Releases[name] = &kind.Release{Closed: step == event.ReleaseClose, RepeatedBefore: m.reign.Repeated[name]}
+		m.reign.Releases[name] = &kind.Release{Closed: step == event.ReleaseClose, RepeatedBefore: m.reign.Repeated[name], Returns: !m.isAtKafka(name)}
 	default:
 		before.Closed = step == event.ReleaseClose
 	}
@@ -86,10 +136,8 @@ func rangePartitions(im *image.Group) []*image.PartitionImage {
 
 // reportDivided reports the partitions whose lanes have ended at different offsets, of which Kafka gets the lowest.
 func (m *Machine) reportDivided(im *image.Group) {
-	for _, pi := range rangePartitions(im) {
-		low, _ := pi.Frontier.Low(keyrange.Whole())
-		high, _ := pi.Frontier.High(keyrange.Whole())
-		if spread := high.Offset - low.Offset; spread > 0 && pi.Lanes != nil {
+	for _, pi := range im.SplitPartitions() {
+		if spread := pi.Spread(); spread > 0 {
 			m.reign.Repeated[im.Name] += spread
 			m.reign.Notice(event.Notice{
 				Kind: event.LanesRepeat, Group: im.Name, Generation: im.Generation, Count: int(min(spread, math.MaxInt32)),

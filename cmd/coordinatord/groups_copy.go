@@ -57,8 +57,8 @@ func (a *app) groupsExportCommand() *cobra.Command {
 		Short: "Copy the offsets of groups from the daemon to Kafka",
 		Long: `Stop the members of a group, export it, and start them with Kafka in
 bootstrap.servers. For lanes, key ranges and views, Kafka gets the lowest offset
-of each real partition. The daemon keeps its offsets. Without --execute nothing
-changes.`,
+of each real partition; if that repeats records, the command says how many and
+needs --force. The daemon keeps its offsets. Without --execute nothing changes.`,
 		Example: `  coordinatord groups export --to kafka-1:9092 --group billing --execute`,
 	})
 }
@@ -253,16 +253,19 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 	if f.flag != exportFlag {
 		return f.importOne(ctx, copier, group)
 	}
-	warning, err := (&laneClient{&f.clientFlags, copier.From.Client.Client}).parkedWarning(ctx, group)
-	if warning != "" && !f.force {
-		err = needsForce(warning)
-	}
+	keys, err := (&laneClient{&f.clientFlags, copier.From.Client.Client}).parkedKeys(ctx, group)
 	if err != nil {
 		return migrate.Copied{Group: group, Partitions: []migrate.CopiedPartition{}}, err
 	}
-	report, err := copier.Copy(ctx, group)
-	report.Warning = warning
-	return report, err
+	export := *copier
+	export.Allow = func(viewRepeats int64) (string, error) {
+		keys.Spread += viewRepeats
+		if len(keys.Keys) > 0 {
+			return allowParked(&keys, f.force)
+		}
+		return allowRepeats(keys.Spread, f.force || !f.execute)
+	}
+	return export.Copy(ctx, group)
 }
 
 func (f *copyFlags) importOne(ctx context.Context, copier *migrate.Copier, group string) (migrate.Copied, error) {

@@ -70,21 +70,6 @@ func (c *laneClient) keyConfig(ctx context.Context, group, name string, v any) e
 	return errNoKeys
 }
 
-// parkedWarning says what a group would repeat on whole partitions; "" if it has no parked key.
-func (c *laneClient) parkedWarning(ctx context.Context, group string) (string, error) {
-	list, err := c.parkedKeys(ctx, group)
-	if err != nil || len(list.Keys) == 0 {
-		return "", err
-	}
-	return fmt.Sprintf("it has %s: whole partitions deliver the parked records, and repeat up to %s of other keys",
-		plural(len(list.Keys), "parked key"), plural(int(list.Repeats()), "record")), nil
-}
-
-// needsForce is the refusal for a warning of parkedWarning.
-func needsForce(warning string) error {
-	return fmt.Errorf("%s; use keys retry or keys skip first, or add --force", warning)
-}
-
 func (c *keyClient) refresh(ctx context.Context) error {
 	c.state = laneconfig.Keys{}
 	return c.keyConfig(ctx, c.asked.group, laneconfig.ParkedKeys, &c.state)

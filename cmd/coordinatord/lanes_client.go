@@ -34,6 +34,8 @@ func (c *laneClient) request(ctx context.Context, req kmsg.Request) (resp kmsg.R
 	return nil, c.flags.explain(err)
 }
 
+var errNoOptions = errors.New("the daemon's release does not know the options of lanes: upgrade every daemon first")
+
 // set updates the switch of a group, and returns its state afterwards.
 func (c *laneClient) set(ctx context.Context, group string, update lane.Update) (laneconfig.Group, error) {
 	// Kafka itself might store an unknown config. A missing permission is left to the change, which names the one that is needed.
@@ -53,7 +55,7 @@ func (c *laneClient) set(ctx context.Context, group string, update lane.Update) 
 	case len(results) != 1:
 		return laneconfig.Group{}, errors.New("the daemon's response omits the group")
 	case results[0].ErrorCode == kerr.InvalidRequest.Code && len(configs) > 1:
-		return laneconfig.Group{}, errors.New("the daemon's release does not know the options of lanes: upgrade every daemon first")
+		return laneconfig.Group{}, errNoOptions
 	case results[0].ErrorCode != 0:
 		return laneconfig.Group{}, configError{results[0].ErrorCode, results[0].ErrorMessage}
 	}

@@ -28,6 +28,7 @@ type moveFlags struct {
 	application string // its new id
 	state       stateFlags
 	dryRun      bool
+	force       bool
 
 	record *scale.App // nil unless the group is that of an application that is scaled in place
 }
@@ -40,7 +41,8 @@ func (a *app) viewsMoveCommand() *cobra.Command {
 		Long: `Stop the group's consumers, move it, and start them on NAME. Each partition of
 NAME starts at an offset below which all its records were consumed: nothing is
 lost, and each key stays in order. If NAME has fewer partitions than the group's
-previous input, some records are repeated. The previous offsets are deleted.
+previous input, records may repeat: the command then says how many, and needs
+--force. The previous offsets are deleted.
 
 A Kafka Streams application with state cannot keep its application.id when the
 number of partitions changes. With --streams its changelogs are copied to a new
@@ -81,6 +83,7 @@ the flag that declares it.`,
 	for _, name := range []string{"group", "to", "from", "streams", "application-id", "dry-run"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
+	forceFlag(cmd, &f.force, "move although that repeats records")
 	f.state.register(fs)
 	f.kafkaFlags(cmd)
 	return cmd
@@ -106,6 +109,7 @@ type input struct {
 	Partitions []relocation `json:"partitions"` // one for each partition of To
 
 	from, to *view.View // a real topic is a view of factor 1
+	repeats  int64      // see [view.Repeats]
 }
 
 // relocationReport is the JSON output of move.
@@ -141,6 +145,9 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 		if err := f.relocate(ctx, client, &inputs[i], committed); err != nil {
 			return err
 		}
+	}
+	if err := a.allowMove(ctx, f, client, inputs); err != nil {
+		return err
 	}
 	var application applicationReport
 	switch {
@@ -312,12 +319,8 @@ func (f *moveFlags) relocate(ctx context.Context, client *kgo.Client, in *input,
 	for v := range logStarts {
 		logStarts[v] = starts[to.Real(int32(v))]
 	}
-	begins := view.Begins(from, to, starts, func(u int32) int64 {
-		if o, ok := committed.Lookup(in.From, u); ok {
-			return o.At
-		}
-		return -1
-	})
+	begins := view.Begins(from, to, starts, offsetsIn(committed, in.From))
+	in.repeats = view.Repeats(from, to, starts, offsetsIn(committed, in.From))
 	plan := make([]relocation, to.Size())
 	for v, b := range begins {
 		r := &plan[v]

@@ -52,7 +52,7 @@ type updatedView struct {
 
 func (a *app) viewsUpdateCommand() *cobra.Command {
 	var c clientFlags
-	var renumber bool
+	var renumber, force bool
 	cmd := &cobra.Command{
 		Use:   "update VIEW",
 		Short: "Change a view's settings, bind it to a recreated topic, or renumber it",
@@ -63,15 +63,20 @@ A view stops when its topic is deleted and recreated. Stop its consumers, update
 it, and start them again: they start like groups without committed offsets.
 
 --renumber gives a view whose topic has grown the partition numbers of a new
-view, with even shares. Stop its consumers first. Groups resume without a loss,
-and some records are repeated. But the numbers then refer to other records, and
-only the committed offsets of groups are converted.
+view, with even shares. Stop its consumers first. Groups resume without a loss;
+if records would repeat, the command says how many and needs --force. The numbers
+then refer to other records, and only the offsets of groups are converted.
 ` + ownOffsetsRisk + `:
 give those a new view of another name instead.`,
 		Args: oneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
+			if renumber {
+				if err := a.allowRenumber(ctx, &c, args[0], force); err != nil {
+					return err
+				}
+			}
 			settings := changedViewSettings(cmd)
 			// A daemon of v0.2.0 would always renumber. It refuses the second setting, which prevents that.
 			settings[view.ConfigUpdate], settings[view.ConfigRenumber] = new("true"), new(strconv.FormatBool(renumber))
@@ -80,6 +85,7 @@ give those a new view of another name instead.`,
 	}
 	cmd.Flags().BoolVar(&renumber, "renumber", false, "renumber the partitions after the topic has grown; readers that keep their own offsets then skip records")
 	_ = cmd.Flags().SetAnnotation("renumber", commandLineOnly, []string{"yes"})
+	forceFlag(cmd, &force, "renumber although that repeats records")
 	registerViewSettings(cmd)
 	c.kafkaFlags(cmd)
 	return cmd

@@ -24,11 +24,11 @@ func TestAnAdvanceMakesNoClientSkipARecord(t *testing.T) {
 	for name, then := range map[string]func(*laneWorld){
 		"split":    func(w *laneWorld) { w.add(4) },
 		"merge":    func(w *laneWorld) { w.keep(1) },
-		"disable":  func(w *laneWorld) { w.setMode(lane.Off) },
+		"disable":  func(w *laneWorld) { w.forceOff() },
 		"election": func(w *laneWorld) { w.Failover(true); w.keep(2) },
 		"restart without lanes": func(w *laneWorld) {
 			w.keep(0)
-			w.setMode(lane.Off)
+			w.forceOff()
 			w.add(1)
 		},
 	} {

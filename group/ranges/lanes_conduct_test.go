@@ -208,7 +208,7 @@ func (w *guardWorld) setSwitch(mode lane.Mode, options lane.Options) {
 }
 
 // requireFindings compares the findings, each as "kind cause".
-func (w *guardWorld) requireFindings(want ...string) {
+func (w *laneWorld) requireFindings(want ...string) {
 	w.T.Helper()
 	var got []string
 	d := w.describe().Lanes

@@ -217,7 +217,7 @@ func (g *Group) looksFit(c *class, key partKey) bool {
 // keptOut reports whether a plain member must stay out of the scope of its class's topics, and whether that is so only until its
 // permissions are known. Until then a client that is in the scope already goes on, and nothing is split further.
 func (g *Group) keptOut(c *class, mb *member) (out, unchecked bool) {
-	if !g.Config.Lanes.Inspects || !g.lanes.mode.Enabled() {
+	if !g.Config.Lanes.Inspects || !g.lanes.serves() {
 		return false, false
 	}
 	for _, topic := range c.laneTopics {

@@ -18,6 +18,7 @@ import (
 const (
 	holdLeast      = time.Second     // for members to process the records below the hold
 	holdMost       = 3 * time.Second // for the log to reach it
+	holdPatience   = 2 * holdMost    // for the lanes to get level
 	releaseTimeout = 9 * time.Second // after the patience; also ends the hold
 	checkTimeout   = 5 * time.Second // for the lookup, once all lanes are released
 	maxSlack       = time.Minute
@@ -31,7 +32,7 @@ const (
 type merge struct {
 	keys       []partKey
 	since      time.Duration
-	patience   time.Duration     // see [Group.levelPatience]
+	level      *levelling        // nil: the attempt has a time limit
 	slack      time.Duration     // a slow broker's addition to each timeout
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
@@ -41,7 +42,6 @@ type merge struct {
 	revokedAt  time.Duration // when the revocation after a hold began
 	released   bool
 	releasedAt time.Duration
-	retried    bool // the members have got their lanes back, to reach higher holds
 	decided    bool
 }
 
@@ -58,7 +58,7 @@ func (g *Group) reconcileMerges() {
 			}
 			l.mergeDelay = 0
 			g.endMerge(m)
-		case col == nil || !slices.Equal(col.keys, m.keys) || !col.wantsMerge && !m.decided || g.returnsParked(col):
+		case col == nil || !slices.Equal(col.keys, m.keys) || (!col.wantsMerge || col.levels != (m.level != nil)) && !m.decided || g.returnsParked(col):
 			g.endMerge(m)
 		case key == m.keys[0]:
 			g.continueMerge(m, col)
@@ -82,17 +82,19 @@ func (g *Group) endMerge(m *merge) {
 
 func (g *Group) beginMerge(col *column) {
 	l := g.lanes
-	m := &merge{keys: col.keys, since: g.Now, patience: g.levelPatience(), slack: min(3*g.lookupTime(col.keys...), maxSlack)}
+	m := &merge{keys: col.keys, since: g.Now, slack: min(3*g.lookupTime(col.keys...), maxSlack)}
 	switch caughtUp := g.caughtUp(col, nil); {
 	case col.mustMerge == "" && (g.Now < l.mergeAt || !caughtUp && g.hasRetried(col.keys...) || g.whyUnsecured() != ""):
 		return
+	case col.levels:
+		g.beginLevelling(m, caughtUp)
 	case !g.holdsLanes(col.keys):
 		m.revoking = true
-	case caughtUp && (l.settled || col.mustMerge != "") || g.returns():
-		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(m.patience+releaseTimeout+2*m.slack).Milliseconds()
+	case caughtUp && (l.settled || col.mustMerge != ""):
+		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
 		m.tentative = col.mustMerge == "" && l.mergeDelay > 0 && l.notMerged == notLevel
 		for _, key := range col.keys {
-			if caughtUp && g.hasLanes(key) {
+			if g.hasLanes(key) {
 				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
 			}
 		}
@@ -133,24 +135,35 @@ func (g *Group) holdsLanes(keys []partKey) bool {
 }
 
 func (g *Group) continueMerge(m *merge, col *column) {
-	if m.tentative && m.heldAt > 0 && !m.revoking {
+	revoking := m.revoking
+	if m.level != nil {
+		g.followLevelling(m, col)
+	} else if !revoking {
+		g.awaitHolds(m, col)
+	}
+	if revoking {
+		g.awaitRelease(m, col)
+	}
+}
+
+// awaitHolds begins the revocation once the lanes have reached their holds, or the time for that is over.
+func (g *Group) awaitHolds(m *merge, col *column) {
+	if m.tentative && m.heldAt > 0 {
 		g.settleHolds(m)
 	}
-	late := g.Now >= m.since+m.patience+m.slack
-	if !m.revoking {
-		if g.returns() {
-			g.raiseHolds(m)
-		}
-		m.revoking = g.heldLongEnough(m) && !m.tentative && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != "" || g.triesEarly(m)
-		m.revokedAt = g.Now
-		if late && !m.revoking {
-			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
-		}
-		return
+	late := g.Now >= m.since+holdPatience+m.slack
+	m.revoking = g.heldLongEnough(m) && !m.tentative && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != ""
+	m.revokedAt = g.Now
+	if late && !m.revoking {
+		g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
 	}
+}
+
+// awaitRelease decides a merge once the members have released their lanes.
+func (g *Group) awaitRelease(m *merge, col *column) {
 	if g.holdsLanes(m.keys) {
 		m.released = false
-		if col.mustMerge == "" && g.Now >= m.since+m.patience+releaseTimeout+2*m.slack {
+		if col.mustMerge == "" && g.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
 			g.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return
@@ -160,17 +173,15 @@ func (g *Group) continueMerge(m *merge, col *column) {
 	}
 	known, level := true, true
 	for _, key := range m.keys {
-		if g.hasLanes(key) {
+		if g.hasLanes(key) && (m.level == nil || !g.showsLoss(key, g.logOf(key).start)) { // deleted records cannot repeat
 			k, l := g.isLevel(key, m.releasedAt)
 			known, level = known && k, level && l
 		}
 	}
 	switch {
 	case !known && g.Now < m.releasedAt+checkTimeout+m.slack:
-	case known && !level && g.returns() && !late && m.holds != nil && !m.decided: // the last commits have passed the holds
-		m.revoking, m.released = false, false
-		m.heldAt = 0
-		m.retried = true
+	case m.level != nil && !m.decided && (!known || !level && !m.level.inexact):
+		m.resumeLevelling(g.Now)
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
 	case known:

@@ -57,7 +57,7 @@ func (g *Group) heldLongEnough(m *merge) bool {
 // mayRevoke reports whether a revocation would repeat nothing, as far as is known. Members that do not commit then must have committed all
 // records below the holds, or each attempt would cost them a commit interval.
 func (g *Group) mayRevoke(m *merge) bool {
-	if !g.lanes.revocationRepeats && !g.returns() {
+	if !g.lanes.revocationRepeats {
 		return true
 	}
 	for _, key := range sortedKeys(m.holds) {

@@ -1,30 +1,9 @@
 package ranges
 
 import (
-	"time"
-
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
-
-// A group that returns to Kafka cannot wait for the end of a backlog. Its lanes are held at the foremost one, and the others get some time to
-// come level with it.
-
-const (
-	returnPatience = 15 * time.Second
-	// txnReturnPatience is longer, since a repeated record would be in the output of two committed transactions.
-	txnReturnPatience = 2 * time.Minute
-)
-
-// levelPatience returns for how long a merge holds lanes that are not level.
-func (g *Group) levelPatience() time.Duration {
-	switch {
-	case !g.returns():
-		return 2 * holdMost
-	case g.lanes.transacts || len(g.Image.Staged) > 0:
-		return txnReturnPatience
-	}
-	return returnPatience
-}
 
 func (g *Group) returns() bool { return g.Releases[g.Name] != nil }
 
@@ -34,21 +13,9 @@ func (g *Group) returnsParked(col *column) bool {
 	return g.returns() && len(g.parksOf(col, keyrange.Whole())) > 0
 }
 
-// triesEarly reports whether a return revokes the lanes although their commits do not show them level. A client without further records
-// may commit only then.
-func (g *Group) triesEarly(m *merge) bool {
-	return m.patience == returnPatience && !m.retried && g.Now >= m.since+2*holdMost+m.slack
-}
-
-// raiseHolds follows the commits of records that a member had fetched before the hold.
-func (g *Group) raiseHolds(m *merge) {
-	for _, key := range m.keys {
-		if !g.hasLanes(key) {
-			continue
-		}
-		high, _ := g.partitionOf(key).Frontier.High(keyrange.Whole())
-		if hold, held := m.holds[key]; !held || high.Offset > hold {
-			m.holds[key], m.heldAt = high.Offset, 0
-		}
+// markTransactional stores with a split partition that the group commits in transactions. A return needs that after the last member has left.
+func (g *Group) markTransactional(key partKey, pi *image.PartitionImage) {
+	if g.lanes.transacts && pi.Lanes != nil && !pi.Lanes.Transactional && g.Config.AllKnowPositions() {
+		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeTransactional, key, keyrange.Whole(), 0, 0))
 	}
 }

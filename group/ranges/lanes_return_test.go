@@ -75,10 +75,12 @@ func TestReturnLevelsLanesInABacklog(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
-func TestReturnReportsLanesThatStayApart(t *testing.T) {
+func TestAForcedReturnReportsLanesThatStayApart(t *testing.T) {
 	w := splitWorld(t, 4)
 	w.rate, w.slowKey = 40, 7
 	w.run(10 * time.Second)
+	w.returnStep(event.ReleaseMerge)
+	w.forceOff()
 	reported := w.mergeForReturn()
 	w.rate, w.slowKey = 0, -1
 	w.run(10 * time.Second)
@@ -95,6 +97,8 @@ func TestUrgentReturnEndsAtTheLowestLane(t *testing.T) {
 	require.Positive(t, r.Repeated)
 	require.NotContains(t, w.processed[:w.committed(0)], 0)
 	require.Equal(t, r, w.returnStep(event.ReleaseClose))
+	w.setHome(home.OnKafka)
+	w.returnStep(event.ReleaseOff)
 	require.Equal(t, 1, w.noticed(event.LanesRepeat))
 }
 
@@ -174,16 +178,18 @@ func TestRepeatsOfAReturnAreReportedOnce(t *testing.T) {
 		w.rate, w.slowKey = 40, 7
 		w.run(10 * time.Second)
 		if merges {
+			w.forceOff()
 			w.mergeForReturn()
 		}
 		w.closeForReturn()
+		w.setHome(home.OnKafka)
 		w.returnStep(event.ReleaseOff)
 		w.returnStep(event.ReleaseClose) // as the next takeover does
 		require.Equal(t, 1, w.noticed(event.LanesRepeat))
 	}
 }
 
-func TestReturnWaitsLongerForTheLanesOfTransactions(t *testing.T) {
+func TestReturnWaitsForABusyMember(t *testing.T) {
 	for transacts, pause := range map[bool]time.Duration{false: 9 * time.Second, true: 35 * time.Second} {
 		w := splitWorld(t, 4)
 		if c := w.consumers[0]; transacts {

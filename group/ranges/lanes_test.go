@@ -183,7 +183,7 @@ func TestNothingIsSplitUnlessTheDaemonMayRead(t *testing.T) {
 	w.finish()
 }
 
-func TestDisablingMergesAtOnceAndCountsRepeats(t *testing.T) {
+func TestDisablingByForceMergesAtOnceAndCountsRepeats(t *testing.T) {
 	w := splitWorld(t, 4)
 	w.setMode(lane.Off)
 	w.run(10 * time.Second)
@@ -194,7 +194,7 @@ func TestDisablingMergesAtOnceAndCountsRepeats(t *testing.T) {
 	w.run(10 * time.Second)
 	w.consumers[1].busyUntil = w.Now.Add(6 * time.Second)
 	w.run(5 * time.Second)
-	w.setMode(lane.Off)
+	w.forceOff()
 	w.run(10 * time.Second)
 	w.requireWhole()
 	bound := w.describe().Lanes.Repeated

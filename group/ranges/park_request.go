@@ -60,7 +60,7 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 		return nil, event.ChangeParkResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}
 	case g.Image == nil:
 		return nil, event.ChangeParkResult{Code: image.GroupIDNotFound, Message: "the daemons have no such group"}
-	case g.Releases[g.Name] != nil:
+	case g.Releases[g.Name] != nil && (c.Op == image.OpPark || !g.Releases[g.Name].Waits): // a return may wait for the end of a park
 		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the group is giving its offsets to Kafka"}
 	case c.Op == image.OpRetry && c.Topic == "":
 		return retriesOf(g.Image.Parked()), refusePark("the group has no parked key")

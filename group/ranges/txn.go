@@ -37,7 +37,11 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	}
 	if pc != nil && g.lanes != nil {
 		mb.committedAt = g.Now
-		g.lanes.transacts = true
+		if !g.lanes.transacts {
+			g.lanes.transacts = true
+			g.version++
+			defer g.Proceed() // see [Group.markTransactional]
+		}
 	}
 	g.Stage(c, r, nil)
 	if pc != nil && pc.beginsReplay {

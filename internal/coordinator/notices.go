@@ -40,6 +40,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	}
 	m.notices.WithLabelValues(string(event.RecordsGone)) // an alert on its increase would miss the first one
 	m.notices.WithLabelValues(string(event.ParkedRecordsGone))
+	m.notices.WithLabelValues(string(event.LanesRepeat))
 	m.notices.WithLabelValues(string(event.ProbeImpossible))
 	return n
 }

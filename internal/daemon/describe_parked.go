@@ -26,6 +26,7 @@ func (p *process) ParkedKeys(ctx context.Context, group string) (laneconfig.Keys
 		return laneconfig.Keys{}, fmt.Errorf("%w group %s on the daemon", httpapi.ErrNotFound, group)
 	}
 	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}}
+	p.loop.Load().ReadImage(func(st *image.State) { list.Spread = st.Group(group).Spread() })
 	if len(d.Parked) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, parkedTimeout)
 		defer cancel()

@@ -139,6 +139,7 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
 		Use:      laneconfig.Use{UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy},
 		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault, Probe: d.Probe,
+		Spread: d.Spread, Levelling: d.Levelling, WaitsFor: d.WaitsFor,
 	}
 	for _, f := range d.Findings {
 		g.Findings = append(g.Findings, laneconfig.Finding{Kind: f.Kind, Cause: f.Cause, Topic: f.Topic, Member: f.Member, Text: f.Text})

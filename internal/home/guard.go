@@ -11,7 +11,7 @@ const (
 	// arrivalTime is how long the guard member waits for the first member after a takeover, and lingerTime after the last has left.
 	arrivalTime = 15 * time.Second
 	lingerTime  = time.Second
-	// mergeTime bounds the merge of lanes, during which the newcomer waits. It exceeds the longest time that the group gives them to get level.
+	// mergeTime bounds the wait of a newcomer for a rebalance, or for a merge by force. The wait for the slowest lane does not count.
 	mergeTime = 150 * time.Second
 )
 
@@ -79,7 +79,7 @@ func (m *Machine) guarded() Action {
 		return m.enter(Returning, "the guard member cannot keep its session at Kafka")
 	case m.now.Before(m.retryAt):
 		return wait(guardPoll)
-	case !v.active() && !m.now.Before(m.leavesAt):
+	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested:
 		return m.enter(Returning, "it is empty")
 	case v.Guard.Contested && v.Own.Bound != "":
 		m.merging = time.Time{}
@@ -102,11 +102,19 @@ func (m *Machine) unselected() bool {
 }
 
 func (m *Machine) mergeAndReturn(reason string) Action {
+	if m.got(Merge, Uneven) {
+		m.merging = m.now
+		m.uneven = m.result.Error
+	} else if m.got(Merge, Pending) {
+		m.uneven = ""
+	}
 	switch {
-	case m.lasted(&m.merging, mergeTime), m.did(Merge):
+	case m.lasted(&m.merging, mergeTime) && m.uneven == "", m.did(Merge):
 		return m.enter(Returning, reason)
 	case m.last == Merge && slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return member.Instance != "" }):
 		return do(Describe)
+	case (m.last == Merge || m.last == Describe) && m.uneven != "":
+		return m.stay(guardPoll, reason+"; "+m.uneven)
 	case m.last == Merge, m.last == Describe:
 		return m.stay(handOverPoll, reason+"; its lanes are being merged")
 	}

@@ -23,3 +23,22 @@ func TestMergeDoesNotWaitForAStaticMemberThatHasMoved(t *testing.T) {
 	require.Equal(t, Merge, a.Op)
 	require.Equal(t, []string{"a"}, a.Remove)
 }
+
+func TestOnlyUnevenLanesHoldUpAReturnWithoutLimit(t *testing.T) {
+	for _, members := range [][]Member{{{ID: "a"}}, nil} {
+		for outcome, returns := range map[Outcome]bool{OK: true, Pending: true, Uneven: false} {
+			view := &View{Record: Record{Phase: Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true, Own: Group{Members: members}}
+			results := map[Op]Result{Merge: {Outcome: outcome, Error: "a lane is behind"}}
+			var m Machine
+			var a Action
+			for now := time.Unix(1, 0); now.Unix() < 3600 && a.Op != Store; now = now.Add(time.Second) {
+				view.Guard = Guard{Held: true, Contested: true, Until: now.Add(time.Minute)}
+				a = m.Next(now, view, new(results[a.Op]))
+			}
+			require.Equal(t, returns, a.Record.Phase == Returning, "outcome %d, members %v", outcome, members)
+			if !returns {
+				require.Equal(t, "a member has joined at Kafka; a lane is behind", m.Reason())
+			}
+		}
+	}
+}

@@ -49,7 +49,8 @@ type phaseState struct {
 	pins    pinState
 
 	leavesAt  time.Time // when an empty group gives up its guard member
-	merging   time.Time // when the merge of lanes began
+	merging   time.Time // when the merge of lanes began, or last found them uneven
+	uneven    string    // what that merge waits for without a time limit; empty: nothing
 	unsafe    time.Time // when the lease was first found to end
 	writing   time.Time // when the last offsets were first written
 	joined    time.Time // when the guard member replaced Kafka's members

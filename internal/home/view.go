@@ -67,7 +67,7 @@ const (
 	Resume                 // continue the session of a guard member for Action.Spec
 	Leave                  // remove any guard member
 	Open                   // let the daemon's group run as usual
-	Merge                  // remove Action.Remove from it, and merge its lanes; Pending until that is done
+	Merge                  // remove Action.Remove from it, and merge its lanes; Uneven or Pending until that is done
 	Unpark                 // send its waiting joins back to the gateways
 	Close                  // remove its members, and refuse joins and commits; Pending while a transaction is open
 	Copy                   // store Kafka's offsets on the daemon; Pending while a transaction is open
@@ -100,6 +100,7 @@ const (
 	Denied          // by Kafka's ACLs
 	InUse           // Join, Write: Kafka's group has other members, or another client's commit
 	Lost            // Resume: there is no guard member
+	Uneven          // Merge: a return would repeat records, and waits without a time limit
 )
 
 // Result is the result of an [Action].

@@ -98,10 +98,8 @@ func (d *deployment) excuseReported(since int64) {
 
 // rollBackFromLanes starts the first pod on Kafka while the partitions are split, and then scales in.
 func (d *deployment) rollBackFromLanes() {
-	began := now()
 	d.startRollback()
 	d.awaitHome(kafka)
-	d.excuseReported(began)
 	for len(d.pods) > replicas {
 		d.awaitAssigned()
 		d.awaitProgress()

@@ -77,7 +77,7 @@ func (h *history) nextRecords(ahead int64) (records []*kgo.Record) {
 // extend returns the records that bring a partition to an end offset. The caller holds mu.
 func (h *history) extend(partition int32, end int64) (records []*kgo.Record) {
 	for s := &h.progress[partition]; s.end < end; s.end++ {
-		records = append(records, &kgo.Record{Partition: partition, Key: []byte(keyOf(partition, s.end)), Value: fmt.Append(nil, s.end)})
+		records = append(records, &kgo.Record{Partition: partition, Key: []byte(h.keyAt(partition, s.end)), Value: fmt.Append(nil, s.end)})
 	}
 	return records
 }

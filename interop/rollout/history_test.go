@@ -28,6 +28,7 @@ type history struct {
 
 	mu       sync.Mutex
 	progress [partitions]progress
+	burst    burst
 	calls    []oracle.HandlerCall // Worker is the partition number that the pod saw
 	tenures  []tenure
 	realOf   map[int32]int32 // the partition of each number that has had a record
@@ -171,7 +172,7 @@ func (h *history) verdict() *oracle.Verdict {
 	e := oracle.Evidence{Keys: map[int32][]*string{}, HandlerCalls: h.calls, Unit: time.Microsecond, Explain: h.explain}
 	for p := range int32(partitions) {
 		for offset := range h.progress[p].end {
-			e.Keys[p] = append(e.Keys[p], new(keyOf(p, offset)))
+			e.Keys[p] = append(e.Keys[p], new(h.keyAt(p, offset)))
 		}
 	}
 	return e.Judge()

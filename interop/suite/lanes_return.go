@@ -36,7 +36,7 @@ func (s *laneGroup) copyOffsets(ctx context.Context) error {
 		if err := s.awaitMembers(ctx); err != nil {
 			return err
 		}
-		if err := s.command(ctx, owner, "groups", "export", "--to", s.target.Kafka(), "--group", s.group, "--execute"); err != nil {
+		if err := s.command(ctx, owner, "groups", "export", "--to", s.target.Kafka(), "--group", s.group, "--execute", "--force"); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,11 @@
 package kind
 
-import "github.com/coordinatord/coordinatord/internal/lane"
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+)
 
 // LaneMode returns the mode of a group with the setting and its default for merges applied: On, NoMerge or Off.
 func (r *Reign) LaneMode(group string) lane.Mode {
@@ -17,6 +22,21 @@ func (r *Reign) NoMergeByDefault(group string) bool {
 
 // LaneOptions returns the options that are stored for a group. They remain while its lanes are off.
 func (r *Reign) LaneOptions(group string) lane.Options { return r.Durable.LaneSwitch(group).Options }
+
+// Levels reports whether a group is on its way back to whole partitions, and keeps its lanes until they are level.
+func (r *Reign) Levels(group string) bool {
+	return r.MayLevel(group) && !r.LaneMode(group).Enabled()
+}
+
+// MayLevel reports whether a group has lanes that a merge would wait for. It has none after an operator has switched them off by force,
+// or while it falls back: those lanes do not advance.
+func (r *Reign) MayLevel(group string) bool {
+	if s := r.Durable.LaneSwitch(group); s.Mode == lane.Off && !s.Level || r.Durable.Group(group).SplitPartitions() == nil || r.Config.Lanes.Ready == nil {
+		return false
+	}
+	return r.LaneOptions(group).Force ||
+		!slices.ContainsFunc(r.Durable.LaneGuard(group).Kept, func(k guard.Kept) bool { return k.Restraint.Has(lane.MergeNow) && !k.Ended(r.Wall) })
+}
 
 func (r *Reign) chosenLaneMode(group string) lane.Mode {
 	c := &r.Config.Lanes

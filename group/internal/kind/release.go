@@ -4,5 +4,7 @@ package kind
 type Release struct {
 	Closed         bool  // it admits no member and no commit
 	RepeatedBefore int64 // [Reign.Repeated] when the release began
-	Unreported     bool  // it has had members, and the lanes that they leave apart have yet to be counted there
+	Returns        bool  // the daemon was its home when the release began; otherwise it is being taken over
+	Waits          bool  // the return waits without a time limit
+	Blocked        bool  // the return waits for an operator, since it would repeat records of committed transactions
 }

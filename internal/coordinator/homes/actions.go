@@ -17,6 +17,9 @@ import (
 
 var errPending = errors.New("the daemon's group has not given up its partitions yet")
 
+// unevenError is [event.ReleaseResult.WaitsFor].
+type unevenError struct{ error }
+
 // perform carries out an action that was decided on a record.
 func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
 	if a.Timeout > 0 {
@@ -82,6 +85,8 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 
 func outcomeOf(err error) home.Outcome {
 	switch {
+	case errors.As(err, new(unevenError)):
+		return home.Uneven
 	case errors.Is(err, errPending), errors.Is(err, kerr.UnstableOffsetCommit):
 		return home.Pending
 	case errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
@@ -133,6 +138,9 @@ func (r *runner) probe(ctx context.Context) error {
 
 func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
 	result, err := r.loop.Release(ctx, r.group, step)
+	if result.WaitsFor != "" {
+		return unevenError{errors.New(result.WaitsFor)}
+	}
 	if err == nil && (step == event.ReleaseMerge && !result.Merged || step == event.ReleaseClose && !result.Final) {
 		return errPending
 	}

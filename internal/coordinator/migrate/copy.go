@@ -28,6 +28,8 @@ type Side struct {
 type Copier struct {
 	From, To Side
 	Execute  bool // false: a dry run
+	// Allow, unless nil, gets a bound on the records that the folding of views repeats. It returns [Copied.Warning], or refuses the copy.
+	Allow func(viewRepeats int64) (warning string, err error)
 }
 
 // CopierClientID returns a client id for the daemon's side of a [Copier], which must not be shown Kafka's offsets.
@@ -42,6 +44,8 @@ type Copied struct {
 	LagBefore  int64             `json:"lag_before"` // a partition without an offset counts from its log start
 	LagAfter   int64             `json:"lag_after"`
 	Partitions []CopiedPartition `json:"partitions"`
+
+	viewRepeats int64
 }
 
 // CopiedPartition is one real partition of [Copied].
@@ -76,11 +80,18 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 		return report, err
 	}
 	offsets := maps.Clone(from.Offsets)
-	if err := c.resolve(ctx, offsets); err != nil {
+	if err := c.resolve(ctx, &report, offsets); err != nil {
 		return report, err
 	}
 	if len(offsets) == 0 {
 		return report, fmt.Errorf("%w of topics that exist", ErrNoOffsets)
+	}
+	if c.Allow != nil {
+		warning, err := c.Allow(report.viewRepeats)
+		if err != nil {
+			return report, err
+		}
+		report.Warning = warning
 	}
 	if err := c.addLag(ctx, &report, to.Offsets, offsets); err != nil || !c.Execute {
 		return report, err
@@ -140,7 +151,7 @@ func (s Side) stopped(g *Group) error {
 }
 
 // resolve turns the source's offsets into offsets of the destination's topics.
-func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
+func (c *Copier) resolve(ctx context.Context, report *Copied, offsets Offsets) error {
 	admin := kadm.NewClient(c.To.Client.Client)
 	topics, err := admin.ListTopicsWithInternal(ctx, offsets.Topics()...)
 	if err != nil {
@@ -155,7 +166,7 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 		unknown := !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition)
 		// The ids differ where Kafka has a stray topic under the name of a view.
 		if source := atSource[name]; unknown || t.Err == nil && source.Err == nil && source.ID != t.ID {
-			if err := c.foldView(ctx, offsets, name, unknown); err != nil {
+			if err := c.foldView(ctx, report, offsets, name, unknown); err != nil {
 				return fmt.Errorf("view %s: %w", name, err)
 			}
 		}
@@ -172,7 +183,7 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 
 // foldView folds the offsets of a name that is missing or another topic at the destination. It drops them if they belong to a deleted or
 // stray topic.
-func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string, unknown bool) error {
+func (c *Copier) foldView(ctx context.Context, report *Copied, offsets Offsets, name string, unknown bool) error {
 	v, starts, err := c.From.View(ctx, name)
 	switch {
 	case errors.Is(err, ErrUnknownName):
@@ -180,6 +191,7 @@ func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string, unk
 	case err != nil:
 		return err
 	case v.Topic != name:
+		report.viewRepeats += offsets.foldRepeats(v, starts)
 		offsets.Fold(v, starts)
 	case unknown:
 		return fmt.Errorf("the topic is not known to %s yet", c.To.Name)

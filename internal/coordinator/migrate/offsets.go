@@ -59,12 +59,7 @@ func (o Offsets) ByTopic() (topics []image.OffsetTopic) {
 // log start if one of them has no offset. An offset that the group has of the topic itself stays if it is lower. starts has the log start
 // of each real partition, also of those that the view does not show yet, which have not been read.
 func (o Offsets) Fold(v *view.View, starts []int64) {
-	begins := view.Begins(v, view.Whole(v.Topic, int32(len(starts))), starts, func(virtual int32) int64 {
-		if at, ok := o[Partition{v.Name, virtual}]; ok {
-			return at.At
-		}
-		return -1
-	})
+	begins := view.Begins(v, view.Whole(v.Topic, int32(len(starts))), starts, o.in(v.Name))
 	for number, b := range begins {
 		if b.Offset < 0 {
 			continue
@@ -83,6 +78,31 @@ func (o Offsets) Fold(v *view.View, starts []int64) {
 		}
 	}
 	o.dropTopic(v.Name)
+}
+
+// foldRepeats bounds the records that a group has processed in a view, and reads again after [Offsets.Fold].
+func (o Offsets) foldRepeats(v *view.View, starts []int64) (sum int64) {
+	folded, ahead := maps.Clone(o), make([]int64, len(starts))
+	folded.Fold(v, starts)
+	for virtual := range v.Size() {
+		ahead[v.Real(virtual)] = max(ahead[v.Real(virtual)], o.in(v.Name)(virtual))
+	}
+	for number, high := range ahead {
+		if at, ok := folded[Partition{v.Topic, int32(number)}]; ok {
+			sum += max(0, max(high, o.in(v.Topic)(int32(number)))-at.At)
+		}
+	}
+	return sum
+}
+
+// in returns the offsets of a topic or view by partition, with -1 for none.
+func (o Offsets) in(name string) func(int32) int64 {
+	return func(number int32) int64 {
+		if at, ok := o[Partition{name, number}]; ok {
+			return at.At
+		}
+		return -1
+	}
 }
 
 func (o Offsets) dropTopic(name string) {

@@ -16,6 +16,9 @@ import (
 // ErrUnknownName says that there is no topic or view of a name.
 var ErrUnknownName = errors.New("there is no view or topic of this name")
 
+// ErrRecreated says that the offsets of a view belong to a deleted topic.
+var ErrRecreated = errors.New("was deleted and recreated")
+
 // View returns how a view divides its topic, or a real topic as [view.Whole] gives it, and the log start of each partition that the topic
 // has now. It fails for a view whose topic was recreated, since its offsets belong to the deleted topic.
 func (c Client) View(ctx context.Context, name string) (v *view.View, starts []int64, err error) {
@@ -85,7 +88,7 @@ func sameTopic(ctx context.Context, admin *kadm.Client, topic, id string) error 
 		return err
 	}
 	if view.IDText(topics[topic].ID) != id {
-		return fmt.Errorf("the view's topic %s was deleted and recreated", topic)
+		return fmt.Errorf("the view's topic %s %w", topic, ErrRecreated)
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ type Keys struct {
 	Keys   []ParkedKey `json:"keys"`             // by topic, partition and slot
 	// ResumesAfter says that the group's consumers were last seen to begin one offset after the committed one.
 	ResumesAfter bool `json:"resumes_after,omitempty"`
+	// Spread bounds the processed records that come again if all partitions are read whole, with or without parked keys.
+	Spread int64 `json:"spread,omitempty"`
 	// Skipped and Copied count the records of keys skip.
 	Skipped int `json:"skipped,omitempty"`
 	Copied  int `json:"copied,omitempty"`

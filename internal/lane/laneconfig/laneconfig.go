@@ -18,7 +18,7 @@ const (
 	DeadLetterTopics = "coordinatord.lanes.dead.letter.topics"
 	// ParkAfter is the option of that name, in milliseconds.
 	ParkAfter = "coordinatord.lanes.park.after.ms"
-	// EndParks, true beside a change of the mode, switches lanes off although keys are parked. It is not stored.
+	// EndParks, true beside a change of the mode, switches lanes off by force; see [lane.Update]. It cannot be read.
 	EndParks = "coordinatord.lanes.end.parks"
 	// Check is a [Report] in JSON. It is read-only, and returned only if it is requested by name.
 	Check = "coordinatord.lanes.check"
@@ -48,6 +48,12 @@ type Group struct {
 	Repeated int64     `json:"repeated"`
 	Notes    []string  `json:"notes,omitempty"` // why partitions are not split, or not further, each with its fix
 	Findings []Finding `json:"findings,omitempty"`
+
+	// Spread bounds the records that a merge at the lowest offset would repeat now.
+	Spread int64 `json:"spread,omitempty"`
+	// Levelling says that lanes are off, and stay until they are level. WaitsFor is then the note of a lane that is not.
+	Levelling bool   `json:"levelling,omitempty"`
+	WaitsFor  string `json:"waits_for,omitempty"`
 
 	Probe *lane.Probe `json:"probe,omitempty"` // absent: none is running
 

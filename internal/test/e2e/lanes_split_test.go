@@ -62,7 +62,9 @@ func TestLanesOfARunningGroup(t *testing.T) {
 		require.Contains(a, metrics, "\ncoordinatord_lane_groups_limited 0\n")
 	})
 
-	r := d.run("lanes", "disable", "g")
+	d.says(exitFailed, "lanes disable g --timeout 3s", `--force ends it and repeats up to \d+ records; orders-0 is not merged`)
+	d.awaitOutput("lanes list", `^g +off +command +2 +1 .*the faster lanes wait for it at offset \d+`)
+	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ records will be delivered again.\n$`, r.stdout, r.stderr)
 	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+ +\d+ +\S+s$`)
 }
@@ -75,7 +77,8 @@ func TestLanesDisableNeedsNoMember(t *testing.T) {
 		member.Close()
 	}
 	d.awaitOutput("lanes list", `^g +no-merge +command +0 +1 `)
-	r := d.run("lanes", "disable", "g")
+	d.says(exitOK, "lanes disable g", `With --force they get whole partitions at once, and repeat up to \d+ records`)
+	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `next member gets whole partitions.\n.*will be delivered again`, r.stdout, r.stderr)
 	next := laneMember(t, d, "next")
 	fetches := next.PollFetches(testContext(t))
@@ -119,7 +122,12 @@ func TestOffsetsOfASplitGroup(t *testing.T) {
 		return all
 	}
 	kafka := upstreamOf(d)
-	require.Equal(t, exitOK, d.run("groups", "export", "--to", kafka, "--group", "g", "--execute").code)
+	const repeats = `up to \d+ records would be processed again`
+	require.Equal(t, exitOK, d.run("views", "create", "orders.x2", "--of", "orders", "--factor", "2").code)
+	d.says(exitFailed, "views move g --to orders.x2", repeats+".*--force")
+	d.says(exitOK, "groups export g --to "+kafka, repeats)
+	d.says(exitFailed, "groups export g --execute --to "+kafka, repeats+".*--force")
+	d.says(exitOK, "groups export g --execute --force --to "+kafka, repeats)
 	exported := offsets(kafka)
 	require.Len(t, exported, 1)
 	require.GreaterOrEqual(t, exported[0], int64(10))

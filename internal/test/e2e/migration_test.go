@@ -120,7 +120,7 @@ func TestImportAndExport(t *testing.T) {
 	daemon.commit("v", "t.x2", 20, 19)
 	daemon.commit("w", "t.x2", 20)
 	var report copyReport
-	require.NoError(t, json.Unmarshal([]byte(run(exitOK, "export", "--to", kafka.addr, "--group", "v", "--group", "w", "--execute", "--output", "json").stdout), &report))
+	require.NoError(t, json.Unmarshal([]byte(run(exitOK, "export", "--to", kafka.addr, "--group", "v", "--group", "w", "--execute", "--force", "--output", "json").stdout), &report))
 	require.True(t, report.Groups[0].Copied)
 	require.GreaterOrEqual(t, kafka.offset("v"), int64(19)) // offsets of views move on by themselves
 	require.Zero(t, kafka.offset("w"), "a virtual partition has no offset")

@@ -76,10 +76,10 @@ func TestStagedOffsetsOfAView(t *testing.T) {
 
 	_, err := admin.UpdatePartitions(testContext(t), 2, "in")
 	require.NoError(t, err)
-	refused("views", "update", "v", "--renumber")
+	refused("views", "update", "v", "--renumber", "--force")
 	p.end(true)
 	awaitStable(t, d, "g", "v", 7)
-	require.Equal(t, exitOK, command("views", "update", "v", "--renumber").code)
+	require.Equal(t, exitOK, command("views", "update", "v", "--renumber", "--force").code)
 }
 
 func TestStagedOffsetsFollowAdoption(t *testing.T) {

@@ -301,20 +301,20 @@ func TestAViewThatHasGrownTwice(t *testing.T) {
 	for _, group := range []string{"exported", "back", "over", "renumbered"} {
 		daemon.commit(group, "v", committed...)
 	}
-	r := runCommand(t, nil, "groups", "export", "--group", "exported", "--to", s.kafka, "--bootstrap", s.Bootstrap, "--execute")
+	r := runCommand(t, nil, "groups", "export", "--group", "exported", "--to", s.kafka, "--bootstrap", s.Bootstrap, "--execute", "--force")
 	require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
 	require.Equal(t, map[string][]int64{"t": least}, offsets(kafka, "exported"))
 
-	s.must("move", "--group", "back", "--to", "t")
+	s.must("move", "--group", "back", "--to", "t", "--force")
 	require.Equal(t, map[string][]int64{"t": least}, offsets(daemon, "back"))
 	s.must("move", "--group", "back", "--to", "v")
 	require.Equal(t, map[string][]int64{"v": {10, 10, 20, 30, 20, 30, 40, 40}}, offsets(daemon, "back"))
 	renumbered := []int64{10, 20, 30, 40, 10, 20, 30, 41} // the last real partition has the same rule as before
-	s.must("move", "--group", "over", "--to", "fresh")
+	s.must("move", "--group", "over", "--to", "fresh", "--force")
 	require.Equal(t, map[string][]int64{"fresh": renumbered}, offsets(daemon, "over"))
 
 	before := s.awaitView("v", sized(8))
-	s.must("update", "v", "--renumber")
+	s.must("update", "v", "--renumber", "--force")
 	for range 2 { // the second time from the log
 		now := s.awaitView("v", sized(8))
 		require.NotEqual(t, before.ID, now.ID)

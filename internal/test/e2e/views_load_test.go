@@ -83,7 +83,7 @@ func (m *moveUnderLoad) consume(topic string, consumers, more, total int) {
 }
 
 func (m *moveUnderLoad) move(to string) {
-	r := runCommand(m.t, nil, "views", "move", "--group", "g", "--to", to, "--bootstrap", m.d.Bootstrap)
+	r := runCommand(m.t, nil, "views", "move", "--group", "g", "--to", to, "--force", "--bootstrap", m.d.Bootstrap)
 	require.Equal(m.t, exitOK, r.code, r.stderr)
 }
 

@@ -48,7 +48,7 @@ func TestAGroupMovesToAViewAndBack(t *testing.T) {
 
 	produce(t, d.Bootstrap, "orders", 100, 140)
 	consume("orders.x6", 20)
-	back := move("--to", "orders")
+	back := move("--to", "orders", "--force")
 	require.Equal(t, "orders.x6", back.Inputs[0].From)
 	left := 0
 	for _, p := range back.Inputs[0].Partitions {

@@ -121,12 +121,12 @@ func TestViewsUpdate(t *testing.T) {
 		_, body := d.get("/v1/groups/g")
 		return strings.Contains(body, `"state":"Stable"`)
 	})
-	r := views("update", "orders.x3", "--renumber")
+	r := views("update", "orders.x3", "--renumber", "--force")
 	require.Equal(t, exitFailed, r.code)
 	require.Contains(t, r.stderr, "the view is being read: stop the members of group g first")
 	member.Close()
 	d.awaitEmpty("g")
-	require.Equal(t, result{stdout: "orders.x3 has 15 partitions.\n"}, views("update", "orders.x3", "--renumber"))
+	require.Equal(t, "orders.x3 has 15 partitions.\n", views("update", "orders.x3", "--renumber", "--force").stdout)
 	consume(400)
 
 	// What was decided is the same when the log is read again.

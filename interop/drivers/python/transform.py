@@ -12,7 +12,7 @@ import confluent_kafka as ck
 
 # After a re-bootstrap, send_offsets_to_transaction can hang despite its timeout: https://github.com/confluentinc/librdkafka/issues/5511
 TIMEOUT_S = 10
-MAX_BATCH = 1000  # On a busy machine the input may never run dry.
+MAX_BATCH = int(os.environ.get("INTEROP_MAX_BATCH", "1000"))  # On a busy machine the input may never run dry.
 
 
 def start_over(reason: str) -> None:

@@ -1,0 +1,227 @@
+package ranges
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// When lanes are switched off, or the group returns to Kafka, a merge cannot wait for the end of a backlog. It holds all lanes at the
+// foremost one, and waits for the others without a time limit. The members keep their lanes meanwhile, and new members get some.
+
+const (
+	// stalledAfter is how long the slowest lane may stand still before operators are warned.
+	stalledAfter = time.Minute
+	// firstTryDelay is how long all lanes stand still before they are revoked on trial. It exceeds the usual commit interval.
+	firstTryDelay = 6 * time.Second
+)
+
+// levelling is the part of a [merge] that waits for its slowest lane.
+type levelling struct {
+	slowest laggard       // the zero value: all lanes have reached the holds
+	movedAt time.Duration // when slowest last changed
+	stalled bool
+
+	behind   int64         // the sum of the lanes' distances from their holds
+	behindAt time.Duration // when that last changed
+
+	failures int           // revocations that have found the lanes apart
+	failedAt time.Duration // of the last one
+	tried    int64         // behind before the last one
+	// inexact says that the lanes which seem behind have processed the records at their commits. No offset then stands for all lanes.
+	inexact bool
+}
+
+// laggard is a lane that has yet to reach its hold.
+type laggard struct {
+	key    partKey
+	lane   keyrange.Range
+	offset int64 // it has no unprocessed record below
+}
+
+// serves reports whether members are admitted to lanes.
+func (l *laneState) serves() bool { return l.mode.Enabled() || l.levels }
+
+// beginLevelling sets the holds of a new merge. Lanes without a backlog would pass a hold at the foremost commit before it takes effect.
+func (g *Group) beginLevelling(m *merge, caughtUp bool) {
+	m.level = &levelling{movedAt: g.Now}
+	m.holds = make(map[partKey]int64)
+	m.revoking = !g.holdsLanes(m.keys)
+	for _, key := range m.keys {
+		if caughtUp && g.hasLanes(key) {
+			m.holds[key] = g.lanes.watches[key].endSoon(g.Now + g.lookupTime(key))
+		}
+	}
+}
+
+// followLevelling renews the holds, follows the slowest lane, and begins the revocation when it is due.
+func (g *Group) followLevelling(m *merge, col *column) {
+	v := m.level
+	m.holdUntil = renewedUntil(g.Wall)
+	g.raiseHolds(m)
+	laggards := g.laggardsOf(m)
+	v.measure(laggards, m.holds, g.Now)
+	wasStalled := v.stalled
+	v.stalled = g.Now >= v.movedAt+stalledAfter+m.slack || g.isUnheld(m) && g.Now >= m.since+stalledAfter
+	if v.stalled && !wasStalled {
+		g.Notice(event.NoticeOf(new(g.stallFinding(m)), g.Name, g.Generation))
+	}
+	if m.revoking || !g.heldLongEnough(m) {
+		return
+	}
+	v.inexact = len(laggards) > 0 && !slices.ContainsFunc(laggards, func(l laggard) bool { return !g.resumedAfterCommit(l) })
+	if g.mayBeLevel(m, col) {
+		m.revoking = true
+		v.tried = v.behind
+	}
+}
+
+func (v *levelling) measure(laggards []laggard, holds map[partKey]int64, now time.Duration) {
+	var slowest laggard
+	var most, sum int64
+	for _, l := range laggards {
+		distance := holds[l.key] - l.offset
+		sum += distance
+		if distance > most {
+			slowest, most = l, distance
+		}
+	}
+	if slowest != v.slowest {
+		v.slowest, v.movedAt = slowest, now
+	}
+	if sum != v.behind {
+		v.behind, v.behindAt = sum, now
+	}
+}
+
+// resumedAfterCommit reports whether a lane's member has begun after the record at its committed offset, and has committed no other since.
+// Such a client commits its last processed record, so its lanes never look level, and a wait would stop the group for good.
+func (g *Group) resumedAfterCommit(l laggard) bool {
+	w := g.lanes.watchOf(l.key)
+	r := w.backlogs[l.lane].Reading
+	return w.hasRecordAtCommit(l.lane) && r.FirstKnown && r.First == l.offset+1 && !g.partitionOf(l.key).Lanes.Transactional
+}
+
+// raiseHolds follows the commits of records that a member had fetched before the hold. Nothing else moves a hold.
+func (g *Group) raiseHolds(m *merge) {
+	for _, key := range m.keys {
+		if !g.hasLanes(key) {
+			continue
+		}
+		high, _ := g.partitionOf(key).Frontier.High(keyrange.Whole())
+		if hold, held := m.holds[key]; !held || high.Offset > hold {
+			m.holds[key], m.heldAt = high.Offset, 0
+		}
+	}
+}
+
+func (g *Group) laggardsOf(m *merge) (laggards []laggard) {
+	for _, key := range m.keys {
+		if !g.hasLanes(key) || g.showsLoss(key, g.logOf(key).start) {
+			continue
+		}
+		pi := g.partitionOf(key)
+		for r := range unparkedCut(pi) {
+			low, _ := pi.Frontier.Low(r)
+			b := g.lanes.watchOf(key).backlogs[r]
+			if offset := max(low.Offset, b.Next.Offset); !b.atEnd && offset < m.holds[key] {
+				laggards = append(laggards, laggard{key, r, offset})
+			}
+		}
+	}
+	return laggards
+}
+
+// mayBeLevel reports whether a revocation is worth its pause. Commits need not show that lanes are level: a client without further records
+// may commit only when it loses them.
+func (g *Group) mayBeLevel(m *merge, col *column) bool {
+	v := m.level
+	delay := min(firstTryDelay<<min(v.failures, 8), maxMergeDelay)
+	switch {
+	case g.isUnheld(m):
+		return g.caughtUp(col, nil) && (v.failures == 0 || g.Now >= v.failedAt+delay)
+	case v.behind == 0:
+		return v.failures == 0 || g.Now >= v.failedAt+delay/8
+	}
+	still := g.Now >= max(v.behindAt, v.failedAt)+max(delay, 2*g.Commits.Pace(g.Now, false).Interval)+m.slack
+	return still && !g.lanes.transacts && g.lanes.settled && (v.behind != v.tried || v.inexact)
+}
+
+// isUnheld reports whether a hold of a merge has no effect, because it would stop another group.
+func (g *Group) isUnheld(m *merge) bool {
+	return slices.ContainsFunc(m.keys, func(key partKey) bool {
+		return slices.ContainsFunc(g.Durable.LaneTable(key.topic).HoldsOf(g.Name), func(h lane.Hold) bool {
+			return h.Partition == key.partition && len(h.Clients) == 0 && g.holdsLanes(m.keys)
+		})
+	})
+}
+
+// resumeLevelling gives the members their lanes back, after a revocation that has not found them level.
+func (m *merge) resumeLevelling(now time.Duration) {
+	m.revoking, m.released = false, false
+	m.heldAt = 0
+	m.level.failures++
+	m.level.failedAt = now
+}
+
+// levellingNote says what a merge waits for.
+func (g *Group) levellingNote(m *merge) string {
+	prefix, s := partText(m.keys[0])+" is not merged: ", m.level.slowest
+	switch {
+	case m.revoking && g.holdsLanes(m.keys):
+		return prefix + "not all members have released their lanes and ended their transactions"
+	case g.isUnheld(m):
+		return prefix + "its lanes cannot be held, since another group reads them under the same client id and host; they get level when the producers pause"
+	case !g.hasLanes(s.key):
+		return prefix + "its lanes are being checked"
+	}
+	name, owner := s.lane.String(), "no member"
+	if number, ok := g.numberOf(s.key, s.lane); ok {
+		name = strconv.Itoa(int(number))
+	}
+	if mb := g.workers[g.partitionOf(s.key).SoleOwner(s.lane).Worker]; mb != nil {
+		owner = clientText(mb)
+	}
+	return partText(s.key) + " is not merged: lane " + name + " (" + owner + ") is at offset " + strconv.FormatInt(s.offset, 10) +
+		", and the faster lanes wait for it at offset " + strconv.FormatInt(m.holds[s.key], 10)
+}
+
+func (g *Group) stallFinding(m *merge) lane.Finding {
+	var spread int64
+	for _, key := range m.keys {
+		if g.hasLanes(key) {
+			spread += g.partitionOf(key).Spread()
+		}
+	}
+	return lane.Finding{
+		Kind: lane.Warning, Cause: lane.CauseLaneStalled, Topic: m.keys[0].topic,
+		Text: g.levellingNote(m) + "; the wait has stalled, and coordinatord lanes disable --force ends it, which repeats up to " +
+			strconv.FormatInt(spread, 10) + " records",
+	}
+}
+
+// describeLevelling adds what each merge waits for.
+func (g *Group) describeLevelling(d *event.LaneDescription) {
+	for _, key := range sortedKeys(g.lanes.merges) {
+		m := g.lanes.merges[key]
+		if m.level == nil || key != m.keys[0] || !g.Image.IsRange() {
+			continue
+		}
+		note := g.levellingNote(m)
+		if m.level.stalled {
+			f := g.stallFinding(m)
+			note = f.Text
+			d.Add(f)
+		}
+		if d.WaitsFor == "" || m.level.stalled {
+			d.WaitsFor = note
+		}
+		if len(d.Notes) < maxNotes && !slices.Contains(d.Notes, note) {
+			d.Notes = append(d.Notes, note)
+		}
+	}
+}
