@@ -179,11 +179,29 @@ groups:
           summary: A group stalled or skipped records on lanes ({{ $labels.cause }}) and has returned to whole partitions. See coordinatord lanes list.
 
       - alert: CoordinatordLanesWarning
-        expr: max by (job, cause) (coordinatord_lane_findings{kind="warning"}) > 0
+        expr: max by (job, cause) (coordinatord_lane_findings{kind="warning",cause!~"lane_stalled|return_blocked"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: A group with lanes may stall, skip or repeat records ({{ $labels.cause }}). See coordinatord lanes list.
+
+      - alert: CoordinatordLaneStalled
+        expr: max by (job) (coordinatord_lane_findings{cause="lane_stalled"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A group is going back to whole partitions, and its faster lanes wait for one that does not advance. See coordinatord lanes list.
+
+      - alert: CoordinatordReturnBlocked
+        expr: max by (job) (coordinatord_lane_findings{cause="return_blocked"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The rollback of a group waits for an operator, since it would repeat records of committed transactions. See coordinatord lanes list.
+
+      - alert: CoordinatordLanesRepeated
+        expr: sum by (job) (increase(coordinatord_group_events_total{event="lanes merged at their lowest offset"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A group has gone back to whole partitions at its slowest lane, and processes records again. The leader's log names the group.
 
       - alert: CoordinatordGroupOnBothSides
         expr: max by (job) (coordinatord_groups_on_both_sides) > 0
