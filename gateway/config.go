@@ -8,7 +8,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -52,8 +51,8 @@ type Config struct {
 	Scaling Scaling
 	// Lanes has the lane tables. nil: no topic has lanes.
 	Lanes Lanes
-	// LaneDoubt returns nil unless the lane tables may be out of date. It must not block. nil: they never are.
-	LaneDoubt func() *lane.Doubt
+	// LaneDoubt tells when the lane tables may be out of date. nil: they never are.
+	LaneDoubt LaneDoubter
 	// ScaleAdmin serves the group config of streams scale. nil: it is forwarded to Kafka.
 	ScaleAdmin ScaleAdmin
 	// LaneSwitch serves the group configs of lanes. nil: they are forwarded to Kafka, which rejects them.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -45,8 +46,8 @@ func newDoubter(r replica) *doubter {
 	return d
 }
 
-// doubt returns nil while the tables are current. Any goroutine may call it.
-func (d *doubter) doubt() *lane.Doubt {
+// Doubt implements gateway.LaneDoubter.
+func (d *doubter) Doubt() *lane.Doubt {
 	if next := d.next.Load(); time.Since(next.Since) >= 0 {
 		return next
 	}
@@ -82,13 +83,13 @@ func (d *doubter) check(ctx context.Context, counted bool) bool {
 }
 
 // startDoubter returns the LaneDoubt of the gateway's configuration.
-func startDoubter(p *process) func() *lane.Doubt {
+func startDoubter(p *process) gateway.LaneDoubter {
 	if !p.cfg.clustered() {
 		return nil
 	}
 	d := newDoubter(ownReplica{p})
 	p.workers.Go(func() { d.run(p.ctx) })
-	return d.doubt
+	return d
 }
 
 type ownReplica struct{ p *process }

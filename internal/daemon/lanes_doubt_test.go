@@ -36,8 +36,8 @@ func TestADaemonDoubtsNewPartitionsUntilItHasCaughtUp(t *testing.T) {
 		}
 		requireServed := func(topic string, count int32) {
 			t.Helper()
-			require.False(t, d.doubt().Covers(topic, [16]byte{}, nil, count-1))
-			require.True(t, d.doubt().Covers(topic, [16]byte{}, nil, count))
+			require.False(t, d.Doubt().Covers(topic, [16]byte{}, nil, count-1))
+			require.True(t, d.Doubt().Covers(topic, [16]byte{}, nil, count))
 		}
 		run(time.Minute)
 		requireServed("stored", 120)
@@ -47,19 +47,19 @@ func TestADaemonDoubtsNewPartitionsUntilItHasCaughtUp(t *testing.T) {
 		run(time.Second)
 		r.leader, r.caughtUp = false, false
 		run(2 * time.Second)
-		require.Nil(t, d.doubt(), "an election")
+		require.Nil(t, d.Doubt(), "an election")
 		r.inKafka = 700
 		run(time.Minute)
 		requireServed("t", 150)
-		require.False(t, d.doubt().Covers("", [16]byte{2}, nil, 149))
-		require.True(t, d.doubt().Covers("t", [16]byte{}, &lane.Table{First: 100}, 149), "a hidden partition")
+		require.False(t, d.Doubt().Covers("", [16]byte{2}, nil, 149))
+		require.True(t, d.Doubt().Covers("t", [16]byte{}, &lane.Table{First: 100}, 149), "a hidden partition")
 
 		r.leader = true
 		run(time.Minute)
 		requireServed("t", 150)
 		r.caughtUp = true
 		run(time.Second)
-		require.Nil(t, d.doubt())
+		require.Nil(t, d.Doubt())
 
 		r.caughtUp = false
 		time.Sleep(time.Minute) // frozen
