@@ -104,6 +104,12 @@ func (o *oracle) appliedWithTxns(rec image.Record, outcome *image.Outcome) {
 				committed(t.Name, c.Partition, c.Position.Offset, c.Form == image.CommitPlain)
 			}
 		}
+	case *image.GroupDelete: // as in Kafka, a deletion takes pending offsets along
+		o.staged = nil
+	case *image.OffsetDelete:
+		if !r.Expired {
+			o.unstage(r.Topics)
+		}
 	case *image.TxnStage:
 		o.staged = append(o.staged, stagedCommit{r, place})
 	}
@@ -117,6 +123,24 @@ func (o *oracle) appliedWithTxns(rec image.Record, outcome *image.Outcome) {
 			p.view.offset, _ = o.offset(p)
 		}
 	}
+}
+
+// unstage drops the staged offsets of some partitions, and the commits that have no others.
+func (o *oracle) unstage(deleted []image.PartitionSet) {
+	for i := range o.staged {
+		rest := *o.staged[i].TxnStage // the log has the original
+		rest.Commit.Topics = nil
+		for _, t := range o.staged[i].Commit.Topics {
+			t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p image.RangePartition) bool {
+				return slices.ContainsFunc(deleted, func(s image.PartitionSet) bool { return s.Topic == t.Name && slices.Contains(s.Partitions, p.Partition) })
+			})
+			if len(t.Partitions) > 0 {
+				rest.Commit.Topics = append(rest.Commit.Topics, t)
+			}
+		}
+		o.staged[i].TxnStage = &rest
+	}
+	o.staged = slices.DeleteFunc(o.staged, func(s stagedCommit) bool { return len(s.Commit.Topics) == 0 })
 }
 
 // decided judges the verdicts of a record, which may be nil, and returns the commits that count by them.
