@@ -80,6 +80,7 @@ type key struct {
 	next    int     // index in offsets of the first record that is not done
 	running []*handler
 	view    keyView
+	begun   time.Duration // when a consumer last began to read it; 0: none has
 }
 
 // firstOpen returns the offset of the first record of the key that is not done, or the log end.

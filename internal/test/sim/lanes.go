@@ -167,12 +167,13 @@ func (l *laneWorld) switchGroup(name string) {
 	admin, mode := newProcess(l.w, 0), l.modes[name]
 	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
 	options.ParkAfter = l.w.ep.Setting.Lanes.ParkAfter
+	force := l.w.ep.Setting.Retention == 0 || l.dice.chance(500) // in the world of operators, half of the switches wait for the slowest lane
 	request := func(id event.ReqID) event.Event {
-		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: true}
+		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: force}
 	}
 	admin.conn.send("switch", request, time.Second, func(res event.Result) {
 		r, ok := res.(event.SetLanesResult)
-		if ok && r.Code == image.InvalidConfig {
+		if ok && r.Code == image.InvalidConfig && force { // without force, parks are a reason
 			l.w.fail("refused switch: %s", r.Message)
 		}
 		admin.after(admin.again(), func() {

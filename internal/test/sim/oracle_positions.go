@@ -18,7 +18,6 @@ type positionView struct {
 	storedAt  int64
 	committed time.Duration // when a member or an operator last committed it; 0: Kafka would have no offset
 	reached   int64         // the offset of the unparked key that was furthest ahead, since the last commit
-	begun     time.Duration // when a consumer last began to read the partition; 0: none has
 	onKafka   *int64        // the offset of Kafka's own group, after an export
 
 	resets      []int64       // the offsets that the operator has asked for
@@ -183,6 +182,13 @@ func (o *oracle) checkInLog(p *partition, offset, logStart int64, reader string)
 // checkStart judges where a consumer begins a number, given the offset that it was told.
 func (o *oracle) checkStart(h *numbered, told int64) {
 	w, p := o.w, h.means.part
+	var begun time.Duration
+	for _, k := range p.keys {
+		if h.means.slots.Has(k.slot) {
+			begun = max(begun, k.begun)
+			k.begun = w.now
+		}
+	}
 	passed := slices.IndexFunc(p.keys, func(k *key) bool { return h.means.slots.Has(k.slot) && k.firstOpen() < told })
 	switch {
 	case h.outOfStep():
@@ -191,15 +197,14 @@ func (o *oracle) checkStart(h *numbered, told int64) {
 	case !w.ep.Setting.Lanes.Latest:
 	case told >= 0 && !h.means.isLane():
 		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
-	case told < 0 && p.view.begun > 0 && !w.lanes.kafkaReassigns(p):
+	case told < 0 && begun > 0 && !w.lanes.kafkaReassigns(begun):
 		w.fail("reset again: %s begins %s at its end, past any record of the pause, and Kafka would not have rebalanced", h.of, h.means)
 	}
-	p.view.begun = w.now
 }
 
 // kafkaReassigns tells whether Kafka's own group could assign a partition now: after a fault, or once for a change of members or topics.
 // For a heartbeat after that change, an assignment may still belong to the one before.
-func (l *laneWorld) kafkaReassigns(p *partition) bool {
+func (l *laneWorld) kafkaReassigns(lastBegun time.Duration) bool {
 	w, s := l.w, &l.w.ep.Setting
-	return w.now <= l.faultsEnd || w.now <= w.changedAt+2*s.Session+s.Rebalance && p.view.begun <= w.changedAt+s.Session/3
+	return w.now <= l.faultsEnd || w.now <= w.changedAt+2*s.Session+s.Rebalance && lastBegun <= w.changedAt+s.Session/3
 }

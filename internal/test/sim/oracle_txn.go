@@ -132,7 +132,9 @@ func (o *oracle) unstage(deleted []image.PartitionSet) {
 		rest.Commit.Topics = nil
 		for _, t := range o.staged[i].Commit.Topics {
 			t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p image.RangePartition) bool {
-				return slices.ContainsFunc(deleted, func(s image.PartitionSet) bool { return s.Topic == t.Name && slices.Contains(s.Partitions, p.Partition) })
+				return slices.ContainsFunc(deleted, func(s image.PartitionSet) bool {
+					return s.Topic == t.Name && slices.Contains(s.Partitions, p.Partition)
+				})
 			})
 			if len(t.Partitions) > 0 {
 				rest.Commit.Topics = append(rest.Commit.Topics, t)
