@@ -21,7 +21,7 @@ const (
 	ClaimCommits
 )
 
-// SentIgnored, as [LinkedPartition.Sent], marks an offset on Kafka that the group must not take although it has none: a client has
+// SentIgnored in [LinkedPartition.Sent] marks an offset on Kafka that the group must not take although it has none: a client has
 // deleted the group's own, for example. To earlier releases it means the same as -1.
 const SentIgnored = -2
 
