@@ -12,6 +12,8 @@ import (
 type revoker interface {
 	// Revokes reports whether a revocation is due or under way.
 	Revokes() bool
+	// NeedsNoPosition reports whether the lanes of a secured partition are better begun by the reset policy.
+	NeedsNoPosition(p *image.Position) bool
 }
 
 // fetchPositions gives a member the secured positions of the partitions and lanes that have no commit. Other clients see none.
@@ -23,6 +25,7 @@ func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []eve
 	if !slices.ContainsFunc(im.Members, func(mi image.MemberImage) bool { return mi.Client.ID == *clientID || mi.InstanceID != nil }) {
 		return
 	}
+	r, revokes := m.reader(im).(revoker)
 	for _, t := range topics {
 		table := m.image.LaneTable(t.Topic)
 		for i := range t.Partitions {
@@ -32,7 +35,11 @@ func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []eve
 				partition = l.Partition
 			}
 			_, committed := im.Committed(t.Topic, t.ID, partition)
-			if at := im.Positions.Find(t.Topic, t.ID, partition); at.Secured() && !committed && p.Offset < 0 && p.Code == image.None {
+			at := im.Positions.Find(t.Topic, t.ID, partition)
+			if !at.Secured() || committed || p.Offset >= 0 || p.Code != image.None {
+				continue
+			}
+			if partition == p.Partition || !revokes || !r.NeedsNoPosition(at) {
 				p.Offset, p.LeaderEpoch = at.Resume, -1
 			}
 		}

@@ -92,6 +92,13 @@ func (g *Group) Revokes() bool {
 	})
 }
 
+// NeedsNoPosition reports whether a partition was still empty at the last lookup, so that every reset policy begins its lanes at the
+// position, and no member has shown that it resumes at the offset that it is given. One that resumes after it would skip the first record.
+func (g *Group) NeedsNoPosition(p *image.Position) bool {
+	l := g.logs[partKey{p.Topic, p.ID, p.Partition}]
+	return l != nil && l.start == p.Resume && l.end == p.Resume && !g.Observed.ResumesAt()
+}
+
 func (mb *member) isDue() bool {
 	return mb.mustRevoke || mb.canAcquire || mb.hasReturning || mb.owes || mb.reminder.due
 }

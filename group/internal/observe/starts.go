@@ -80,3 +80,6 @@ func (g *Group) takeStart(h *holding, found *event.Holding) {
 func (g *Group) MayResumeAfter() bool {
 	return !g.resumes.at && (g.resumes.after || slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.unknownLibrary }))
 }
+
+// ResumesAt reports whether a member was seen to begin at its committed offset.
+func (g *Group) ResumesAt() bool { return g.resumes.at }
