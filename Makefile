@@ -9,6 +9,7 @@ KILLS ?= 100
 KILLS_WAL ?= 20
 TARGET ?= 2s
 SEED ?= 1
+MINUTES ?= 20
 STEPS ?= 1000000
 OPERATIONS ?= 100000
 DISRUPTIONS ?= 24
@@ -296,6 +297,11 @@ faults: ## faults: every fault of internal/test/lab (FAULTS=regexp: some) under 
 .PHONY: chaos
 chaos: ## faults: three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
 	cd interop && $(GO) run ./cmd/chaos -kills $(KILLS) -target $(TARGET) $(if $(FAULTS),-faults "$(FAULTS)")
+
+.PHONY: soak
+soak: ## faults: all features at once on three real brokers, with random steps and faults (SEED=1, MINUTES=20; CONTROL=1: on plain Kafka; FAULTS=regexp; DAEMON: another binary)
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout $$(($(MINUTES) + 30))m ./soak -seed $(SEED) -minutes $(MINUTES) -faults '$(FAULTS)' \
+		-daemon '$(abspath $(DAEMON))' $(if $(CONTROL),-control)
 
 .PHONY: cuts
 cuts: TARGET = 15s

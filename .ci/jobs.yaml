@@ -10,8 +10,8 @@
 # make interop runs the jobs named interop-*, and with INTEROP=quick those named quick-*.
 
 # These variables change the tests, so results are kept apart by their values.
-variables: [BROKERS, COLD, CUTS, DAEMON, DISRUPTIONS, EPISODE, FAULTS, FROM, FUZZTIME, GO, GOFLAGS, GORACE, INTEROP, INTEROP_KAFKA, KILLS, KILLS_WAL,
-  OPERATIONS, PAGE, PART, PLATFORMS, RAPID_CHECKS, RAPID_SEED, RECORDS, ROWS, SEED, SHARD, STEPS, TARGET, TRACE]
+variables: [BROKERS, COLD, CONTROL, CUTS, DAEMON, DISRUPTIONS, EPISODE, FAULTS, FROM, FUZZTIME, GO, GOFLAGS, GORACE, INTEROP, INTEROP_KAFKA, KILLS, KILLS_WAL,
+  MINUTES, OPERATIONS, PAGE, PART, PLATFORMS, RAPID_CHECKS, RAPID_SEED, RECORDS, ROWS, SEED, SHARD, STEPS, TARGET, TRACE]
 
 tools:
   cc: hash "$(go env CC)"
@@ -56,6 +56,7 @@ jobs:
 
   # Real clients on a real Kafka. The quick matrix has the only rows of a cluster beside a single broker.
   - {name: quick-matrix,         tier: full, timeout: 15m, command: make interop-matrix INTEROP=quick, tools: *clients, docs: *differences}
+  - {name: soak,                 tier: full, timeout: 15m, command: make soak MINUTES=5, tools: *clients}
   - {name: interop-matrix,       tier: full, timeout: 15m, command: make interop-matrix, tools: *clients, docs: *differences, shards: 8}
   - {name: interop-follower,     tier: full, timeout: 15m, command: make interop-follower, tools: *kafka, docs: *differences}
   - {name: interop-deviations,   tier: full, timeout: 15m, command: make interop-deviations, tools: *kafka, docs: *differences}

@@ -21,6 +21,7 @@ type Proxy struct {
 	Listener realkafka.Listener // for the broker's options; clients connect to Advertised
 	delay    atomic.Int64       // nanoseconds
 	cut      atomic.Bool
+	down     atomic.Bool
 }
 
 // StartProxy starts a proxy without a delay, which ends with the test.
@@ -55,6 +56,9 @@ func (p *Proxy) SetDelay(d time.Duration) { p.delay.Store(int64(d)) }
 // SetCut holds all further requests until it is called with false. Connections stay open, and the held requests arrive late.
 func (p *Proxy) SetCut(cut bool) { p.cut.Store(cut) }
 
+// SetDown closes each connection at its next request until it is called with false, like a load balancer without a backend.
+func (p *Proxy) SetDown(down bool) { p.down.Store(down) }
+
 func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
 	broker, err := net.Dial("tcp", p.Listener.Addr)
@@ -71,7 +75,7 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	})
 	for {
 		var size [4]byte
-		if _, err := io.ReadFull(client, size[:]); err != nil {
+		if _, err := io.ReadFull(client, size[:]); err != nil || p.down.Load() {
 			return
 		}
 		lab.Pause(ctx, time.Duration(p.delay.Load()))

@@ -48,6 +48,9 @@ var logTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d{4})`)
 
 // DaemonEvents returns the daemons' log lines, without those about other groups.
 func (b *Bed) DaemonEvents(group string) (events []Event) {
+	if b.Daemons == nil {
+		return nil
+	}
 	for _, n := range b.Daemons.Nodes {
 		var at int64 // a line without a time follows its predecessor
 		for line := range strings.Lines(n.Log.String()) {

@@ -64,7 +64,7 @@ type Options struct {
 	// Keystore names a PEM file with a key and its certificate. If it is set, each broker has another listener for clients, with TLS
 	// and, as the first one, with or without SASL; see Broker.Encrypted.
 	Keystore string
-	// Listeners are further plaintext listeners of a single broker.
+	// Listeners are further plaintext listeners.
 	Listeners []Listener
 	// Hosts has one entry for each broker, if they are not to run on loopback.
 	Hosts []Host
@@ -81,6 +81,7 @@ type Listener struct {
 	Name       string
 	Addr       string // host:port where the broker listens
 	Advertised string // host:port that clients are told
+	Broker     int    // its id; may be 0 if there is only one
 }
 
 // SASL turns the listener of the clients into SASL_PLAINTEXT with the
@@ -259,6 +260,9 @@ func (c *Cluster) properties(o Options, b *Broker, voters []string, controller s
 		p["listener.name.encrypted.ssl.keystore.location"] = o.Keystore
 	}
 	for _, l := range o.Listeners {
+		if l.Broker != 0 && l.Broker != b.ID {
+			continue
+		}
 		p["listeners"] += "," + l.Name + "://" + l.Addr
 		p["advertised.listeners"] += "," + l.Name + "://" + l.Advertised
 		p["listener.security.protocol.map"] += "," + l.Name + ":PLAINTEXT"

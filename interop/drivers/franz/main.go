@@ -27,7 +27,7 @@ func run(ctx context.Context, a member.Args) error {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Bootstrap...),
 		kgo.ConsumerGroup(a.Group),
-		kgo.ConsumeTopics(a.Topic),
+		kgo.ConsumeTopics(strings.Split(a.Topic, ",")...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.SessionTimeout(a.Session()),
 		kgo.HeartbeatInterval(member.Heartbeat),

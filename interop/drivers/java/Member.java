@@ -105,7 +105,7 @@ public final class Member {
       } else if (a.topic.startsWith("^")) {
         consumer.subscribe(Pattern.compile(a.topic), listener);
       } else {
-        consumer.subscribe(List.of(a.topic), listener);
+        consumer.subscribe(List.of(a.topic.split(",")), listener);
       }
       while (!stop) {
         try {

@@ -51,7 +51,7 @@ def main():
         config.update({"enable.auto.commit": True, "auto.commit.interval.ms": COMMIT_MS, "on_commit": report_commit})
     consumer = ck.Consumer(config)
     gone = lambda c, ps: member.revoked([p.partition for p in ps])  # noqa: E731
-    consumer.subscribe([a.topic], on_assign=lambda c, ps: member.assigned([p.partition for p in ps]),
+    consumer.subscribe(a.topic.split(","), on_assign=lambda c, ps: member.assigned([p.partition for p in ps]),
                        on_revoke=gone, on_lost=gone)
     while not stop:
         got = False

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
+	"time"
 
 	"github.com/IBM/sarama"
 
@@ -38,6 +40,9 @@ func run(ctx context.Context, a member.Args) error {
 		c.Net.TLS.Enable, c.Net.TLS.Config = true, l.TLS
 		c.Net.SASL.Enable, c.Net.SASL.User, c.Net.SASL.Password = true, l.User, l.Password
 	}
+	if err := applySettings(c); err != nil {
+		return err
+	}
 
 	var group sarama.ConsumerGroup
 	// The first connection is not retried by the client.
@@ -58,13 +63,30 @@ func run(ctx context.Context, a member.Args) error {
 		}
 	}()
 	for ctx.Err() == nil {
-		if err := group.Consume(ctx, []string{a.Topic}, handler{topic: a.Topic}); err != nil && !errors.Is(err, sarama.ErrClosedConsumerGroup) {
+		if err := group.Consume(ctx, strings.Split(a.Topic, ","), handler{topic: a.Topic}); err != nil && !errors.Is(err, sarama.ErrClosedConsumerGroup) {
 			fmt.Fprintln(os.Stderr, "consume:", err)
 		}
 	}
 	err := group.Close()
 	<-errs
 	return err
+}
+
+// applySettings takes the durations of INTEROP_SETTINGS that sarama has.
+func applySettings(c *sarama.Config) (err error) {
+	durations := map[string]*time.Duration{
+		"session.timeout.ms":    &c.Consumer.Group.Session.Timeout,
+		"heartbeat.interval.ms": &c.Consumer.Group.Heartbeat.Interval,
+		"metadata.max.age.ms":   &c.Metadata.RefreshFrequency,
+	}
+	for setting := range strings.SplitSeq(os.Getenv("INTEROP_SETTINGS"), ",") {
+		if name, value, _ := strings.Cut(setting, "="); durations[name] != nil {
+			if *durations[name], err = time.ParseDuration(value + "ms"); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	}
+	return nil
 }
 
 type handler struct{ topic string }

@@ -1,0 +1,193 @@
+package soak
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+var (
+	seed       = flag.Uint64("seed", 1, "decides the steps of each group, and the faults")
+	minutes    = flag.Float64("minutes", 20, "for how long steps and faults begin")
+	control    = flag.Bool("control", false, "run on plain Kafka, without daemons")
+	onlyFaults = flag.String("faults", "", "a regular expression of the faults to inject")
+)
+
+const (
+	brokers        = 3
+	sessionTimeout = 20 * time.Second
+	// interval is the pause between two looks at a condition. Many of them start a process.
+	interval = time.Second
+)
+
+func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
+
+// A run is the servers and the groups of one seed. In the control, Daemons is nil.
+type run struct {
+	*testbed.Bed
+	journal
+	dir         string
+	proxies     []*testbed.Proxy // all but the test's own clients reach the brokers through these
+	daemonAdmin *kadm.Client
+	input       *input
+	groups      []*group
+
+	startedAt int64   // when all servers were up
+	faults    periods // each with its aftermath
+	outages   periods // the faults in which no group can work
+}
+
+func TestSoak(t *testing.T) {
+	drivers := installDrivers(t)
+	r := startServers(t)
+	var background sync.WaitGroup
+	t.Cleanup(background.Wait)
+	r.input = newInput(r.Bed)
+	for _, app := range applications {
+		r.groups = append(r.groups, newGroup(r, app, drivers))
+	}
+	defer r.report()
+	reader := r.newReader()
+	background.Go(func() { r.read(t.Context(), reader) })
+	stopFeed := r.input.startFeed(r.Bed)
+	defer stopFeed()
+	if !*control {
+		background.Go(func() { r.watchFindings(t.Context()) })
+	}
+	r.eachGroup((*group).begin)
+	r.play(time.Duration(*minutes * float64(time.Minute)))
+	r.announce("the groups come to rest")
+	r.eachGroup((*group).settle)
+	for _, g := range r.groups {
+		g.history.running.end()
+	}
+	stopFeed()
+	r.input.awaitRead(r.Bed)
+	r.eachGroup((*group).drain)
+	if !*control && !t.Failed() {
+		r.awaitNoAlerts()
+	}
+}
+
+func startServers(t *testing.T) *run {
+	r := &run{dir: testbed.LogDir(t)}
+	session := fmt.Sprint(sessionTimeout.Milliseconds())
+	cluster := realkafka.Options{Brokers: brokers, Heap: "512m", Properties: testbed.Properties(map[string]string{
+		"log.index.size.max.bytes":              "65536",
+		"offsets.topic.num.partitions":          "3",
+		"group.consumer.session.timeout.ms":     session,
+		"group.consumer.min.session.timeout.ms": session,
+	})}
+	for i := range brokers {
+		p := testbed.StartProxy(t)
+		listener := p.Listener
+		listener.Broker = i + 1
+		r.proxies = append(r.proxies, p)
+		cluster.Listeners = append(cluster.Listeners, listener)
+	}
+	o := testbed.Options{
+		Kafka: testbed.StartKafka(t, cluster), Via: r.bootstrap(kafka), Name: outputTopic, Daemons: 3, Dir: filepath.Join(r.dir, "daemons"),
+		Args: []string{
+			"--raft-heartbeat-timeout=1500ms", "--group.consumer.session.timeout.ms=" + session, "--coordinate-groups=" + takenPrefix + ".*",
+			"--mirror-offsets",
+		},
+	}
+	r.Bed = testbed.New(t, o)
+	if !*control {
+		r.Bed = r.WithOtherDaemons(o)
+		r.daemonAdmin = r.DaemonAdmin()
+	}
+	r.startedAt = now()
+	return r
+}
+
+// A side is the bootstrap.servers of a pod, or the home of a group. In the control both lead to Kafka.
+type side string
+
+const (
+	kafka  side = "kafka"
+	daemon side = "daemon"
+)
+
+func (r *run) bootstrap(s side) string {
+	if s == daemon && !*control {
+		return r.Daemons.Bootstrap()
+	}
+	var addrs []string
+	for _, p := range r.proxies {
+		addrs = append(addrs, p.Listener.Advertised)
+	}
+	return strings.Join(addrs, ",")
+}
+
+func (r *run) admin(s side) *kadm.Client {
+	if s == daemon && !*control {
+		return r.daemonAdmin
+	}
+	return r.Admin()
+}
+
+// play lets the groups take steps. The first quarter of the time has no faults.
+func (r *run) play(length time.Duration) {
+	ctx, cancel := context.WithTimeout(r.T.Context(), length)
+	defer cancel()
+	r.announce("seed %d: steps for %v", *seed, length)
+	var running sync.WaitGroup
+	running.Go(func() { r.eachGroup(func(g *group) { g.play(ctx) }) })
+	running.Go(func() { r.changeTopics(ctx, length/8) })
+	lab.Pause(ctx, length/4)
+	assert.NoError(r.T, lab.Try(func(a *lab.Attempt) { r.injectFaults(ctx, a) }))
+	running.Wait()
+}
+
+// eachGroup calls f for all groups side by side. A group that fails takes no further step.
+func (r *run) eachGroup(f func(*group)) {
+	var running sync.WaitGroup
+	for _, g := range r.groups {
+		if g.failed {
+			continue
+		}
+		running.Go(func() {
+			err := lab.Try(func(a *lab.Attempt) {
+				g.t = a
+				f(g)
+			})
+			if err != nil {
+				g.failed = true
+				r.T.Errorf("%s %s: %v", testbed.Clock(now()), g.name, err)
+			}
+		})
+	}
+	running.Wait()
+}
+
+func (r *run) announce(format string, args ...any) {
+	r.note("soak", format, args...)
+	r.T.Log(testbed.Clock(now()), fmt.Sprintf(format, args...))
+}
+
+// newRand returns the random numbers of one actor, so that its choices do not depend on the timing of the others.
+func newRand(actor string) *rand.Rand {
+	h := fnv.New64a()
+	h.Write([]byte(actor))
+	return rand.New(rand.NewPCG(*seed, h.Sum64()))
+}
+
+// seconds draws a duration; both bounds are inclusive.
+func seconds(random *rand.Rand, least, most int) time.Duration {
+	return time.Duration(least+random.IntN(most-least+1)) * time.Second
+}

@@ -1,0 +1,81 @@
+package soak
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+// now returns the time as drivers print it, in microseconds since 1970.
+func now() int64 { return time.Now().UnixMicro() }
+
+const open = math.MaxInt64 // as the end of a span
+
+// periods are disjoint spans, of which the last may be open. They are safe for concurrent use.
+type periods struct {
+	mu    sync.Mutex
+	spans []oracle.Span
+}
+
+// begin opens a span, unless one is open.
+func (p *periods) begin() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.spans); n == 0 || p.spans[n-1].To != open {
+		p.spans = append(p.spans, oracle.Span{From: now(), To: open})
+	}
+}
+
+// end closes the open span, if there is one.
+func (p *periods) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.spans); n > 0 && p.spans[n-1].To == open {
+		p.spans[n-1].To = now()
+	}
+}
+
+func (p *periods) all() []oracle.Span {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.spans)
+}
+
+func (p *periods) has(at int64) bool { return p.touches(at, at) }
+
+func (p *periods) touches(from, to int64) bool {
+	return slices.ContainsFunc(p.all(), func(s oracle.Span) bool { return s.From <= to && from <= s.To })
+}
+
+// outside returns the time between two instants that lies in no span.
+func (p *periods) outside(from, to int64) time.Duration {
+	rest := to - from
+	for _, s := range p.all() {
+		rest -= max(0, min(to, s.To)-max(from, s.From))
+	}
+	return time.Duration(rest) * time.Microsecond
+}
+
+// A journal collects the events of a timeline. It is safe for concurrent use.
+type journal struct {
+	mu     sync.Mutex
+	events []testbed.Event
+}
+
+func (j *journal) note(source, format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.events = append(j.events, testbed.Event{At: now(), Source: source, Text: fmt.Sprintf(format, args...)})
+}
+
+func (j *journal) noted() []testbed.Event {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Clone(j.events)
+}
