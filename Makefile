@@ -20,7 +20,7 @@ PROBE_PLANTS = no_witness trial_leaks
 PARK_PLANTS = merge_passes_park park_forgotten parked_in_interim parked_loss_unseen skips_backlog
 POSITION_PLANTS = reset_passes_park fold_below_start
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
-HOME_PLANTS = lease_ignored offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned takeover_unrevoked
+HOME_PLANTS = offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned stranger_ignored takeover_unrevoked
 FENCE_PLANTS = blind_serves draining_serves position_unchecked purge_uncapped witness_ignored
 TWIN_PLANTS = stale_epoch stale_end forgotten_stretch renumbered
 # $(call each-plant,FAULTS,COMMAND) runs a program with the tag plant once for each fault. It is linked only once.

@@ -230,6 +230,20 @@ groups:
         annotations:
           summary: A group cannot start because of Kafka's group of the same name. See coordinatord groups list.
 
+      - alert: CoordinatordGroupUnguarded
+        expr: max by (job) (coordinatord_groups_unguarded) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A running group has no guard member, so a consumer that starts on Kafka would handle its records too. See coordinatord groups list.
+
+      - alert: CoordinatordGroupContested
+        expr: max by (job) (coordinatord_groups_contested) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A consumer waits at Kafka for a group that cannot return while it runs on the daemon. See coordinatord groups list.
+
       - alert: CoordinatordMirrorStopped
         expr: max by (job) (coordinatord_mirror_delay_seconds) > 60
         labels: {severity: warning}

@@ -30,7 +30,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *GroupDelete:
 		return codec.AppendString(append(dst, codec.Format, codec.KindGroupDelete), r.Group)
 	case *Home:
-		return appendHome(append(dst, codec.Format, codec.KindHome), r)
+		return appendHomeRecord(dst, r)
 	case *ScaledApp:
 		return appendScaledApp(append(dst, codec.Format, codec.KindScaledApp), r)
 	case *Link:
@@ -171,6 +171,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = &GroupDelete{Group: r.Name()}
 	case codec.KindHome:
 		rec = readHome(&r)
+	case codec.KindMarkedHome:
+		rec = readMarkedHome(&r)
 	case codec.KindScaledApp:
 		rec = readScaledApp(&r)
 	case codec.KindLink:

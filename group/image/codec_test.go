@@ -102,6 +102,9 @@ func samples() map[string]Record {
 	}
 	all["scaled_app"] = scaledAppSample()
 	all["home"] = homeSample()
+	marked := homeSample()
+	marked.Mark = 1764442700000123456
+	all["home_marked"] = marked
 	maps.Copy(all, sharedSamples(id, &meta))
 	maps.Copy(all, txnSamples(id, all))
 	maps.Copy(all, consumerSamples(id, all))

@@ -89,3 +89,19 @@ func readHome(r *reader) *Home {
 		Spec: home.Spec{Consumer: flags&homeConsumer != 0, Assignors: r.strings(), Topics: r.strings(), ClientIDs: r.strings()},
 	}}
 }
+
+func appendHomeRecord(dst []byte, h *Home) []byte {
+	if h.Mark == 0 {
+		return appendHome(append(dst, codec.Format, codec.KindHome), h)
+	}
+	return binary.AppendUvarint(appendHome(append(dst, codec.Format, codec.KindMarkedHome), h), h.Mark)
+}
+
+func readMarkedHome(r *reader) *Home {
+	h := readHome(r)
+	h.Mark = r.Uvarint()
+	if h.Mark == 0 {
+		r.Fail(codec.ErrRange)
+	}
+	return h
+}

@@ -65,6 +65,8 @@ const (
 	KindOffsetReset = 51 // an OffsetCommit that raises no parked slot
 
 	KindLaneGuardStarts = 49 // as KindLaneGuard, with where members begin, and the splits that are being undone
+
+	KindMarkedHome = 54 // as KindHome, with the mark of the group's guard members
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -79,6 +79,7 @@ type process struct {
 	joinAddrs        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
 	server           atomic.Pointer[gateway.Server]
 	httpAddr         atomic.Pointer[string]
+	doubter          atomic.Pointer[gateway.LaneDoubter] // nil: a single node, or one that does not serve yet
 	keys             source.KeyFinder
 	serves           bool // start has succeeded
 	nodes            *cluster.Registry

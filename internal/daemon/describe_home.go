@@ -145,6 +145,9 @@ func (p *process) homeOf(group string, onKafka bool) httpapi.GroupHome {
 		h.Phase, h.Reason = httpapi.PhaseBothSides, "it also has members on Kafka, which consume the same records: stop one side"
 	case waits != nil:
 		h.Phase, h.Reason = httpapi.PhaseWaiting, waits.Error()
+	case status.Exposed && status.Phase == home.Returning:
+	case status.Exposed:
+		h.Phase = home.Unguarded.String()
 	case !onKafka && mirror.Stopped(group):
 		h.Phase, h.Reason = httpapi.PhaseMirrorStopped, "another client has used its group on Kafka, whose offsets are no longer the daemon's"
 	case p.loop.Load().HasApp(group):

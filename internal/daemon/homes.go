@@ -2,10 +2,11 @@ package daemon
 
 import "github.com/coordinatord/coordinatord/internal/coordinator/homes"
 
-func (p *process) openHomes() (err error) {
+func (p *process) openHomes(registry *registry) (err error) {
 	p.homes, err = homes.New(homes.Config{
 		Directory:    p.directory,
 		Logger:       p.log.Named("homes"),
+		Metrics:      registry,
 		Enabled:      p.adopts,
 		Mirrors:      p.mirrors,
 		Upgraded:     func() bool { return p.allSupport(featureHomes) },

@@ -109,6 +109,7 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 		MustAdopt: p.mustAdopt,
 		Mirrors:   p.mirrors,
 		Guard:     p.homes.Guard,
+		Owns:      p.homes.Owns,
 		Follows:   p.homes.Follows,
 		OnKafka:   p.homes.OnKafka,
 		Adopted:   p.homes.Adopted,

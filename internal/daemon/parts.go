@@ -36,7 +36,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
 	groups.Streams.Layout = p.viewLayout
-	if err := p.openHomes(); err != nil {
+	if err := p.openHomes(registry); err != nil {
 		return err
 	}
 	bridge := p.newBridge(registry)
@@ -129,6 +129,10 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	if err != nil {
 		return err
 	}
+	doubter := startDoubter(p)
+	if doubter != nil {
+		p.doubter.Store(&doubter)
+	}
 	server, err := gateway.NewServer(gateway.Config{
 		Listen: p.cfg.Listen,
 		Ports:  p.cfg.ports(),
@@ -151,7 +155,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Views:        p.views,
 		Scaling:      scopes{p},
 		Lanes:        p.loop.Load(),
-		LaneDoubt:    startDoubter(p),
+		LaneDoubt:    doubter,
 		UnpacedLanes: !p.cfg.LanePacing,
 		ScaleAdmin:   scaleAdmin{p},
 		LaneSwitch:   laneSwitch{p},

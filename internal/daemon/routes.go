@@ -8,7 +8,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
-	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/protocol"
 )
@@ -19,12 +18,33 @@ const transitTimeout = time.Second
 // routes implements gateway.Homes from this node's replica, so that it needs no leader.
 type routes struct{ p *process }
 
-// Route implements gateway.Homes.
+// Route implements gateway.Homes. An old route to the daemon is harmless, since the leader checks it. But a join that is passed to Kafka
+// would roll a guarded group back.
 func (r routes) Route(group string) transit.Route {
+	p, stale := r.p, r.mayBeStale() // before the record is read
+	switch route := r.byReplica(group); {
+	case !stale || !route.Kafka && !route.Revoke:
+		return route
+	case ownReplica{p}.hasLeader(): // it is about to catch up
+		return transit.Route{Unknown: true}
+	case p.takes(group):
+		return route.WhenIsolated(p.ownMembers(group))
+	default:
+		return route
+	}
+}
+
+// mayBeStale reports whether the replica has not caught up since the daemon's start, a freeze or the loss of its leader.
+func (r routes) mayBeStale() bool {
+	d := r.p.doubter.Load()
+	return d != nil && (*d).Doubt() != nil
+}
+
+func (r routes) byReplica(group string) transit.Route {
 	p := r.p
 	if record := p.loop.Load().Home(group); record.Epoch != 0 {
 		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Epoch: record.Epoch}
-		isolated, guarded := p.directory.Table().Isolated(), record.Phase == home.Guarded || record.Phase == home.Returning
+		isolated, guarded := p.directory.Table().Isolated(), record.Phase.HasGuard()
 		if isolated && guarded && transit.Expires(p.advertiser.leaderless(), guardmember.DefaultSession) {
 			return transit.Route{Unknown: true, Expiring: true, Epoch: record.Epoch}
 		}

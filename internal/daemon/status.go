@@ -75,6 +75,8 @@ func (p *process) Reasons() []string {
 	}
 	if reason := p.leaderless(); reason != "" {
 		reasons = append(reasons, reason)
+	} else if done, _ := p.caughtUp(); !done {
+		reasons = append(reasons, "the replica has not caught up with the leader since the start")
 	}
 	return reasons
 }

@@ -3,8 +3,6 @@ package home
 import (
 	"slices"
 	"time"
-
-	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 const (
@@ -15,79 +13,33 @@ const (
 	mergeTime = 150 * time.Second
 )
 
-// withoutGuard gets a guard member for a group of the daemon that has members.
-func (m *Machine) withoutGuard() Action {
-	v := m.view
-	switch {
-	case v.Guard.Contested && v.Record.Phase == Unguarded: // it is left from a failed join, so the other member may have partitions
-		return do(Leave)
-	case v.Guard.Held:
-		m.failures = 0
-		return m.enter(Guarded, "")
-	case m.got(Join, InUse):
-		return m.enter(Returning, "it has members on Kafka too")
-	case m.last != Wait && m.result.Outcome == Failed:
-		// A known group starts while Kafka is down, but not while its coordinator moves.
-		m.unguarded = m.now.Sub(m.began) >= requestTimeout
-		return m.stay(min(retryPoll+m.now.Sub(m.began)/4, firstBackoff), "it has no guard member: "+m.result.Error)
-	case m.last != Wait && m.result.Outcome != OK && m.result.Outcome != Lost:
-		m.unguarded = true
-		m.backOff()
-		return m.stay(guardPoll, "it has no guard member: "+m.result.Error)
-	case v.Record.Phase == Unguarded && m.needsNoRecord():
-		return m.enter(None, "")
-	case !v.active():
-		return Action{Op: Stop}
-	case v.Own.Foreign:
-		m.unguarded = true
-		return m.stay(kafkaPoll, "stop all members before a return to Kafka: "+v.Own.Bound)
-	case !v.wantsGuard():
-		return Action{Op: Stop}
-	case m.now.Before(m.retryAt):
-		m.unguarded = true
-		return wait(guardPoll)
-	case !m.resumed:
-		return m.resume()
-	case v.Record.Phase == None && m.last != Write: // Kafka needs the offsets before a newcomer can force a return
-		return do(Write)
-	}
-	return Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
-}
-
-func (m *Machine) needsNoRecord() bool {
-	v := m.view
-	return !v.Enabled || !v.Record.FromKafka && !v.Mirrored || !v.Stored && !v.active()
-}
-
 // guarded watches the guard member.
 func (m *Machine) guarded() Action {
 	v := m.view
 	switch {
-	case len(v.Own.Members) > 0:
+	case v.active(), m.leavesAt.IsZero() && m.lapse.unwritten:
 		m.leavesAt = m.now.Add(lingerTime)
 	case m.leavesAt.IsZero():
 		m.leavesAt = m.now.Add(arrivalTime)
 	}
+	m.holdsOff = m.holdsOff && !m.holds()
+	m.lapse.exposed = m.lapse.exposed && !m.holds()
 	switch {
-	case !m.resumed && m.last == Resume && m.now.Sub(m.began) < requestTimeout:
-		return wait(handOverPoll)
-	case !m.resumed && m.now.Sub(m.began) < requestTimeout:
-		a := m.resume()
-		a.Timeout -= m.now.Sub(m.began)
-		return a
-	case !m.leased() && !plant.LeaseIgnored:
-		return m.enter(Returning, "the guard member cannot keep its session at Kafka")
+	case !m.holds():
+		return m.findGuard()
+	case m.write().Op == Overwrite && !m.now.Before(m.writeAt):
+		m.writeAt = m.now.Add(firstBackoff)
+		return m.write()
 	case m.now.Before(m.retryAt):
 		return wait(guardPoll)
 	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested:
 		return m.enter(Returning, "it is empty")
 	case v.Guard.Contested && v.Own.Bound != "":
-		m.merging = time.Time{}
-		return m.stay(guardPoll, "a member waits at Kafka until the group is empty on the daemon: "+v.Own.Bound)
+		return m.holdOff()
 	case v.Guard.Contested:
 		return m.mergeAndReturn("a member has joined at Kafka")
 	case !v.wantsGuard():
-		return m.mergeAndReturn("it is to have no guard member")
+		return m.enter(Unguarded, "it is to have no guard member")
 	case m.unselected():
 		return m.mergeAndReturn(notSelected)
 	}

@@ -3,7 +3,7 @@ package home
 import "time"
 
 const (
-	// requestTimeout bounds an action, and so the time for which the lease goes unchecked.
+	// requestTimeout bounds an action. The driver extends each timeout for slow brokers.
 	requestTimeout = 5 * time.Second
 	// joinTimeout also covers Kafka's initial rebalance delay.
 	joinTimeout = 15 * time.Second
@@ -25,11 +25,12 @@ const (
 type Machine struct {
 	phaseState
 	reason string
+	lapse  lapseState
 
 	open     bool          // the daemon's group is known to run as usual
 	resumed  bool          // Kafka has no guard member that View.Guard lacks
 	session  time.Duration // the longest lease seen
-	failures int           // of hand-overs and joins in a row
+	failures int           // of hand-overs in a row
 	retryAt  time.Time
 
 	// Valid during Next:
@@ -48,10 +49,16 @@ type phaseState struct {
 	spec    Spec      // of the daemon's last members
 	pins    pinState
 
+	joinAt   time.Time // of the next attempt to get a guard member
+	writeAt  time.Time // of its next attempt to overwrite Kafka's offsets
+	visited  time.Time // since when Kafka's group has had members with unknown topics
+	blind    bool      // Kafka denies the description of its group
+	holdsOff bool      // see [Machine.HoldsOff]
+
 	leavesAt  time.Time // when an empty group gives up its guard member
 	merging   time.Time // when the merge of lanes began, or last found them uneven
 	uneven    string    // what that merge waits for without a time limit; empty: nothing
-	unsafe    time.Time // when the lease was first found to end
+	unsafe    time.Time // since when Kafka's members may have partitions
 	writing   time.Time // when the last offsets were first written
 	joined    time.Time // when the guard member replaced Kafka's members
 	pinning   time.Time // when an abandoned takeover first failed to give Kafka the positions
@@ -73,6 +80,7 @@ func (m *Machine) Next(now time.Time, v *View, r *Result) Action {
 		m.spec = v.Own.Spec
 	}
 	m.noteResult()
+	m.noteMembers()
 	a := m.decide()
 	m.last = a.Op
 	if a.Op == Merge || a.Op == Unpark || a.Op == Close {
@@ -84,7 +92,7 @@ func (m *Machine) Next(now time.Time, v *View, r *Result) Action {
 // Reason says why the group is in its phase, or why it changes it. It may be empty.
 func (m *Machine) Reason() string { return m.reason }
 
-// StartsUnguarded reports whether the members of a group in the phase Unguarded may get partitions, since no guard member can be had.
+// StartsUnguarded reports whether the members of a group without a guard member may get partitions, since none can be had.
 func (m *Machine) StartsUnguarded() bool { return m.unguarded }
 
 func (m *Machine) noteResult() {
@@ -99,7 +107,9 @@ func (m *Machine) noteResult() {
 		m.noteKafka(&m.result.Kafka)
 	case m.got(Resume, Lost):
 		m.resumed = true
-	case m.last == Join && !m.did(Join):
+	case m.did(Overwrite):
+		m.lapse.unwritten = false
+	case (m.last == Join || m.last == Resume || m.last == Leave) && m.result.Outcome != OK:
 		m.resumed = false
 	}
 }

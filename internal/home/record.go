@@ -16,7 +16,7 @@ const (
 	TakingOver       // likewise, but members revoke, and none may join
 	Guarded          // the daemon coordinates, and the guard member holds Kafka's group
 	Returning        // likewise, but members revoke, and none may join
-	Unguarded        // the daemon coordinates a group that is empty, or can have no guard member
+	Unguarded        // the daemon coordinates a group that is empty, or has no guard member at present
 )
 
 var phaseNames = [...]string{"none", "kafka", "taking-over", "guarded", "returning", "unguarded"}
@@ -32,10 +32,13 @@ func (p Phase) AtKafka() bool { return p == OnKafka || p == TakingOver }
 // Revokes reports whether members must give up their partitions.
 func (p Phase) Revokes() bool { return p == TakingOver || p == Returning }
 
-// Grants reports whether the daemon may give a member its first partitions. held is that of [Guard], and unguarded is
-// [Machine.StartsUnguarded].
+// HasGuard reports whether the home is the daemon, and a guard member is taken to hold Kafka's group.
+func (p Phase) HasGuard() bool { return p == Guarded || p == Returning }
+
+// Grants reports whether the daemon may give a member its first partitions. held is that of [Guard], and unguarded says that
+// the group needs no guard member, or waits for none.
 func (p Phase) Grants(held, unguarded bool) bool {
-	return p == None || p == Guarded || p == Returning && held || p == Unguarded && (unguarded || plant.StartBeforeGuard)
+	return p == Guarded || p == Returning && held || (p == None || p == Unguarded) && (unguarded || plant.StartBeforeGuard)
 }
 
 // Record is the replicated home of a group.
@@ -48,6 +51,8 @@ type Record struct {
 	// FromKafka says that the group has run on Kafka, and so is guarded and mirrored whatever --mirror-offsets says.
 	FromKafka bool
 	Spec      Spec // of the members when the phase began
+	// Mark tells the group's guard members from those of other installations; 0: they have none, as in v0.4.0.
+	Mark uint64 `json:",omitzero"`
 }
 
 // Spec sums up the members of a group. Its slices have no repeats, and are never changed.

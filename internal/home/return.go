@@ -8,18 +8,20 @@ import (
 )
 
 const (
-	// urgentPatience is how long members get for their revocation when the lease ends.
+	// urgentPatience is how long members get for their revocation when Kafka's members may have partitions.
 	urgentPatience = 5 * time.Second
-	// writePatience is how long members pause while Kafka refuses the offsets of a live guard member.
+	// writePatience is how long members pause while Kafka does not take the offsets for a newcomer that waits there.
 	writePatience = 30 * time.Second
+	// maxEmptyReturns is how often the guard member of an empty group stays because Kafka does not take its offsets.
+	maxEmptyReturns = 3
 )
 
-// returning empties the daemon's group, and gives Kafka its offsets. It is the only way out of the phase Guarded.
+// returning empties the daemon's group, and gives Kafka its offsets. Only then, or once Kafka has passed them, is Kafka the home.
 func (m *Machine) returning() Action {
 	if !m.closed {
 		return m.awaitRevocation()
 	}
-	v := m.view
+	wrote := m.last == Write || m.last == Overwrite
 	switch {
 	case m.last == Wait:
 		return do(Close)
@@ -29,7 +31,7 @@ func (m *Machine) returning() Action {
 		return wait(retryPoll)
 	case m.last == Close && m.writing.IsZero():
 		return do(Pin)
-	case m.last == Pin && !m.did(Pin) && m.leased() && m.now.Sub(m.began) < writePatience:
+	case m.last == Pin && !m.did(Pin) && m.leased() && m.now.Sub(m.began) < m.returnPatience():
 		return m.stay(retryPoll, m.result.Error)
 	case (m.last == Close || m.last == Pin) && !m.resumed:
 		return m.resume()
@@ -38,30 +40,53 @@ func (m *Machine) returning() Action {
 		if plant.ReturnUnwritten {
 			return m.enter(OnKafka, "")
 		}
-		return do(Write)
-	case m.got(Write, InUse), m.did(Write) && (v.Guard.Contested || m.unselected()):
+		return m.write()
+	case m.got(Write, InUse), wrote && m.result.Outcome == OK && m.boundForKafka():
 		m.failures = 0
 		return m.enter(OnKafka, "")
-	case m.did(Write), m.result.Outcome == Denied && m.last != Leave && !m.leased():
+	case m.got(Write, Behind):
+		m.lapse.stranger, m.lapse.exposed = true, true
+		return m.stay(2*retryPoll, m.result.Error)
+	case wrote && m.result.Outcome == OK, m.result.Outcome == Denied && m.last != Leave && !m.leased():
 		return do(Leave)
 	case m.last == Leave && m.result.Outcome != Failed:
+		m.lapse = lapseState{}
 		return m.enter(Unguarded, "")
-	case m.last == Write && m.leased() && (m.result.Outcome == Denied || m.lasted(&m.writing, writePatience)):
-		m.backOff()
-		return m.enter(Guarded, "the return will be tried again: "+m.result.Error)
-	case m.last == Leave:
-		m.resumed = false
 	}
-	return m.stay(retryPoll, "the group waits for Kafka: "+m.result.Error)
+	return m.returnFailed(wrote)
+}
+
+// boundForKafka tells a return from the end of an empty group's guard member, which takes the same steps.
+func (m *Machine) boundForKafka() bool { return m.view.Guard.Contested || m.unselected() }
+
+func (m *Machine) returnPatience() time.Duration {
+	if m.boundForKafka() {
+		return writePatience
+	}
+	return requestTimeout
+}
+
+// returnFailed calls the return off in time, so that the group does not depend on Kafka. Only a stranger keeps it stopped.
+func (m *Machine) returnFailed(wrote bool) Action {
+	denied, needed := m.result.Outcome == Denied, m.boundForKafka()
+	switch {
+	case m.lapse.stranger, !denied && !m.lasted(&m.writing, m.returnPatience()):
+		return m.stay(retryPoll, "the group waits for Kafka: "+m.result.Error)
+	case wrote && !needed && m.leased() && (denied || m.failures >= maxEmptyReturns): // it would block an export for ever
+		return do(Leave)
+	}
+	m.backOff()
+	return m.enter(Guarded, "the return will be tried again: "+m.result.Error)
 }
 
 func (m *Machine) awaitRevocation() Action {
 	v := m.view
-	if m.leased() {
+	urgent := m.lapse.stranger || !m.leased() && (v.Guard.Contested || m.resumed && !v.Guard.Held)
+	if !urgent {
 		m.unsafe = time.Time{}
 	}
 	switch {
-	case !m.leased() && m.lasted(&m.unsafe, urgentPatience), m.now.Sub(m.began) >= maxPatience, plant.ReturnUnrevoked,
+	case urgent && m.lasted(&m.unsafe, urgentPatience), m.now.Sub(m.began) >= maxPatience, plant.ReturnUnrevoked,
 		m.did(QueryMembers) && !slices.ContainsFunc(v.Own.Members, m.holdsUpReturn):
 		m.closed = true
 		return do(Close)

@@ -248,7 +248,7 @@ func (p *pod) start(partition int) {
 	switch {
 	case at > p.handled[partition]:
 		p.violate("partition %d skips from %d to %d", partition, p.handled[partition], at)
-	case slices.ContainsFunc(p.pods, elsewhere) && !p.blind:
+	case slices.ContainsFunc(p.pods, elsewhere) && !p.mayOverlap():
 		p.violate("partition %d has an owner on both sides", partition)
 	case at < p.handled[partition] && !p.mayRepeat:
 		p.violate("partition %d repeats from %d to %d", partition, at, p.handled[partition])

@@ -34,7 +34,7 @@ const (
 )
 
 func needsKafka(op Op) bool {
-	return slices.Contains([]Op{Describe, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write}, op)
+	return slices.Contains([]Op{Describe, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write, Overwrite}, op)
 }
 
 func (l *leader) step() {
@@ -165,7 +165,7 @@ func (l *leader) perform() (r Result) {
 		if l.quietFetched {
 			l.kafka.offsets[quiet] = max(l.kafka.offsets[quiet], 0)
 		}
-	case Write:
+	case Write, Overwrite:
 		r.Outcome = l.write()
 	}
 	return r
@@ -183,14 +183,33 @@ func (l *leader) join() Outcome {
 func (l *leader) write() Outcome {
 	foreign := l.kafka.offsets != l.linked && l.kafka.offsets != l.daemon.offsets
 	switch {
-	case !l.guard.Held && (foreign || len(l.kafka.members) > 0):
-		return InUse
 	case l.guard.Held != l.guardAtKafka():
 		return Failed
+	case !l.guard.Held && (foreign || len(l.kafka.members) > 0):
+		return l.completeKafka()
 	}
 	l.kafka.copyFrom(&l.daemon)
 	l.linked = l.kafka.offsets
 	return OK
+}
+
+// completeKafka gives a group that another client has used the commits that it lacks.
+func (l *leader) completeKafka() Outcome {
+	for p, own := range l.daemon.offsets {
+		switch {
+		case !l.record.Phase.HasGuard() || !l.kafkaLacks(p):
+		case len(l.kafka.members) > 0:
+			return Behind
+		default:
+			l.kafka.offsets[p] = own
+		}
+	}
+	return InUse
+}
+
+func (w *world) kafkaLacks(partition int) bool {
+	own := w.daemon.offsets[partition]
+	return partition != quiet && own != w.linked[partition] && own > w.kafka.offsets[partition]
 }
 
 // admits models the look at Kafka's group, and the driver's gate, for a join at the daemon.
@@ -216,7 +235,5 @@ func (w *world) admits() bool {
 		return false
 	}
 	l.joining = w.now
-	// A known group starts while Kafka is down. Nothing else excuses two owners.
-	w.blind = w.blind || l.machine.StartsUnguarded() && w.now.Sub(w.cutUntil) < joinTimeout+firstBackoff
-	return w.record.Phase.Grants(l.guard.Held, l.machine.StartsUnguarded())
+	return w.record.Phase.Grants(l.guard.Held, l.machine.StartsUnguarded() || w.record.Phase == None && (!w.mirrored || w.disabled))
 }

@@ -47,8 +47,8 @@ type world struct {
 	denied                         []Op
 
 	nextFault func(Op) fault
-	mayRepeat bool // a pod was killed, or the daemons were cut off
-	blind     bool // the daemon's members have started while Kafka was unreachable
+	mayRepeat bool      // a pod was killed, or the daemons were cut off
+	exposed   time.Time // when Kafka last was unreachable or denied the join, and had no guard member
 }
 
 func newWorld(t *testing.T, name string, seed uint64, kind podKind) *world {
@@ -99,6 +99,11 @@ func (w *world) store(r Record, reason string) {
 	if w.record.Phase == TakingOver && r.Phase == Guarded && w.quietFetched {
 		w.ends[quiet]++
 	}
+	for p := range partitions {
+		if w.record.Phase == Returning && r.Phase == OnKafka && w.kafkaLacks(p) {
+			w.violate("Kafka becomes the home without the offset of partition %d", p)
+		}
+	}
 	w.record = r
 }
 
@@ -117,6 +122,7 @@ func (w *world) run(d time.Duration) {
 		} else if !w.now.Before(w.electedAt) {
 			w.leader = &leader{world: w}
 		}
+		w.checkOverlap()
 		w.gateways[w.rand.IntN(slots)].record = w.record
 		for _, p := range w.pods {
 			p.consume()
@@ -124,7 +130,22 @@ func (w *world) run(d time.Duration) {
 				p.request()
 			}
 		}
-		w.blind = w.blind && (w.record.Phase == Unguarded || w.holders(&w.daemon) > 0)
+	}
+}
+
+// maxOverlap covers a join that times out, the watch, the revocation and an election.
+const maxOverlap = joinTimeout + 20*time.Second
+
+func (w *world) mayOverlap() bool { return w.now.Sub(w.exposed) < maxOverlap }
+
+// checkOverlap allows owners on both sides only until the leader can have seen them. A group that cannot return goes on.
+func (w *world) checkOverlap() {
+	both := w.holders(&w.kafka) > 0 && w.holders(&w.daemon) > 0
+	if !w.guardAtKafka() && (w.cut() || slices.Contains(w.denied, Join) && !both) || both && w.kind.bound && w.mayOverlap() {
+		w.exposed = w.now
+	}
+	if both && !w.mayOverlap() {
+		w.violate("both sides go on consuming")
 	}
 }
 

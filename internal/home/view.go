@@ -8,6 +8,7 @@ type View struct {
 	Enabled  bool // homes are switched on; otherwise the records that remain are wound down
 	Selected bool // the operator wants the daemon to coordinate the group
 	Mirrored bool // --mirror-offsets
+	Marks    bool // all daemons know [Record.Mark], which the driver then gives to each new stay
 	Guard    Guard
 	Own      Group // the daemon's group; its members are those that may have an assignment
 	Stored   bool  // the daemon has the group
@@ -38,6 +39,8 @@ type Group struct {
 	Bound string
 	// Foreign says that a newcomer of this kind would fail beside a guard member. Bound is then set.
 	Foreign bool
+	// Parked says that the daemon's group has members and parked keys, which a return would deliver. Bound is then set.
+	Parked bool
 }
 
 // Member is a member of a [Group].
@@ -74,6 +77,7 @@ const (
 	Pin                    // complete the secured positions of the partitions that have no commit, with the earliest possible ones
 	PinAtKafka             // commit those to Kafka, as pins
 	Write                  // commit the daemon's offsets to Kafka, as the guard member if there is one
+	Overwrite              // likewise, also over other clients' commits
 	Secure                 // store the positions of Action.Members and Action.Spec, which are Kafka's; Failed while one is in doubt
 	FindPins               // Pending if Kafka's group has pins
 	EndPins                // remove them, in the name of one of Action.Members if there are any; Pending if that has to wait until it is empty
@@ -99,6 +103,7 @@ const (
 	Failed          // worth a retry
 	Denied          // by Kafka's ACLs
 	InUse           // Join, Write: Kafka's group has other members, or another client's commit
+	Behind          // Write: it has other members, and lacks commits of the daemon's group
 	Lost            // Resume: there is no guard member
 	Uneven          // Merge: a return would repeat records, and waits without a time limit
 )

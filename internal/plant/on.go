@@ -79,7 +79,7 @@ var (
 	NoRejoinHint        = named("no_rejoin_hint")
 	ShortAssignment     = named("short_assignment")
 
-	LeaseIgnored        = named("lease_ignored")
+	StrangerIgnored     = named("stranger_ignored")
 	OffsetsUncopied     = named("offsets_uncopied")
 	ReturnInTransaction = named("return_in_transaction")
 	ReturnUnrevoked     = named("return_unrevoked")

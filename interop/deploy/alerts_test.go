@@ -48,6 +48,8 @@ var sick = map[string]string{
 	"CoordinatordScaledAppStopped":     `coordinatord_streams_scale_stopped{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
 	"CoordinatordScalingPaused":        `coordinatord_streams_scale_factor{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
 	"CoordinatordGroupWaiting":         `coordinatord_groups_waiting{job="coordinatord",instance="a"} 1x400`,
+	"CoordinatordGroupUnguarded":       `coordinatord_groups_unguarded{job="coordinatord",instance="a"} 1x400`,
+	"CoordinatordGroupContested":       `coordinatord_groups_contested{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordMirrorStopped":        `coordinatord_mirror_delay_seconds{job="coordinatord",instance="a"} 0+5x400`,
 	"CoordinatordLogLinesDropped":      `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":      `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,

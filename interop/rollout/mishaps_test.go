@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -148,7 +147,8 @@ func behindProxy(t *testing.T, d *deployment, o *testbed.Options) {
 	o.Via = d.proxy.Listener.Advertised
 }
 
-// cutOff lets the guard's session expire, so that Kafka gives all partitions to a pod of its own.
+// cutOff lets the guard's session expire, so that Kafka gives all partitions to a pod of its own. The other pods cannot fetch
+// meanwhile, and are stopped once the daemon sees that pod.
 func cutOff(d *deployment) {
 	d.begin(kafka)
 	d.rollToDaemon()
@@ -156,7 +156,6 @@ func cutOff(d *deployment) {
 	d.proxy.SetCut(true)
 	p := d.start(kafka)
 	d.await("the pod on Kafka has passed the others", func(a *lab.Attempt) { require.Greater(a, p.work.Load(), int64(2*partitions*backlog)) })
-	d.requireEmptiedBefore(p)
 	d.reconnected = now()
 	d.proxy.SetCut(false)
 	d.awaitHome(kafka)
@@ -164,18 +163,6 @@ func cutOff(d *deployment) {
 	end()
 	d.stop(p)
 	d.awaitTakeover()
-}
-
-// requireEmptiedBefore requires that the daemon had removed all its members before a pod on Kafka got its partitions.
-func (d *deployment) requireEmptiedBefore(p *pod) {
-	events := d.DaemonEvents(d.group)
-	emptied := slices.IndexFunc(events, func(e testbed.Event) bool { return strings.Contains(e.Text, "group empty") })
-	require.NotEqual(d.T, -1, emptied, "the daemon has kept its members")
-	for _, t := range d.held() {
-		if t.pod == p {
-			require.Less(d.T, events[emptied].At, t.From, "Kafka has assigned a partition while the daemon had members")
-		}
-	}
 }
 
 // noQuorum deploys a group that the daemons do not take, while only one of three runs.

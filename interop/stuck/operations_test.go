@@ -262,8 +262,9 @@ func rollBack(d *deployment) {
 	d.bootstrap = d.Kafka.Bootstrap()
 	d.rewind(func() {
 		d.scale(d.app.members + 1)
-		d.await("the group has returned", func(a *lab.Attempt) { require.Equal(a, "kafka", d.describe(a).Home) })
+		d.await("the new pod waits", func(a *lab.Attempt) { require.Contains(a, d.describe(a).Reason, "parked keys") })
 		d.scale(1)
+		d.await("the group has returned", func(a *lab.Attempt) { require.Equal(a, "kafka", d.describe(a).Home) })
 		d.scale(d.app.members)
 		d.awaitFlow()
 	})

@@ -36,7 +36,7 @@ var errNotLeader = errors.New("another member assigns the partitions")
 // rebalance delay.
 func (s *session) joinClassic(ctx context.Context, remove []Member) error {
 	return s.withConnection(ctx, func(conn kmsg.Requestor) error {
-		resp, err := s.joinRequest().RequestWith(ctx, conn)
+		resp, err := s.requestID(ctx)
 		if err != nil {
 			return err
 		}
@@ -75,13 +75,27 @@ func (s *session) withConnection(ctx context.Context, f func(kmsg.Requestor) err
 	if err := s.findCoordinator(ctx); err != nil {
 		return err
 	}
-	addr := net.JoinHostPort(s.coordinator.Host, strconv.Itoa(int(s.coordinator.Port)))
-	client, err := s.pool.cfg.Directory.NewClient(addr, kgo.ClientID(ClientID))
+	client, err := s.newClient(ClientID)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	return f(client.SeedBrokers()[0])
+}
+
+func (s *session) newClient(clientID string) (*kgo.Client, error) {
+	addr := net.JoinHostPort(s.coordinator.Host, strconv.Itoa(int(s.coordinator.Port)))
+	return s.pool.cfg.Directory.NewClient(addr, kgo.ClientID(clientID))
+}
+
+// requestID sends the first JoinGroup, whose client id begins the member id.
+func (s *session) requestID(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
+	client, err := s.newClient(s.pool.owner(s.group).idPrefix())
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return s.joinRequest().RequestWith(ctx, client.SeedBrokers()[0])
 }
 
 func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {

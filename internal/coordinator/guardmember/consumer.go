@@ -29,7 +29,7 @@ func (s *session) joinConsumer(ctx context.Context, remove []Member) error {
 	if err := s.pool.remove(ctx, s.group, remove); err != nil {
 		return err
 	}
-	s.MemberID = ClientID + "-" + rand.Text()
+	s.MemberID = s.pool.owner(s.group).idPrefix() + "-" + rand.Text()
 	for {
 		switch err := s.beatConsumer(ctx); {
 		case errors.Is(err, kerr.UnsupportedVersion):

@@ -30,14 +30,16 @@ type Member struct {
 	Topics   []string // subscribed or assigned, sorted; in a classic group only while it is stable
 	UserData bool     // its assignment has some; likewise
 
+	guard bool
+
 	// Only in a consumer group:
 	consumer bool // it uses the consumer protocol
 	epoch    int32
 	assigned assignment // including the partitions that it has to revoke
 }
 
-// IsGuard reports whether m is a guard member.
-func (m Member) IsGuard() bool { return m.ClientID == ClientID }
+// IsGuard reports whether m is a guard member of this installation. That of another one counts as any member.
+func (m Member) IsGuard() bool { return m.guard }
 
 // IsStandard reports whether an assignor is one of those that the clients ship.
 func IsStandard(assignor string) bool { return slices.Contains(withStandardAssignors(nil), assignor) }
@@ -58,6 +60,9 @@ func (p *Pool) Describe(ctx context.Context, group string) (Group, error) {
 	}
 	if err != nil {
 		return Group{}, fmt.Errorf("cannot describe Kafka's group: %w", err)
+	}
+	for i, m := range g.Members {
+		g.Members[i].guard = IsClientID(m.ClientID) && p.Owns(group, m.ID)
 	}
 	return g, nil
 }

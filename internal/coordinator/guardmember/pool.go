@@ -30,10 +30,12 @@ var (
 	ErrLost = errors.New("the guard member is no longer in Kafka's group")
 )
 
-// Config configures a [Pool]. All fields are required.
+// Config configures a [Pool]. All fields but Owner are required.
 type Config struct {
 	Directory *kafka.Directory
 	Logger    *zap.Logger
+	// Owner must not block. Nil: guard members have no mark.
+	Owner func(group string) Owner
 }
 
 // Spec describes the members for which a guard member stands. Its slices must not be changed.

@@ -24,7 +24,7 @@ type unevenError struct{ error }
 func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, a.Timeout)
+		ctx, cancel = context.WithTimeout(ctx, a.Timeout+r.slack(a.Op))
 		defer cancel()
 	}
 	var err error
@@ -75,12 +75,30 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.EndPins:
 		err = r.endPins(ctx, record.Spec.Topics, a.Members)
 	case home.Write:
-		err = r.mirror.Sync(ctx, r.group)
+		err = r.write(ctx, record.Phase)
+	case home.Overwrite:
+		err = r.mirror.Overwrite(ctx, r.group)
 	}
 	if err != nil {
 		result.Outcome, result.Error = outcomeOf(err), err.Error()
 	}
 	return result
+}
+
+// slack extends the timeout of an action, which takes several round trips, by the brokers' response time.
+func (r *runner) slack(op home.Op) time.Duration {
+	const roundTrips = 5
+	if op == home.Wait {
+		return 0
+	}
+	return roundTrips * r.cfg.Directory.Patience(0)
+}
+
+func (r *runner) write(ctx context.Context, phase home.Phase) error {
+	if phase.HasGuard() {
+		return r.mirror.Return(ctx, r.group)
+	}
+	return r.mirror.Sync(ctx, r.group)
 }
 
 func outcomeOf(err error) home.Outcome {
@@ -93,6 +111,8 @@ func outcomeOf(err error) home.Outcome {
 		return home.Denied
 	case errors.Is(err, guardmember.ErrNotAlone), errors.Is(err, migrate.ErrInUse):
 		return home.InUse
+	case errors.Is(err, migrate.ErrBehind):
+		return home.Behind
 	case errors.Is(err, guardmember.ErrLost):
 		return home.Lost
 	}

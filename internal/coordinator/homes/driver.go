@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
@@ -27,6 +29,7 @@ const scanInterval = 2 * time.Second
 type Config struct {
 	Directory *kafka.Directory
 	Logger    *zap.Logger
+	Metrics   prometheus.Registerer
 	// Enabled and Mirrors report whether homes and --mirror-offsets are on, and Upgraded whether all daemons know the record.
 	Enabled, Mirrors, Upgraded func() bool
 	// Selected reports whether the operator wants the daemon to coordinate a group.
@@ -41,15 +44,16 @@ type Config struct {
 
 // Driver is safe for concurrent use after [Driver.Attach].
 type Driver struct {
-	cfg     Config
-	pool    *guardmember.Pool
-	loop    *coordinator.Loop
-	mirror  *migrate.Mirror
-	queries chan memberQuery
-	elected chan struct{} // capacity 1
-	turns   chan struct{} // a semaphore of takeovers
-	leads   atomic.Bool
-	running sync.WaitGroup // the goroutines of a term
+	cfg      Config
+	warnings *zap.Logger // sampled, since an outage strikes all groups
+	pool     *guardmember.Pool
+	loop     *coordinator.Loop
+	mirror   *migrate.Mirror
+	queries  chan memberQuery
+	elected  chan struct{} // capacity 1
+	turns    chan struct{} // a semaphore of takeovers
+	leads    atomic.Bool
+	running  sync.WaitGroup // the goroutines of a term
 
 	mu      sync.Mutex      // never held while waiting for the loop
 	term    context.Context // nil: no runner may start
@@ -59,14 +63,21 @@ type Driver struct {
 
 // New returns a driver that has dialed nothing yet. The caller closes it.
 func New(cfg Config) (*Driver, error) {
-	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger})
+	const linesPerMinute = 5
+	sampled := zap.WrapCore(func(c zapcore.Core) zapcore.Core {
+		return zapcore.NewSamplerWithOptions(c, time.Minute, linesPerMinute, 0)
+	})
+	d := &Driver{
+		cfg: cfg, warnings: cfg.Logger.WithOptions(sampled), queries: make(chan memberQuery), elected: make(chan struct{}, 1), endTerm: func() {},
+		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
+	}
+	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner})
 	if err != nil {
 		return nil, err
 	}
-	return &Driver{
-		cfg: cfg, pool: pool, queries: make(chan memberQuery), elected: make(chan struct{}, 1), endTerm: func() {},
-		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
-	}, nil
+	d.pool = pool
+	d.registerGauges()
+	return d, nil
 }
 
 // Attach gives the driver the parts that also call it.
@@ -185,6 +196,7 @@ func (d *Driver) startLocked(group string) *runner {
 
 // store replaces a record. It has no timeout, since no machine may act while the outcome is open.
 func (d *Driver) store(ctx context.Context, group string, old, next home.Record, reason string, following ...image.Record) error {
+	next = d.marked(old, next)
 	err := d.loop.Replicate(ctx, append([]image.Record{&image.Home{Group: group, Previous: old.Epoch, Record: next}}, following...))[0]
 	if err == nil && next.Phase != old.Phase {
 		d.cfg.Logger.Info("the group changes its phase", zap.String("group", group), zap.Stringer("phase", next.Phase), zap.String("reason", reason))
@@ -234,12 +246,14 @@ func (d *Driver) Follows(group string) bool {
 // Status is a group's home, for operators.
 type Status struct {
 	home.Record
-	Reason string // see [home.Machine.Reason]; only the leader has it
+	Reason  string // see [home.Machine.Reason]; only the leader has it
+	Exposed bool   // see [home.Machine.Exposed]; likewise
 }
 
 // Status does not block.
 func (d *Driver) Status(group string) Status {
-	return Status{d.loop.Home(group), d.published(group).reason}
+	state := d.published(group)
+	return Status{d.loop.Home(group), state.reason, state.exposed}
 }
 
 func (d *Driver) published(group string) published {

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// maxGuardWait bounds the wait of a request for the guard member. It is below the shortest usual session timeout.
+	// maxGuardWait bounds the wait of a group for its guard member. It is below the shortest usual session timeout.
 	maxGuardWait = 5 * time.Second
 	guardPoll    = 10 * time.Millisecond
 )
 
-// Admit is for [coordinator.Config]. It refuses the requests of a gateway that has an old record, and lets a group that has run on Kafka
+// Admit is for [coordinator.Config]. It refuses the requests of a gateway that has an old record, and lets a starting group
 // wait for its guard member. A classic member waits in SyncGroup, so that the initial rebalance delays of both sides overlap.
 func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 	switch req := msg.(type) {
@@ -69,6 +69,7 @@ func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
 	defer d.mu.Unlock()
 	if r := d.startLocked(group); r != nil {
 		r.joiner = joining
+		r.beginWait()
 		await.Signal(r.wake)
 	}
 	return true
@@ -84,13 +85,32 @@ func (d *Driver) forgetJoiner(group string) {
 }
 
 func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
-	for began := time.Now(); ; {
+	for {
 		phase := d.loop.Home(group).Phase
-		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.published(group).unguarded) { // the loop declines on a follower
+		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.goesUnguarded(group)) { // the loop declines on a follower
 			return true
 		}
-		if phase != home.Unguarded || d.start(group) == nil || time.Since(began) >= maxGuardWait || !await.Sleep(ctx, guardPoll) {
+		if phase != home.None && phase != home.Unguarded || !await.Sleep(ctx, guardPoll) {
 			return false
 		}
+	}
+}
+
+// goesUnguarded reports whether a group's members need not wait for a guard member. Each join of a group that needs one starts a runner.
+func (d *Driver) goesUnguarded(group string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.runners[group]
+	if r == nil {
+		return true
+	}
+	r.beginWait()
+	return r.state.unguarded || time.Since(r.waiting) >= maxGuardWait
+}
+
+// beginWait needs Driver.mu.
+func (r *runner) beginWait() {
+	if r.waiting.IsZero() {
+		r.waiting = time.Now()
 	}
 }

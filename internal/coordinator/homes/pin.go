@@ -112,7 +112,7 @@ func (r *runner) storePositions(ctx context.Context, ps image.Positions) error {
 func (r *runner) carryPositions(ctx context.Context, old home.Record, next home.Phase) ([]image.Record, error) {
 	ps, members := r.positions()
 	if next == home.Returning {
-		r.revoked = old.Phase == home.Guarded && members > 0
+		r.revoked = members > 0
 	}
 	switch {
 	case !r.cfg.Positions():

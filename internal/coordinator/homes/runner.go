@@ -1,6 +1,7 @@
 package homes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -16,8 +17,9 @@ type runner struct {
 	wake  chan struct{} // capacity 1: a member has joined
 
 	// Driver.mu guards these:
-	state  published
-	joiner joiner
+	state   published
+	joiner  joiner
+	waiting time.Time // since when members wait for a guard member; zero: none does
 
 	// Only run uses these:
 	machine home.Machine
@@ -33,6 +35,8 @@ type runner struct {
 type published struct {
 	reason    string
 	unguarded bool   // see [home.Machine.StartsUnguarded]
+	exposed   bool   // see [home.Machine.Exposed]
+	holdsOff  bool   // see [home.Machine.HoldsOff]
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
 }
 
@@ -113,6 +117,7 @@ func (r *runner) publish(view *home.View, op home.Op) {
 	defer r.mu.Unlock()
 	r.state.reason = r.machine.Reason()
 	r.state.unguarded = r.machine.StartsUnguarded()
+	r.publishGuard(view)
 	if op == home.Write {
 		r.state.copied = view.Record.Epoch
 	}
@@ -124,10 +129,12 @@ func (r *runner) observe() (v *home.View) {
 	case <-r.wake:
 	default:
 	}
+	parked := false
 	r.loop.ReadImage(func(st *image.State) {
 		v = &home.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
 		v.Enabled = v.Enabled && st.App(r.group) == nil
 		im := st.Group(r.group)
+		parked = im.HasParks() && len(im.Members) > 0
 		v.Stored = im != nil
 		if im == nil {
 			r.own, r.version = home.Group{}, groupVersion{}
@@ -139,6 +146,10 @@ func (r *runner) observe() (v *home.View) {
 		return nil
 	}
 	v.Own = r.own
+	if parked {
+		v.Own.Bound, v.Own.Parked = cmp.Or(v.Own.Bound, "it has parked keys, which a return would deliver"), true
+	}
+	v.Marks = v.Record.Mark != 0 || r.cfg.Positions()
 	v.Guard = home.Guard(r.pool.Status(r.group))
 	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
 		r.pool.Update(r.group, guardSpec(r.own.Spec))

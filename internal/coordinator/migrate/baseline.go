@@ -45,19 +45,18 @@ func (all linkedPartitions) deleted(own, onKafka Offsets) Offsets {
 	return gone
 }
 
-// wouldLoseProgress reports whether a group is ahead of Kafka's in a partition, at an offset that Kafka has never had.
-func wouldLoseProgress(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) bool {
+// unmirrored returns the offsets in which a group is ahead of Kafka's, and that Kafka has never had.
+func unmirrored(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) Offsets {
 	stored, linked := ownOffsets(own), partitionsOf(own.Link)
 	for _, v := range views { // their consumers never pass through to Kafka
 		stored.dropTopic(v.Name)
 	}
-	for p, o := range stored {
+	maps.DeleteFunc(stored, func(p Partition, o Offset) bool {
 		theirs, present := onKafka[p]
-		if l, ok := linked[p]; (!ok || l.Seen != o.At) && (!present || theirs.At < o.At) {
-			return true
-		}
-	}
-	return false
+		l, ok := linked[p]
+		return ok && l.Seen == o.At || present && theirs.At >= o.At
+	})
+	return stored
 }
 
 // runningOnKafka returns the first baseline of an empty group with members on Kafka. All offsets there count as theirs, but those behind

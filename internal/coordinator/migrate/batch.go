@@ -37,19 +37,23 @@ type job struct {
 	err      error
 }
 
-// batch brings the links of groups, and Kafka's copies of them, up to date. final is for [Mirror.Sync].
-func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup, final bool) []*job {
+// newJobs returns a job for each group. final is for [Mirror.Sync].
+func (m *Mirror) newJobs(groups []coordinator.LinkedGroup, final bool) []*job {
 	jobs := make([]*job, len(groups))
 	for i := range groups {
 		jobs[i] = m.newJob(&groups[i], final)
 		jobs[i].final = final
 	}
+	return jobs
+}
+
+// batch brings the links of groups, and Kafka's copies of them, up to date.
+func (m *Mirror) batch(ctx context.Context, jobs []*job) {
 	m.inParallel(ctx, jobs, m.realOffsets)
 	m.decide(ctx, jobs)
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.before })
 	m.inParallel(ctx, jobs, m.write)
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.after })
-	return jobs
 }
 
 // inParallel runs f for the jobs that have not failed. The directory merges their lookups, and the client pipelines their requests.
@@ -124,13 +128,15 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
 	began := m.cfg.Clock.Now()
-	onKafka := m.client.Read(ctx, names...)
+	onKafka := m.reading(m.client, true).read(ctx, names)
 	for _, j := range jobs {
 		g := onKafka[j.Name]
 		switch {
 		case m.expired(j, g):
 			j.before = &image.Link{Group: j.Name, Drop: true}
 		case g == nil || !j.writing:
+		case g.Guarded && j.standing < guarded && !m.cfg.AtKafka(j.Name):
+			j.err = errGuardPending
 		case g.Err != nil && (!g.HasMembers || j.standing >= guarded):
 			j.err = g.Err
 		default:

@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// Config configures adoption and the mirror. All fields but Guard, OnKafka and Adopted are required.
+// Config configures adoption and the mirror. All fields but Guard, Owns, OnKafka and Adopted are required.
 type Config struct {
 	Directory *kafka.Directory
 	Watch     *watch.Watch
@@ -35,6 +35,8 @@ type Config struct {
 	// Guard returns the guard member of a group whose home is the daemon. Such a group is mirrored whatever Mirrors says. It runs on the
 	// loop, and must not block. Nil: no group has one.
 	Guard func(group string) (guardmember.Identity, bool)
+	// Owns reports whether a guard member is this installation's. It must not block. Nil: all are.
+	Owns func(group, memberID string) bool
 	// Follows reports whether a group is mirrored whatever Mirrors says, even without a guard member. It is called like Guard, and may be nil.
 	Follows func(group string) bool
 	// AtKafka reports whether a group's home is Kafka. It must not block.
@@ -73,6 +75,11 @@ func New(cfg Config) *Bridge {
 
 // Enabled implements [coordinator.Adopter].
 func (b *Bridge) Enabled() bool { return b.cfg.Adopts() }
+
+// reading returns a reader to which the guard member of another installation is a member.
+func (b *Bridge) reading(client Client, stable bool) reading {
+	return reading{Client: client, stable: stable, owns: b.cfg.Owns}
+}
 
 // withIDs gives offsets the ids of their topics, which must have been looked up just now. A broker may not know a topic yet, so its
 // offsets stay. The daemon drops them later if the topic is really gone.

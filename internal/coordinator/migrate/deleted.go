@@ -36,7 +36,7 @@ func (j *job) noteRetention(onKafka *Group, now time.Time) {
 	switch {
 	case j.commit != nil && len(j.commit) == len(j.want) && (j.standing >= guarded || !onKafka.expiresAsGroup):
 		j.after.Terms.RetainedSince = now.UnixMilli()
-	case j.standing == handingOver && onKafka.Guarded && onKafka.expiresAsGroup:
+	case j.standing >= handingOver && onKafka.Guarded && onKafka.expiresAsGroup:
 		cmp.Or(j.after, j.before).Terms.RetainedSince = now.UnixMilli()
 	}
 }

@@ -19,12 +19,23 @@ type standing uint8
 const (
 	unguarded   standing = iota // members and other clients' commits stop the mirror
 	followed                    // an empty group that is mirrored only because it came from Kafka: members stop it; see planChanges
+	lapsed                      // the guard member is lost: only present members, and commits since the last look, stop it
 	guarded                     // members have no partitions, so only commits that are ahead stop it
 	handingOver                 // only those that are also known to be later, as after a restore: Kafka's members are about to start
+	overwriting                 // nothing stops it: the group has run while Kafka took it for empty
 )
 
 // ErrInUse means that Kafka's group has members and no guard member, or a commit that the mirror must not overwrite.
 var ErrInUse = errors.New("the group is in use on Kafka")
+
+// errGuardPending means that Kafka's group has the daemon's own guard member, which is joining, leaving, or not resumed yet.
+var errGuardPending = errors.New("the session of the guard member is not established")
+
+// membersChanged reports the error of a write that has met a join or a leave in Kafka's group, usually the guard member's.
+func membersChanged(err error) bool {
+	causes := []error{errGuardPending, kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.StaleMemberEpoch, kerr.RebalanceInProgress}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
 
 func (b *Bridge) guardOf(group string) (guardmember.Identity, bool) {
 	if b.cfg.Guard == nil {
@@ -45,6 +56,8 @@ func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
 	switch sender, held := m.guardOf(g.Name); {
 	case !held && !final && !m.writing && !g.HasMembers:
 		return &job{LinkedGroup: g, writing: m.mirrors(g.Name), standing: followed, sender: guardmember.Identity{Generation: -1}}
+	case !held && final && m.loop.Home(g.Name).Phase.HasGuard():
+		return &job{LinkedGroup: g, writing: true, standing: lapsed, sender: guardmember.Identity{Generation: -1}}
 	case !held:
 		return &job{LinkedGroup: g, writing: final || m.mirrors(g.Name), sender: guardmember.Identity{Generation: -1}}
 	case final:
@@ -55,13 +68,23 @@ func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
 }
 
 type syncRequest struct {
-	group string
-	done  chan error // with a buffer
+	group     string
+	overwrite bool
+	done      chan error // with a buffer
 }
 
 // Sync writes a group's present offsets to Kafka, as its guard member if it has one. Any error but [ErrInUse] is worth a retry.
 func (m *Mirror) Sync(ctx context.Context, group string) error {
-	req := syncRequest{group, make(chan error, 1)}
+	return m.sync(ctx, syncRequest{group: group})
+}
+
+// Overwrite is [Mirror.Sync], but the guard member also replaces other clients' commits.
+func (m *Mirror) Overwrite(ctx context.Context, group string) error {
+	return m.sync(ctx, syncRequest{group: group, overwrite: true})
+}
+
+func (m *Mirror) sync(ctx context.Context, req syncRequest) error {
+	req.done = make(chan error, 1)
 	select {
 	case m.syncs <- req:
 	case <-ctx.Done():
@@ -100,7 +123,13 @@ func (m *Mirror) serveSyncs(ctx context.Context, requests ...syncRequest) {
 		}
 		return
 	}
-	jobs := m.batch(ctx, groups, true)
+	jobs := m.newJobs(groups, true)
+	for _, req := range requests {
+		if j := jobs[slices.Index(names, req.group)]; req.overwrite && j.standing == handingOver {
+			j.standing = overwriting
+		}
+	}
+	m.batch(ctx, jobs)
 	for _, req := range requests {
 		req.done <- jobs[slices.Index(names, req.group)].syncError()
 	}
@@ -117,7 +146,7 @@ func (j *job) syncError() error {
 }
 
 // StableOffsets returns the offsets of Kafka's group, or UNSTABLE_OFFSET_COMMIT while an open transaction holds one. topics are those of
-// the members, in which the group may have no offset yet.
+// the members, in which the group may have no offset yet. The mirror's own outdated offsets are left out.
 func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []string) ([]image.OffsetTopic, error) {
 	if err := b.client.Stable(ctx, group, topics...); err != nil {
 		return nil, err
@@ -129,6 +158,11 @@ func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []strin
 	if err := b.cfg.Directory.RefreshTopics(ctx, g.Offsets.Topics(), nil); err != nil {
 		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
+	own, err := b.linked(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	dropOutdated(own, b.covered(own), topics, g.Offsets)
 	return b.withIDs(g.Offsets), nil
 }
 

@@ -128,7 +128,7 @@ func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[stri
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kind.timeout))
 	defer cancel()
 	client := Client{l.cfg.Directory.ClientFor(kafka.ForGroups)}
-	onKafka := reading{Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh}.read(ctx, names)
+	onKafka := reading{Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh, owns: l.cfg.Owns}.read(ctx, names)
 	l.pace.ended(l.cfg.Clock.Now(), kind, ctx.Err() != nil)
 	return onKafka
 }
@@ -175,7 +175,7 @@ func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafk
 	switch {
 	case l.use == coordinator.ToDelete: // it concerns only the daemon's group
 		return l.EndClaim(ctx, g.Name)
-	case l.use != coordinator.ToResume && wouldLoseProgress(own, l.viewsOf(own), onKafka.Offsets):
+	case l.use != coordinator.ToResume && len(unmirrored(own, l.viewsOf(own), onKafka.Offsets)) > 0:
 		return fmt.Errorf("%w, which lacks the daemon's offsets: stop them, or delete the daemon's group", errMembersOnKafka)
 	case !onKafka.Guarded && l.cfg.OnKafka != nil && l.cfg.OnKafka(g.Name):
 		return coordinator.ErrOnKafka

@@ -125,7 +125,9 @@ func (m *Mirror) round(ctx context.Context, sweep bool) {
 		if err != nil { // leadership has ended
 			return
 		}
-		for _, j := range m.batch(ctx, groups, false) {
+		jobs := m.newJobs(groups, false)
+		m.batch(ctx, jobs)
+		for _, j := range jobs {
 			m.account(j)
 		}
 	}
@@ -143,6 +145,9 @@ func (m *Mirror) reset() {
 // account records the result of a job.
 func (m *Mirror) account(j *job) {
 	group := zap.String("group", j.Name)
+	if membersChanged(j.err) { // it stays pending, so the delay shows if that lasts
+		return
+	}
 	if j.err != nil {
 		m.metrics.failures.Inc()
 		m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))

@@ -68,7 +68,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 	}
 	limited, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
-	onKafka := reading{Client: b.client}.read(limited, names)
+	onKafka := b.reading(b.client, false).read(limited, names)
 	after, err := b.loop.Standings(names)
 	if err != nil {
 		return
@@ -85,6 +85,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 		case errors.Is(theirs.Err, kerr.GroupAuthorizationFailed):
 			denied[g.Name] = true
 		case theirs.Err != nil || theirs.Guarded || g.Link != before[i].Link || upToDate(g.Link, theirs.Offsets):
+		case b.loop.Home(g.Name).Phase.HasGuard(): // the daemons may have been away, and its members gone
 		case ran || !hasBaseline(g.Link):
 			outdated = append(outdated, g.Name)
 			standings[g.Name] = g

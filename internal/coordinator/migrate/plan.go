@@ -29,7 +29,8 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 	foreign := hasForeignCommit(linked, want, onKafka.Offsets)
 	inUse := foreign
 	if !old.Mirrored {
-		inUse = own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want)
+		outrun := own.HasMembers && old.Looked && !foreign && old.LastCommit > 0 // the patrol has found that commit beside the running group
+		inUse = own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want) && !outrun
 	}
 	hasMembers := onKafka.HasMembers || onKafka.Guarded
 	if as == followed && old.Mirrored && old.Looked && !old.Deleted && !hasMembers && (foreign || len(linked.deleted(want, onKafka.Offsets)) > 0) {
@@ -38,6 +39,10 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 	switch as {
 	case unguarded, followed:
 		inUse = inUse || hasMembers
+	case lapsed:
+		inUse = old.Looked && foreign || hasMembers
+	case overwriting:
+		inUse = false
 	case guarded:
 		inUse = foreign && linked.overtaken(own, want, onKafka.Offsets)
 	case handingOver:

@@ -25,6 +25,7 @@ type Group struct {
 	Offsets    Offsets
 	Err        error // if set, only a true HasMembers is reliable; UNSTABLE_OFFSET_COMMIT while a transaction holds offsets
 
+	guards     []string // the member ids of guard members
 	notClassic bool     // by the response to DescribeGroups
 	broker     int32    // its coordinator, or noBroker
 	lookedUp   []string // topics for which reading.lookUp has succeeded
@@ -61,8 +62,9 @@ func (c Client) Read(ctx context.Context, names ...string) map[string]*Group {
 // reading is [Client.Read] with options.
 type reading struct {
 	Client
-	stable bool    // offsets in an open transaction are an error
-	queues *queues // may be nil
+	stable bool                              // offsets in an open transaction are an error
+	queues *queues                           // may be nil
+	owns   func(group, memberID string) bool // see [Config.Owns]
 	// lookUp, if set, runs beside the third round trip, with the topics of the second. Calls may be concurrent.
 	lookUp func(ctx context.Context, topics []string) error
 }
@@ -75,12 +77,22 @@ func (r reading) read(ctx context.Context, names []string) map[string]*Group {
 			groups[name] = unread()
 		}
 		r.readOnce(ctx, names, groups)
+		r.countForeignGuards(names, groups)
 		names = slices.DeleteFunc(names, func(name string) bool { return groups[name].HasMembers || !unavailable(groups[name].Err) })
 		if len(names) == 0 || !await.Sleep(ctx, min(firstBackoff<<attempt, maxBackoff)) {
 			break
 		}
 	}
 	return groups
+}
+
+func (r reading) countForeignGuards(names []string, groups map[string]*Group) {
+	for _, name := range names {
+		if g := groups[name]; g.Guarded && r.owns != nil {
+			g.Guarded = slices.ContainsFunc(g.guards, func(id string) bool { return r.owns(name, id) })
+			g.HasMembers = g.HasMembers || slices.ContainsFunc(g.guards, func(id string) bool { return !r.owns(name, id) })
+		}
+	}
 }
 
 func (r reading) readOnce(ctx context.Context, names []string, groups map[string]*Group) {
@@ -193,11 +205,17 @@ func (r reading) readAt(ctx context.Context, id int32, names []string, groups ma
 	r.setOffsets(ctx, broker, results[2], others, groups)
 }
 
-// setState takes the client ids of the members, if they are known.
-func (g *Group) setState(state string, clientIDs []string) {
+// setState takes the client ids by member id, if they are known.
+func (g *Group) setState(state string, clientIDs map[string]string) {
 	g.Exists = state != stateDead
-	g.Guarded = slices.Contains(clientIDs, guardmember.ClientID)
-	alone := g.Guarded && !slices.ContainsFunc(clientIDs, func(id string) bool { return id != guardmember.ClientID })
+	g.guards = nil
+	for member, client := range clientIDs {
+		if guardmember.IsClientID(client) {
+			g.guards = append(g.guards, member)
+		}
+	}
+	g.Guarded = g.guards != nil
+	alone := g.Guarded && len(g.guards) == len(clientIDs)
 	g.HasMembers = g.Exists && state != "Empty" && !alone
 }
 
@@ -211,14 +229,14 @@ func setClassic(resp *kmsg.DescribeGroupsResponse, groups map[string]*Group) {
 		case d.ErrorCode != 0:
 			g.Err = kerr.ErrorForCode(d.ErrorCode)
 		default:
-			var clientIDs []string
+			clientIDs := make(map[string]string)
 			for _, m := range d.Members {
-				clientIDs = append(clientIDs, m.ClientID)
+				clientIDs[m.MemberID] = m.ClientID
 			}
 			g.Err = nil
 			g.setState(d.State, clientIDs)
 			g.expiresAsGroup = d.ProtocolType != ""
-			g.notClassic = g.HasMembers && clientIDs == nil // dev's fake Kafka describes a consumer group without its members
+			g.notClassic = g.HasMembers && len(clientIDs) == 0 // dev's fake Kafka describes a consumer group without its members
 		}
 	}
 }
@@ -240,9 +258,9 @@ func setListed(listed result, names []string, groups map[string]*Group) {
 func setConsumers(resp *kmsg.ConsumerGroupDescribeResponse, groups map[string]*Group) {
 	for _, d := range resp.Groups {
 		if g := groups[d.Group]; g != nil && d.ErrorCode == 0 {
-			var clientIDs []string
+			clientIDs := make(map[string]string)
 			for _, m := range d.Members {
-				clientIDs = append(clientIDs, m.ClientID)
+				clientIDs[m.MemberID] = m.ClientID
 			}
 			g.setState(d.State, clientIDs)
 		}

@@ -1,0 +1,103 @@
+package home
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// runUndisturbed requires that no pod of the daemon loses its partitions.
+func (w *world) runUndisturbed(d time.Duration) {
+	for range d / tick {
+		if w.run(tick); w.holders(&w.daemon) < slots {
+			w.violate("the group has stopped")
+		}
+	}
+}
+
+func TestGroupGoesOnWhileKafkaIsUnreachable(t *testing.T) {
+	for _, outage := range []time.Duration{session / 3, 3 * session} {
+		for _, election := range []bool{false, true} {
+			w := takenOver(t)
+			w.cutFor(outage)
+			if election {
+				w.crash()
+			}
+			w.runUndisturbed(outage)
+			require.Equal(t, election || outage > session, w.leader.machine.Exposed())
+			w.runUndisturbed(10 * time.Second)
+			w.expect(0, Guarded, &w.daemon)
+			require.False(t, w.leader.machine.Exposed())
+		}
+	}
+}
+
+func refused(t *testing.T) *world {
+	w := takenOver(t)
+	w.denied = []Op{Join}
+	w.guardUntil = time.Time{}
+	w.runUndisturbed(10 * time.Minute)
+	require.True(t, w.leader.machine.Exposed())
+	return w
+}
+
+func TestGroupRegainsARefusedGuardMember(t *testing.T) {
+	w := refused(t)
+	w.kafka.offsets[0] = 1 << 30 // a reset
+	w.denied = nil
+	w.runUndisturbed(maxDeniedPause + 2*time.Second)
+	w.expect(0, Guarded, &w.daemon)
+	require.LessOrEqual(t, w.kafka.offsets[0], w.daemon.offsets[0])
+}
+
+func TestAStrangerStopsAGroupUntilKafkaHasItsOffsets(t *testing.T) {
+	for _, stays := range []bool{false, true} {
+		w := refused(t)
+		w.mayRepeat = true
+		w.addCanary()
+		w.run(15 * time.Second)
+		require.Zero(t, w.holders(&w.daemon))
+		require.Equal(t, Returning, w.record.Phase)
+		if stays {
+			w.expect(10*time.Minute, OnKafka, &w.kafka)
+			continue
+		}
+		w.stopPod(w.podIn(slots))
+		w.mayRepeat, w.denied = false, nil
+		w.expect(time.Minute, Guarded, &w.daemon)
+	}
+}
+
+func TestAnEmptyGroupStartsWhileItsGuardMemberCannotLeave(t *testing.T) {
+	w := takenOver(t)
+	w.stopAll()
+	w.cutFor(time.Hour)
+	w.run(3 * time.Second)
+	w.addPod(0, true)
+	w.run(25 * time.Second)
+	require.Equal(t, 1, w.holders(&w.daemon))
+}
+
+func TestOnlyAReaderOfTheSameTopicsStopsAGroupThatCanReturn(t *testing.T) {
+	for _, c := range []struct {
+		topics []string
+		bound  string
+		stops  bool
+	}{{[]string{"t"}, "", true}, {nil, "", true}, {[]string{"other"}, "", false}, {[]string{"t"}, "it has parked keys", false}} {
+		view := &View{
+			Record: Record{Phase: Unguarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true,
+			Own: Group{Members: []Member{{ID: "a"}}, Spec: Spec{Topics: []string{"t"}}, Bound: c.bound},
+		}
+		results := map[Op]Result{
+			Resume: {Outcome: Lost}, Join: {Outcome: InUse}, Describe: {Kafka: Group{Members: []Member{{ID: "x"}}, Spec: Spec{Topics: c.topics}}},
+		}
+		var m Machine
+		var a Action
+		for now := time.Unix(1, 0); now.Unix() < 600 && a.Op != Store; now = now.Add(tick) {
+			a = m.Next(now, view, new(results[a.Op]))
+		}
+		require.Equal(t, c.stops, a.Record.Phase == Returning, c)
+		require.True(t, m.Exposed(), c)
+	}
+}
