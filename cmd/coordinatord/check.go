@@ -63,6 +63,7 @@ serve that are not listed below are accepted and ignored.`,
 			log := newLogger(d.logFormat, d.logLevel, a.stderr)
 			list := findingsOf(daemon.Check(ctx, cfg, client, log), true)
 			list = append(list, findingsOf(daemon.CheckMigration(ctx, &cfg), cfg.Migration.Required())...)
+			list = append(list, findingsOf(daemon.CheckDefaultMirror(ctx, &cfg), false)...)
 			list = append(list, findingsOf(daemon.CheckFeatures(ctx, cfg, group), false)...)
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
 			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)

@@ -33,27 +33,27 @@ func (v *brokerIDValue) Set(s string) error {
 
 func (v *brokerIDValue) Type() string { return "int" }
 
-// adoptionValue is auto, or a boolean in any of its spellings.
-type adoptionValue struct{ mode *daemon.Adoption }
+// modeValue is auto, or a boolean in any of its spellings.
+type modeValue[T ~string] struct{ mode *T }
 
-func (v *adoptionValue) String() string {
+func (v *modeValue[T]) String() string {
 	if v.mode == nil {
 		return ""
 	}
 	return string(*v.mode)
 }
 
-func (v *adoptionValue) Set(s string) error {
+func (v *modeValue[T]) Set(s string) error {
 	if on, err := strconv.ParseBool(s); err == nil {
 		s = strconv.FormatBool(on)
 	} else if s != string(daemon.AdoptAuto) {
 		return errors.New("must be auto, true or false")
 	}
-	*v.mode = daemon.Adoption(s)
+	*v.mode = T(s)
 	return nil
 }
 
-func (v *adoptionValue) Type() string { return "mode" }
+func (v *modeValue[T]) Type() string { return "mode" }
 
 // portsValue is first-last.
 type portsValue struct{ r *daemon.PortRange }

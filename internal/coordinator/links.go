@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -13,19 +15,38 @@ import (
 type Cursor struct{ term, since uint64 }
 
 // Changed lists the groups that have changed or were deleted since the cursor, and advances it. It omits groups that are not mirrored,
-// exist and have a link without a deletion. Names may repeat. The error is [ErrNotLeading] or [ErrClosed].
-func (l *Loop) Changed(c *Cursor, mirrored func(group string) bool) (names []string, err error) {
+// exist and have a link without a deletion. Names may repeat. If the cursor selects all groups, those without members or a deletion are
+// in resting instead, with the latest commit first. The error is [ErrNotLeading] or [ErrClosed].
+func (l *Loop) Changed(c *Cursor, mirrored func(group string) bool) (names, resting []string, err error) {
+	var committed map[string]int64
 	err = l.whileLeading(context.Background(), func(st *image.State) {
 		if c.term != l.core.term {
 			*c = Cursor{term: l.core.term}
 		}
+		all := c.since == 0
 		names, c.since = st.Changed(c.since)
 		names = slices.DeleteFunc(names, func(name string) bool {
 			link := st.Link(name)
 			return link != nil && !link.Deleted && st.Group(name) != nil && !mirrored(name)
 		})
+		if all {
+			names, committed = splitResting(st, names)
+		}
 	})
-	return names, err
+	return names, slices.SortedFunc(maps.Keys(committed), func(a, b string) int { return cmp.Compare(committed[b], committed[a]) }), err
+}
+
+// splitResting takes the groups without members or a deletion out of names, and returns the times of their last commits.
+func splitResting(st *image.State, names []string) (others []string, committed map[string]int64) {
+	committed = make(map[string]int64)
+	for _, name := range names {
+		if s := standingOf(st, name); s.HasMembers || s.Link != nil && s.Link.Deleted {
+			others = append(others, name)
+		} else {
+			committed[name] = lastCommit(st.Group(name))
+		}
+	}
+	return others, committed
 }
 
 // Standing is the part of a group that decides whether Kafka's group of the same name has to be read.

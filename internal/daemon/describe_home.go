@@ -157,7 +157,7 @@ func (p *process) homeOf(group string, onKafka bool) httpapi.GroupHome {
 		h.Reason = "--coordinate-groups does not name it; lanes enable would add it"
 	case onKafka && status.Phase == home.None:
 		h.Reason = "none of its members comes through the daemon"
-	case !onKafka && !p.mirrors() && !status.FromKafka:
+	case !onKafka && !p.mirrorsAll() && !status.FromKafka:
 		h.Reason = "it began on the daemon, and needs --mirror-offsets to roll to Kafka"
 	}
 	return h

@@ -8,7 +8,7 @@ func (p *process) openHomes(registry *registry) (err error) {
 		Logger:       p.log.Named("homes"),
 		Metrics:      registry,
 		Enabled:      p.adopts,
-		Mirrors:      p.mirrors,
+		Mirrors:      p.mirrorsAll,
 		Upgraded:     func() bool { return p.allSupport(featureHomes) },
 		Selected:     p.takes,
 		QueryMembers: p.queryMembers,

@@ -21,7 +21,7 @@ import (
 type Migration struct {
 	Adopt    Adoption      // --adopt-offsets
 	Groups   string        // --coordinate-groups: a regular expression for whole group names; empty: none
-	Mirror   bool          // --mirror-offsets
+	Mirror   Mirroring     // --mirror-offsets
 	Interval time.Duration // --mirror-interval, at least 10 ms
 }
 
@@ -35,6 +35,22 @@ const (
 	AdoptNever  Adoption = "false" // no look, no homes, no joint listing
 )
 
+// Mirroring says which groups are mirrored to Kafka, and have a guard member there.
+type Mirroring string
+
+// The values of --mirror-offsets.
+const (
+	MirrorAuto   Mirroring = "auto"  // all, like those that came from Kafka, if each daemon's settings allow it
+	MirrorAlways Mirroring = "true"  // all
+	MirrorNever  Mirroring = "false" // only those that came from Kafka
+)
+
+// mirrorsByDefault reports whether the settings allow [MirrorAuto]. Without Kafka's ACLs on groups, any client could write to Kafka's
+// groups with the daemon's rights.
+func (c *Config) mirrorsByDefault() bool {
+	return c.Migration.Mirror == MirrorAuto && c.Migration.Adopt != AdoptNever && c.GroupAuthorization == gateway.RightsKafka
+}
+
 const minMirrorInterval = 10 * time.Millisecond
 
 // Keys of a daemon's announcement. A switch is announced only when it is on, so that daemons may differ during a rolling restart.
@@ -42,17 +58,22 @@ const (
 	settingAdopt  = "adopt-offsets"
 	settingAuto   = "adopt-offsets.auto"
 	settingMirror = "mirror-offsets"
+	// settingMirrorAuto counts only once all daemons announce it.
+	settingMirrorAuto feature = "mirror-offsets.auto"
 )
 
-func (m Migration) settings() (s []nodes.Setting) {
-	switch m.Adopt {
+func (c *Config) migrationSettings() (s []nodes.Setting) {
+	switch c.Migration.Adopt {
 	case AdoptAlways:
 		s = append(s, nodes.Setting{Key: settingAdopt, Value: "true"})
 	case AdoptAuto:
 		s = append(s, nodes.Setting{Key: settingAuto, Value: "true"})
 	case AdoptNever:
 	}
-	if m.Mirror {
+	if c.mirrorsByDefault() {
+		s = append(s, nodes.Setting{Key: string(settingMirrorAuto), Value: "true"})
+	}
+	if c.Migration.Mirror == MirrorAlways {
 		s = append(s, nodes.Setting{Key: settingMirror, Value: "true"})
 	}
 	return s
@@ -61,6 +82,7 @@ func (m Migration) settings() (s []nodes.Setting) {
 // migration is the state of adoption and the mirror. Either is on if any daemon has it on: an election must not switch it off.
 type migration struct {
 	othersAdopt, othersAuto, othersMirror atomic.Bool
+	allMirrorAuto                         atomic.Bool
 	groups                                groupPatterns // of --coordinate-groups
 	mirror                                *migrate.Mirror
 	list                                  kafkaList
@@ -76,6 +98,7 @@ func (p *process) followMigration(im *nodes.Image) {
 	p.migration.othersAdopt.Store(announced(settingAdopt))
 	p.migration.othersMirror.Store(announced(settingMirror))
 	p.migration.othersAuto.Store(announced(settingAuto))
+	p.migration.allMirrorAuto.Store(len(im.Nodes) > 0 && settingMirrorAuto.announcedByAll(im))
 }
 
 // mustAdopt reports whether a daemon has an explicit --adopt-offsets.
@@ -93,7 +116,15 @@ func (r routes) ListsBoth(clientID string) bool {
 	return r.p.adopts() && !strings.HasPrefix(clientID, coordinator.CopierClientID)
 }
 
-func (p *process) mirrors() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() }
+// mirrors reports whether a daemon has an explicit --mirror-offsets.
+func (p *process) mirrors() bool {
+	return p.cfg.Migration.Mirror == MirrorAlways || p.migration.othersMirror.Load()
+}
+
+// mirrorsAll reports whether the groups that began on the daemon are mirrored too, by that flag or by default.
+func (p *process) mirrorsAll() bool {
+	return p.mirrors() || p.cfg.mirrorsByDefault() && (!p.cfg.clustered() || p.migration.allMirrorAuto.Load())
+}
 
 // selected reports whether --coordinate-groups or --lanes-groups names a group.
 func (p *process) selected(group string) bool {
@@ -102,19 +133,20 @@ func (p *process) selected(group string) bool {
 
 func (p *process) newBridge(registry *registry) *migrate.Bridge {
 	return migrate.New(migrate.Config{
-		Directory: p.directory,
-		Watch:     p.watch,
-		Clock:     coordinator.SystemClock{},
-		Adopts:    p.adopts,
-		MustAdopt: p.mustAdopt,
-		Mirrors:   p.mirrors,
-		Guard:     p.homes.Guard,
-		Owns:      p.homes.Owns,
-		Follows:   p.homes.Follows,
-		OnKafka:   p.homes.OnKafka,
-		Adopted:   p.homes.Adopted,
-		AtKafka:   func(group string) bool { return p.loop.Load().Home(group).Phase.AtKafka() },
-		Retention: p.cfg.Group.OffsetsRetention,
+		Directory:  p.directory,
+		Watch:      p.watch,
+		Clock:      coordinator.SystemClock{},
+		Adopts:     p.adopts,
+		MustAdopt:  p.mustAdopt,
+		Mirrors:    p.mirrors,
+		FollowsAll: p.mirrorsAll,
+		Guard:      p.homes.Guard,
+		Owns:       p.homes.Owns,
+		Follows:    p.homes.Follows,
+		OnKafka:    p.homes.OnKafka,
+		Adopted:    p.homes.Adopted,
+		AtKafka:    func(group string) bool { return p.loop.Load().Home(group).Phase.AtKafka() },
+		Retention:  p.cfg.Group.OffsetsRetention,
 		Upgraded: func() error {
 			if !p.cfg.clustered() {
 				return nil
@@ -147,17 +179,29 @@ func (p *process) flushMirror(ctx context.Context) {
 const aclCheckTimeout = 20 * time.Second
 
 // Required reports whether a flag asks for adoption or the mirror. Otherwise groups run without their ACLs too.
-func (m Migration) Required() bool { return m.Mirror || m.Adopt == AdoptAlways }
+func (m Migration) Required() bool { return m.Mirror == MirrorAlways || m.Adopt == AdoptAlways }
+
+// CheckDefaultMirror names the ACLs without which groups run unguarded. Its finding is a note.
+func CheckDefaultMirror(ctx context.Context, cfg *Config) []gateway.Finding {
+	if !cfg.mirrorsByDefault() {
+		return nil
+	}
+	if missing, _ := missingACLs(ctx, cfg, true); len(missing) > 0 { // CheckMigration reports a Kafka that cannot be asked
+		return []gateway.Finding{{Text: fmt.Sprintf("To mirror all groups, so that they can roll back to Kafka, the daemon's user needs %s. Grant that, or set --%s=false.",
+			strings.Join(missing, "; "), settingMirror)}}
+	}
+	return nil
+}
 
 // CheckMigration checks that the daemon's user has the ACLs that adoption and the mirror need.
 func CheckMigration(ctx context.Context, cfg *Config) []gateway.Finding {
-	flag := "--" + settingAdopt
-	if cfg.Migration.Mirror {
+	flag, mirror := "--"+settingAdopt, cfg.Migration.Mirror == MirrorAlways
+	if mirror {
 		flag = "--" + settingMirror
 	} else if cfg.Migration.Adopt == AdoptNever {
 		return nil
 	}
-	switch missing, err := missingACLs(ctx, cfg); {
+	switch missing, err := missingACLs(ctx, cfg, mirror); {
 	case err != nil:
 		return []gateway.Finding{{Text: fmt.Sprintf("Cannot check the ACLs for %s: %v.", flag, err)}}
 	case len(missing) > 0 && !cfg.Migration.Required():
@@ -169,7 +213,7 @@ func CheckMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	return []gateway.Finding{{OK: true, Text: fmt.Sprintf("The daemon's user has the ACLs for %s.", flag)}}
 }
 
-func missingACLs(ctx context.Context, cfg *Config) ([]string, error) {
+func missingACLs(ctx context.Context, cfg *Config, mirror bool) ([]string, error) {
 	login, err := cfg.Security.ClientOptions()
 	if err != nil {
 		return nil, err
@@ -181,5 +225,5 @@ func missingACLs(ctx context.Context, cfg *Config) ([]string, error) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, aclCheckTimeout)
 	defer cancel()
-	return migrate.Client{Client: client}.MissingACLs(ctx, cfg.Migration.Mirror)
+	return migrate.Client{Client: client}.MissingACLs(ctx, mirror)
 }

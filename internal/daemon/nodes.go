@@ -64,7 +64,7 @@ func (p *process) self() nodes.Node {
 	if ports.Shared {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}
-	settings = append(settings, p.cfg.Migration.settings()...)
+	settings = append(settings, p.cfg.migrationSettings()...)
 	settings = append(settings, p.cfg.patternSettings(LaneGroupsFlag, p.cfg.LaneGroups)...)
 	settings = append(settings, p.cfg.patternSettings(CoordinateGroupsFlag, p.cfg.Migration.Groups)...)
 	settings = append(settings, p.reach.settings()...)

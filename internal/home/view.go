@@ -7,7 +7,7 @@ type View struct {
 	Record   Record
 	Enabled  bool // homes are switched on; otherwise the records that remain are wound down
 	Selected bool // the operator wants the daemon to coordinate the group
-	Mirrored bool // --mirror-offsets
+	Mirrored bool // so are the groups that began on the daemon
 	Marks    bool // all daemons know [Record.Mark], which the driver then gives to each new stay
 	Guard    Guard
 	Own      Group // the daemon's group; its members are those that may have an assignment

@@ -43,6 +43,7 @@ func TestGuardMembers(t *testing.T) {
 		{story: "parked-visitor", app: plain(franz, cooperative), play: visitorOfAParkedGroup},
 		{story: "parked-visitor", app: plain(franz, consumer), play: visitorOfAParkedGroup},
 		{story: "new-group", app: plain(franz, eager), args: []string{"--mirror-offsets", "--group.initial.rebalance.delay.ms=0"}, play: guardedFromTheStart},
+		{story: "new-service", app: plain(librdkafka, cooperative), play: newService},
 	})
 }
 
@@ -193,4 +194,21 @@ func guardedFromTheStart(d *deployment) {
 	d.start(kafka)
 	d.awaitHome(kafka)
 	d.awaitAssigned()
+}
+
+// newService has never run on Kafka, and rolls there with a backlog.
+func newService(d *deployment) {
+	d.begin(daemon)
+	d.stopFeed()
+	for p := range int32(partitions) {
+		d.fill(p, 300)
+	}
+	for range replicas {
+		d.start(kafka)
+		d.awaitAssigned()
+		d.stop(d.pods[0])
+		d.awaitAssigned()
+	}
+	d.startFeed()
+	d.awaitWork()
 }

@@ -211,7 +211,6 @@ func mixedCluster(leader int) func(*deployment) {
 		old := d.Daemons.Nodes[0]
 		require.NoError(d.T, old.Stop())
 		old.Bin = testbed.Binary()
-		old.SetArgs(append(old.Args, "--mirror-offsets")) // the cluster could not record that the group came from Kafka
 		require.NoError(d.T, old.Start(d.T.Context()))
 		d.awaitHome(daemon)
 		d.awaitWork()

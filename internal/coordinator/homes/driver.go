@@ -30,7 +30,7 @@ type Config struct {
 	Directory *kafka.Directory
 	Logger    *zap.Logger
 	Metrics   prometheus.Registerer
-	// Enabled and Mirrors report whether homes and --mirror-offsets are on, and Upgraded whether all daemons know the record.
+	// Enabled and Mirrors report whether homes are on and all groups are mirrored, and Upgraded whether all daemons know the record.
 	Enabled, Mirrors, Upgraded func() bool
 	// Selected reports whether the operator wants the daemon to coordinate a group.
 	Selected func(group string) bool
@@ -240,7 +240,7 @@ func (d *Driver) Guard(group string) (guardmember.Identity, bool) {
 // Follows is for [migrate.Config].
 func (d *Driver) Follows(group string) bool {
 	record := d.loop.Home(group)
-	return record.FromKafka && !record.Phase.AtKafka()
+	return (record.FromKafka || d.cfg.Mirrors()) && !record.Phase.AtKafka()
 }
 
 // Status is a group's home, for operators.

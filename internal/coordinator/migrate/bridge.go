@@ -39,6 +39,8 @@ type Config struct {
 	Owns func(group, memberID string) bool
 	// Follows reports whether a group is mirrored whatever Mirrors says, even without a guard member. It is called like Guard, and may be nil.
 	Follows func(group string) bool
+	// FollowsAll reports whether Follows is true for each group of the daemon.
+	FollowsAll func() bool
 	// AtKafka reports whether a group's home is Kafka. It must not block.
 	AtKafka   func(group string) bool
 	Retention time.Duration // of the daemon's offsets

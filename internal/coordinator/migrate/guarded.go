@@ -18,7 +18,7 @@ type standing uint8
 
 const (
 	unguarded   standing = iota // members and other clients' commits stop the mirror
-	followed                    // an empty group that is mirrored only because it came from Kafka: members stop it; see planChanges
+	followed                    // an empty group that is mirrored without --mirror-offsets=true: members stop it; see planChanges
 	lapsed                      // the guard member is lost: only present members, and commits since the last look, stop it
 	guarded                     // members have no partitions, so only commits that are ahead stop it
 	handingOver                 // only those that are also known to be later, as after a restore: Kafka's members are about to start

@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// sweepRounds is how often unchanged groups are compared too: Kafka may have let offsets expire, or a group may have moved back.
-	sweepRounds = 60
 	// batchGroups bounds how long the mirror blocks the loop, and the size of its requests.
 	batchGroups = 128
 	// activeAfterCommit is how long a group without members counts as in use after a commit.
@@ -31,7 +29,10 @@ type Mirror struct {
 
 	// Only Run uses the fields below. A new leader rebuilds it in its first round.
 	cursor  coordinator.Cursor
-	writing bool                 // Config.Mirrors in this round
+	writing bool // Config.Mirrors in this round
+	all     bool // likewise Config.FollowsAll
+	sweep   sweep
+	denied  map[string]bool      // pending groups that Kafka has denied; they wait for the next multiple of sweepRounds
 	pending map[string]time.Time // groups to mirror, and since when
 	skipped map[string]time.Time // groups in use on Kafka, and since when
 	unused  map[string]time.Time // links without a group on either side, and since when
@@ -42,7 +43,7 @@ type Mirror struct {
 func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 	b.loop = loop
 	return &Mirror{
-		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest), parked: make(map[string]bool),
+		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest), parked: make(map[string]bool), denied: make(map[string]bool),
 		pending: make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time),
 	}
 }
@@ -53,7 +54,10 @@ func (m *Mirror) Run(ctx context.Context) {
 		due, stop := m.cfg.Clock.NewTimer(m.cfg.Interval)
 		flushed := m.awaitRound(ctx, due)
 		if ctx.Err() == nil {
-			m.round(ctx, flushed == nil && rounds%sweepRounds == 0)
+			m.round(ctx)
+		}
+		if rounds%sweepRounds == 0 {
+			clear(m.denied)
 		}
 		if flushed != nil {
 			close(flushed)
@@ -92,19 +96,16 @@ func (m *Mirror) Flush(ctx context.Context) {
 	}
 }
 
-func (m *Mirror) round(ctx context.Context, sweep bool) {
-	if writing := m.cfg.Mirrors(); writing != m.writing {
-		m.writing = writing
+func (m *Mirror) round(ctx context.Context) {
+	if writing, all := m.cfg.Mirrors(), m.cfg.FollowsAll(); writing != m.writing || all != m.all {
+		m.writing, m.all = writing, all
 		m.reset()
 	}
 	if !m.writing && !m.cfg.Adopts() {
 		m.reset()
 		return
 	}
-	if sweep {
-		m.cursor = coordinator.Cursor{}
-	}
-	changed, err := m.loop.Changed(&m.cursor, m.mirrors)
+	changed, err := m.due()
 	if err != nil { // another daemon leads
 		m.reset()
 		return
@@ -119,7 +120,11 @@ func (m *Mirror) round(ctx context.Context, sweep bool) {
 		m.warnings.Warn("adoption and the mirror wait for an upgrade", zap.Error(err))
 		return
 	}
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(m.pending)), batchGroups) {
+	due := slices.DeleteFunc(slices.Sorted(maps.Keys(m.pending)), func(name string) bool {
+		_, held := m.guardOf(name)
+		return m.denied[name] && !held
+	})
+	for names := range slices.Chunk(due, batchGroups) {
 		m.serveSyncs(ctx) // consumers wait for these
 		groups, err := m.loop.Linked(ctx, names)
 		if err != nil { // leadership has ended
@@ -135,6 +140,8 @@ func (m *Mirror) round(ctx context.Context, sweep bool) {
 
 func (m *Mirror) reset() {
 	m.cursor = coordinator.Cursor{}
+	m.sweep = sweep{}
+	clear(m.denied)
 	clear(m.pending)
 	clear(m.skipped)
 	m.stopped.Clear()
@@ -151,9 +158,11 @@ func (m *Mirror) account(j *job) {
 	if j.err != nil {
 		m.metrics.failures.Inc()
 		m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
+		m.postpone(j)
 		return
 	}
 	delete(m.pending, j.Name)
+	delete(m.denied, j.Name)
 	m.warnOfParks(j)
 	now := m.cfg.Clock.Now()
 	switch {

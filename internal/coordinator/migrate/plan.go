@@ -33,7 +33,8 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 		inUse = own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want) && !outrun
 	}
 	hasMembers := onKafka.HasMembers || onKafka.Guarded
-	if as == followed && old.Mirrored && old.Looked && !old.Deleted && !hasMembers && (foreign || len(linked.deleted(want, onKafka.Offsets)) > 0) {
+	first := old.LastCommit == 0 && foreign // a client has committed there between the look and the first write
+	if as == followed && (old.Mirrored || first) && old.Looked && !old.Deleted && !hasMembers && (foreign || len(linked.deleted(want, onKafka.Offsets)) > 0) {
 		return planChanges(own.Name, linked, want, onKafka.Offsets)
 	}
 	switch as {

@@ -69,7 +69,7 @@ func TestAMemberOnKafkaDoesNotCostAGroupItsOffsets(t *testing.T) {
 	daemon.commit("stale", "t", 5)
 	daemon.commit("missing", "t", 5)
 	require.Zero(t, d.terminate())
-	d = start(t, d.Args[:len(d.Args)-1]...)
+	d = start(t, append(d.Args[:len(d.Args)-1], "--mirror-offsets=false")...) // or Kafka would get the offsets
 	for _, group := range []string{"stale", "missing"} {
 		stray, _ := kafka.join(group)
 		require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), group, "").ErrorCode, group)

@@ -206,7 +206,7 @@ func TestTheFirstJoinSendsThreeRequestsToKafka(t *testing.T) {
 // Kafka takes an unguarded group for empty, so it accepts members and resets.
 func TestKafkaIsUsedBesideARunningGroup(t *testing.T) {
 	t.Parallel()
-	_, d, kafka, daemon := bothSides(t, "--mirror-interval", "20ms")
+	_, d, kafka, daemon := bothSides(t, "--mirror-offsets=false", "--mirror-interval", "20ms")
 	member, record := daemon.join("g")
 	require.NoError(t, member.CommitRecords(testContext(t), record))
 	require.Contains(t, d.run("groups", "describe", "g").stdout, "needs --mirror-offsets to roll to Kafka")

@@ -60,7 +60,7 @@ func TestTheDaemonKeepsAStoredGroupThatIsNoLongerSelected(t *testing.T) {
 	require.NoError(t, kafka.CreateTopic("in", 1, nil))
 	direct := kafka.ListenAddrs()[0]
 	produce(t, direct, "in", 0, 4)
-	d := start(t, serveBeside(t, direct, groupFlags...)...)
+	d := start(t, append(serveBeside(t, direct, groupFlags...), "--mirror-offsets=false")...) // a guarded group would return
 	consumeGroup(t, d.Bootstrap, "g", "in", 2)
 	d.terminate()
 	d.set("--coordinate-groups", "taken")
