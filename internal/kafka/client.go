@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 )
 
 // Limits of the daemon's own requests to Kafka. A broker that accepts connections but never responds costs one RequestTimeout before
@@ -52,6 +53,15 @@ func newClient(seeds []string, security Security, log *zap.Logger, more ...kgo.O
 		return nil, fmt.Errorf("cannot create the Kafka client: %w", err)
 	}
 	return client, nil
+}
+
+// limitClientLog returns the logger that all clients of a directory share. They log each failed connection, so a warning is written once a
+// minute at most, unless the level is debug.
+func limitClientLog(log *zap.Logger) *zap.Logger {
+	if log.Core().Enabled(zap.DebugLevel) {
+		return log
+	}
+	return log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return zapcore.NewSamplerWithOptions(core, time.Minute, 1, 0) }))
 }
 
 // clientLog passes the client's errors to zap as warnings. Its other lines repeat the directory's, and are logged at debug level.

@@ -89,6 +89,8 @@ type Directory struct {
 	tableMu sync.Mutex    // held while the table is replaced
 	kick    chan struct{} // capacity 1: a refresh is wanted soon
 
+	clientLog *zap.Logger // of all its clients
+
 	redirects *Redirects
 	cutOff    atomic.Pointer[[]int32] // see SetUnreachable
 
@@ -127,8 +129,9 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 		failed: map[string]time.Time{}, loggedAt: map[any]time.Time{}, versionAddrs: map[int32]string{},
 		stopped: make(chan struct{}),
 	}
+	d.clientLog = limitClientLog(log)
 	d.times.init(d)
-	client, err := newClient(cfg.Seeds, cfg.Security, log, d.times.clientOptions()...)
+	client, err := newClient(cfg.Seeds, cfg.Security, d.clientLog, d.times.clientOptions()...)
 	if err != nil {
 		return nil, err
 	}

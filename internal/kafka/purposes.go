@@ -58,7 +58,7 @@ func (d *Directory) NewClusterClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	for _, id := range table.IDs() { // the configured seeds may be gone by now
 		seeds = append(seeds, table.Broker(id).Addr)
 	}
-	return newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.log, append(opts, d.times.clientOptions()...)...)
+	return newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.clientLog, append(opts, d.times.clientOptions()...)...)
 }
 
 func (s *spareClients) close() {
