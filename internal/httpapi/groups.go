@@ -61,8 +61,8 @@ func (h *handlers) pageOfGroups(w http.ResponseWriter, r *http.Request, q groups
 		write(w, http.StatusOK, p.page())
 		return
 	}
-	status, body, ok := h.forwardToLeader(r, err)
-	if !ok {
+	status, body, err := h.forwardToLeader(r, err)
+	if err != nil {
 		h.refuse(w, r, err)
 		return
 	}

@@ -189,22 +189,27 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 }
 
 func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
-	if status, body, ok := h.forwardToLeader(r, err); ok {
-		writeJSON(w, status, body)
+	status, body, err := h.forwardToLeader(r, err)
+	if err != nil {
+		h.refuse(w, r, err)
 		return
 	}
-	h.refuse(w, r, err)
+	writeJSON(w, status, body)
 }
 
-// forwardToLeader forwards a request that has failed with err, if another daemon can serve it.
-func (h *handlers) forwardToLeader(r *http.Request, err error) (status int, body []byte, ok bool) {
-	if !errors.Is(err, ErrUnavailable) || h.forward == nil {
-		return 0, nil, false
+// forwardToLeader forwards a request that has failed with cause, if another daemon can serve it. The error is the one for the client.
+func (h *handlers) forwardToLeader(r *http.Request, cause error) (status int, body []byte, err error) {
+	if !errors.Is(cause, ErrUnavailable) || h.forward == nil {
+		return 0, nil, cause
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
-	defer cancel()
-	status, body, err = h.forward(ctx, r.URL.RequestURI())
-	return status, body, err == nil
+	status, body, err = h.forward(r.Context(), r.URL.RequestURI()) // It has a time limit of its own.
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return 0, nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	case err != nil:
+		return 0, nil, cause
+	}
+	return status, body, nil
 }
 
 func (h *handlers) refuse(w http.ResponseWriter, r *http.Request, err error) {

@@ -14,6 +14,9 @@ var ErrHere = errors.New("this node leads")
 // queryBudget is the part of a link's budget that a running query takes.
 const queryBudget = 1 << 20
 
+// queryTimeout exceeds the 10 s for which the leader's HTTP API may wait for a slow Kafka, and is below the 15 s of a command.
+const queryTimeout = 13 * time.Second
+
 // query is an HTTP request on its way to the leader.
 type query struct {
 	sequence uint64
@@ -28,12 +31,14 @@ type queryResult struct {
 }
 
 // Query forwards an HTTP request to the leader. target is the path and query string, and status is that of HTTP. It waits for a leader as
-// long as a group request does.
+// long as a group request does, and [queryTimeout] in all.
 func (r *Router) Query(ctx context.Context, target string) (status int, body []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	search, endSearch := context.WithTimeout(ctx, r.cfg.Timeout)
+	defer endSearch()
 	for {
-		to, err := r.await(ctx)
+		to, err := r.await(search)
 		if err != nil {
 			return 0, nil, err
 		}
@@ -50,13 +55,13 @@ func (r *Router) Query(ctx context.Context, target string) (status int, body []b
 				}
 			case <-ctx.Done():
 				to.link.drop(&q.sequence)
-				return 0, nil, ctx.Err()
+				return 0, nil, fmt.Errorf("the leader has not responded: %w", ctx.Err())
 			}
 		}
 		select { // the router is about to notice the end of the link
 		case <-time.After(retryDelay):
-		case <-ctx.Done():
-			return 0, nil, ctx.Err()
+		case <-search.Done():
+			return 0, nil, fmt.Errorf("the leader was lost: %w", search.Err())
 		}
 	}
 }
