@@ -166,7 +166,8 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 			}
 		}
 	}
-	if d.BySetting && !d.Mode.Enabled() && d.Split == 0 && d.Options.IsZero() {
+	configured := m.reign.ConfiguredLaneMode(name)
+	if d.BySetting && !configured.Enabled() && d.Split == 0 && d.Options.IsZero() {
 		return nil
 	}
 	if g := m.loaded[name]; g != nil {
@@ -184,6 +185,10 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	}
 	m.describeUse(&d)
 	m.describeProbe(&d)
+	if d.Mode != configured {
+		d.Mode = configured
+		d.Notes = append(d.Notes, "no partition is split further during the group's hand-over between the daemon and Kafka; on Kafka it has no lanes")
+	}
 	return &d
 }
 

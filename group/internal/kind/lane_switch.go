@@ -7,8 +7,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
 
-// LaneMode returns the mode of a group with the setting and its default for merges applied: On, NoMerge or Off.
+// LaneMode returns the mode that is in effect: [Reign.ConfiguredLaneMode], or Off during a hand-over.
 func (r *Reign) LaneMode(group string) lane.Mode {
+	if r.Releases[group] != nil {
+		return lane.Off
+	}
+	return r.ConfiguredLaneMode(group)
+}
+
+// ConfiguredLaneMode returns the mode of a group with the setting and its default for merges applied: On, NoMerge or Off.
+func (r *Reign) ConfiguredLaneMode(group string) lane.Mode {
 	if r.NoMergeByDefault(group) {
 		return lane.NoMerge
 	}
@@ -41,7 +49,7 @@ func (r *Reign) MayLevel(group string) bool {
 func (r *Reign) chosenLaneMode(group string) lane.Mode {
 	c := &r.Config.Lanes
 	switch mode := r.Durable.LaneMode(group); {
-	case c.Ready == nil || r.Config.Assign == nil || r.Releases[group] != nil:
+	case c.Ready == nil || r.Config.Assign == nil:
 	case mode != lane.Default:
 		return mode
 	case c.Groups != nil && c.Groups(group) && (r.Durable.LaneChanges() > 0 || c.Ready()):
