@@ -215,7 +215,10 @@ func (g *Group) guardFacts() guard.Facts {
 	for _, h := range held {
 		h.owner.fetchedLanes = h.owner.fetchedLanes || h.Reading.Fetched
 		f.Fetched = f.Fetched || h.owner.fetchedLanes
-		ahead = ahead || h.isAhead() && g.isUnproven(h.pi)
+		if h.isAhead() && g.isUnproven(h.pi) {
+			ahead = true
+			f.Uncommitted = max(f.Uncommitted, g.servedSince(keyOf(h.pi), l.movingAt))
+		}
 	}
 	if g.isProbing() { // its trials fail by design
 		ahead, held = false, nil
@@ -223,8 +226,8 @@ func (g *Group) guardFacts() guard.Facts {
 	}
 	if !ahead {
 		l.movingAt = g.Now
+		f.Uncommitted = 0
 	}
-	f.Uncommitted = g.Now - l.movingAt
 	f.Recommitted = l.stuckAt - l.stuckFrom
 	f.NoMerge = g.whyNoFallBack(f.Fetched)
 	f.Unfetched = g.unfetched(held)

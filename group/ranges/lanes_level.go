@@ -1,6 +1,7 @@
 package ranges
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -66,7 +67,8 @@ func (g *Group) followLevelling(m *merge, col *column) {
 	laggards := g.laggardsOf(m)
 	v.measure(laggards, m.holds, g.Now)
 	wasStalled := v.stalled
-	v.stalled = g.Now >= v.movedAt+stalledAfter+m.slack || g.isUnheld(m) && g.Now >= m.since+stalledAfter
+	still := g.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
+	v.stalled = still >= stalledAfter+m.slack || g.isUnheld(m) && g.Now >= m.since+stalledAfter
 	if v.stalled && !wasStalled {
 		g.Notice(event.NoticeOf(new(g.stallFinding(m)), g.Name, g.Generation))
 	}

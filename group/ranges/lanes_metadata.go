@@ -2,6 +2,7 @@ package ranges
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,8 @@ func (g *Group) committedWith(pi *image.PartitionImage, r keyrange.Range) image.
 		offsets := g.Image.Topics[at]
 		stored, _ := offsets.Get(pi.Partition)
 		c.Metadata, _ = offsets.Extra(stored)
-		c.Constant = g.ByID[c.Metadata] != nil || isMemberID(c.Metadata)
+		c.Constant = g.ByID[c.Metadata] != nil || isMemberID(c.Metadata) ||
+			isPaddedUUID(c.Metadata) && slices.ContainsFunc(g.Members, func(mb *member) bool { return isPaddedUUID(mb.ID) })
 	}
 	return c
 }
@@ -57,6 +59,10 @@ func isMemberID(metadata string) bool {
 	}, metadata[max(0, len(metadata)-len(shape)):])
 	return masked == shape
 }
+
+// isPaddedUUID reports whether text looks like the member id that franz-go draws for the consumer protocol: 16 bytes in padded Base64.
+// Encoded progress may look the same, so that counts only in a group with such members.
+func isPaddedUUID(text string) bool { return len(text) == 24 && strings.HasSuffix(text, "==") }
 
 // mayNoteProgress reports whether a range has metadata that is not known to be constant.
 func (g *Group) mayNoteProgress(pi *image.PartitionImage, r keyrange.Range) bool {
