@@ -136,6 +136,8 @@ func TestOffsetsOfASplitGroup(t *testing.T) {
 	r := d.run("groups", "reset-offsets", "g", "--topic", "orders", "--to-offset", "5", "--execute")
 	require.Regexp(t, `^TOPIC.*\norders +0 +\d+ +5 +0 +210 +-\n$`, r.stdout, r.stderr)
 	require.Equal(t, map[int32]int64{0: 5}, offsets(d.Bootstrap))
+	lab.Until(t, func() bool { return offsets(kafka)[0] == 5 }) // by the mirror
+	sideAt(t, kafka).commit("g", "orders", exported[0])
 	require.Equal(t, exitOK, d.run("groups", "import", "--from", kafka, "--group", "g", "--execute").code)
 	require.Equal(t, exported, offsets(d.Bootstrap))
 
