@@ -59,6 +59,12 @@ func TestEvidence(t *testing.T) {
 			s.faults.spans = always
 			s.handle("commits", 0, 0, 0, 2)
 		}},
+		"a later owner that begins below a commit": {broken: lostCommit, play: func(s *story) {
+			s.faults.spans = always
+			s.handle("commits", 0, 0, 2)
+			s.add("b", member.Line{Time: 100, Event: "assigned", Partitions: []int32{0}}, 0)
+			s.handle("b", 100, 0)
+		}},
 		"a reset that is followed in part": {missing: 1, play: func(s *story) {
 			s.handle("commits", 0, 0, 2)
 			s.resets = []reset{{partition: partitionOf(storyKey), at: 100}}

@@ -22,6 +22,7 @@ type history struct {
 	mu          sync.Mutex
 	calls       []*call
 	uncommitted map[reader][]*call
+	assignedAt  map[reader]int64 // without topics, like the drivers' lines
 	handledAt   map[record]int64 // the last time
 	outputs     []*call          // whose offsets are not known yet
 	skipped     map[record]bool
@@ -35,6 +36,7 @@ type call struct {
 	pod          string
 	value        string // of an output
 	begun, ended int64
+	assignedAt   int64 // when the pod got the partition; 0: its driver has not said
 	committedAt  int64 // when the pod saw its commit acknowledged; open: never
 }
 
@@ -57,7 +59,10 @@ func (r reset) covers(x record) bool {
 }
 
 func newHistory() *history {
-	return &history{uncommitted: map[reader][]*call{}, handledAt: map[record]int64{}, skipped: map[record]bool{}, parks: map[string]*periods{}}
+	return &history{
+		uncommitted: map[reader][]*call{}, assignedAt: map[reader]int64{}, handledAt: map[record]int64{}, skipped: map[record]bool{},
+		parks: map[string]*periods{},
+	}
 }
 
 func (h *history) add(pod string, line member.Line, handler time.Duration) {
@@ -67,6 +72,9 @@ func (h *history) add(pod string, line member.Line, handler time.Duration) {
 	case "record":
 		c := &call{record: record{*line.Key, line.Offset}, pod: pod, begun: line.Time - handler.Microseconds(), ended: line.Time, committedAt: open}
 		r := reader{pod, partition{line.Topic, line.Partition}}
+		if line.Topic != addedTopic {
+			c.assignedAt = h.assignedAt[reader{pod, partition{number: line.Partition}}]
+		}
 		h.calls = append(h.calls, c)
 		h.uncommitted[r] = append(h.uncommitted[r], c)
 		h.handledAt[c.record] = max(h.handledAt[c.record], c.ended)
@@ -74,6 +82,13 @@ func (h *history) add(pod string, line member.Line, handler time.Duration) {
 		h.commit(pod, line)
 	case "assigned", "revoked": // A later commit says nothing about the calls of an earlier assignment.
 		maps.DeleteFunc(h.uncommitted, func(r reader, _ []*call) bool { return r.pod == pod })
+		for _, number := range line.Partitions {
+			r := reader{pod, partition{number: number}}
+			delete(h.assignedAt, r)
+			if line.Event == "assigned" {
+				h.assignedAt[r] = line.Time
+			}
+		}
 	}
 }
 
@@ -249,7 +264,7 @@ func (h *history) explain(before, again *call, faults *periods) oracle.Cause {
 		return byOperator
 	case before.committedAt == open:
 		return byNoCommit
-	case again.mayBeZombie(faults):
+	case again.mayBeZombie(faults) && again.assignedAt < before.committedAt:
 		return oracle.ByOutage
 	}
 	return oracle.Unexplained

@@ -103,7 +103,6 @@ func startServers(t *testing.T) *run {
 		Kafka: testbed.StartKafka(t, cluster), Via: r.bootstrap(kafka), Name: outputTopic, Daemons: 3, Dir: filepath.Join(r.dir, "daemons"),
 		Args: []string{
 			"--raft-heartbeat-timeout=1500ms", "--group.consumer.session.timeout.ms=" + session, "--coordinate-groups=" + takenPrefix + ".*",
-			"--mirror-offsets",
 		},
 	}
 	r.Bed = testbed.New(t, o)

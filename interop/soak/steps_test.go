@@ -147,20 +147,29 @@ func (g *group) moveIn() {
 	g.awaitHome()
 }
 
-// rollBack keeps the pods on the daemon until the home is Kafka, as the guide says. Only a park lets it repeat records.
+// rollBack keeps the pods on the daemon until the home is Kafka, as the guide says.
 func (g *group) rollBack() {
-	if g.parked != "" {
-		g.endPark()
-		g.history.rewinds.begin()
-		defer g.history.rewinds.end()
-	}
 	g.history.atHome.end()
 	g.side = kafka
 	g.start()
+	if g.parked != "" {
+		g.leaveParked()
+		return
+	}
 	g.awaitHome()
 	g.awaitWork(1)
 	g.stop(g.pods[0])
 	g.roll(len(g.pods) - 1)
+}
+
+// leaveParked ends a rollback that a parked key holds up while the group has members on the daemon. All records since the park repeat.
+func (g *group) leaveParked() {
+	time.Sleep(seconds(g.random, 5, 15))
+	g.endPark()
+	g.history.rewinds.begin()
+	defer g.history.rewinds.end()
+	g.resize(1)
+	g.awaitWork(1)
 }
 
 func (g *group) enableLanes() {
