@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,9 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 )
+
+// ErrNotStored is the error of [Loop.Replicate] for a record that another change of its group, or an election, has overtaken.
+var ErrNotStored = errors.New("the record was stale or not replicated")
 
 // Cursor marks the changes that [Loop.Changed] has reported. The zero value, like one of an earlier term, selects all groups.
 type Cursor struct{ term, since uint64 }
@@ -167,7 +171,7 @@ func (l *Loop) Replicate(ctx context.Context, records []image.Record) []error {
 	for i := range errs {
 		errs[i] = err
 		if err == nil && codes[i] != image.None {
-			errs[i] = fmt.Errorf("the record was stale or not replicated: %s", codes[i])
+			errs[i] = fmt.Errorf("%w: %s", ErrNotStored, codes[i])
 		}
 	}
 	return errs
