@@ -7,6 +7,7 @@ package protocol
 
 import (
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -81,6 +82,9 @@ func (h *ConsumerHeartbeat) Matches() []string {
 
 // Configure sets the group's configs; nil: it has none.
 func (h *ConsumerHeartbeat) Configure(c *event.GroupConfig) { h.ev.Config = c }
+
+// SetKafkaDelay sets [event.ConsumerHeartbeat.KafkaDelay].
+func (h *ConsumerHeartbeat) SetKafkaDelay(d time.Duration) { h.ev.KafkaDelay = d }
 
 // Question implements [Questioner].
 func (h *ConsumerHeartbeat) Question(q *Question, _ func(string) bool) {

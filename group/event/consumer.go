@@ -49,6 +49,7 @@ type ConsumerHeartbeat struct {
 	Assignor         *string           // the server-side assignor
 	Owned            []TopicPartitions // the partitions that the member owns
 	Config           *GroupConfig      // nil: the group has none
+	KafkaDelay       time.Duration     // how long a request that needs Kafka may take at present
 }
 
 // Full reports whether the request has all fields, by which a client requests its assignment.

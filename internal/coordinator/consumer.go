@@ -16,6 +16,7 @@ func (l *Loop) prepareHeartbeat(r *Request, h *protocol.ConsumerHeartbeat) {
 	if h.Subscribes() || l.core.assigned.lacksAny(h.Group(), h.Matches()) {
 		l.resolve(r, h) // only an OffsetFetch can fail to resolve
 	}
+	h.SetKafkaDelay(l.cfg.Topics.Patience(0))
 }
 
 // endsMember reports whether a response terminates a consumer, or revokes its partitions, because of the group's state. Such a

@@ -212,9 +212,20 @@ func (r *Reign) GroupConfig(own *event.GroupConfig) event.GroupConfig {
 	return Complete(own, event.GroupConfig{SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval})
 }
 
+// librdkafka gives a heartbeat one interval, and then drops the connection together with the OffsetFetch that it was queued behind. So
+// from a delay of slowKafka on, members get the interval that Kafka would have given them.
+const (
+	slowKafka      = 2 * time.Second
+	kafkasInterval = 5 * time.Second
+)
+
 // HeartbeatInterval returns when a member is to send its next heartbeat: sooner if a rebalance waits for it.
 func (r *Reign) HeartbeatInterval(h *event.ConsumerHeartbeat, rebalancing bool) time.Duration {
-	return Interval(r.GroupConfig(h.Config).HeartbeatInterval, r.Config.Consumer.RebalanceInterval, rebalancing)
+	c := r.GroupConfig(h.Config)
+	if h.KafkaDelay >= slowKafka {
+		return max(c.HeartbeatInterval, min(kafkasInterval, c.SessionTimeout/3))
+	}
+	return Interval(c.HeartbeatInterval, r.Config.Consumer.RebalanceInterval, rebalancing)
 }
 
 // Interval returns the heartbeat interval of a member: the short one, unless that is 0, while a rebalance waits for it.
