@@ -33,7 +33,7 @@ func (m *Machine) guarded() Action {
 	case m.now.Before(m.retryAt):
 		return wait(guardPoll)
 	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested:
-		return m.enter(Returning, "it is empty")
+		return m.releaseEmpty()
 	case v.Guard.Contested && v.Own.Bound != "":
 		return m.holdOff()
 	case v.Guard.Contested:

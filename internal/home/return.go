@@ -18,6 +18,12 @@ const (
 
 // returning empties the daemon's group, and gives Kafka its offsets. Only then, or once Kafka has passed them, is Kafka the home.
 func (m *Machine) returning() Action {
+	a := m.returnStep()
+	a.Brief = !m.boundForKafka() && !m.lapse.stranger // the gateways hold the joins of the group's next start
+	return a
+}
+
+func (m *Machine) returnStep() Action {
 	if !m.closed {
 		return m.awaitRevocation()
 	}
@@ -53,7 +59,7 @@ func (m *Machine) returning() Action {
 		m.lapse = lapseState{}
 		return m.enter(Unguarded, "")
 	}
-	return m.returnFailed(wrote)
+	return m.returnFailed()
 }
 
 // boundForKafka tells a return from the end of an empty group's guard member, which takes the same steps.
@@ -67,16 +73,27 @@ func (m *Machine) returnPatience() time.Duration {
 }
 
 // returnFailed calls the return off in time, so that the group does not depend on Kafka. Only a stranger keeps it stopped.
-func (m *Machine) returnFailed(wrote bool) Action {
-	denied, needed := m.result.Outcome == Denied, m.boundForKafka()
-	switch {
-	case m.lapse.stranger, !denied && !m.lasted(&m.writing, m.returnPatience()):
+func (m *Machine) returnFailed() Action {
+	if m.lapse.stranger || m.result.Outcome != Denied && !m.lasted(&m.writing, m.returnPatience()) {
 		return m.stay(retryPoll, "the group waits for Kafka: "+m.result.Error)
-	case wrote && !needed && m.leased() && (denied || m.failures >= maxEmptyReturns): // it would block an export for ever
-		return do(Leave)
 	}
+	m.lapse.slowReturn = !m.boundForKafka()
 	m.backOff()
 	return m.enter(Guarded, "the return will be tried again: "+m.result.Error)
+}
+
+// releaseEmpty ends the guard member of an empty group. If Kafka was too slow for that once, the group stays open to members meanwhile.
+func (m *Machine) releaseEmpty() Action {
+	switch {
+	case !m.lapse.slowReturn:
+		return m.enter(Returning, "it is empty")
+	case m.last != Write:
+		return do(Write)
+	case m.got(Write, Failed) && m.failures < maxEmptyReturns: // it must not block an export for ever
+		m.backOff()
+		return m.stay(guardPoll, "its guard member waits for Kafka: "+m.result.Error)
+	}
+	return do(Leave)
 }
 
 func (m *Machine) awaitRevocation() Action {

@@ -22,8 +22,9 @@ const (
 type lapseState struct {
 	exposed      bool      // members run, or are about to, and no guard member can be had
 	lost         bool      // the group has had one since it started
-	stranger     bool      // Kafka's group had a member that reads the same topics, when it was last seen
+	stranger     bool      // Kafka's group had a reader of the same topics, or its commits, when it was last seen
 	unwritten    bool      // Kafka may have accepted a reset before the present guard member joined
+	slowReturn   bool      // a return has failed since the group became empty
 	live         bool      // the members are known to run
 	membersSince time.Time // zero: the group is empty
 }
@@ -33,6 +34,7 @@ func (m *Machine) Exposed() bool { return m.lapse.exposed }
 
 func (m *Machine) noteMembers() {
 	v, l := m.view, &m.lapse
+	l.slowReturn = l.slowReturn && !v.active()
 	switch {
 	case v.Record.Phase.AtKafka():
 		*l = lapseState{}
@@ -180,6 +182,7 @@ func (m *Machine) guardLost() Action {
 	case m.last != Write:
 		return do(Write)
 	case m.got(Write, InUse):
+		m.lapse.stranger = true
 		return m.enter(Returning, "another client has used its group on Kafka")
 	case m.got(Write, Failed) && !m.lasted(&m.writing, requestTimeout):
 		return wait(retryPoll)

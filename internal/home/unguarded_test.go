@@ -101,3 +101,31 @@ func TestOnlyAReaderOfTheSameTopicsStopsAGroupThatCanReturn(t *testing.T) {
 		require.True(t, m.Exposed(), c)
 	}
 }
+
+func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
+	view := &View{Record: Record{Phase: Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
+	var m Machine
+	var a Action
+	var result Result
+	var closed time.Duration
+	for now := time.Unix(1, 0); a.Op != Leave; {
+		require.Less(t, now.Unix(), int64(600), "the guard member stays")
+		view.Guard = Guard{Held: true, Until: now.Add(session)}
+		a = m.Next(now, view, &result)
+		took := tick
+		result = Result{}
+		switch {
+		case a.Op == Store:
+			view.Record = a.Record
+		case a.Op == Write && a.Brief:
+			took, result.Outcome = a.Timeout, Failed
+		case a.Op == Write:
+			took = 25 * time.Second
+		}
+		now = now.Add(took)
+		if view.Record.Phase == Returning {
+			closed += took
+		}
+	}
+	require.Less(t, closed, 2*requestTimeout)
+}

@@ -87,6 +87,7 @@ const (
 type Action struct {
 	Op      Op
 	Timeout time.Duration // 0 for Store and Stop
+	Brief   bool          // the timeout does not grow with the response time of the brokers
 	Record  Record
 	Spec    Spec
 	Remove  []string // member ids

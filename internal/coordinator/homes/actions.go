@@ -24,7 +24,7 @@ type unevenError struct{ error }
 func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, a.Timeout+r.slack(a.Op))
+		ctx, cancel = context.WithTimeout(ctx, a.Timeout+r.slack(a))
 		defer cancel()
 	}
 	var err error
@@ -86,9 +86,9 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 }
 
 // slack extends the timeout of an action, which takes several round trips, by the brokers' response time.
-func (r *runner) slack(op home.Op) time.Duration {
+func (r *runner) slack(a *home.Action) time.Duration {
 	const roundTrips = 5
-	if op == home.Wait {
+	if a.Op == home.Wait || a.Brief {
 		return 0
 	}
 	return roundTrips * r.cfg.Directory.Patience(0)

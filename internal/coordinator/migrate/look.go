@@ -219,6 +219,9 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 
 // needsKafkasOffsets reports whether a request would miss offsets of a known group that only Kafka still has.
 func (l *look) needsKafkasOffsets(ctx context.Context, g coordinator.Standing) bool {
+	if g.Link != nil && g.Link.Terms.Claim == image.ClaimNone && l.use.Joins() { // it may have gone on there
+		return true
+	}
 	if g.Link == nil || g.Link.Topics == nil && g.Exists || l.use == coordinator.ToResume || l.use == coordinator.ToDelete || l.use == coordinator.ToCommit && g.Exists {
 		return false
 	}

@@ -90,3 +90,15 @@ func TestAGroupStartsWhileKafkaHoldsTheJoinOfItsGuardMember(t *testing.T) {
 	daemon.join("g")
 	require.Equal(t, "unguarded", d.group("g").Phase)
 }
+
+func TestAnExportedGroupDoesNotStartWithoutALook(t *testing.T) {
+	t.Parallel()
+	cluster, d, kafka, daemon := bothSides(t, "--group-authorization", "off")
+	daemon.commit("g", "t", 5)
+	d.says(exitOK, "groups export g --execute --to "+kafka.addr, "1 group")
+	kafka.commit("g", "t", 9)
+	refusing := refuseLookups(cluster, kerr.CoordinatorLoadInProgress)
+	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "g", "").ErrorCode)
+	refusing.Store(false)
+	require.EqualValues(t, 9, begins(d, "g"))
+}
