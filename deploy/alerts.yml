@@ -172,6 +172,12 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} has {{ $value }} parked keys. The probe parks at most 16, so the next bad record may block it.
 
+      - alert: CoordinatordFewParksLeft
+        expr: min by (job) (coordinatord_parks_left) < 200
+        labels: {severity: warning}
+        annotations:
+          summary: A topic has lane numbers for only {{ $value }} further parked keys. coordinatord keys park and keys list name it.
+
       - alert: CoordinatordLanesFellBack
         expr: max by (job, cause) (coordinatord_lane_findings{kind="fell_back"}) > 0
         labels: {severity: warning}

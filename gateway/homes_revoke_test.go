@@ -58,7 +58,7 @@ func TestAnAbandonedTakeoverGivesThePartitionsBack(t *testing.T) {
 					s.countingMember(&owned, opts...)
 				}
 				released := func(epoch uint64) bool {
-					noted := s.srv.Transit("g")
+					noted := slices.DeleteFunc(s.srv.Transit("g"), func(m transit.Member) bool { return m.ID == transit.Committers })
 					return len(noted) == members && !slices.ContainsFunc(noted, func(m transit.Member) bool { return m.Released != epoch })
 				}
 				settle := func() {
@@ -109,7 +109,7 @@ func TestAMemberIsReleasedOnlyAfterItsCommits(t *testing.T) {
 		echo(<-commits)
 		c.receive(1, commit)
 		synctest.Wait()
-		require.Equal(t, []transit.Member{{ID: "m", Released: 1}}, s.srv.Transit("g"))
+		require.Equal(t, []transit.Member{{ID: "m", Released: 1, Session: 10 * time.Second}}, s.srv.Transit("g"))
 
 		h.Store("g", transit.Route{Kafka: true, Epoch: 1})
 		require.Equal(t, kerr.UnknownMemberID.Code, c.receive(2, join).(*kmsg.JoinGroupResponse).ErrorCode, "from Kafka")

@@ -45,6 +45,9 @@ func New(cfg Config) *Machine {
 	return m
 }
 
+// Configure changes the settings for later steps. Deadlines that are armed, and the sessions of present members, may keep the old ones.
+func (m *Machine) Configure(change func(*Config)) { change(&m.reign.Config) }
+
 // Lead starts leadership with fresh volatile state: every known member gets a full session from now. Before Lead and after Resign, Step
 // answers like a loading coordinator: NONE to Heartbeat, REBALANCE_IN_PROGRESS to SyncGroup, and COORDINATOR_LOAD_IN_PROGRESS to the
 // others.

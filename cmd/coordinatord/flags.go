@@ -18,6 +18,7 @@ type daemonFlags struct {
 	config    daemon.Config
 	logFormat string
 	logLevel  string
+	set       *pflag.FlagSet // nil before register
 }
 
 func newDaemonFlags() *daemonFlags {
@@ -32,6 +33,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	cmd.Annotations[runsDaemon] = "yes"
 	c, fs := &d.config, cmd.Flags()
 	fs.SortFlags = false
+	d.set = fs
 
 	fs.Uint64Var(&c.NodeID, "node-id", c.NodeID, "Raft id of this daemon, at least 1")
 	fs.StringVar(&c.DataDir, "data-dir", c.DataDir, "directory for the daemon's state; only one daemon can use it at a time")
@@ -146,6 +148,12 @@ func (d *daemonFlags) validConfig() (daemon.Config, error) {
 	}
 	if err := checkLogging(d.logFormat, d.logLevel); err != nil {
 		return daemon.Config{}, err
+	}
+	d.config.GivenSettings = nil
+	for _, s := range setting.OfBrokers(&d.config.Group) {
+		if d.set != nil && d.set.Changed(s.Key) {
+			d.config.GivenSettings = append(d.config.GivenSettings, s.Key)
+		}
 	}
 	return d.config, d.config.Validate()
 }

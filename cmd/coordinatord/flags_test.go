@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Every setting of groups except those of lanes, and no other, must be the same on all daemons.
+// Only the settings of range groups must be the same on all daemons.
 func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	t.Parallel()
 	d := newDaemonFlags()
@@ -22,8 +22,7 @@ func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		value, ok := compared[f.Name]
 		delete(compared, f.Name)
-		mayDiffer := strings.HasPrefix(f.Name, "group.lanes.") || f.Name == "group.keyrange.split.by"
-		require.Equal(t, strings.HasPrefix(f.Name, "group.") && !mayDiffer || strings.HasPrefix(f.Name, "offset"), ok, f.Name)
+		require.Equal(t, strings.HasPrefix(f.Name, "group.keyrange.") && f.Name != "group.keyrange.split.by", ok, f.Name)
 		if ok {
 			require.Equal(t, f.DefValue, value, f.Name)
 		}

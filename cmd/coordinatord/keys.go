@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
@@ -42,7 +42,7 @@ on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
 		a.keyCommand(laneconfig.Park, a.parkKey, &cobra.Command{
 			Use:   "park --group G",
 			Short: "Let the records of a key wait, so that all others go on",
-			Long:  "Takes a key away from its consumer until you retry or skip it." + keyNaming,
+			Long:  "Takes a key away from its consumer until you retry or skip it. A group whose\nhome is Kafka is taken over first, even while its members keep crashing." + keyNaming,
 			Example: `  coordinatord keys park --group billing --topic orders --key customer-7
   coordinatord keys park --group billing --partition 101 --offset 4711`,
 		}),
@@ -75,15 +75,20 @@ func (a *app) keyCommand(op laneconfig.KeyOp, body func(context.Context, *keyCli
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
 		defer cancel()
-		client, err := f.client(kgo.ProducerBatchMaxBytes(maxDeadLetterBytes))
+		client, err := f.client()
 		if err != nil {
 			return err
 		}
 		defer client.Close()
 		c := &keyClient{laneClient: laneClient{&f.clientFlags, client}, asked: f}
-		if err := c.refresh(ctx); err != nil {
+		err = c.refresh(ctx)
+		if op == laneconfig.Park && errors.Is(err, kerr.GroupIDNotFound) {
+			err = a.takeGroup(ctx, c, err)
+		}
+		if err != nil {
 			return err
 		}
+		defer a.warnOfFewParks(c)
 		return body(ctx, c)
 	})
 	return cmd

@@ -55,9 +55,9 @@ func (c *keyClient) topic() (string, error) {
 	slices.Sort(topics)
 	topics = slices.Compact(topics)
 	switch {
-	case len(topics) == 0:
-		return "", errors.New("the group has no committed offset; groups reset-offsets gives it one")
-	case slices.Contains(topics, c.asked.topic):
+	case len(topics) == 0 && c.asked.topic == "":
+		return "", usagef("--topic is required: the group has neither members nor offsets")
+	case len(topics) == 0, slices.Contains(topics, c.asked.topic):
 		return c.asked.topic, nil
 	case c.asked.topic != "":
 		return "", fmt.Errorf("the group does not read %s, but %s", printable(c.asked.topic), printable(strings.Join(topics, ", ")))

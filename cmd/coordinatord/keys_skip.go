@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/await"
@@ -54,7 +55,7 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 		}
 		result.Copied, err = c.copyDeadLetters(ctx, t.slot, c.logOf(k).records(ctx, s.first, s.last+1))
 		if err != nil {
-			return fmt.Errorf("nothing was skipped: cannot copy to %s, which needs WRITE on it: %w", c.asked.to, err)
+			return fmt.Errorf("nothing was skipped: cannot copy to %s%s: %w", c.asked.to, copyHint(err), err)
 		}
 		text = fmt.Sprintf("Copied %s to %s.\n%s", plural(result.Copied, "record"), c.asked.to, text)
 	}
@@ -221,10 +222,34 @@ func (c *keyClient) checkDeadLetterTopic(ctx context.Context, source string) err
 	return nil
 }
 
-// copyDeadLetters writes the records of a slot to --to, in order, and returns once all replicas have them.
+func copyHint(err error) string {
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return ", which needs WRITE on it"
+	case errors.Is(err, kerr.MessageTooLarge):
+		return ", which needs a higher max.message.bytes"
+	}
+	return ""
+}
+
+// deadLetterCodecs are by the compression type of a record's batch. One that had none is compressed too, for the sake of its new headers.
+var deadLetterCodecs = [8]kgo.CompressionCodec{
+	kgo.SnappyCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+}
+
+// copyDeadLetters writes the records of a slot to --to, in order, and returns once all replicas have them. A record keeps its codec,
+// without which it may exceed the topic's limit.
 func (c *keyClient) copyDeadLetters(ctx context.Context, slot uint32, records iter.Seq2[*kgo.Record, error]) (copied int, err error) {
 	var batch []*kgo.Record
-	batchBytes := 0
+	var producers [len(deadLetterCodecs)]*kgo.Client
+	defer func() {
+		for _, p := range producers {
+			if p != nil {
+				p.Close()
+			}
+		}
+	}()
+	batchBytes, producer := 0, c.client
 	for r, err := range records {
 		if err != nil {
 			return 0, err
@@ -233,17 +258,25 @@ func (c *keyClient) copyDeadLetters(ctx context.Context, slot uint32, records it
 			continue
 		}
 		letter, size := c.deadLetter(r)
-		if batchBytes+size > deadLetterBatch {
-			if err := c.client.ProduceSync(ctx, batch...).FirstErr(); err != nil {
+		codec := r.Attrs.CompressionType()
+		if producers[codec] == nil {
+			producers[codec], err = c.flags.client(kgo.ProducerBatchMaxBytes(maxDeadLetterBytes), kgo.ProducerBatchCompression(deadLetterCodecs[codec]))
+			if err != nil {
+				return 0, err
+			}
+		}
+		if batchBytes+size > deadLetterBatch || producer != producers[codec] {
+			if err := producer.ProduceSync(ctx, batch...).FirstErr(); err != nil {
 				return 0, err
 			}
 			batch, batchBytes = nil, 0
 		}
+		producer = producers[codec]
 		batch = append(batch, letter)
 		batchBytes += size
 		copied++
 	}
-	return copied, c.client.ProduceSync(ctx, batch...).FirstErr()
+	return copied, producer.ProduceSync(ctx, batch...).FirstErr()
 }
 
 // deadLetter returns a copy that keeps no fetch response alive, and about its size. It gets a new timestamp, or retention could delete it

@@ -36,6 +36,8 @@ type ChangeParkResult struct {
 	// GroupIDNotFound, or InvalidRequest for any other refusal. These have a Message. Other codes mean a failed proposal.
 	Code    image.Code
 	Message string
+	// NeedsCommit says that a park is refused because its partition has no committed offset.
+	NeedsCommit bool
 }
 
 func (ChangePark) event()        {}

@@ -99,6 +99,17 @@ func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uin
 		}
 		limit = col.class.limitOf(key.topic)
 	}
+	if why := cmp.Or(findingAgainstCut(g, key), g.Tables.Of(key.topic).WhyNoLanes()); why != "" {
+		return why
+	}
+	if !g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, parts, limit) {
+		return noNumbersText(key.topic, limit)
+	}
+	return ""
+}
+
+// findingAgainstCut returns the habit of the members that keeps a partition whole, or "".
+func findingAgainstCut(g *kind.Group, key partKey) string {
 	for _, f := range slices.Concat(StoredFindings(g), g.Observed.Findings()) {
 		if g.LaneOptions(g.Name).Force {
 			f = f.Forced()
@@ -106,12 +117,6 @@ func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uin
 		if forbidsCut(&f, key.topic) {
 			return partText(key) + " cannot be split: " + f.Text
 		}
-	}
-	if why := g.Tables.Of(key.topic).WhyNoLanes(); why != "" {
-		return why
-	}
-	if !g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, parts, limit) {
-		return noNumbersText(key.topic, limit)
 	}
 	return ""
 }

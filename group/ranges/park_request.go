@@ -65,7 +65,9 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 	case c.Op == image.OpRetry && c.Topic == "":
 		return retriesOf(g.Image.Parked()), refusePark("the group has no parked key")
 	case !t.Exists():
-		return nil, refusePark("the group does not read topic %.250q", c.Topic)
+		refusal := refusePark("the group does not read topic %.250q", c.Topic)
+		refusal.NeedsCommit = c.Op == image.OpPark && len(g.Image.Members) == 0 && g.LaneMode(g.Name).Enabled()
+		return nil, refusal
 	case c.ID != image.TopicID{} && c.ID != t.ID:
 		return nil, refusePark("topic %s has been recreated meanwhile", t.Name)
 	case c.Partition < 0 || c.Partition >= t.Partitions:
@@ -79,7 +81,9 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 		return nil, refusePark("%s is parked already", slot)
 	case c.Op == image.OpPark:
 		if why := whyNotParked(g, &change); why != "" {
-			return nil, refusePark("%s", why)
+			refusal := refusePark("%s", why)
+			refusal.NeedsCommit = why == noCommitText(partKey{t.Name, t.ID, c.Partition})
+			return nil, refusal
 		}
 		change.Cause, change.Offset = cause, max(c.Offset, -1)
 		if c.Offset < 0 {
@@ -141,18 +145,22 @@ func whyNotParked(g *kind.Group, c *image.ParkChange) string {
 		return "the group cannot have lanes: " + unfit
 	case !lanes && !readByWorkers(g, key.topic, pi):
 		return "the group has no lanes; switch them on first (coordinatord lanes enable)"
-	case !committed:
-		return "the group has not committed an offset of " + partText(key) + ", so it cannot be split; stop the members, and set one " +
-			"(coordinatord groups reset-offsets)"
 	case g.Image.CountParks() >= image.MaxParks:
 		return "the group has reached the limit of " + strconv.Itoa(image.MaxParks) + " parked keys; retry or skip some"
 	case rangesOf(pi)+2 > maxLanes(&g.Config):
 		return partText(key) + " has reached the limit of " + strconv.Itoa(maxLanes(&g.Config)) +
 			" key ranges (group.keyrange.max.ranges, group.keyrange.max.steps); retry or skip some keys"
+	case !committed:
+		return cmp.Or(findingAgainstCut(g, key), noCommitText(key))
 	case !lanes:
 		return ""
 	}
 	return whyNoLaneFor(g, key, pi, c.Slot)
+}
+
+func noCommitText(key partKey) string {
+	return "the group has not committed an offset of " + partText(key) + ", so it cannot be split; stop the members, and set one " +
+		"(coordinatord groups reset-offsets)"
 }
 
 // readByWorkers reports whether a partition, whose frontier may be nil, goes to workers. An empty group counts by its last members.

@@ -94,6 +94,9 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 			l.txns.Resign()
 			l.core.Resign(now)
 		}
+		if l.configure != nil {
+			m.Configure(l.configure)
+		}
 		l.core.m, l.core.index = m, index
 		l.core.topics.Load(m)
 		l.core.lanes.publish(lane.NewTables(m.Image().LaneTables()))

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/plant"
@@ -30,7 +31,10 @@ type Loop struct {
 	resolver *resolver.Resolver
 	txns     transactions
 	isRange  func(group string) bool // bound once, so that a commit does not allocate it
-	unready  sync.Map                // the names of the streams groups whose last response had NotReady
+
+	configure func(*group.Config) // see Configure; nil: it has not been called
+	outsiders outsiders
+	unready   sync.Map // the names of the streams groups whose last response had NotReady
 
 	backlogsDue func()          // see [Loop.OnBacklogsDue]; may be nil
 	found       []foundBacklogs // oldest first

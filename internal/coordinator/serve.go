@@ -53,6 +53,7 @@ func (l *Loop) Serve(c Call) {
 	if !l.admit(r, c.Msg, c.ClientID) {
 		return
 	}
+	l.outsiders.note(c.Msg, c.ClientID)
 	if l.cfg.Admit != nil && !l.cfg.Admit(l.ctx, c.Msg) {
 		l.refuse(r, image.NotCoordinator)
 		return

@@ -52,6 +52,7 @@ type Config struct {
 	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 checks with Kafka each time
 
 	Group                 group.Config
+	GivenSettings         []string      // the keys of the settings that the operator has set, which do not follow the brokers
 	LanePacing            bool          // --lanes-pacing
 	LaneGroups            string        // --lanes-groups: a regular expression for whole group names; empty: none
 	ConnectionsMaxIdle    time.Duration // connections.max.idle.ms

@@ -218,6 +218,7 @@ func (p *process) start(ctx context.Context) error {
 	if !reachable {
 		p.workers.Go(p.awaitKafka)
 	}
+	settingsFollower{p}.start(reachable)
 	p.enter(p.waitingFor())
 	if err := p.awaitLeader(ctx); err != nil {
 		return err

@@ -25,8 +25,20 @@ func (p *process) ParkedKeys(ctx context.Context, group string) (laneconfig.Keys
 	case !ok || (routes{p}).Route(group).Kafka:
 		return laneconfig.Keys{}, fmt.Errorf("%w group %s on the daemon", httpapi.ErrNotFound, group)
 	}
-	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}}
-	p.loop.Load().ReadImage(func(st *image.State) { list.Spread = st.Group(group).Spread() })
+	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}, ParksLeft: make(map[string]int)}
+	p.loop.Load().ReadImage(func(st *image.State) {
+		im := st.Group(group)
+		list.Spread = im.Spread()
+		for i := 0; im != nil && i < len(im.Members); i++ { // members that keep crashing seldom have an assignment
+			list.Topics = append(list.Topics, im.TopicsOf(i)...)
+		}
+		for _, s := range d.Parked {
+			if t := st.LaneTable(s.Topic); t != nil {
+				list.ParksLeft[s.Topic] = t.ParksLeft()
+			}
+		}
+	})
+	list.Topics = slices.Compact(slices.Sorted(slices.Values(append(list.Topics, p.loop.Load().Home(group).Spec.Topics...))))
 	if len(d.Parked) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, parkedTimeout)
 		defer cancel()

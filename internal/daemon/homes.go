@@ -12,6 +12,7 @@ func (p *process) openHomes(registry *registry) (err error) {
 		Upgraded:     func() bool { return p.allSupport(featureHomes) },
 		Selected:     p.takes,
 		QueryMembers: p.queryMembers,
+		Limits:       settingsFollower{p}.limits,
 		Starts:       p.startOffsets,
 		Positions:    func() bool { return p.allSupport(featurePositions) },
 	})

@@ -35,6 +35,16 @@ func (p *process) canPark(group string) error {
 	return nil
 }
 
+func (p *process) canChange(group string, op laneconfig.KeyOp) error {
+	if op != laneconfig.Take {
+		return p.canPark(group)
+	}
+	if outdated := p.membersWithout(featurePositions); outdated != nil {
+		return refuseKeys(image.UnsupportedVersion, "the daemons do not have the group, and cannot take it from Kafka: upgrade or remove %s first", strings.Join(outdated, " and "))
+	}
+	return nil
+}
+
 // ListKeys implements gateway.KeyAdmin.
 func (s laneSwitch) ListKeys(ctx context.Context, group string) (laneconfig.Keys, error) {
 	list, err := s.p.ParkedKeys(ctx, group)
@@ -95,7 +105,7 @@ func (p *process) searchKey(ctx context.Context, group string, q *laneconfig.Key
 
 // ChangeKey implements gateway.KeyAdmin.
 func (s laneSwitch) ChangeKey(ctx context.Context, group, user string, c laneconfig.KeyChange) error {
-	if err := s.p.canPark(group); err != nil {
+	if err := s.p.canChange(group, c.Op); err != nil {
 		return err
 	}
 	if s.p.cfg.clustered() {
@@ -114,16 +124,21 @@ func (p *process) storeKeyChange(ctx context.Context, group, user string, c lane
 	if loop == nil {
 		return raftstore.ErrNotLeader
 	}
+	if c.Op == laneconfig.Take {
+		return incident{p, loop, group}.take(ctx)
+	}
 	change := event.ChangePark{
 		Op: parkOps[c.Op], Group: group, Topic: c.Topic, ID: c.TopicID, Partition: c.Partition, Slot: c.Slot, Offset: -1, From: c.From, To: c.To, User: user,
 		For: time.Duration(c.Millis) * time.Millisecond,
 	}
 	if c.Offset != nil {
 		change.Offset = *c.Offset
-	} else if change.Op == image.OpPark {
-		change.First = firstWaiting(ctx, loop, p.cache, &change)
 	}
-	switch result, err := loop.ChangePark(ctx, change); {
+	store := loop.ChangePark
+	if change.Op == image.OpPark {
+		store = incident{p, loop, group}.park
+	}
+	switch result, err := store(ctx, change); {
 	case err != nil || result.Code == image.None:
 		return asNotLeader(err)
 	case result.Code == image.InvalidRequest && isStored(loop, &change):

@@ -52,6 +52,7 @@ func (p *process) saveCaches(last bool) {
 	}
 	p.savedLast = last
 	p.saveCache(metadataFile, p.directory.Snapshot())
+	p.saveCache(settingsFile, encodeSettings(p.directory.GroupSettings()))
 	if server := p.server.Load(); server != nil {
 		p.saveCache(aclFile, server.KnownRights())
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/internal/lag"
 )
@@ -15,6 +16,15 @@ var (
 	parkedRetentionDesc = prometheus.NewDesc("coordinatord_parked_retention_seconds", "Time until retention.ms lets Kafka delete a parked record.", lagLabels, nil)
 	parkedUsedDesc      = prometheus.NewDesc("coordinatord_parked_retention_used_ratio", "Age of the oldest parked record, divided by retention.ms.", lagLabels, nil)
 )
+
+// parksLeftGauge announces the end of the lane numbers for parked keys.
+func parksLeftGauge(loop *coordinator.Loop) prometheus.Collector {
+	opts := prometheus.GaugeOpts{Name: "coordinatord_parks_left", Help: "Further keys that can be parked in the topic with the fewest lane numbers left."}
+	return prometheus.NewGaugeFunc(opts, func() float64 {
+		tables, _ := loop.LaneTables()
+		return float64(tables.ParksLeft())
+	})
+}
 
 // parkedCollector exports the parked keys of the last measurement. --lag-max-gauges does not apply: a group whose other keys are on time
 // would be the first to go.

@@ -146,7 +146,7 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 		OnKafka:    p.homes.OnKafka,
 		Adopted:    p.homes.Adopted,
 		AtKafka:    func(group string) bool { return p.loop.Load().Home(group).Phase.AtKafka() },
-		Retention:  p.cfg.Group.OffsetsRetention,
+		Retention:  func() time.Duration { return p.cfg.groupBeside(p.directory.GroupSettings()).OffsetsRetention },
 		Upgraded: func() error {
 			if !p.cfg.clustered() {
 				return nil

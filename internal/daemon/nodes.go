@@ -19,10 +19,10 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// GroupSettings returns the settings that all daemons must share, because the leader applies its own. They are sorted by key.
+// GroupSettings returns the settings that all daemons must share, sorted by key.
 func (c *Config) GroupSettings() (s []nodes.Setting) {
 	for _, row := range setting.Group(&c.Group) {
-		if row.Key != setting.LaneScope && row.Key != setting.LanesShownTo && row.Key != setting.SplitBy {
+		if row.Shared() {
 			s = append(s, nodes.Setting{Key: row.Key, Value: row.Value.String()})
 		}
 	}

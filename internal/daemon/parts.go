@@ -67,7 +67,8 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	p.homes.Attach(loop, p.migration.mirror)
 	p.scaling = &scaling.Driver{Loop: loop, Cluster: scaler{p}, Logger: p.log.Named("scaling")}
 	p.loop.Store(loop)
-	registry.MustRegister(scalingCollector{p})
+	settingsFollower{p}.load()
+	registry.MustRegister(scalingCollector{p}, parksLeftGauge(loop))
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {
 		peers[i] = raftstore.Peer{ID: peer.ID, Addr: peer.Addr}

@@ -24,8 +24,9 @@ const (
 // Machine decides the hand-overs of one group during one term of a leader. The zero value is ready.
 type Machine struct {
 	phaseState
-	reason string
-	lapse  lapseState
+	reason  string
+	lapse   lapseState
+	fitness fitness
 
 	open     bool          // the daemon's group is known to run as usual
 	resumed  bool          // Kafka has no guard member that View.Guard lacks
@@ -61,6 +62,7 @@ type phaseState struct {
 	unsafe    time.Time // since when Kafka's members may have partitions
 	writing   time.Time // when the last offsets were first written
 	joined    time.Time // when the guard member replaced Kafka's members
+	pausing   time.Time // from when the patience of a takeover counts
 	pinning   time.Time // when an abandoned takeover first failed to give Kafka the positions
 	abandoned string    // why the takeover ends; empty: it goes on
 	wasBound  bool      // Kafka's group has had members that cannot change their home

@@ -34,7 +34,7 @@ const (
 )
 
 func needsKafka(op Op) bool {
-	return slices.Contains([]Op{Describe, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write, Overwrite}, op)
+	return slices.Contains([]Op{Describe, Inspect, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write, Overwrite}, op)
 }
 
 func (l *leader) step() {
@@ -133,7 +133,7 @@ func (l *leader) perform() (r Result) {
 	case Describe:
 		r.Kafka = l.kafka.group(l.kind)
 		r.Kafka.HasGuard = l.guardAtKafka()
-	case QueryMembers:
+	case QueryMembers, Inspect:
 		r.Sightings = make(map[string]Sighting)
 		for _, g := range l.gateways {
 			maps.Copy(r.Sightings, g.seen)

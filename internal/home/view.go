@@ -13,6 +13,7 @@ type View struct {
 	Own      Group // the daemon's group; its members are those that may have an assignment
 	Stored   bool  // the daemon has the group
 	Joining  bool  // a member is on its way into the daemon's group
+	Urged    bool  // an operator waits for the takeover, to park a key
 }
 
 func (v *View) active() bool { return len(v.Own.Members) > 0 || v.Joining }
@@ -52,7 +53,10 @@ type Member struct {
 // Sighting is the gateways' latest note of a member.
 type Sighting struct {
 	At       time.Time
-	Released uint64 // the epoch in which it has given up all partitions; 0: it may own some
+	Released uint64        // the epoch in which it has given up all partitions; 0: it may own some
+	Since    time.Time     // when its gateway began to note it, and its commits; zero: it notes none
+	Session  time.Duration // 0: not known
+	Slow     bool          // it has held up an earlier takeover, and revokes first
 }
 
 // Op is the kind of an [Action].
@@ -65,6 +69,7 @@ const (
 	Store                  // replace the view's record by Action.Record, unless it has changed
 	Describe               // read Result.Kafka
 	QueryMembers           // read Result.Sightings
+	Inspect                // read Result.Inspection for the topics of Action.Spec, and then Result.Sightings
 	Probe                  // wait for the group's turn, and check that the daemon may join Kafka's group
 	Join                   // replace Action.Remove at Kafka by a guard member for Action.Spec
 	Resume                 // continue the session of a guard member for Action.Spec
@@ -103,6 +108,7 @@ const (
 	Pending         // see the operation
 	Failed          // worth a retry
 	Denied          // by Kafka's ACLs
+	Refused         // by the brokers' group settings
 	InUse           // Join, Write: Kafka's group has other members, or another client's commit
 	Behind          // Write: it has other members, and lacks commits of the daemon's group
 	Lost            // Resume: there is no guard member
@@ -111,8 +117,9 @@ const (
 
 // Result is the result of an [Action].
 type Result struct {
-	Outcome   Outcome
-	Error     string // for operators, unless the outcome is OK
-	Kafka     Group
-	Sightings map[string]Sighting // by member id
+	Outcome    Outcome
+	Error      string // for operators, unless the outcome is OK
+	Kafka      Group
+	Sightings  map[string]Sighting // by member id
+	Inspection Inspection
 }

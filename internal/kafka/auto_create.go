@@ -3,11 +3,9 @@ package kafka
 import (
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // AutoCreateWarning explains to an operator how automatic topic creation ([AutoCreatesTopics]) affects views.
@@ -23,22 +21,6 @@ func AutoCreatesTopics(ctx context.Context, client *kgo.Client) bool {
 	const setting = "auto.create.topics.enable"
 	ctx, cancel := context.WithTimeout(ctx, autoCreateTimeout)
 	defer cancel()
-	brokers := kmsg.NewPtrMetadataRequest()
-	brokers.Topics = []kmsg.MetadataRequestTopic{}
-	cluster, err := brokers.RequestWith(ctx, client)
-	if err != nil {
-		return false
-	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, b := range cluster.Brokers {
-		r := kmsg.NewDescribeConfigsRequestResource()
-		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.NodeID)), []string{setting}
-		req.Resources = append(req.Resources, r)
-	}
-	resp, _ := req.RequestWith(ctx, client) // after an error, resp still has the results of the other brokers
-	return resp != nil && slices.ContainsFunc(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) bool {
-		return slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Name == setting && c.Value != nil && *c.Value == "true"
-		})
-	})
+	settings, _ := ReadSettings(ctx, client, setting) // the other brokers suffice
+	return slices.Contains(settings[setting], "true")
 }

@@ -80,6 +80,8 @@ func (c *DirectoryConfig) validate() error {
 // Directory is the metadata cache of the real cluster: its brokers, their API versions and its topics. It refreshes itself, and keeps
 // the last known state while Kafka is unreachable. All methods are safe for concurrent use.
 type Directory struct {
+	groupSettings atomic.Pointer[BrokerSettings]
+
 	cfg     DirectoryConfig
 	log     *zap.Logger
 	client  *kgo.Client

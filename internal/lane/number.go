@@ -176,6 +176,29 @@ func (n Numbering) FitsPark(partition int32, ranges []keyrange.Range, limit int3
 	return true
 }
 
+// ParksLeft returns about how many further keys can be parked in the topic of a table that is not nil. A number is never given to
+// another lane, since applications store it; only a key that is parked in the same lane again takes none.
+func (t *Table) ParksLeft() int {
+	const numbersPerPark = 3
+	n := t.Numbering("", false)
+	pool := int(n.end-n.next) * (100 - fixedPerHundred) / 100
+	return max(0, min(maxOdd-n.odd, pool)) / numbersPerPark
+}
+
+// ParksLeft returns the lowest [Table.ParksLeft], counting a topic without lanes too.
+func (ts *Tables) ParksLeft() int {
+	left := new(Table).ParksLeft()
+	if ts == nil {
+		return left
+	}
+	for _, t := range ts.byName { // the order is not seen
+		if !t.BlanksOnly() {
+			left = min(left, t.ParksLeft())
+		}
+	}
+	return left
+}
+
 // Enter adds to a successor the lanes that have no number yet, as far as numbers are left. It returns the highest number of all the lanes.
 func (n *Numbering) Enter(next *Table, lanes []Lane) (highest int32, added bool) {
 	var numbered []Numbered

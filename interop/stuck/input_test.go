@@ -136,16 +136,13 @@ func withoutLanes(d *deployment) {
 	d.release(badKey)
 }
 
-// withoutCommit fails in the group's first batch, and follows the advice of the refusal.
+// withoutCommit fails in the group's first batch.
 func withoutCommit(d *deployment) {
 	d.eventually("lanes", "enable", d.group)
 	d.write(d.bad(badKey))
-	d.scale(1)
+	d.scale(d.app.members)
 	d.poison(d.bad(badKey), goodBefore)
-	d.refused("reset-offsets", d.byKey("park", badKey)...)
-	d.resetToEarliest()
 	d.must(d.byKey("park", badKey)...)
-	d.scale(1)
 	d.awaitFlow(badKey)
 	d.release(badKey)
 }

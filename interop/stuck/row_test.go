@@ -27,18 +27,20 @@ func TestMain(m *testing.M) { testbed.Main(m, kafkaOptions()) }
 
 func kafkaOptions() realkafka.Options {
 	return realkafka.Options{OneController: true, Heap: "512m", Properties: testbed.Properties(map[string]string{
-		"auto.leader.rebalance.enable":   "false",
-		"min.insync.replicas":            "1",
-		"log.cleaner.backoff.ms":         "500",
-		"log.cleaner.dedupe.buffer.size": "4194304",
-		"log.index.size.max.bytes":       "65536",
+		"auto.leader.rebalance.enable":          "false",
+		"group.consumer.session.timeout.ms":     "10000",
+		"group.consumer.min.session.timeout.ms": "10000",
+		"min.insync.replicas":                   "1",
+		"log.cleaner.backoff.ms":                "500",
+		"log.cleaner.dedupe.buffer.size":        "4194304",
+		"log.index.size.max.bytes":              "65536",
 
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 	})}
 }
 
 func TestTable(t *testing.T) {
-	runRows(t, slices.Concat(incidentRows(), innocentRows(), inputRows(), logRows(), operationRows(), sparedRows()))
+	runRows(t, slices.Concat(incidentRows(), innocentRows(), inputRows(), logRows(), operationRows(), sparedRows(), arrivalRows()))
 }
 
 // A row is one application on a topic of its own, and a story. In the end the application must have handled each required record, in order.

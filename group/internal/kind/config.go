@@ -27,7 +27,7 @@ const (
 )
 
 // Config holds the settings of the group coordinator under Kafka's own names. Apply reads none: records carry the values that it needs.
-// Package cluster ensures that all nodes have the same settings.
+// So nodes may differ, and the leader's settings apply.
 type Config struct {
 	MinSessionTimeout      time.Duration // group.min.session.timeout.ms, default 6000
 	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms, default 1800000

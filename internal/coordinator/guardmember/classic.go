@@ -36,7 +36,7 @@ var errNotLeader = errors.New("another member assigns the partitions")
 // rebalance delay.
 func (s *session) joinClassic(ctx context.Context, remove []Member) error {
 	return s.withConnection(ctx, func(conn kmsg.Requestor) error {
-		resp, err := s.requestID(ctx)
+		resp, err := s.firstJoin(ctx, remove)
 		if err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (s *session) requestID(ctx context.Context) (*kmsg.JoinGroupResponse, error
 		return nil, err
 	}
 	defer client.Close()
-	return s.joinRequest().RequestWith(ctx, client.SeedBrokers()[0])
+	return s.sendJoin(ctx, client.SeedBrokers()[0])
 }
 
 func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {
@@ -126,7 +126,7 @@ func (s *session) joinRequest() *kmsg.JoinGroupRequest {
 
 // rebalance joins, and as the leader assigns all partitions to itself.
 func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
-	joined, err := s.joinRequest().RequestWith(ctx, conn)
+	joined, err := s.sendJoin(ctx, conn)
 	s.mustRejoin = s.mustRejoin || err != nil || joined.ErrorCode == 0
 	switch {
 	case err != nil:

@@ -30,12 +30,14 @@ var (
 	ErrLost = errors.New("the guard member is no longer in Kafka's group")
 )
 
-// Config configures a [Pool]. All fields but Owner are required.
+// Config configures a [Pool]. All fields but Owner and Sessions are required.
 type Config struct {
 	Directory *kafka.Directory
 	Logger    *zap.Logger
 	// Owner must not block. Nil: guard members have no mark.
 	Owner func(group string) Owner
+	// Sessions returns session timeouts that Kafka has granted the members of a group.
+	Sessions func(ctx context.Context, group string) []time.Duration
 }
 
 // Spec describes the members for which a guard member stands. Its slices must not be changed.

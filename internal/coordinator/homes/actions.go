@@ -24,7 +24,7 @@ type unevenError struct{ error }
 func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, a.Timeout+r.slack(a))
+		ctx, cancel = context.WithTimeout(ctx, r.timeoutOf(a)+r.slack(a))
 		defer cancel()
 	}
 	var err error
@@ -46,10 +46,12 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 		result.Kafka, err = r.describe(ctx)
 	case home.QueryMembers:
 		result.Sightings, err = r.querySightings(ctx, r.group)
+	case home.Inspect:
+		err = r.inspect(ctx, a.Spec.Topics, &result)
 	case home.Probe:
-		err = r.probe(ctx)
+		err = r.probe(ctx, a.Spec.Topics)
 	case home.Join:
-		err = r.asLeader(ctx, func() error { return r.pool.Join(ctx, r.group, guardSpec(a.Spec), a.Remove) })
+		err = r.asLeader(ctx, func() error { return r.join(ctx, a) })
 	case home.Resume:
 		err = r.pool.Resume(ctx, r.group, guardSpec(a.Spec))
 	case home.Leave:
@@ -109,6 +111,8 @@ func outcomeOf(err error) home.Outcome {
 		return home.Pending
 	case errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
 		return home.Denied
+	case isRefusal(err):
+		return home.Refused
 	case errors.Is(err, guardmember.ErrNotAlone), errors.Is(err, migrate.ErrInUse):
 		return home.InUse
 	case errors.Is(err, migrate.ErrBehind):
@@ -145,15 +149,18 @@ func (r *runner) describe(ctx context.Context) (home.Group, error) {
 	return home.Group{}, other.Err
 }
 
-func (r *runner) probe(ctx context.Context) error {
+func (r *runner) probe(ctx context.Context, topics []string) error {
 	if err := r.awaitTurn(ctx); err != nil {
 		return err
 	}
 	may, err := r.client().MayJoin(ctx, r.group)
-	if err == nil && !may {
+	if err != nil {
+		return err
+	}
+	if !may {
 		return kerr.GroupAuthorizationFailed
 	}
-	return err
+	return r.checkTopics(ctx, topics)
 }
 
 func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {

@@ -36,6 +36,8 @@ type Config struct {
 	Selected func(group string) bool
 	// QueryMembers returns the gateways' notes of members, by group.
 	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
+	// Limits returns the daemon's present group settings.
+	Limits func() home.Limits
 	// Starts returns the evidence of each partition without a commit.
 	Starts func(ctx context.Context, q StartQuery) ([]Start, error)
 	// Positions reports whether all daemons know the record of positions.
@@ -71,7 +73,7 @@ func New(cfg Config) (*Driver, error) {
 		cfg: cfg, warnings: cfg.Logger.WithOptions(sampled), queries: make(chan memberQuery), elected: make(chan struct{}, 1), endTerm: func() {},
 		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
 	}
-	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner})
+	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner, Sessions: cfg.sessionsOf})
 	if err != nil {
 		return nil, err
 	}

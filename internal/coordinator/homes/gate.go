@@ -23,11 +23,13 @@ const (
 func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
+		d.awaitPark(ctx, req.Group)
 		return d.admitJoin(req.Group, msg)
 	case *kmsg.SyncGroupRequest:
 		return d.awaitGuard(ctx, req.Group)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		if req.MemberEpoch == event.EpochJoin {
+			d.awaitPark(ctx, req.Group)
 			return d.admitJoin(req.Group, msg) && d.awaitGuard(ctx, req.Group)
 		}
 		if req.MemberEpoch < 0 {

@@ -68,7 +68,7 @@ func (r *runner) secure(ctx context.Context, spec home.Spec, members []string) e
 			s.Start, s.Exact = pin.At, true
 		}
 		p, doubt := s.secured()
-		if doubt != "" {
+		if doubt != "" && (s.LogStart < 0 || !r.published(r.group).urged()) { // a park cannot wait
 			return errors.New("the takeover " + doubt.Reason(s.Topic, s.Number))
 		}
 		ps.Put(p)

@@ -27,6 +27,8 @@ type runner struct {
 	own     home.Group
 	version groupVersion // of own
 
+	joinDelay time.Duration // a guess of the brokers' initial rebalance delay
+
 	revoked    bool  // the last return began with members
 	generation int32 // of the guard member, at its last pin
 }
@@ -38,6 +40,8 @@ type published struct {
 	exposed   bool   // see [home.Machine.Exposed]
 	holdsOff  bool   // see [home.Machine.HoldsOff]
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
+
+	urgedUntil time.Time // see [Driver.Take]
 }
 
 // joiner is the last member that has asked to join, which the image may not have yet.
@@ -159,6 +163,7 @@ func (r *runner) observe() (v *home.View) {
 	if len(v.Own.Members) > 0 || v.Record.Phase.AtKafka() {
 		r.joiner = joiner{}
 	}
+	v.Urged = r.state.urged()
 	if time.Since(r.joiner.at) < joinTime {
 		v.Own, v.Joining = r.joiner.group, true
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
 )
 
 // maxQueried bounds the groups of one query.
@@ -12,11 +13,35 @@ const maxQueried = 256
 
 type memberQuery struct {
 	group string
-	seen  chan map[string]home.Sighting // with a buffer
+	seen  chan notedMembers // with a buffer
+}
+
+// notedMembers is the gateways' response to a query that began at a time.
+type notedMembers struct {
+	at   time.Time
+	list []transit.Member
+}
+
+func (n notedMembers) sightings() map[string]home.Sighting {
+	seen := make(map[string]home.Sighting)
+	for _, m := range n.list {
+		s := home.Sighting{At: n.at.Add(-m.Age), Released: m.Released, Session: m.Session, Slow: m.Slow}
+		if m.Noted > 0 {
+			s.Since = n.at.Add(-m.Noted)
+		}
+		seen[m.ID] = s
+	}
+	delete(seen, transit.Committers)
+	return seen
 }
 
 func (d *Driver) querySightings(ctx context.Context, group string) (map[string]home.Sighting, error) {
-	req := memberQuery{group, make(chan map[string]home.Sighting, 1)}
+	members, err := d.queryMembers(ctx, group)
+	return members.sightings(), err
+}
+
+func (d *Driver) queryMembers(ctx context.Context, group string) (notedMembers, error) {
+	req := memberQuery{group, make(chan notedMembers, 1)}
 	select {
 	case d.queries <- req:
 	case <-ctx.Done():
@@ -25,7 +50,7 @@ func (d *Driver) querySightings(ctx context.Context, group string) (map[string]h
 	case seen := <-req.seen:
 		return seen, nil
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return notedMembers{}, ctx.Err()
 	}
 }
 
@@ -61,10 +86,6 @@ func (d *Driver) queryAll(ctx context.Context, requests []memberQuery) {
 	began := time.Now()
 	members := d.cfg.QueryMembers(ctx, groups)
 	for _, req := range requests {
-		seen := make(map[string]home.Sighting)
-		for _, m := range members[req.group] {
-			seen[m.ID] = home.Sighting{At: began.Add(-m.Age), Released: m.Released}
-		}
-		req.seen <- seen
+		req.seen <- notedMembers{began, members[req.group]}
 	}
 }

@@ -72,9 +72,13 @@ func (s TopicRights) MissingACL() string {
 	return fmt.Sprintf("READ on %d of the topics, such as %s", len(s.Unreadable), strings.Join(s.Unreadable[:min(3, len(s.Unreadable))], ", "))
 }
 
-// ListTopicRights lists all topics as the client's user.
-func (c Client) ListTopicRights(ctx context.Context) (s TopicRights, err error) {
-	resp, err := (&kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}).RequestWith(ctx, c)
+// ListTopicRights lists some topics, or else all, as the client's user.
+func (c Client) ListTopicRights(ctx context.Context, topics ...string) (s TopicRights, err error) {
+	req := kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return s, err
 	}
@@ -84,7 +88,9 @@ func (c Client) ListTopicRights(ctx context.Context) (s TopicRights, err error) 
 		}
 		s.WithoutIDs = s.WithoutIDs || t.ErrorCode == 0 && t.TopicID == [16]byte{}
 		switch {
-		case t.AuthorizedOperations < 0:
+		case t.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+			s.Unreadable = append(s.Unreadable, *t.Topic)
+		case t.AuthorizedOperations < 0, t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		case t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0:
 			s.Unreadable = append(s.Unreadable, *t.Topic)
 		default:

@@ -43,8 +43,8 @@ type Config struct {
 	FollowsAll func() bool
 	// AtKafka reports whether a group's home is Kafka. It must not block.
 	AtKafka   func(group string) bool
-	Retention time.Duration // of the daemon's offsets
-	Interval  time.Duration // between rounds of the mirror, positive
+	Retention func() time.Duration // of the daemon's offsets
+	Interval  time.Duration        // between rounds of the mirror, positive
 	Metrics   prometheus.Registerer
 	Logger    *zap.Logger
 }

@@ -55,7 +55,7 @@ func toRestore(own *coordinator.LinkedGroup, covered, onKafka Offsets) Offsets {
 func (b *Bridge) restorable(ctx context.Context, own *coordinator.LinkedGroup, covered Offsets, onKafka *Group) Offsets {
 	restore := toRestore(own, covered, onKafka.Offsets)
 	if len(restore) > 0 && len(covered) > 0 && !isCopy(own) {
-		if theirs, known := b.retentionAt(ctx, onKafka.broker); known && theirs <= b.cfg.Retention {
+		if theirs, known := b.retentionAt(ctx, onKafka.broker); known && theirs <= b.cfg.Retention() {
 			clear(restore)
 		}
 	}

@@ -4,6 +4,7 @@ package setting
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -19,12 +20,13 @@ type Setting struct {
 // minLogCheck is in milliseconds. Each check costs every partition leader a request.
 const minLogCheck = 100
 
-// The keys of the settings in which the daemons of a cluster may differ. The leader's values apply.
-const (
-	LaneScope    = "group.lanes.scope"
-	LanesShownTo = "group.lanes.shown.to"
-	SplitBy      = "group.keyrange.split.by"
-)
+const splitBy = "group.keyrange.split.by"
+
+// Shared reports whether the daemons of a cluster must agree on the setting, since workers rely on it across elections. Of any other
+// the leader's value applies.
+func (s Setting) Shared() bool {
+	return strings.HasPrefix(s.Key, "group.keyrange.") && s.Key != splitBy
+}
 
 // Group returns the table in the order of the help text. Its values read and write the fields of g.
 func Group(g *group.Config) []Setting {
@@ -106,15 +108,15 @@ func Group(g *group.Config) []Setting {
 			"milliseconds between checks of the start and end offsets of the partitions that range groups read",
 		},
 		{
-			SplitBy, either(&g.SplitByCounts, "work", "counts"),
+			splitBy, either(&g.SplitByCounts, "work", "counts"),
 			"work: members share a partition that has a backlog; counts: only the numbers of members and partitions decide",
 		},
 		{
-			LaneScope, either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
+			"group.lanes.scope", either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
 			"which clients are shown a member's lanes: client-and-host (those with its client id and address), or client-id if a client's address varies",
 		},
 		{
-			LanesShownTo, either(&g.Lanes.AllRequests, "consumers", "all"),
+			"group.lanes.shown.to", either(&g.Lanes.AllRequests, "consumers", "all"),
 			"which clients with a member's client id are shown its lanes: consumers, or all, producers included",
 		},
 	}, append(consumer(&g.Consumer), streams(&g.Streams)...)...)

@@ -48,6 +48,8 @@ func (c *Conn) heartbeat(homes Homes, route Route, req *kmsg.HeartbeatRequest) (
 	c.Members.update(key, func(n *note) {
 		n.generation = req.Generation
 		n.released = 0 // it no longer waits here, and may have joined through another gateway
+		n.prompted = n.prompted || route.Revoke
+		n.follow(route, false)
 	})
 	if route.Revoke && !n.opaque || n.emptied || n.outgrown(homes) {
 		resp.ErrorCode = kerr.RebalanceInProgress.Code
@@ -73,7 +75,7 @@ func (c *Conn) sync(homes Homes, route Route, req *kmsg.SyncGroupRequest) (kmsg.
 	if len(req.GroupAssignment) > 0 {
 		c.withoutLanes(homes, req)
 	}
-	return homes.Send(route, req)
+	return c.passSync(homes, route, req)
 }
 
 func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.JoinGroupRequest) (kmsg.Response, error) {
@@ -100,13 +102,20 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 		case !isMember:
 		case isOpaque(req), owns && !isCurrent(code):
 			return c.passJoin(homes, route, req)
+		case code != 0 && route.Kafka && c.Members.has(req.Group, func(n *note) bool { return n.joining > 0 }): // that join waits for this one
+			return c.passJoin(homes, route, req)
 		case owns:
 			c.Members.update(key, func(n *note) {
-				*n = note{seenAt: n.seenAt, joinedAt: n.joinedAt, generation: probe.Generation, emptied: true}
+				n.generation, n.released = probe.Generation, 0
+				n.emptied, n.prompted = true, true
+				n.follow(route, false)
 			})
 			return joinAsFollower(req, protocol, probe.Generation), nil
 		default:
-			c.Members.update(key, func(n *note) { n.released = route.Epoch })
+			c.Members.update(key, func(n *note) {
+				n.released, n.session = route.Epoch, sessionOf(req)
+				n.follow(route, true)
+			})
 		}
 		if err := hold(ctx, homes, route, probe); err != nil {
 			return nil, err
@@ -116,7 +125,14 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 			return refuseJoin(req, kerr.NotCoordinator.Code), nil
 		}
 	}
+	if resp, err := c.handBack(homes, route, req); resp != nil || err != nil {
+		return resp, err
+	}
 	return c.passJoin(homes, route, req)
+}
+
+func sessionOf(req *kmsg.JoinGroupRequest) time.Duration {
+	return time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 }
 
 // hold waits until the route changes or ctx ends. A member sends no heartbeats while it joins, and the home does not know of its join.
@@ -135,19 +151,29 @@ func hold(ctx context.Context, homes Homes, route Route, heartbeat *kmsg.Heartbe
 
 // passJoin leaves a join to the home. A member of the other home gets UNKNOWN_MEMBER_ID there, and joins as a new one.
 func (c *Conn) passJoin(homes Homes, route Route, req *kmsg.JoinGroupRequest) (kmsg.Response, error) {
-	if key := (memberKey{req.Group, req.MemberID}); c.Members.get(key).exists() {
+	if key := (memberKey{req.Group, req.MemberID}); key.id != Committers && c.Members.get(key).exists() {
 		c.Members.update(key, func(n *note) {
-			*n = note{seenAt: n.seenAt, joinedAt: n.joinedAt, generation: n.generation, opaque: isOpaque(req)}
+			n.rejoin()
+			n.round, n.limits = nil, nil
+			n.opaque = isOpaque(req)
+			n.joining++
 		})
+		defer c.Members.endJoin(key)
 	}
 	if route.toDaemon() {
 		return nil, nil
 	}
 	resp, err := send[*kmsg.JoinGroupResponse](homes, route, req)
+	if err == nil && resp.ErrorCode == kerr.MemberIDRequired.Code { // Kafka lists it as a member while its next join waits
+		c.Members.update(memberKey{req.Group, resp.MemberID}, func(n *note) { n.session = sessionOf(req) })
+	}
 	if err == nil && resp.ErrorCode == 0 {
 		c.led = resp
+		if route.Epoch != 0 {
+			c.round = newRound(req, *resp)
+		}
 		c.Members.update(memberKey{req.Group, resp.MemberID}, func(n *note) {
-			n.generation = resp.Generation
+			n.generation, n.session = resp.Generation, sessionOf(req)
 			n.opaque = isOpaque(req)
 			if _, owns := ownedUnder(req); !owns {
 				n.joinedAt = n.seenAt

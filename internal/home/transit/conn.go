@@ -13,6 +13,7 @@ type Conn struct {
 
 	consumers map[memberKey]*consumer // at most maxConsumers
 	led       *kmsg.JoinGroupResponse // Kafka's last; it has the subscriptions for a leader's SyncGroup
+	round     *openRound              // nil: none
 }
 
 // Serve returns the response to a request that names one group, or nil if the daemon must serve it as usual. It may hold a JoinGroup
@@ -24,12 +25,16 @@ func (c *Conn) Serve(ctx context.Context, homes Homes, msg kmsg.Request) (kmsg.R
 	}
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
+		homes, route = c.homesOf(homes, route, req.Group, req.MemberID)
 		return c.join(ctx, homes, route, req)
 	case *kmsg.SyncGroupRequest:
+		homes, route = c.homesOf(homes, route, req.Group, req.MemberID)
 		return c.sync(homes, route, req)
 	case *kmsg.HeartbeatRequest:
+		homes, route = c.homesOf(homes, route, req.Group, req.MemberID)
 		return c.heartbeat(homes, route, req)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
+		homes, route = c.homesOf(homes, route, req.Group, req.MemberID)
 		return c.consumerHeartbeat(homes, route, req)
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return c.streamsHeartbeat(homes, route, req)
@@ -37,7 +42,11 @@ func (c *Conn) Serve(ctx context.Context, homes Homes, msg kmsg.Request) (kmsg.R
 	if route.toDaemon() {
 		return nil, nil
 	}
-	return homes.Send(route, msg)
+	resp, err := homes.Send(route, msg)
+	if err == nil && route.Kafka && route.Epoch != 0 {
+		c.Members.noteCommit(msg, resp)
+	}
+	return resp, err
 }
 
 // streamsHeartbeat revokes nothing: a streams group is handed over only while it is empty.

@@ -12,8 +12,8 @@ const (
 	// memberMemory is how long a silent member stays noted. It exceeds maxHold and the usual heartbeat intervals.
 	memberMemory = 5 * time.Minute
 	// maxNoteBytes bounds the notes. A member beyond it is not noted, which only delays its group's hand-over.
-	maxNoteBytes = 32 << 20
-	noteOverhead = 200 // bytes of a note, apart from its names
+	maxNoteBytes = 64 << 20
+	noteOverhead = 300 // bytes of a note, apart from its names
 )
 
 // Member is a gateway's report of a member.
@@ -27,6 +27,15 @@ type Member struct {
 	Age time.Duration `json:"age"`
 	// Joined is the time since it last joined Kafka's group without partitions; 0: that was not seen.
 	Joined time.Duration `json:"joined,omitempty"`
+	// Noted is the time since its first request at this gateway; 0 from a release that notes no commits.
+	Noted time.Duration `json:"noted,omitempty"`
+	// Session is the session timeout of a classic member; 0: not known.
+	Session time.Duration `json:"session,omitempty"`
+	// Slow says that it has held up an earlier takeover, and so revokes before the others.
+	Slow bool `json:"slow,omitempty"`
+	// Commits is only set for [Committers]. It has the time since the last commit, by [Bucket]. That of a
+	// transaction is 0, since it may take effect at any time.
+	Commits map[uint8]time.Duration `json:"commits,omitempty"`
 }
 
 // Merge combines the gateways' reports of a group, ordered by id. For each member the latest counts: it may have moved to a gateway that
@@ -39,6 +48,8 @@ func Merge(reports ...[]Member) []Member {
 	for i := len(all) - 2; i >= 0; i-- {
 		if all[i].ID == all[i+1].ID {
 			all[i].Joined = cmp.Or(all[i].Joined, all[i+1].Joined)
+			all[i].Session = cmp.Or(all[i].Session, all[i+1].Session)
+			all[i].Commits = latest(all[i].Commits, all[i+1].Commits)
 		}
 	}
 	return slices.CompactFunc(all, func(a, b Member) bool { return a.ID == b.ID })
@@ -46,10 +57,17 @@ func Merge(reports ...[]Member) []Member {
 
 type memberKey struct{ group, id string }
 
-func (k memberKey) size() int { return noteOverhead + len(k.group) + len(k.id) }
+func (k memberKey) size() int {
+	if k.id == Committers {
+		return noteOverhead + len(k.group) + commitTimesBytes
+	}
+	return noteOverhead + len(k.group) + len(k.id)
+}
 
 // note is the state of a member that its connections share: franz-go joins on one, and sends heartbeats on another.
 type note struct {
+	pace
+	notedAt    time.Time
 	seenAt     time.Time
 	joinedAt   time.Time // see Member; zero: not seen
 	released   uint64    // see Member
@@ -58,6 +76,26 @@ type note struct {
 	opaque     bool      // the gateway cannot write an assignment for it
 
 	limits map[string]int32 // the partition counts to which its assignments as a leader were limited; never changed
+
+	session    time.Duration // see Member
+	joining    int           // its joins that wait at the home
+	round      *round        // nil: its next join is for Kafka
+	prompted   bool          // the gateway has made it join again
+	handedBack bool          // the gateway has answered its last JoinGroup from round
+	commits    *commitTimes  // only of Committers; Members.mu guards it
+}
+
+// rejoin notes a join that leads to the home's assignment.
+func (n *note) rejoin() {
+	n.released, n.emptied = 0, false
+	n.prompted, n.handedBack = false, false
+}
+
+func (n note) roundBytes() int {
+	if n.round == nil {
+		return 0
+	}
+	return cap(n.round.response)
 }
 
 func (n note) exists() bool { return !n.seenAt.IsZero() }
@@ -84,7 +122,10 @@ func (m *Members) Report(group string) (members []Member) {
 	defer m.mu.RUnlock()
 	for id, n := range m.groups[group] {
 		if age := time.Since(n.seenAt); age < memberMemory {
-			members = append(members, Member{ID: id, Released: n.released, Generation: n.generation, Age: age, Joined: n.sinceJoin()})
+			members = append(members, Member{
+				ID: id, Released: n.released, Generation: n.generation, Age: age, Joined: n.sinceJoin(),
+				Noted: time.Since(n.notedAt), Session: n.session, Slow: n.slow, Commits: n.commits.ages(),
+			})
 		}
 	}
 	return members
@@ -97,6 +138,26 @@ func (m *Members) get(k memberKey) note {
 		return *n
 	}
 	return note{}
+}
+
+// has reports whether a note of a group matches.
+func (m *Members) has(group string, matches func(*note) bool) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, n := range m.groups[group] {
+		if matches(n) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Members) endJoin(k memberKey) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if n := m.groups[k.group][k.id]; n != nil && n.joining > 0 {
+		n.joining--
+	}
 }
 
 // update notes a request of a member that its home knows.
@@ -116,12 +177,17 @@ func (m *Members) update(k memberKey, change func(*note)) {
 		if m.groups[k.group] == nil {
 			m.groups[strings.Clone(k.group)] = make(map[string]*note)
 		}
-		n = new(note)
+		n = &note{notedAt: now}
 		m.groups[k.group][strings.Clone(k.id)] = n
 		m.bytes += k.size()
 	}
 	n.seenAt = now
+	m.bytes -= n.roundBytes()
 	change(n)
+	if m.bytes+n.roundBytes() > maxNoteBytes {
+		n.round = nil
+	}
+	m.bytes += n.roundBytes()
 }
 
 func (m *Members) sweep(now time.Time) {
@@ -133,7 +199,7 @@ func (m *Members) sweep(now time.Time) {
 		for id, n := range members {
 			if now.Sub(n.seenAt) >= memberMemory {
 				delete(members, id)
-				m.bytes -= memberKey{group, id}.size()
+				m.bytes -= memberKey{group, id}.size() + n.roundBytes()
 			}
 		}
 		if len(members) == 0 {

@@ -27,7 +27,7 @@ const runningFor = 15 * time.Second
 // WhenIsolated returns the route for a daemon that has long had no leader, given its gateway's members of a group that the daemons take.
 // It would not learn of the end of a hand-over. And it must not start a group on Kafka that the others may run without a guard member.
 func (r Route) WhenIsolated(members []Member) Route {
-	if r.Revoke || r.Kafka && !slices.ContainsFunc(members, func(m Member) bool { return m.Age < runningFor }) {
+	if r.Revoke || r.Kafka && !slices.ContainsFunc(members, func(m Member) bool { return m.ID != Committers && m.Age < runningFor }) {
 		return Route{Unknown: true}
 	}
 	return r

@@ -28,6 +28,8 @@ type Keys struct {
 	ResumesAfter bool `json:"resumes_after,omitempty"`
 	// Spread bounds the processed records that come again if all partitions are read whole, with or without parked keys.
 	Spread int64 `json:"spread,omitempty"`
+	// ParksLeft says for how many further keys each topic with a parked key has lane numbers, at most.
+	ParksLeft map[string]int `json:"parks_left,omitempty"`
 	// Skipped and Copied count the records of keys skip.
 	Skipped int `json:"skipped,omitempty"`
 	Copied  int `json:"copied,omitempty"`
@@ -90,6 +92,8 @@ const (
 	Retry   KeyOp = "retry"
 	Skip    KeyOp = "skip"
 	Deliver KeyOp = "deliver"
+	// Take prepares a park: it makes the daemon the home of the group. It has no other field, and is repeated until it succeeds.
+	Take KeyOp = "take"
 )
 
 // KeyChange is an operator's change of one slot.
@@ -115,6 +119,7 @@ func ParseKeyChange(text string) (c KeyChange, err error) {
 		return c, fmt.Errorf("cannot parse the change: %.200s", err.Error())
 	}
 	switch {
+	case c == KeyChange{Op: Take}:
 	case c.Op != Park && c.Op != Retry && c.Op != Skip && c.Op != Deliver:
 		return c, errors.New("op must be park, retry, skip or deliver")
 	case !topicname.Legal(c.Topic) && c != KeyChange{Op: Retry}:

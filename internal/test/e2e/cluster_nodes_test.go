@@ -95,16 +95,16 @@ func TestGroupSettingsAreTheSameOnAll(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	c.start(1, 2, 3)
 	c.node(3).Kill()
-	c.node(3).set("--group.max.size", "7")
+	c.node(3).set("--group.keyrange.max.owners.per.partition", "7")
 	lab.Await(t, func(a *lab.Attempt) { // a daemon that finds no leader in time serves until it has found one
 		c.leader(1, 2)
 		require.Equal(t, exitFailed, c.node(3).launch().exit())
 		require.Empty(a, c.node(3).stdout())
 	})
-	c.node(3).failed("group.max.size is 7 on node 3 and 2147483647 on node ", "stop all daemons and start them anew")
+	c.node(3).failed("group.keyrange.max.owners.per.partition is 7 on node 3 and 32 on node ", "stop all daemons and start them anew")
 	for _, d := range c.nodes[:2] {
 		require.Equal(t, exitOK, d.terminate())
-		d.set("--group.max.size", "7")
+		d.set("--group.keyrange.max.owners.per.partition", "7")
 	}
 	c.start(1, 2, 3)
 	c.leader(1, 2, 3)
@@ -112,7 +112,7 @@ func TestGroupSettingsAreTheSameOnAll(t *testing.T) {
 	// The settings of those that died with the old value do not count either.
 	for _, d := range c.nodes {
 		d.Kill()
-		d.set("--group.max.size", "8")
+		d.set("--group.keyrange.max.owners.per.partition", "8")
 	}
 	c.start(1, 2, 3)
 	c.leader(1, 2, 3)
@@ -155,7 +155,7 @@ func TestAllDaemonsMoveAtOnce(t *testing.T) {
 		d.set(append(freePorts(t, 3).args(), "--raft-listen", fmt.Sprintf("127.0.0.1:%d", freePort(t)))...)
 	}
 	for _, d := range c.nodes {
-		d.set("--cluster", c.voters(1, 2, 3), "--group.max.size", "7")
+		d.set("--cluster", c.voters(1, 2, 3), "--group.keyrange.max.owners.per.partition", "7")
 	}
 	c.start(1, 2, 3)
 	c.awaitAdvertised([]int{1, 2, 3}, func(nodes []int) bool { return !slices.Contains(nodes, 0) })

@@ -1,0 +1,103 @@
+package homes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf16"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
+	"github.com/coordinatord/coordinatord/internal/position"
+)
+
+// inspect reads Kafka's offsets before the gateways' notes, so that these have the commits that it finds.
+func (r *runner) inspect(ctx context.Context, topics []string, result *home.Result) error {
+	in := &result.Inspection
+	in.At, in.Limits = time.Now(), r.cfg.Limits()
+	offsets, err := kadm.NewClient(r.client().Client).FetchOffsets(ctx, r.group)
+	if err != nil {
+		return fmt.Errorf("cannot read the group's offsets on Kafka: %w", err)
+	}
+	if err := r.cfg.Directory.RefreshTopics(ctx, offsets.Partitions().Topics(), nil); err != nil {
+		return fmt.Errorf("cannot look up the group's topics: %w", err)
+	}
+	members, err := r.queryMembers(ctx, r.group)
+	if err != nil {
+		return err
+	}
+	result.Sightings = members.sightings()
+	var ages map[uint8]time.Duration
+	if i := slices.IndexFunc(members.list, func(m transit.Member) bool { return m.ID == transit.Committers }); i >= 0 {
+		ages = members.list[i].Commits
+	}
+	for _, o := range offsets.Sorted() {
+		if o.Err != nil || o.At < 0 || position.Marked(o.At, &o.Metadata) || len(topics) > 0 && !slices.Contains(topics, o.Topic) {
+			continue
+		}
+		c := home.Commit{Partition: home.Partition{Topic: o.Topic, Number: o.Partition}, Offset: o.At, Metadata: len(utf16.Encode([]rune(o.Metadata)))}
+		id, _, _ := r.cfg.Directory.LookupName(o.Topic)
+		for _, name := range []string{o.Topic, ""} {
+			if age, ok := ages[transit.Bucket(name, id, o.Partition)]; ok && time.Since(c.Passed) > age {
+				c.Passed = time.Now().Add(-age)
+			}
+		}
+		in.Commits = append(in.Commits, c)
+	}
+	return nil
+}
+
+// checkTopics fails unless the guard member may commit offsets of the topics.
+func (r *runner) checkTopics(ctx context.Context, topics []string) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	rights, err := r.client().ListTopicRights(ctx, topics...)
+	if err == nil && len(rights.Unreadable) > 0 {
+		return errors.New("the daemon's user lacks " + rights.MissingACL())
+	}
+	return err
+}
+
+// isRefusal reports whether Kafka would answer the same request in the same way again.
+func isRefusal(err error) bool {
+	return slices.ContainsFunc([]error{kerr.GroupMaxSizeReached, kerr.InvalidSessionTimeout}, func(refusal error) bool { return errors.Is(err, refusal) })
+}
+
+// sessionsOf returns the session timeouts that Kafka has granted the members of a group, as far as the gateways remember them.
+func (c Config) sessionsOf(ctx context.Context, group string) (sessions []time.Duration) {
+	for _, m := range c.QueryMembers(ctx, []string{group})[group] {
+		if m.Session > 0 && !slices.Contains(sessions, m.Session) {
+			sessions = append(sessions, m.Session)
+		}
+	}
+	return sessions
+}
+
+// maxJoinDelay bounds the guess of the brokers' initial rebalance delay.
+const maxJoinDelay = 5 * time.Minute
+
+// timeoutOf adds the brokers' initial rebalance delay to the time for the join of an empty group.
+func (r *runner) timeoutOf(a *home.Action) time.Duration {
+	if a.Op != home.Join || len(a.Remove) > 0 {
+		return a.Timeout
+	}
+	if delay, known := r.cfg.Directory.GroupSettings().InitialDelay(); known {
+		return a.Timeout + delay
+	}
+	return a.Timeout + r.joinDelay
+}
+
+// join also guesses a delay that the brokers hide: it doubles the time after each timeout.
+func (r *runner) join(ctx context.Context, a *home.Action) error {
+	err := r.pool.Join(ctx, r.group, guardSpec(a.Spec), a.Remove)
+	if err != nil && ctx.Err() != nil {
+		r.joinDelay = min(2*r.joinDelay+a.Timeout, maxJoinDelay)
+	}
+	return err
+}
