@@ -135,9 +135,14 @@ func (m *Mirror) serveSyncs(ctx context.Context, requests ...syncRequest) {
 	}
 }
 
+// deletionWaits reports the error of a deletion in Kafka's group while that has a member, usually the guard member.
+func deletionWaits(err error) bool {
+	return errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.GroupSubscribedToTopic)
+}
+
 func (j *job) syncError() error {
 	switch {
-	case errors.Is(j.err, kerr.NonEmptyGroup), errors.Is(j.err, kerr.GroupSubscribedToTopic):
+	case deletionWaits(j.err):
 		return nil // the offsets are written, and the deletion has to wait for the guard member to leave
 	case j.err == nil && len(j.want) > 0 && !j.Link.Mirrored:
 		return ErrInUse

@@ -153,7 +153,7 @@ func (m *Mirror) reset() {
 // account records the result of a job.
 func (m *Mirror) account(j *job) {
 	group := zap.String("group", j.Name)
-	if membersChanged(j.err) || errors.Is(j.err, coordinator.ErrNotStored) { // it stays pending, so the delay shows if that lasts
+	if membersChanged(j.err) || deletionWaits(j.err) || errors.Is(j.err, coordinator.ErrNotStored) { // it stays pending, so the delay shows if that lasts
 		return
 	}
 	if j.err != nil {

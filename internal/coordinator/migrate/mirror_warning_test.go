@@ -5,15 +5,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 )
 
-func TestAJobThatADeletionOvertakesCausesNoWarning(t *testing.T) {
+func TestTheDeletionOfAGuardedGroupCausesNoWarning(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	m := &Mirror{Bridge: &Bridge{warnings: zap.New(core), metrics: newMetrics(prometheus.NewRegistry())}}
-	m.account(&job{LinkedGroup: &coordinator.LinkedGroup{Name: "g"}, err: coordinator.ErrNotStored})
+	for _, err := range []error{coordinator.ErrNotStored, kerr.GroupSubscribedToTopic, kerr.NonEmptyGroup} {
+		m.account(&job{LinkedGroup: &coordinator.LinkedGroup{Name: "g"}, err: err})
+	}
 	require.Zero(t, logs.Len())
 }
