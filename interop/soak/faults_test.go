@@ -111,6 +111,8 @@ func (i injection) slowElection() {
 }
 
 func (i injection) kafkaAway() {
+	i.guardLoss.Lock()
+	defer time.AfterFunc(aftermath, i.guardLoss.Unlock)
 	i.outages.begin()
 	defer i.outages.end()
 	for _, p := range i.proxies {

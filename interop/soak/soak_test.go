@@ -49,6 +49,8 @@ type run struct {
 	startedAt int64   // when all servers were up
 	faults    periods // each with its aftermath
 	outages   periods // the faults in which no group can work
+	// guardLoss is held while an outage may have ended the sessions of guard members, and by a rollback that must not meet that.
+	guardLoss sync.Mutex
 }
 
 func TestSoak(t *testing.T) {

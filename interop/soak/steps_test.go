@@ -149,6 +149,11 @@ func (g *group) moveIn() {
 
 // rollBack keeps the pods on the daemon until the home is Kafka, as the guide says.
 func (g *group) rollBack() {
+	if g.exactlyOnce() {
+		g.run.guardLoss.Lock()
+		defer g.run.guardLoss.Unlock()
+	}
+	began := now()
 	g.history.atHome.end()
 	g.side = kafka
 	g.start()
@@ -157,17 +162,26 @@ func (g *group) rollBack() {
 		return
 	}
 	g.awaitHome()
+	g.excuseOverlap(began)
 	g.awaitWork(1)
 	g.stop(g.pods[0])
 	g.roll(len(g.pods) - 1)
 }
 
+// excuseOverlap allows repeats if a rollback has met an outage. A group goes on without its guard member, so both sides may have consumed.
+func (g *group) excuseOverlap(began int64) {
+	if g.run.outages.touches(began-aftermath.Microseconds(), now()) && !*control {
+		g.history.rewinds.beginAt(began)
+		g.history.rewinds.end()
+	}
+}
+
 // leaveParked ends a rollback that a parked key holds up while the group has members on the daemon. All records since the park repeat.
 func (g *group) leaveParked() {
-	time.Sleep(seconds(g.random, 5, 15))
 	g.endPark()
 	g.history.rewinds.begin()
 	defer g.history.rewinds.end()
+	time.Sleep(seconds(g.random, 5, 15))
 	g.resize(1)
 	g.awaitWork(1)
 }

@@ -24,11 +24,14 @@ type periods struct {
 }
 
 // begin opens a span, unless one is open.
-func (p *periods) begin() {
+func (p *periods) begin() { p.beginAt(now()) }
+
+// beginAt is begin for an instant after the last span.
+func (p *periods) beginAt(from int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(p.spans); n == 0 || p.spans[n-1].To != open {
-		p.spans = append(p.spans, oracle.Span{From: now(), To: open})
+		p.spans = append(p.spans, oracle.Span{From: from, To: open})
 	}
 }
 
