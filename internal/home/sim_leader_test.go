@@ -124,7 +124,7 @@ func (l *leader) perform() (r Result) {
 		return Result{Outcome: Denied}
 	}
 	switch l.action.Op {
-	case Wait, Stop, Probe:
+	case Wait, Stop, Probe, Secure, FindPins, EndPins:
 	case Store:
 		if l.record.Epoch != l.decided.Epoch {
 			return Result{Outcome: Failed}
