@@ -132,7 +132,7 @@ func toJSON(rec Record) any {
 		j := jsonPartition{Frontier: hex.EncodeToString(p.Frontier.Append(nil)), Owners: hex.EncodeToString(p.Owners.Append(nil))}
 		j.Topic, j.ID, j.Partition, j.Drains, j.LowSince, j.PlainAt = p.Topic, p.ID, p.Partition, p.Drains, p.LowSince, p.PlainAt
 		j.Lanes, j.Commits = p.Lanes, p.Commits
-		j.Parks, j.ReplayEnd = p.Parks, p.ReplayEnd
+		j.Parks, j.Rewound = p.Parks, p.Rewound
 		out.Shared.Partitions = append(out.Shared.Partitions, j)
 	}
 	return out

@@ -60,7 +60,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 	case ChangeAdvance, ChangeMerge, ChangeMergeRange, ChangeVerify, ChangeCommitStart, ChangeTransactional:
 		st.applyLaneChange(im, p, c, now)
 	case ChangeReplay:
-		p.ReplayEnd = max(p.ReplayEnd, c.Position.Offset)
+		p.addRewound(Rewound{c.Range, c.Until, c.Position.Offset})
 	case ChangeSplitEmpty:
 		im.splitEmpty(p, c)
 	case ChangeOpenUncommitted:

@@ -55,7 +55,7 @@ const ChangeMergeRange ChangeKind = 21
 // ChangeTransactional sets [LaneImage.Transactional] of a split partition.
 const ChangeTransactional ChangeKind = 26
 
-// ChangeReplay raises [PartitionImage.ReplayEnd] to Position.
+// ChangeReplay adds the offsets of Range from Until to Position to [PartitionImage.Rewound].
 const ChangeReplay ChangeKind = 29
 
 // known reports whether this release has a kind of change.
@@ -156,7 +156,7 @@ type PartitionImage struct {
 	Lanes     *LaneImage         // nil: the partition is not split
 	Commits   []LaneCommit       // of lanes with metadata or a negative offset; not overlapping
 	Parks     []Park             `json:",omitempty"` // ascending by slot; nil: none
-	ReplayEnd int64              `json:",omitempty"` // the highest offset from which a consumer has rewound it; 0: none
+	Rewound   []Rewound          `json:",omitempty"` // oldest first; replaced, never changed
 }
 
 // RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions that have several steps, lanes or parks,

@@ -33,7 +33,7 @@ func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 		p := &PartitionImage{
 			Topic: o.Topic.Name, ID: from.ID, Partition: from.Partition,
 			Frontier: from.Frontier.Clone(), LowSince: from.LowSince, PlainAt: max(from.PlainAt, -1), Parks: slices.Clone(from.Parks),
-			ReplayEnd: from.ReplayEnd,
+			Rewound: from.Rewound,
 		}
 		if from.Lanes != nil && from.Lanes.valid() {
 			p.Lanes = &LaneImage{Starts: slices.Clone(from.Lanes.Starts), Verified: from.Lanes.Verified, Transactional: from.Lanes.Transactional}

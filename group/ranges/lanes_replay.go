@@ -1,6 +1,9 @@
 package ranges
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -9,14 +12,15 @@ import (
 // the replay. So it is dropped until the member sends another one.
 
 // predatesRewind reports whether an entry is an old one of a map of offsets, which the group had reached. A new leader knows no previous
-// offsets, and takes for old any in a map's first commit that a replay has yet to reach.
+// offsets, so for a map's first commit it asks the image.
 func (pc *plainCommit) predatesRewind(e *plainEntry) bool {
 	_, hasFormer := pc.former[e.partKey]
 	if pc.mb.sent == nil {
-		return hasFormer && e.pi != nil && e.low < e.Offset && e.Offset <= e.pi.ReplayEnd
+		return hasFormer && e.pi != nil && e.low < e.Offset && e.pi.WasRewound(e.slots, e.Offset)
 	}
 	last := pc.mb.sent[e.laneKey]
-	return last.passed && last.offset == e.Offset && (last.dropped || hasFormer)
+	inMap := hasFormer || last.dropped && last.request == pc.mb.wideCommits // one late commit of a former number is no map
+	return last.passed && last.offset == e.Offset && inMap
 }
 
 // skipsReplay reports whether an entry has a returning number's offset from before a rewind. The replay may also end at that very offset.
@@ -26,8 +30,16 @@ func (pc *plainCommit) skipsReplay(e *plainEntry) bool {
 		return false
 	}
 	reading := pc.g.Observed.Reading(e.pi, e.slots)
-	return reading.Last < e.Offset || pc.g.Now-reading.GrantedAt < pc.mb.Rebalance
+	return reading.Last < e.Offset || pc.g.Now-reading.GrantedAt < pc.mb.Rebalance && !pc.explainsOutput(e)
 }
+
+// explainsOutput reports whether an entry is the only one of a transaction that moves its number forward. Any output is then that of its
+// records, and would be published twice if the entry were dropped.
+func (pc *plainCommit) explainsOutput(e *plainEntry) bool {
+	return pc.inTxn && !pc.mb.transactsIdly && !slices.ContainsFunc(pc.entries, func(o plainEntry) bool { return o.laneKey != e.laneKey && o.advances() })
+}
+
+func (e plainEntry) advances() bool { return e.held && e.Offset > e.low }
 
 // noteRewind marks the offsets that an entry takes back, for this leader and for the next, if its topic has lanes.
 func (pc *plainCommit) noteRewind(e *plainEntry) {
@@ -38,18 +50,44 @@ func (pc *plainCommit) noteRewind(e *plainEntry) {
 	if _, advanced := g.advancedFrom(e.partKey, e.slots, e.Offset); advanced {
 		return
 	}
-	for _, mb := range g.Members {
-		for key, sent := range mb.sent { // the order is not seen
-			if key.partKey == e.partKey && !key.slots.Overlap(e.slots).Empty() && e.Offset < sent.offset && sent.offset <= e.low {
+	for _, r := range pc.takeBack(e) {
+		if g.Config.AllKnowPositions() && !slices.Contains(e.pi.Rewound, r) {
+			change := changeOf(image.ChangeReplay, e.partKey, r.Range, 0, 0)
+			change.Until, change.Position = r.From, keyrange.Position{Offset: r.To, LeaderEpoch: keyrange.NoLeaderEpoch}
+			g.logChanges = append(g.logChanges, change)
+			pc.beginsReplay = true
+		}
+	}
+}
+
+// takeBack marks and returns the offsets of other numbers and members that a rewinding entry takes back. A member that has not committed
+// under this leader may have any.
+func (pc *plainCommit) takeBack(e *plainEntry) (all []image.Rewound) {
+	high, _ := e.pi.Frontier.High(e.slots)
+	take := func(mb *member, key laneKey, offset int64) bool {
+		slots := key.slots.Overlap(e.slots)
+		if key.partKey != e.partKey || slots.Empty() || offset <= max(e.Offset, 0) || offset > high.Offset || mb == pc.mb && key == e.laneKey {
+			return false
+		}
+		all = append(all, image.Rewound{Range: slots, From: offset, To: offset})
+		return true
+	}
+	for _, o := range pc.entries {
+		take(pc.mb, o.laneKey, o.Offset)
+	}
+	for _, mb := range pc.g.Members {
+		if mb.plain && mb.sent == nil {
+			all = append(all, image.Rewound{Range: e.slots, From: max(e.Offset+1, 0), To: high.Offset})
+		}
+		for key, sent := range mb.sent { // the result is sorted
+			if take(mb, key, sent.offset) && sent.offset <= e.low {
 				sent.passed = true
 				mb.sent[key] = sent
 			}
 		}
 	}
-	if high, _ := e.pi.Frontier.High(e.slots); high.Offset > e.pi.ReplayEnd && g.Config.AllKnowPositions() {
-		change := changeOf(image.ChangeReplay, e.partKey, keyrange.Whole(), 0, 0)
-		change.Position = high
-		g.logChanges = append(g.logChanges, change)
-		pc.beginsReplay = true
-	}
+	slices.SortFunc(all, func(a, b image.Rewound) int {
+		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From), cmp.Compare(a.Range.Lo, b.Range.Lo), cmp.Compare(a.Range.Hi, b.Range.Hi))
+	})
+	return slices.Compact(all)
 }

@@ -103,3 +103,26 @@ func fetchedTo(offset int64) func(*event.Inspection) {
 		}
 	}
 }
+
+func TestProgressOfAReplayIsStoredAfterAnElection(t *testing.T) {
+	w, c, offsets := replayWorld(t)
+	c.app = &application{skips: skipsAll}
+	own := w.splitSilently()
+	w.Failover(true)
+	offsets[own] = 50
+	require.Equal(t, image.None, c.transact(offsets, image.TxnCommitted))
+	require.EqualValues(t, 50, w.committed(own))
+}
+
+func TestATransactionStoresAReplayThatEndsAtAnOldOffset(t *testing.T) {
+	for _, idly := range []bool{false, true} {
+		w, c, offsets := replayWorld(t)
+		if idly {
+			require.Equal(t, image.None, c.transact(offsets, image.TxnCommitted))
+		}
+		w.inspect = fetchedTo(int64(len(w.keys)))
+		own := w.splitSilently()
+		require.Equal(t, image.None, c.transact(offsets, image.TxnCommitted))
+		require.Equal(t, !idly, offsets[own] == w.committed(own), "a transaction without records proves nothing")
+	}
+}

@@ -51,6 +51,9 @@ type member struct {
 	sent     map[laneKey]sentOffset // of a plain member of a group with lanes
 	metadata string                 // of its last commit
 
+	wideCommits   uint32 // counts its commits of several numbers, each of which has the whole map if it keeps one
+	transactsIdly bool   // it has made a transaction without a new offset
+
 	// forfeited has the deleted topics that a cooperative plain member may still read. It is granted nothing of their names: a client
 	// that finds the same partition in its next assignment keeps its position, and would skip the start of the new topic.
 	forfeited     map[string]image.TopicID
