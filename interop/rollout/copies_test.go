@@ -23,7 +23,7 @@ func TestCopies(t *testing.T) {
 	app, replaying := plain(librdkafka, eager), application{library: franz, protocol: cooperative, earliest: true}
 	brisk := []string{"--mirror-interval=100ms"}
 	runRows(t, oneBroker, []row{
-		{story: "copy-exported", app: app, args: brisk, play: copyDeleted(exportCopy, kafka)},
+		{story: "copy-exported", app: app, args: brisk, play: copyDeleted(exportCopy, kafka), quick: true},
 		{story: "copy-exported-and-back", app: app, args: brisk, play: copyDeleted(exportCopy, daemon)},
 		{story: "copy-returned", app: app, args: brisk, play: copyDeleted(returnIdle, kafka)},
 		{story: "copy-imported", app: app, args: brisk, play: copyDeleted(importCopy, kafka)},
