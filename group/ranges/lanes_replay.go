@@ -16,7 +16,8 @@ import (
 func (pc *plainCommit) predatesRewind(e *plainEntry) bool {
 	_, hasFormer := pc.former[e.partKey]
 	if pc.mb.sent == nil {
-		return hasFormer && e.pi != nil && e.low < e.Offset && e.pi.WasRewound(e.slots, e.Offset)
+		return hasFormer && e.pi != nil && e.low < e.Offset && e.pi.WasRewound(e.slots, e.Offset) &&
+			(!pc.inTxn || slices.ContainsFunc(pc.entries, func(o plainEntry) bool { return o.held })) // else the output is a former number's
 	}
 	last := pc.mb.sent[e.laneKey]
 	inMap := hasFormer || last.dropped && last.request == pc.mb.wideCommits // one late commit of a former number is no map

@@ -126,3 +126,11 @@ func TestATransactionStoresAReplayThatEndsAtAnOldOffset(t *testing.T) {
 		require.Equal(t, !idly, offsets[own] == w.committed(own), "a transaction without records proves nothing")
 	}
 }
+
+func TestATransactionOfAnotherMembersLaneIsRefusedDuringAReplay(t *testing.T) {
+	w, c, offsets := replayWorld(t)
+	c.app = &application{skips: skipsAll}
+	own := w.splitSilently()
+	w.Failover(true)
+	require.Equal(t, image.IllegalGeneration, w.consumers[1].transact(map[int32]int64{own: offsets[own]}, image.TxnAborted))
+}
