@@ -232,6 +232,9 @@ func (c *composer) composeJoin(in *joining) bool {
 	switch {
 	case replaces != "":
 		c.endDrains(before)
+		if sm.Plain && !in.consumer && c.g.LaneClient(in.Client) != c.g.LaneClient(im.Members[old].Client) {
+			c.freeLanes(before)
+		}
 	case old >= 0:
 		c.rejoins = append(c.rejoins, rejoining{in, before})
 	}

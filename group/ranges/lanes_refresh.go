@@ -154,3 +154,15 @@ func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
 		}
 	}
 }
+
+// freeLanes takes the lanes from a static member that another client replaces, whose Metadata may lack them. It is granted them again once
+// it has refreshed that, so [Group.assumeRefreshed] holds for it too.
+func (c *composer) freeLanes(sm *image.RangeMember) {
+	for _, pi := range c.im.Ranges.Partitions {
+		for r := range pi.Cut() {
+			if w := pi.SoleOwner(r).Worker; pi.Lanes != nil && sm.Has(w) {
+				c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, keyOf(pi), r, w, 0))
+			}
+		}
+	}
+}

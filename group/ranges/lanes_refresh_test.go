@@ -85,3 +85,21 @@ func TestAParkCostsACooperativeMemberTwoRebalancesAlsoWithASlowBroker(t *testing
 		require.Equal(t, 2, w.joins-joins, "lookups take %v", lookupTime)
 	}
 }
+
+func TestAStaticMemberWithANewClientIDGetsOnlyLanesThatItKnows(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(1)
+	c := &plainConsumer{w: w, client: w.consumers[0].client, instance: new("i")}
+	w.consumers = append(w.consumers, c)
+	c.join()
+	w.run(15 * time.Second)
+	require.Equal(t, 2, w.working())
+	c.commit()
+	c.id, c.client.ID = "", "new"
+	c.join()
+	w.run(3 * laneStep)
+	w.Failover(true)
+	w.run(15 * time.Second)
+	require.Equal(t, 2, w.working())
+	require.Zero(t, w.finish())
+}

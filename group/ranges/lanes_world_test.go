@@ -65,6 +65,7 @@ type plainConsumer struct {
 	w          *laneWorld
 	client     image.Client
 	id         string
+	instance   *string
 	generation int32
 	waitsFor   event.ReqID
 	count      int32 // of partitions: it reads Metadata only before a join
@@ -215,7 +216,7 @@ func (c *plainConsumer) join() {
 		subscription.Owned = []image.PartitionSet{{Topic: "t", Partitions: c.owned}}
 	}
 	w.do(event.Join{
-		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
+		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, InstanceID: c.instance, Client: c.client, SessionTimeout: 45 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ProtocolType: "consumer", FreshID: fmt.Sprint(w.joins), Subscription: subscription,
 		Protocols: []image.Protocol{{Name: assignor, Metadata: grouptest.Subscription(0, w.topics...)}},
 	})
