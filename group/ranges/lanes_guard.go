@@ -20,6 +20,9 @@ import (
 // fetchPause is the longest time without a fetch in which a member still counts as fetching.
 const fetchPause = 15 * time.Second
 
+// regrantPatience is the least time for a first fetch, however long the member has left the lane unfetched before its rejoin.
+const regrantPatience = 5 * time.Second
+
 // guardState is the leader's part of a group's guard.
 type guardState struct {
 	guard    guard.Memory // runs ahead of the image
@@ -39,6 +42,29 @@ type split struct {
 	first     *keyrange.Range // the first lane that a commit has moved forward; nil: none
 	inherited bool            // it was split before this leader followed it, so first says nothing of the past
 	resumed   map[keyrange.Range]resumption
+	neglected map[keyrange.Range]neglect
+}
+
+// neglect is how long a member has left a lane's record at the offset next unfetched: under its present lease, and under earlier ones.
+type neglect struct {
+	owner            *member
+	lease            keyrange.Lease
+	next             int64
+	present, earlier time.Duration
+}
+
+// addNeglect takes the time for which a lane is unfetched under its present lease, and returns the sum for all leases of its member.
+func (s *split) addNeglect(h heldLane, idle time.Duration) time.Duration {
+	n, lease := s.neglected[h.Range], h.pi.SoleOwner(h.Range).Lease
+	switch {
+	case n.owner != h.owner || n.next != h.Next.Offset || h.owner.fetchedLanes:
+		n = neglect{owner: h.owner, next: h.Next.Offset}
+	case n.lease != lease:
+		n.earlier += n.present
+	}
+	n.lease, n.present = lease, idle
+	s.neglected[h.Range] = n
+	return n.earlier + n.present
 }
 
 // resumption is the first OffsetFetch for a lane under a lease.
@@ -107,7 +133,7 @@ func (g *Group) splitOf(pi *image.PartitionImage) *split {
 	s := l.splits[keyOf(pi)]
 	if s == nil {
 		bound, _ := pi.Frontier.High(keyrange.Whole())
-		s = &split{committed: bound.Offset, resumed: make(map[keyrange.Range]resumption)}
+		s = &split{committed: bound.Offset, resumed: make(map[keyrange.Range]resumption), neglected: make(map[keyrange.Range]neglect)}
 		l.splits[keyOf(pi)] = s
 	}
 	return s
@@ -235,6 +261,7 @@ func (g *Group) guardFacts() guard.Facts {
 func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionImage, w *watch) []heldLane {
 	s := g.splitOf(pi)
 	maps.DeleteFunc(s.resumed, func(r keyrange.Range, _ resumption) bool { return pi.LaneAt(r.Lo) != r })
+	maps.DeleteFunc(s.neglected, func(r keyrange.Range, _ neglect) bool { return pi.LaneAt(r.Lo) != r })
 	f.Lanes = max(f.Lanes, len(pi.Lanes.Starts))
 	if col := g.lanes.columns[keyOf(pi)]; col == nil || col.class.hasWorkers {
 		high, _ := pi.Frontier.High(keyrange.Whole())
@@ -263,8 +290,12 @@ func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionI
 // unfetched returns one lane for each member that has left any unfetched for guard.MinPatience. One that is losing its lanes has been
 // judged.
 func (g *Group) unfetched(held []heldLane) (out []guard.Unfetched) {
+	moved := slices.ContainsFunc(g.lanes.guard.Kept, func(k guard.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
 	for _, h := range held {
 		idle := g.unfetchedFor(h)
+		if sum := g.splitOf(h.pi).addNeglect(h, idle); moved && idle >= regrantPatience {
+			idle = sum // moving one member's lanes makes eager members rejoin, which must not begin their time anew
+		}
 		if idle < guard.MinPatience || h.owner.noLanes != "" || slices.ContainsFunc(out, func(u guard.Unfetched) bool { return u.Member == h.owner.ID }) {
 			continue
 		}
