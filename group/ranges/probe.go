@@ -146,6 +146,9 @@ func probeMembers(g *kind.Group, lanes []probe.Part) []probe.Member {
 		if len(lanes) == 0 {
 			continue
 		}
+		if profile := image.ProfileOf(mi.Protocols); profile != nil {
+			m.Away = profile.Away
+		}
 		topics := g.Image.TopicsOf(i)
 		m.Fit = !slices.ContainsFunc(lanes, func(l probe.Part) bool { return !slices.Contains(topics, l.Topic) })
 		if r != nil && r.ByID[m.ID] != nil {

@@ -62,6 +62,8 @@ type Member struct {
 	ID string
 	// Fit says that it can hold the lanes of the probe.
 	Fit bool
+	// Away says that it is a static member that has left, and keeps its lanes for a replacement.
+	Away bool
 	// Rebalancing says that it has yet to receive its present assignment.
 	Rebalancing bool
 	// Timeout is the longest time for which it can keep a revoked lane.

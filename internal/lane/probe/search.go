@@ -81,6 +81,7 @@ func (p *Probe) stepSearch(f *Facts) {
 		p.stepTrial(f)
 	case !isFit(f.member(p.holder)):
 		p.loseHolder()
+	case f.member(p.holder).Away: // it would seem to fail its next trial when its session ends
 	case p.state == Granting:
 		p.stepGranting()
 	default:

@@ -187,7 +187,7 @@ func (p *Probe) stepTrial(f *Facts) {
 	switch holder := f.member(p.holder); {
 	case len(t.pending) == 0:
 		p.pass(waited)
-		if isFit(holder) {
+		if isFit(holder) && !holder.Away {
 			p.nextTrial()
 		}
 	case t.escort != nil && t.escort.isCommitted():
