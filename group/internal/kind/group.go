@@ -42,8 +42,9 @@ type Group struct {
 	Commits guard.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }
 
-// MeterCommit takes a commit for [Group.Commits].
+// MeterCommit takes a commit for [Group.Commits] and [Group.Observed].
 func (g *Group) MeterCommit(c *event.Commit) {
+	g.Observed.Commits(c.MemberID)
 	if !g.Commits.Follows(c.MemberID, c.Generation, g.Now) {
 		return
 	}

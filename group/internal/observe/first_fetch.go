@@ -22,6 +22,8 @@ type firstFetches struct {
 	resumed   bool
 	after     *bool            // whether the latest member that began as expected did so after the committed offset; nil: none has
 	wholeSkip *PartitionOffset // the latest
+
+	committers map[string]bool // by member id; a commit shows a fetch that was not seen
 }
 
 // PartitionOffset is an offset of a partition.

@@ -25,6 +25,10 @@ func TestOnlyAMembersOffsetFetchCounts(t *testing.T) {
 			g.Told(st, im, asker, nil, 2)
 			in := g.Inspect(st, im, 3)
 			in.Holdings[0].Committed = 10
+			g.Commits("former owner")
+			g.Take(&in, 4)
+			require.Empty(t, g.Findings())
+			g.Commits("m")
 			g.Take(&in, 4)
 			require.Len(t, g.Findings(), findings, asker)
 		}
