@@ -89,12 +89,16 @@ func (im *Group) HasParks() bool {
 
 // Released reports whether a park has taken effect: no member can process or commit the slot's records.
 func (im *Group) Released(p *PartitionImage, k Park) bool {
-	if !im.IsRange() && len(im.Members) > 0 {
-		if subscribed := im.Subscribed(); subscribed.Unknown || subscribed.Has(p.Topic) {
-			return false
-		}
+	return !im.ReadsWhole(p.Topic) && p.FreeIn(k.Range()) && !im.Undecided(p.Topic, p.Partition, k.Range())
+}
+
+// ReadsWhole reports whether the members of a group that is no range group may read a topic, and so its parked records too.
+func (im *Group) ReadsWhole(topic string) bool {
+	if im.IsRange() || len(im.Members) == 0 {
+		return false
 	}
-	return p.FreeIn(k.Range()) && !im.Undecided(p.Topic, p.Partition, k.Range())
+	subscribed := im.Subscribed()
+	return subscribed.Unknown || subscribed.Has(topic)
 }
 
 // HasParks reports whether a partition, which may be nil, has a parked slot.

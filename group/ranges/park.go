@@ -112,7 +112,7 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 	}
 	waiting := make(map[uint32]int64, len(pi.Parks))
 	gap := g.resumeGap()
-	var losses []image.ParkChange
+	var losses, firsts []image.ParkChange
 	for _, k := range pi.Parks {
 		at := pi.Frontier.At(k.Slot).Offset
 		var found event.RangeBacklog
@@ -138,6 +138,8 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 			loss.Lost = 1
 			losses = append(losses, loss)
 			delete(waiting, k.Slot)
+		case k.Cause == image.ParkedWithJoined && !k.FirstKnown && k.Lost == 0 && found.Pending && next >= at+gap:
+			firsts = append(firsts, joinedParkAt(key, k.Slot, next))
 		case next > at && pi.Lanes == nil && !g.onlyConsumers() && g.logVerified(key, pi):
 			g.logChanges = append(g.logChanges, advanceOf(key, &found, found.Next))
 		}
@@ -150,6 +152,15 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 		}
 		noticePark(g.Group, c, why+"; it stays parked")
 	})
+	updateParks(g.Group, firsts, func(*image.ParkChange) {})
+}
+
+// joinedParkAt returns the change that stores the first waiting offset of a joined park. Its record may come long after the park.
+func joinedParkAt(key partKey, slot uint32, first int64) image.ParkChange {
+	c := parkChangeOf(image.OpPark, key, slot)
+	c.Cause = image.ParkedWithJoined
+	c.First, c.FirstKnown = first, true
+	return c
 }
 
 // running returns the ranges of a partition without the slots whose parks have taken effect.

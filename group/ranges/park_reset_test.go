@@ -86,3 +86,33 @@ func TestTheAdminClientOfKafkajsSparesParkedRecords(t *testing.T) {
 	w.requireWaiting(badKey)
 	require.Equal(t, to, w.image().Parked()[0].Ahead)
 }
+
+func TestATransactionWithoutAMemberPassesNoParkedRecord(t *testing.T) {
+	w := parkedWorld(t, 2)
+	w.keep(0)
+	tool, before := &plainConsumer{w: w, generation: -1}, w.Leader.Hash()
+	stage := func(offset int64) image.Code {
+		return w.stage(&event.TxnCommit{Commit: *tool.commitEvent(map[int32]int64{0: offset}), Txn: image.Txn{TransactionalID: "tool"}})
+	}
+	require.Equal(t, image.UnknownMemberID, stage(int64(len(w.keys))))
+	require.Equal(t, before, w.Leader.Hash())
+	require.Zero(t, stage(0))
+}
+
+func TestAJoinedParkStoresItsFirstWaitingOffset(t *testing.T) {
+	w := newTopicsWorld(t, "range", []subscribedTopic{{"a", topicCommitted, 2}, {"b", topicCommitted, 2}})
+	w.resize(2)
+	require.Zero(t, w.changePark(event.ChangePark{Op: image.OpPark, Topic: "a", Partition: 1, Slot: slotOf(badKey)}))
+	w.resize(2)
+	first := w.describe().Parked[1].Committed
+	w.search = func(b *event.Backlog) {
+		for i := range b.Ranges {
+			b.Ranges[i].Next.Offset, b.Ranges[i].Pending = b.Ranges[i].From, true
+		}
+	}
+	w.resize(2)
+	joined := w.describe().Parked[1]
+	require.Equal(t, image.ParkedWithJoined, joined.Cause)
+	require.True(t, joined.FirstKnown)
+	require.Equal(t, first, joined.First)
+}

@@ -64,3 +64,22 @@ func (r *Reign) SparingParks(from *image.OffsetCommit) *image.OffsetCommit {
 	}
 	return &c
 }
+
+// passesPark reports and logs whether a transaction without a member would pass parked records that no member reads. They cannot be spared:
+// the transaction may have their output, which a retry would publish again. The group may be nil.
+func (r *Reign) passesPark(im *image.Group, topics []image.OffsetTopic) bool {
+	for i := range topics {
+		t := &topics[i]
+		for _, at := range t.Partitions {
+			if lowest, passed := r.Durable.ParkedBelow(im, t, &at); passed && !im.ReadsWhole(t.Name) {
+				r.Notice(event.Notice{
+					Kind: event.ParkSpared, Group: im.Name, Generation: im.Generation, Count: 1,
+					Reason: fmt.Sprintf("%s-%d: records of parked keys wait from offset %d on, and a transaction without a member would pass them; "+
+						"retry or skip the keys first", t.Name, at.Partition, lowest),
+				})
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -31,6 +31,10 @@ func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 			return
 		}
 	}
+	if guard.Simple && r.passesPark(r.Durable.Group(c.Group), topics) {
+		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
+		return
+	}
 	commit := image.RangeCommit{Group: c.Group, Guard: guard, CommitTime: r.Wall, MaxSteps: max(1, r.Config.MaxSteps)}
 	for _, t := range topics {
 		partitions := make([]image.RangePartition, len(t.Partitions))
