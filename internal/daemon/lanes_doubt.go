@@ -2,10 +2,9 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -21,6 +20,8 @@ const (
 	// countsAfter is the time without a leader after which the daemon notes Kafka's partition counts, while it still can trust them.
 	countsAfter  = time.Second
 	doubtTimeout = 5 * time.Second
+	// recountInterval is how often it notes them otherwise, for a restart or a freeze. It is the default of metadata.max.age.ms.
+	recountInterval = 5 * time.Minute
 )
 
 // replica is the daemon as a [doubter] sees it.
@@ -29,21 +30,62 @@ type replica interface {
 	// catchUp reports whether the replica has applied all that was committed before the call.
 	catchUp(ctx context.Context) bool
 	storedCounts(d *lane.Doubt)
-	countsInKafka(ctx context.Context, d *lane.Doubt)
+	// countsInKafka returns the counts of the large topics without lanes.
+	countsInKafka(ctx context.Context) (counts []topicCount, ok bool)
+	saveCounts(counts []topicCount)
+	loadCounts() []topicCount
 }
 
 // doubter finds out when the lane tables of a cluster's daemon may be out of date: from its start, a freeze or the loss of its leader,
 // until it has caught up.
 type doubter struct {
 	replica replica
-	next    atomic.Pointer[lane.Doubt] // applies from its Since on, so a frozen daemon doubts as soon as it wakes
+	next    atomic.Pointer[lane.Doubt]   // applies from its Since on, so a frozen daemon doubts as soon as it wakes
+	counts  atomic.Pointer[[]topicCount] // Kafka's, from the last time at which the tables were trusted
 }
 
 func newDoubter(r replica) *doubter {
-	d, first := &doubter{replica: r}, &lane.Doubt{Since: time.Now()}
-	r.storedCounts(first)
-	d.next.Store(first)
+	d := &doubter{replica: r}
+	d.counts.Store(new(r.loadCounts()))
+	d.doubtFrom(time.Now())
 	return d
+}
+
+// doubtFrom sets the next doubt, with all counts that are known.
+func (d *doubter) doubtFrom(since time.Time) {
+	next := &lane.Doubt{Since: since}
+	for _, c := range *d.counts.Load() {
+		next.Know(c.Topic, c.ID, c.Partitions)
+	}
+	d.replica.storedCounts(next)
+	d.next.Store(next)
+}
+
+// recount notes Kafka's partition counts, and reports whether it could do so while the tables were trusted.
+func (d *doubter) recount(ctx context.Context) bool {
+	if d.Doubt() != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, doubtTimeout)
+	defer cancel()
+	counts, ok := d.replica.countsInKafka(ctx)
+	if !ok || d.Doubt() != nil {
+		return false
+	}
+	if before := d.counts.Swap(&counts); !slices.Equal(*before, counts) {
+		d.replica.saveCounts(counts)
+	}
+	return true
+}
+
+// keepCounting runs beside [doubter.run], which a slow broker must not delay.
+func (d *doubter) keepCounting(ctx context.Context) {
+	for pause := doubtTimeout; await.Sleep(ctx, pause); {
+		pause = doubtTimeout
+		if d.recount(ctx) {
+			pause = recountInterval
+		}
+	}
 }
 
 // Doubt implements gateway.LaneDoubter.
@@ -73,12 +115,8 @@ func (d *doubter) check(ctx context.Context, counted bool) bool {
 	if counted || since.Sub(now) > tablesTrustedFor-countsAfter {
 		return counted
 	}
-	next := &lane.Doubt{Since: since}
-	d.replica.storedCounts(next)
-	if trusted {
-		d.replica.countsInKafka(ctx, next)
-	}
-	d.next.Store(next)
+	d.recount(ctx)
+	d.doubtFrom(since)
 	return true
 }
 
@@ -89,6 +127,7 @@ func startDoubter(p *process) gateway.LaneDoubter {
 	}
 	d := newDoubter(ownReplica{p})
 	p.workers.Go(func() { d.run(p.ctx) })
+	p.workers.Go(func() { d.keepCounting(p.ctx) })
 	return d
 }
 
@@ -140,16 +179,4 @@ func (r ownReplica) storedCounts(d *lane.Doubt) {
 	r.p.loop.Load().ReadImage(func(st *image.State) {
 		st.Topics(func(name string, id image.TopicID, partitions int32) { d.Know(name, id, partitions) })
 	})
-}
-
-func (r ownReplica) countsInKafka(ctx context.Context, d *lane.Doubt) {
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.p.directory.Client())
-	if err != nil {
-		return // the stored counts remain
-	}
-	for i := range resp.Topics {
-		if t := &resp.Topics[i]; t.Topic != nil {
-			d.Know(*t.Topic, t.TopicID, int32(len(t.Partitions)))
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
@@ -14,14 +15,18 @@ import (
 type fakeReplica struct {
 	leader, caughtUp bool
 	inKafka          int32
+	saved            []topicCount
 }
 
 func (r *fakeReplica) hasLeader() bool              { return r.leader }
 func (r *fakeReplica) catchUp(context.Context) bool { return r.caughtUp }
 func (*fakeReplica) storedCounts(d *lane.Doubt)     { d.Know("stored", [16]byte{1}, 120) }
 
-func (r *fakeReplica) countsInKafka(_ context.Context, d *lane.Doubt) {
-	d.Know("t", [16]byte{2}, r.inKafka)
+func (r *fakeReplica) saveCounts(counts []topicCount) { r.saved = counts }
+func (r *fakeReplica) loadCounts() []topicCount       { return r.saved }
+
+func (r *fakeReplica) countsInKafka(context.Context) ([]topicCount, bool) {
+	return []topicCount{{"t", [16]byte{2}, r.inKafka}}, true
 }
 
 func TestADaemonDoubtsNewPartitionsUntilItHasCaughtUp(t *testing.T) {
@@ -65,7 +70,30 @@ func TestADaemonDoubtsNewPartitionsUntilItHasCaughtUp(t *testing.T) {
 		time.Sleep(time.Minute) // frozen
 		requireServed("t", 100)
 		run(time.Second)
-		requireServed("t", 100)
+		requireServed("t", 150)
 		requireServed("stored", 120)
+
+		r.caughtUp = true
+		run(time.Second)
+		require.True(t, d.recount(t.Context()))
+		r.leader, r.inKafka = false, 900
+		d = newDoubter(r) // restarted without a quorum
+		require.False(t, d.recount(t.Context()))
+		run(time.Minute)
+		requireServed("t", 700)
 	})
+}
+
+func TestPartitionCountsOutliveARestart(t *testing.T) {
+	r := ownReplica{&process{log: zap.NewNop(), saved: make(map[string][]byte)}}
+	r.p.cfg.DataDir = t.TempDir()
+	require.Empty(t, r.loadCounts())
+	counts := []topicCount{{"t", [16]byte{2}, 150}}
+	r.saveCounts(counts)
+	require.Equal(t, counts, r.loadCounts())
+	const topics = `"topics":[{"topic":"t","id":[2,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"partitions":150}]}`
+	for text, want := range map[string][]topicCount{`{"version":1,` + topics: counts, `{"version":2,` + topics: nil, `{"version":1,`: nil} {
+		r.p.saveCache(countsFile, []byte(text))
+		require.Equal(t, want, r.loadCounts(), text)
+	}
 }

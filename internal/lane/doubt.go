@@ -12,9 +12,12 @@ type Doubt struct {
 	ByID   map[[16]byte]int32
 }
 
+// MayBeDoubted reports whether a topic of so many partitions has a number that a lane could have.
+func MayBeDoubted(partitions int32) bool { return partitions > bases[0] }
+
 // Know adds a partition count to a Doubt that is not shared yet.
 func (d *Doubt) Know(topic string, id [16]byte, partitions int32) {
-	if partitions <= bases[0] {
+	if !MayBeDoubted(partitions) || partitions <= min(d.ByName[topic], d.ByID[id]) {
 		return
 	}
 	if d.ByName == nil {
