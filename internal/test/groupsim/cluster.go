@@ -171,6 +171,10 @@ func (w *world) apply(e *entry) image.Outcome {
 	}
 	if now := w.kind(); now != before {
 		w.count(before + " to " + now)
+		w.classicEpoch = 0
+		if u, ok := e.Record.(*image.ConsumerUpdate); ok && before == "classic" {
+			w.classicEpoch = u.TargetEpoch
+		}
 		if w.faultRate > 0 { // conversions are where faults hurt most
 			w.after(w.upTo(300*time.Millisecond), pick(w, w.elect, w.disturb, w.disturb))
 		}

@@ -136,7 +136,7 @@ func (w *world) unsettled() string {
 			return fmt.Sprintf("%s is consumed %.2f times", p, float64(consumed)/float64(p.slots.Size()))
 		}
 	}
-	if w.kind() == "consumer" {
+	if w.kind() == "consumer" && d.Generation != w.classicEpoch {
 		return w.unbalanced(d.Protocol == "range")
 	}
 	return ""

@@ -54,3 +54,8 @@ func TestNoMemberKeepsADeletedTopic(t *testing.T) {
 func TestAMemberThatNeverHeardOfADeletedTopicGetsItsSuccessor(t *testing.T) {
 	require.NoError(t, Consumers.Play(5000419, new(Stats), new(strings.Builder)))
 }
+
+// In this episode the member that converts a classic group replaces a static one, so the epoch stays, and with it an uneven assignment.
+func TestAConvertedGroupMayKeepTheClassicAssignment(t *testing.T) {
+	require.NoError(t, Consumers.Play(997660665002400, new(Stats), new(strings.Builder)))
+}

@@ -43,6 +43,9 @@ type world struct {
 	statics   map[string]*client // the newest of each instance id
 	app       *application       // nil unless the subject is Streams
 
+	// classicEpoch is the epoch at which a classic group last became a consumer group. As in Kafka, its target is the classic leader's.
+	classicEpoch int32
+
 	lastReq event.ReqID
 	pending map[event.ReqID]func(event.Result)
 }

@@ -253,6 +253,7 @@ func (w *world) config() group.Config {
 		cfg.Consumer.SessionTimeout = s.Session
 		cfg.Lanes = group.LaneConfig{Inspects: true, Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}
 		cfg.Lanes.Upgraded = func() bool { return w.now >= s.Lanes.UpgradedAt }
+		cfg.Positions = cfg.Lanes.Upgraded
 	}
 	return cfg
 }

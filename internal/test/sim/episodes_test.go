@@ -1,0 +1,23 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Each of these episodes needs a coincidence that a short run does not meet.
+func TestRareEpisodesOfLanes(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a new leader takes a repeated commit for a rewind":   14103010035660836314,
+		"a late commit follows the grant to a dead member":    11122511383853131882,
+		"several eager members never fetch a lane":            3287360536535657552,
+		"a static member leaves between two trials":           10876315875180928805,
+		"lanes end for members that commit their last record": 10237180400531992748,
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, failure := Play(WalkLanes(seed))
+			require.Nil(t, failure)
+		})
+	}
+}
