@@ -80,7 +80,7 @@ func (pc *plainCommit) takeBack(e *plainEntry) (all []image.Rewound) {
 		if mb.plain && mb.sent == nil {
 			all = append(all, image.Rewound{Range: e.slots, From: max(e.Offset+1, 0), To: high.Offset})
 		}
-		for key, sent := range mb.sent { // the result is sorted
+		for key, sent := range mb.sent { // the order is not seen: the result is sorted
 			if take(mb, key, sent.offset) && sent.offset <= e.low {
 				sent.passed = true
 				mb.sent[key] = sent
