@@ -177,10 +177,11 @@ func laneSetting(d dice) Setting {
 	return s
 }
 
-// RunLanes is [Run] for the worlds of lanes.
+// RunLanes is [Run] for the worlds of lanes. They are drawn blindly, so a run of all goes on, for up to three times the steps, until no
+// kind of event is rare.
 func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
 	total := &Stats{}
-	for n := uint64(1); total.Steps < steps; n++ {
+	for n := uint64(1); total.Steps < steps || profile == "" && total.Steps < 3*steps && total.RareOfLanes(steps) != nil; n++ {
 		if !isOfWorld(EpisodeSeed(seed, n), profile) {
 			continue
 		}

@@ -25,7 +25,7 @@ type suite struct {
 var (
 	ranges = &suite{"sim", sim.Profiles(), sim.Walk, sim.Run, func(s *sim.Stats, steps uint64) []sim.Event { return s.Rare(sim.Least(steps)) }}
 
-	withLanes = &suite{"sim KIND=lanes", sim.LaneProfiles(), sim.WalkLanes, sim.RunLanes, func(s *sim.Stats, _ uint64) []sim.Event { return s.RareOfLanes() }}
+	withLanes = &suite{"sim KIND=lanes", sim.LaneProfiles(), sim.WalkLanes, sim.RunLanes, (*sim.Stats).RareOfLanes}
 )
 
 func main() {
