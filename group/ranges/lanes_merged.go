@@ -22,7 +22,8 @@ const (
 // merged is the leader's state of a [guard.Merge].
 type merged struct {
 	offset  int64
-	lower   int64 // the owner's last commit below offset; 0: none
+	at      time.Duration // an earlier lookup has the fetches from before the split
+	lower   int64         // the owner's last commit below offset; 0: none
 	stalled bool
 }
 
@@ -33,7 +34,7 @@ func (g *Group) noteMerged(key partKey) {
 		return
 	}
 	offset := pi.Frontier.LowWatermark().Offset
-	l.merged[key] = &merged{offset: offset}
+	l.merged[key] = &merged{offset: offset, at: g.Now}
 	l.guard.Merged(guard.Merge{Topic: key.topic, ID: key.id, Partition: key.partition, Offset: offset})
 }
 
@@ -61,7 +62,7 @@ func (g *Group) followMerge(key partKey, m *merged) bool {
 	}
 	owner := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]
 	b, ok := g.lanes.watchOf(key).backlogs[keyrange.Whole()]
-	if owner == nil || !ok || g.isOld(&b) {
+	if owner == nil || !ok || g.isOld(&b) || b.askedAt < m.at {
 		return true
 	}
 	r := b.Reading

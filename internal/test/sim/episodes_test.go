@@ -14,6 +14,7 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"several eager members never fetch a lane":            3287360536535657552,
 		"a static member leaves between two trials":           10876315875180928805,
 		"lanes end for members that commit their last record": 10237180400531992748,
+		"a split and its merge fall between two lookups":      17091603266761308115,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, failure := Play(WalkLanes(seed))

@@ -173,7 +173,9 @@ rows:
 func (s *Stats) Rare(n uint64) []Event { return s.rare(0, Event(kinds), n) }
 
 // RareOfLanes returns the kinds of worlds with lanes that happened less than once for each 500,000 of so many steps.
-func (s *Stats) RareOfLanes(steps uint64) []Event { return s.rare(PartitionSplit, events, steps/500_000) }
+func (s *Stats) RareOfLanes(steps uint64) []Event {
+	return s.rare(PartitionSplit, events, steps/500_000)
+}
 
 func (s *Stats) rare(from, to Event, n uint64) []Event {
 	var rare []Event
