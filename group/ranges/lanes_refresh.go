@@ -140,17 +140,22 @@ func (mb *member) see(id image.TopicID, count int32) {
 	}
 }
 
-// assumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it.
+// assumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it. Its client's count may have risen
+// since its last refresh, so only the numbers that it holds are evidence.
 func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
 	if !sm.Plain || len(sm.Workers) == 0 || g.Durable.LaneChanges() == 0 {
 		return
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
-		for range pi.Owners.HeldBy(sm.Workers[0].Number) {
-			if table := g.Durable.LaneTable(pi.Topic); table != nil && pi.Lanes != nil {
-				mb.see(table.ID, table.CountOf(lane.Client(mb.Client)))
+		for held := range pi.Owners.HeldBy(sm.Workers[0].Number) {
+			for r := range pi.Cut() {
+				if pi.Lanes == nil || !held.Covers(r) {
+					continue
+				}
+				if number, ok := g.numberOf(keyOf(pi), r); ok {
+					mb.see(pi.ID, min(number+1, g.Durable.LaneTable(pi.Topic).CountOf(lane.Client(mb.Client))))
+				}
 			}
-			break
 		}
 	}
 }
