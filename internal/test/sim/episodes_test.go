@@ -15,6 +15,8 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a static member leaves between two trials":           10876315875180928805,
 		"lanes end for members that commit their last record": 10237180400531992748,
 		"a split and its merge fall between two lookups":      17091603266761308115,
+		"an election follows a rise of the partition count":   1758521900062439833,
+		"a hung static member misses a classic rebalance":     2490073071995517926,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, failure := Play(WalkLanes(seed))

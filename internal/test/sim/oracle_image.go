@@ -133,6 +133,15 @@ func (o *oracle) members() {
 		}
 	}
 	o.seen = now
+	if o.image == nil || o.active || o.image.Meta.Phase != image.PhaseCompleting {
+		return
+	}
+	for _, hung := range o.w.hanging() { // as in Kafka, a classic rebalance times out without a static member, and keeps it
+		if p := hung.h.p; p.plain && p.judged() && p.instance != nil && p.gen < o.image.Meta.Generation {
+			p.explain("a static member that has missed a rebalance goes on until it joins")
+			o.orphan(p, p.explained)
+		}
+	}
 }
 
 // removed explains what a process may do that was taken out of the group without its doing.
