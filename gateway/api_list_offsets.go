@@ -3,9 +3,11 @@ package gateway
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
@@ -19,6 +21,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
+	noteListOffsets(u.srv.cfg.Readers, h.ClientID, req)
 	var targets []offsetTarget
 	resolver := u.fetch.Resolver(h.ClientID)
 	for i := range req.Topics {
@@ -62,6 +65,18 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 		resp.Topics = append(resp.Topics, t)
 	}
 	return wire.Verdict{Resp: resp}, nil
+}
+
+// noteListOffsets keeps the evidence of a consumer's reset policy. notes may be nil.
+func noteListOffsets(notes *readers.Registry, clientID string, req *kmsg.ListOffsetsRequest) {
+	if notes == nil {
+		return
+	}
+	now := time.Now()
+	for _, t := range req.Topics {
+		other := slices.ContainsFunc(t.Partitions, func(p kmsg.ListOffsetsRequestTopicPartition) bool { return p.Timestamp != kafka.AtEarliest })
+		notes.NoteListOffsets(clientID, t.Topic, !other, now)
+	}
 }
 
 // offsetTarget is one partition of a ListOffsets request.

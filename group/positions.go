@@ -12,8 +12,6 @@ import (
 type revoker interface {
 	// Revokes reports whether a revocation is due or under way.
 	Revokes() bool
-	// NeedsNoPosition reports whether the lanes of a secured partition are better begun by the reset policy.
-	NeedsNoPosition(p *image.Position) bool
 }
 
 // fetchPositions gives a member the secured positions of the partitions and lanes that have no commit. Other clients see none.
@@ -25,7 +23,6 @@ func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []eve
 	if !slices.ContainsFunc(im.Members, func(mi image.MemberImage) bool { return mi.Client.ID == *clientID || mi.InstanceID != nil }) {
 		return
 	}
-	r, revokes := m.reader(im).(revoker)
 	for _, t := range topics {
 		table := m.image.LaneTable(t.Topic)
 		for i := range t.Partitions {
@@ -35,12 +32,11 @@ func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []eve
 				partition = l.Partition
 			}
 			_, committed := im.Committed(t.Topic, t.ID, partition)
-			at := im.Positions.Find(t.Topic, t.ID, partition)
-			if !at.Secured() || committed || p.Offset >= 0 || p.Code != image.None {
-				continue
-			}
-			if partition == p.Partition || !revokes || !r.NeedsNoPosition(at) {
+			if at := im.Positions.Find(t.Topic, t.ID, partition); at.Given() && !committed && p.Offset < 0 && p.Code == image.None {
 				p.Offset, p.LeaderEpoch = at.Resume, -1
+				if m.image.LaneGuard(im.Name).ResumesAfter { // that may have shown only since the position was secured
+					p.Offset = max(0, at.Start-1)
+				}
 			}
 		}
 	}

@@ -45,6 +45,8 @@ type Holding struct {
 	Version int16
 	// UnknownLibrary is a result: the daemon does not know the client library of some reader.
 	UnknownLibrary bool
+	// FromStart is a result, if FirstKnown: the first fetch was at the log start, and no ListOffsets has asked for another offset.
+	FromStart bool
 	// Gap is a result: the content of [Holding.GapOffsets].
 	Gap Gap
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
-const minPositionBytes = 23 // topic, id, partition, member, a flag, three numbers
+const minPositionBytes = 24 // topic, id, partition, member, two flags, three numbers
 
 var positionsSection = section{
 	tag:     1,
@@ -29,7 +29,7 @@ func appendPositions(dst []byte, ps *Positions) []byte {
 	for _, p := range ps.List {
 		dst = append(codec.AppendString(dst, p.Topic), p.ID[:]...)
 		dst = codec.AppendString(codec.AppendVarint(dst, int64(p.Partition)), p.Member)
-		dst = appendFlag(dst, p.Exact)
+		dst = appendFlag(appendFlag(dst, p.Exact), p.FromStart)
 		for _, n := range [...]int64{p.Start, p.Since, p.Resume} {
 			dst = codec.AppendVarint(dst, n)
 		}
@@ -41,7 +41,8 @@ func readPositions(r *reader) Positions {
 	ps := Positions{Awaited: r.Int32(), Until: r.Varint()}
 	for i := range r.Count(minPositionBytes) {
 		p := Position{
-			Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Member: r.Name(), Exact: r.flag(), Start: r.Varint(), Since: r.Varint(), Resume: r.Varint(),
+			Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Member: r.Name(), Exact: r.flag(), FromStart: r.flag(),
+			Start: r.Varint(), Since: r.Varint(), Resume: r.Varint(),
 		}
 		if i > 0 && ComparePositions(ps.List[i-1], p) >= 0 {
 			r.Fail(codec.ErrRange)

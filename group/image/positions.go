@@ -17,10 +17,16 @@ type Position struct {
 	Since     int64  // when it did, in Unix milliseconds
 	// Resume is the offset that members get from OffsetFetch during a revocation of the daemon's own; -1: the position is not secured.
 	Resume int64
+	// FromStart says that members without an offset begin at the log start. They are then given none: that skips no record, whereas a
+	// client that resumes after its offset would skip the one at Resume.
+	FromStart bool
 }
 
-// Secured reports whether members are to begin at Resume. p may be nil.
+// Secured reports whether a revocation cannot lose the position. p may be nil.
 func (p *Position) Secured() bool { return p != nil && p.Resume >= 0 }
+
+// Given reports whether members get Resume as their offset. p may be nil.
+func (p *Position) Given() bool { return p.Secured() && !p.FromStart }
 
 // ComparePositions orders positions by topic and partition.
 func ComparePositions(a, b Position) int {

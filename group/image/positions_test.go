@@ -13,7 +13,7 @@ func positionSamples(id TopicID, others map[string]Record) map[string]Record {
 	group := *others["group_image"].(*GroupImage)
 	group.Positions = &Positions{Awaited: 2, Until: 1_700_000_060_000, List: []Position{
 		{Topic: "orders", ID: id, Partition: 8, Start: 70, Exact: true, Since: 1_700_000_000_000, Resume: 69},
-		{Topic: "orders", ID: id, Partition: 9, Member: group.Meta.Members[0].MemberID, Start: 5, Resume: -1},
+		{Topic: "orders", ID: id, Partition: 9, Member: group.Meta.Members[0].MemberID, Start: 5, Resume: -1, FromStart: true},
 	}}
 	return map[string]Record{
 		"position_update": &PositionUpdate{Group: "g", HandOver: true, Positions: *group.Positions},

@@ -28,10 +28,16 @@ type securing struct {
 	reason   string // why revocations wait; empty: they do not
 	since    time.Duration
 	reported bool
+	waived   bool // a position was given up, and that was reported, since the group was last at rest
 }
 
 // noteRebalance takes a change for which Kafka would rebalance.
 func (s *securing) noteRebalance(now time.Duration) { s.owed, s.changedAt = true, now }
+
+// outwaited reports whether missing facts have had their time.
+func (s *securing) outwaited(now time.Duration) bool {
+	return s.waived || s.reason != "" && now >= s.since+factPatience
+}
 
 // excuses reports whether Kafka would make an eager member give up its partitions now. mb may be nil.
 func (s *securing) excuses(mb *member, now time.Duration) bool {
@@ -92,13 +98,6 @@ func (g *Group) Revokes() bool {
 	})
 }
 
-// NeedsNoPosition reports whether a partition was still empty at the last lookup, so that every reset policy begins its lanes at the
-// position, and no member has shown that it resumes at the offset that it is given. One that resumes after it would skip the first record.
-func (g *Group) NeedsNoPosition(p *image.Position) bool {
-	l := g.logs[partKey{p.Topic, p.ID, p.Partition}]
-	return l != nil && l.start == p.Resume && l.end == p.Resume && !g.Observed.ResumesAt()
-}
-
 func (mb *member) isDue() bool {
 	return mb.mustRevoke || mb.canAcquire || mb.hasReturning || mb.owes || mb.reminder.due
 }
@@ -111,6 +110,7 @@ func (g *Group) anticipateRevocations() {
 		return
 	}
 	g.securing.owed, g.securing.inherited = false, false
+	g.securing.waived = false
 	g.noteDoubt("")
 }
 
@@ -132,6 +132,7 @@ func (g *Group) secure(exposed []exposure) (result clearance, reason string) {
 	s, commits := &g.securing, g.hasAnyCommit()
 	urgent := g.revokesUrgently()
 	likeKafka, mayWait := !urgent && g.rebalancesLikeKafka(), !urgent && !g.mergesOrParks()
+	waived := !urgent && g.waivesDoubts()
 	var secured []image.Position
 	for _, e := range exposed {
 		rejoins := e.owner != nil && e.owner.joining > 0
@@ -142,6 +143,8 @@ func (g *Group) secure(exposed []exposure) (result clearance, reason string) {
 		case e.doubt == "":
 			secured = append(secured, e.Position)
 		case likeKafka || !e.atRisk || rejoins && !urgent:
+		case waived && (e.doubt == position.LongReplay || e.doubt == position.UnknownStart && s.outwaited(g.Now)):
+			g.reportUnsecured(&e)
 		case mayWait && !g.cannotWait(e.owner):
 			result, reason = max(result, inDoubt), e.doubt.Reason(e.Topic, e.Partition)
 		case e.lacksFacts() && !rejoins && (s.reason == "" || g.Now < s.since+factPatience):
@@ -162,6 +165,23 @@ func (g *Group) secure(exposed []exposure) (result clearance, reason string) {
 		result, reason = inDoubt, "waits until all daemons are upgraded, since a partition has no commit"
 	}
 	return result, reason
+}
+
+// waivesDoubts reports whether an operator has forced lanes on, or switched them off. That neither waits for a commit that may never come,
+// nor delivers the history of a topic.
+func (g *Group) waivesDoubts() bool {
+	return !g.Image.HasParks() && (g.LaneOptions(g.Name).Force || !g.LaneMode(g.Name).Enabled() && g.mergesOrParks())
+}
+
+func (g *Group) reportUnsecured(e *exposure) {
+	if g.securing.waived {
+		return
+	}
+	g.securing.waived = true
+	g.Notice(event.Notice{
+		Kind: event.LanesWarning, Group: g.Name, Generation: g.Generation,
+		Reason: partText(partKey{e.Topic, e.ID, e.Partition}) + " has no commit, and starts by auto.offset.reset in this rebalance: " + string(e.doubt),
+	})
 }
 
 func (e *exposure) lacksFacts() bool {
@@ -194,7 +214,7 @@ func (s *securing) notes() []string {
 	if s.reason == "" {
 		return nil
 	}
-	return []string{"the new assignment " + s.reason}
+	return []string{"the new assignment " + s.reason + "; lanes enable --force ends a wait for an unknown or old start"}
 }
 
 // revokesUrgently reports whether the group returns, falls back, is probed, or takes a parked key from its member.
@@ -267,7 +287,7 @@ func (g *Group) exposures() (all []exposure) {
 		}
 		evidence := position.Evidence{
 			Start: e.Start, Exact: e.Exact, Age: time.Duration(g.Wall-e.Since) * time.Millisecond,
-			MayResumeAfter: mayResumeAfter, TopicCommitted: committed[pi.Topic], LogStart: l.start, LogEnd: l.end,
+			FromStart: e.FromStart, MayResumeAfter: mayResumeAfter, TopicCommitted: committed[pi.Topic], LogStart: l.start, LogEnd: l.end,
 		}
 		e.Resume, e.doubt = evidence.Earliest()
 		e.Start = max(e.Start, e.Resume)
@@ -286,6 +306,7 @@ func (g *Group) exposureOf(pi *image.PartitionImage) exposure {
 	if pi.Lanes != nil { // it had no record for the group when it was split
 		return exposure{atRisk: true, Position: image.Position{
 			Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Start: pi.Frontier.LowWatermark().Offset, Exact: true, Since: pi.LowSince,
+			FromStart: g.BeginsAtStart(pi.Topic, pi.ID, pi.Partition),
 		}}
 	}
 	owner := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]

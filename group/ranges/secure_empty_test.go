@@ -1,21 +1,99 @@
 package ranges_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-func TestTheLanesOfAnEmptyPartitionGetNoPosition(t *testing.T) {
-	w := newLookWorld(t, application{onlyProgress: true, seek: func(number int32, committed int64) int64 {
-		if number > 0 {
-			require.Negative(t, committed, "a client that resumes after it would skip the first record")
+// With a position, a client that resumes after it would skip the first record. Without one, latest would skip those that have just arrived.
+func TestOnlyMembersThatBeginAtTheLogStartGetNoPosition(t *testing.T) {
+	for policy, want := range map[string]int64{"earliest": -1, "latest": 0} {
+		t.Run(policy, func(t *testing.T) {
+			var told []int64
+			w := newLookWorld(t, application{onlyProgress: true, seek: func(number int32, committed int64) int64 {
+				if number > 0 || len(told) > 0 {
+					told = append(told, committed)
+				}
+				return max(committed, 0)
+			}})
+			w.inspect = func(in *event.Inspection) {
+				w.answerInspection(in)
+				for i := range in.Holdings {
+					in.Holdings[i].FromStart = policy == "earliest"
+				}
+			}
+			w.rate = 0
+			w.batchTime = time.Second // members then commit only after records
+			w.grow(3, w.app)
+			require.Equal(t, 3, w.working())
+			require.Equal(t, []int64{want}, slices.Compact(slices.Clone(told)), "the split")
+
+			w.run(time.Minute)
+			w.Failover(true)
+			w.run(10 * time.Second)
+			split := len(told)
+			w.setMode(lane.Off)
+			w.run(time.Minute)
+			require.Equal(t, []int64{want}, slices.Compact(told[split:]), "a merge by a new leader")
+		})
+	}
+}
+
+func TestAClientThatHasResumedAfterItsCommitGetsTheOffsetBeforeItsPosition(t *testing.T) {
+	w := newQuietWorld(t, seeAll)
+	w.unordered = true // its commits are the usual ones, so it skips a record of the busy partition
+	seek := w.app.seek
+	w.app.seek = func(number int32, committed int64) int64 {
+		if committed > 0 {
+			committed++
 		}
-		return committed
-	}})
-	w.rate = 0
-	w.batchTime = time.Second // members then commit only after records
-	w.grow(3, w.app)
-	require.Equal(t, 3, w.working())
+		return seek(number, committed)
+	}
+	for _, c := range w.consumers {
+		c.silent = true
+	}
+	w.keep(0)
+	w.grow(1, w.app)
+	w.run(time.Minute)
+	require.True(t, w.Leader.Image().LaneGuard(w.group).ResumesAfter)
+	began := w.begun[len(w.begun)-1]
+	w.Failover(true)
+	w.run(10 * time.Second)
+	w.logOf("t", quietPartition)[1]++
+	w.begun = nil
+	w.park(0)
+	w.run(30 * time.Second)
+	w.requireResumedAt(began)
+}
+
+func TestForceOverridesADoubtWithoutAReplay(t *testing.T) {
+	w := newQuietWorld(t, missFirstFetch)
+	w.setSwitch(lane.On, lane.Options{Force: true})
+	w.burst(10_000)
+	w.run(40 * time.Second)
+	require.Equal(t, 1, w.describe().Lanes.Split, w.notes())
+	w.setMode(lane.Off)
+	w.run(3 * time.Minute)
+	require.Zero(t, w.describe().Lanes.Split, w.notes())
+	w.requireResumedAt(oldRecords + 1)
+}
+
+func TestAMergeDeliversNoHistoryForAnUnknownStart(t *testing.T) {
+	blind := false
+	w := newQuietWorld(t, func(h *event.Holding) { h.FirstKnown = h.FirstKnown && (!blind || h.Partition != quietPartition) })
+	blind = true
+	w.burst(10_000)
+	w.run(40 * time.Second)
+	require.Equal(t, 1, w.describe().Lanes.Split, w.notes())
+	w.begun = nil
+	w.setMode(lane.Off)
+	w.run(3 * time.Minute)
+	require.Zero(t, w.describe().Lanes.Split, w.notes())
+	require.NotContains(t, w.begun, int64(0))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator/homes"
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/fetch"
@@ -13,22 +14,35 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
-// startOffsets is the Starts of homes.Config.
+// startOffsets is the Starts of homes.Config. It omits the partitions that only namesakes may have fetched.
 func (p *process) startOffsets(ctx context.Context, q homes.StartQuery) ([]homes.Start, error) {
 	committed, logs, err := p.logsByCommit(ctx, q)
 	if err != nil || len(logs) == 0 {
 		return nil, err
 	}
+	namesakes, err := countNamesakes(ctx, p.loop.Load(), q)
+	if err != nil {
+		return nil, err
+	}
 	reads := p.readsOf(ctx, logs, q)
+	if q.Revoking > 0 && slices.ContainsFunc(reads, logReads.anyGoesOn) && await.Sleep(ctx, quietTime) {
+		reads = p.readsOf(ctx, logs, q)
+	}
 	mayResumeAfter := slices.ContainsFunc(reads, logReads.hasUnknownLibrary) && !p.hasCommitAtEnd(ctx, committed, q.Committed)
 	starts, committedTopics := make([]homes.Start, len(logs)), q.Committed.Topics()
 	p.watch.BoundsOf(ctx, logs, watch.Need{Since: time.Now(), Start: true}, func(i int, b watch.Bounds) {
-		s := reads[i].start(b)
-		s.Partition, s.TopicID = migrate.Partition{Topic: logs[i].Topic, Number: logs[i].Partition}, logs[i].TopicID
+		partition := migrate.Partition{Topic: logs[i].Topic, Number: logs[i].Partition}
+		own, foreign := reads[i].withoutNamesakes(namesakes[partition], q.Revoking)
+		if foreign && (b.Code != 0 || b.Start < b.High) { // in an empty log every reader begins at the same offset
+			return
+		}
+		s := own.start(b)
+		s.Partition, s.TopicID = partition, logs[i].TopicID
 		s.MayResumeAfter, s.TopicCommitted = mayResumeAfter, slices.Contains(committedTopics, s.Topic)
+		s.FromStart = s.Start >= 0 && s.Start <= s.LogStart && reads[i].fromStart(s.Start, q.HadPins)
 		starts[i] = s
 	})
-	return starts, ctx.Err()
+	return slices.DeleteFunc(starts, func(s homes.Start) bool { return s.Topic == "" }), ctx.Err()
 }
 
 // logsByCommit divides the partitions of the members' topics by whether the group has an offset. It omits views.
@@ -80,6 +94,7 @@ func (p *process) readsOf(ctx context.Context, logs []fetch.Log, q homes.StartQu
 		for _, reply := range replies {
 			for _, trace := range reply.Traces[i*len(clientIDs):][:len(clientIDs)] {
 				r.runs = append(r.runs, trace.Runs...)
+				r.listed.Add(trace.Listed)
 				r.partial = r.partial || trace.Covered < q.Within
 			}
 		}
@@ -90,11 +105,17 @@ func (p *process) readsOf(ctx context.Context, logs []fetch.Log, q homes.StartQu
 // logReads has the fetches of one partition under the members' client ids. Fetch names no group, so some may be another reader's.
 type logReads struct {
 	runs    []readers.Run
+	listed  readers.Listed
 	partial bool // the first fetch may be missing
 }
 
 func (r logReads) hasUnknownLibrary() bool {
 	return slices.ContainsFunc(r.runs, func(run readers.Run) bool { return run.UnknownLibrary })
+}
+
+// fromStart reports whether the members have chosen the log start. One that has not asked for it may have begun at a pin.
+func (r logReads) fromStart(first int64, hadPins bool) bool {
+	return !r.partial && r.listed.FromStart(first) && (r.listed.Start || !hadPins)
 }
 
 // start takes the lowest offset of all readers, which skips no record. If it may be another reader's, it could replay old ones, and is

@@ -66,6 +66,7 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 		}
 		h.Lowest, h.LowestKnown = r.Lowest, r.LowestKnown && !someGone
 		h.UnknownLibrary = r.UnknownLibrary
+		h.FromStart = r.Listed.FromStart(r.First)
 		h.Own, h.Version = r.Own, r.Version
 		if r.Ambiguous && h.Low.Offset >= 0 {
 			h.Gap = event.GapUnknown

@@ -24,6 +24,8 @@ type Evidence struct {
 	Age   time.Duration
 	// MayResumeAfter says that the client may take a committed offset for that of its last processed record.
 	MayResumeAfter bool
+	// FromStart says that the client begins at the log start by itself, and so will be given no offset.
+	FromStart bool
 	// TopicCommitted says that the group has a commit in another partition of the topic.
 	TopicCommitted bool
 	// The bounds of the log; LogStart is negative if they are not known.
@@ -52,7 +54,7 @@ func (e *Evidence) Earliest() (offset int64, doubt Doubt) {
 		return offset, UnknownLog
 	case !e.Exact && e.LogStart < e.LogEnd: // in an empty log every reader begins at the same offset
 		return offset, UnknownStart
-	case e.MayResumeAfter:
+	case e.MayResumeAfter && !e.FromStart:
 		return offset, UnknownLibrary
 	case !e.TopicCommitted && e.LogEnd-offset > maxReplayed && e.Age > maxReplayAge:
 		return offset, LongReplay

@@ -39,6 +39,9 @@ func TestPositions(t *testing.T) {
 		{"live-feed-returns", consumer, liveFeedReturns},
 		{"return-after-restart", cooperative, returnAfterRestart},
 		{"park-after-restart", eager, parkAfterRestart},
+		{"resumes-after", cooperative, resumesAfterInHandOvers},
+		{"paused", eager, pausedBesideANamesake},
+		{"first-commit", eager, firstCommitMeetsEndOfPin},
 	} {
 		r := row{story: c.story, app: plain(franz, c.protocol), quick: c.story == "namesake" || c.story == "live-feed"}
 		if !r.selected() {
@@ -65,6 +68,8 @@ func TestPositions(t *testing.T) {
 type quietGroup struct {
 	*testbed.Bed
 	name, protocol string
+	options        []kgo.Opt         // override those of the members
+	onClient       func(*kgo.Client) // sees each new client; may be nil
 
 	mu       sync.Mutex
 	end      int64   // of partition 1
@@ -108,7 +113,7 @@ func (g *quietGroup) start(bootstrap string) (stop func()) {
 	case consumer:
 		options = append(options, kgo.ServerSideBalancer())
 	}
-	return g.consume(options, func(r *kgo.Record) {
+	return g.consume(append(options, g.options...), func(r *kgo.Record) {
 		if r.Partition == 1 {
 			g.locked(func() { g.handled = append(g.handled, r.Offset) })
 		}
@@ -131,6 +136,9 @@ func (g *quietGroup) setOwned(owned bool) {
 func (g *quietGroup) consume(options []kgo.Opt, handle func(*kgo.Record)) (stop func()) {
 	client, err := kgo.NewClient(options...)
 	require.NoError(g.T, err)
+	if g.onClient != nil {
+		g.onClient(client)
+	}
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		for closed := false; !closed; {

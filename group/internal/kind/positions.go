@@ -63,7 +63,7 @@ func (g *Group) KeepsPositions() bool {
 func (g *Group) PositionOf(topic string, id image.TopicID, partition int32) image.Position {
 	seen := g.Observed.StartOf(topic, partition)
 	p := image.Position{
-		Topic: topic, ID: id, Partition: partition, Member: seen.Member, Resume: -1,
+		Topic: topic, ID: id, Partition: partition, Member: seen.Member, Resume: -1, FromStart: g.BeginsAtStart(topic, id, partition),
 		Start: seen.Offset, Exact: seen.Exact, Since: g.Wall - (g.Now - seen.GrantedAt).Milliseconds(),
 	}
 	if stored := g.Positions().Find(topic, id, partition); stored != nil && (!seen.Exact || stored.Start == p.Start) {
@@ -71,6 +71,15 @@ func (g *Group) PositionOf(topic string, id image.TopicID, partition int32) imag
 		p.Exact = p.Exact || stored.Exact
 	}
 	return p
+}
+
+// BeginsAtStart returns [image.Position.FromStart], as the present members have shown it, or else as it is stored.
+func (g *Group) BeginsAtStart(topic string, id image.TopicID, partition int32) bool {
+	if atStart, known := g.Observed.BeginsAtStart(topic); known {
+		return atStart
+	}
+	stored := g.Positions().Find(topic, id, partition)
+	return stored != nil && stored.FromStart
 }
 
 // TendPositions follows an inspection. It stores the starts of owners, which a later leader could not find out. Unless a revocation is
@@ -88,9 +97,18 @@ func (g *Group) TendPositions(in *event.Inspection, revoking bool) {
 		_, ok := g.Image.Committed(topic, id, partition)
 		return ok
 	}
-	next.List = slices.DeleteFunc(next.List, func(p image.Position) bool {
-		return hasCommit(p.Topic, p.ID, p.Partition) || atRest && g.Observed.HasBegun(p.Topic, p.Partition, steadyTime, g.Now)
-	})
+	next.List = nil
+	for _, p := range before.List {
+		p.FromStart = g.BeginsAtStart(p.Topic, p.ID, p.Partition)
+		switch {
+		case hasCommit(p.Topic, p.ID, p.Partition):
+		case !atRest || !g.Observed.HasBegun(p.Topic, p.Partition, steadyTime, g.Now):
+			next.Put(p)
+		case p.FromStart: // a later leader could not find that out either
+			p.Resume = -1
+			next.Put(p)
+		}
+	}
 	for i := range in.Holdings {
 		h := &in.Holdings[i]
 		if h.Number != h.Partition || hasCommit(h.Topic, h.ID, h.Partition) || next.Find(h.Topic, h.ID, h.Partition).Secured() {

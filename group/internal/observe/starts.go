@@ -64,6 +64,7 @@ type resumption struct{ at, after bool }
 
 // takeStart takes the facts of an inspection that positions depend on.
 func (g *Group) takeStart(h *holding, found *event.Holding) {
+	h.takePolicy(found)
 	if found.Own {
 		h.member.unknownLibrary = found.UnknownLibrary
 	}
@@ -81,5 +82,27 @@ func (g *Group) MayResumeAfter() bool {
 	return !g.resumes.at && (g.resumes.after || slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.unknownLibrary }))
 }
 
-// ResumesAt reports whether a member was seen to begin at its committed offset.
-func (g *Group) ResumesAt() bool { return g.resumes.at }
+// BeginsAtStart reports whether the members begin a topic at the log start if they get no offset. known is false if none has shown it.
+func (g *Group) BeginsAtStart(topic string) (atStart, known bool) {
+	for _, m := range g.members { // the order is not seen
+		fromStart, shown := m.fromStart[topic]
+		if shown && !fromStart {
+			return false, true
+		}
+		known = known || shown
+	}
+	return known, known
+}
+
+// takePolicy notes how a member has begun without an offset. One that has kept its partition may have kept its position too.
+func (h *holding) takePolicy(found *event.Holding) {
+	m := h.member
+	if h.judged || h.kept || !h.told || h.high >= 0 || !h.FirstKnown || !found.FirstKnown {
+		return
+	}
+	if m.fromStart == nil {
+		m.fromStart = make(map[string]bool)
+	}
+	before, shown := m.fromStart[h.topic]
+	m.fromStart[h.topic] = found.FromStart && (before || !shown)
+}

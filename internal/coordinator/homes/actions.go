@@ -71,9 +71,13 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.Secure:
 		err = r.secure(ctx, a.Spec, a.Members)
 	case home.FindPins:
-		err = r.findPins(ctx, record.Spec.Topics)
+		err = r.findPins(ctx)
 	case home.EndPins:
-		err = r.endPins(ctx, record.Spec.Topics, a.Members)
+		if len(a.Members) == 0 {
+			err = r.endPins(ctx, record.Spec.Topics)
+		} else {
+			err = r.endPinsInUse(ctx, record.Spec.Topics)
+		}
 	case home.Write:
 		err = r.mirror.Sync(ctx, r.group)
 	}

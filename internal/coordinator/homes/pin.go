@@ -28,6 +28,11 @@ type StartQuery struct {
 	// Within is the time in which the members got their partitions. Unseen says that some got them earlier.
 	Within time.Duration
 	Unseen bool
+	// HadPins says that members may have begun at the pins of an earlier hand-over.
+	HadPins bool
+	Group   string
+	// Revoking is the age of the revocation, which is complete; 0: it has not begun.
+	Revoking time.Duration
 }
 
 // Start answers a [StartQuery] for one partition.
@@ -42,7 +47,7 @@ type Start struct {
 func (s *Start) secured() (image.Position, position.Doubt) {
 	offset, doubt := s.Earliest()
 	return image.Position{
-		Topic: s.Topic, ID: s.TopicID, Partition: s.Number, Resume: offset,
+		Topic: s.Topic, ID: s.TopicID, Partition: s.Number, Resume: offset, FromStart: s.FromStart,
 		Start: max(s.Start, offset), Exact: s.Exact || doubt == "", Since: time.Now().Add(-s.Age).UnixMilli(),
 	}, doubt
 }
@@ -53,7 +58,7 @@ func (r *runner) secure(ctx context.Context, spec home.Spec, members []string) e
 	if err != nil {
 		return err
 	}
-	q := StartQuery{Spec: spec, Committed: committed}
+	q := StartQuery{Group: r.group, Spec: spec, Committed: committed, HadPins: len(r.loop.Home(r.group).Spec.Topics) > 0}
 	q.Within, q.Unseen = r.longestStay(ctx, members)
 	starts, err := r.cfg.Starts(ctx, q)
 	if err != nil || len(starts) == 0 {
@@ -66,6 +71,7 @@ func (r *runner) secure(ctx context.Context, spec home.Spec, members []string) e
 	for _, s := range starts {
 		if pin, ok := pins[s.Partition]; ok {
 			s.Start, s.Exact = pin.At, true
+			s.FromStart = false
 		}
 		p, doubt := s.secured()
 		if doubt != "" {
@@ -145,7 +151,7 @@ func (r *runner) carryPositions(ctx context.Context, old home.Record, next home.
 func (r *runner) pin(ctx context.Context, record home.Record) error {
 	stored, _ := r.positions()
 	if record.Phase == home.TakingOver {
-		if err := r.endPins(ctx, record.Spec.Topics, nil); err != nil {
+		if err := r.endPins(ctx, record.Spec.Topics); err != nil {
 			return err
 		}
 	} else if stored.Awaited == 0 && !r.revoked {
@@ -155,7 +161,10 @@ func (r *runner) pin(ctx context.Context, record home.Record) error {
 	if err != nil {
 		return err
 	}
-	starts, err := r.cfg.Starts(ctx, StartQuery{Spec: record.Spec, Committed: committed, Within: time.Since(time.UnixMilli(record.Since))})
+	starts, err := r.cfg.Starts(ctx, StartQuery{
+		Group: r.group, Spec: record.Spec, Committed: committed, Within: time.Since(time.UnixMilli(record.Since)),
+		Revoking: max(1, time.Since(time.UnixMilli(int64(record.Epoch)))),
+	})
 	if err != nil {
 		return err
 	}
@@ -164,7 +173,8 @@ func (r *runner) pin(ctx context.Context, record home.Record) error {
 	ps := image.Positions{Awaited: stored.Awaited}
 	for _, s := range starts {
 		known := stored.Find(s.Topic, s.TopicID, s.Number)
-		if known != nil {
+		s.FromStart = known != nil && known.FromStart // they may have begun at a secured position
+		if known != nil && (known.Exact || !s.Exact) {
 			s.Start, s.Exact = known.Start, known.Exact
 			s.Age = time.Since(time.UnixMilli(known.Since))
 		}

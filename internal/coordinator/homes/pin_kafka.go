@@ -1,12 +1,14 @@
 package homes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
@@ -15,16 +17,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/home"
+	kafkapins "github.com/coordinatord/coordinatord/internal/kafka/pins"
 	"github.com/coordinatord/coordinatord/internal/position"
 )
 
 // Kafka has only commits. So a secured position goes there as a pin: a commit that its metadata marks, and that the offset -1 ends.
 
-const (
-	pinTimeout = 5 * time.Second
-	// maxRebalances bounds the search for the generation of a member that no gateway sees.
-	maxRebalances = 16
-)
+const pinTimeout = 5 * time.Second
 
 func isEager(s home.Spec) bool {
 	return !s.Consumer && slices.ContainsFunc(s.Assignors, func(name string) bool { return !consumerproto.IsCooperative(name) })
@@ -33,7 +32,7 @@ func isEager(s home.Spec) bool {
 func offsetsOf(ps image.Positions, metadata func(offset int64) string) migrate.Offsets {
 	offsets := make(migrate.Offsets)
 	for _, p := range ps.List {
-		if p.Secured() {
+		if p.Given() {
 			offsets[migrate.Partition{Topic: p.Topic, Number: p.Partition}] = migrate.Offset{At: p.Resume, LeaderEpoch: -1, TopicID: p.ID, Metadata: metadata(p.Resume)}
 		}
 	}
@@ -62,7 +61,7 @@ func (r *runner) pinAtKafka(ctx context.Context) error {
 	if len(pins) == 0 {
 		return nil
 	}
-	return r.commitAsMember(ctx, nil, func() (migrate.Offsets, error) {
+	return r.commitAsMember(ctx, func() (migrate.Offsets, error) {
 		committed, _, err := r.client().Positions(ctx, r.group, pins.Topics())
 		maps.DeleteFunc(pins, func(p migrate.Partition, _ migrate.Offset) bool { _, ok := committed[p]; return ok })
 		return pins, err
@@ -70,32 +69,58 @@ func (r *runner) pinAtKafka(ctx context.Context) error {
 }
 
 // findPins returns errPending if Kafka's group has pins.
-func (r *runner) findPins(ctx context.Context, topics []string) error {
-	_, pins, err := r.client().Positions(ctx, r.group, topics)
+func (r *runner) findPins(ctx context.Context) error {
+	pins, err := kafkapins.List(ctx, r.client().Client, r.group)
 	if err == nil && len(pins) > 0 {
 		return errPending
 	}
 	return err
 }
 
-// endPins removes the pins of Kafka's group. Kafka has no conditional commit, so those of a running group with commits stay, and the error is
-// errPending: its next commit could be overwritten, and replaces the pin anyway.
-func (r *runner) endPins(ctx context.Context, topics, members []string) error {
-	return r.commitAsMember(ctx, members, func() (migrate.Offsets, error) {
-		committed, pins, err := r.client().Positions(ctx, r.group, topics)
-		if err == nil && len(members) > 0 && len(pins) > 0 && len(committed) > 0 {
-			return nil, errPending
-		}
-		for p, pin := range pins {
-			pins[p] = migrate.Offset{At: -1, LeaderEpoch: -1, TopicID: pin.TopicID}
-		}
-		return pins, err
-	})
+// endPins removes the pins of a group that is empty on Kafka, or that the guard member holds. Kafka refuses that once a member has joined.
+func (r *runner) endPins(ctx context.Context, topics []string) error {
+	_, pins, err := r.client().Positions(ctx, r.group, topics)
+	if err != nil || len(pins) == 0 {
+		return err
+	}
+	for p, pin := range pins {
+		pins[p] = migrate.Offset{At: -1, LeaderEpoch: -1, TopicID: pin.TopicID}
+	}
+	if guard, held := r.pool.Identity(r.group); held {
+		return r.client().CommitAs(ctx, r.group, guard, pins)
+	}
+	partitions := make(kadm.TopicsSet)
+	for p := range pins {
+		partitions.Add(p.Topic, p.Number)
+	}
+	// A deletion needs another ACL, but leaves no entry that could confuse tools.
+	if deleted, err := kadm.NewClient(r.client().Client).DeleteOffsets(ctx, r.group, partitions); cmp.Or(err, deleted.Error()) == nil {
+		return nil
+	}
+	return r.client().Commit(ctx, r.group, pins)
+}
+
+// endPinsInUse is endPins for a running group. If that has commits, its next ones will replace the pins, and the error is errPending.
+func (r *runner) endPinsInUse(ctx context.Context, topics []string) error {
+	if err := r.findPins(ctx); !errors.Is(err, errPending) {
+		return err
+	}
+	committed, _, err := r.client().Positions(ctx, r.group, topics)
+	if err != nil || len(committed) > 0 {
+		return cmp.Or(err, errPending)
+	}
+	err = kafkapins.End(ctx, r.client().Client, r.group)
+	if err != nil && !errors.Is(err, kafkapins.ErrCommitted) && !r.pinsReported {
+		r.pinsReported = true
+		r.cfg.Logger.Warn("cannot end the pins of a running group yet; until then its rebalances on Kafka repeat records",
+			zap.String("group", r.group), zap.String("transactional_id", kafkapins.TransactionalID(r.group)), zap.Error(err))
+	}
+	return err
 }
 
 // commitAsMember tries each sender that Kafka may accept. It reads the offsets just before each attempt, since members may commit too.
-func (r *runner) commitAsMember(ctx context.Context, members []string, read func() (migrate.Offsets, error)) (err error) {
-	for _, sender := range r.senders(ctx, members) {
+func (r *runner) commitAsMember(ctx context.Context, read func() (migrate.Offsets, error)) (err error) {
+	for _, sender := range r.senders(ctx) {
 		var offsets migrate.Offsets
 		if offsets, err = read(); err != nil || len(offsets) == 0 {
 			return err
@@ -108,22 +133,14 @@ func (r *runner) commitAsMember(ctx context.Context, members []string, read func
 	return err
 }
 
-// senders lists the identities that Kafka's group may have, given its members if they are known.
-func (r *runner) senders(ctx context.Context, members []string) (senders []guardmember.Identity) {
+// senders lists the identities that Kafka's group may have.
+func (r *runner) senders(ctx context.Context) []guardmember.Identity {
 	if guard, held := r.pool.Identity(r.group); held {
-		r.generation = guard.Generation
-		return append(senders, guard)
+		return []guardmember.Identity{guard}
 	}
-	if len(members) == 0 {
-		senders = append(senders, guardmember.Identity{Generation: -1})
-	}
+	senders := []guardmember.Identity{{Generation: -1}}
 	for _, m := range r.cfg.QueryMembers(ctx, []string{r.group})[r.group] {
-		if len(members) == 0 || slices.Contains(members, m.ID) {
-			senders = append(senders, guardmember.Identity{MemberID: m.ID, Generation: m.Generation})
-		}
-	}
-	for i := int32(0); len(members) > 0 && i <= maxRebalances; i++ { // DescribeGroups does not tell the generation
-		senders = append(senders, guardmember.Identity{MemberID: members[0], Generation: r.generation + i})
+		senders = append(senders, guardmember.Identity{MemberID: m.ID, Generation: m.Generation})
 	}
 	return senders
 }

@@ -25,8 +25,8 @@ type runner struct {
 	own     home.Group
 	version groupVersion // of own
 
-	revoked    bool  // the last return began with members
-	generation int32 // of the guard member, at its last pin
+	revoked      bool // the last return began with members
+	pinsReported bool // a failure to end pins was logged
 }
 
 // published is the part of a machine's state that requests need.

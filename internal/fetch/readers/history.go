@@ -57,6 +57,7 @@ type Trace struct {
 	Runs []Run `json:"runs,omitempty"`
 	// Covered is for how long the daemon has missed or dropped no request, apart from histories that have expired.
 	Covered time.Duration `json:"covered"`
+	Listed  Listed        `json:"listed,omitzero"`
 }
 
 // Run describes the requests of one connection for one number.
@@ -189,6 +190,7 @@ func (tr *Trace) add(q *TraceQuery, run runState, closed bool, now time.Time) {
 
 func (r *Registry) trace(q *TraceQuery, now time.Time) Trace {
 	tr, open := r.traceClosed(q, now)
+	tr.Listed = r.listings.within(q, now)
 	for _, t := range open {
 		t.conn.mu.Lock()
 		if p := t.partitions[q.Number]; p != nil {

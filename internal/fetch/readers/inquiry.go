@@ -89,6 +89,8 @@ type Reading struct {
 	LowestKnown bool
 	// UnknownLibrary is that of any [Run] that may be its own.
 	UnknownLibrary bool
+	// Listed has the ListOffsets requests under its client id.
+	Listed Listed
 	// Ambiguous says that a reply took too long to tell whether a fetch preceded the grant. A quicker one may make First known.
 	Ambiguous bool
 	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
@@ -109,6 +111,7 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 			continue
 		}
 		trace := &reply.Traces[index]
+		a.Listed.Add(trace.Listed)
 		a.Idle = min(a.Idle, trace.Covered, reply.Sent.Sub(g.At))
 		a.partial = a.partial || trace.Covered < reply.Received.Sub(g.At)
 		for _, run := range trace.Runs {
@@ -123,6 +126,9 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 	a.Own = a.open >= max(1, holders)
 	died := a.closed > 0 && holders <= 1 // a member in a crash loop may never be seen alive
 	a.FirstKnown = (a.Own || died) && a.prompt && !a.doubt && !a.partial
+	if a.FirstKnown && g.Low < 0 && (holders > 1 || a.open > 1) { // without a commit, nothing tells its start from another reader's
+		a.FirstKnown = slices.Min(a.firsts) == slices.Max(a.firsts)
+	}
 	if a.Own && a.early && !a.partial && !a.FirstKnown {
 		a.Lowest, a.LowestKnown = a.lowest, true
 	}
@@ -183,7 +189,7 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	case run.Resumed.Age <= surelySince && run.Resumed.Offset < a.Low: // at a higher offset it may be a retry
 		first = run.Resumed
 	case a.Low < 0 && run.First.Offset == run.Last.Offset && run.Resumed.Offset == run.Last.Offset: // it has never asked for another
-		first = run.Last
+		first = run.First
 	case a.Held && run.Last.Age <= surelySince && (a.expects(run.Last.Offset) || surelySince >= heldDoubt):
 		first = run.Last
 	default:

@@ -58,13 +58,19 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 		play func(r *grantRig, old *Conn)
 		want int64
 	}{
-		"at the commit":     {func(r *grantRig, _ *Conn) { r.connect(100, 150, 20) }, 100},
-		"beyond it":         {func(r *grantRig, _ *Conn) { r.connect(500, 600) }, 500},
-		"a reconnect":       {func(r *grantRig, _ *Conn) { r.connect(100).Close(); r.connect(150) }, 100},
-		"a rewind":          {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 40, 200) }, 40},
-		"an old position":   {func(r *grantRig, old *Conn) { r.now = r.now.Add(resumeAfter); r.fetchFrom(old, host, 90, 200) }, 90},
-		"a quiet log":       {func(r *grantRig, old *Conn) { r.uncommitted = true; r.fetchFrom(old, host, 90, 90) }, 90},
-		"a log read again":  {func(r *grantRig, old *Conn) { r.uncommitted = true; r.fetchFrom(old, host, 0, 90) }, unknown},
+		"at the commit":    {func(r *grantRig, _ *Conn) { r.connect(100, 150, 20) }, 100},
+		"beyond it":        {func(r *grantRig, _ *Conn) { r.connect(500, 600) }, 500},
+		"a reconnect":      {func(r *grantRig, _ *Conn) { r.connect(100).Close(); r.connect(150) }, 100},
+		"a rewind":         {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 40, 200) }, 40},
+		"an old position":  {func(r *grantRig, old *Conn) { r.now = r.now.Add(resumeAfter); r.fetchFrom(old, host, 90, 200) }, 90},
+		"a quiet log":      {func(r *grantRig, old *Conn) { r.uncommitted = true; r.fetchFrom(old, host, 90, 90) }, 90},
+		"a log read again": {func(r *grantRig, old *Conn) { r.uncommitted = true; r.fetchFrom(old, host, 0, 90) }, unknown},
+		"a long quiet log": {func(r *grantRig, old *Conn) {
+			r.uncommitted = true
+			r.now = r.now.Add(2 * historyLinger)
+			r.fetchFrom(old, host, 90)
+		}, 90},
+		"two policies":      {func(r *grantRig, _ *Conn) { r.uncommitted = true; r.connect(0); r.connect(500) }, unknown},
 		"a retry":           {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 100, 200, 150) }, unknown},
 		"an old connection": {func(r *grantRig, old *Conn) { r.fetchFrom(old, host, 100).Close(); r.connect(150) }, unknown},
 		"another reader":    {func(r *grantRig, _ *Conn) { r.connect(0); r.connect(101) }, 101},

@@ -66,8 +66,9 @@ type Fetch struct {
 
 // Registry has the notes of one gateway. The zero value is empty. It is safe for concurrent use.
 type Registry struct {
-	notes  atomic.Int64
-	access accessNotes
+	notes    atomic.Int64
+	access   accessNotes
+	listings listings
 
 	mu     sync.Mutex                          // never taken before a connection's
 	topics map[string]map[*topicFetch]struct{} // by appendKey

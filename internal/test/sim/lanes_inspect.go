@@ -54,6 +54,7 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 			q.Served = h.next
 		}
 		q.First, q.FirstKnown = h.first, c.w.now-h.takenAt <= q.Age
+		q.FromStart = h.told < 0 && !c.w.ep.Setting.Lanes.Latest
 	}
 	if !q.Own {
 		c.fillClosed(group, p, q)

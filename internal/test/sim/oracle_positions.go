@@ -179,9 +179,6 @@ func (o *oracle) checkInLog(p *partition, offset, logStart int64, reader string)
 	}
 }
 
-// lookupAge bounds the age of the leader's knowledge of a split partition's log.
-const lookupAge = 3 * time.Second
-
 // checkStart judges where a consumer begins a number, given the offset that it was told.
 func (o *oracle) checkStart(h *numbered, told int64) {
 	w, p := o.w, h.means.part
@@ -198,10 +195,10 @@ func (o *oracle) checkStart(h *numbered, told int64) {
 	case passed >= 0 && p.cutWhen == 0:
 		w.fail("passed over: %s is told offset %d of %s, and offset %d was never processed", h.of, told, h.means, p.keys[passed].firstOpen())
 	case !w.ep.Setting.Lanes.Latest:
+	case told >= 0 && h.next > told && p.view.firstCommit == 0 && w.lanes.kafkaReassigns(begun):
+		h.means.skip(min(h.next, p.end())) // it resumes after a secured position, and on Kafka it would have begun at the log end
 	case told >= 0 && !h.means.isLane():
 		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
-	case told < 0 && h.means.isLane() && (p.start == p.end() || w.now-p.records[p.start].written < lookupAge):
-		// A known gap: the lanes of a log that was last seen empty get no position (docs/reference/uncommitted.md).
 	case told < 0 && begun > 0 && !w.lanes.kafkaReassigns(begun):
 		w.fail("reset again: %s begins %s at its end, past any record of the pause, and Kafka would not have rebalanced", h.of, h.means)
 	}
