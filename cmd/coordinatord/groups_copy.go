@@ -258,6 +258,7 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 		return migrate.Copied{Group: group, Partitions: []migrate.CopiedPartition{}}, err
 	}
 	export := *copier
+	export.Uneven = keys.Spread > 0
 	export.Allow = func(viewRepeats int64) (string, error) {
 		keys.Spread += viewRepeats
 		if len(keys.Keys) > 0 {

@@ -79,7 +79,7 @@ func (m *Machine) guarded() Action {
 		return m.enter(Returning, "the guard member cannot keep its session at Kafka")
 	case m.now.Before(m.retryAt):
 		return wait(guardPoll)
-	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested:
+	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Duplicates:
 		return m.enter(Returning, "it is empty")
 	case v.Guard.Contested && v.Own.Bound != "":
 		m.merging = time.Time{}
@@ -92,8 +92,14 @@ func (m *Machine) guarded() Action {
 		return m.mergeAndReturn(notSelected)
 	}
 	m.merging = time.Time{}
+	if v.Duplicates {
+		return m.stay(guardPoll, stoppedUneven)
+	}
 	return m.stay(guardPoll, "")
 }
+
+const stoppedUneven = "it commits in transactions and has stopped on uneven lanes, so a member at Kafka would wait; " +
+	"run a member on the daemon, or accept duplicates with coordinatord lanes disable --force"
 
 // unselected reports whether the operator wants a group back on Kafka, and it can go.
 func (m *Machine) unselected() bool {

@@ -24,6 +24,19 @@ func TestMergeDoesNotWaitForAStaticMemberThatHasMoved(t *testing.T) {
 	require.Equal(t, []string{"a"}, a.Remove)
 }
 
+func TestAnEmptyGroupStaysGuardedWhileKafkaWouldDuplicateItsOutput(t *testing.T) {
+	view := &View{Record: Record{Phase: Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true, Duplicates: true}
+	var m Machine
+	now := time.Unix(1, 0)
+	for ; now.Unix() < 3600; now = now.Add(time.Second) {
+		view.Guard = Guard{Held: true, Until: now.Add(time.Minute)}
+		require.NotEqual(t, Store, m.Next(now, view, new(Result)).Op)
+	}
+	require.Contains(t, m.Reason(), "--force")
+	view.Duplicates = false
+	require.Equal(t, Returning, m.Next(now, view, new(Result)).Record.Phase)
+}
+
 func TestOnlyUnevenLanesHoldUpAReturnWithoutLimit(t *testing.T) {
 	for _, members := range [][]Member{{{ID: "a"}}, nil} {
 		for outcome, returns := range map[Outcome]bool{OK: true, Pending: true, Uneven: false} {

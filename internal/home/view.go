@@ -12,6 +12,9 @@ type View struct {
 	Own      Group // the daemon's group; its members are those that may have an assignment
 	Stored   bool  // the daemon has the group
 	Joining  bool  // a member is on its way into the daemon's group
+	// Duplicates says that the daemon's group is empty, that a start on Kafka could repeat the output of its transactions, and that no
+	// operator has accepted that.
+	Duplicates bool
 }
 
 func (v *View) active() bool { return len(v.Own.Members) > 0 || v.Joining }
@@ -76,7 +79,7 @@ const (
 	Write                  // commit the daemon's offsets to Kafka, as the guard member if there is one
 	Secure                 // store the positions of Action.Members and Action.Spec, which are Kafka's; Failed while one is in doubt
 	FindPins               // Pending if Kafka's group has pins
-	EndPins                // remove them, in the name of one of Action.Members if there are any; Pending if that has to wait until it is empty
+	EndPins                // remove them, beside Action.Members if there are any; Pending if that has to wait until it is empty
 )
 
 // Action is the driver's next step.

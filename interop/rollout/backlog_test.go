@@ -26,6 +26,8 @@ func TestWaysBackFromABacklog(t *testing.T) {
 		{story: "backlog-stopped", app: plain, play: disableStopped},
 		{story: "backlog-deserted", app: plain, play: desert},
 		{story: "backlog-deserted", app: exact, play: desertTransactions, prepare: smallTransactions},
+		{story: "backlog-recreated", app: exact, play: recreateTransactions, prepare: smallTransactions},
+		{story: "backlog-exported", app: exact, play: exportTransactions, prepare: smallTransactions},
 	})
 }
 

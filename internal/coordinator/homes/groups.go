@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -104,6 +105,22 @@ func (d *Driver) ownGroup(im *image.Group) (g home.Group) {
 		userData = userData || consumerproto.HasUserData(m.Assignment)
 	}
 	return d.classify(g, im.ProtocolType, userData)
+}
+
+// wouldDuplicate returns [home.View.Duplicates] of a group, which may be nil. It runs on the loop.
+func wouldDuplicate(st *image.State, im *image.Group) bool {
+	if im == nil || len(im.Members) > 0 {
+		return false
+	}
+	if s := st.LaneSwitch(im.Name); s.Mode == lane.Off && !s.Level { // by force
+		return false
+	}
+	if l := st.Link(im.Name); l != nil && l.Terms.Claim == image.ClaimNone { // it was exported
+		return false
+	}
+	return slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
+		return pi.Lanes.Transactional && (pi.Spread() > 0 || len(im.Staged) > 0)
+	})
 }
 
 // joiningGroup returns the group that the sender of a join would form. It shares no memory with the request.

@@ -129,6 +129,7 @@ func (r *runner) observe() (v *home.View) {
 		v.Enabled = v.Enabled && st.App(r.group) == nil
 		im := st.Group(r.group)
 		v.Stored = im != nil
+		v.Duplicates = wouldDuplicate(st, im)
 		if im == nil {
 			r.own, r.version = home.Group{}, groupVersion{}
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {

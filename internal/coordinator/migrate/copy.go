@@ -30,6 +30,8 @@ type Copier struct {
 	Execute  bool // false: a dry run
 	// Allow, unless nil, gets a bound on the records that the folding of views repeats. It returns [Copied.Warning], or refuses the copy.
 	Allow func(viewRepeats int64) (warning string, err error)
+	// Uneven says that the daemon's group has uneven lanes, for which its guard member may stay until the copy is allowed.
+	Uneven bool
 }
 
 // CopierClientID returns a client id for the daemon's side of a [Copier], which must not be shown Kafka's offsets.
@@ -65,7 +67,9 @@ var ErrNoOffsets = errors.New("no committed offsets")
 // Copy copies one group. It refuses a group with members on either side. After an error it may be called again.
 func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	report := Copied{Group: group, Partitions: []CopiedPartition{}}
-	from, to := c.read(ctx, group)
+	from, to := c.read(ctx, group, !c.Uneven)
+	held := c.Uneven && to.Guarded
+	to.Guarded = to.Guarded && !held
 	if from.Err == nil && (!from.Exists || len(from.Offsets) == 0 && !from.HasMembers && !from.Guarded) {
 		return report, fmt.Errorf("%w on %s", ErrNoOffsets, c.From.Name)
 	}
@@ -96,18 +100,32 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	if err := c.addLag(ctx, &report, to.Offsets, offsets); err != nil || !c.Execute {
 		return report, err
 	}
+	first := offsets.Sorted()[0]
+	if held {
+		if err := c.releaseGuard(ctx, group, first.Topic, offsets[first].TopicID); err != nil {
+			return report, err
+		}
+	}
 	if err := c.To.Commit(ctx, group, offsets); err != nil {
 		return report, fmt.Errorf("cannot commit the offsets on %s: %w", c.To.Name, err)
 	}
 	if err := c.From.stopped(c.From.Read(ctx, group)[group]); err != nil {
 		return report, fmt.Errorf("the copy may be outdated: %w", err)
 	}
-	first := offsets.Sorted()[0]
 	if err := c.daemon().EndClaim(ctx, group, first.Topic, offsets[first].TopicID); err != nil {
 		return report, fmt.Errorf("the offsets are copied, but the command must be repeated: %w", err)
 	}
 	report.Copied = true
 	return report, nil
+}
+
+// releaseGuard makes the guard member of a stopped group leave, and waits for that. topic is one of the group's.
+func (c *Copier) releaseGuard(ctx context.Context, group, topic string, id image.TopicID) error {
+	if err := c.daemon().EndClaim(ctx, group, topic, id); err != nil {
+		return err
+	}
+	from, to := c.read(ctx, group, true)
+	return cmp.Or(c.From.stopped(from), c.To.stopped(to))
 }
 
 func (c *Copier) daemon() Side {
@@ -126,11 +144,11 @@ func (c *Copier) refuseScaled(ctx context.Context, group string) error {
 	return nil
 }
 
-// read returns both sides of a group. If the group has just stopped, it waits for the guard member to write the offsets and leave.
-func (c *Copier) read(ctx context.Context, group string) (from, to *Group) {
+// read returns both sides of a group. With awaitGuard it waits for the guard member of a stopped group to write the offsets and leave.
+func (c *Copier) read(ctx context.Context, group string, awaitGuard bool) (from, to *Group) {
 	for {
 		from, to = c.From.readStable(ctx, group), c.To.readStable(ctx, group)
-		if from.HasMembers || to.HasMembers || !from.Guarded && !to.Guarded || !await.Sleep(ctx, maxBackoff) {
+		if !awaitGuard || from.HasMembers || to.HasMembers || !from.Guarded && !to.Guarded || !await.Sleep(ctx, maxBackoff) {
 			return from, to
 		}
 	}
