@@ -23,8 +23,8 @@ type Adopter interface {
 	// Look stores those of Kafka's offsets that replace the daemon's. For a read it returns them instead, by topic and partition. It
 	// may keep the names, which are distinct. After an error the client has to retry.
 	Look(ctx context.Context, groups []string, use Use) (map[string][]image.OffsetTopic, error)
-	// EndClaim notes that an empty group is a copy of Kafka's. It is called even if Enabled is false, and may keep the name.
-	EndClaim(ctx context.Context, group string) error
+	// NoteCopy notes that an empty group has just been exported or imported. It is called even if Enabled is false, and may keep the name.
+	NoteCopy(ctx context.Context, group string) error
 }
 
 // ErrOnKafka means that the client has to look for the group's coordinator again, which is Kafka's.
@@ -104,7 +104,7 @@ func groupsOf(groups []string, msg kmsg.Request) ([]string, Use) {
 func (l *Loop) admit(r *Request, msg kmsg.Request, clientID string) bool {
 	if c, ok := msg.(*kmsg.OffsetCommitRequest); ok && c.MemberID == CopierMemberID && l.cfg.Adopter != nil {
 		code := image.UnknownMemberID
-		if l.cfg.Adopter.EndClaim(l.ctx, strings.Clone(c.Group)) != nil {
+		if l.cfg.Adopter.NoteCopy(l.ctx, strings.Clone(c.Group)) != nil {
 			code = image.CoordinatorLoadInProgress
 		}
 		l.refuse(r, code)

@@ -1,6 +1,7 @@
 package stuck
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -21,6 +22,14 @@ func TestWaysBackAfterRetention(t *testing.T) {
 		{story: "back-trimmed-export", app: cheap, play: trimmedBack(func(d *deployment, _ int64) {
 			d.bootstrap = d.Kafka.Bootstrap()
 			d.must("groups", "export", "--to", d.bootstrap, "--group", d.group, "--execute", "--force")
+		})},
+		{story: "back-trimmed-unused-export", app: cheap, play: trimmedBack(func(d *deployment, logStart int64) {
+			d.must("groups", "export", "--to", d.Kafka.Bootstrap(), "--group", d.group, "--execute", "--force")
+			waiting := d.waiting(badKey)
+			next := waiting[slices.IndexFunc(waiting, func(e *entry) bool { return e.Offset >= logStart })]
+			d.setFate(optional, next)
+			d.DeleteRecords(next.Offset + 1)
+			d.must("lanes", "disable", d.group, "--force")
 		})},
 		{story: "back-trimmed-mirror", app: cheap, prepare: mirrors, play: trimmedBack(func(d *deployment, logStart int64) {
 			d.bootstrap = d.Kafka.Bootstrap()

@@ -62,7 +62,7 @@ func planWithinClaim(own *coordinator.LinkedGroup, want Offsets, onKafka *Group,
 	return s
 }
 
-// EndClaim makes an empty group a copy of Kafka's, until a member joins it. It implements [coordinator.Adopter].
+// EndClaim makes an empty group a copy of Kafka's, until a member joins it.
 func (b *Bridge) EndClaim(ctx context.Context, group string) (err error) {
 	if !b.cfg.Adopts() && !b.cfg.Mirrors() {
 		return nil
@@ -88,7 +88,7 @@ func (b *Bridge) endClaimOnce(ctx context.Context, group string) error {
 	return b.link(ctx, next)
 }
 
-// EndClaim asks the daemon for [Bridge.EndClaim]. The request is a commit by a member that no group has. So it needs the rights of a
+// EndClaim asks the daemon for [Bridge.NoteCopy]. The request is a commit by a member that no group has. So it needs the rights of a
 // commit in topic, which must exist, and changes nothing at Kafka or at an older daemon.
 func (c Client) EndClaim(ctx context.Context, group, topic string, id image.TopicID) error {
 	sender := guardmember.Identity{MemberID: coordinator.CopierMemberID, Generation: math.MaxInt32}
