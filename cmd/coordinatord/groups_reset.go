@@ -146,7 +146,8 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	if err != nil {
 		return err
 	}
-	spared := noteSpared(moves, (&laneClient{&f.clientFlags, client}).parkedKeysForNote(ctx, group))
+	keys := (&laneClient{&f.clientFlags, client}).keysForNote(ctx, group)
+	spared := noteSpared(moves, keys.Keys)
 	if f.execute {
 		if err := commitMoves(ctx, admin, group, moves, spared); err != nil {
 			return err
@@ -168,6 +169,9 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	}
 	if spared > 0 {
 		fmt.Fprintln(a.stdout, prefixed("note: ", sparedText(spared)))
+	}
+	if note := unevenText(moves, keys.Spread); note != "" {
+		fmt.Fprintln(a.stdout, prefixed("note: ", note))
 	}
 	if !f.execute {
 		_, err = fmt.Fprintln(a.stdout, "Nothing has been changed; add --execute to apply.")

@@ -23,12 +23,16 @@ func (c *laneClient) parkedKeys(ctx context.Context, group string) (list lanecon
 	return list, err
 }
 
-// parkedKeysForNote is parkedKeys for a note, whose lack must not fail the command. It takes a third of --timeout at most.
 func (c *laneClient) parkedKeysForNote(ctx context.Context, group string) []laneconfig.ParkedKey {
+	return c.keysForNote(ctx, group).Keys
+}
+
+// keysForNote is parkedKeys for a note, whose lack must not fail the command. It takes a third of --timeout at most.
+func (c *laneClient) keysForNote(ctx context.Context, group string) laneconfig.Keys {
 	ctx, cancel := context.WithTimeout(ctx, c.flags.timeout/3)
 	defer cancel()
 	list, _ := c.parkedKeys(ctx, group) // the daemon spares them all the same, and logs that
-	return list.Keys
+	return list
 }
 
 // countSpared returns the number of a partition's parked keys that stay behind when it is moved to an offset.
@@ -66,4 +70,20 @@ func noteSpared(moves []move, keys []laneconfig.ParkedKey) (sum int) {
 		sum += m.SparedKeys
 	}
 	return sum
+}
+
+// unevenText warns that moves which are a replay for some keys may pass records of slower ones; "" if none can. spread is
+// [laneconfig.Keys.Spread].
+func unevenText(moves []move, spread int64) string {
+	var passed int64
+	for _, m := range moves {
+		if m.Current != nil && m.SparedKeys == 0 && m.New > *m.Current && m.New-*m.Current <= spread {
+			passed += m.New - *m.Current
+		}
+	}
+	if passed == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the group's keys are at different offsets, and CURRENT is the lowest: slower keys skip up to %s. "+
+		"A retried key that still has its own lane keeps its records, unless NEW is beyond all keys", plural(int(passed), "record"))
 }

@@ -116,3 +116,35 @@ func TestAJoinedParkStoresItsFirstWaitingOffset(t *testing.T) {
 	require.True(t, joined.FirstKnown)
 	require.Equal(t, first, joined.First)
 }
+
+func TestAReplaySparesARetriedKey(t *testing.T) {
+	for _, reset := range []func(*laneWorld, int64) image.Code{(*laneWorld).resetByAdmin, (*laneWorld).resetAtKafka} {
+		w := parkedWorld(t, 2)
+		w.keep(0)
+		w.retry(badKey)
+		to := len(w.keys) - 30
+		for range 2 {
+			require.Zero(t, reset(w, int64(to)))
+		}
+		clear(w.processed[to:])
+		w.requireWaiting(badKey)
+		w.requireRestorable()
+		w.add(1)
+		w.run(time.Minute)
+		require.Zero(t, w.finish())
+	}
+}
+
+func TestOtherResetsMoveARetriedKey(t *testing.T) {
+	for name, target := range map[string]func(*laneWorld) int64{
+		"beyond all keys": func(w *laneWorld) int64 { w.retry(badKey); return int64(len(w.keys)) },
+		"without lanes":   func(w *laneWorld) int64 { w.forceOff(); return w.firstWaiting() + 1 },
+	} {
+		w := parkedWorld(t, 2)
+		w.keep(0)
+		w.run(time.Second)
+		to := target(w)
+		require.Zero(t, w.resetByAdmin(to), name)
+		require.Equal(t, to, w.committed(0), name)
+	}
+}
