@@ -15,6 +15,10 @@ import (
 // release sets the step of a group that returns to Kafka, and reports its progress.
 func (m *Machine) release(ev event.Release) {
 	name := strings.Clone(ev.Group)
+	if m.staysSuspended(name, ev.Step) {
+		m.reign.Reply(ev.Req, event.ReleaseResult{WaitsFor: waitsForParks})
+		return
+	}
 	if before := m.reign.Releases[name]; before != nil && before.Returns && m.isAtKafka(name) {
 		before.Returns = false
 		m.reportDivided(m.image.Group(name))
