@@ -11,6 +11,7 @@ import (
 // followGrants shows a change of the image to the group's observer.
 func (m *Machine) followGrants(g *kind.Group) {
 	if m.reign.Config.Lanes.Inspects {
+		g.Observed.BeginAnew(g.Image != nil && g.Image.Ranges != nil && !m.reign.LaneMode(g.Name).Enabled())
 		g.Observed.Changed(m.image, g.Image, m.servesLanes(g.Name) || g.Image != nil && g.Image.Positions.AnySecured(), m.reign.Now)
 	}
 }

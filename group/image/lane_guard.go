@@ -47,7 +47,8 @@ func (st *State) trimLaneGuard(group string) {
 	if im != nil && len(im.Members) == 0 {
 		m.Emptied()
 	}
-	gone := im == nil || st.LaneMode(group) == lane.Off || m.IsZero()
+	undoes := st.LaneSwitch(group).Level && len(m.Undos) > 0
+	gone := im == nil || st.LaneMode(group) == lane.Off && !undoes || m.IsZero()
 	if gone {
 		delete(st.lanes.guards, group)
 	}

@@ -21,7 +21,7 @@ func (g *Group) collectFindings() {
 	g.findObserved() // it may add to the kept findings
 	g.findKept()
 	g.findRetries()
-	if l.mode.Enabled() && hasControlGroup(g.Group) {
+	if l.serves() && hasControlGroup(g.Group) {
 		g.find(electionFinding(g.Name))
 	}
 }
@@ -61,7 +61,7 @@ func (g *Group) keep(f lane.Finding) {
 // holder they would be merged at any cost.
 func (g *Group) findKept() {
 	l := g.lanes
-	if !l.mode.Enabled() && len(l.guard.Undos) == 0 {
+	if !l.serves() && len(l.guard.Undos) == 0 {
 		l.guard = guard.Memory{}
 		clear(l.splits)
 		clear(l.merged)

@@ -32,8 +32,14 @@ type levelling struct {
 	failures int           // revocations that have found the lanes apart
 	failedAt time.Duration // of the last one
 	tried    int64         // behind before the last one
-	// inexact says that the lanes which seem behind have processed the records at their commits. No offset then stands for all lanes.
+	// inexact says that no wait would level the lanes: those behind have processed the records at their commits, or none is ever fetched.
 	inexact bool
+	fetched bool // a member has fetched a lane
+
+	lift     *lift // nil: the holds are in force
+	lifts    int
+	stride   int64         // the most offsets by which a lane has advanced as it passed a lifted hold
+	patience time.Duration // how much longer the slowest lane may stand still before the next lift
 }
 
 // laggard is a lane that has yet to reach its hold.
@@ -46,11 +52,16 @@ type laggard struct {
 // serves reports whether members are admitted to lanes.
 func (l *laneState) serves() bool { return l.mode.Enabled() || l.levels }
 
-// beginLevelling sets the holds of a new merge. Lanes without a backlog would pass a hold at the foremost commit before it takes effect.
+// beginLevelling sets the holds of a new merge.
 func (g *Group) beginLevelling(m *merge, caughtUp bool) {
 	m.level = &levelling{movedAt: g.Now}
 	m.holds = make(map[partKey]int64)
 	m.revoking = !g.holdsLanes(m.keys)
+	g.setHolds(m, caughtUp)
+}
+
+// setHolds chooses the target. Lanes without a backlog would pass a hold at the foremost commit before it takes effect.
+func (g *Group) setHolds(m *merge, caughtUp bool) {
 	for _, key := range m.keys {
 		if caughtUp && g.hasLanes(key) {
 			m.holds[key] = g.lanes.watches[key].endSoon(g.Now + g.lookupTime(key))
@@ -61,16 +72,28 @@ func (g *Group) beginLevelling(m *merge, caughtUp bool) {
 // followLevelling renews the holds, follows the slowest lane, and begins the revocation when it is due.
 func (g *Group) followLevelling(m *merge, col *column) {
 	v := m.level
-	m.holdUntil = renewedUntil(g.Wall)
-	g.raiseHolds(m)
+	if v.lift != nil {
+		g.followLift(m, col, g.laggardsOf(m))
+	}
+	if v.lift == nil {
+		m.holdUntil = renewedUntil(g.Wall)
+		g.raiseHolds(m)
+	}
 	laggards := g.laggardsOf(m)
 	v.measure(laggards, m.holds, g.Now)
 	wasStalled := v.stalled
-	v.stalled = g.Now >= v.movedAt+stalledAfter+m.slack || g.isUnheld(m) && g.Now >= m.since+stalledAfter
+	v.stalled = g.Now >= v.movedAt+stalledAfter+m.slack || g.isUnheld(m) && g.Now >= m.since+stalledAfter || v.lifts > quickLifts
 	if v.stalled && !wasStalled {
 		g.Notice(event.NoticeOf(new(g.stallFinding(m)), g.Name, g.Generation))
 	}
-	if m.revoking || !g.heldLongEnough(m) {
+	if g.lanesAreIgnored(m, laggards) {
+		m.revoking, v.inexact = true, true
+		v.lift, v.movedAt = nil, g.Now
+	}
+	if v.lift == nil && g.liftIsDue(m) {
+		g.liftHolds(m)
+	}
+	if v.lift != nil || m.revoking || !g.heldLongEnough(m) {
 		return
 	}
 	v.inexact = len(laggards) > 0 && !slices.ContainsFunc(laggards, func(l laggard) bool { return !g.resumedAfterCommit(l) })
@@ -106,7 +129,7 @@ func (g *Group) resumedAfterCommit(l laggard) bool {
 	return w.hasRecordAtCommit(l.lane) && r.FirstKnown && r.First == l.offset+1 && !g.partitionOf(l.key).Lanes.Transactional
 }
 
-// raiseHolds follows the commits of records that a member had fetched before the hold. Nothing else moves a hold.
+// raiseHolds follows the commits of records that a member had fetched before the hold.
 func (g *Group) raiseHolds(m *merge) {
 	for _, key := range m.keys {
 		if !g.hasLanes(key) {
@@ -124,11 +147,8 @@ func (g *Group) laggardsOf(m *merge) (laggards []laggard) {
 		if !g.hasLanes(key) || g.showsLoss(key, g.logOf(key).start) {
 			continue
 		}
-		pi := g.partitionOf(key)
-		for r := range unparkedCut(pi) {
-			low, _ := pi.Frontier.Low(r)
-			b := g.lanes.watchOf(key).backlogs[r]
-			if offset := max(low.Offset, b.Next.Offset); !b.atEnd && offset < m.holds[key] {
+		for r := range unparkedCut(g.partitionOf(key)) {
+			if offset := g.reachedBy(key, r); !g.lanes.watchOf(key).backlogs[r].atEnd && offset < m.holds[key] {
 				laggards = append(laggards, laggard{key, r, offset})
 			}
 		}
@@ -142,12 +162,14 @@ func (g *Group) mayBeLevel(m *merge, col *column) bool {
 	v := m.level
 	delay := min(firstTryDelay<<min(v.failures, 8), maxMergeDelay)
 	switch {
+	case g.Observed.AwaitsVerdict(g.Now): // the commits after a skip look level
+		return false
 	case g.isUnheld(m):
 		return g.caughtUp(col, nil) && (v.failures == 0 || g.Now >= v.failedAt+delay)
 	case v.behind == 0:
 		return v.failures == 0 || g.Now >= v.failedAt+delay/8
 	}
-	still := g.Now >= max(v.behindAt, v.failedAt)+max(delay, 2*g.Commits.Pace(g.Now, false).Interval)+m.slack
+	still := g.Now >= max(v.behindAt, v.failedAt)+max(delay, v.patience/2, 2*g.Commits.Pace(g.Now, false).Interval)+m.slack
 	return still && !g.lanes.transacts && g.lanes.settled && (v.behind != v.tried || v.inexact)
 }
 
@@ -176,6 +198,8 @@ func (g *Group) levellingNote(m *merge) string {
 		return prefix + "not all members have released their lanes and ended their transactions"
 	case g.isUnheld(m):
 		return prefix + "its lanes cannot be held, since another group reads them under the same client id and host; they get level when the producers pause"
+	case !g.hasLanes(s.key) && m.level.lift != nil:
+		return prefix + "its members have not committed up to a common offset in several attempts; the lanes go on until the next one"
 	case !g.hasLanes(s.key):
 		return prefix + "its lanes are being checked"
 	}
@@ -186,8 +210,12 @@ func (g *Group) levellingNote(m *merge) string {
 	if mb := g.workers[g.partitionOf(s.key).SoleOwner(s.lane).Worker]; mb != nil {
 		owner = clientText(mb)
 	}
+	faster := "wait for it at offset " + strconv.FormatInt(m.holds[s.key], 10)
+	if m.level.lift != nil {
+		faster = "go on until it advances"
+	}
 	return partText(s.key) + " is not merged: lane " + name + " (" + owner + ") is at offset " + strconv.FormatInt(s.offset, 10) +
-		", and the faster lanes wait for it at offset " + strconv.FormatInt(m.holds[s.key], 10)
+		", and the faster lanes " + faster
 }
 
 func (g *Group) stallFinding(m *merge) lane.Finding {

@@ -81,7 +81,7 @@ func (g *Group) Inspected(accessChanged bool) {
 // reviewFacts reports whether the facts about the members call for a new target.
 func (g *Group) reviewFacts() (news bool) {
 	l := g.lanes
-	if l == nil || !g.Config.Lanes.Inspects || !l.mode.Enabled() {
+	if l == nil || !g.Config.Lanes.Inspects || !l.serves() {
 		return false
 	}
 	before := g.structure
@@ -123,7 +123,7 @@ func (g *Group) endLooks() bool {
 // findObserved is a source of [Group.collectFindings].
 func (g *Group) findObserved() {
 	l := g.lanes
-	if !l.mode.Enabled() {
+	if !l.serves() {
 		return
 	}
 	g.rememberHabits()

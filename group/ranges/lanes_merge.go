@@ -141,7 +141,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 	} else if !revoking {
 		g.awaitHolds(m, col)
 	}
-	if revoking {
+	if revoking && m.revoking {
 		g.awaitRelease(m, col)
 	}
 }
@@ -180,8 +180,10 @@ func (g *Group) awaitRelease(m *merge, col *column) {
 	}
 	switch {
 	case !known && g.Now < m.releasedAt+checkTimeout+m.slack:
-	case m.level != nil && !m.decided && (!known || !level && !m.level.inexact):
+	case m.level != nil && !m.decided && !known:
 		m.resumeLevelling(g.Now)
+	case m.level != nil && !m.decided && !level && !m.level.inexact:
+		g.endTrial(m, col)
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
 	case known:

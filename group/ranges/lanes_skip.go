@@ -54,6 +54,9 @@ func (g *Group) undoSkips() {
 		pi := g.partitionOf(partKey{u.Topic, u.ID, u.Partition})
 		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || g.LaneOptions(g.Name).Force
 	})
+	if !l.mode.Enabled() { // the guard takes no step that would store it
+		g.storeGuard()
+	}
 	for _, u := range l.guard.Undos {
 		key := partKey{u.Topic, u.ID, u.Partition}
 		pi, offset := g.partitionOf(key), max(u.Offset, g.logOf(key).start)

@@ -24,7 +24,20 @@ type firstFetches struct {
 	wholeSkip *PartitionOffset // the latest
 
 	committers map[string]bool // by member id; a commit shows a fetch that was not seen
+	anew       bool            // see [Group.BeginAnew]
 }
+
+// BeginAnew says whether all lanes count as new to the first members of a group. On the way back to whole partitions they do: those members
+// may run a release that was never meant for lanes.
+func (g *Group) BeginAnew(anew bool) { g.anew = anew }
+
+// AwaitsVerdict reports whether a new lane was granted lately, and its first fetch has yet to be judged.
+func (g *Group) AwaitsVerdict(now time.Duration) bool {
+	return slices.ContainsFunc(g.held, func(h *holding) bool { return !h.judged && g.isNewLane(h) && now-h.GrantedAt < verdictTime })
+}
+
+// verdictTime covers the time from a grant to the judgement of its first fetch.
+const verdictTime = 10 * time.Second
 
 // PartitionOffset is an offset of a partition.
 type PartitionOffset struct {
@@ -52,13 +65,15 @@ func (g *Group) followLanes(im *image.Group, before []*holding, unseen bool) {
 	for i := 0; im.Ranges != nil && i < len(im.Ranges.Partitions); i++ {
 		pi := im.Ranges.Partitions[i]
 		for r := range pi.Cut() {
-			if p := (part{pi.Topic, pi.Partition, r}); pi.Lanes != nil && (unseen || g.begun[p]) {
+			if p := (part{pi.Topic, pi.Partition, r}); pi.Lanes != nil && (unseen && (!g.anew || !pi.FreeIn(r) && !g.isTimely(p)) || g.begun[p]) {
 				cut[p] = true
 			}
 		}
 	}
 	g.begun = cut
 }
+
+func (g *Group) isTimely(p part) bool { return g.holdings[p] != nil && g.holdings[p].timing == timely }
 
 // grantOf returns the grant that a result is about, or nil.
 func (g *Group) grantOf(found *event.Holding) *holding {

@@ -63,7 +63,7 @@ func TestLanesOfARunningGroup(t *testing.T) {
 	})
 
 	d.says(exitFailed, "lanes disable g --timeout 3s", `--force ends it and repeats up to \d+ records; orders-0 is not merged`)
-	d.awaitOutput("lanes list", `^g +off +command +2 +1 .*the faster lanes wait for it at offset \d+`)
+	d.awaitOutput("lanes list", `^g +off +command +2 +1 .*the faster lanes (wait for it at offset \d+|go on until it advances)`)
 	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ records will be delivered again.\n$`, r.stdout, r.stderr)
 	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+ +\d+ +\S+s$`)

@@ -1,0 +1,145 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A lane that stands still below its hold has a stuck key, or a member whose next commit needs the records that the hold withholds. Fetches
+// cannot tell which, because clients prefetch. Holds help in neither case, so they are lifted until the lane advances. If it then passes the
+// hold, and stops just short of the next one, that is how its member commits, and no wait would level the lanes.
+
+const (
+	// strideTime is the longest time over which commits add up to one stride, and maxStrides how many of those a merge may repeat.
+	strideTime = 10 * time.Second
+	maxStrides = 3
+	// liftGrace is how long lanes that advance again have to pass the lifted hold. After that they are merely slow.
+	liftGrace = 30 * time.Second
+	// maxPatience bounds each addition to the time for which a lane may stand still under holds. It is the usual max.poll.interval.ms.
+	maxPatience = 5 * time.Minute
+	// After quickLifts lifts, each lasts restFactor times as long as the lanes stood still before it.
+	quickLifts = 3
+	restFactor = 10
+)
+
+// lift is a time in which the holds of a [levelling] are not in force.
+type lift struct {
+	since     time.Duration
+	restUntil time.Duration // it does not end earlier
+	unmoved   []laggard     // the lanes that are where they were at its start
+	movedAt   time.Duration // when the last of those advanced
+	sample    []laggard     // the lanes that are below the hold, with their offsets at sampledAt
+	sampledAt time.Duration
+}
+
+// liftHolds lets all lanes go on, and calls a revocation off.
+func (g *Group) liftHolds(m *merge) {
+	v, laggards := m.level, g.laggardsOf(m)
+	if len(laggards) == 0 || m.decided || g.isUnheld(m) {
+		return
+	}
+	v.lifts++
+	v.lift = &lift{since: g.Now, unmoved: laggards, sample: slices.Clone(laggards), sampledAt: g.Now}
+	if v.lifts > quickLifts {
+		v.lift.restUntil = g.Now + restFactor*(g.Now-v.movedAt)
+	}
+	m.revoking, m.released = false, false
+	m.holdUntil, m.heldAt = 0, 0
+}
+
+// liftIsDue reports whether the slowest lane has stood still for longer than its commits explain.
+func (g *Group) liftIsDue(m *merge) bool {
+	v := m.level
+	limit := stalledAfter + v.patience + m.slack
+	if !g.lanes.transacts || v.lifts == 0 { // holds slow the pace down, but a revocation on trial waits for it, and must come first
+		limit += min(2*g.Commits.Pace(g.Now, false).Interval, maxPatience)
+	}
+	return g.Now >= v.movedAt+limit
+}
+
+// followLift holds the lanes anew, at the foremost one, when that may level them.
+func (g *Group) followLift(m *merge, col *column, laggards []laggard) {
+	v, l := m.level, m.level.lift
+	g.measureStride(m, laggards)
+	if len(l.unmoved) > 0 {
+		l.unmoved = slices.DeleteFunc(l.unmoved, func(was laggard) bool { return !slices.Contains(laggards, was) })
+		l.movedAt = g.Now
+	}
+	slow := len(l.unmoved) == 0 && g.Now >= l.movedAt+liftGrace
+	explained := g.Now >= l.since+firstTryDelay && !slices.ContainsFunc(laggards, func(l laggard) bool { return !g.resumedAfterCommit(l) })
+	if g.Now < l.restUntil || len(laggards) > 0 && !slow && !explained {
+		return
+	}
+	if took := l.movedAt - l.since; took < maxPatience { // it may have been a long batch
+		v.patience = min(v.patience+2*took, maxPatience)
+	}
+	v.lift = nil
+	v.failures, v.tried = 0, 0
+	v.movedAt, v.behindAt = g.Now, g.Now
+	g.setHolds(m, g.caughtUp(col, nil))
+}
+
+// measureStride notes by how many offsets lanes have advanced when they pass the lifted hold.
+func (g *Group) measureStride(m *merge, laggards []laggard) {
+	v, l := m.level, m.level.lift
+	var below []laggard
+	for _, was := range l.sample {
+		if slices.ContainsFunc(laggards, func(is laggard) bool { return is.key == was.key && is.lane == was.lane }) {
+			below = append(below, was)
+		} else if g.hasLanes(was.key) {
+			v.stride = max(v.stride, g.reachedBy(was.key, was.lane)-was.offset)
+		}
+	}
+	l.sample = below
+	if g.Now >= l.sampledAt+strideTime {
+		l.sample, l.sampledAt = laggards, g.Now
+	}
+}
+
+// reachedBy returns the offset below which a lane is known to have no uncommitted record.
+func (g *Group) reachedBy(key partKey, r keyrange.Range) int64 {
+	low, _ := g.partitionOf(key).Frontier.Low(r)
+	return max(low.Offset, g.lanes.watchOf(key).backlogs[r].Next.Offset)
+}
+
+// endTrial follows a revocation that has found the lanes apart.
+func (g *Group) endTrial(m *merge, col *column) {
+	v := m.level
+	switch fruitless := v.behind > 0 && v.behind == v.tried; {
+	case !fruitless:
+		m.resumeLevelling(g.Now)
+	case g.commitsFallShort(m):
+		g.completeMerge(m, col)
+	default:
+		m.resumeLevelling(g.Now)
+		g.liftHolds(m)
+	}
+}
+
+// commitsFallShort reports whether the way in which members commit explains all lanes that are behind. Transactions are left out, since
+// their duplicates cannot be taken back.
+func (g *Group) commitsFallShort(m *merge) bool {
+	return !g.lanes.transacts && !slices.ContainsFunc(g.laggardsOf(m), func(l laggard) bool {
+		return g.partitionOf(l.key).Lanes.Transactional || m.holds[l.key]-l.offset > maxStrides*m.level.stride && !g.resumedAfterCommit(l)
+	})
+}
+
+// lanesAreIgnored reports whether the members have fetched no lane during the whole wait, like a new release that knows only real partitions.
+func (g *Group) lanesAreIgnored(m *merge, laggards []laggard) bool {
+	v := m.level
+	for _, key := range m.keys {
+		if v.fetched || !g.hasLanes(key) {
+			continue
+		}
+		for r := range g.partitionOf(key).Cut() {
+			v.fetched = v.fetched || g.lanes.watchOf(key).backlogs[r].Reading.Fetched
+		}
+	}
+	return !v.fetched && !g.lanes.transacts && len(laggards) > 0 && !slices.ContainsFunc(laggards, func(l laggard) bool {
+		pi, b := g.partitionOf(l.key), g.lanes.watchOf(l.key).backlogs[l.lane]
+		mb := g.workers[pi.SoleOwner(l.lane).Worker]
+		return mb == nil || pi.Lanes.Transactional || g.unfetchedFor(heldLane{&b.RangeBacklog, pi, mb}) < stalledAfter
+	})
+}
