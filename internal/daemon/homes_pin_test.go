@@ -36,7 +36,7 @@ func TestAStartIsNeverAboveThatOfAnyReader(t *testing.T) {
 		"a restart":                    {runs: []readers.Run{from(50)}, partial: true, want: 10, doubt: true},
 		"a restart, but the log start": {runs: []readers.Run{from(10)}, partial: true, want: 10},
 	} {
-		start := logReads{c.runs, c.partial}.start(watch.Bounds{Start: 10, High: 100})
+		start := logReads{runs: c.runs, partial: c.partial}.start(watch.Bounds{Start: 10, High: 100})
 		got, doubt := start.Earliest()
 		require.Equal(t, c.want, got, name)
 		require.Equal(t, c.doubt, doubt != "", name)

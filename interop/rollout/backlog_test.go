@@ -67,7 +67,7 @@ func (d *deployment) fallBehind(records int64) {
 	d.awaitHome(daemon)
 	d.split()
 	d.stopFeed()
-	d.await("the pods have caught up", func(a *lab.Attempt) { require.Zero(a, len(d.verdict().Lost)) })
+	d.await("the pods have caught up", func(a *lab.Attempt) { require.Empty(a, d.verdict().Lost) })
 	var partition int32
 	d.await("two pods share a partition", func(a *lab.Attempt) { partition = d.sharedPartition(a) })
 	d.mu.Lock()
@@ -163,7 +163,7 @@ func disableStopped(d *deployment) {
 	d.fallBehind(500)
 	d.stopSide(daemon)
 	out, err := d.Cmd("groups", "export", "--group", d.group, "--to", d.Kafka.Bootstrap(), "--execute").CombinedOutput()
-	assert.Error(d.T, err)
+	require.Error(d.T, err)
 	assert.Regexp(d.T, `up to \d+ records.*--force`, string(out))
 	d.Command(d.T, "lanes", "disable", d.group)
 	d.stopFeed()

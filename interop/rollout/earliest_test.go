@@ -4,10 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // resumeAfterOffset makes the members reset to the log start, and take an offset for that of their last processed record.

@@ -5,14 +5,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/kafka/pins"
+	"github.com/coordinatord/coordinatord/internal/position"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/kafka/pins"
-	"github.com/coordinatord/coordinatord/internal/position"
 )
 
 // afterResponse runs before a client sees a response.

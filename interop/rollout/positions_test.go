@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 

@@ -3,9 +3,8 @@ package rollout
 import (
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/stretchr/testify/require"
 )
 
 // stopUneven stops all pods while the lanes are uneven, and gives the guard member the time to leave.
