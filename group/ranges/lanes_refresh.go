@@ -140,17 +140,34 @@ func (mb *member) see(id image.TopicID, count int32) {
 	}
 }
 
-// assumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it.
+// assumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it. Its client's count may have risen
+// since its last refresh, so only the numbers that it holds are evidence.
 func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
 	if !sm.Plain || len(sm.Workers) == 0 || g.Durable.LaneChanges() == 0 {
 		return
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
-		for range pi.Owners.HeldBy(sm.Workers[0].Number) {
-			if table := g.Durable.LaneTable(pi.Topic); table != nil && pi.Lanes != nil {
-				mb.see(table.ID, table.CountOf(lane.Client(mb.Client)))
+		for held := range pi.Owners.HeldBy(sm.Workers[0].Number) {
+			for r := range pi.Cut() {
+				if pi.Lanes == nil || !held.Covers(r) {
+					continue
+				}
+				if number, ok := g.numberOf(keyOf(pi), r); ok {
+					mb.see(pi.ID, min(number+1, g.Durable.LaneTable(pi.Topic).CountOf(lane.Client(mb.Client))))
+				}
 			}
-			break
+		}
+	}
+}
+
+// freeLanes takes the lanes from a static member that another client replaces, whose Metadata may lack them. It is granted them again once
+// it has refreshed that, so [Group.assumeRefreshed] holds for it too.
+func (c *composer) freeLanes(sm *image.RangeMember) {
+	for _, pi := range c.im.Ranges.Partitions {
+		for r := range pi.Cut() {
+			if w := pi.SoleOwner(r).Worker; pi.Lanes != nil && sm.Has(w) {
+				c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, keyOf(pi), r, w, 0))
+			}
 		}
 	}
 }

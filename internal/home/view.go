@@ -14,6 +14,9 @@ type View struct {
 	Stored   bool  // the daemon has the group
 	Joining  bool  // a member is on its way into the daemon's group
 	Urged    bool  // an operator waits for the takeover, to park a key
+	// Duplicates says that the daemon's group is empty, that a start on Kafka could repeat the output of its transactions, and that no
+	// operator has accepted that.
+	Duplicates bool
 }
 
 func (v *View) active() bool { return len(v.Own.Members) > 0 || v.Joining }
@@ -85,7 +88,7 @@ const (
 	Overwrite              // likewise, also over other clients' commits
 	Secure                 // store the positions of Action.Members and Action.Spec, which are Kafka's; Failed while one is in doubt
 	FindPins               // Pending if Kafka's group has pins
-	EndPins                // remove them, in the name of one of Action.Members if there are any; Pending if that has to wait until it is empty
+	EndPins                // remove them, beside Action.Members if there are any; Pending if that has to wait until it is empty
 )
 
 // Action is the driver's next step.

@@ -29,8 +29,8 @@ type runner struct {
 
 	joinDelay time.Duration // a guess of the brokers' initial rebalance delay
 
-	revoked    bool  // the last return began with members
-	generation int32 // of the guard member, at its last pin
+	revoked      bool // the last return began with members
+	pinsReported bool // a failure to end pins was logged
 }
 
 // published is the part of a machine's state that requests need.
@@ -140,6 +140,7 @@ func (r *runner) observe() (v *home.View) {
 		im := st.Group(r.group)
 		parked = im.HasParks() && len(im.Members) > 0
 		v.Stored = im != nil
+		v.Duplicates = wouldDuplicate(st, im)
 		if im == nil {
 			r.own, r.version = home.Group{}, groupVersion{}
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {
