@@ -3,11 +3,12 @@ package sim
 import "slices"
 
 // Run plays episodes of the random walk until so many steps are done, or a rule is broken. If a profile is named all are of
-// it; otherwise the steps of the worlds with transactions or operators come on top. Progress, if not nil, is called after each episode.
+// it; otherwise the steps of the worlds with transactions or operators come on top, and the run goes on, for up to three times the steps,
+// until no kind of event is rare. Progress, if not nil, is called after each episode.
 func Run(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
 	c := course{seed: seed, worlds: make([]Stats, len(profiles))}
 	only := slices.Index(Profiles(), profile)
-	for c.steps < steps {
+	for c.steps < steps || only < 0 && c.steps < 3*steps && c.total.Rare(Least(steps)) != nil {
 		world := only
 		if only < 0 {
 			world = c.world()
