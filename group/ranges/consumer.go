@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // A member of the consumer protocol (KIP-848) is a plain cooperative member here. Its heartbeat acts as a JoinGroup if the member's
@@ -125,6 +126,16 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 func (g *Group) holdsWhole(mb *member, key partKey) bool {
 	pi := g.partitionOf(key)
 	return pi != nil && pi.Lanes == nil && holds(pi, mb.workers[0].Number)
+}
+
+// mayKeep reports whether the revocation of a lease can be called off. A member of the consumer protocol with a later grant must complete
+// it, as on Kafka: otherwise its assignment could equal an older one, and its report of that one would release the later grant.
+func (g *Group) mayKeep(mb *member, lease keyrange.Lease) bool {
+	if mb.profile == nil {
+		return true
+	}
+	sm := g.Image.Ranges.Member(mb.ID)
+	return sm == nil || sm.Applied <= lease
 }
 
 // joinFor returns the join that a heartbeat acts as; nil if the member, which may be nil, is unchanged and releases nothing.

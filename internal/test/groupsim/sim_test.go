@@ -59,3 +59,8 @@ func TestAMemberThatNeverHeardOfADeletedTopicGetsItsSuccessor(t *testing.T) {
 func TestAConvertedGroupMayKeepTheClassicAssignment(t *testing.T) {
 	require.NoError(t, Consumers.Play(997660665002400, new(Stats), new(strings.Builder)))
 }
+
+// In this episode a member of a range group is to trade one partition for another, and then to trade them back.
+func TestAReportOfAnOlderAssignmentReleasesNoPartition(t *testing.T) {
+	require.NoError(t, Consumers.Play(1810264177001456, new(Stats), new(strings.Builder)))
+}
