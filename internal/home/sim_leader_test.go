@@ -75,6 +75,10 @@ func (l *leader) step() {
 
 // loseRace leaves the guard member beside a pod that has got the partitions just before it.
 func (l *leader) loseRace() {
+	if l.machine.HoldsOff() { // the group is unguarded for a round trip while a new guard member replaces the old one
+		l.exposed = l.now
+		l.mayRepeat = true
+	}
 	until := l.guardUntil
 	l.guardUntil = time.Time{}
 	l.addCanary()

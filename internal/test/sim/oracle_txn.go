@@ -111,7 +111,9 @@ func (o *oracle) appliedWithTxns(rec image.Record, outcome *image.Outcome) {
 			o.unstage(r.Topics)
 		}
 	case *image.TxnStage:
-		o.staged = append(o.staged, stagedCommit{r, place})
+		if hasOffsets(&r.Commit) {
+			o.staged = append(o.staged, stagedCommit{r, place})
+		}
 	}
 	end, _ := rec.(*image.TxnEnd)
 	counting := o.decided(end)
@@ -123,6 +125,13 @@ func (o *oracle) appliedWithTxns(rec image.Record, outcome *image.Outcome) {
 			p.view.offset, _ = o.offset(p)
 		}
 	}
+}
+
+// hasOffsets is false for a commit that named only former lanes, whose offsets the leader has dropped.
+func hasOffsets(c *image.RangeCommit) bool {
+	return slices.ContainsFunc(c.Topics, func(t image.RangeTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p image.RangePartition) bool { return p.Form == image.CommitPlain || len(p.Entries) > 0 })
+	})
 }
 
 // unstage drops the staged offsets of some partitions, and the commits that have no others.
