@@ -45,6 +45,7 @@ type partitionFetch struct {
 	session                      uint64 // in which it was last named; 0: it has left that one
 	served                       int64  // see [Conn.Served]
 	servedAt, rewoundAt          time.Time
+	movedAt                      time.Time // when last has changed
 }
 
 // Open returns the notes of a new connection. The caller closes them.
@@ -165,7 +166,7 @@ func (t *topicFetch) note(number int32, offset int64) {
 		if !c.reserve(1) {
 			return
 		}
-		p = &partitionFetch{first: offset, lowest: offset, began: c.last}
+		p = &partitionFetch{first: offset, lowest: offset, began: c.last, movedAt: c.last}
 		t.partitions[number] = p
 	}
 	if offset < p.last || p.session != c.session && c.last.Sub(p.named) >= resumeAfter {
@@ -173,6 +174,9 @@ func (t *topicFetch) note(number int32, offset int64) {
 	}
 	if offset < p.last {
 		p.rewoundAt = c.last
+	}
+	if offset != p.last {
+		p.movedAt = c.last
 	}
 	p.lowest, p.last = min(p.lowest, offset), offset
 	p.named, p.session = c.last, c.session

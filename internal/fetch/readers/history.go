@@ -69,6 +69,8 @@ type Run struct {
 	Resumed Mark   `json:"resumed"` // the latest request that went back or followed a pause; else the first
 	Last    Mark   `json:"last"`
 
+	// Rested is for how long it has asked for no other offset than that of Last.
+	Rested time.Duration `json:"rested,omitempty"`
 	// Served is the last response with records of a lane, and the offset after them; zero: there was none.
 	Served Mark `json:"served,omitzero"`
 	// Rewound says that a request of the last [rewindLasts] went back.
@@ -181,6 +183,7 @@ func (tr *Trace) add(q *TraceQuery, run runState, closed bool, now time.Time) {
 			Client: run.client, Version: run.version, Closed: closed,
 			First: Mark{run.first, now.Sub(run.began)}, Resumed: Mark{run.resumed, now.Sub(run.resumedAt)}, Last: Mark{run.last, now.Sub(run.named)},
 			Rewound: now.Sub(run.rewoundAt) < rewindLasts, Uncommitted: !run.committed, UnknownLibrary: run.unknown,
+			Rested: now.Sub(run.movedAt),
 		})
 		if run.served > 0 {
 			tr.Runs[len(tr.Runs)-1].Served = Mark{run.served, now.Sub(run.servedAt)}

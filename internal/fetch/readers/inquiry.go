@@ -190,6 +190,10 @@ func (a *attribution) add(run *Run, reply *Reply) {
 		first = run.Resumed
 	case a.Low < 0 && run.First.Offset == run.Last.Offset && run.Resumed.Offset == run.Last.Offset: // it has never asked for another
 		first = run.First
+	case a.Low < 0 && !a.Held && run.Rested > maybeSince && run.Last.Age <= surelySince:
+		// It has read the log before the grant, so it is probably another reader. It may confirm a start, but shows none by itself.
+		a.firsts = append(a.firsts, run.Last.Offset)
+		return
 	case a.Held && run.Last.Age <= surelySince && (a.expects(run.Last.Offset) || surelySince >= heldDoubt):
 		first = run.Last
 	default:

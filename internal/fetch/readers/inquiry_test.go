@@ -106,6 +106,28 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 	}
 }
 
+func TestAReaderThatRestsAtTheLogEndRaisesNoDoubt(t *testing.T) {
+	for name, test := range map[string]struct {
+		member, neighbour []int64 // the fetch offsets since the grant
+		known             bool
+	}{
+		"both rest":                    {[]int64{500}, []int64{500}, true},
+		"the member has not fetched":   {nil, []int64{500}, false},
+		"one has read up to the end":   {[]int64{0, 500}, []int64{500}, false},
+		"one has read the log again":   {[]int64{500}, []int64{0, 500}, false},
+		"one has read further records": {[]int64{510}, []int64{500, 510}, false},
+	} {
+		r := &grantRig{rig: newRig(), uncommitted: true}
+		neighbour := r.connect(0, 500)
+		r.grant()
+		r.connect(test.member...)
+		r.fetchFrom(neighbour, host, test.neighbour...)
+		got := r.reading()
+		require.Equal(t, test.known, got.FirstKnown, name)
+		require.Equal(t, test.known, got.First == 500, name)
+	}
+}
+
 func TestAHeldMemberShowsItsStartOnAnOldConnection(t *testing.T) {
 	for _, first := range []int64{95, 100, 500} {
 		r := &grantRig{rig: newRig(), held: true}
@@ -191,7 +213,7 @@ func TestAccessIsCheckedOnlyWhileAskedFor(t *testing.T) {
 
 func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 	mark, access := Mark{math.MaxInt64, math.MaxInt64}, Access{}
-	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, mark, true, true, true}}, maxRuns), Covered: math.MaxInt64}
+	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, math.MaxInt64, mark, true, true, true}}, maxRuns), Covered: math.MaxInt64}
 	for i := range uint64(maxVerdicts) {
 		access[math.MaxUint64-i] = false
 	}
