@@ -15,8 +15,8 @@ import (
 // release sets the step of a group that returns to Kafka, and reports its progress.
 func (m *Machine) release(ev event.Release) {
 	name := strings.Clone(ev.Group)
-	if m.staysSuspended(name, ev.Step) {
-		m.reign.Reply(ev.Req, event.ReleaseResult{WaitsFor: waitsForParks})
+	if ev.Step == event.ReleaseMerge && m.awaitsPark(name) {
+		m.reign.Reply(ev.Req, event.ReleaseResult{WaitsFor: waitsForPark})
 		return
 	}
 	if before := m.reign.Releases[name]; before != nil && before.Returns && m.isAtKafka(name) {

@@ -163,7 +163,10 @@ func TestAKeyCanBeParkedWhileAReturnWaits(t *testing.T) {
 			require.Equal(t, image.RebalanceInProgress, w.changePark(event.ChangePark{Op: image.OpPark, Topic: "t", Slot: slotOf(7), Offset: -1}).Code)
 			wait(3)
 			w.park(7)
-			wait(90)
+			w.returnStep(event.ReleaseOff) // as package home does for a group with parked keys
+			w.run(30 * time.Second)
+			w.Failover(true)
+			w.run(time.Minute)
 			w.requireWaiting(7)
 			w.slowKey = -1
 			end(w)
