@@ -146,10 +146,10 @@ func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
 	if !sm.Plain || len(sm.Workers) == 0 || g.Durable.LaneChanges() == 0 {
 		return
 	}
-	for _, pi := range g.Image.Ranges.Partitions {
+	for _, pi := range g.Image.SplitPartitions() {
 		for held := range pi.Owners.HeldBy(sm.Workers[0].Number) {
 			for r := range pi.Cut() {
-				if pi.Lanes == nil || !held.Covers(r) {
+				if !held.Covers(r) {
 					continue
 				}
 				if number, ok := g.numberOf(keyOf(pi), r); ok {
@@ -163,9 +163,9 @@ func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
 // freeLanes takes the lanes from a static member that another client replaces, whose Metadata may lack them. It is granted them again once
 // it has refreshed that, so [Group.assumeRefreshed] holds for it too.
 func (c *composer) freeLanes(sm *image.RangeMember) {
-	for _, pi := range c.im.Ranges.Partitions {
+	for _, pi := range c.im.SplitPartitions() {
 		for r := range pi.Cut() {
-			if w := pi.SoleOwner(r).Worker; pi.Lanes != nil && sm.Has(w) {
+			if w := pi.SoleOwner(r).Worker; sm.Has(w) {
 				c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, keyOf(pi), r, w, 0))
 			}
 		}
