@@ -92,11 +92,21 @@ func (g *Group) promptCommits() {
 				continue
 			}
 			mb := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]
-			if mb != nil && mb.profile == nil && !mb.joined && !mb.parked() && mb.syncedAt <= g.promptUntil-promptWithin {
+			if mb != nil && mb.profile == nil && !mb.joined && !mb.parked() && mb.syncedAt <= g.promptUntil-promptWithin && !g.mayBeLiveFeed(mb, key) {
 				mb.mustRevoke = true
 			}
 		}
 	}
+}
+
+// mayBeLiveFeed reports whether an owner may have begun at the log end, in a group that never commits. A rejoin that Kafka would not have
+// had takes it back to its secured start. It has no backlog either, so its split can wait for an ordinary commit.
+func (g *Group) mayBeLiveFeed(mb *member, key partKey) bool {
+	if !g.Config.Lanes.Inspects || g.securing.excuses(mb, g.Now) || g.hasAnyCommit() {
+		return false
+	}
+	p := g.PositionOf(key.topic, key.id, key.partition)
+	return !p.FromStart && (!p.Exact || p.Start > max(0, g.logOf(key).start))
 }
 
 // promptsAtConversion reports whether a group has just rebalanced, or is one that commits. A rejoin of the latter shows where it begins a

@@ -41,6 +41,7 @@ type levelling struct {
 	lifts    int
 	stride   int64         // the most offsets by which a lane has advanced as it passed a lifted hold
 	patience time.Duration // how much longer the slowest lane may stand still before the next lift
+	attempts attempts
 }
 
 // laggard is a lane that has yet to reach its hold.
@@ -73,18 +74,24 @@ func (g *Group) setHolds(m *merge, caughtUp bool) {
 // followLevelling renews the holds, follows the slowest lane, and begins the revocation when it is due.
 func (g *Group) followLevelling(m *merge, col *column) {
 	v := m.level
+	if v.attempts.ended {
+		m.revoking = true
+		return
+	}
+	var laggards []laggard
 	if v.lift != nil {
-		g.followLift(m, col, g.laggardsOf(m))
+		laggards = g.laggardsOf(m)
+		g.followLift(m, col, laggards)
 	}
 	if v.lift == nil {
 		m.holdUntil = renewedUntil(g.Wall)
 		g.raiseHolds(m)
+		laggards = g.laggardsOf(m)
 	}
-	laggards := g.laggardsOf(m)
 	v.measure(laggards, m.holds, g.Now)
 	wasStalled := v.stalled
 	still := g.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
-	v.stalled = still >= stalledAfter+m.slack || g.isUnheld(m) && g.Now >= m.since+stalledAfter || v.lifts > quickLifts
+	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
 	if v.stalled && !wasStalled {
 		g.Notice(event.NoticeOf(new(g.stallFinding(m)), g.Name, g.Generation))
 	}
@@ -92,14 +99,17 @@ func (g *Group) followLevelling(m *merge, col *column) {
 		m.revoking, v.inexact = true, true
 		v.lift, v.movedAt = nil, g.Now
 	}
-	if v.lift == nil && g.liftIsDue(m) {
-		g.liftHolds(m)
+	if v.lift == nil {
+		g.limitAttempt(m, laggards)
+	}
+	if v.lift == nil && len(laggards) > 0 && g.liftIsDue(m) {
+		g.liftHolds(m, laggards)
 	}
 	if v.lift != nil || m.revoking || !g.heldLongEnough(m) {
 		return
 	}
 	v.inexact = len(laggards) > 0 && !slices.ContainsFunc(laggards, func(l laggard) bool { return !g.resumedAfterCommit(l) })
-	if g.mayBeLevel(m, col) {
+	if g.mayBeLevel(m) {
 		m.revoking = true
 		v.tried = v.behind
 	}
@@ -160,28 +170,20 @@ func (g *Group) laggardsOf(m *merge) (laggards []laggard) {
 
 // mayBeLevel reports whether a revocation is worth its pause. Commits need not show that lanes are level: a client without further records
 // may commit only when it loses them.
-func (g *Group) mayBeLevel(m *merge, col *column) bool {
+func (g *Group) mayBeLevel(m *merge) bool {
 	v := m.level
 	delay := min(firstTryDelay<<min(v.failures, 8), maxMergeDelay)
 	switch {
 	case g.Observed.AwaitsVerdict(g.Now): // the commits after a skip look level
 		return false
-	case g.isUnheld(m):
-		return g.caughtUp(col, nil) && (v.failures == 0 || g.Now >= v.failedAt+delay)
 	case v.behind == 0:
 		return v.failures == 0 || g.Now >= v.failedAt+delay/8
 	}
-	still := g.Now >= max(v.behindAt, v.failedAt)+max(delay, v.patience/2, 2*g.Commits.Pace(g.Now, false).Interval)+m.slack
+	if !v.attempts.shared { // a neighbour cannot wait for rare commits
+		delay = max(delay, v.patience/2, 2*g.Commits.Pace(g.Now, false).Interval)
+	}
+	still := g.Now >= max(v.behindAt, v.failedAt)+delay+m.slack
 	return still && !g.lanes.transacts && g.lanes.settled && (v.behind != v.tried || v.inexact)
-}
-
-// isUnheld reports whether a hold of a merge has no effect, because it would stop another group.
-func (g *Group) isUnheld(m *merge) bool {
-	return slices.ContainsFunc(m.keys, func(key partKey) bool {
-		return slices.ContainsFunc(g.Durable.LaneTable(key.topic).HoldsOf(g.Name), func(h lane.Hold) bool {
-			return h.Partition == key.partition && len(h.Clients) == 0 && g.holdsLanes(m.keys)
-		})
-	})
 }
 
 // resumeLevelling gives the members their lanes back, after a revocation that has not found them level.
@@ -198,8 +200,8 @@ func (g *Group) levellingNote(m *merge) string {
 	switch {
 	case m.revoking && g.holdsLanes(m.keys):
 		return prefix + "not all members have released their lanes and ended their transactions"
-	case g.isUnheld(m):
-		return prefix + "its lanes cannot be held, since another group reads them under the same client id and host; they get level when the producers pause"
+	case !g.hasLanes(s.key) && m.level.lift != nil && m.level.attempts.shared:
+		return prefix + "its lanes " + spareNeighbour
 	case !g.hasLanes(s.key) && m.level.lift != nil:
 		return prefix + "its members have not committed up to a common offset in several attempts; the lanes go on until the next one"
 	case !g.hasLanes(s.key):
@@ -213,7 +215,9 @@ func (g *Group) levellingNote(m *merge) string {
 		owner = clientText(mb)
 	}
 	faster := "wait for it at offset " + strconv.FormatInt(m.holds[s.key], 10)
-	if m.level.lift != nil {
+	if m.level.lift != nil && m.level.attempts.shared && len(m.level.lift.unmoved) == 0 {
+		faster = spareNeighbour
+	} else if m.level.lift != nil {
 		faster = "go on until it advances"
 	}
 	return partText(s.key) + " is not merged: lane " + name + " (" + owner + ") is at offset " + strconv.FormatInt(s.offset, 10) +
@@ -230,12 +234,15 @@ func (g *Group) stallFinding(m *merge) lane.Finding {
 	return lane.Finding{
 		Kind: lane.Warning, Cause: lane.CauseLaneStalled, Topic: m.keys[0].topic,
 		Text: g.levellingNote(m) + "; the wait has stalled, and coordinatord lanes disable --force ends it, which repeats up to " +
-			strconv.FormatInt(spread, 10) + " records",
+			strconv.FormatInt(spread, 10) + " committed records",
 	}
 }
 
 // describeLevelling adds what each merge waits for.
 func (g *Group) describeLevelling(d *event.LaneDescription) {
+	if why := g.whyNotLevelled(); why != "" {
+		d.WaitsFor = g.doubtNote(why)
+	}
 	for _, key := range sortedKeys(g.lanes.merges) {
 		m := g.lanes.merges[key]
 		if m.level == nil || key != m.keys[0] || !g.Image.IsRange() {

@@ -35,14 +35,19 @@ type lift struct {
 }
 
 // liftHolds lets all lanes go on, and calls a revocation off.
-func (g *Group) liftHolds(m *merge) {
-	v, laggards := m.level, g.laggardsOf(m)
-	if len(laggards) == 0 || m.decided || g.isUnheld(m) {
+func (g *Group) liftHolds(m *merge, laggards []laggard) {
+	v := m.level
+	if m.decided || v.attempts.ended {
 		return
 	}
 	v.lifts++
 	v.lift = &lift{since: g.Now, unmoved: laggards, sample: slices.Clone(laggards), sampledAt: g.Now}
-	if v.lifts > quickLifts {
+	switch a := &v.attempts; {
+	case a.shared && v.lifts > quickLifts:
+		v.lift.restUntil = g.Now + restFactor*(g.Now-a.since)
+	case a.shared:
+		v.lift.restUntil = g.Now + (g.Now - a.since)
+	case v.lifts > quickLifts:
 		v.lift.restUntil = g.Now + restFactor*(g.Now-v.movedAt)
 	}
 	m.revoking, m.released = false, false
@@ -75,7 +80,7 @@ func (g *Group) followLift(m *merge, col *column, laggards []laggard) {
 	if took := l.movedAt - l.since; took < maxPatience { // it may have been a long batch
 		v.patience = min(v.patience+2*took, maxPatience)
 	}
-	v.lift = nil
+	v.lift, v.attempts.shared = nil, false
 	v.failures, v.tried = 0, 0
 	v.movedAt, v.behindAt = g.Now, g.Now
 	g.setHolds(m, g.caughtUp(col, nil))
@@ -114,7 +119,7 @@ func (g *Group) endTrial(m *merge, col *column) {
 		g.completeMerge(m, col)
 	default:
 		m.resumeLevelling(g.Now)
-		g.liftHolds(m)
+		g.liftHolds(m, g.laggardsOf(m))
 	}
 }
 

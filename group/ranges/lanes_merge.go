@@ -47,7 +47,7 @@ type merge struct {
 
 // reconcileMerges begins, continues and ends merges. It runs before the partitions are reconciled, which it may withdraw.
 func (g *Group) reconcileMerges() {
-	l := g.lanes
+	l, doubts := g.lanes, g.whyNotLevelled() != ""
 	for _, key := range sortedKeys(l.merges) {
 		m, col := l.merges[key], l.columns[key]
 		switch {
@@ -60,13 +60,15 @@ func (g *Group) reconcileMerges() {
 			g.endMerge(m)
 		case col == nil || !slices.Equal(col.keys, m.keys) || (!col.wantsMerge || col.levels != (m.level != nil)) && !m.decided || g.returnsParked(col):
 			g.endMerge(m)
+		case doubts && col.levels && !m.revoking:
+			g.endMerge(m)
 		case key == m.keys[0]:
 			g.continueMerge(m, col)
 		}
 	}
 	for _, c := range l.classes {
 		for _, col := range c.columns {
-			if col.wantsMerge && l.merges[col.keys[0]] == nil && !g.isMerged(col.keys, col) && !g.returnsParked(col) {
+			if col.wantsMerge && l.merges[col.keys[0]] == nil && !g.isMerged(col.keys, col) && !g.returnsParked(col) && (!doubts || !col.levels) {
 				g.beginMerge(col)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/internal/position"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -111,7 +112,7 @@ func (g *Group) anticipateRevocations() {
 	}
 	g.securing.owed, g.securing.inherited = false, false
 	g.securing.waived = false
-	g.noteDoubt("")
+	g.noteDoubt(g.whyNotLevelled())
 }
 
 // securePositions stores the positions that revocations could lose, and reports whether they may begin.
@@ -167,10 +168,31 @@ func (g *Group) secure(exposed []exposure) (result clearance, reason string) {
 	return result, reason
 }
 
-// waivesDoubts reports whether an operator has forced lanes on, or switched them off. That neither waits for a commit that may never come,
+// waivesDoubts reports whether an operator has switched lanes on or off by force. That neither waits for a commit that may never come,
 // nor delivers the history of a topic.
 func (g *Group) waivesDoubts() bool {
-	return !g.Image.HasParks() && (g.LaneOptions(g.Name).Force || !g.LaneMode(g.Name).Enabled() && g.mergesOrParks())
+	switch {
+	case g.Image.HasParks():
+		return false
+	case g.LaneMode(g.Name).Enabled():
+		return g.LaneOptions(g.Name).Force
+	}
+	s := g.Durable.LaneSwitch(g.Name)
+	return s.Mode == lane.Off && !s.Level && g.mergesOrParks()
+}
+
+// whyNotLevelled returns why a group whose lanes were switched off without force goes on in them, unheld; "" if it does not. The merge
+// would either skip records or deliver old ones.
+func (g *Group) whyNotLevelled() string {
+	if g.lanes == nil || !g.lanes.levels || !g.Image.IsRange() || !hasSplit(g.Image) || g.revokesUrgently() {
+		return ""
+	}
+	for _, e := range g.exposures() {
+		if e.atRisk && e.doubt != "" && e.doubt != position.UnknownLibrary { // that one costs a single repeat
+			return e.doubt.Reason(e.Topic, e.Partition)
+		}
+	}
+	return ""
 }
 
 func (g *Group) reportUnsecured(e *exposure) {
@@ -206,15 +228,24 @@ func (g *Group) noteDoubt(reason string) {
 	s.reason = reason
 	if reason != "" && !s.reported && g.Now >= s.since+factPatience {
 		s.reported = true
-		g.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: s.notes()[0]})
+		g.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: g.doubtNote(reason)})
 	}
 }
 
-func (s *securing) notes() []string {
-	if s.reason == "" {
+func (g *Group) doubtNotes() []string {
+	if g.securing.reason == "" {
 		return nil
 	}
-	return []string{"the new assignment " + s.reason + "; lanes enable --force ends a wait for an unknown or old start"}
+	return []string{g.doubtNote(g.securing.reason)}
+}
+
+func (g *Group) doubtNote(reason string) string {
+	subject, command := "the new assignment ", "enable"
+	if g.Levels(g.Name) {
+		subject, command = "the merge ", "disable"
+	}
+	return subject + reason + "; restart the members, or end a wait for an unknown or old start with lanes " + command +
+		" --force, after which auto.offset.reset=latest can skip records of that partition"
 }
 
 // revokesUrgently reports whether the group returns, falls back, is probed, or takes a parked key from its member.

@@ -78,22 +78,56 @@ func TestForceOverridesADoubtWithoutAReplay(t *testing.T) {
 	w.burst(10_000)
 	w.run(40 * time.Second)
 	require.Equal(t, 1, w.describe().Lanes.Split, w.notes())
-	w.setMode(lane.Off)
+	w.forceOff()
 	w.run(3 * time.Minute)
 	require.Zero(t, w.describe().Lanes.Split, w.notes())
 	w.requireResumedAt(oldRecords + 1)
 }
 
-func TestAMergeDeliversNoHistoryForAnUnknownStart(t *testing.T) {
-	blind := false
-	w := newQuietWorld(t, func(h *event.Holding) { h.FirstKnown = h.FirstKnown && (!blind || h.Partition != quietPartition) })
-	blind = true
-	w.burst(10_000)
-	w.run(40 * time.Second)
-	require.Equal(t, 1, w.describe().Lanes.Split, w.notes())
-	w.begun = nil
-	w.setMode(lane.Off)
-	w.run(3 * time.Minute)
-	require.Zero(t, w.describe().Lanes.Split, w.notes())
-	require.NotContains(t, w.begun, int64(0))
+func TestDisableWaitsWhileAPositionIsInDoubt(t *testing.T) {
+	for name, end := range map[string]func(*quietWorld){
+		"force":    func(w *quietWorld) { w.forceOff() },
+		"a commit": func(w *quietWorld) { w.app.onlyProgress = false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newQuietWorld(t, missFirstFetch)
+			w.setSwitch(lane.On, lane.Options{Force: true})
+			w.burst(10_000)
+			w.run(40 * time.Second)
+			w.begun = nil
+			w.setSwitch(lane.Off, lane.Options{Force: true}) // the option stays stored
+			w.run(time.Minute)
+			w.Failover(true)
+			w.run(time.Minute)
+			require.Empty(t, w.begun)
+			require.Empty(t, w.table().Holds)
+			require.Regexp(t, "waits for a commit of t-5.*lanes disable --force.*skip", w.describe().Lanes.WaitsFor)
+
+			end(w)
+			w.run(3 * time.Minute)
+			require.Zero(t, w.describe().Lanes.Split, w.notes())
+			require.NotContains(t, w.begun, int64(0))
+		})
+	}
+}
+
+func TestALiveFeedWhoseMembersStartTogetherRepeatsNothing(t *testing.T) {
+	for _, quiet := range []time.Duration{0, time.Second / 2} {
+		w := newLookWorld(t, application{})
+		w.app.seek = func(_ int32, committed int64) int64 {
+			if committed < 0 {
+				return int64(len(w.keys))
+			}
+			return committed
+		}
+		w.unordered = true
+		w.run(time.Second)
+		w.rate = 0
+		w.start(4, w.app)
+		w.silence(true)
+		w.run(quiet)
+		w.rate = 3
+		w.run(20 * time.Second)
+		require.Equal(t, []int{0, 1}, slices.Compact(slices.Clone(w.processed)))
+	}
 }

@@ -75,15 +75,6 @@ func (a application) handlerTime() time.Duration {
 	return handlerTime
 }
 
-// clientID is the library's default, unless groups of one library share a topic. All pods have one host, so the daemon could not hold
-// the lanes of one such group for its way back.
-func (a application) clientID() string {
-	if a.driver == franz {
-		return a.name
-	}
-	return member.DefaultID
-}
-
 func (a application) settings() string {
 	settings := fmt.Sprint("max.poll.interval.ms=60000,max.poll.records=20,metadata.max.age.ms=", metadataAge.Milliseconds())
 	if a.driver == librdkafka { // Its batches may span a rebalance.
@@ -120,7 +111,7 @@ func (d *drivers) command(a application, bootstrap string, topics []string, p *p
 	}
 	client := *d.clients[a.driver]
 	client.Variant = a.protocol
-	cmd := client.Command(bootstrap, strings.Join(topics, ","), a.name, a.clientID(), p.instance)
+	cmd := client.Command(bootstrap, strings.Join(topics, ","), a.name, member.DefaultID, p.instance)
 	cmd.Args = append(cmd.Args, "--isolation", "read_committed")
 	cmd.Env = append(cmd.Env, "INTEROP_SETTINGS="+a.settings(), fmt.Sprint("INTEROP_HANDLER_MS=", a.handlerTime().Milliseconds()))
 	return cmd
