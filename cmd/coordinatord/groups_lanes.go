@@ -20,7 +20,7 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 		state = fmt.Sprintf("%s split into %s", plural(l.Split, "partition"), plural(l.Lanes, "lane"))
 	}
 	if l.Repeated > 0 {
-		state += fmt.Sprintf("; merges have repeated up to %s", plural(int(l.Repeated), "record"))
+		state += fmt.Sprintf("; merges have repeated up to %s", plural(int(l.Repeated), "committed record"))
 	}
 	lines := noteLines(l)
 	if l.UsefulConsumers > l.Members { // otherwise a note says so

@@ -29,12 +29,15 @@ func (a *app) lanesDisableCommand() *cobra.Command {
 		Short: "Switch lanes off, and wait until the partitions are whole",
 		Long: `Switches lanes off for a group, even if --lanes-groups names it, and waits until
 its partitions are whole. The faster lanes of a partition stop until the slowest
-has caught up with them, so that no record repeats. After --timeout the command
+has caught up with them, so that no committed record repeats. Lanes that cannot
+get level merge at the slowest, with a count. The merge also waits while it could
+lose the position in a partition without a commit. After --timeout the command
 exits 1 and the merge goes on; lanes enable calls it off.
 
 With --force a partition resumes at the offset of its slowest lane, and records
-that faster lanes have processed come again. The command says how many. That also
-ends the wait of a rollback to Kafka.`,
+that faster lanes have committed come again. The command says how many. A partition
+whose position is in doubt starts by auto.offset.reset. That also ends the wait of
+a rollback to Kafka.`,
 		Args: oneLaneGroup,
 		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
 			g, err := a.disableLanes(ctx, client, args[0], force)
@@ -79,21 +82,25 @@ func (a *app) disableLanes(ctx context.Context, client *laneClient, group string
 	return g, err
 }
 
+// uncommittedRepeats qualifies each count: the daemon sees commits, and not how far members have processed.
+const uncommittedRepeats = "Records that were processed and not committed are not counted: they come again at each rebalance, and a merge can take several."
+
 func disabledText(g *laneconfig.Group) string {
-	state, repeats := "its partitions are whole", "The merge repeats no record."
+	state, repeats := "its partitions are whole", "The daemon has counted no committed record that comes again."
 	if g.Split > 0 {
 		state = "its next member gets whole partitions"
 	}
 	switch {
 	case g.Levelling && g.Spread > 0:
 		state = "its next members keep their lanes until the slowest has caught up"
-		repeats += fmt.Sprintf(" With --force they get whole partitions at once, and repeat up to %s.", plural(int(g.Spread), "record"))
+		repeats = fmt.Sprintf("With --force, or if they cannot read lanes, they get whole partitions and repeat up to %s.",
+			plural(int(g.Spread), "committed record"))
 	case g.Repeated+g.Spread > 0:
-		repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated+g.Spread), "record"))
+		repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated+g.Spread), "committed record"))
 	case g.Split > 0 && !g.Levelling: // an older daemon reports no spread
 		repeats = "They resume at their slowest lane: any records that other lanes have processed beyond it will be delivered again."
 	}
-	return fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n", printable(g.Group), state, repeats)
+	return fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n%s\n", printable(g.Group), state, repeats, uncommittedRepeats)
 }
 
 // awaitWhole polls a group whose lanes were switched off, until it has no split partition or ctx ends. A group without members is not
@@ -126,7 +133,7 @@ func (a *app) awaitWhole(ctx context.Context, c *laneClient, g laneconfig.Group)
 func stillSplit(g *laneconfig.Group, timeout time.Duration) error {
 	next := "the merge goes on"
 	if g.Levelling {
-		next += ", unless --force ends it and repeats up to " + plural(int(g.Spread), "record")
+		next += ", unless --force ends it and repeats up to " + plural(int(g.Spread), "committed record")
 	}
 	return fmt.Errorf("lanes are off for %s, but it still has %s split after --timeout %s; %s; %s",
 		printable(g.Group), plural(g.Split, "partition"), timeout, next, printable(cmp.Or(g.WaitsFor, "groups describe shows who holds a lane")))

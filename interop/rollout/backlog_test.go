@@ -152,7 +152,7 @@ func disableInBacklog(d *deployment) {
 	cmd := d.Cmd("lanes", "disable", d.group, "--timeout", "10s")
 	out, _ := cmd.CombinedOutput() // the exit code is judged
 	assert.Equal(d.T, 1, cmd.ProcessState.ExitCode())
-	assert.Regexp(d.T, `--force ends it and repeats up to \d+ records.*`+waitsForLane, string(out))
+	assert.Regexp(d.T, `--force ends it and repeats up to \d+ committed records.*`+waitsForLane, string(out))
 	d.awaitBurst()
 	d.Command(d.T, "lanes", "disable", d.group)
 	d.awaitProgress()

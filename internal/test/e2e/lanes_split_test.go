@@ -62,10 +62,10 @@ func TestLanesOfARunningGroup(t *testing.T) {
 		require.Contains(a, metrics, "\ncoordinatord_lane_groups_limited 0\n")
 	})
 
-	d.says(exitFailed, "lanes disable g --timeout 3s", `--force ends it and repeats up to \d+ records; orders-0 is not merged`)
+	d.says(exitFailed, "lanes disable g --timeout 3s", `--force ends it and repeats up to \d+ committed records; orders-0 is not merged`)
 	d.awaitOutput("lanes list", `^g +off +command +2 +1 .*the faster lanes (wait for it at offset \d+|go on until it advances)`)
 	r := d.run("lanes", "disable", "g", "--force")
-	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ records will be delivered again.\n$`, r.stdout, r.stderr)
+	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ committed records will be delivered again.\n.*not counted.*\n$`, r.stdout, r.stderr)
 	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+ +\d+ +\S+s$`)
 }
 
@@ -77,7 +77,7 @@ func TestLanesDisableNeedsNoMember(t *testing.T) {
 		member.Close()
 	}
 	d.awaitOutput("lanes list", `^g +no-merge +command +0 +1 `)
-	d.says(exitOK, "lanes disable g", `With --force they get whole partitions at once, and repeat up to \d+ records`)
+	d.says(exitOK, "lanes disable g", `With --force, or if they cannot read lanes, .* repeat up to \d+ committed records`)
 	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `next member gets whole partitions.\n.*will be delivered again`, r.stdout, r.stderr)
 	next := laneMember(t, d, "next")

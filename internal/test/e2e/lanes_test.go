@@ -48,7 +48,10 @@ func TestLanesSwitch(t *testing.T) {
 	produce(t, d.Bootstrap, "orders", 0, 1)
 	consumeGroup(t, d.Bootstrap, "auto-1", "orders", 1)
 	d.awaitOutput("lanes list", `^a\x{FFFD}b +no-merge +command +0 `, `^auto-1 +on +setting +0 `, `^new +on +command +0 `)
-	require.Equal(t, result{stdout: "Lanes are off for auto-1, and its partitions are whole.\nThe merge repeats no record.\n"}, d.run("lanes", "disable", "auto-1"))
+	require.Equal(t, result{
+		stdout: "Lanes are off for auto-1, and its partitions are whole.\nThe daemon has counted no committed record that comes again.\n" +
+			"Records that were processed and not committed are not counted: they come again at each rebalance, and a merge can take several.\n",
+	}, d.run("lanes", "disable", "auto-1"))
 	d.awaitOutput("lanes list", `^auto-1 +off +command `)
 
 	kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("streams"), kgo.ConsumeTopics("orders"), kgo.Balancers(ownAssignor{kgo.RangeBalancer()}))
