@@ -77,6 +77,8 @@ func (l *leader) step() {
 func (l *leader) loseRace() {
 	if l.machine.HoldsOff() { // the group is unguarded for a round trip while a new guard member replaces the old one
 		l.exposed = l.now
+	}
+	if !l.record.Phase.AtKafka() { // the mirror overwrites the commits of a pod that leaves before the leader has seen it
 		l.mayRepeat = true
 	}
 	until := l.guardUntil

@@ -141,7 +141,10 @@ func (w *world) mayOverlap() bool { return w.now.Sub(w.exposed) < maxOverlap }
 // checkOverlap allows owners on both sides only until the leader can have seen them. A group that cannot return goes on.
 func (w *world) checkOverlap() {
 	both := w.holders(&w.kafka) > 0 && w.holders(&w.daemon) > 0
-	if !w.guardAtKafka() && (w.cut() || slices.Contains(w.denied, Join) && !both) || both && w.kind.bound && w.mayOverlap() {
+	goesOn := w.kind.bound && (both || !w.guardAtKafka() && len(w.kafka.members) > 0 && len(w.daemon.members) > 0)
+
+	unreachable := w.now.Before(w.cutUntil.Add(requestTimeout)) // a request from the cut has yet to time out
+	if !w.guardAtKafka() && (unreachable || slices.Contains(w.denied, Join) && !both) || goesOn && w.mayOverlap() {
 		w.exposed = w.now
 	}
 	if both && !w.mayOverlap() {
