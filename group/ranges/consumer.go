@@ -33,6 +33,10 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		mb.reported.Note(h.Owned)
 		g.acknowledgeForfeits(mb)
 		g.acknowledgeGrants(mb, h)
+		if len(mb.forfeited) > 0 && h.Epoch > 0 && mb.reported.Demand() {
+			g.Reply(h.Req, &event.ConsumerHeartbeatResult{Code: image.CoordinatorNotAvailable}) // clients come back with a full request
+			return true
+		}
 	}
 	g.heartbeats[h.Req] = h
 	if h.Epoch == event.EpochLeave {

@@ -310,7 +310,7 @@ func (g *Group) exposures() (all []exposure) {
 			continue
 		}
 		e, l := g.exposureOf(pi), g.logOf(keyOf(pi))
-		if e.Start < 0 && g.Observed.StartOf(pi.Topic, pi.Partition).Unasked {
+		if e.Start < 0 && g.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
 			continue
 		}
 		if l.start < 0 {

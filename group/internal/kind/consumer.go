@@ -126,6 +126,7 @@ func (o Owned) Within(list image.Grants) bool {
 // Reported has the topic ids of a member's last report of owned partitions. It is volatile state of the leader.
 type Reported struct {
 	hasReport bool
+	demanded  bool
 	ids       []image.TopicID
 }
 
@@ -140,6 +141,13 @@ func (r *Reported) Note(owned []event.TopicPartitions) {
 			r.ids = append(r.ids, t.ID)
 		}
 	}
+}
+
+// Demand reports, once, that there is no report. A member whose last one went to an earlier leader may have no cause to send another.
+func (r *Reported) Demand() bool {
+	due := !r.hasReport && !r.demanded
+	r.demanded = true
+	return due
 }
 
 // Lacks reports whether there is a report, and it has no partition of the topic.

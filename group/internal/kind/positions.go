@@ -61,7 +61,7 @@ func (g *Group) KeepsPositions() bool {
 
 // PositionOf returns the best knowledge of a whole partition without a commit, not secured. Its Start is -1 if there is none.
 func (g *Group) PositionOf(topic string, id image.TopicID, partition int32) image.Position {
-	seen := g.Observed.StartOf(topic, partition)
+	seen := g.Observed.StartOf(topic, id, partition)
 	p := image.Position{
 		Topic: topic, ID: id, Partition: partition, Member: seen.Member, Resume: -1, FromStart: g.BeginsAtStart(topic, id, partition),
 		Start: seen.Offset, Exact: seen.Exact, Since: g.Wall - (g.Now - seen.GrantedAt).Milliseconds(),

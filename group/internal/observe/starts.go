@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -21,16 +22,20 @@ type Start struct {
 	Unasked bool
 }
 
-// StartOf returns the start of the present owner of a whole partition.
-func (g *Group) StartOf(topic string, partition int32) Start {
+// StartOf returns the start of the present owner of a whole partition. id is the topic's present one; zero if it is deleted.
+func (g *Group) StartOf(topic string, id image.TopicID, partition int32) Start {
 	h := g.holdings[part{topic, partition, keyrange.Whole()}]
 	if h == nil || h.sequence != g.sequence {
 		return Start{Offset: -1}
 	}
 	s := Start{Member: h.member.id, GrantedAt: h.GrantedAt, Offset: -1, Unasked: h.timing == timely && !h.told && !h.kept && len(g.renamed) == 0}
-	if h.FirstKnown {
+	switch gone := h.id != id && h.id != (image.TopicID{}); {
+	case gone && id == (image.TopicID{}):
+	case gone: // all records of a recreated topic have come since the grant
+		s.Offset, s.Exact = 0, true
+	case h.FirstKnown:
 		s.Offset, s.Exact = h.First, true
-	} else if h.LowestKnown {
+	case h.LowestKnown:
 		s.Offset = h.Lowest
 	}
 	return s

@@ -64,3 +64,8 @@ func TestAConvertedGroupMayKeepTheClassicAssignment(t *testing.T) {
 func TestAReportOfAnOlderAssignmentReleasesNoPartition(t *testing.T) {
 	require.NoError(t, Consumers.Play(1810264177001456, new(Stats), new(strings.Builder)))
 }
+
+// In this episode a member has reported only to an earlier leader, and never hears of its grant of a topic that is then recreated.
+func TestANewLeaderAsksForTheReportThatItLacks(t *testing.T) {
+	require.NoError(t, Consumers.Play(471119746002171, new(Stats), new(strings.Builder)))
+}

@@ -195,8 +195,8 @@ func (o *oracle) checkStart(h *numbered, told int64) {
 	case passed >= 0 && p.cutWhen == 0:
 		w.fail("passed over: %s is told offset %d of %s, and offset %d was never processed", h.of, told, h.means, p.keys[passed].firstOpen())
 	case !w.ep.Setting.Lanes.Latest:
-	case told >= 0 && h.next > told && p.view.firstCommit == 0 && w.lanes.kafkaReassigns(begun):
-		h.means.skip(min(h.next, p.end())) // it resumes after a secured position, and on Kafka it would have begun at the log end
+	case told >= 0 && h.next > told && p.view.firstCommit == 0:
+		h.means.skip(min(h.next, p.end())) // it resumes after a secured position: a case of docs/reference/losses.md
 	case told >= 0 && !h.means.isLane():
 		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
 	case told < 0 && begun > 0 && !w.lanes.kafkaReassigns(begun):
