@@ -69,3 +69,8 @@ func TestAReportOfAnOlderAssignmentReleasesNoPartition(t *testing.T) {
 func TestANewLeaderAsksForTheReportThatItLacks(t *testing.T) {
 	require.NoError(t, Consumers.Play(471119746002171, new(Stats), new(strings.Builder)))
 }
+
+// In this episode a static member inherits partitions of a topic that it does not subscribe to, whose offsets are then deleted.
+func TestADeletionOfOffsetsFreesNoPartition(t *testing.T) {
+	require.NoError(t, Consumers.Play(863986789002331, new(Stats), new(strings.Builder)))
+}
