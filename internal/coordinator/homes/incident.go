@@ -20,6 +20,9 @@ import (
 // urgeTime is how long one call of [Driver.Take] counts. The operator's command repeats it, and parks the key as soon as it succeeds.
 const urgeTime = 5 * time.Second
 
+// maxFirstBatch is how many offsets from the log start a record may be, to count as part of the first batch of a stopped group.
+const maxFirstBatch = 1000
+
 var (
 	// ErrNotYet wraps the reason of a call that is worth repeating.
 	ErrNotYet = errors.New("the group is not ready")
@@ -92,7 +95,7 @@ func (d *Driver) awaitPark(ctx context.Context, group string) {
 
 // CommitStart gives a partition without a commit the earliest position that its members could have had, and at most limit.
 func (d *Driver) CommitStart(ctx context.Context, group string, p migrate.Partition, limit int64) error {
-	start, err := d.startOf(ctx, group, p)
+	start, err := d.startOf(ctx, group, p, limit)
 	if err != nil {
 		return err
 	}
@@ -111,7 +114,7 @@ func (d *Driver) CommitStart(ctx context.Context, group string, p migrate.Partit
 }
 
 // startOf prefers a stored position to the gateways' memory of fetches.
-func (d *Driver) startOf(ctx context.Context, group string, p migrate.Partition) (image.Position, error) {
+func (d *Driver) startOf(ctx context.Context, group string, p migrate.Partition, limit int64) (image.Position, error) {
 	q := StartQuery{Spec: d.loop.Home(group).Spec, Within: arrivalTime}
 	var stored image.Positions
 	var running bool
@@ -142,6 +145,10 @@ func (d *Driver) startOf(ctx context.Context, group string, p migrate.Partition)
 	if running && s.Start < 0 { // they may have begun at the log end
 		return image.Position{}, fmt.Errorf("%w: %s-%d has no commit, and the daemon has not seen where its member began; "+
 			"stop the members, and set an offset (coordinatord groups reset-offsets)", ErrNotYet, p.Topic, p.Number)
+	}
+	if history := min(limit, s.LogEnd) - s.LogStart; s.Start < 0 && history > maxFirstBatch {
+		return image.Position{}, fmt.Errorf("%s-%d has no commit, and beginning at the log start could deliver %d offsets that the group was never to read; "+
+			"set an offset first (coordinatord groups reset-offsets)", p.Topic, p.Number, history)
 	}
 	start, _ := s.secured() // a park cannot wait for the end of a doubt
 	return start, nil

@@ -52,6 +52,12 @@ func (s *Start) secured() (image.Position, position.Doubt) {
 	}, doubt
 }
 
+// needsNone reports whether no member has a position to lose, while the log start could replay the topic's history.
+func (s *Start) needsNone() bool {
+	_, doubt := s.Earliest()
+	return s.Unread && doubt != ""
+}
+
 // secure stores the positions of the members of Kafka's group before they revoke, or returns why the takeover has to wait.
 func (r *runner) secure(ctx context.Context, spec home.Spec, members []string) error {
 	committed, pins, err := r.client().Positions(ctx, r.group, spec.Topics)
@@ -71,13 +77,15 @@ func (r *runner) secure(ctx context.Context, spec home.Spec, members []string) e
 	for _, s := range starts {
 		if pin, ok := pins[s.Partition]; ok {
 			s.Start, s.Exact = pin.At, true
-			s.FromStart = false
+			s.FromStart, s.Unread = false, false
 		}
 		p, doubt := s.secured()
 		if doubt != "" && (s.LogStart < 0 || !r.published(r.group).urged()) { // a park cannot wait
 			return errors.New("the takeover " + doubt.Reason(s.Topic, s.Number))
 		}
-		ps.Put(p)
+		if !s.needsNone() { // a member may crash before it has fetched all its partitions
+			ps.Put(p)
+		}
 	}
 	return r.storePositions(ctx, ps)
 }
@@ -179,7 +187,8 @@ func (r *runner) pin(ctx context.Context, record home.Record) error {
 			s.Age = time.Since(time.UnixMilli(known.Since))
 		}
 		switch p, doubt := s.secured(); {
-		case resets && s.ReadOn, known == nil && s.Unread && doubt != "":
+		case resets && s.ReadOn, known == nil && s.needsNone():
+		case known == nil && record.Phase == home.TakingOver && doubt == position.UnknownStart && s.Start < 0: // secure has left it out
 		case s.LogStart < 0 && s.Start < 0:
 			err = fmt.Errorf("cannot look up the log start offset of %s-%d", s.Topic, s.Number)
 		default:

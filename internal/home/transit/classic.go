@@ -165,7 +165,10 @@ func (c *Conn) passJoin(homes Homes, route Route, req *kmsg.JoinGroupRequest) (k
 	}
 	resp, err := send[*kmsg.JoinGroupResponse](homes, route, req)
 	if err == nil && resp.ErrorCode == kerr.MemberIDRequired.Code { // Kafka lists it as a member while its next join waits
-		c.Members.update(memberKey{req.Group, resp.MemberID}, func(n *note) { n.session = sessionOf(req) })
+		c.Members.update(memberKey{req.Group, resp.MemberID}, func(n *note) {
+			n.session = sessionOf(req)
+			n.joinedAt = n.seenAt
+		})
 	}
 	if err == nil && resp.ErrorCode == 0 {
 		c.led = resp

@@ -187,3 +187,13 @@ func TestNotesAreBounded(t *testing.T) {
 		require.Equal(t, memberKey{group, "new"}.size(), m.bytes)
 	})
 }
+
+func TestAMemberThatWaitsInItsFirstJoinHasNoUnseenPast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Route{Kafka: true, Epoch: 1})
+		r.code = kerr.MemberIDRequired.Code
+		r.join("range")
+		time.Sleep(time.Second)
+		require.Equal(t, time.Second, r.conn.Members.Report("g")[0].Joined)
+	})
+}
