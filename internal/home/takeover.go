@@ -45,8 +45,6 @@ func (m *Machine) onKafka() Action {
 		return wait(handOverPoll)
 	case m.last == Wait || m.last == Open:
 		return do(Describe)
-	case m.got(Probe, Denied):
-		return m.stay(kafkaPoll, "the daemon's user lacks READ on the group")
 	case m.result.Outcome != OK:
 		return m.stay(kafkaPoll, m.result.Error)
 	case m.last == Leave:

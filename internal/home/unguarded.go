@@ -56,7 +56,7 @@ func (m *Machine) write() Action {
 	return do(Write)
 }
 
-// withoutGuard gets a guard member for a group of the daemon that has members.
+// withoutGuard gets a guard member for a group of the daemon that has members, or that must not start on Kafka.
 func (m *Machine) withoutGuard() Action {
 	v := m.view
 	m.unguarded = m.unguarded || m.lapse.lost
@@ -65,6 +65,8 @@ func (m *Machine) withoutGuard() Action {
 		return do(Leave)
 	case m.holds():
 		return m.enterGuarded()
+	case m.lapse.lost && v.Duplicates && v.wantsGuard():
+		return m.seekGuard()
 	case v.Record.Phase == Unguarded && m.needsNoRecord():
 		return m.enter(None, "")
 	case !v.active():
@@ -138,6 +140,9 @@ func (m *Machine) joinLater() Action {
 // besideMembers stops the group for members on Kafka, unless they read other topics or the group cannot return.
 func (m *Machine) besideMembers() Action {
 	theirs := m.kafka.Spec.Topics
+	if known := &m.fitness.stable; slices.ContainsFunc(known.Members, m.isMember) { // a rebalance hides their topics
+		theirs = known.Spec.Topics
+	}
 	overlaps := slices.ContainsFunc(theirs, func(topic string) bool { return slices.Contains(m.spec.Topics, topic) })
 	if len(theirs) > 0 {
 		m.visited = time.Time{}
@@ -145,7 +150,8 @@ func (m *Machine) besideMembers() Action {
 		return m.stay(retryPoll, noGuard+"a member is joining at Kafka")
 	}
 	m.lapse.exposed = true
-	if overlaps && m.view.Own.Bound == "" && !plant.StrangerIgnored {
+	maySkip := m.view.NeverMirrored && !m.lapse.lost // they have begun by auto.offset.reset, and the group would resume at their commits
+	if overlaps && m.view.Own.Bound == "" && !maySkip && !plant.StrangerIgnored {
 		m.lapse.stranger = true
 		return m.enter(Returning, "it has members on Kafka too")
 	}
@@ -191,7 +197,7 @@ func (m *Machine) guardLost() Action {
 }
 
 func (m *Machine) goOn(cause string) Action {
-	m.lapse.lost = m.view.active()
+	m.lapse.lost = m.view.active() || m.view.Duplicates
 	m.lapse.exposed = m.lapse.lost
 	return m.enter(Unguarded, noGuard+cause)
 }

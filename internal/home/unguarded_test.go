@@ -129,3 +129,63 @@ func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
 	}
 	require.Less(t, closed, 2*requestTimeout)
 }
+
+// runningUnguarded is a group that reads the topic t.
+func runningUnguarded() *View {
+	return &View{
+		Record: Record{Phase: Unguarded, Epoch: 1}, Enabled: true, Selected: true, Stored: true, Mirrored: true,
+		Own: Group{Members: []Member{{ID: "a"}}, Spec: Spec{Topics: []string{"t"}}},
+	}
+}
+
+// stopsBeside shows a machine each state of Kafka's group for a minute, and reports whether it begins a return.
+func stopsBeside(view *View, states ...Group) bool {
+	var m Machine
+	var a Action
+	now := time.Unix(1, 0)
+	for _, g := range states {
+		results := map[Op]Result{Resume: {Outcome: Lost}, Join: {Outcome: InUse}, Describe: {Kafka: g}}
+		for end := now.Add(time.Minute); now.Before(end) && a.Op != Store; now = now.Add(tick) {
+			a = m.Next(now, view, new(results[a.Op]))
+		}
+	}
+	return a.Record.Phase == Returning
+}
+
+func TestAStrangerDoesNotStopAGroupWhoseOffsetsKafkaHasNeverHad(t *testing.T) {
+	view := runningUnguarded()
+	stranger := Group{Members: []Member{{ID: "x"}}, Spec: view.Own.Spec}
+	require.True(t, stopsBeside(view, stranger))
+	view.NeverMirrored = true
+	require.False(t, stopsBeside(view, stranger))
+}
+
+func TestARebalanceOfReadersOfOtherTopicsStopsNoGroup(t *testing.T) {
+	view := runningUnguarded()
+	stable := Group{Members: []Member{{ID: "x"}}, Spec: Spec{Topics: []string{"other"}}}
+	rebalancing := Group{Members: []Member{{ID: "x"}, {ID: "y"}}, Rebalancing: true}
+	require.False(t, stopsBeside(view, stable, rebalancing))
+	require.True(t, stopsBeside(view, stable, rebalancing, Group{Members: rebalancing.Members, Spec: view.Own.Spec}))
+}
+
+func TestAStoppedGroupRegainsItsGuardMemberIfKafkaWouldDuplicateItsOutput(t *testing.T) {
+	for duplicates, want := range map[bool]Phase{true: Guarded, false: None} {
+		spec := Spec{Topics: []string{"t"}}
+		view := &View{Record: Record{Phase: Guarded, Epoch: 1, Spec: spec}, Enabled: true, Selected: true, Stored: true, Mirrored: true, Duplicates: duplicates}
+		results := map[Op]Result{Resume: {Outcome: Lost}}
+		var m Machine
+		var a Action
+		for now := time.Unix(1, 0); now.Unix() < 600 && a.Op != Stop; now = now.Add(tick) {
+			a = m.Next(now, view, new(results[a.Op]))
+			if a.Op == Store {
+				view.Record = a.Record
+			}
+			if a.Op == Join {
+				require.Equal(t, spec, a.Spec)
+				view.Guard = Guard{Held: true, Until: now.Add(time.Hour)}
+			}
+		}
+		require.Equal(t, want, view.Record.Phase)
+		require.Equal(t, duplicates, view.Guard.Held)
+	}
+}

@@ -17,6 +17,8 @@ type View struct {
 	// Duplicates says that the daemon's group is empty, that a start on Kafka could repeat the output of its transactions, and that no
 	// operator has accepted that.
 	Duplicates bool
+	// NeverMirrored says that the daemon's group has offsets, and that the mirror has written none. A member at Kafka may have begun anywhere.
+	NeverMirrored bool
 }
 
 func (v *View) active() bool { return len(v.Own.Members) > 0 || v.Joining }

@@ -3,6 +3,7 @@ package homes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -162,7 +163,7 @@ func (r *runner) probe(ctx context.Context, topics []string) error {
 		return err
 	}
 	if !may {
-		return kerr.GroupAuthorizationFailed
+		return fmt.Errorf("the daemon's user lacks READ on the group: %w", kerr.GroupAuthorizationFailed)
 	}
 	return r.checkTopics(ctx, topics)
 }

@@ -88,7 +88,7 @@ func (d *Driver) Attach(loop *coordinator.Loop, mirror *migrate.Mirror) {
 	d.mirror = mirror
 }
 
-// Flush waits until no empty group has a guard member, or ctx ends. After a stop that would hold off Kafka's consumers for its session.
+// Flush waits for the guard members that are about to leave, or until ctx ends. After a stop they would hold off Kafka's consumers for their session.
 func (d *Driver) Flush(ctx context.Context) {
 	for d.guardsEmptyGroup() {
 		if !await.Sleep(ctx, 10*guardPoll) {
@@ -101,7 +101,8 @@ func (d *Driver) guardsEmptyGroup() (found bool) {
 	d.loop.ReadImage(func(st *image.State) {
 		for name, record := range d.loop.Homes() {
 			im := st.Group(name)
-			found = found || (record.Phase == home.Returning || d.pool.Status(name).Held) && (im == nil || len(im.Members) == 0)
+			leaves := (im == nil || len(im.Members) == 0) && !wouldDuplicate(st, im)
+			found = found || leaves && (record.Phase == home.Returning || d.pool.Status(name).Held)
 		}
 	})
 	return found

@@ -44,10 +44,14 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 		d.forgetJoiner(req.Group)
 		return !d.atKafka(req.Group)
 	case *kmsg.OffsetCommitRequest:
+		if req.Generation < 0 {
+			d.awaitReturn(ctx, req.Group)
+		}
 		return !d.atKafka(req.Group)
 	case *kmsg.TxnOffsetCommitRequest:
 		return !d.atKafka(req.Group)
 	case *kmsg.OffsetDeleteRequest:
+		d.awaitReturn(ctx, req.Group)
 		return !d.atKafka(req.Group)
 	case *kmsg.OffsetFetchRequest:
 		return !d.atKafka(req.Group) && !slices.ContainsFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return d.atKafka(g.Group) })
@@ -58,6 +62,17 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 }
 
 func (d *Driver) atKafka(group string) bool { return d.loop.Home(group).Phase.AtKafka() }
+
+// awaitReturn holds a reset while the guard member leaves. That is when scripts send one, and some admin clients do not retry.
+func (d *Driver) awaitReturn(ctx context.Context, group string) {
+	for range maxGuardWait / guardPoll {
+		phase := d.loop.Home(group).Phase
+		closed := phase == home.Returning || phase == home.Unguarded && d.published(group).closed
+		if !closed || !d.leads.Load() || !await.Sleep(ctx, guardPoll) {
+			return
+		}
+	}
+}
 
 func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
 	switch phase := d.loop.Home(group).Phase; {

@@ -123,6 +123,15 @@ func wouldDuplicate(st *image.State, im *image.Group) bool {
 	})
 }
 
+// neverMirrored returns [home.View.NeverMirrored] of a group, which may be nil. It runs on the loop.
+func neverMirrored(st *image.State, im *image.Group) bool {
+	if im == nil || len(im.Topics) == 0 {
+		return false
+	}
+	l := st.Link(im.Name)
+	return l == nil || l.Terms.RetainedSince == 0
+}
+
 // joiningGroup returns the group that the sender of a join would form. It shares no memory with the request.
 func (d *Driver) joiningGroup(msg kmsg.Request) (g home.Group) {
 	protocolType, topics := image.StreamsProtocolType, []string(nil)

@@ -52,14 +52,20 @@ func (r *runner) inspect(ctx context.Context, topics []string, result *home.Resu
 	return nil
 }
 
-// checkTopics fails unless the guard member may commit offsets of the topics.
+// checkTopics fails unless the guard member may commit offsets of the topics. A view stands for its topic.
 func (r *runner) checkTopics(ctx context.Context, topics []string) error {
 	if len(topics) == 0 {
 		return nil
 	}
+	topics = slices.Clone(topics)
+	for i, name := range topics {
+		if v := r.cfg.Directory.Views().Named(name); v != nil {
+			topics[i] = v.Topic
+		}
+	}
 	rights, err := r.client().ListTopicRights(ctx, topics...)
 	if err == nil && len(rights.Unreadable) > 0 {
-		return errors.New("the daemon's user lacks " + rights.MissingACL())
+		return fmt.Errorf("the daemon's user lacks %s: %w", rights.MissingACL(), kerr.TopicAuthorizationFailed)
 	}
 	return err
 }
@@ -95,6 +101,12 @@ func (r *runner) timeoutOf(a *home.Action) time.Duration {
 
 // join also guesses a delay that the brokers hide: it doubles the time after each timeout.
 func (r *runner) join(ctx context.Context, a *home.Action) error {
+	// A guard member that cannot commit would keep newcomers waiting for ever. A takeover has checked that before its revocation.
+	if r.loop.Home(r.group).Phase == home.Unguarded {
+		if err := r.checkTopics(ctx, a.Spec.Topics); err != nil {
+			return err
+		}
+	}
 	err := r.pool.Join(ctx, r.group, guardSpec(a.Spec), a.Remove)
 	if err != nil && ctx.Err() != nil {
 		r.joinDelay = min(2*r.joinDelay+a.Timeout, maxJoinDelay)

@@ -39,6 +39,7 @@ type published struct {
 	unguarded bool   // see [home.Machine.StartsUnguarded]
 	exposed   bool   // see [home.Machine.Exposed]
 	holdsOff  bool   // see [home.Machine.HoldsOff]
+	closed    bool   // the daemon's group may refuse commits
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
 
 	urgedUntil time.Time // see [Driver.Take]
@@ -121,6 +122,7 @@ func (r *runner) publish(view *home.View, op home.Op) {
 	defer r.mu.Unlock()
 	r.state.reason = r.machine.Reason()
 	r.state.unguarded = r.machine.StartsUnguarded()
+	r.state.closed = view.Record.Phase == home.Returning || r.state.closed && op == home.Open
 	r.publishGuard(view)
 	if op == home.Write {
 		r.state.copied = view.Record.Epoch
@@ -141,6 +143,7 @@ func (r *runner) observe() (v *home.View) {
 		parked = im.HasParks() && len(im.Members) > 0
 		v.Stored = im != nil
 		v.Duplicates = wouldDuplicate(st, im)
+		v.NeverMirrored = neverMirrored(st, im)
 		if im == nil {
 			r.own, r.version = home.Group{}, groupVersion{}
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {

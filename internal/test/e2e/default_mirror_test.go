@@ -3,6 +3,7 @@ package e2e
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,4 +102,31 @@ func TestAnExportedGroupDoesNotStartWithoutALook(t *testing.T) {
 	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "g", "").ErrorCode)
 	refusing.Store(false)
 	require.EqualValues(t, 9, begins(d, "g"))
+}
+
+// librdkafka's admin client does not repeat a request that is refused.
+func TestAResetSucceedsWhileTheGuardMemberLeaves(t *testing.T) {
+	t.Parallel()
+	cluster, d, kafka, daemon := bothSides(t)
+	member, record := daemon.join("g")
+	require.NoError(t, member.CommitRecords(testContext(t), record))
+	d.logged(`"phase": "guarded"`)
+	topics, err := kafka.ListTopics(testContext(t), "t")
+	require.NoError(t, err)
+	reset := kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 7, LeaderEpoch: -1}}},
+	}}
+	leaving := make(chan struct{})
+	cluster.ControlKey(int16(kmsg.LeaveGroup), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.DropControl()
+		close(leaving)
+		cluster.SleepControl(func() { time.Sleep(time.Second) })
+		return nil, nil, false
+	})
+	member.Close()
+	<-leaving
+	resp, err := reset.RequestWith(testContext(t), seed{kafkaClient(t, d.Bootstrap)})
+	require.NoError(t, err)
+	require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
+	kafka.await("g", 7)
 }
