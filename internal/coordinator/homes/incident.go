@@ -115,7 +115,7 @@ func (d *Driver) CommitStart(ctx context.Context, group string, p migrate.Partit
 
 // startOf prefers a stored position to the gateways' memory of fetches.
 func (d *Driver) startOf(ctx context.Context, group string, p migrate.Partition, limit int64) (image.Position, error) {
-	q := StartQuery{Spec: d.loop.Home(group).Spec, Within: arrivalTime}
+	q := StartQuery{Group: group, Spec: d.loop.Home(group).Spec, Within: arrivalTime}
 	var stored image.Positions
 	var running bool
 	d.loop.ReadImage(func(st *image.State) {
@@ -130,11 +130,16 @@ func (d *Driver) startOf(ctx context.Context, group string, p migrate.Partition,
 		}
 	})
 	q.Spec.Topics = []string{p.Topic}
+	found := func(s Start) bool { return s.Partition == p && s.LogStart >= 0 }
 	starts, err := d.cfg.Starts(ctx, q)
+	if err == nil && !slices.ContainsFunc(starts, found) { // all fetches may be those of namesakes
+		q.Spec.ClientIDs = nil
+		starts, err = d.cfg.Starts(ctx, q)
+	}
 	if err != nil {
 		return image.Position{}, fmt.Errorf("%w: %w", ErrNotYet, err)
 	}
-	i := slices.IndexFunc(starts, func(s Start) bool { return s.Partition == p && s.LogStart >= 0 })
+	i := slices.IndexFunc(starts, found)
 	if i < 0 {
 		return image.Position{}, fmt.Errorf("cannot look up the log start offset of %s-%d", p.Topic, p.Number)
 	}
