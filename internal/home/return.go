@@ -119,8 +119,11 @@ func (m *Machine) awaitRevocation() Action {
 	return do(QueryMembers)
 }
 
+// holdsUpReturn is false for a static member with a successor, unless it still runs: Kafka's may be its predecessor.
 func (m *Machine) holdsUpReturn(member Member) bool {
-	return m.mayOwn(member) && !m.hasSuccessor(member)
+	heard := m.result.Sightings[member.ID].At
+	runs := heard.After(m.began) && m.now.Sub(heard) < urgentPatience
+	return m.mayOwn(member) && (runs || !m.hasSuccessor(member))
 }
 
 // hasSuccessor reports whether the instance id of a static member has joined at Kafka, which would have fenced it there.
