@@ -121,6 +121,9 @@ func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
 		h.next = p.start
 	case m.commitsLastProcessed() && at.Offset > 0: // 0 may be the start of a new partition, which has no offset before it
 		h.next = at.Offset + 1
+		if at.Offset == p.end() && m.w.ep.Setting.Lanes.Latest { // out of range
+			h.next = p.end()
+		}
 	case h.means.isLane() || m.w.ep.Setting.Lanes.StaleEpochs:
 		h.next = at.Offset
 	default:

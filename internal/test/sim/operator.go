@@ -94,6 +94,9 @@ func (w *world) export(n int64) {
 	noticed := w.now
 	if len(w.oracle.seen) > 0 { // a running group learns of retention by its own checks
 		noticed -= 2 * w.ep.Setting.LogCheck
+		if w.oracle.startedAt > noticed { // it may have had none yet
+			noticed = 0
+		}
 	}
 	f := event.Fetch{RequireStable: true, Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, All: true}}}
 	records := len(w.cluster.log)

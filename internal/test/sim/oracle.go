@@ -28,6 +28,7 @@ type oracle struct {
 	parks []parkView
 
 	emptySince time.Duration // 0: the group has members, or does not exist
+	startedAt  time.Duration // when it last got its first member
 	hadMembers bool
 
 	txns   map[image.Txn]*transaction // by name

@@ -127,6 +127,9 @@ func (o *oracle) judgePositions(rec image.Record) {
 		clear(o.handed)
 		clear(o.last)
 	case len(o.image.Meta.Members) > 0:
+		if o.emptySince > 0 {
+			o.startedAt = o.w.now
+		}
 		o.emptySince, o.hadMembers = 0, true
 	case o.emptySince == 0:
 		o.emptySince = o.w.now
