@@ -36,11 +36,7 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 	if p.readGroups(ctx, nil) != nil {
 		replies = []*readers.Reply{nil}
 	}
-	someGone := false
-	if p.cfg.clustered() {
-		_, members := p.membership()
-		someGone = len(replies) < len(members)
-	}
+	gone, daemons := goneDaemonsOf(p)
 	var holdings []*event.Holding
 	topics := 0
 	for i := range all {
@@ -60,6 +56,7 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 			Held: h.Held,
 		}, replies, i)
 		// A daemon that is gone serves no fetch now, but may have served the first one.
+		someGone := len(replies)+len(gone) < daemons || gone.mayHaveServed(h.Age+time.Since(asked))
 		h.Reading = event.Reading{
 			GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && !someGone,
 			Served: r.Served, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted,
