@@ -110,6 +110,9 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 
 // takeBacklogs takes results of one group.
 func (m *Machine) takeBacklogs(results []event.Backlog) {
+	for i := range results {
+		m.leveller.take(&results[i])
+	}
 	if r := m.laneKindOf(results[0].Group); r != nil {
 		r.BacklogsFound(results)
 	} else if g := m.loaded[results[0].Group]; g != nil && g.backlogWantsLanes(results) {
@@ -122,11 +125,13 @@ func (m *Machine) listBacklogs() {
 	for _, g := range m.order {
 		if r, ok := g.Kind.(laneKind); ok {
 			r.ListBacklogs()
+			m.leveller.watch(g.Image)
 		} else {
 			g.listLogEnds()
 		}
 		m.listInspection(g)
 	}
+	m.leveller.list()
 }
 
 func (m *Machine) laneKindOf(name string) laneKind {
@@ -159,15 +164,11 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	d.NoMergeByDefault = m.reign.NoMergeByDefault(name)
 	if im := m.image.Group(name); im != nil {
 		d.Members = len(im.Members)
-		d.Spread, d.Levelling = im.LaneSpread(), m.reign.Levels(name)
-		for i := 0; im.Ranges != nil && i < len(im.Ranges.Partitions); i++ {
-			if l := im.Ranges.Partitions[i].Lanes; l != nil {
-				d.Split, d.Lanes = d.Split+1, d.Lanes+len(l.Starts)
-			}
-		}
+		d.Levelling = m.reign.Levels(name)
+		countLanes(&d, im)
 	}
 	configured := m.reign.ConfiguredLaneMode(name)
-	if d.BySetting && !configured.Enabled() && d.Split == 0 && d.Options.IsZero() {
+	if d.BySetting && !configured.Enabled() && m.image.Group(name).SplitPartitions() == nil && d.Options.IsZero() {
 		return nil
 	}
 	if g := m.loaded[name]; g != nil {
@@ -181,7 +182,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 		m.addStoredFindings(&d)
 	}
 	if r := m.reign.Releases[name]; r != nil && r.Blocked {
-		d.Add(blockedFinding(d.Spread))
+		d.Add(blockedFinding(m.image.Group(name)))
 	}
 	m.describeUse(&d)
 	m.describeProbe(&d)
@@ -190,6 +191,24 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 		d.Notes = append(d.Notes, "no partition is split further during the group's hand-over between the daemon and Kafka; on Kafka it has no lanes")
 	}
 	return &d
+}
+
+// countLanes adds the split partitions. It only notes those of a topic that the members have dropped, since no wait would merge them.
+func countLanes(d *event.LaneDescription, im *image.Group) {
+	split := im.SplitPartitions()
+	if split == nil {
+		return
+	}
+	subscribed := im.Subscribed()
+	for _, pi := range split {
+		if len(im.Members) == 0 || subscribed.Unknown || subscribed.Has(pi.Topic) {
+			d.Split++
+			d.Lanes += len(pi.Lanes.Starts)
+			d.Spread += pi.Spread()
+		} else if note := "topic " + pi.Topic + " keeps its lanes until a member subscribes to it again"; !slices.Contains(d.Notes, note) {
+			d.Notes = append(d.Notes, note)
+		}
+	}
 }
 
 // fetchLanes fills in the commits of lane numbers, without a leader epoch.

@@ -20,6 +20,7 @@ type Machine struct {
 	image        *image.State            // holds only committed records
 	reign        kind.Reign
 	folder       folder
+	leveller     leveller
 
 	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
@@ -66,10 +67,12 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.reign.Repeated = make(map[string]int64)
 	m.reign.Releases = make(map[string]*kind.Release)
 	m.reign.Probes = make(map[string]*kind.Probing)
+	m.leveller = leveller{reign: &m.reign, groups: make(map[string]*stop)}
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
 			m.considerLanes(m.load(im.Name))
 		}
+		m.leveller.watch(im)
 		m.stepProbe(im.Name)
 	}
 	if plant.StagedLost {

@@ -83,7 +83,7 @@ func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) 
 	})
 	switch {
 	case state.Blocked:
-		f := blockedFinding(im.LaneSpread())
+		f := blockedFinding(im)
 		if !wasBlocked {
 			m.reign.Notice(event.NoticeOf(&f, name, im.Generation))
 		}
@@ -94,11 +94,19 @@ func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) 
 	return d.WaitsFor
 }
 
-func blockedFinding(spread int64) lane.Finding {
+// blockedFinding names the topics, since the members may have dropped one. im may be nil.
+func blockedFinding(im *image.Group) lane.Finding {
+	var topics []string
+	for _, pi := range im.SplitPartitions() {
+		if pi.Spread() > 0 && !slices.Contains(topics, pi.Topic) {
+			topics = append(topics, pi.Topic)
+		}
+	}
 	return lane.Finding{
 		Kind: lane.Warning, Cause: lane.CauseReturnBlocked,
-		Text: "the group commits in transactions, and its return to Kafka would repeat up to " + strconv.FormatInt(spread, 10) +
-			" records; retry or skip its parked keys and run a member on the daemon until the lanes are level, or use coordinatord lanes disable --force",
+		Text: "the group commits in transactions, and its return to Kafka would repeat up to " + strconv.FormatInt(im.LaneSpread(), 10) +
+			" records of " + strings.Join(topics, ", ") + "; retry or skip its parked keys and run a member on the daemon until the lanes are level, " +
+			"delete the offsets of a topic that it will not read again, or use coordinatord lanes disable --force",
 	}
 }
 

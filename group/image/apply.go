@@ -51,6 +51,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.applyLaneGuard(r)
 	case *ParkUpdate:
 		o = st.applyParkUpdate(r)
+	case *LaneLevel:
+		o = st.applyLaneLevel(r)
 	case *PositionUpdate:
 		o = st.applyPositionUpdate(r)
 	case *ViewUpdate:

@@ -55,6 +55,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendLaneGuardRecord(dst, r)
 	case *ParkUpdate:
 		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
+	case *LaneLevel:
+		return appendLaneLevel(append(dst, codec.Format, codec.KindLaneLevel), r)
 	case *PositionUpdate:
 		return appendPositionUpdate(append(dst, codec.Format, codec.KindPositionUpdate), r)
 	case *LaneSwitch:
@@ -215,6 +217,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readOffsetRest(&r, kind)
 	case codec.KindAdvance:
 		rec = readAdvanceRecord(&r)
+	case codec.KindLaneLevel:
+		rec = readLaneLevel(&r)
 	case codec.KindPositionUpdate:
 		rec = readPositionUpdate(&r)
 	case codec.KindTaggedImage:

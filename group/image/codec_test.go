@@ -131,6 +131,8 @@ func newOfKind(kind string) Record {
 		return new(OffsetDelete)
 	case "GroupMeta":
 		return new(GroupMeta)
+	case "LaneLevel":
+		return new(LaneLevel)
 	case "PositionUpdate":
 		return new(PositionUpdate)
 	case "ParkUpdate":
@@ -238,7 +240,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 30, "a golden record of each kind")
+	require.Len(t, seen, 31, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

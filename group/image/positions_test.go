@@ -16,6 +16,7 @@ func positionSamples(id TopicID, others map[string]Record) map[string]Record {
 		{Topic: "orders", ID: id, Partition: 9, Member: group.Meta.Members[0].MemberID, Start: 5, Resume: -1, FromStart: true},
 	}}
 	return map[string]Record{
+		"lane_level":      &LaneLevel{Group: "g", Sequence: 7, Topic: "orders", ID: id, Partition: 8, From: []int64{68, 70}, To: 70},
 		"position_update": &PositionUpdate{Group: "g", HandOver: true, Positions: *group.Positions},
 		"position_image":  &group,
 	}

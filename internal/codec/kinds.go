@@ -61,6 +61,7 @@ const (
 	KindPositionUpdate = 45 // the positions of a group's partitions without a commit
 
 	KindLevelSwitch = 47 // as KindParkOptions, for lanes that are off and merge only once they are level
+	KindLaneLevel   = 48 // raises the lanes of a stopped group to the foremost one
 
 	KindOffsetReset = 51 // an OffsetCommit that raises no parked slot
 
