@@ -38,6 +38,7 @@ func TestPositions(t *testing.T) {
 		{"live-feed-returns", cooperative, liveFeedReturns},
 		{"live-feed-returns", consumer, liveFeedReturns},
 		{"return-after-restart", cooperative, returnAfterRestart},
+		{"return-with-a-daemon-down", cooperative, returnWithADaemonDown},
 		{"park-after-restart", eager, parkAfterRestart},
 		{"resumes-after", cooperative, resumesAfterInHandOvers},
 		{"paused", eager, pausedBesideANamesake},
@@ -53,9 +54,14 @@ func TestPositions(t *testing.T) {
 		t.Run(r.name(), func(t *testing.T) {
 			t.Parallel()
 			g := &quietGroup{name: r.name(), protocol: c.protocol}
-			if c.story == "return-after-restart" || c.story == "park-after-restart" {
+			switch c.story {
+			case "return-after-restart", "park-after-restart":
 				g.Bed = testbed.Start(t, o)
-			} else {
+			case "return-with-a-daemon-down":
+				cluster := o
+				cluster.Daemons = 3
+				g.Bed = testbed.Start(t, cluster)
+			default:
 				g.Bed = shared.WithOtherTopic(t, o)
 			}
 			g.write(oldRecords)
@@ -293,6 +299,23 @@ func (g *quietGroup) runAcrossRestart() (began int64) {
 
 func returnAfterRestart(g *quietGroup) {
 	began := g.runAcrossRestart()
+	require.Equal(g.T, began, g.resumptionAfter(func() { g.start(g.Kafka.Bootstrap()) }))
+}
+
+// returnWithADaemonDown has a member begin after one of three daemons has died, which thus cannot have had its first fetch.
+func returnWithADaemonDown(g *quietGroup) {
+	g.commitFirst()
+	leader, err := g.Daemons.Leader(g.T.Context())
+	require.NoError(g.T, err)
+	g.Daemons.Kill(g.Daemons.Others(leader)[0])
+	g.Await("a running daemon is advertised", func(c *assert.CollectT) {
+		advertised, err := g.Daemons.Advertised(g.T.Context(), 1)
+		require.NoError(c, err)
+		require.True(c, advertised.Running())
+	})
+	g.start(g.Daemons.Addrs()[leader.ID-1])
+	began := g.firstHandled()
+	lab.Pause(g.T.Context(), 5*time.Second) // several inspections; nothing shows them
 	require.Equal(g.T, began, g.resumptionAfter(func() { g.start(g.Kafka.Bootstrap()) }))
 }
 
