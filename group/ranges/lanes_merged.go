@@ -34,6 +34,9 @@ func (g *Group) noteMerged(key partKey) {
 		return
 	}
 	offset := pi.Frontier.LowWatermark().Offset
+	if granted, ok := g.Observed.OffsetAtGrant(key.topic, key.partition); ok { // its owner may have committed since
+		offset = min(offset, granted)
+	}
 	l.merged[key] = &merged{offset: offset, at: g.Now}
 	l.guard.Merged(guard.Merge{Topic: key.topic, ID: key.id, Partition: key.partition, Offset: offset})
 }

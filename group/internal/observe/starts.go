@@ -41,6 +41,15 @@ func (g *Group) StartOf(topic string, id image.TopicID, partition int32) Start {
 	return s
 }
 
+// OffsetAtGrant returns the committed offset that a whole partition had when its present owner got it, and false if there is none.
+func (g *Group) OffsetAtGrant(topic string, partition int32) (int64, bool) {
+	h := g.holdings[part{topic, partition, keyrange.Whole()}]
+	if h == nil || h.sequence != g.sequence {
+		return 0, false
+	}
+	return h.low.Offset, h.low.Offset >= 0
+}
+
 // LacksStart reports whether an inspection could show the start of a partition that was granted without a commit.
 func (g *Group) LacksStart() bool {
 	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.low.Offset < 0 && !h.judged })
