@@ -49,6 +49,9 @@ var repeatedLines = map[string]int{
 // closedLines are Raft's messages for a closed connection, which is logged elsewhere when it matters.
 var closedLines = map[string]bool{"failed to decode incoming command": true, "failed to flush response": true}
 
+// oldLogLine is Raft's warning at a commit index that a follower has applied already. A healthy cluster has those.
+const oldLogLine = "skipping application of old log"
+
 const (
 	repeatPause = 10 * time.Second // how long repetitions of a line are logged at debug level
 	maxRepeats  = 128
@@ -90,7 +93,7 @@ var electionLines = map[string]bool{
 // level returns the level at which a line of Raft is logged.
 func (h *hcLog) level(l hclog.Level, msg string) zapcore.Level {
 	z := zapLevel(l)
-	if closedLines[msg] {
+	if closedLines[msg] || msg == oldLogLine {
 		return zapcore.DebugLevel
 	}
 	if h.singleVoter && (z == zapcore.InfoLevel || z == zapcore.WarnLevel && electionLines[msg]) {

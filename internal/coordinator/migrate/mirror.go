@@ -18,6 +18,8 @@ const (
 	batchGroups = 128
 	// activeAfterCommit is how long a group without members counts as in use after a commit.
 	activeAfterCommit = 10 * time.Minute
+	// quietRetries is how long a retriable error of Kafka causes no warning. A new partition or a change of leader gives one.
+	quietRetries = 15 * time.Second
 )
 
 // Mirror keeps the links of groups up to date while this daemon leads and, if switched on, writes their offsets to Kafka.
@@ -158,7 +160,9 @@ func (m *Mirror) account(j *job) {
 	}
 	if j.err != nil {
 		m.metrics.failures.Inc()
-		m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
+		if !kerr.IsRetriable(j.err) || m.cfg.Clock.Now().Sub(m.pending[j.Name]) >= quietRetries {
+			m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
+		}
 		m.postpone(j)
 		return
 	}
