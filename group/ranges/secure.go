@@ -313,7 +313,7 @@ func (g *Group) exposures() (all []exposure) {
 		if e.Start < 0 && g.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
 			continue
 		}
-		if l.start < 0 {
+		if l.start < 0 || l.end < l.start {
 			g.wantLookup(keyOf(pi))
 		}
 		evidence := position.Evidence{

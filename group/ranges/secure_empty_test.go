@@ -131,3 +131,27 @@ func TestALiveFeedWhoseMembersStartTogetherRepeatsNothing(t *testing.T) {
 		require.Equal(t, []int{0, 1}, slices.Compact(slices.Clone(w.processed)))
 	}
 }
+
+// A group that starts learns the log start offsets before the log end offsets.
+func TestALogWithAnUnknownEndIsNotTakenForEmpty(t *testing.T) {
+	for name, mode := range map[string]lane.Mode{"lanes on": lane.On, "lanes off": lane.Off} {
+		t.Run(name, func(t *testing.T) {
+			var w *quietWorld
+			w = newQuietWorld(t, func(h *event.Holding) { h.FirstKnown = h.FirstKnown && (w == nil || w.lookupTime == 0) })
+			w.burst(10_000)
+			w.run(40 * time.Second)
+			require.Equal(t, 1, w.describe().Lanes.Split, w.notes())
+			w.silence(true)
+			w.keep(0)
+			w.setMode(mode)
+			w.begun, w.lookupTime = nil, 2*time.Second
+			w.start(1, w.app)
+			w.run(time.Second)
+			w.start(3, w.app)
+			w.run(time.Second)
+			w.lookupTime = 0
+			w.run(time.Minute)
+			w.requireResumedAt(oldRecords + 1)
+		})
+	}
+}

@@ -28,7 +28,7 @@ type Evidence struct {
 	FromStart bool
 	// TopicCommitted says that the group has a commit in another partition of the topic.
 	TopicCommitted bool
-	// The bounds of the log; LogStart is negative if they are not known.
+	// The bounds of the log; each is negative if it is not known.
 	LogStart, LogEnd int64
 }
 
@@ -37,7 +37,7 @@ type Doubt string
 
 // The doubts.
 const (
-	UnknownLog     Doubt = "its log start offset is not known"
+	UnknownLog     Doubt = "its log start or end offset is not known"
 	UnknownStart   Doubt = "the daemon has missed its member's first fetch, or cannot tell it from that of another reader with the same client id"
 	UnknownLibrary Doubt = "its member's client library may resume after the offset that it is given"
 	LongReplay     Doubt = "its member would read everything again since it began"
@@ -50,7 +50,7 @@ func (e *Evidence) Earliest() (offset int64, doubt Doubt) {
 		offset = max(offset-1, e.LogStart, 0)
 	}
 	switch {
-	case e.LogStart < 0:
+	case e.LogStart < 0, e.LogEnd < e.LogStart: // the end may be older than the start
 		return offset, UnknownLog
 	case !e.Exact && e.LogStart < e.LogEnd: // in an empty log every reader begins at the same offset
 		return offset, UnknownStart
