@@ -24,6 +24,7 @@ type Core struct {
 	assigned   *assignedGroups
 	known      knownGroups
 	homes      knownHomes
+	unheard    unheardGroups
 	apps       published[scale.Apps]
 	lanes      published[*lane.Tables]
 	laneSource LaneSource      // may be nil
@@ -167,6 +168,7 @@ func (c *Core) Lead(now time.Time, term uint64) {
 		c.Resign(now) // a new term: the proposals of the old one are abandoned
 	}
 	c.leading, c.term = true, term
+	c.unheard.reset(c.m.Image())
 	clear(c.seenTopics)
 	c.effects(now, c.m.Lead(now))
 }

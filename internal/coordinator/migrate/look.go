@@ -71,7 +71,14 @@ func (l *look) run(ctx context.Context, names []string) error {
 	}
 	var empty []coordinator.Standing
 	for _, g := range groups {
-		if _, guarded := l.guardOf(g.Name); g.HasMembers || guarded || l.loop.HasApp(g.Name) {
+		_, guarded := l.guardOf(g.Name)
+		exempt := guarded || l.loop.HasApp(g.Name)
+		if !exempt && g.HasMembers && l.use == coordinator.ToJoin && l.loop.Unheard(g.Name) {
+			if err := l.besideUnheard(ctx, g); err != nil {
+				return l.postpone(g.Name, err)
+			}
+		}
+		if exempt || g.HasMembers {
 			l.pace.admitted(l.cfg.Clock.Now(), g.Name, l.use)
 		} else {
 			empty = append(empty, g)

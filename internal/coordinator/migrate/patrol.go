@@ -77,7 +77,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 	standings := make(map[string]coordinator.Standing)
 	for i, g := range after {
 		theirs := onKafka[g.Name]
-		ran := before[i].HasMembers && g.HasMembers
+		ran := before[i].HasMembers && g.HasMembers && !b.loop.Unheard(g.Name)
 		if ran && (theirs.HasMembers && !theirs.Guarded || unavailable(theirs.Err) && b.OnBothSides(g.Name)) {
 			both[g.Name] = true
 		}
