@@ -32,7 +32,7 @@ func (m *Machine) guarded() Action {
 		return m.write()
 	case m.now.Before(m.retryAt):
 		return wait(guardPoll)
-	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Duplicates:
+	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Duplicates && !v.Staged:
 		return m.releaseEmpty()
 	case v.Guard.Contested && v.Own.Bound != "":
 		return m.holdOff()

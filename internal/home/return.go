@@ -31,6 +31,8 @@ func (m *Machine) returnStep() Action {
 	switch {
 	case m.last == Wait:
 		return do(Close)
+	case m.got(Close, Pending) && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger: // the next member may be the one to abort it
+		return m.enter(Guarded, "it has an open transaction")
 	case m.got(Close, Pending) && !plant.ReturnInTransaction:
 		return m.stay(handOverPoll, "the return waits for an open transaction")
 	case m.got(Close, Failed):

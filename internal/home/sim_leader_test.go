@@ -91,7 +91,7 @@ func (l *leader) decide(result *Result) {
 	v := View{
 		Record: l.record, Enabled: !l.disabled, Selected: !l.unselected, Mirrored: l.mirrored,
 		Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true,
-		Joining: l.now.Sub(l.joining) < 2*time.Second,
+		Joining: l.now.Sub(l.joining) < 2*time.Second, Staged: len(l.daemon.staged) > 0,
 	}
 	l.decided = l.record
 	l.action = l.machine.Next(l.now, &v, result)

@@ -14,6 +14,7 @@ type View struct {
 	Stored   bool  // the daemon has the group
 	Joining  bool  // a member is on its way into the daemon's group
 	Urged    bool  // an operator waits for the takeover, to park a key
+	Staged   bool  // an open transaction holds offsets of the daemon's group
 	// Duplicates says that the daemon's group is empty, that a start on Kafka could repeat the output of its transactions, and that no
 	// operator has accepted that.
 	Duplicates bool

@@ -101,7 +101,7 @@ func (d *Driver) guardsEmptyGroup() (found bool) {
 	d.loop.ReadImage(func(st *image.State) {
 		for name, record := range d.loop.Homes() {
 			im := st.Group(name)
-			leaves := (im == nil || len(im.Members) == 0) && !wouldDuplicate(st, im)
+			leaves := (im == nil || len(im.Members) == 0 && len(im.Staged) == 0) && !wouldDuplicate(st, im)
 			found = found || leaves && (record.Phase == home.Returning || d.pool.Status(name).Held)
 		}
 	})

@@ -142,6 +142,7 @@ func (r *runner) observe() (v *home.View) {
 		im := st.Group(r.group)
 		parked = im.HasParks() && len(im.Members) > 0
 		v.Stored = im != nil
+		v.Staged = im != nil && len(im.Staged) > 0
 		v.Duplicates = wouldDuplicate(st, im)
 		v.NeverMirrored = neverMirrored(st, im)
 		if im == nil {

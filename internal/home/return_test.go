@@ -1,0 +1,34 @@
+package home
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The next member may abort the transaction only once it has its partitions.
+func TestAnEmptyGroupStaysOpenDuringATransaction(t *testing.T) {
+	for _, phase := range []Phase{Guarded, Returning} {
+		view := &View{Record: Record{Phase: phase, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
+		var m Machine
+		var a Action
+		for now := time.Unix(1, 0); a.Op != Leave; now = now.Add(tick) {
+			require.Less(t, now.Unix(), int64(610), "the guard member stays")
+			view.Guard = Guard{Held: true, Until: now.Add(session)}
+			view.Staged = now.Unix() < 600
+			var result Result
+			if a.Op == Close && view.Staged {
+				result.Outcome = Pending
+			}
+			if a = m.Next(now, view, &result); a.Op == Store {
+				view.Record = a.Record
+			}
+			if now.Unix() > 3 && view.Staged {
+				require.Equal(t, Guarded, view.Record.Phase)
+				require.True(t, m.open)
+			}
+		}
+		require.False(t, view.Staged, "the guard member has left too soon")
+	}
+}
