@@ -33,12 +33,20 @@ func stallLines(g *httpapi.Group) (lines []string) {
 		return nil
 	}
 	for _, s := range g.Stalls[:min(len(g.Stalls), maxShownStalls)] {
-		lines = append(lines, fmt.Sprintf("stalled: %s/%d at offset %d, for %s", s.Topic, s.Partition, s.Offset, time.Duration(s.Seconds)*time.Second))
+		lines = append(lines, stallLine(s))
 	}
 	if more := len(g.Stalls) - maxShownStalls; more > 0 {
 		lines = append(lines, fmt.Sprintf("stalled: %d more", more))
 	}
 	return append(lines, stallAdvice(g, g.Stalls[0])...)
+}
+
+func stallLine(s laneconfig.Stall) string {
+	lasted := time.Duration(s.Seconds) * time.Second
+	if s.Uncommitted { // with auto.offset.reset=latest it may have nothing to read
+		return fmt.Sprintf("possibly stalled: %s/%d has had no commit for %s; its consumer begins at offset %d or later", s.Topic, s.Partition, lasted, s.Offset)
+	}
+	return fmt.Sprintf("stalled: %s/%d at offset %d, for %s", s.Topic, s.Partition, s.Offset, lasted)
 }
 
 func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
@@ -48,10 +56,6 @@ func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
 	group := shellWord(g.Group)
 	lanes := g.Lanes != nil && g.Lanes.Mode != lane.Off.String()
 	workers := g.Shared != nil && !lanes
-	if s.Uncommitted {
-		lines = append(lines, "A key can be parked only after a commit. Stop the members, and set one:",
-			fmt.Sprintf("  coordinatord groups reset-offsets --group %s --topic %s:%d --to-offset %d --execute", group, s.Topic, s.Partition, s.Offset))
-	}
 	lines = append(lines, "If one record fails, there or later in its batch, park its key. The consumer's log has its OFFSET:")
 	if !lanes && !workers {
 		lines = append(lines, "  coordinatord lanes enable --group "+group)

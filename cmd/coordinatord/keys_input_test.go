@@ -106,7 +106,10 @@ func TestDescribeNamesAStallAndASuspect(t *testing.T) {
 		require.NoError(t, (&app{stdout: &out}).printStuckKeys(&g))
 		return out.String()
 	}
-	require.Regexp(t, `(?s)^stalled: t/2 at offset 7, for 1m1s\n.*--topic t:2 --to-offset 7 .*lanes enable.*keys park.*--park-after 1m\n$`, text())
+	require.Regexp(t, `^possibly stalled: t/2 has had no commit for 1m1s; its consumer begins at offset 7 or later\n`, text())
+	require.NotContains(t, text(), "reset-offsets", "that could replay the topic's history")
+	g.Stalls[0].Uncommitted = false
+	require.Regexp(t, `(?s)^stalled: t/2 at offset 7, for 1m1s\n.*lanes enable.*keys park.*--park-after 1m\n$`, text())
 	require.Contains(t, text(), `keys park --group 'it'\''s $HOME' --topic t --partition 2 `)
 	g.Lanes = &laneconfig.Group{Mode: "no-merge", Options: lane.Options{Force: true}}
 	require.Contains(t, text(), "--park-after 1m --no-merge --force\n")

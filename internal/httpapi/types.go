@@ -131,7 +131,7 @@ type Group struct {
 
 	Lanes *laneconfig.Group `json:"lanes,omitempty"` // absent: lanes are off, and no partition is split
 
-	Stalls []laneconfig.Stall `json:"stalls,omitempty"` // the longest first; parked keys are none
+	Stalls []laneconfig.Stall `json:"stalls,omitempty"` // those with a commit first, then the longest; parked keys are none
 }
 
 // ConsumerGroup has the additional fields of a [Group] of the type consumer (KIP-848), whose Generation is the group epoch.

@@ -68,7 +68,8 @@ func (g *GroupLag) firstRecords(yield func(Stall) bool) {
 }
 
 // Stalls returns the stalls of a group, the longest first. now is a later measurement than the round's. A group that was stopped has none:
-// members must have been there, or have come and gone, long after the record.
+// members must have been there, or have come and gone, long after the record. Partitions without a commit come last, since their
+// consumers may have begun at the log end.
 func (r *Round) Stalls(now *GroupLag) (stalls []Stall) {
 	tried := now.active
 	if now.Members > 0 {
@@ -81,6 +82,12 @@ func (r *Round) Stalls(now *GroupLag) (stalls []Stall) {
 		}
 	}
 	slices.SortFunc(stalls, func(a, b Stall) int {
+		switch {
+		case a.Uncommitted && !b.Uncommitted:
+			return 1
+		case b.Uncommitted && !a.Uncommitted:
+			return -1
+		}
 		return cmp.Or(cmp.Compare(b.For, a.For), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
 	return stalls[:min(len(stalls), maxStalls)]

@@ -50,3 +50,12 @@ func TestStalls(t *testing.T) {
 		})
 	}
 }
+
+func TestAPartitionWithoutACommitIsTheLastSuspect(t *testing.T) {
+	quiet, stuck := Stall{Topic: "t", Uncommitted: true}, Stall{Topic: "t", Partition: 1, Offset: 7}
+	now := &GroupLag{Name: "g", Time: time.Unix(1000, 0), active: time.Unix(1000, 0)}
+	round := Round{rests: map[string]rests{"g": {quiet: time.Unix(1, 0), stuck: time.Unix(900, 0)}}}
+	stalls := round.Stalls(now)
+	require.Len(t, stalls, 2)
+	require.Equal(t, stuck.Partition, stalls[0].Partition)
+}
