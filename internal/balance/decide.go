@@ -15,6 +15,7 @@ func (b *Balancer) decide(d *division) *Decision {
 		return nil
 	}
 	for _, h := range d.holders {
+		d.reopen(h)
 		if !d.NoSearch && d.slow(h) && !h.fragile() && d.narrow(h) {
 			b.assumeRates(d)
 			d.rehouse()

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // A member processes its pieces in turns, so a slow key looks like a slow member. It is first relieved as one, which spreads its pieces
@@ -157,6 +159,14 @@ func (d *division) narrow(h *holder) bool {
 		}
 	}
 	return true
+}
+
+// reopen clears a holder that was isolated with a whole partition before that could be split.
+func (d *division) reopen(h *holder) {
+	divisibleWhole := func(it *item) bool { return it.Range == keyrange.Whole() && d.divisible(it, 0) }
+	if h.role == isolated && !d.slow(h) && slices.ContainsFunc(d.suspectsOf(h), divisibleWhole) {
+		h.search = search{role: cleared, since: d.Now}
+	}
 }
 
 // aloneSlow reports whether a holder falls further behind while most others are on time, so that the cause is not one that all share.

@@ -17,6 +17,7 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a split and its merge fall between two lookups":      17091603266761308115,
 		"an election follows a rise of the partition count":   1758521900062439833,
 		"a hung static member misses a classic rebalance":     2490073071995517926,
+		"a member is isolated just before a split is allowed": 10947542486240312910,
 		"lanes are enabled again just after a merge":          11950082468641944157,
 		"a member has begun in a topic that is now recreated": 16493394908951976567,
 		"a transaction commits only former lanes":             7831843896242766881,
