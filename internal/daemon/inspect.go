@@ -38,12 +38,14 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 	}
 	gone, daemons := goneDaemonsOf(p)
 	var holdings []*event.Holding
+	var groups []string // of each holding
 	topics := 0
 	for i := range all {
 		in := &all[i]
 		in.Unguarded, in.Complete = unguarded, !slices.Contains(replies, nil)
 		for j := range in.Holdings {
 			holdings = append(holdings, &in.Holdings[j])
+			groups = append(groups, in.Group)
 		}
 		for j := 0; j < len(in.Access) && !unguarded; j++ {
 			fillAccess(&in.Access[j], replies, topics)
@@ -53,7 +55,7 @@ func (l laneSource) Inspect(ctx context.Context, asked time.Time, all []event.In
 	for i, h := range holdings {
 		r := p.readers.Attribute(readers.Grant{
 			Client: readers.ClientOf(h.Client.ID, h.Client.Host), Topic: h.Topic, Number: h.Number, At: asked.Add(-h.Age), Low: h.Low.Offset, High: h.High,
-			Held: h.Held,
+			Group: groups[i], Held: h.Held,
 		}, replies, i)
 		// A daemon that is gone serves no fetch now, but may have served the first one.
 		someGone := len(replies)+len(gone) < daemons || gone.mayHaveServed(h.Age+time.Since(asked))

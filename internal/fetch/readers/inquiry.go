@@ -56,6 +56,7 @@ func (in *Inquiry) InParts(ask func(*Inquiry) *Reply) *Reply {
 
 // Grant is a number that a member was given.
 type Grant struct {
+	Group  string
 	Client Client
 	Topic  string
 	Number int32
@@ -91,7 +92,7 @@ type Reading struct {
 	UnknownLibrary bool
 	// Listed has the ListOffsets requests under its client id.
 	Listed Listed
-	// Ambiguous says that a reply took too long to tell whether a fetch preceded the grant. A quicker one may make First known.
+	// Ambiguous says that a later reply may make First known: this one took too long, or another group has just moved the number.
 	Ambiguous bool
 	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
 	Served int64
@@ -128,6 +129,11 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 	a.FirstKnown = (a.Own || died) && a.prompt && !a.doubt && !a.partial
 	if a.FirstKnown && g.Low < 0 && (holders > 1 || a.open > 1) { // without a commit, nothing tells its start from another reader's
 		a.FirstKnown = slices.Min(a.firsts) == slices.Max(a.firsts)
+	}
+	// All unexpected offsets may be those of another group's present and former holders.
+	if former := t.former.since(&g); a.FirstKnown && g.Low >= 0 && former > 0 && len(a.firsts) < holders+former && !slices.ContainsFunc(a.firsts, g.expects) {
+		a.FirstKnown = false
+		a.Ambiguous = true
 	}
 	if a.Own && a.early && !a.partial && !a.FirstKnown {
 		a.Lowest, a.LowestKnown = a.lowest, true

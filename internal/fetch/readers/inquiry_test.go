@@ -45,7 +45,7 @@ func (r *grantRig) reading() Reading {
 	if r.silent {
 		replies = append(replies, nil)
 	}
-	g := Grant{Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101, Held: r.held}
+	g := Grant{Group: "g", Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101, Held: r.held}
 	if r.uncommitted {
 		g.Low, g.High = -1, 0
 	}
@@ -244,4 +244,22 @@ func TestOnlyRecordsSinceTheGrantCountAsServed(t *testing.T) {
 	require.Equal(t, []any{int64(101), true, true}, []any{got.Served, got.Rewound, got.Closed})
 	r.connect(100)
 	require.False(t, r.reading().Closed)
+}
+
+func TestAFormerHolderInAnotherGroupDoesNotPassForTheMember(t *testing.T) {
+	for name, moved := range map[string]bool{"the number is free there": false, "it has moved": true} {
+		r := &grantRig{rig: newRig()}
+		r.grant()
+		r.assign("h", assignment{"x": {0}})
+		r.connect(500)
+		r.assign("h", assignment{"x": {}})
+		if moved {
+			r.assign("h", assignment{"y": {0}})
+			r.connect(510)
+		}
+		require.False(t, r.reading().FirstKnown, name)
+		require.True(t, r.reading().Ambiguous, name)
+		r.connect(400)
+		require.EqualValues(t, 400, r.reading().First, name)
+	}
 }

@@ -45,7 +45,8 @@ type Tracker struct {
 	mu      sync.Mutex
 	groups  map[string]*group
 	holders map[holderKey]int // the members of all groups that are assigned a number; never 0
-	listed  time.Time         // every group that existed then is in groups
+	former  releases
+	listed  time.Time // every group that existed then is in groups
 	wanted  map[groupTopic]time.Time
 }
 
@@ -102,7 +103,10 @@ type Version struct {
 
 // NewTracker returns a tracker that knows no group.
 func NewTracker(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, groups: make(map[string]*group), holders: make(map[holderKey]int), wanted: make(map[groupTopic]time.Time)}
+	return &Tracker{
+		cfg: cfg, groups: make(map[string]*group), holders: make(map[holderKey]int), former: make(releases),
+		wanted: make(map[groupTopic]time.Time),
+	}
 }
 
 // Update takes the present state of a group. It calls members only if the version is new.
@@ -115,9 +119,9 @@ func (t *Tracker) Update(name string, version Version, members func() []Member) 
 		t.groups[name] = g
 	}
 	if g.members == nil || g.version != version {
-		t.countHolders(g, -1)
+		before := g.holdings()
 		g.setMembers(members(), now)
-		t.countHolders(g, 1)
+		t.replaceHoldings(name, before, g.holdings())
 	}
 	g.version, g.checked = version, now
 }
@@ -127,26 +131,26 @@ func (t *Tracker) Sweep(began time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.listed = began
+	t.former.expire(began)
 	for name, g := range t.groups {
 		if g.checked.Before(began) {
-			t.countHolders(g, -1)
+			t.replaceHoldings(name, g.holdings(), nil)
 			delete(t.groups, name)
 		}
 	}
 }
 
-func (t *Tracker) countHolders(g *group, delta int) {
-	for _, m := range g.members {
-		for topic, mt := range m.topics {
-			for a := range mt.holdings {
-				key := holderKey{m.client, topic, a.Number}
-				t.holders[key] += delta
-				if t.holders[key] == 0 {
-					delete(t.holders, key)
-				}
-			}
+func (t *Tracker) replaceHoldings(group string, before, after map[*holding]holderKey) {
+	for _, key := range after {
+		t.holders[key]++
+	}
+	for _, key := range before {
+		t.holders[key]--
+		if t.holders[key] == 0 {
+			delete(t.holders, key)
 		}
 	}
+	t.former.note(release{group, t.cfg.Now()}, before, after)
 }
 
 func (g *group) setMembers(members []Member, now time.Time) {
