@@ -18,8 +18,10 @@ type Purpose int
 const (
 	forTopics Purpose = iota
 	ForACLs
-	ForGroups  // the look at Kafka's group before a group starts
-	ForClients // any other request that serves one of a client
+	ForGroups       // the look at Kafka's group before a group starts
+	ForHandOvers    // a step of a guard member's join, during which members pause
+	ForDescriptions // of Kafka's groups, which each step of a hand-over needs
+	ForClients      // any other request that serves one of a client
 	purposes
 )
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // A classic guard member would do for any group only where the brokers' group.consumer.migration.policy allows upgrades.
@@ -57,7 +58,7 @@ func (s *session) readTimeout(ctx context.Context) {
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: s.group, ConfigNames: []string{name}},
 	}}
 	timeout := DefaultSession
-	if resp, err := req.RequestWith(ctx, s.pool.cfg.Directory.Client()); err == nil && len(resp.Resources) == 1 {
+	if resp, err := req.RequestWith(ctx, s.pool.cfg.Directory.ClientFor(kafka.ForHandOvers)); err == nil && len(resp.Resources) == 1 {
 		for _, c := range resp.Resources[0].Configs {
 			if c.Name != name || c.Value == nil {
 				continue

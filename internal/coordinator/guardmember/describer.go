@@ -100,7 +100,7 @@ func (d *describer) serve(key queueKey) {
 		req := key.api.Request()
 		*groupsOf(req) = merged.groups
 		ctx, cancel := context.WithTimeout(context.Background(), d.directory.Patience(describeTimeout))
-		merged.shards = d.directory.Client().RequestSharded(ctx, req)
+		merged.shards = d.directory.ClientFor(kafka.ForDescriptions).RequestSharded(ctx, req)
 		cancel()
 		close(merged.done)
 	}

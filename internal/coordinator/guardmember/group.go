@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // Group is a classic group or a consumer group on Kafka.
@@ -148,7 +149,7 @@ func (p *Pool) remove(ctx context.Context, group string, members []Member) error
 	for _, m := range members {
 		req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.ID, InstanceID: m.Instance, Reason: new("coordinatord hands the group over")})
 	}
-	resp, err := req.RequestWith(ctx, p.cfg.Directory.Client())
+	resp, err := req.RequestWith(ctx, p.cfg.Directory.ClientFor(kafka.ForHandOvers))
 	if err != nil {
 		return fmt.Errorf("cannot remove members from Kafka's group: %w", err)
 	}

@@ -165,7 +165,7 @@ func (s *session) findCoordinator(ctx context.Context) error {
 	if s.coordinator != nil {
 		return nil
 	}
-	resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKey: s.group}).RequestWith(ctx, s.pool.cfg.Directory.Client())
+	resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKey: s.group}).RequestWith(ctx, s.pool.cfg.Directory.ClientFor(kafka.ForHandOvers))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
