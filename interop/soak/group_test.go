@@ -204,17 +204,22 @@ type description struct {
 	Home   side
 	Reason string `json:"home_reason"`
 	Lag    *int64 `json:"lag_records"`
-	Parked []struct {
-		Offset   int64
-		Revoking bool
-	}
+	Parked []parkedKey
 	Lanes struct {
 		Split int `json:"split_partitions"`
 	}
 }
 
+type parkedKey struct {
+	Topic    string
+	Offset   int64
+	Revoking bool
+}
+
+// describe leaves out the park that a key gets in a joined topic.
 func (g *group) describe(t require.TestingT) (d description) {
 	g.run.Get(t, httpapi.GroupPath(g.name), &d)
+	d.Parked = slices.DeleteFunc(d.Parked, func(p parkedKey) bool { return p.Topic != g.topic })
 	return d
 }
 
