@@ -1,8 +1,6 @@
 package group
 
 import (
-	"slices"
-
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -53,14 +51,6 @@ func uniqueGroups(names []string) []event.DeletedGroup {
 	return out
 }
 
-// plainHolds reports whether a plain member of a range group has yet to revoke one of the partitions. A deletion would forget its lease.
-func plainHolds(im *image.Group, t image.PartitionSet, id image.TopicID) bool {
-	return im.IsRange() && slices.ContainsFunc(t.Partitions, func(number int32) bool {
-		pi := im.Ranges.Partition(t.Topic, id, number)
-		return pi != nil && im.Ranges.PlainHolds(pi)
-	})
-}
-
 // deleteOffsets answers OffsetDelete (key 47).
 func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 	if d.Group == "" {
@@ -85,7 +75,7 @@ func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 	refused := false
 	for _, t := range d.Topics {
 		code := image.None
-		if inUse.Has(t.Topic) || plainHolds(im, t, m.image.PresentID(t.Topic, image.TopicID{})) {
+		if inUse.Has(t.Topic) || m.image.PlainHoldsAny(im, t) { // a deletion would forget the lease
 			code, refused = image.GroupSubscribedToTopic, true
 		} else if len(t.Partitions) > 0 {
 			topics = append(topics, t)
