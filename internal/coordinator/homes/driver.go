@@ -177,10 +177,10 @@ func (d *Driver) scan() {
 }
 
 // start returns the runner of a group, or nil if this daemon does not lead.
-func (d *Driver) start(group string) *runner {
+func (d *Driver) start(group string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.startLocked(group)
+	d.startLocked(group)
 }
 
 func (d *Driver) startLocked(group string) *runner {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -42,7 +43,7 @@ func TestTheDefaultMirrorWaitsForAllDaemons(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1)
 	args := c.node(3).Args
-	c.node(3).Args = append(args, "--mirror-offsets=false") // like an older release, it does not announce the default
+	c.node(3).Args = slices.Concat(args, []string{"--mirror-offsets=false"}) // like an older release, it does not announce the default
 	c.start(1, 2, 3)
 	leader := c.node(c.leader(1, 2, 3))
 	kafka := sideAt(t, lab.Flag(args, "--kafka-brokers")).fill()
