@@ -150,6 +150,7 @@ func (g *Group) raiseHolds(m *merge) {
 		high, _ := g.partitionOf(key).Frontier.High(keyrange.Whole())
 		if hold, held := m.holds[key]; !held || high.Offset > hold {
 			m.holds[key], m.heldAt = high.Offset, 0
+			m.level.tried = 0 // distances from different holds cannot be compared
 		}
 	}
 }

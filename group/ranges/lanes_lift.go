@@ -40,6 +40,7 @@ func (g *Group) liftHolds(m *merge, laggards []laggard) {
 	if m.decided || v.attempts.ended {
 		return
 	}
+	g.Commits.Interrupt()
 	v.lifts++
 	v.lift = &lift{since: g.Now, unmoved: laggards, sample: slices.Clone(laggards), sampledAt: g.Now}
 	switch a := &v.attempts; {

@@ -3,6 +3,7 @@ package ranges_test
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -216,4 +217,35 @@ func TestTheWayBackEndsForMembersThatFetchNoLane(t *testing.T) {
 	w.awaitWhole()
 	w.finish()
 	require.Equal(t, 1, w.noticed(event.LanesRepeat))
+}
+
+// Members commit prefetched records on the revocation. By chance the lanes are as far apart afterwards as before.
+func TestATrialThatRaisesTheHoldIsNotFruitless(t *testing.T) {
+	w := splitWorld(t, 2)
+	w.rate, w.batchTime = 1, laneStep
+	for _, c := range w.consumers {
+		c.busyUntil = w.Now.Add(time.Hour)
+		w.run(2 * time.Second)
+	}
+	w.rate = 10
+	w.run(5 * time.Second)
+	w.setMode(lane.Off)
+	w.run(3 * time.Second)
+	for n := range w.consumers[0].positions {
+		w.consumers[0].commitOffsets(map[int32]int64{n: w.table().Holds[0].Offset})
+	}
+	for began := w.Now; !strings.Contains(w.describe().Lanes.WaitsFor, "not all members have released"); w.run(time.Second) {
+		require.Less(t, w.Now.Sub(began), time.Minute)
+	}
+	for _, c := range w.consumers {
+		for n := range c.positions {
+			c.commitOffsets(map[int32]int64{n: w.committed(n) + laneKeys})
+		}
+	}
+	w.run(3 * time.Second)
+	for _, c := range w.consumers {
+		c.join()
+	}
+	w.run(8 * time.Second)
+	require.Contains(t, w.describe().Lanes.WaitsFor, "the faster lanes wait")
 }

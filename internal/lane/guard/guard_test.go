@@ -95,3 +95,15 @@ func TestCommitMeter(t *testing.T) {
 		require.Equal(t, test.want > 0, meter.Pace(time.Hour, true).StoodStill, name)
 	}
 }
+
+func TestAnInterruptedGapIsNoCommitInterval(t *testing.T) {
+	var meter CommitMeter
+	for i := range 3 {
+		meter.Add("m", 1, int64(i), time.Duration(i)*time.Second)
+	}
+	meter.Interrupt()
+	meter.Add("m", 1, 3, 80*time.Second)
+	require.Equal(t, time.Second, meter.Pace(time.Hour, false).Interval)
+	meter.Add("m", 1, 4, 85*time.Second)
+	require.Equal(t, 5*time.Second, meter.Pace(time.Hour, false).Interval)
+}

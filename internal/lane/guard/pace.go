@@ -22,6 +22,7 @@ type CommitMeter struct {
 	at         time.Duration    // of the member's last commit that differed from the one before
 	gaps       [4]time.Duration // the latest times between two such commits of one generation
 	measured   int
+	starved    bool // the member may have lacked records since its last commit
 }
 
 // Follows reports whether [CommitMeter.Add] wants a commit.
@@ -37,6 +38,7 @@ func (c *CommitMeter) Add(member string, generation int32, sum int64, now time.D
 	case sum == c.sum:
 		return
 	case generation != c.generation: // commits at revocations say nothing of the interval
+	case c.starved:
 	case now-c.at < burst:
 		c.sum = sum
 		return
@@ -47,7 +49,11 @@ func (c *CommitMeter) Add(member string, generation int32, sum int64, now time.D
 	c.generation = generation
 	c.sum = sum
 	c.at = now
+	c.starved = false
 }
+
+// Interrupt leaves out the time up to the next commit, because the daemon has withheld records in it.
+func (c *CommitMeter) Interrupt() { c.starved = true }
 
 const (
 	// burst is the time within which commits count as one: some applications commit each partition by itself.
