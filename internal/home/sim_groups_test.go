@@ -175,7 +175,7 @@ func (p *pod) request() {
 		if route.Phase.Revokes() || c == &p.daemon && !p.admits() {
 			return
 		}
-		if p.gateway != nil && route.Phase == OnKafka && p.record.Phase != OnKafka && p.now.Sub(time.UnixMilli(p.record.Since)) >= routeDelay {
+		if p.gateway != nil && route.Phase == OnKafka && p.record.Phase != OnKafka && p.now.Sub(p.leftKafka) >= routeDelay {
 			p.mayRepeat = true // its gateway has missed a takeover, so the pod is fenced before it commits
 		}
 		p.join(c)

@@ -38,6 +38,7 @@ type world struct {
 	linked        offsets   // Kafka's, when the daemon last took or wrote them
 	guardUntil    time.Time // the end of the guard member's session
 	record        Record
+	leftKafka     time.Time // the start of the last takeover
 	gateways      []*gateway
 	leader        *leader // nil until electedAt
 	electedAt     time.Time
@@ -104,6 +105,9 @@ func (w *world) store(r Record, reason string) {
 			w.violate("Kafka becomes the home without the offset of partition %d", p)
 		}
 	}
+	if w.record.Phase == OnKafka {
+		w.leftKafka = w.now
+	}
 	w.record = r
 }
 
@@ -117,6 +121,7 @@ func (w *world) run(d time.Duration) {
 				c.remove(func(m *member) bool { return w.now.Sub(m.heard) > session })
 			}
 		}
+		w.checkOverlap() // the guard member may have expired just now, and a fault of the leader's step can start a pod
 		if w.leader != nil {
 			w.leader.step()
 		} else if !w.now.Before(w.electedAt) {

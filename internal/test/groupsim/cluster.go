@@ -79,6 +79,8 @@ func (w *world) take(fx event.Effects) {
 			answer := event.ListedOffset{Ask: ask}
 			if w.app != nil {
 				answer = w.app.listOffset(ask)
+			} else if ask.Partition >= w.topic(ask.Topic).partitions {
+				answer.Code = image.UnknownTopicOrPartition
 			}
 			listed.Answers = append(listed.Answers, answer)
 		}
