@@ -205,7 +205,7 @@ type description struct {
 	Reason string `json:"home_reason"`
 	Lag    *int64 `json:"lag_records"`
 	Parked []parkedKey
-	Lanes struct {
+	Lanes  struct {
 		Split int `json:"split_partitions"`
 	}
 }

@@ -91,7 +91,10 @@ func (in *input) startFeed(bed *testbed.Bed) (stop func()) {
 	running.Go(func() {
 		for ctx.Err() == nil {
 			client := bed.Producer(append(slices.Clone(options), kgo.TransactionalID("feed"))...)
-			for round := 0; await.Sleep(ctx, feedInterval) && in.transact(bed.T.Context(), client, round) == nil; round++ {
+			for round := 0; await.Sleep(ctx, feedInterval); round++ {
+				if in.transact(bed.T.Context(), client, round) != nil {
+					break
+				}
 			}
 			client.Close()
 		}

@@ -151,8 +151,9 @@ func (r *run) play(length time.Duration) {
 	running.Go(func() { r.eachGroup(func(g *group) { g.play(ctx) }) })
 	running.Go(func() { r.changeTopics(ctx, length/8) })
 	lab.Pause(ctx, length/4)
-	assert.NoError(r.T, lab.Try(func(a *lab.Attempt) { r.injectFaults(ctx, a) }))
+	err := lab.Try(func(a *lab.Attempt) { r.injectFaults(ctx, a) })
 	running.Wait()
+	assert.NoError(r.T, err)
 }
 
 // eachGroup calls f for all groups side by side. A group that fails takes no further step.

@@ -176,13 +176,13 @@ func (d *Driver) scan() {
 	}
 }
 
-// start returns the runner of a group, or nil if this daemon does not lead.
 func (d *Driver) start(group string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.startLocked(group)
 }
 
+// startLocked returns the runner of a group, or nil if this daemon does not lead.
 func (d *Driver) startLocked(group string) *runner {
 	if d.term == nil {
 		return nil
