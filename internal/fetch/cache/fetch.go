@@ -15,7 +15,7 @@ const (
 	markerWait = 25 * time.Millisecond
 	// verifyWait is how long a response is held back for one request for the bounds of a partition. A slow leader extends it.
 	verifyWait = time.Second
-	// recordsWait replaces verifyWait for a response that has records of other partitions.
+	// recordsWait replaces verifyWait for a response that has records or errors of other partitions.
 	recordsWait = 250 * time.Millisecond
 	// readWait is how long a fetch waits beyond its fetch.max.wait.ms for records that Kafka has. That setting bounds the wait for new
 	// records, and a broker does not count the time of its disk either. A slow leader extends it.
@@ -149,8 +149,10 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 	until = deadline
 	f.hadAll = f.hadAll || s.records && !s.more
 	switch marked := f.arrived.Add(markerWait); {
+	case s.failed && !s.records && s.backlog: // a part that fails in each fetch must not keep the others from their records
+		until, due = f.arrived.Add(recordsWait), true
 	case s.failed:
-		return now, true
+		until, due = now, true
 	case f.hadAll && s.backlog && s.counted < f.MinBytes && !now.Before(deadline):
 		until = deadline.Add(readWait + s.slack) // records have left the cache during the wait
 	case s.records && (s.counted >= f.MinBytes || s.more):
@@ -208,7 +210,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	}
 	s.verifying = !verifying.IsZero()
 	f.heldUntil = verifying.Add(verifyWait + s.slack)
-	if s.records || f.hurried {
+	if s.records || s.failed || f.hurried {
 		f.heldUntil = verifying.Add(recordsWait)
 	}
 	for i := range f.Parts { // markers come second, so that they keep no first batch out

@@ -145,3 +145,17 @@ func TestOptionalPartsCostNoRequestForTheEnd(t *testing.T) {
 		require.Equal(r.t, codeOutOfRange, optional(0, 5).Code)
 	})
 }
+
+func TestARefusedPartKeepsNoOtherFromItsRecords(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		beside := func(offset int64) response {
+			return r.request(Request{Parts: []Part{{Refused: codeNotLeader}, r.part(0, offset)}}, maxWait)[1]
+		}
+		for offset := range int64(3) {
+			r.produce(1, 0)
+			require.Equal(r.t, []int64{offset}, beside(offset).offsets)
+			time.Sleep(time.Duration(offset) * quietAfter * 2)
+		}
+		require.Less(r.t, beside(3).took, recordsWait, "the error does not wait for new records")
+	})
+}
