@@ -62,7 +62,7 @@ func scopedPartitions[P any](s *Server, scope fence.Client, topic string, id [16
 	is := func(recorded [16]byte) bool { return id == recorded || id == [16]byte{} }
 	if v := scope.View(topic, id); v != nil && len(inKafka) > 0 {
 		stopped := !is(v.TopicID) || len(inKafka) > int(v.Partitions) || s.dir.metadata.InputState(s.ctx, v) != nil
-		return markedPartitions(v, stopped, inKafka, fields)
+		return markedPartitions(v, scope.App.Marking(topic), stopped, inKafka, fields)
 	}
 	// A classic leader checks that each changelog has one partition for each task, also while it has grown ahead of the switch.
 	app := scope.App
@@ -73,7 +73,7 @@ func scopedPartitions[P any](s *Server, scope fence.Client, topic string, id [16
 }
 
 // markedPartitions returns the virtual partitions of an input. Those of a stopped one have no leader, so that its tasks wait.
-func markedPartitions[P any](v *view.View, stopped bool, inKafka []P, fields func(*P) partitionFields) []P {
+func markedPartitions[P any](v *view.View, marking scale.Marking, stopped bool, inKafka []P, fields func(*P) partitionFields) []P {
 	byNumber := make(map[int32]P, len(inKafka))
 	for i := range inKafka {
 		byNumber[*fields(&inKafka[i]).number] = inKafka[i]
@@ -83,12 +83,12 @@ func markedPartitions[P any](v *view.View, stopped bool, inKafka []P, fields fun
 		from, listed := byNumber[v.Real(number)]
 		shown[number] = from
 		p := fields(&shown[number])
-		if stopped || !listed || *p.epoch > scale.MaxEpoch {
+		if stopped || !listed || *p.epoch > marking.MaxEpoch() {
 			*p.leader = -1
 			*p.code = codeLeaderNotAvailable
 		}
 		*p.number = number
-		*p.epoch = scale.Mark(min(*p.epoch, scale.MaxEpoch), v.Factor)
+		*p.epoch = marking.Shown(min(*p.epoch, marking.MaxEpoch()))
 	}
 	return shown
 }

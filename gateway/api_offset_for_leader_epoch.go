@@ -75,7 +75,7 @@ func (t *epochTarget) otherFactor(scope fence.Client) bool {
 	if t.Kind != serve.Scaled {
 		scope.App = nil // the topic is shown as it is
 	}
-	return !scope.MayValidate(t.requested.CurrentLeaderEpoch, t.requested.LeaderEpoch)
+	return !scope.MayValidate(t.Topic, t.requested.CurrentLeaderEpoch, t.requested.LeaderEpoch)
 }
 
 func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition {

@@ -150,7 +150,7 @@ func TestAFetchOfAnotherFactorIsFenced(t *testing.T) {
 		}
 		require.NoError(t, s.task("app", 4).refusal("orders", 7))
 		require.ErrorIs(t, s.task("app", 4).refusal("orders", 8), kerr.UnknownTopicOrPartition)
-		require.ErrorIs(t, s.task("app", 1).refusal(repartition, 0), kerr.NotLeaderForPartition, "a newer record may have this input")
+		require.ErrorIs(t, s.task("app", 1).refusal(changelog, 0), kerr.NotLeaderForPartition, "a newer record may have this input")
 	})
 }
 
@@ -292,5 +292,35 @@ func TestAPurgeStopsAtTheSlowestTask(t *testing.T) {
 		require.Equal(t, []int64{3, 5, -1}, purge("tool", repartition, -1, 0, 1, 2))
 		require.Equal(t, int64(5), s.cluster.PartitionInfo(repartition, 1).LogStartOffset)
 		require.Equal(t, []int64{9}, purge("tool", "orders", 9, 0), "a source topic is its owner's")
+	})
+}
+
+func TestALaterRepartitionTopicIsServedAndPurgedAsItIs(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, apps := newScaledStand(t)
+		purge := func(offset int64) int64 {
+			s.clientNamed("app"+streamsAdmin).ask(1, &kmsg.DeleteRecordsRequest{Version: 2, Topics: []kmsg.DeleteRecordsRequestTopic{
+				{Topic: repartition, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}},
+			}})
+			return s.cluster.PartitionInfo(repartition, 0).LogStartOffset
+		}
+		s.writeMany("orders", 0, 10, "a")
+		s.writeMany(repartition, 0, 10, "a")
+		app := s.app("app", 2, "orders")
+		apps.set(app)
+		require.Len(t, s.consume(20, kgo.ConsumeTopics("orders", repartition), kgo.ClientID("app"+streamsConsumer)), 20)
+		require.EqualValues(t, 8, purge(8))
+
+		app.Phase = scale.Draining
+		apps.set(app)
+		require.ErrorIs(t, s.task("app", 1).refusal(repartition, 1), kerr.NotLeaderForPartition, "the next scaling may have divided it")
+		require.EqualValues(t, 8, purge(9))
+
+		app = s.app("app", 4, repartition, "orders")
+		app.Inputs[0].Base = 2
+		apps.set(app)
+		s.task("app", 2).requireCount(repartition, 4)
+		require.NoError(t, s.task("app", 2).refusal(repartition, 3))
+		require.ErrorIs(t, s.task("app", 1).refusal(repartition, 1), kerr.FencedLeaderEpoch)
 	})
 }

@@ -105,7 +105,7 @@ func spreadReset(app *scale.App, c *event.Commit) {
 	latest, at := make(map[string]map[int32]image.OffsetPartition), 0 // a request may name a partition many times
 	var added []image.OffsetTopic
 	for _, t := range c.Topics {
-		if latest[t.Name] == nil && app.Input(t.Name) != nil {
+		if latest[t.Name] == nil && app.Divided(t.Name) != nil {
 			latest[t.Name] = make(map[int32]image.OffsetPartition)
 			added = append(added, image.OffsetTopic{Name: t.Name, ID: t.ID})
 		}
@@ -117,9 +117,9 @@ func spreadReset(app *scale.App, c *event.Commit) {
 		}
 	}
 	for i, t := range added {
-		count := app.Input(t.Name).Partitions
-		for number := count; number < count*app.Factor; number++ {
-			if p, ok := latest[t.Name][number%count]; ok {
+		in := app.Input(t.Name)
+		for number := in.Partitions; number < in.Tasks(app.Factor); number++ {
+			if p, ok := latest[t.Name][number%in.Partitions]; ok {
 				p.Partition = number
 				added[i].Partitions = append(added[i].Partitions, p)
 			}

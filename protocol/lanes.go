@@ -20,7 +20,7 @@ func realPartition(table *lane.Table, number int32) int32 {
 // exists reports whether a commit may name a number: a real partition that clients are shown, or a lane. A group without lanes
 // refuses that itself, after it has fenced a former member.
 func (c *offsetCommit) exists(topic Topic, number int32) bool {
-	if in := c.app.Input(topic.Name); in != nil {
+	if in := c.app.Divided(topic.Name); in != nil {
 		return within(number, c.scaledSize(in)) && !c.inputChanged(topic)
 	}
 	table := c.lanes.ByID(topic.ID)

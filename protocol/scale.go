@@ -17,20 +17,20 @@ func (c *offsetCommit) scaledSize(in *scale.Input) int32 {
 	if c.byTool() {
 		return in.Partitions
 	}
-	return in.Partitions * c.app.Factor
+	return in.Tasks(c.app.Factor)
 }
 
 // inputChanged reports whether a transaction has to abort because an input has grown or was recreated. Producers then send keys to tasks
 // that lack their state, before the coordinator can stop those.
 func (c *offsetCommit) inputChanged(topic Topic) bool {
-	in := c.app.Input(topic.Name)
-	return c.transactional && in != nil && (topic.ID != in.ID || topic.Partitions > in.Partitions)
+	in := c.app.Divided(topic.Name)
+	return c.transactional && in != nil && !in.Fits(topic.ID, topic.Partitions)
 }
 
 // inputOf returns the scaled input that a commit names, or nil.
 func (c *offsetCommit) inputOf(ref *TopicRef) *scale.Input {
 	if c.app == nil || ref.ID == noTopicID {
-		return c.app.Input(ref.Name)
+		return c.app.Divided(ref.Name)
 	}
 	for i := range c.app.Inputs {
 		if in := &c.app.Inputs[i]; in.ID == ref.ID {
@@ -43,7 +43,7 @@ func (c *offsetCommit) inputOf(ref *TopicRef) *scale.Input {
 // unmark removes the marks from the event. A member's offsets keep the id of the input, should the topic have been recreated.
 func (c *offsetCommit) unmark() {
 	for i, t := range c.ev.Topics {
-		in := c.app.Input(t.Name)
+		in := c.app.Divided(t.Name)
 		if in == nil {
 			continue
 		}
@@ -51,7 +51,7 @@ func (c *offsetCommit) unmark() {
 			c.ev.Topics[i].ID = in.ID
 		}
 		for j, p := range t.Partitions {
-			t.Partitions[j].LeaderEpoch, _ = scale.Unmark(p.LeaderEpoch)
+			t.Partitions[j].LeaderEpoch = c.app.Marking(t.Name).Real(p.LeaderEpoch)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (f *offsetFetch) askForTasks() {
 			continue
 		}
 		for j, t := range g.Topics {
-			in := app.Input(t.Topic)
+			in := app.Divided(t.Topic)
 			if in == nil {
 				continue
 			}
@@ -97,16 +97,16 @@ func (f *offsetFetch) showScaled(i int, g *event.FetchedGroup) {
 	inScope := app.InScope(*f.ev.ClientID)
 	for j := range g.Topics {
 		t := &g.Topics[j]
-		switch in := app.Input(t.Topic); {
+		switch in := app.Divided(t.Topic); {
 		case in == nil:
 		case inScope:
 			for k, p := range t.Partitions {
 				if p.Offset >= 0 {
-					t.Partitions[k].LeaderEpoch = scale.Mark(p.LeaderEpoch, app.Factor)
+					t.Partitions[k].LeaderEpoch = app.Marking(t.Topic).Shown(p.LeaderEpoch)
 				}
 			}
 		default:
-			t.Partitions = lowestOffsets(t.Partitions, in, app.Factor, f.named[[2]int{i, j}])
+			t.Partitions = lowestOffsets(t.Partitions, in, in.Factor(app.Factor), f.named[[2]int{i, j}])
 		}
 	}
 }

@@ -68,9 +68,10 @@ failure, run the same command again.`,
 		"declare that all sources have auto.offset.reset=earliest; needed if a running task has no committed offset")
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
+	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
 	onlyOnCommandLine(cmd, "factor", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "assume-earliest",
-		"accept-expired-windows", "client-id", "warm-up-timeout")
+		"accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
 	f.kafkaFlags(cmd)
 	f.unlimitedTime(cmd)
 	return cmd

@@ -31,9 +31,7 @@ func (g *Group) scaledInputs(app *scale.App) []string {
 	for _, mb := range g.Members {
 		consumerproto.ReadTopics(mb.metadata(consumerproto.StreamsAssignor), topics)
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), func(name string) bool {
-		return app.Input(name) == nil && scale.IsRepartitionTopic(g.Name, name)
-	})
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), app.ReadsWhole)
 }
 
 // pauseReason says why the members must have no tasks; "" if they may.
@@ -151,31 +149,34 @@ func (g *Group) refreshLeader(members []event.JoinMember) {
 	}
 }
 
-// miscounted says why an assignment of a scaled application was not made with the counts of its record; "" if it was. Partitions that
-// change their owner are in no assignment, and no partition is if the group leader reports an error.
+// miscounted says why an assignment of a scaled application was not made with the counts of its record; "" if it was. No partition is
+// assigned if the group leader reports an error. Nor is a task that changes its owner, who may run a release with other topics.
 func (g *Group) miscounted(members []image.MemberImage) string {
 	app := g.Durable.App(g.Name)
 	if !app.Scaled() {
 		return ""
 	}
-	counts, topics := make(map[string]int32), make(map[string]struct{})
+	counts, owned := make(map[string]int32), make(map[int32]bool)
 	for i, mb := range g.Members {
 		assigned, _ := consumerproto.ReadAssignment(members[i].Assignment)
 		for _, set := range assigned {
-			topics[set.Topic] = struct{}{}
-		}
-		for _, set := range slices.Concat(assigned, consumerproto.ReadOwned(mb.metadata(g.protocol))) {
 			for _, partition := range set.Partitions {
 				counts[set.Topic] = max(counts[set.Topic], partition+1)
 			}
 		}
+		for _, set := range consumerproto.ReadOwned(mb.metadata(g.protocol)) {
+			for _, partition := range set.Partitions {
+				owned[partition] = true
+			}
+		}
 	}
-	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+	for _, topic := range slices.Sorted(maps.Keys(counts)) {
 		switch in := app.Input(topic); {
-		case in == nil && !scale.IsRepartitionTopic(g.Name, topic):
+		case app.ReadsWhole(topic):
+		case in == nil:
 			return fmt.Sprintf("the group leader has assigned %q, which is not scaled", topic)
-		case in != nil && counts[topic] != in.Partitions*app.Factor:
-			return fmt.Sprintf("the group leader has assigned %d of the %d partitions of %q", counts[topic], in.Partitions*app.Factor, topic)
+		case counts[topic] > in.Tasks(app.Factor), counts[topic] < in.Tasks(app.Factor) && !owned[in.Tasks(app.Factor)-1]:
+			return fmt.Sprintf("the group leader has assigned %d of the %d partitions of %q", counts[topic], in.Tasks(app.Factor), topic)
 		}
 	}
 	return ""
@@ -204,10 +205,9 @@ func (g *Group) CheckScaling(next *scale.App) error {
 	}
 	app, subscribed := g.Durable.App(g.Name), g.Image.Subscribed()
 	for _, in := range next.Inputs {
-		if app.Scaled() && app.Input(in.Topic) == nil && scale.IsRepartitionTopic(g.Name, in.Topic) &&
-			(subscribed.Has(in.Topic) || g.Image.PlainOffsets(in.Topic, in.ID) != nil) {
-			return scale.Refusef("the repartition topic %q was created after the last scaling, with a partition for each task; let the application "+
-				"catch up, stop it, and recreate the topic with %d partitions", in.Topic, max(in.Partitions/app.Factor, 1))
+		if in.Base != app.BaseOf(in.Topic, in.ID) && (subscribed.Has(in.Topic) || g.Image.PlainOffsets(in.Topic, in.ID) != nil) {
+			return scale.Refusef("the repartition topic %q was created after the last scaling, with a partition for each task; "+
+				"use the command of the daemons' release", in.Topic)
 		}
 	}
 	return nil

@@ -8,12 +8,20 @@ import (
 )
 
 const (
-	inputRepartition = 1  // the flag bit of an input
-	minScaledTopic   = 19 // bytes of an input or a changelog
+	// The flag bits of an input.
+	inputRepartition = 1
+	inputHistory     = 2
+
+	appSparesDefaults = 0x80 // a flag bit beside the phase
+	minScaledTopic    = 19   // bytes of an input or a changelog
 )
 
 func appendScaledApp(dst []byte, r *ScaledApp) []byte {
-	dst = codec.AppendString(append(dst, byte(r.Phase)), r.Name)
+	phase := byte(r.Phase)
+	if r.SparesDefaults {
+		phase |= appSparesDefaults
+	}
+	dst = codec.AppendString(append(dst, phase), r.Name)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Previous), r.Sequence)
 	dst = codec.AppendVarint(dst, r.Since)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, int64(r.Factor)), int64(r.Target))
@@ -24,22 +32,41 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 		if in.Repartition {
 			flags = inputRepartition
 		}
+		if in.HasHistory() {
+			flags |= inputHistory
+		}
 		dst = append(codec.AppendString(dst, in.Topic), in.ID[:]...)
 		dst = append(codec.AppendVarint(dst, int64(in.Partitions)), flags)
+		if in.HasHistory() {
+			dst = appendLogEnds(codec.AppendVarint(codec.AppendVarint(dst, int64(in.Base)), int64(in.Growths)), in.Ends)
+		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.Changelogs)))
 	for _, c := range r.Changelogs {
 		dst = append(codec.AppendString(dst, c.Topic), c.ID[:]...)
-		dst = binary.AppendUvarint(codec.AppendVarint(dst, int64(c.Partitions)), uint64(len(c.Ends)))
-		for _, end := range c.Ends {
-			dst = codec.AppendVarint(dst, end)
-		}
+		dst = appendLogEnds(codec.AppendVarint(dst, int64(c.Partitions)), c.Ends)
 	}
 	return dst
 }
 
+func appendLogEnds(dst []byte, ends []int64) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(ends)))
+	for _, end := range ends {
+		dst = codec.AppendVarint(dst, end)
+	}
+	return dst
+}
+
+func readLogEnds(r *reader) (ends []int64) {
+	for range r.Count(1) {
+		ends = append(ends, r.Varint())
+	}
+	return ends
+}
+
 func readScaledApp(r *reader) *ScaledApp {
-	a := &scale.App{Phase: scale.Phase(r.Byte()), Name: r.Name()}
+	phase := r.Byte()
+	a := &scale.App{Phase: scale.Phase(phase &^ appSparesDefaults), SparesDefaults: phase&appSparesDefaults != 0, Name: r.Name()}
 	previous := r.Uvarint()
 	a.Sequence = r.Uvarint()
 	a.Since = r.Varint()
@@ -50,18 +77,19 @@ func readScaledApp(r *reader) *ScaledApp {
 	for range r.Count(minScaledTopic) {
 		in := scale.Input{Topic: r.Name(), ID: r.ID(), Partitions: r.Int32()}
 		flags := r.Byte()
-		if flags&^inputRepartition != 0 {
+		if flags&inputHistory != 0 {
+			in.Base = r.Int32()
+			in.Growths = r.Int32()
+			in.Ends = readLogEnds(r)
+		}
+		if flags&^(inputRepartition|inputHistory) != 0 || in.HasHistory() != (flags&inputHistory != 0) {
 			r.Fail(codec.ErrRange)
 		}
-		in.Repartition = flags != 0
+		in.Repartition = flags&inputRepartition != 0
 		a.Inputs = append(a.Inputs, in)
 	}
 	for range r.Count(minScaledTopic) {
-		c := scale.Changelog{Topic: r.Name(), ID: r.ID(), Partitions: r.Int32()}
-		for range r.Count(1) {
-			c.Ends = append(c.Ends, r.Varint())
-		}
-		a.Changelogs = append(a.Changelogs, c)
+		a.Changelogs = append(a.Changelogs, scale.Changelog{Topic: r.Name(), ID: r.ID(), Partitions: r.Int32(), Ends: readLogEnds(r)})
 	}
 	if a.Validate() != nil {
 		r.Fail(codec.ErrRange)

@@ -69,7 +69,7 @@ func (st *State) Withheld(app *scale.App, inputs []string) string {
 		switch in, t := app.Input(inputs[i]), st.Topic(inputs[i]); {
 		case in == nil:
 			return fmt.Sprintf("the new input %q does not have the factor %d yet; it must exist, and be no view", inputs[i], app.Factor)
-		case !t.Exists():
+		case !t.Exists(), app.Divided(in.Topic) == nil:
 		case t.ID != in.ID:
 			return fmt.Sprintf("the input %q was recreated after the application was scaled", in.Topic)
 		case t.Partitions > in.Partitions:

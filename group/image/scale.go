@@ -47,11 +47,11 @@ func (st *State) renumberOffsets(im *Group, old, next *scale.App) {
 		before, after := inputOf(old, o), inputOf(next, o)
 		switch {
 		case before != nil && after != nil:
-			st.inheritOffsets(o, before.Partitions*old.Factor, after.Partitions*next.Factor)
+			st.inheritOffsets(o, before.Tasks(old.Factor), after.Tasks(next.Factor))
 		case after != nil:
-			st.inheritOffsets(o, after.Partitions, after.Partitions*next.Factor)
+			st.inheritOffsets(o, after.Partitions, after.Tasks(next.Factor))
 		case before != nil && old.Scaled():
-			st.foldOffsets(o, before.Partitions, before.Partitions*old.Factor)
+			st.foldOffsets(o, before.Partitions, before.Tasks(old.Factor))
 		}
 		st.dropIfNone(im, o)
 	}

@@ -20,8 +20,8 @@ func shownCount(r *kind.Reign, app *scale.App, name string) int32 {
 	if !t.Exists() {
 		return 0
 	}
-	if in := app.Input(name); in != nil && app.Scaled() {
-		return in.Partitions * app.Factor
+	if in := app.Divided(name); in != nil && !in.ReplacedWhole(t.ID, t.Partitions) {
+		return in.Tasks(app.Factor)
 	}
 	if c := app.Changelog(name); c != nil && c.ID == t.ID && t.Partitions <= c.Partitions*app.Target {
 		return c.Partitions * app.Factor
@@ -34,31 +34,49 @@ func resolveFor(r *kind.Reign, app *scale.App, t *topology.Topology) *resolution
 	if !app.Scaled() {
 		return resolveWith(r, app, t, nil)
 	}
-	// A new repartition topic with a partition for each task needs no factor. A classic group leader creates such topics.
 	sources := t.Sources()
-	res := resolveWith(r, app, t, slices.DeleteFunc(t.Inputs(), func(name string) bool {
-		_, source := slices.BinarySearch(sources, name)
-		return !source && app.Input(name) == nil
+	isNew := func(name string) bool { return app.Input(name) == nil && !slices.Contains(sources, name) }
+	// The sizes that new repartition topics must be shown with follow from the other topics.
+	sized, _ := t.Resolve(func(name string) topology.Topic {
+		if isNew(name) {
+			return topology.Topic{}
+		}
+		return shownTopic(r, app, name, sources)
+	})
+	return resolveWith(r, app, t, slices.DeleteFunc(t.Inputs(), func(name string) bool {
+		switch found := partitionCount(r, name); {
+		case !isNew(name):
+			return false
+		case found == 0:
+			return createsWhole(r, app, name) || t.StatesSize(name)
+		default:
+			return sized == nil || sized.Partitions[name] != found*app.Factor
+		}
 	}))
-	if !res.ready() {
-		res = resolveWith(r, app, t, slices.DeleteFunc(t.Inputs(), func(name string) bool { return app.Input(name) == nil && t.StatesSize(name) }))
-	}
-	return res
 }
 
-// resolveWith gives the factor to the inputs in scaled, which is sorted, even before the record lists them.
+// createsWhole reports whether a missing repartition topic gets a real partition for each task, as from a classic group leader. Its
+// producers may then choose any task: a foreign-key join responds to the number of the task that has asked.
+func createsWhole(r *kind.Reign, app *scale.App, name string) bool {
+	return scale.IsRepartitionTopic(app.Name, name) && r.Config.AllKnowPositions()
+}
+
+// shownTopic gives the factor to the inputs in scaled, which is sorted, even before the record lists them.
+func shownTopic(r *kind.Reign, app *scale.App, name string, scaled []string) topology.Topic {
+	count := shownCount(r, app, name)
+	if _, ok := slices.BinarySearch(scaled, name); ok && app.Input(name) == nil {
+		count *= app.Factor
+	}
+	return topology.Topic{Partitions: count, Layout: layoutOf(r, name)}
+}
+
+// resolveWith resolves a topology of which the inputs in scaled, which is sorted, need the factor.
 func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []string) *resolution {
 	res := &resolution{app: app, scaled: scaled, withheld: r.Durable.Withheld(app, scaled)}
-	res.plan, res.refusal = t.Resolve(func(name string) topology.Topic {
-		count := shownCount(r, app, name)
-		if _, ok := slices.BinarySearch(scaled, name); ok && app.Input(name) == nil {
-			count *= app.Factor
-		}
-		return topology.Topic{Partitions: count, Layout: layoutOf(r, name)}
-	})
+	res.plan, res.refusal = t.Resolve(func(name string) topology.Topic { return shownTopic(r, app, name, scaled) })
 	for i := 0; res.plan != nil && i < len(res.plan.Create); i++ {
 		missing := &res.plan.Create[i]
-		if _, ok := slices.BinarySearch(scaled, missing.Name); ok {
+		if _, ok := slices.BinarySearch(scaled, missing.Name); ok && !createsWhole(r, app, missing.Name) {
 			missing.Partitions = max(missing.Partitions/app.Factor, 1)
 		}
 	}
@@ -205,7 +223,7 @@ func (g *Group) coldTasks(r *resolution) (cold int) {
 func (g *Group) CheckScaling(next *scale.App) error {
 	plan, refusal := g.Image.Streams.Topology.Resolve(func(name string) (t topology.Topic) {
 		if in := next.Input(name); in != nil {
-			t.Partitions = in.Partitions * next.Target
+			t.Partitions = in.Tasks(next.Target)
 		} else if c := next.Changelog(name); c != nil {
 			t.Partitions = c.Partitions * next.Target
 		} else {

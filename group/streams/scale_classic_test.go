@@ -213,7 +213,9 @@ func TestANewSourceOfAScaledClassicApplicationGetsItsFactorFirst(t *testing.T) {
 
 	next := w.record()
 	next.Inputs = append([]scale.Input{{Topic: "g-new-repartition", Partitions: 4}}, next.Inputs...)
-	require.ErrorContains(t, w.Leader.CheckScale(next), "recreate the topic with 2 partitions")
+	require.ErrorContains(t, w.Leader.CheckScale(next), "a partition for each task")
+	next.Inputs[0].Base = 2
+	require.NoError(t, w.Leader.CheckScale(next))
 }
 
 func TestAClassicScalingNoticesMembersThatAreStillJoining(t *testing.T) {

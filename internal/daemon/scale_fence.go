@@ -58,7 +58,7 @@ func (s scopes) Processed(app *scale.App, in *scale.Input) []int64 {
 		if offsets == nil {
 			return
 		}
-		for task := range in.Partitions * now.Factor {
+		for task := range in.Tasks(now.Factor) {
 			var offset int64
 			if committed, ok := offsets.Get(task); ok {
 				offset = max(committed.Offset, 0)

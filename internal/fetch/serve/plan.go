@@ -21,6 +21,7 @@ const minOptionalWait = 100
 type fetchTopic struct {
 	numbering
 	stopped bool // the view cannot be read
+	whole   bool // the broker serves it to a confined client
 	// name and id are those of the real topic behind a view or a filter. The name is empty if there is neither.
 	name string
 	id   [16]byte
@@ -43,6 +44,8 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 		case t.view != nil:
 			t.name, t.id = t.view.Topic, t.view.TopicID
 			t.stopped = f.cfg.Metadata.ViewState(t.view) != nil
+		case f.scope.Confined():
+			t.whole = f.scope.ReadsWhole(f.conn.nameOf(t.requested))
 		case f.filter != nil:
 			t.name, t.id = f.filteredTopic(t.requested)
 		}
@@ -81,7 +84,7 @@ func (f *cachedFetch) plan() error {
 		c := cachedPartition{Partition: p}
 		target := f.conn.resolve(t.numbering, r.Partition)
 		switch {
-		case target.Kind == Scaled || f.scope.Confined():
+		case target.Kind == Scaled || f.scope.Confined() && !t.whole:
 			f.scaledPart(&part, t, &target, denied[target.Topic])
 			c.marked = true
 		case target.Kind == Virtual:

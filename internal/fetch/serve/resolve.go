@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -39,6 +40,7 @@ type Target struct {
 	// Bucket has the real partition: -1 for a number that a view does not have. That of a Real target is named as in the request.
 	fetch.Bucket
 
+	marking scale.Marking  // of a scaled input
 	slots   keyrange.Range // of a lane
 	shownAs int32          // the real partition whose leader and replicas Metadata shows for the number
 }
@@ -72,12 +74,13 @@ type numbering struct {
 	view      *view.View
 	lanes     *lane.Table
 	doubt     *lane.Doubt
+	marking   scale.Marking
 	scaled    bool // view is that of a scaled application
 }
 
 func (r Resolver) topic(t session.Topic) numbering {
 	if v := r.Scope.View(t.Name, t.ID); v != nil {
-		return numbering{requested: t, view: v, scaled: true}
+		return numbering{requested: t, view: v, scaled: true, marking: r.Scope.App.Marking(v.Topic)}
 	}
 	n := numbering{requested: t, doubt: r.doubt}
 	if t.Name == "" {
@@ -101,7 +104,7 @@ func (c *Conn) resolve(n numbering, number int32) Target {
 		if n.scaled {
 			kind = Scaled
 		}
-		return Target{Kind: kind, Bucket: bucket, shownAs: bucket.Partition}
+		return Target{Kind: kind, Bucket: bucket, marking: n.marking, shownAs: bucket.Partition}
 	}
 	if t := n.lanes; t != nil && number >= t.Partitions {
 		inKafka, exists := c.partitionsInKafka(t, number)

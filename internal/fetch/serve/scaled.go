@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -8,12 +9,30 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/session"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
-	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 // fencedWait delays a response with nothing but refusals, which a Java consumer follows with its next fetch at once.
 const fencedWait = 100 * time.Millisecond
+
+// nameOf returns the name of a requested topic; "" if Kafka does not tell it.
+func (c *Conn) nameOf(t session.Topic) string {
+	if t.Name != "" {
+		return t.Name
+	}
+	metadata := c.service.cfg.Metadata
+	name, _, known := metadata.LookupID(t.ID)
+	if !known && time.Since(c.refreshFailed) >= metadataWait {
+		ctx, cancel := context.WithTimeout(c.service.ctx, metadataWait)
+		defer cancel()
+		_ = metadata.RefreshTopics(ctx, nil, [][16]byte{t.ID}) // after a failure the topic stays unknown
+		if name, _, known = metadata.LookupID(t.ID); !known {
+			c.refreshFailed = time.Now()
+		}
+	}
+	return name
+}
 
 // scaledPart completes a part of a scaled application's client. denied is the error code of the client's ACLs.
 func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target, denied int16) {
@@ -21,7 +40,7 @@ func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target,
 	case target.Kind != Scaled || f.scope.Held || t.stopped:
 		part.Refused = codeNotLeader
 		f.fenced = true
-	case !f.scope.MayFetch(part.LeaderEpoch):
+	case !f.scope.MayFetch(target.Topic, part.LeaderEpoch):
 		part.Refused = kerr.FencedLeaderEpoch.Code
 		f.fenced = true
 	default:
@@ -33,14 +52,19 @@ func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target,
 // markBatches puts the mark into the leader epochs of the batches, from which a consumer takes the epoch of its position. The cache's own
 // batches are shared with other readers.
 func (f *cachedFetch) markBatches(part *cache.Part) {
-	batches, factor := slices.Concat(part.Records...), f.scope.Factor()
-	split.MapEpochs(batches, func(epoch int32) int32 { return scale.Mark(epoch, factor) })
+	batches := slices.Concat(part.Records...)
+	split.MapEpochs(batches, f.scope.App.Marking(part.Topic).Shown)
 	part.Records = [][]byte{batches}
 }
 
 func (f *cachedFetch) paceFenced() {
 	if !f.fenced || f.fromCache.HasRecords() {
 		return
+	}
+	if f.fromBroker != nil {
+		if size, _ := recordBytes(f.fromBroker); size > 0 {
+			return
+		}
 	}
 	ctx, cancel := f.conn.client.UntilClosed()
 	defer cancel()
@@ -50,7 +74,7 @@ func (f *cachedFetch) paceFenced() {
 // RealEpoch returns a leader epoch of a request as Kafka knows it.
 func (t *Target) RealEpoch(epoch int32) int32 {
 	if t.Kind == Scaled {
-		epoch, _ = scale.Unmark(epoch)
+		return t.marking.Real(epoch)
 	}
 	return epoch
 }
@@ -58,7 +82,7 @@ func (t *Target) RealEpoch(epoch int32) int32 {
 // ShownEpoch is the inverse of [Target.RealEpoch], for a partition that exists.
 func (t *Target) ShownEpoch(epoch int32) int32 {
 	if t.Kind == Scaled {
-		return scale.Mark(epoch, t.Rule.Factor)
+		return t.marking.Shown(epoch)
 	}
 	return epoch
 }

@@ -54,31 +54,26 @@ func (k Knowledge) holds(a *scale.App) bool {
 	return a.Phase == scale.Draining && !plant.DrainingServes || a.Phase.AwaitsCommand() || k.Lost(a.Name)
 }
 
-// Factor returns the factor of the inputs that the client is shown.
-func (c Client) Factor() int32 {
-	if c.App == nil {
-		return 1
-	}
-	return c.App.Factor
-}
-
-// Confined reports whether no fetch of the client may reach a broker. That includes topics which are no inputs: a newer record may
-// have added them.
+// Confined reports whether a fetch of the client may reach a broker only by [Client.ReadsWhole]. That includes topics which are no
+// inputs: a newer record may have added them.
 func (c Client) Confined() bool { return c.Role == scale.Consumer && (c.Held || c.App.Scaled()) }
 
-// MayFetch reports whether a fetch of an input with this current leader epoch may be served, at [Client.Factor].
-func (c Client) MayFetch(currentEpoch int32) bool {
-	_, factor := scale.Unmark(currentEpoch)
-	return !c.Held && factor == c.Factor()
+// ReadsWhole reports whether a broker may serve a topic to a confined client. No record divides a repartition topic before every daemon
+// holds its application.
+func (c Client) ReadsWhole(topic string) bool { return !c.Held && c.App.ReadsWhole(topic) }
+
+// MayFetch reports whether a fetch of an input with this current leader epoch may be served, as [Client.View] divides it.
+func (c Client) MayFetch(topic string, currentEpoch int32) bool {
+	return !c.Held && c.App.Marking(topic).Current(currentEpoch)
 }
 
-// MayValidate reports whether OffsetForLeaderEpoch may confirm a position in an input. A consumer that has forgotten the epochs of its
+// MayValidate reports whether OffsetForLeaderEpoch may confirm a position in a topic. A consumer that has forgotten the epochs of its
 // metadata still has that of its position, and fetches only after the confirmation. It may fetch from another daemon then, so the current
 // epoch must be of this daemon's factor.
-func (c Client) MayValidate(currentEpoch, positionEpoch int32) bool {
-	_, current := scale.Unmark(currentEpoch)
+func (c Client) MayValidate(topic string, currentEpoch, positionEpoch int32) bool {
+	marking := c.App.Marking(topic)
 	_, position := scale.Unmark(positionEpoch)
-	return c.Role != scale.Consumer || current == c.Factor() && (position <= current || plant.PositionUnchecked)
+	return c.Role != scale.Consumer || marking.Current(currentEpoch) && (position <= marking.Factor || plant.PositionUnchecked)
 }
 
 // View returns the view that the client is shown in the place of a topic, which is named by its id if name is empty; nil if there is none.
@@ -98,8 +93,8 @@ func (c Client) View(name string, id [16]byte) *view.View {
 func (k Knowledge) Views() (views []view.View) {
 	for _, a := range k.Apps {
 		for _, in := range a.Inputs {
-			if a.Scaled() {
-				views = append(views, *a.View(in.Topic))
+			if v := a.View(in.Topic); v != nil {
+				views = append(views, *v)
 			}
 		}
 	}
@@ -116,12 +111,12 @@ func (k Knowledge) Purge(c Client, topic string) (readers scale.Apps, ok bool) {
 	}
 	for _, a := range k.Apps {
 		switch in := a.Input(topic); {
-		case in == nil && repartition && a == c.App && a.Scaled(): // a newer record may have this input
+		case in == nil && repartition && a == c.App && a.Scaled() && !c.ReadsWhole(topic): // a newer record may have this input
 			return nil, false
 		case in == nil || !repartition && !in.Repartition && a != c.App:
 		case k.holds(a):
 			return nil, false
-		case a.Scaled() && !plant.PurgeUncapped:
+		case a.Divided(topic) != nil && !plant.PurgeUncapped:
 			readers = append(readers, a)
 		}
 	}

@@ -11,7 +11,9 @@ import (
 
 func TestADaemonInDoubtPurgesNoRepartitionTopic(t *testing.T) {
 	apps := scale.Apps{{Name: "shop", Phase: scale.Open, Factor: 2, Target: 2, ClientIDs: []string{"till"}}}
-	for doubt, known := range map[string]fence.Knowledge{"blind": {Blind: true}, "restored": {Witnessed: apps}, "unlisted input": {Apps: apps}} {
+	draining := apps[0].Clone()
+	draining.Phase = scale.Draining
+	for doubt, known := range map[string]fence.Knowledge{"blind": {Blind: true}, "restored": {Witnessed: apps}, "paused": {Apps: apps.With(draining)}} {
 		for topic, want := range map[string]bool{
 			"shop-sums-repartition": false,
 			"shop-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000006-topic": false,

@@ -49,7 +49,7 @@ func (w *world) heartbeat(c *consumer, d *daemon) {
 }
 
 func (w *world) metadata(c *consumer, d *daemon) {
-	epoch := scale.Mark(w.leaderEpoch, w.knowledge(d).Client(consumerID).Factor())
+	epoch := scale.Mark(w.leaderEpoch, w.knowledge(d).Client(consumerID).App.Marking(input).Factor)
 	if epoch >= c.newest {
 		c.validated = c.validated && epoch == c.current
 		c.newest = epoch
@@ -67,10 +67,10 @@ func (w *world) fetch(c *consumer, d *daemon) {
 	switch {
 	case c.factor == 0 || c.from != nil || epoch != w.leaderEpoch:
 	case c.position >= 0 && !c.validated:
-		c.validated = scope.MayValidate(c.current, c.position)
-	case !scope.Confined() || scope.MayFetch(c.current):
+		c.validated = scope.MayValidate(input, c.current, c.position)
+	case !scope.Confined() || scope.MayFetch(input, c.current):
 		c.from = d
-		c.served = scope.Factor()
+		c.served = scope.App.Marking(input).Factor
 	default:
 		w.seen["refused"]++
 	}

@@ -26,16 +26,11 @@ type App struct {
 	Changelogs []Changelog `json:"changelogs,omitempty"` // ascending by name; none is also an input
 	// ClientIDs are prefixes of the client.id that the application sets. Its default client ids are always in the scope.
 	ClientIDs []string `json:"client_ids,omitempty"`
+	// SparesDefaults says that no prefix covers the default client ids of an application with a longer name. The leader sets it, unless
+	// the application's own client ids have that form.
+	SparesDefaults bool `json:"spares_defaults,omitempty"`
 	// Note is the command's own text, for a later run. The daemon does not read it.
 	Note string `json:"note,omitempty"`
-}
-
-// Input is a source topic or a repartition topic. It keeps its partitions, and is shown with [App.Factor] times as many.
-type Input struct {
-	Topic       string   `json:"topic"`
-	ID          [16]byte `json:"id"`
-	Partitions  int32    `json:"partitions"` // in Kafka
-	Repartition bool     `json:"repartition,omitempty"`
 }
 
 // Changelog is the changelog of a store. It grows in Kafka.
@@ -101,6 +96,7 @@ func (a *App) Clone() *App {
 	c.Inputs = slices.Clone(a.Inputs)
 	for i, in := range a.Inputs {
 		c.Inputs[i].Topic = strings.Clone(in.Topic)
+		c.Inputs[i].Ends = slices.Clone(in.Ends)
 	}
 	c.Changelogs = slices.Clone(a.Changelogs)
 	for i, log := range a.Changelogs {

@@ -28,7 +28,7 @@ const (
 // Change is a compare-and-set of a record.
 type Change struct {
 	// App is the record as it was read, with the fields that are to change; Sequence is 0 if there was none. The leader sets Sequence,
-	// Since and Factor. The phase None removes the record.
+	// Since, Factor and the history of the inputs. The phase None removes the record.
 	App
 	// Renew only renews the lease. It needs no field but Name, and may be sent beside other changes.
 	Renew bool `json:"renew,omitempty"`
@@ -58,11 +58,40 @@ func (as Apps) Successor(wanted *App, now int64) (*App, error) {
 	if next.Phase == None {
 		return next, nil
 	}
+	for i := range next.Inputs {
+		inherit(&next.Inputs[i], old.Input(next.Inputs[i].Topic))
+	}
 	if err := errors.Join(next.Validate(), old.admits(next), as.admit(next)); err != nil {
 		return nil, Refusef("%v", err)
 	}
 	return next, nil
 }
+
+// inherit takes the fields that no command may change from the input's last entry, which may be nil.
+func inherit(in, old *Input) {
+	if old == nil || old.ID != in.ID {
+		old = &Input{Base: in.Base}
+	}
+	in.Base = old.Base
+	in.Growths = old.Growths
+	in.Ends = old.Ends
+}
+
+// WithInputs returns the next record, in the same phase, for the leader's own changes of the inputs. The time is in Unix milliseconds.
+func (a *App) WithInputs(inputs []Input, now int64) (*App, error) {
+	wanted := *a
+	wanted.Inputs = inputs
+	next := a.followedBy(&wanted, now)
+	return next, next.Validate()
+}
+
+// Extended reports whether the record has a field that v0.4.0 cannot read.
+func (a *App) Extended() bool {
+	return a.SparesDefaults || slices.ContainsFunc(a.Inputs, Input.HasHistory)
+}
+
+// HasHistory reports whether Base, Growths or Ends is set.
+func (in Input) HasHistory() bool { return in.Base != 0 || in.Growths != 0 || in.Levelling() }
 
 func (p Phase) leadsTo(next Phase) bool {
 	switch {
@@ -122,7 +151,7 @@ func (a *App) admits(next *App) error {
 	same := func(x, y Changelog) bool {
 		return x.Topic == y.Topic && x.ID == y.ID && x.Partitions == y.Partitions && (x.Ends == nil || y.Ends == nil || slices.Equal(x.Ends, y.Ends))
 	}
-	if next.Target != a.Target || !slices.Equal(next.Inputs, a.Inputs) || !slices.Equal(next.ClientIDs, a.ClientIDs) ||
+	if next.Target != a.Target || !slices.EqualFunc(next.Inputs, a.Inputs, Input.Equal) || !slices.Equal(next.ClientIDs, a.ClientIDs) ||
 		!slices.EqualFunc(next.Changelogs, a.Changelogs, same) {
 		return fmt.Errorf("from the cutover on, the scaling to the factor %d can only be finished as it began", a.Target)
 	}
@@ -157,8 +186,15 @@ func (a *App) Validate() error {
 	}
 	previous := ""
 	for _, in := range a.Inputs {
-		if err := a.validateTopic(previous, in.Topic, in.ID, in.Partitions); err != nil {
+		switch err := validateTopic(previous, in.Topic, in.ID, in.Partitions, in.Factor(a.Target)); {
+		case err != nil:
 			return err
+		case in.Base < 0 || a.Factor%max(in.Base, 1) != 0:
+			return fmt.Errorf("%s cannot have been created at the factor %d", in.Topic, in.Base)
+		case in.Growths < 0 || in.Growths > maxGrowths:
+			return fmt.Errorf("%s can grow at most %d times", in.Topic, maxGrowths)
+		case in.Levelling() && len(in.Ends) != int(in.Partitions):
+			return fmt.Errorf("%s has %d end offsets for %d partitions", in.Topic, len(in.Ends), in.Partitions)
 		}
 		previous = in.Topic
 	}
@@ -168,7 +204,7 @@ func (a *App) Validate() error {
 func (a *App) validateChangelogs() error {
 	previous := ""
 	for _, c := range a.Changelogs {
-		switch err := a.validateTopic(previous, c.Topic, c.ID, c.Partitions); {
+		switch err := validateTopic(previous, c.Topic, c.ID, c.Partitions, a.Target); {
 		case err != nil:
 			return err
 		case a.Input(c.Topic) != nil:
@@ -181,8 +217,8 @@ func (a *App) validateChangelogs() error {
 	return nil
 }
 
-func (a *App) validateTopic(previous, name string, id [16]byte, partitions int32) error {
-	switch size := int64(partitions) * int64(a.Target); {
+func validateTopic(previous, name string, id [16]byte, partitions, factor int32) error {
+	switch size := int64(partitions) * int64(factor); {
 	case !topicname.Legal(name) || id == [16]byte{}:
 		return fmt.Errorf("%.250q is no topic", name)
 	case name <= previous:

@@ -184,18 +184,18 @@ func (j *journal) agrees(record *scale.App, details kadm.TopicDetails) bool {
 func (j *journal) hasFactorOf(record *scale.App, details kadm.TopicDetails) bool {
 	compared := false
 	for name, tasks := range j.Inputs {
-		partitions := int32(len(details[name].Partitions))
-		if in := record.Input(name); in != nil {
-			partitions = in.Partitions
+		in := record.Input(name)
+		if in == nil {
+			in = &scale.Input{Partitions: int32(len(details[name].Partitions))}
 		}
 		want := tasks.After
 		if j.Stage == copying || record.Phase.AwaitsCommand() {
 			want = tasks.Before
 		}
-		if partitions*record.Factor == want && (!record.Phase.AwaitsCommand() || partitions*record.Target == tasks.After) {
+		if in.Tasks(record.Factor) == want && (!record.Phase.AwaitsCommand() || in.Tasks(record.Target) == tasks.After) {
 			return true
 		}
-		compared = compared || partitions > 0
+		compared = compared || in.Partitions > 0
 	}
 	return !compared
 }

@@ -265,8 +265,8 @@ func (m *Move) own(ctx context.Context, admin *kadm.Client, details kadm.TopicDe
 			continue
 		}
 		t.factor = 1
-		if m.Record.Input(t.Name) != nil {
-			t.factor = m.factor()
+		if in := m.Record.Input(t.Name); in != nil && !in.ReplacedWhole(t.id, t.before()) {
+			t.factor = in.Factor(m.factor())
 		}
 		topics = append(topics, t)
 	}

@@ -87,7 +87,7 @@ func (e *Export) commitAt(ctx context.Context, side *kadm.Client, offsets kadm.O
 
 func (e *Export) growInputs(ctx context.Context, m mode) error {
 	for _, in := range e.App.Inputs {
-		if err := e.grow(ctx, e.details[in.Topic], in.Partitions*e.App.Factor, m); err != nil {
+		if err := e.grow(ctx, e.details[in.Topic], in.Tasks(e.App.Factor), m); err != nil {
 			return err
 		}
 	}
@@ -118,7 +118,7 @@ func (e *Export) plan(ctx context.Context) (err error) {
 	grown := false
 	e.atKafka, e.offsets = true, theirs.Offsets()
 	for _, in := range e.App.Inputs {
-		d, tasks := e.details[in.Topic], int(in.Partitions*e.App.Factor)
+		d, tasks := e.details[in.Topic], int(in.Tasks(e.App.Factor))
 		if d.ID != in.ID || len(d.Partitions) != int(in.Partitions) && len(d.Partitions) != tasks {
 			return fmt.Errorf("its input %s was deleted, or has neither %d nor %d partitions", in.Topic, in.Partitions, tasks)
 		}

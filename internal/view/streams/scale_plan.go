@@ -17,10 +17,11 @@ import (
 type Request struct {
 	Factor int32 // tasks for each real partition
 	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired, AssumePlain and AssumeEarliest.
-	Declared      Move
-	ClientIDs     []string      // prefixes, besides those of the record
-	WarmUpTimeout time.Duration // 0: no warm-ups
-	Observer      Observer
+	Declared         Move
+	ClientIDs        []string      // prefixes, besides those of the record
+	RemovedClientIDs []string      // prefixes that the record is to lose
+	WarmUpTimeout    time.Duration // 0: no warm-ups
+	Observer         Observer
 }
 
 // Observer follows a scaling, on the caller's goroutine.
@@ -135,7 +136,7 @@ func (s *Scaling) clientIDs() []string {
 		ids = append(ids, s.App.ClientIDs...)
 	}
 	slices.Sort(ids)
-	return slices.Compact(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return slices.Contains(s.request.RemovedClientIDs, id) })
 }
 
 // resume takes the topics from the record and the journal: from the cutover on, nothing is decided again.
@@ -188,6 +189,9 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	for _, name := range names {
 		d, t := s.details[name], find(s.topics, name)
 		in := scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Repartition: t != nil && t.repartition}
+		if in.Repartition {
+			in.Base = s.App.BaseOf(name, d.ID)
+		}
 		s.wanted.Inputs = append(s.wanted.Inputs, in)
 		if !in.Repartition {
 			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: m.factor()}})

@@ -88,7 +88,7 @@ func (s *Scaling) refuseUncommitted(ctx context.Context) (err error) {
 		return err
 	}
 	for _, in := range s.wanted.Inputs {
-		for task := range in.Partitions * s.move.factor() {
+		for task := range in.Tasks(s.move.factor()) {
 			if p := task % in.Partitions; s.move.committed(in.Topic, task) < logStarts[in.Topic][p] {
 				return fmt.Errorf("a task has no valid committed offset in partition %d of %s, so with auto.offset.reset=latest it would skip the records "+
 					"that arrive during the pause. Add --assume-earliest if all sources reset to earliest, the default of Kafka Streams; "+
@@ -164,7 +164,7 @@ func (s *Scaling) refuseSize(t *Topic) error {
 		return nil
 	}
 	for _, name := range t.subtopology.Inputs() {
-		if tasks := s.wanted.Input(name).Partitions * factor; tasks != t.before() {
+		if tasks := s.wanted.Input(name).Tasks(factor); tasks != t.before() {
 			return fmt.Errorf("the store %s has %d tasks, but its input %s has %d partitions", t.stem, t.before(), name, tasks)
 		}
 	}

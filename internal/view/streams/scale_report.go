@@ -97,7 +97,7 @@ func (s *Scaling) Report() Report {
 
 func reportInputs(record *scale.App, factor int32) (inputs []InputReport) {
 	for _, in := range record.Inputs {
-		inputs = append(inputs, InputReport{in.Topic, in.Partitions, in.Partitions * factor})
+		inputs = append(inputs, InputReport{in.Topic, in.Partitions, in.Tasks(factor)})
 	}
 	return inputs
 }

@@ -28,7 +28,7 @@ const (
 // says which. A new [Application.Plan] and Run go on from there.
 func (s *Scaling) Run(ctx context.Context) (err error) {
 	if !s.Begins() && !s.pastCutover() {
-		return s.addClientIDs(ctx)
+		return s.changeClientIDs(ctx)
 	}
 	for n := range maxAttempts {
 		err = s.attempt(ctx, firstPatience<<n)
@@ -76,10 +76,10 @@ func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
 	return nil
 }
 
-// addClientIDs widens the scope of an application that has its factor. The phase Copying waits for all daemons.
-func (s *Scaling) addClientIDs(ctx context.Context) error {
+// changeClientIDs changes the scope of an application that has its factor. The phase Copying waits for all daemons.
+func (s *Scaling) changeClientIDs(ctx context.Context) error {
 	s.wanted.ClientIDs = s.clientIDs()
-	if len(s.wanted.ClientIDs) == len(s.App.ClientIDs) {
+	if slices.Equal(s.wanted.ClientIDs, s.App.ClientIDs) {
 		return nil
 	}
 	if err := s.enter(ctx, scale.Copying); err != nil {
@@ -154,7 +154,7 @@ func (s *Scaling) unchanged(ctx context.Context) (err error) {
 	if err := inOrder(ctx, now.readTopology, now.discover); err != nil {
 		return err
 	}
-	if !now.move.topology.Equal(s.move.topology) || !slices.Equal(now.wanted.Inputs, s.wanted.Inputs) ||
+	if !now.move.topology.Equal(s.move.topology) || !slices.EqualFunc(now.wanted.Inputs, s.wanted.Inputs, scale.Input.Equal) ||
 		!slices.EqualFunc(now.wanted.Changelogs, s.wanted.Changelogs, func(a, b scale.Changelog) bool { return a.ID == b.ID && a.Partitions == b.Partitions }) {
 		return errors.New("its topology or its topics have changed meanwhile")
 	}

@@ -71,7 +71,7 @@ func (s *Scaling) openJournal(ctx context.Context) error {
 	}
 	j := &journal{journalVersion, copying, map[string]growth{}, map[string]*progress{}}
 	for _, in := range s.wanted.Inputs {
-		j.Inputs[in.Topic] = growth{in.Partitions * s.move.factor(), in.Partitions * s.wanted.Target}
+		j.Inputs[in.Topic] = growth{in.Tasks(s.move.factor()), in.Tasks(s.wanted.Target)}
 	}
 	for _, t := range s.stores() {
 		p := &progress{

@@ -1,0 +1,57 @@
+package streams_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+)
+
+const regrouped = "g-words-repartition"
+
+// regroups reads t, and writes and reads repartition topics.
+func regroups(names ...string) *topology.Topology {
+	t, reader := reads("t"), topology.Subtopology{ID: "1"}
+	t.Subtopologies[0].RepartitionSinks = names
+	for _, name := range names {
+		reader.RepartitionSources = append(reader.RepartitionSources, topology.InternalTopic{Name: name})
+	}
+	t.Subtopologies = append(t.Subtopologies, reader)
+	return t
+}
+
+func TestALaterRepartitionTopicHasAPartitionForEachTask(t *testing.T) {
+	w := scaledWorld(t)
+	w.counts[regrouped] = 0
+	a := w.thread("a").join("e=2 {} status 3", with(regroups(regrouped)))
+	require.EqualValues(t, 4, a.last.Missing[0].Partitions)
+	w.topic(regrouped, 5, 4)
+	a.beat("e=3 {a0 a1 a2 a3 a0 a1 a2 a3}")
+
+	next := w.record()
+	next.Target = 4
+	next.Inputs = append([]scale.Input{{Topic: regrouped, ID: image.TopicID{15: 5}, Partitions: 4, Base: 2}}, next.Inputs...)
+	require.NoError(t, w.Leader.CheckScale(next))
+}
+
+func TestALaterRepartitionTopicIsDividedWhileADaemonCannotServeItWhole(t *testing.T) {
+	w := newWorld(t, func(c *group.Config) { c.Positions = func() bool { return false } })
+	w.enter(scale.Draining)
+	w.finish()
+	w.counts[regrouped] = 0
+	require.EqualValues(t, 2, w.thread("a").join("e=2 {} status 3", with(regroups(regrouped))).last.Missing[0].Partitions)
+}
+
+func TestARepartitionTopicFromBeforeTheScalingGetsTheFactorBesideALaterOne(t *testing.T) {
+	w := scaledWorld(t)
+	w.topic("g-old-repartition", 4, 2)
+	w.topic(regrouped, 5, 4)
+	a := w.thread("a").join("e=2 {w0 w1 w2 w3}", with(regroups("g-old-repartition", regrouped)))
+	require.Len(t, w.status().Unlisted, 1)
+	w.listInputs()
+	a.beat("e=3 {a0 a1 a2 a3 a0 a1 a2 a3}")
+}

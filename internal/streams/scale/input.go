@@ -1,0 +1,92 @@
+package scale
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// Input is a source topic or a repartition topic. It keeps its partitions, and is shown with one for each task.
+type Input struct {
+	Topic       string   `json:"topic"`
+	ID          [16]byte `json:"id"`
+	Partitions  int32    `json:"partitions"` // in Kafka
+	Repartition bool     `json:"repartition,omitempty"`
+	// Base is the factor at which a scaled application has created this repartition topic, with a partition for each task; otherwise 0.
+	Base int32 `json:"base,omitempty"`
+	// Growths counts how often the application has followed a growth of the topic.
+	Growths int32 `json:"growths,omitempty"`
+	// Ends are set while the tasks are levelled before they follow a growth. No task gets a record of a real partition from its end on.
+	Ends []int64 `json:"ends,omitempty"`
+}
+
+// Equal reports whether all fields are the same.
+func (in Input) Equal(other Input) bool {
+	return in.Topic == other.Topic && in.ID == other.ID && in.Partitions == other.Partitions && in.Repartition == other.Repartition &&
+		in.Base == other.Base && in.Growths == other.Growths && slices.Equal(in.Ends, other.Ends)
+}
+
+// Factor returns the tasks for each real partition, at a factor of the application.
+func (in Input) Factor(factor int32) int32 { return factor / max(in.Base, 1) }
+
+// Tasks returns the number of virtual partitions, at a factor of the application.
+func (in Input) Tasks(factor int32) int32 { return in.Partitions * in.Factor(factor) }
+
+// Levelling reports whether the input has [Input.Ends].
+func (in Input) Levelling() bool { return len(in.Ends) > 0 }
+
+// Fits reports whether the tasks may read the input while its topic has this id and size.
+func (in Input) Fits(id [16]byte, partitions int32) bool {
+	return id == in.ID && (partitions <= in.Partitions || in.Levelling())
+}
+
+// ReplacedWhole reports whether a topic of this id and size has replaced a repartition topic, and needs no factor. After a reset Kafka
+// Streams creates it with a partition for each task.
+func (in Input) ReplacedWhole(id [16]byte, partitions int32) bool {
+	return in.Repartition && id != in.ID && partitions != in.Partitions
+}
+
+// Virtual returns the virtual partitions of real ones at a factor of the application, each once. A partition that the input does not have
+// has none.
+func (in Input) Virtual(partitions []int32, factor int32) (virtual []int32) {
+	for _, partition := range slices.Compact(slices.Sorted(slices.Values(partitions))) {
+		for bucket := int32(0); bucket < in.Factor(factor) && partition >= 0 && partition < in.Partitions; bucket++ {
+			virtual = append(virtual, partition+bucket*in.Partitions)
+		}
+	}
+	return virtual
+}
+
+// Divided returns an input whose partitions the tasks of the application, which may be nil, share; nil if the topic is none.
+func (a *App) Divided(topic string) *Input {
+	if in := a.Input(topic); in != nil && in.Factor(a.Factor) > 1 {
+		return in
+	}
+	return nil
+}
+
+// ReadsWhole reports whether a topic is a repartition topic of the application with a real partition for each task.
+func (a *App) ReadsWhole(topic string) bool {
+	return a != nil && IsRepartitionTopic(a.Name, topic) && a.Divided(topic) == nil
+}
+
+// BaseOf returns the [Input.Base] with which a topic enters the next scaling of the application, which may be nil.
+func (a *App) BaseOf(topic string, id [16]byte) int32 {
+	switch in := a.Input(topic); {
+	case in != nil && in.ID == id:
+		return in.Base
+	case a.Scaled() && IsRepartitionTopic(a.Name, topic):
+		return a.Factor
+	}
+	return 0
+}
+
+// View returns the view that the application, which may be nil, reads in place of a topic; nil if it reads the topic. The view has the
+// topic's name and id.
+func (a *App) View(topic string) *view.View {
+	in := a.Divided(topic)
+	if in == nil {
+		return nil
+	}
+	return &view.View{Name: in.Topic, ID: in.ID, Topic: in.Topic, TopicID: in.ID, Partitions: in.Partitions, Factor: in.Factor(a.Factor)}
+}
