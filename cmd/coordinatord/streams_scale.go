@@ -22,12 +22,15 @@ type scaleFlags struct {
 	request     streams.Request
 	state       stateFlags
 	dryRun, yes bool
+	words       []string // of the command line, but for --dry-run
 }
 
 // scaleReport is the JSON output of streams scale.
 type scaleReport struct {
 	Executed bool `json:"executed"`
 	streams.Report
+	// Command would run the plan, with the missing flags. It is absent after a run, and if no flag ends some refusal.
+	Command string `json:"command,omitempty"`
 }
 
 func (a *app) streamsScaleCommand() *cobra.Command {
@@ -39,14 +42,15 @@ func (a *app) streamsScaleCommand() *cobra.Command {
 meanwhile. Its changelogs grow, and each entry moves to its new task. Processing
 pauses for the last step.
 
-This cannot be undone, so begin with --dry-run. If the command cannot prove how
-a store is keyed, it refuses, and names the flag that declares it. After any
-failure, run the same command again.`,
+This cannot be undone, so choose a small factor, which you can double later, and
+begin with --dry-run. That lists all refusals, and the command with the flags
+that they ask for. After any failure, run the same command again.`,
 		Args: oneApplication,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			if err := f.check(); err != nil {
 				return err
 			}
+			f.words = a.commandWords(cmd, args, "dry-run")
 			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
 				if err := a.scale(ctx, streams.NewApplication(client, args[0]), &f); err != nil {
 					return fmt.Errorf("cannot scale %s: %w", args[0], err)
@@ -59,7 +63,7 @@ failure, run the same command again.`,
 	fs.Int32Var(&f.request.Factor, "factor", 0, "`N` tasks for each real partition; a multiple of the present factor")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "check everything and show the plan, without a change")
 	fs.BoolVar(&f.yes, "yes", false, "do not ask on a terminal")
-	fs.StringArrayVar(&f.state.stores, "store", nil, "`NAME=KIND` of a store. key-value, window or session: it has the same keys as its tasks' input; "+
+	fs.StringArrayVar(&f.state.stores, "store", nil, "`NAME=KIND` of a store. key-value, window or session: its keys have the same bytes as those of its tasks' input; "+
 		"keep: the application does not have it. A wrong kind damages the state. Can be repeated")
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner. Can be repeated")
 	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,
@@ -67,11 +71,14 @@ failure, run the same command again.`,
 	fs.BoolVar(&f.state.move.AssumeEarliest, "assume-earliest", false,
 		"declare that all sources have auto.offset.reset=earliest; needed if a running task has no committed offset")
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
+	fs.StringArrayVar(&f.state.move.Unjoined, "assume-unjoined", nil, unjoinedUsage)
+	fs.BoolVar(&f.request.AcceptLate, "accept-late-records", false, "continue even if windows behind a repartition topic will drop records of a backlog as late")
+	fs.BoolVar(&f.request.AcceptUnordered, "accept-unordered", false, "continue even if records without a key will lose their order")
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
 	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
 	onlyOnCommandLine(cmd, "factor", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "assume-earliest",
-		"accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
+		"assume-unjoined", "accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
 	f.kafkaFlags(cmd)
 	f.unlimitedTime(cmd)
 	return cmd
@@ -97,13 +104,16 @@ func (a *app) scale(ctx context.Context, application streams.Application, f *sca
 	if scaling == nil {
 		return err
 	}
-	plan := scaling.Report()
+	plan := scaleReport{Report: scaling.Report()}
 	if err != nil || f.dryRun {
-		return errors.Join(err, a.printScaling(f.output, scaleReport{false, plan}))
+		if plan.FlagsSuffice {
+			plan.Command = shellLine(slices.Concat(f.words, plan.MissingFlags))
+		}
+		return errors.Join(err, a.printScaling(f.output, plan))
 	}
 	if scaling.Begins() && !f.yes {
 		question := fmt.Sprintf("Scale %s from factor %d to %d?", plan.Application, plan.PreviousFactor, plan.Factor)
-		if err := a.ask(ctx, question, func(a *app) error { return a.printScaling(formatText, scaleReport{false, plan}) }); err != nil {
+		if err := a.ask(ctx, question, func(a *app) error { return a.printScaling(formatText, plan) }); err != nil {
 			return err
 		}
 	}
@@ -112,7 +122,7 @@ func (a *app) scale(ctx context.Context, application streams.Application, f *sca
 	if err != nil {
 		return err
 	}
-	return a.printScaling(f.output, scaleReport{true, scaling.Report()})
+	return a.printScaling(f.output, scaleReport{Executed: true, Report: scaling.Report()})
 }
 
 func (a *app) printScaling(output format, r scaleReport) error {
@@ -126,6 +136,10 @@ func (a *app) printScaling(output format, r scaleReport) error {
 	if err := errors.Join(a.printInputs(r.Inputs), a.printStores(r.Stores)); err != nil {
 		return err
 	}
+	if l := r.Load; l != nil {
+		fmt.Fprintf(a.stdout, "\nStores for each instance: %d, without standbys (running instances: %d). In all there are %d instead of %d, each with its own memory and files.\n",
+			l.PerInstance, l.Instances, l.After, l.Before)
+	}
 	a.printList("Note", r.Warnings)
 	summary := fmt.Sprintf("%s has %d tasks for each partition.", r.Application, r.Factor)
 	if r.Pause > 0 {
@@ -134,6 +148,13 @@ func (a *app) printScaling(output format, r scaleReport) error {
 	if !r.Executed {
 		a.printList("This cannot be undone", r.Irreversible)
 		summary = fmt.Sprintf("Expected pause: about %.0f s. Nothing has been changed.", float64(r.ExpectedPause)/1000)
+	}
+	switch {
+	case r.Command == "":
+	case len(r.MissingFlags) > 0:
+		summary += "\nRead each refusal. If all their conditions hold, run:\n  " + r.Command
+	default:
+		summary += "\nTo scale it, run:\n  " + r.Command
 	}
 	_, err := fmt.Fprintf(a.stdout, "\n%s\n", summary)
 	return err

@@ -53,6 +53,8 @@ type stateFlags struct {
 	move                 streams.Move // has the flags after parse
 }
 
+const unjoinedUsage = "declare that this `INPUT` meets no store that has its keys in other bytes, which the classic protocol does not show. Can be repeated"
+
 func (s *stateFlags) register(fs *pflag.FlagSet) {
 	fs.StringArrayVar(&s.stores, "store", nil, "with --streams: `NAME=KIND` of a store. key-value, window or session: it has the same keys as its tasks' input; "+
 		"keep: its number of tasks does not change. A wrong kind sends state to the wrong task. Can be repeated")
@@ -61,13 +63,14 @@ func (s *stateFlags) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&s.move.AcceptExpired, "accept-expired-windows", false, "with --streams: continue even if Kafka may have deleted open windows from a changelog; they restart empty")
 	fs.BoolVar(&s.move.AcceptMisplaced, "accept-misplaced-records", false,
 		"with --streams, from a view whose topic has grown: continue even if records from before the growth will reach a task without the state of their key")
-	for _, name := range []string{"store", "repartition", "accept-expired-windows", "accept-misplaced-records"} {
+	fs.StringArrayVar(&s.move.Unjoined, "assume-unjoined", nil, "with --streams: "+unjoinedUsage)
+	for _, name := range []string{"store", "repartition", "assume-unjoined", "accept-expired-windows", "accept-misplaced-records"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 }
 
 func (s *stateFlags) given() bool {
-	return len(s.stores)+len(s.repartitions) > 0 || s.move.AcceptExpired || s.move.AcceptMisplaced
+	return len(s.stores)+len(s.repartitions)+len(s.move.Unjoined) > 0 || s.move.AcceptExpired || s.move.AcceptMisplaced
 }
 
 func (s *stateFlags) parse() (err error) {
@@ -102,7 +105,7 @@ func (f *moveFlags) checkApplication() error {
 	case !f.streams && f.application != "":
 		return usagef("--application-id is for --streams")
 	case !f.streams && f.state.given():
-		return usagef("--store, --repartition, --accept-expired-windows and --accept-misplaced-records are for --streams")
+		return usagef("--store, --repartition, --assume-unjoined, --accept-expired-windows and --accept-misplaced-records are for --streams")
 	case !f.streams:
 		return nil
 	case f.application == "":
@@ -167,10 +170,13 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 	for _, in := range inputs {
 		for v := range in.Partitions {
 			r := &in.Partitions[v]
-			if o, ok := plan.Offsets.Lookup(in.To, r.Partition); ok && o.At != *r.New {
+			if o, ok := plan.Offsets.Lookup(in.To, r.Partition); ok && (r.New == nil || o.At != *r.New) {
+				r.Note = "after the last record that is in the state"
+				if r.New == nil {
+					r.Note = "nothing is committed: from the start"
+				}
 				r.New = &o.At
 				r.From = nil
-				r.Note = "after the last record that is in the state"
 			}
 		}
 	}

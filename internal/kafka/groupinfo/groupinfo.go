@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,9 +22,12 @@ import (
 
 // Group is a described group. The zero value stands for one that does not exist.
 type Group struct {
-	State    string
-	Members  int
-	Topology *topology.Topology // nil unless it is a streams group of the daemon
+	State     string
+	Members   int
+	Instances int                // the processes of the members, if they are threads of Kafka Streams
+	Topology  *topology.Topology // nil unless it is a streams group of the daemon
+	// Subtopologies has the one that reads each topic, as far as the assignments of a classic Kafka Streams group show it.
+	Subtopologies map[string]int32
 }
 
 // InUse reports whether the group has members, or is about to.
@@ -34,6 +38,10 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Group, erro
 	admin := kadm.NewClient(client)
 	classic, err := admin.DescribeGroups(ctx, name)
 	g := Group{State: classic[name].State, Members: len(classic[name].Members)}
+	if classic[name].Protocol == consumerproto.StreamsAssignor {
+		g.Instances = instances(classic[name].Members, classicProcess)
+		g.Subtopologies = subtopologies(classic[name].Members)
+	}
 	if err = cmp.Or(err, classic[name].Err); ofOtherType(classic[name]) {
 		var consumer kadm.DescribedConsumerGroups
 		consumer, err = admin.DescribeConsumerGroups(ctx, name)
@@ -93,5 +101,43 @@ func describeStreams(ctx context.Context, client *kgo.Client, name string) (Grou
 		return Group{}, errors.New("the response to StreamsGroupDescribe omits the group")
 	}
 	g := &resp.Groups[0]
-	return Group{State: g.State, Members: len(g.Members), Topology: streamsproto.Stored(g)}, kerr.ErrorForCode(g.ErrorCode)
+	processes := instances(g.Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) string { return m.ProcessID })
+	return Group{State: g.State, Members: len(g.Members), Instances: processes, Topology: streamsproto.Stored(g)}, kerr.ErrorForCode(g.ErrorCode)
+}
+
+func instances[M any](members []M, process func(M) string) int {
+	processes := map[string]bool{}
+	for _, m := range members {
+		processes[process(m)] = true
+	}
+	return len(processes)
+}
+
+func classicProcess(m kadm.DescribedGroupMember) string {
+	if subscription, ok := m.Join.AsConsumer(); ok {
+		return consumerproto.StreamsProcess(subscription.UserData)
+	}
+	return ""
+}
+
+func subtopologies(members []kadm.DescribedGroupMember) map[string]int32 {
+	byTopic := map[string]int32{}
+	for _, m := range members {
+		assignment, ok := m.Assigned.AsConsumer()
+		if !ok {
+			continue
+		}
+		var topics []string
+		for _, t := range assignment.Topics {
+			topics = append(topics, slices.Repeat([]string{t.Topic}, len(t.Partitions))...)
+		}
+		slices.Sort(topics)
+		// The counts differ if the daemon shows the real partitions of a scaled application.
+		if ids := consumerproto.StreamsSubtopologies(assignment.UserData); len(ids) == len(topics) {
+			for i, topic := range topics {
+				byTopic[topic] = ids[i]
+			}
+		}
+	}
+	return byTopic
 }

@@ -8,6 +8,9 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
@@ -126,12 +129,25 @@ func (e *env) withState(ctx context.Context, topic string, entries int, f func(*
 		s := streamsSpec{addr: d.Bootstrap, topic: topic, id: topic + ".app", threads: scaleFactor, stateful: true}
 		return e.withStreamsApp(ctx, s, func(app *streamsApp) error {
 			_, err := app.add(1, 0) // it creates the changelog
-			if err := errors.Join(err, app.ask("stop"), e.spreadRecords(ctx, s.id+"-store-changelog", 1, entries)); err != nil {
+			if err := errors.Join(err, app.ask("stop"), e.spreadRecords(ctx, s.id+"-store-changelog", 1, entries), e.expireFirst(ctx, topic)); err != nil {
 				return err
 			}
 			return f(d, s, app)
 		})
 	})
+}
+
+// expireFirst deletes the first record of a topic. A complete input would show that no record has the keys of the made-up entries.
+func (e *env) expireFirst(ctx context.Context, topic string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(e.kafka))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	below := kadm.Offsets{}
+	below.AddOffset(topic, 0, 1, -1)
+	deleted, err := kadm.NewClient(client).DeleteRecords(ctx, below)
+	return errors.Join(err, deleted.Error())
 }
 
 func (d *viewDaemon) scale(ctx context.Context, app string) (peakMiB float64, err error) {

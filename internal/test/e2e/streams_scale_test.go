@@ -29,12 +29,14 @@ func TestAnApplicationIsScaledMovedAndForgotten(t *testing.T) {
 	r := run(exitFailed, "streams scale g --factor 4")
 	require.Regexp(t, `counts +refused +17`, r.stdout)
 	require.Contains(t, r.stderr, "--store counts=key-value")
+	require.Contains(t, r.stdout, "coordinatord streams scale g --bootstrap="+d.Bootstrap+" --factor=4 --store=counts=key-value\n")
 
 	produce(t, d.Bootstrap, "orders", 0, 30)
 	admin, offsets := adminClient(t, d.Bootstrap), kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 17, -1)
 	require.NoError(t, admin.CommitAllOffsets(t.Context(), "g", offsets))
-	require.Regexp(t, `(?s)counts +key-value +17 .*stream time.*cannot be undone.*Expected pause`, run(exitOK, "streams scale g --factor 4 --dry-run").stdout)
+	require.Regexp(t, `(?s)counts +key-value +17 .*for each instance: 4,.*stream time.*cannot be undone.*double it.*Expected pause.* --factor=4\n$`,
+		run(exitOK, "streams scale g --factor 4 --dry-run").stdout)
 	r = run(exitOK, "streams scale g --factor 4 --output json")
 	require.Regexp(t, `(?s)phase: copying.*phase: draining.*phase: cut.*phase: copied.*phase: shown.*phase: open\n$`, r.stderr)
 	var report scaleReport

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -20,7 +21,7 @@ type classifier struct {
 	client  *kgo.Client
 	topics  []Topic
 	samples map[string]*sample  // by topic or view
-	sampled map[string]bool     // in this call of classify
+	sampled map[string]bool     // in this call of read
 	report  func(offsets int64) // gets the progress of the examinations
 }
 
@@ -28,25 +29,32 @@ func (m *Move) classifier(client *kgo.Client, topics []Topic) *classifier {
 	return &classifier{m, client, topics, map[string]*sample{}, map[string]bool{}, func(int64) {}}
 }
 
-// classify sets kind, size and retention of each copy, or its refusal. It can be called again when the extents have grown, and then reads
-// only the new records.
-func (c *classifier) classify(ctx context.Context, now time.Time) error {
+// read gathers the evidence. It can be called again when the extents have grown, and then reads only the new records.
+func (c *classifier) read(ctx context.Context) (err error) {
 	clear(c.sampled)
-	var refusals []error
 	for i := range c.topics {
 		t := &c.topics[i]
 		if t.repartition {
 			c.omitRead(t)
 		}
-		samples, err := c.sources(ctx, t)
+		t.sources, err = c.sources(ctx, t)
 		if err != nil {
 			return err
 		}
-		if err := t.examine(ctx, c.client, samples, c.report); err != nil {
+		if err := t.examine(ctx, c.client, c.report); err != nil {
 			return err
 		}
-		t.Kind, t.Refusal = c.kind(t, t.evidence, samples)
-		t.Refusal = cmp.Or(t.Refusal, c.refuseExpired(t, t.evidence, now))
+	}
+	return nil
+}
+
+// classify sets kind, size and retention of each copy, or its refusal. It returns all refusals.
+func (c *classifier) classify(now time.Time) error {
+	refusals := c.refuseDisjoint()
+	for i := range c.topics {
+		t := &c.topics[i]
+		t.Kind, t.Refusal = c.kind(t, t.evidence)
+		t.Refusal = errors.Join(c.refuseInPlace(t), t.Refusal, c.refuseExpired(t, t.evidence, now))
 		if t.Refusal != nil {
 			refusals = append(refusals, t.Refusal)
 			continue
@@ -78,6 +86,14 @@ func (m *Move) declared(t *Topic) Kind {
 	return cmp.Or(m.Stores[t.stem], t.scaledAs)
 }
 
+// presumed returns one of [keyedKinds] for a store that has been examined, even if it is refused.
+func (m *Move) presumed(t *Topic) Kind {
+	if kind := cmp.Or(t.Kind, m.declared(t)); kind != "" && kind != Keep {
+		return kind
+	}
+	return t.likeliest()
+}
+
 // namesake returns the repartition topic with the name of a store, or the changelog with that of a repartition topic; nil if there is none.
 // The DSL names the repartition topic of an aggregation after its store.
 func (c *classifier) namesake(t *Topic) *Topic {
@@ -101,9 +117,9 @@ func (c *classifier) repartitions(t *Topic) (all []*Topic) {
 	return all
 }
 
-// sources returns samples of the topics that the tasks of a store may read; none if the store needs no evidence.
-func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, err error) {
-	if t.repartition || t.size == 0 || c.declared(t) != "" {
+// sources returns samples of the topics that the tasks of a store may read; none if the store is not divided.
+func (c *classifier) sources(ctx context.Context, t *Topic) (all samples, _ error) {
+	if t.repartition || t.size == 0 || c.declared(t) == Keep {
 		return nil, nil
 	}
 	var sources []*view.View
@@ -120,32 +136,29 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 		}
 	}
 	for _, v := range sources {
-		if !c.sampled[v.Name] {
-			c.sampled[v.Name] = true
-			c.samples[v.Name], err = c.extendSample(ctx, c.client, v, c.samples[v.Name])
-			if err != nil {
-				return nil, fmt.Errorf("cannot compare the keys of the store %s with those of %s (--store skips this check): %w", t.stem, v.Topic, err)
-			}
+		s, err := c.sample(ctx, v, sampleOffsets)
+		switch {
+		case errors.Is(err, kerr.TopicAuthorizationFailed) && c.declared(t) != "" && !t.inPlace(): // a copy leaves the original as it is
+			return nil, nil
+		case err != nil:
+			return nil, fmt.Errorf("cannot compare the keys of the store %s with those of %s: %w", t.stem, v.Topic, err)
 		}
-		samples = append(samples, c.samples[v.Name])
+		all = append(all, s)
 	}
-	return samples, nil
+	return all, nil
 }
 
-func (c *classifier) kind(t *Topic, s *examination, samples []*sample) (Kind, error) {
+func (c *classifier) kind(t *Topic, s *examination) (Kind, error) {
 	declared := c.declared(t)
-	if t.inPlace() {
-		if err := c.refuseInPlace(t); err != nil {
-			return "", err
-		}
-	}
 	switch {
 	case declared == Keep, t.size == 0:
 		return Keep, nil
 	case !t.repartition && generated(t.stem) && unsupported(t.stem) != "":
 		return "", fmt.Errorf("the store %s cannot be divided by key: it is %s", t.stem, unsupported(t.stem))
+	case !t.repartition && s.values > 0 && s.suppressed == s.values:
+		return "", fmt.Errorf("the store %s cannot be divided by key: its headers are those of %s", t.stem, suppressBuffer)
 	case declared != "":
-		return declared, c.refuseUnfit(t, s, declared)
+		return declared, cmp.Or(c.refuseUnfit(t, s, declared), c.refuseContradicted(t, declared))
 	}
 	for _, r := range c.repartitions(t) {
 		if c.declared(r) == Keep {
@@ -153,10 +166,13 @@ func (c *classifier) kind(t *Topic, s *examination, samples []*sample) (Kind, er
 		}
 	}
 	if !t.repartition {
-		return c.storeKind(t, s, samples)
+		return c.storeKind(t, s)
 	}
 	if err := c.refuseUnfit(t, s, KeyValue); err != nil {
 		return "", err
+	}
+	if t.inPlace() && c.topology == nil {
+		return "", needsFlag(t, hiddenSize)
 	}
 	if c.namesake(t) == nil && (!generated(t.stem) || strings.HasPrefix(t.stem, "KSTREAM-REPARTITION-")) {
 		return "", needsFlag(t, "it may come from repartition(), which can have a size or a partitioner of its own")
@@ -164,35 +180,34 @@ func (c *classifier) kind(t *Topic, s *examination, samples []*sample) (Kind, er
 	return KeyValue, nil
 }
 
-func (c *classifier) storeKind(t *Topic, s *examination, samples []*sample) (Kind, error) {
-	if s.values > 0 && s.suppressed == s.values {
-		return "", needsFlag(t, "its headers are those of "+suppressBuffer+", which cannot be moved")
-	}
+func (c *classifier) storeKind(t *Topic, s *examination) (Kind, error) {
 	// A store of the Processor API can have any key, also that of a topic which its own tasks do not read.
 	tasksKnown := t.subtopology != nil || c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
-	regular := !slices.ContainsFunc(samples, func(s *sample) bool { return s.irregular })
 	var proven []Kind
 	for _, kind := range keyedKinds {
 		f := s.fits[kind]
 		byKeys := tasksKnown && s.records > 0 && f.possible() && f.unknown.n == 0 && !f.crossedOften(s.records)
-		if byKeys || regular && f.placementProves(t.before()) {
+		if byKeys || t.sources.regular() && f.placementProves(t.before()) {
 			proven = append(proven, kind)
 		}
 	}
-	kind := s.likeliest()
+	kind := t.likeliest()
+	contradiction := c.refuseContradicted(t, kind)
 	switch f := s.fits[kind]; {
 	case len(proven) == 1:
-		return proven[0], nil
+		return proven[0], c.refuseContradicted(t, proven[0])
 	case len(proven) > 1:
 		return "", needsFlag(t, fmt.Sprintf("its keys fit both %s and %s", proven[0], proven[1]))
 	case unsupported(t.stem) != "":
-		return "", needsFlag(t, "its name is that of "+unsupported(t.stem)+", which cannot be moved")
+		return "", errors.New(needsFlag(t, "its name is that of "+unsupported(t.stem)+", which cannot be moved").Error()) // the flag is not proposed
 	case s.records == 0 && t.Retention >= 0:
 		return Window, nil // the kind of an empty store matters only to refuseExpired
 	case s.records == 0:
 		return KeyValue, nil
 	case !f.possible():
 		return "", c.refuseUnfit(t, s, kind)
+	case contradiction != nil:
+		return "", contradiction
 	case f.unknown.n > 0:
 		return "", needsFlag(t, fmt.Sprintf("%d of its %d entries have keys that were not found in the records that the application has read, such as %s",
 			f.unknown.n, s.records, f.unknown.first))
@@ -206,23 +221,27 @@ func (c *classifier) storeKind(t *Topic, s *examination, samples []*sample) (Kin
 
 // needsFlag returns the error that tells the operator to declare a topic's kind.
 func needsFlag(t *Topic, reason string) error {
+	flag := "--repartition=" + t.stem + "=resize"
+	if !t.repartition {
+		flag = fmt.Sprintf("--store=%s=%s", t.stem, t.likeliest())
+	}
 	if t.repartition && t.subtopology != nil { // the topology has its size
-		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: it may come from repartition(), which can have a partitioner of its own. "+
+		return missingFlag(flag, "cannot tell how the repartition topic %s is partitioned: it may come from repartition(), which can have a partitioner of its own. "+
 			"If it has the default partitioner, add --repartition %[1]s=resize. With another partitioner it cannot be resized", t.stem)
 	}
 	if t.repartition && t.inPlace() {
-		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
+		return missingFlag(flag, "cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
 			"add --repartition %[1]s=resize. With a fixed size (withNumberOfPartitions) the application would not start again", t.stem, reason)
 	}
 	if t.inPlace() {
-		return fmt.Errorf("cannot tell how the store %s is keyed: %s. If its keys are those of the records that its tasks read, with the same serde, "+
+		return missingFlag(flag, "cannot tell how the store %s is keyed: %s. If its keys have the same bytes as those of the records that its tasks read, "+
 			"add --store %[1]s=key-value, =window or =session. With other keys it cannot be divided, and that flag would damage it", t.stem, reason)
 	}
 	if t.repartition {
-		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
+		return missingFlag(flag, "cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
 			"add --repartition %[1]s=resize; if its size is fixed (withNumberOfPartitions), --repartition %[1]s=keep. With another partitioner it cannot be resized", t.stem, reason)
 	}
-	return fmt.Errorf("cannot tell how the store %s is keyed: %s. If its keys are those of the records that its tasks read, with the same serde, "+
+	return missingFlag(flag, "cannot tell how the store %s is keyed: %s. If its keys have the same bytes as those of the records that its tasks read, "+
 		"add --store %[1]s=key-value, =window or =session; if its tasks keep their number, =keep. With other keys it cannot be moved", t.stem, reason)
 }
 
@@ -244,12 +263,12 @@ func (c *classifier) refuseUnfit(t *Topic, s *examination, kind Kind) error {
 }
 
 func (c *classifier) refuseExpired(t *Topic, s *examination, now time.Time) error {
-	windowed := t.Kind == Window || t.Kind == Session || t.Kind == Keep && (s.fits[Window].malformed.n == 0 || s.fits[Session].malformed.n == 0)
+	windowed := c.presumed(t) != KeyValue || t.Kind == Keep && (s.fits[Window].malformed.n == 0 || s.fits[Session].malformed.n == 0)
 	if t.repartition || !windowed || c.AcceptExpired {
 		return nil
 	}
 	if p := t.expired(s.partitions, now); p >= 0 {
-		return fmt.Errorf("the store %s may have open windows that exist only on the instances' disks: its event times are behind the clock, and Kafka has deleted "+
+		return missingFlag("--accept-expired-windows", "the store %s may have open windows that exist only on the instances' disks: its event times are behind the clock, and Kafka has deleted "+
 			"partition %d of its changelog up to offset %d. Let the application catch up, or add --accept-expired-windows", t.stem, p, t.extents[p].start)
 	}
 	return nil

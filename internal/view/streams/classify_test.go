@@ -24,30 +24,39 @@ func twoLongs(n int) string { return long(1000+n) + long(n) }
 
 // Each of these stores is written by the tasks of the input, under a key that does not say by which.
 func TestStoresWithOtherKeysAreRefused(t *testing.T) {
-	const notFound = "have keys that were not found"
+	const notFound = "the store seen has other keys than its input"
 	for name, tt := range map[string]struct {
 		key  func(n int) string
 		says string
 	}{
-		"a composite key":   {func(n int) string { return user(n) + "|book" }, `40 of its 40 entries ` + notFound + ` in the records that the application has read, such as the key "user1|book"`},
+		"a composite key":   {func(n int) string { return user(n) + "|book" }, `the key "user1|book" at offset 0 of partition 0 of its changelog, while orders has keys such as "user1"`},
 		"a key and a slash": {func(n int) string { return fmt.Sprint(user(n), "/", n) }, notFound},
 		"from the value":    {func(n int) string { return fmt.Sprint("product", n%7) }, notFound},
-		"another serde":     {func(n int) string { return `"` + user(n) + `"` }, notFound},
+		"another serde":     {func(n int) string { return `"` + user(n) + `"` }, "equal keys with different bytes"},
 		"one total among the users": {func(n int) string {
 			if n == 20 {
 				return "total"
 			}
 			return user(n)
-		}, "1 of its 40 entries " + notFound},
-		"the receiver, who is a user too": {func(n int) string { return user((n + 7) % 40) }, "have the timestamp of a record with another key"},
+		}, `No record has the key "total"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			m := w.orders(1, 4, entries(user, user))
 			w.store("seen"+changelog, 1, "compact", entries(user, tt.key))
-			w.requireRefusal(m, "cannot tell how the store seen is keyed", tt.says, "--store seen=key-value")
+			w.requireRefusal(m, tt.says)
+			m.Stores = map[string]Kind{"seen": KeyValue}
+			w.requireRefusal(m, tt.says)
 		})
 	}
+}
+
+// A timestamp extractor can give the same picture, so a flag decides.
+func TestAStoreByTheReceiverWhoIsAUserTooNeedsAFlag(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 4, entries(user, user))
+	w.store("seen"+changelog, 1, "compact", entries(user, func(n int) string { return user((n + 7) % 40) }))
+	w.requireRefusal(m, "cannot tell how the store seen is keyed", "have the timestamp of a record with another key", "--store seen=key-value")
 }
 
 // With several partitions the entries are in the wrong ones, and no flag helps.
@@ -72,14 +81,14 @@ func TestPlacementAsEvidence(t *testing.T) {
 		w := newWorld(t)
 		m := w.orders(2, 4, entries(user, user))
 		w.store("seen"+changelog, 2, "compact", []keyed{entry(0, "user1|book", "user1|book"), entry(1, "user2|book", "user2|book")})
-		w.requireRefusal(m, "cannot tell how the store seen is keyed")
+		w.requireRefusal(m, "the store seen has other keys than its input")
 	})
 	// The view would divide the orders by their own key.
 	t.Run("orders are partitioned by a customer who is not their key", func(t *testing.T) {
 		w := newWorld(t)
 		m := w.orders(2, 4, entries(user, func(n int) string { return fmt.Sprint("order", n) }))
 		w.store("counts"+changelog, 2, "compact", entries(user, user))
-		w.requireRefusal(m, "cannot tell how the store counts is keyed")
+		w.requireRefusal(m, "the store counts has other keys than its input")
 	})
 }
 

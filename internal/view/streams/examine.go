@@ -1,10 +1,13 @@
 package streams
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -26,6 +29,12 @@ type fit struct {
 	unknown   tally // the record key is in no sample
 	crossed   tally // see lookUp
 	keys      map[uint64]struct{}
+
+	// The rest is about the entries of a store that have a value.
+	inSources, inInputs trace           // with and without the repartition topics
+	fedBy               map[string]bool // the topics that have one of the record keys
+	sketch              sketch
+	timed               int64 // the key ends with a time near the entry's own
 }
 
 // A tally counts records, and describes the first.
@@ -36,7 +45,11 @@ type tally struct {
 
 func (t *tally) add(r *kgo.Record) {
 	t.n++
-	if t.n == 1 {
+	switch {
+	case t.n > 1:
+	case r.Key == nil:
+		t.first = fmt.Sprintf("the record at offset %d of partition %d", r.Offset, r.Partition)
+	default:
 		t.first = fmt.Sprintf("the key %.60q at offset %d of partition %d", r.Key, r.Offset, r.Partition)
 	}
 }
@@ -56,20 +69,20 @@ func (f *fit) placementProves(partitions int32) bool {
 func (f *fit) crossedOften(records int64) bool { return f.crossed.n*10 > records }
 
 // examine reads the part of the extents that t.evidence lacks. report gets the number of offsets of each page.
-func (t *Topic) examine(ctx context.Context, client *kgo.Client, samples []*sample, report func(offsets int64)) error {
+func (t *Topic) examine(ctx context.Context, client *kgo.Client, report func(offsets int64)) error {
 	if t.evidence == nil {
 		t.evidence = &examination{next: make([]int64, t.before()), partitions: make([]times, t.before()), fits: map[Kind]*fit{}}
 		for _, kind := range keyedKinds {
-			t.evidence.fits[kind] = &fit{keys: map[uint64]struct{}{}}
+			t.evidence.fits[kind] = &fit{keys: map[uint64]struct{}{}, fedBy: map[string]bool{}}
 		}
 	}
-	s := t.evidence
+	s, inputs := t.evidence, t.sources.inputs()
 	for p := range t.before() {
 		err := overRetained(ctx, client, t.Name, p, t.extents[p], func(e extent) error {
 			s.next[p] = max(s.next[p], e.start)
 			return t.eachPage(ctx, client, p, extent{s.next[p], e.end}, func(records []*kgo.Record, next int64) error {
 				for _, r := range records {
-					s.add(r, samples)
+					s.add(r, t.sources, inputs)
 				}
 				report(next - s.next[p])
 				s.next[p] = next
@@ -83,7 +96,7 @@ func (t *Topic) examine(ctx context.Context, client *kgo.Client, samples []*samp
 	return nil
 }
 
-func (s *examination) add(r *kgo.Record, samples []*sample) {
+func (s *examination) add(r *kgo.Record, sources, inputs samples) {
 	timestamp := r.Timestamp.UnixMilli()
 	s.records++
 	s.bytes += sizeOf(r)
@@ -108,20 +121,41 @@ func (s *examination) add(r *kgo.Record, samples []*sample) {
 		if len(f.keys) < proofBits {
 			f.keys[maphash.Bytes(seed, key)] = struct{}{}
 		}
-		if known, crossed := lookUp(samples, key, timestamp); !known {
+		if known, crossed := sources.lookUp(key, timestamp); !known {
 			f.unknown.add(r)
 		} else if crossed {
 			f.crossed.add(r)
 		}
+		if r.Value == nil || len(sources) == 0 || f.malformed.n > 0 {
+			continue
+		}
+		f.addEntry(r, key, sources, inputs)
 	}
 }
 
-// likeliest returns the kind with the least evidence against it, for an error message.
-func (s *examination) likeliest() Kind {
+func (f *fit) addEntry(r *kgo.Record, key []byte, sources, inputs samples) {
+	f.inSources.add(r, key, sources)
+	f.inInputs.add(r, key, inputs)
+	f.sketch.add(key)
+	hash := maphash.Bytes(seed, key)
+	for _, s := range sources {
+		if _, ok := s.keys[hash]; ok {
+			f.fedBy[s.topic] = true
+		}
+	}
+	const longestWindow = 366 * 24 * time.Hour
+	if suffix := r.Key[len(key):]; len(suffix) > 0 && r.Timestamp.Sub(time.UnixMilli(int64(binary.BigEndian.Uint64(suffix)))).Abs() < longestWindow {
+		f.timed++
+	}
+}
+
+// likeliest returns the kind with the least evidence against it. Among equals the cleanup policy decides, since only windows expire.
+func (t *Topic) likeliest() Kind {
 	best := KeyValue
 	for _, kind := range keyedKinds {
-		f, b := s.fits[kind], s.fits[best]
-		if f.malformed.n == 0 && (f.misplaced.n < b.misplaced.n || f.misplaced.n == b.misplaced.n && f.unknown.n < b.unknown.n) {
+		f, b := t.evidence.fits[kind], t.evidence.fits[best]
+		order := cmp.Or(cmp.Compare(f.misplaced.n, b.misplaced.n), cmp.Compare(f.unknown.n, b.unknown.n))
+		if f.malformed.n == 0 && (order < 0 || order == 0 && t.settings.deleted && (best == KeyValue || f.timed > b.timed)) {
 			best = kind
 		}
 	}

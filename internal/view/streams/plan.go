@@ -28,6 +28,8 @@ type Move struct {
 	// Stores and Repartitions are the operator's declarations, by the name between the id and the suffix. The kind of a repartition
 	// topic is [KeyValue] or [Keep].
 	Stores, Repartitions map[string]Kind
+	// Unjoined declares, with the classic protocol, that these inputs do not meet the stores that have their keys in other bytes.
+	Unjoined []string
 	// AcceptExpired copies a window store although Kafka may have deleted windows that are still open.
 	AcceptExpired bool
 	// AcceptMisplaced moves from a view that has grown although records will reach another task than the state of their key.
@@ -40,6 +42,7 @@ type Move struct {
 	Record *scale.App
 
 	topology *topology.Topology // as the daemon has stored it; nil: the application uses the classic protocol
+	assigned map[string]int32   // see [groupinfo.Group.Subtopologies]
 }
 
 // Input is a topic or view that the application has read, and its replacement. Both have a name and the same topic.
@@ -71,6 +74,7 @@ type Topic struct {
 	settings    settings
 	extents     []extent     // to be copied, by partition
 	evidence    *examination // of the extents
+	sources     samples      // of the topics that the tasks of a store may read
 	written     []int64      // the offset after the last record that was read back, by partition of the copy
 
 	id       [16]byte
@@ -140,7 +144,11 @@ func (m *Move) plan(ctx context.Context, client *kgo.Client, stored *topology.To
 	if err := configure(ctx, admin, topics); err != nil {
 		return nil, err
 	}
-	if err := m.classifier(client, topics).classify(ctx, time.Now()); err != nil {
+	c := m.classifier(client, topics)
+	if err := c.read(ctx); err != nil {
+		return nil, err
+	}
+	if err := c.classify(time.Now()); err != nil {
 		return nil, err
 	}
 	p := &Plan{Topics: topics, Skipped: skipped, ByTopology: m.topology != nil, from: m.From, to: m.To}
@@ -282,6 +290,11 @@ func (m *Move) factor() int32 {
 }
 
 func (m *Move) refuseStrayFlags(topics []Topic) error {
+	for _, name := range m.Unjoined {
+		if m.moving(name) == nil {
+			return fmt.Errorf("--assume-unjoined names %q, which is not among the inputs", name)
+		}
+	}
 	for suffix, declared := range map[string]map[string]Kind{changelog: m.Stores, repartition: m.Repartitions} {
 		for _, stem := range slices.Sorted(maps.Keys(declared)) {
 			if !slices.ContainsFunc(topics, func(t Topic) bool { return t.stem == stem && t.repartition == (suffix == repartition) }) {

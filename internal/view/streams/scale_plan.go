@@ -16,12 +16,14 @@ import (
 // Request asks for a scaling in place.
 type Request struct {
 	Factor int32 // tasks for each real partition
-	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired, AssumePlain and AssumeEarliest.
+	// Declared has the operator's declarations: Stores, Repartitions, Unjoined, AcceptExpired, AssumePlain and AssumeEarliest.
 	Declared         Move
 	ClientIDs        []string      // prefixes, besides those of the record
 	RemovedClientIDs []string      // prefixes that the record is to lose
 	WarmUpTimeout    time.Duration // 0: no warm-ups
 	Observer         Observer
+	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered with records that have no key.
+	AcceptLate, AcceptUnordered bool
 }
 
 // Observer follows a scaling, on the caller's goroutine.
@@ -43,6 +45,8 @@ type Scaling struct {
 	topics     []Topic    // the changelogs, and before the cutover the repartition topics
 	wanted     *scale.App // the record, but for phase and sequence
 	classifier *classifier
+	refusals   refusals // of the plan
+	instances  int      // that ran at that time
 
 	writer        *writer
 	inTransaction bool
@@ -51,8 +55,8 @@ type Scaling struct {
 	pause         time.Duration
 }
 
-// Plan checks a scaling, or finds where an earlier command has left it, and changes nothing. If it refuses stores, it also returns a
-// Scaling, of which only [Scaling.Report] may be used. ctx must outlast the Scaling, and its end closes connections.
+// Plan checks a scaling, or finds where an earlier command has left it, and changes nothing. The error has all refusals. With them it also
+// returns a Scaling, of which only [Scaling.Report] may be used. ctx must outlast the Scaling, and its end closes connections.
 func (a Application) Plan(ctx context.Context, q Request) (*Scaling, error) {
 	if _, err := a.failOver(ctx); err != nil {
 		return nil, err
@@ -63,7 +67,7 @@ func (a Application) Plan(ctx context.Context, q Request) (*Scaling, error) {
 	}
 	s := &Scaling{Application: a, snapshot: found, request: q, token: rand.Text()}
 	err = s.plan(ctx)
-	if err != nil && !slices.ContainsFunc(s.topics, func(t Topic) bool { return t.Refusal != nil }) {
+	if err != nil && len(s.refusals) == 0 {
 		return nil, err
 	}
 	return s, err
@@ -91,20 +95,17 @@ func (s *Scaling) plan(ctx context.Context) error {
 	}
 	check := s.change(scale.Copying)
 	check.Check = true
-	if err := s.checkChange(ctx, check); err != nil {
+	err := s.checkChange(ctx, check)
+	if err != nil && !errors.Is(err, scale.ErrRefused) {
 		return err
 	}
-	if err := s.refuseUndeclared(); err != nil {
-		return err
+	denied := errors.Join(s.refuseHidden(ctx), s.refuseRights(), s.configure(ctx))
+	s.refusals.add(err, s.refuseUndeclared(), denied)
+	if denied == nil {
+		s.classifier = s.move.classifier(s.client, s.topics)
+		s.refusals.add(s.examine(ctx), s.validate(ctx), s.refuseUncommitted(ctx))
 	}
-	if err := errors.Join(s.refuseHidden(ctx), s.refuseRights()); err != nil {
-		return err
-	}
-	if err := s.configure(ctx); err != nil {
-		return err
-	}
-	s.classifier = s.move.classifier(s.client, s.topics)
-	return inOrder(ctx, s.examine, s.validate, s.refuseUncommitted)
+	return errors.Join(s.refusals...)
 }
 
 // checkChange has the daemons check a change. The lease of a dead command may end meanwhile.
@@ -120,8 +121,10 @@ func (s *Scaling) checkChange(ctx context.Context, check *scale.Change) error {
 }
 
 func (s *Scaling) readTopology(ctx context.Context) error {
-	err := retry(ctx, func() (err error) {
-		s.move.topology, err = s.daemon.Topology(ctx, s.name)
+	err := retry(ctx, func() error {
+		g, err := s.daemon.Describe(ctx, s.name)
+		s.move.topology, s.move.assigned = g.Topology, g.Subtopologies
+		s.instances = max(g.Instances, min(g.Members, 1)) // a classic group shows no subscriptions during a rebalance
 		return err
 	})
 	if err != nil {
@@ -158,10 +161,10 @@ func (s *Scaling) resume(ctx context.Context) error {
 	return s.configure(ctx)
 }
 
-// discover finds the inputs and internal topics, and sets the wanted record.
+// discover finds the inputs and internal topics, and sets the wanted record. It begins the refusals with those that allow further checks.
 func (s *Scaling) discover(ctx context.Context) (err error) {
 	m := &s.move
-	m.Inputs = nil
+	m.Inputs, s.refusals = nil, nil
 	if len(s.Inputs) == 0 && m.topology == nil {
 		return errors.New("the daemon knows no Kafka Streams application with this id, or its home is Kafka: " +
 			"stop all instances, wait until groups list shows it as Empty, and start them with the daemon in bootstrap.servers")
@@ -182,9 +185,6 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	if err := s.refuseInputs(ctx, names); err != nil {
 		return err
 	}
-	if err := errors.Join(m.refuseStrayFlags(s.topics), s.refuseTopology(), s.refuseAmbiguous(skipped, names)); err != nil {
-		return err
-	}
 	s.wanted = &scale.App{Name: s.name, Target: s.request.Factor, ClientIDs: s.clientIDs()}
 	for _, name := range names {
 		d, t := s.details[name], find(s.topics, name)
@@ -197,7 +197,9 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: m.factor()}})
 		}
 	}
-	return s.sizeTopics()
+	s.refusals.add(m.refuseStrayFlags(s.topics), s.refuseTopology(), s.refuseAmbiguous(skipped, names))
+	s.sizeTopics()
+	return nil
 }
 
 // inputNames returns the source and repartition topics, sorted. Of a classic group that has stopped, perhaps since the plan, the daemon
@@ -221,8 +223,8 @@ func (s *Scaling) inputNames() []string {
 	return slices.Compact(names)
 }
 
-// sizeTopics drops the changelogs that are declared not to be the application's, and gives the other topics their new number of tasks.
-func (s *Scaling) sizeTopics() error {
+// sizeTopics drops the changelogs that are refused or declared not to be the application's, and gives the other topics their new number of tasks.
+func (s *Scaling) sizeTopics() {
 	var used []Topic
 	for _, t := range s.topics {
 		t.Copy = t.Name
@@ -230,11 +232,12 @@ func (s *Scaling) sizeTopics() error {
 		t.size = t.tasks() / s.move.factor() * s.request.Factor
 		unfit := s.refuseSize(&t)
 		foreign := !t.repartition && s.move.topology == nil && s.move.declared(&t) == Keep && (t.ambiguous || unfit != nil) && s.App.Changelog(t.Name) == nil
-		if foreign {
+		if foreign || !t.repartition && s.move.topology != nil && s.wanted.Input(t.Name) != nil { // see refuseTopology
 			continue
 		}
-		if unfit != nil {
-			return unfit
+		s.refusals.add(unfit)
+		if unfit != nil && !t.repartition {
+			continue
 		}
 		used = append(used, t)
 		if !t.repartition {
@@ -242,7 +245,6 @@ func (s *Scaling) sizeTopics() error {
 		}
 	}
 	s.topics = used
-	return nil
 }
 
 func (s *Scaling) stores() (stores []*Topic) {
@@ -294,7 +296,10 @@ func (s *Scaling) examine(ctx context.Context) (err error) {
 		done += offsets
 		s.request.Observer.Progress("Checking", done, total)
 	}
-	err = s.classifier.classify(ctx, time.Now())
+	if err := s.classifier.read(ctx); err != nil {
+		return err
+	}
+	err = errors.Join(s.classifier.classify(time.Now()), s.refuseLateRecords(), s.refuseUnordered(ctx))
 	for _, t := range s.stores() {
 		if t.evidence != nil && t.evidence.records == 0 && t.scaledAs == "" {
 			t.Kind = "" // its first entries decide

@@ -17,15 +17,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
-	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
-// daemon has the methods of [scaleclient.Client], and the stored topology, which is nil for the classic protocol.
+// daemon has the methods of [scaleclient.Client], and describes the group.
 type daemon interface {
 	Status(ctx context.Context, app string) (scale.Status, error)
 	Offsets(ctx context.Context, app, input string) ([]scale.Offset, error)
 	Change(ctx context.Context, change *scale.Change) error
-	Topology(ctx context.Context, app string) (*topology.Topology, error)
+	Describe(ctx context.Context, app string) (groupinfo.Group, error)
 }
 
 type daemonClient struct {
@@ -33,9 +32,9 @@ type daemonClient struct {
 	client *kgo.Client
 }
 
-func (d daemonClient) Topology(ctx context.Context, app string) (*topology.Topology, error) {
+func (d daemonClient) Describe(ctx context.Context, app string) (groupinfo.Group, error) {
 	g, err := groupinfo.Describe(ctx, d.client, app)
-	return g.Topology, unwrapShards(err)
+	return g, unwrapShards(err)
 }
 
 // Application is a Kafka Streams application on the daemons.

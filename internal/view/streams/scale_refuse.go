@@ -36,7 +36,7 @@ func (s *Scaling) refuseUndeclared() error {
 	if s.move.topology != nil || s.move.AssumePlain {
 		return nil
 	}
-	return errors.New("with the classic protocol the daemon cannot see the topology. Add --assume-plain-topology if it has no source by pattern, " +
+	return missingFlag("--assume-plain-topology", "with the classic protocol the daemon cannot see the topology. Add --assume-plain-topology if it has no source by pattern, "+
 		"no versioned store, and no input that serves as a changelog (topology.optimization)")
 }
 
@@ -90,7 +90,7 @@ func (s *Scaling) refuseUncommitted(ctx context.Context) (err error) {
 	for _, in := range s.wanted.Inputs {
 		for task := range in.Tasks(s.move.factor()) {
 			if p := task % in.Partitions; s.move.committed(in.Topic, task) < logStarts[in.Topic][p] {
-				return fmt.Errorf("a task has no valid committed offset in partition %d of %s, so with auto.offset.reset=latest it would skip the records "+
+				return missingFlag("--assume-earliest", "a task has no valid committed offset in partition %d of %s, so with auto.offset.reset=latest it would skip the records "+
 					"that arrive during the pause. Add --assume-earliest if all sources reset to earliest, the default of Kafka Streams; "+
 					"otherwise wait for a commit there, or stop the application and set that offset", p, in.Topic)
 			}
@@ -177,10 +177,10 @@ const hiddenSize = "the classic protocol does not show whether its size is fixed
 func (m *Move) refuseInPlace(t *Topic) error {
 	declared, lag := m.declared(t), t.compactionLag()
 	switch {
+	case !t.inPlace():
+		return nil
 	case t.repartition && declared == Keep:
 		return errFixedSize(t.Name)
-	case t.repartition && declared == "" && m.topology == nil:
-		return needsFlag(t, hiddenSize)
 	case t.repartition:
 		return nil
 	case declared == Keep:
@@ -190,7 +190,7 @@ func (m *Move) refuseInPlace(t *Topic) error {
 	case lag >= additionalRetention: // Kafka Streams adds a day to the store's history
 		return fmt.Errorf("the store %s is versioned, by its %s: a tombstone would be a version of its entry", t.stem, compactionLagConfig)
 	case lag > 0 && !m.AssumePlain:
-		return fmt.Errorf("the store %s may be versioned, by its %s. Add --assume-plain-topology if it is not", t.stem, compactionLagConfig)
+		return missingFlag("--assume-plain-topology", "the store %s may be versioned, by its %s. Add --assume-plain-topology if it is not", t.stem, compactionLagConfig)
 	case t.settings.appendTime || t.settings.maxAge < time.Now().UnixMilli():
 		return fmt.Errorf("the entries of %s could not keep their timestamps: set message.timestamp.type=CreateTime on it, and no limit on their age "+
 			"(message.timestamp.before.max.ms)", t.Name)

@@ -22,6 +22,21 @@ type Report struct {
 	Pause         int64    `json:"pause_ms"`
 	Irreversible  []string `json:"irreversible"`
 	Warnings      []string `json:"warnings"`
+	// Load is absent for an application without stores.
+	Load *LoadReport `json:"load,omitempty"`
+	// Refusals are all reasons against the scaling. MissingFlags end some of them, or with FlagsSuffice all.
+	Refusals     []string `json:"refusals"`
+	MissingFlags []string `json:"missing_flags"`
+	FlagsSuffice bool     `json:"-"`
+}
+
+// LoadReport counts the stores that active tasks open: each task has its own of each.
+type LoadReport struct {
+	Instances int `json:"instances"` // that run now
+	Before    int `json:"stores_before"`
+	After     int `json:"stores_after"`
+	// PerInstance is After, spread evenly over the instances, or over one if none runs.
+	PerInstance int `json:"stores_per_instance"`
 }
 
 // InputReport is a source topic or a repartition topic.
@@ -61,6 +76,11 @@ func (s *Scaling) Report() Report {
 		Application: s.name, Protocol: "classic", PreviousFactor: s.move.factor(), Factor: s.request.Factor, Pause: s.pause.Milliseconds(),
 		Inputs: reportInputs(s.wanted, s.request.Factor), Stores: []StoreReport{}, Irreversible: []string{}, Warnings: []string{},
 	}
+	r.Refusals = []string{}
+	for _, refusal := range s.refusals {
+		r.Refusals = append(r.Refusals, refusal.Error())
+	}
+	r.MissingFlags, r.FlagsSuffice = s.refusals.flags()
 	if s.move.topology != nil {
 		r.Protocol = "streams"
 	}
@@ -85,14 +105,27 @@ func (s *Scaling) Report() Report {
 		}
 	}
 	r.ExpectedPause = pause.Milliseconds()
-	r.Irreversible = append(r.Irreversible, "The factor cannot be lowered. The application needs the daemon until streams export or views move --streams takes it back.")
+	r.Irreversible = append(r.Irreversible, "The factor cannot be lowered, so begin with a small one and double it later. "+
+		"The application needs the daemon until streams export or views move --streams takes it back.")
 	if len(r.Stores) > 0 {
+		r.Load = s.load()
 		r.Irreversible = append(r.Irreversible,
 			"The changelogs grow, even if the scaling is abandoned, and Kafka cannot shrink them.",
 			"Entries that move are deleted from their old partitions, also for other readers. A false declaration damages the only copy.")
 	}
 	r.Warnings = s.warnings()
 	return r
+}
+
+func (s *Scaling) load() *LoadReport {
+	load := &LoadReport{Instances: s.instances}
+	for _, t := range s.stores() {
+		load.Before += int(t.before())
+		load.After += int(t.size)
+	}
+	instances := max(s.instances, 1)
+	load.PerInstance = (load.After + instances - 1) / instances
+	return load
 }
 
 func reportInputs(record *scale.App, factor int32) (inputs []InputReport) {
@@ -103,16 +136,42 @@ func reportInputs(record *scale.App, factor int32) (inputs []InputReport) {
 }
 
 func (s *Scaling) warnings() []string {
-	warnings := []string{"The command cannot see stores without a changelog, nor processors that read the entries of other keys. Both give wrong results after a scaling."}
-	if slices.ContainsFunc(s.wanted.Inputs, func(in scale.Input) bool { return in.Partitions*s.move.factor() == 1 }) {
-		warnings = append(warnings, "Each task has its own stream time: windows close later, and after a repartition topic a short grace period can drop records.")
+	warnings := []string{
+		"The command cannot see stores without a changelog, nor processors that read the entries of other keys. Both give wrong results after a scaling.",
+		"Each task has its own stream time, which only the records of its keys advance. Ticks that are sent to each partition no longer reach each task, " +
+			"so windows of quiet tasks stay open, and their final results and punctuations wait.",
+		"Records with different keys lose their order, even if the application gives them one key later.",
 	}
+	warnings = append(warnings, s.doubts()...)
 	if len(s.stores()) > 0 {
 		warnings = append(warnings, "The changelogs keep tombstones for ten years (delete.retention.ms). Wipe each state directory that has not run since the scaling before you lower that.")
 	}
 	for _, t := range s.stores() {
 		if t.raisesRetention() || t.settings.retention > t.Retention {
 			warnings = append(warnings, fmt.Sprintf("%s gets a longer retention.ms for the restore. Set %d again when the application has caught up.", t.Name, t.Retention))
+		}
+	}
+	return warnings
+}
+
+// doubts returns the warnings about the parts of a classic topology that its topics do not reveal.
+func (s *Scaling) doubts() (warnings []string) {
+	c := s.classifier
+	if s.move.topology != nil || c == nil || slices.ContainsFunc(s.topics, func(t Topic) bool { return t.evidence == nil }) {
+		return nil
+	}
+	var single []string
+	for _, in := range s.move.Inputs {
+		if in.From.Size() == 1 {
+			single = append(single, in.From.Name)
+		}
+	}
+	if left, right := c.disjoint(single); left != nil && slices.ContainsFunc(s.stores(), (*Topic).dividesOnlyTask) {
+		warnings = append(warnings, fmt.Sprintf("Two inputs share no key: %s, and %s. If they are joined, equal keys must have the same bytes in both.", left.show(), right.show()))
+	}
+	for _, t := range s.stores() {
+		if s.windowed(t) && len(c.repartitions(t)) > 0 && c.behindRepartition(t) == "" && t.evidence.fits[c.presumed(t)].inInputs.found == 0 {
+			warnings = append(warnings, fmt.Sprintf("Nothing shows whether the windows of %s follow a repartition topic. If so, they drop records of a backlog as late.", t.stem))
 		}
 	}
 	return warnings

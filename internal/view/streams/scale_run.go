@@ -158,7 +158,7 @@ func (s *Scaling) unchanged(ctx context.Context) (err error) {
 		!slices.EqualFunc(now.wanted.Changelogs, s.wanted.Changelogs, func(a, b scale.Changelog) bool { return a.ID == b.ID && a.Partitions == b.Partitions }) {
 		return errors.New("its topology or its topics have changed meanwhile")
 	}
-	return nil
+	return errors.Join(now.refusals...)
 }
 
 // catchUp checks and copies the entries that were committed since its last call.

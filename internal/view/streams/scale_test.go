@@ -218,9 +218,9 @@ func TestTheCutoverWaitsForTasksAndTransactions(t *testing.T) {
 
 func TestALateRefusalReopensTheApplication(t *testing.T) {
 	for says, meanwhile := range map[string]func(*scaled){
-		"cannot tell how the store counts is keyed": func(a *scaled) { a.write(counts, 1, []keyed{entry(1, "key-1", "total")}) },
-		"its topology or its topics have changed":   func(a *scaled) { a.storeTopology(reading("counts", "orders")) },
-		"were deleted during the copy":              func(a *scaled) { a.purge(hourly, 1, 3) },
+		"the store counts has other keys than its input": func(a *scaled) { a.write(counts, 1, []keyed{entry(1, "key-1", "total")}) },
+		"its topology or its topics have changed":        func(a *scaled) { a.storeTopology(reading("counts", "orders")) },
+		"were deleted during the copy":                   func(a *scaled) { a.purge(hourly, 1, 3) },
 	} {
 		t.Run(says, func(t *testing.T) {
 			a := newScaled(t, 1)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -25,7 +26,9 @@ type scaled struct {
 	*world
 	partitions int32
 	declared   Move
+	request    Request                     // the other flags
 	state      map[string]map[string]keyed // the last record of each key, by changelog
+	assigned   map[string]int32            // the sub-topologies of a classic group
 	updates    int
 
 	mu      sync.Mutex
@@ -199,8 +202,15 @@ func (c *command) application() Application {
 	return Application{"app", client, kadm.NewClient(client), c, reconnect, 1}
 }
 
+func (c *command) plan(factor int32) (*Scaling, error) {
+	q := c.request
+	q.Factor, q.Declared = factor, c.declared
+	q.WarmUpTimeout, q.Observer = time.Hour, c
+	return c.application().Plan(c.ctx, q)
+}
+
 func (c *command) scale(factor int32) error {
-	s, err := c.application().Plan(c.ctx, Request{Factor: factor, Declared: c.declared, WarmUpTimeout: time.Hour, Observer: c})
+	s, err := c.plan(factor)
 	if err == nil {
 		err = s.Run(c.ctx)
 		c.report = s.Report()
@@ -233,7 +243,9 @@ func (c *command) Offsets(context.Context, string, string) ([]scale.Offset, erro
 	return c.offsets, nil
 }
 
-func (c *command) Topology(context.Context, string) (*topology.Topology, error) { return c.stored, nil }
+func (c *command) Describe(context.Context, string) (groupinfo.Group, error) {
+	return groupinfo.Group{Instances: c.group.Members, Topology: c.stored, Subtopologies: c.assigned}, nil
+}
 
 func (c *command) Change(_ context.Context, change *scale.Change) error {
 	if change.Renew {

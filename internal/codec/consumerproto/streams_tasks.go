@@ -1,0 +1,32 @@
+package consumerproto
+
+import "math"
+
+// StreamsProcess returns the id that the threads of one Kafka Streams instance share, from the user data of a subscription. It returns ""
+// for another version than [StreamsVersion].
+func StreamsProcess(userData []byte) string {
+	r := reader{b: userData}
+	if r.int32() != StreamsVersion {
+		return ""
+	}
+	r.next(4) // the latest version
+	return string(r.next(16))
+}
+
+// StreamsSubtopologies returns, from the user data of an assignment, the sub-topology that reads each assigned partition, in the order of
+// topic and partition. It returns nil for data that cannot be read, has another version than [StreamsVersion], or has named topologies.
+func StreamsSubtopologies(userData []byte) (ids []int32) {
+	r := reader{b: userData}
+	if r.int32() != StreamsVersion {
+		return nil
+	}
+	r.next(4) // the version that all members support
+	for range r.count(math.MaxInt32, 12) {
+		ids = append(ids, r.int32())
+		r.next(4) // the task's partition
+		if nameLength := r.int32(); nameLength != 0 || r.failed {
+			return nil
+		}
+	}
+	return ids
+}

@@ -1,0 +1,48 @@
+package streams
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A trace is the result of looking for the record keys of a store's entries in some samples. Tombstones do not count.
+type trace struct {
+	found, crossed int64 // see [samples.lookUp]
+	missing        tally
+	unexplained    tally // missing, although the samples have the records of the entry's time
+}
+
+func (t *trace) add(r *kgo.Record, key []byte, in samples) {
+	timestamp := r.Timestamp.UnixMilli()
+	switch known, crossed := in.lookUp(key, timestamp); {
+	case !known:
+		t.missing.add(r)
+		if in.cover(timestamp) {
+			t.unexplained.add(r)
+		}
+	case crossed:
+		t.found++
+		t.crossed++
+	default:
+		t.found++
+	}
+}
+
+func (t *trace) example() string { return cmp.Or(t.unexplained.first, t.missing.first) }
+
+// contradicts reports whether neither retention nor compaction can explain the keys that are missing.
+func (t *trace) contradicts(in samples) bool {
+	whole := !slices.ContainsFunc(in, func(s *sample) bool { return !s.whole() })
+	gaps := slices.ContainsFunc(in, func(s *sample) bool { return s.gaps })
+	switch {
+	case in.processed() == 0 && t.unexplained.n == 0:
+		return false
+	case t.found > 0:
+		return whole && !gaps && t.unexplained.n > 0
+	case whole:
+		return t.missing.n > 0
+	}
+	return t.unexplained.n >= fewKeys && in.processed() >= fewKeys
+}
