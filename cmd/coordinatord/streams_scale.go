@@ -69,7 +69,7 @@ that they ask for. After any failure, run the same command again.`,
 	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,
 		"declare that there is no source by pattern, no versioned store and no input as a changelog; needed with the classic protocol")
 	fs.BoolVar(&f.state.move.AssumeEarliest, "assume-earliest", false,
-		"declare that all sources have auto.offset.reset=earliest; needed if a running task has no committed offset")
+		"declare that all sources have auto.offset.reset=earliest; needed if a running task has no committed offset in a partition with records")
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
 	fs.StringArrayVar(&f.state.move.Unjoined, "assume-unjoined", nil, unjoinedUsage)
 	fs.BoolVar(&f.request.AcceptLate, "accept-late-records", false, "continue even if windows behind a repartition topic will drop records of a backlog as late")
@@ -77,7 +77,9 @@ that they ask for. After any failure, run the same command again.`,
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
 	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
-	onlyOnCommandLine(cmd, "factor", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "assume-earliest",
+	fs.DurationVar(&f.request.TombstoneRetention, "tombstone-retention", streams.DefaultTombstoneRetention,
+		"how long the changelogs keep tombstones for disks from before the scaling, until streams end-retention")
+	onlyOnCommandLine(cmd, "factor", "tombstone-retention", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "assume-earliest",
 		"assume-unjoined", "accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
 	f.kafkaFlags(cmd)
 	f.unlimitedTime(cmd)
@@ -90,6 +92,8 @@ func (f *scaleFlags) check() error {
 		return usagef("--factor is needed, from 2 to %d", scale.MaxFactor)
 	case slices.Contains(q.ClientIDs, ""):
 		return usagef("--client-id: the prefix is empty")
+	case q.TombstoneRetention < streams.MinTombstoneRetention:
+		return usagef("--tombstone-retention must be at least %.0fh", streams.MinTombstoneRetention.Hours())
 	case q.WarmUpTimeout < 0:
 		return usagef("--warm-up-timeout must not be negative")
 	}

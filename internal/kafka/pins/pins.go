@@ -2,6 +2,7 @@
 //
 // A member may commit at any time, and Kafka has no conditional commit. But an offset of a transaction never replaces one that was committed
 // after it was staged. So the offset -1 is staged first, and the transaction is committed only if the pins are still there.
+// [CommitIf] does the same for other offsets and conditions.
 package pins
 
 import (
@@ -36,7 +37,7 @@ func List(ctx context.Context, client *kgo.Client, group string) (kadm.OffsetRes
 
 // End removes the pins of a group, which takes over a second. It needs WRITE on the [TransactionalID]. After an error it may be called again.
 func End(ctx context.Context, client *kgo.Client, group string) error {
-	txn, err := begin(ctx, client, group)
+	txn, err := begin(ctx, client, group, TransactionalID(group))
 	if err != nil {
 		return err
 	}
@@ -50,7 +51,9 @@ func stageRemoval(ctx context.Context, txn *transaction) error {
 	if err != nil || len(before) == 0 {
 		return cmp.Or(err, ErrCommitted)
 	}
-	if err := txn.stageNoOffset(ctx, before.Partitions()); err != nil {
+	none := kadm.Offsets{}
+	before.Each(func(pin kadm.OffsetResponse) { none.Add(kadm.Offset{Topic: pin.Topic, Partition: pin.Partition, At: -1}) })
+	if err := txn.stage(ctx, none); err != nil {
 		return err
 	}
 	await.Sleep(ctx, settleTime)

@@ -16,6 +16,20 @@ const timeoutMillis = 5000
 // TransactionalID returns the id under which the pins of a group are ended.
 func TransactionalID(group string) string { return "coordinatord-pins-" + group }
 
+// CommitIf commits offsets beside the members of a group, if check returns nil after they are staged. It fences the producer with this
+// transactional id. After an error it may be called again.
+func CommitIf(ctx context.Context, client *kgo.Client, group, id string, offsets kadm.Offsets, check func() error) error {
+	txn, err := begin(ctx, client, group, id)
+	if err != nil {
+		return err
+	}
+	err = txn.stage(ctx, offsets)
+	if err == nil {
+		err = check()
+	}
+	return cmp.Or(err, txn.end(ctx, err == nil))
+}
+
 // transaction has only offsets of one group.
 type transaction struct {
 	client     *kgo.Client
@@ -31,8 +45,8 @@ type versionOne struct{ kmsg.Request }
 func (versionOne) MaxVersion() int16 { return 3 }
 
 // begin also aborts the transaction of an earlier attempt.
-func begin(ctx context.Context, client *kgo.Client, group string) (*transaction, error) {
-	t := &transaction{client: client, group: group, id: TransactionalID(group)}
+func begin(ctx context.Context, client *kgo.Client, group, id string) (*transaction, error) {
+	t := &transaction{client: client, group: group, id: id}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &t.id, timeoutMillis
 	producer, err := req.RequestWith(ctx, client)
@@ -51,13 +65,14 @@ func begin(ctx context.Context, client *kgo.Client, group string) (*transaction,
 	return t, kerr.ErrorForCode(added.ErrorCode)
 }
 
-// stageNoOffset names no member, which Kafka accepts in a transaction even if the group has some.
-func (t *transaction) stageNoOffset(ctx context.Context, partitions kadm.TopicsSet) error {
+// stage names no member, which Kafka accepts in a transaction even if the group has some.
+func (t *transaction) stage(ctx context.Context, offsets kadm.Offsets) error {
 	req := &kmsg.TxnOffsetCommitRequest{TransactionalID: t.id, ProducerID: t.producerID, ProducerEpoch: t.epoch, Group: t.group, Generation: -1}
-	for _, set := range partitions.Sorted() {
+	for _, set := range offsets.TopicsSet().Sorted() {
 		topic := kmsg.TxnOffsetCommitRequestTopic{Topic: set.Topic}
 		for _, p := range set.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: p, Offset: -1, LeaderEpoch: -1})
+			o := offsets[set.Topic][p]
+			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: p, Offset: o.At, LeaderEpoch: -1, Metadata: &o.Metadata})
 		}
 		req.Topics = append(req.Topics, topic)
 	}

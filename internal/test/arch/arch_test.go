@@ -97,7 +97,7 @@ var allowed = map[string][]string{
 	"internal/fetch/split":               {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":             {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":               {"internal/await", "internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/fetch/watch", "internal/plant", "keyrange", "wire/krframe"},
-	"internal/view/streams":              {"internal/await", "internal/fetch", "internal/fetch/scan", "internal/kafka/groupinfo", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view"},
+	"internal/view/streams":              {"internal/await", "internal/fetch", "internal/fetch/scan", "internal/kafka/groupinfo", "internal/kafka/pins", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view"},
 	"internal/coordinator/guardmember":   {"internal/await", "internal/codec/consumerproto", "internal/kafka"},
 	"internal/view/registry":             {"internal/view", "internal/replicated", "raftstore"},
 	"internal/replicated":                {"raftstore"},

@@ -64,6 +64,8 @@ type progress struct {
 	// Settled has the log ends after the last finished scaling that divided entries, or is empty. Below them a partition has entries
 	// that have moved away, and their tombstones.
 	Settled []int64 `json:"settled,omitempty"`
+	// Tombstones is nil in a journal of v0.4.0.
+	Tombstones *tombstoneHold `json:"tombstones,omitempty"`
 }
 
 func parseJournal(text []byte) (*journal, error) {
@@ -137,6 +139,7 @@ func (j *journal) describe(t *Topic) {
 	if p == nil {
 		return
 	}
+	t.scaling = p
 	if j.Stage == copying {
 		t.extents = make([]extent, p.Before)
 	}

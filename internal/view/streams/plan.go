@@ -79,6 +79,7 @@ type Topic struct {
 
 	id       [16]byte
 	factor   int32                  // tasks for each partition: above 1 for a repartition topic of a scaled application
+	scaling  *progress              // of its latest scaling in place; may be nil
 	scaledAs Kind                   // by which a scaling in place has divided it; "": none has
 	obsolete func(*kgo.Record) bool // the records that are no part of the state; may be nil
 }
@@ -143,6 +144,9 @@ func (m *Move) plan(ctx context.Context, client *kgo.Client, stored *topology.To
 	}
 	if err := configure(ctx, admin, topics); err != nil {
 		return nil, err
+	}
+	for i := range topics {
+		topics[i].dropHold()
 	}
 	c := m.classifier(client, topics)
 	if err := c.read(ctx); err != nil {

@@ -120,7 +120,7 @@ func (e *Export) plan(ctx context.Context) (err error) {
 	for _, in := range e.App.Inputs {
 		d, tasks := e.details[in.Topic], int(in.Tasks(e.App.Factor))
 		if d.ID != in.ID || len(d.Partitions) != int(in.Partitions) && len(d.Partitions) != tasks {
-			return fmt.Errorf("its input %s was deleted, or has neither %d nor %d partitions", in.Topic, in.Partitions, tasks)
+			return fmt.Errorf("its input %s was deleted, or has neither %d nor %d partitions. %s", in.Topic, in.Partitions, tasks, wayOut(e.App))
 		}
 		grown = grown || len(d.Partitions) == tasks
 		e.atKafka = e.atKafka && len(d.Partitions) == tasks && len(theirs[in.Topic]) == tasks

@@ -95,6 +95,7 @@ func TestAScaledApplicationMovesToANewID(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, plan.Copy(t.Context(), a.connect()))
 	a.requireState("new", 2)
+	require.Equal(t, "0", a.setting("new-counts"+changelog, deleteRetentionConfig), "the retention before the scaling")
 	offsets := a.committed("new")["orders"]
 	require.EqualValues(t, 100, offsets[0].At+offsets[1].At)
 }

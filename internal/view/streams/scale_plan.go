@@ -22,6 +22,8 @@ type Request struct {
 	RemovedClientIDs []string      // prefixes that the record is to lose
 	WarmUpTimeout    time.Duration // 0: no warm-ups
 	Observer         Observer
+	// TombstoneRetention is the least delete.retention.ms of the changelogs; 0: [DefaultTombstoneRetention].
+	TombstoneRetention time.Duration
 	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered with records that have no key.
 	AcceptLate, AcceptUnordered bool
 }
@@ -103,7 +105,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 	s.refusals.add(err, s.refuseUndeclared(), denied)
 	if denied == nil {
 		s.classifier = s.move.classifier(s.client, s.topics)
-		s.refusals.add(s.examine(ctx), s.validate(ctx), s.refuseUncommitted(ctx))
+		s.refusals.add(s.examine(ctx), s.validate(ctx), s.checkStarts(ctx))
 	}
 	return errors.Join(s.refusals...)
 }
@@ -152,6 +154,9 @@ func (s *Scaling) resume(ctx context.Context) error {
 		p := s.journal.store(c.Topic)
 		if p == nil || s.details[c.Topic].ID != c.ID || int(p.Before) != len(c.Ends) {
 			return fmt.Errorf("its changelog %s was deleted during the scaling: reset the application, and run streams forget", c.Topic)
+		}
+		if p.Tombstones != nil {
+			s.request.TombstoneRetention = time.Duration(p.Tombstones.Raised) * time.Millisecond
 		}
 		t := Topic{Name: c.Topic, Copy: c.Topic, Kind: p.Kind, Partitions: p.After, size: p.After, factor: 1, extents: make([]extent, p.Before)}
 		t.stem = strings.TrimSuffix(strings.TrimPrefix(t.Name, s.name+"-"), changelog)

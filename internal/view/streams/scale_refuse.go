@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -60,43 +60,21 @@ func (s *Scaling) refuseInputs(ctx context.Context, names []string) error {
 		case len(d.Partitions) == 0:
 			return fmt.Errorf("its input %s does not exist, or this user is not authorized to describe it", name)
 		case s.App.Scaled() && in != nil && (in.ID != d.ID || int(in.Partitions) != len(d.Partitions)):
-			return fmt.Errorf("its input %s has grown or was recreated since the last scaling", name)
+			return fmt.Errorf("its input %s has grown or was recreated since the last scaling. %s", name, wayOut(s.App))
 		}
 	}
 	return nil
 }
 
-// refuseUncommitted demands an offset from which each running task can go on. A task without one has its position only in memory, and
-// after the pause, even an abandoned one, it applies auto.offset.reset again. No request shows that setting.
-func (s *Scaling) refuseUncommitted(ctx context.Context) (err error) {
-	if s.Members == 0 || s.move.AssumeEarliest {
-		return nil
-	}
-	logStarts := map[string][]int64{} // read before the offsets, which only rise
-	for _, in := range s.wanted.Inputs {
-		if in.Repartition { // it is purged only below a commit, which the daemon may still have staged
-			logStarts[in.Topic] = make([]int64, in.Partitions)
-			continue
-		}
-		logStarts[in.Topic], err = scan.Offsets(ctx, s.admin.ListStartOffsets, in.Topic, in.Partitions)
-		if err != nil {
-			return fmt.Errorf("cannot read %s: %w", in.Topic, err)
+// wayOut names the command that keeps the state of an application whose input has grown.
+func wayOut(record *scale.App) string {
+	words := []string{"To keep its state after a growth, stop it, and run: coordinatord views move --streams --group", record.Name}
+	for _, in := range record.Inputs {
+		if !in.Repartition {
+			words = append(words, "--to", in.Topic)
 		}
 	}
-	s.move.Committed, err = s.TaskOffsets(ctx, s.move.Record)
-	if err != nil {
-		return err
-	}
-	for _, in := range s.wanted.Inputs {
-		for task := range in.Tasks(s.move.factor()) {
-			if p := task % in.Partitions; s.move.committed(in.Topic, task) < logStarts[in.Topic][p] {
-				return missingFlag("--assume-earliest", "a task has no valid committed offset in partition %d of %s, so with auto.offset.reset=latest it would skip the records "+
-					"that arrive during the pause. Add --assume-earliest if all sources reset to earliest, the default of Kafka Streams; "+
-					"otherwise wait for a commit there, or stop the application and set that offset", p, in.Topic)
-			}
-		}
-	}
-	return nil
+	return strings.Join(words, " ") + " --application-id NEW"
 }
 
 func (s *Scaling) refuseTopology() error {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
@@ -35,7 +36,7 @@ func TestOnlyTasksWithValidOffsetsArePaused(t *testing.T) {
 func TestARepartitionTopicNeedsOffsetsToo(t *testing.T) {
 	a := withUnknownReset(t)
 	a.commit("app", "orders", 1, 1, metadata(0))
-	a.topic("app-idle"+repartition, 2, "delete")
+	a.store("idle"+repartition, 2, "delete", by(user))
 	a.stored.Subtopologies[0].RepartitionSources = []topology.InternalTopic{{Name: "app-idle" + repartition}}
 	a.declared.Repartitions = map[string]Kind{"idle": KeyValue}
 	a.refuses(2, "partition 0 of app-idle-repartition")
@@ -49,4 +50,26 @@ func TestAStoppedApplicationNeedsNoOffsetsUnlessItStarts(t *testing.T) {
 	require.Equal(t, scale.Open, a.record().Phase)
 	a.group.Members = 0
 	a.scales(2)
+}
+
+func TestTheStartOfAnEmptyPartitionIsCommittedBeforeThePause(t *testing.T) {
+	a := withUnknownReset(t)
+	a.purge("orders", 1, -1)
+	logs, err := extents(t.Context(), a.client, "orders", 2)
+	require.NoError(t, err)
+	require.NoError(t, a.command(events{"before draining": func(*command) {
+		require.Equal(t, logs[1].end, a.committed("app")["orders"][1].At)
+	}}).scale(2))
+}
+
+func TestAPartitionThatGetsRecordsMeanwhileGetsNoOffset(t *testing.T) {
+	a := withUnknownReset(t)
+	a.purge("orders", 1, -1)
+	a.kafka.ControlKey(int16(kmsg.AddOffsetsToTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
+		a.kafka.SleepControl(func() { a.write("orders", 2, by(user)) })
+		return nil, nil, false
+	})
+	require.ErrorContains(t, a.command(nil).scale(2), "partition 1 of orders")
+	require.Len(t, a.committed("app")["orders"], 1)
+	require.Nil(t, a.record())
 }

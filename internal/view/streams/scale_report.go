@@ -144,7 +144,7 @@ func (s *Scaling) warnings() []string {
 	}
 	warnings = append(warnings, s.doubts()...)
 	if len(s.stores()) > 0 {
-		warnings = append(warnings, "The changelogs keep tombstones for ten years (delete.retention.ms). Wipe each state directory that has not run since the scaling before you lower that.")
+		warnings = append(warnings, s.tombstoneWarning())
 	}
 	for _, t := range s.stores() {
 		if t.raisesRetention() || t.settings.retention > t.Retention {

@@ -30,6 +30,11 @@ func (s *Scaling) Run(ctx context.Context) (err error) {
 	if !s.Begins() && !s.pastCutover() {
 		return s.changeClientIDs(ctx)
 	}
+	if s.Begins() {
+		if err := s.commitStarts(ctx); err != nil {
+			return err
+		}
+	}
 	for n := range maxAttempts {
 		err = s.attempt(ctx, firstPatience<<n)
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -69,13 +70,14 @@ func (s *Scaling) openJournal(ctx context.Context) error {
 	if len(s.stores()) == 0 && s.journal == nil {
 		return nil
 	}
+	now := time.Now()
 	j := &journal{journalVersion, copying, map[string]growth{}, map[string]*progress{}}
 	for _, in := range s.wanted.Inputs {
 		j.Inputs[in.Topic] = growth{in.Tasks(s.move.factor()), in.Tasks(s.wanted.Target)}
 	}
 	for _, t := range s.stores() {
 		p := &progress{
-			growth: growth{t.before(), t.size}, ID: view.IDText(t.id), Kind: t.Kind, Retention: t.Retention,
+			growth: growth{t.before(), t.size}, ID: view.IDText(t.id), Kind: t.Kind, Retention: t.Retention, Tombstones: s.nextHold(t, now),
 			Read: starts(t.extents), Begins: make([]int64, t.size), Written: make([]int64, t.size),
 		}
 		j.Stores[t.Name], t.written = p, p.Written
@@ -94,9 +96,12 @@ func (s *Scaling) openJournal(ctx context.Context) error {
 		copy(p.Read, old.Read)
 		copy(p.Begins, old.Begins)
 		copy(p.Written, old.Written)
-		// With a lower retention, compaction may have removed the deletion of an entry that was copied.
-		p.Spoilt = old.Spoilt || old.After != p.After || old.Kind != p.Kind || t.settings.deleteRetention < tombstoneRetention ||
+		hold := old.held(t)
+		p.Spoilt = old.Spoilt || old.After != p.After || old.Kind != p.Kind || !hold.keepsDeletions(now) ||
 			old.truncated(logs) || t.settings.deleted && old.expired(logs)
+		if !p.Spoilt {
+			p.Tombstones.Since = hold.Since
+		}
 	}
 	s.journal = j
 	return nil

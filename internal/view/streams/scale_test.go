@@ -384,6 +384,10 @@ func FuzzJournal(f *testing.F) {
 	text, _ := json.Marshal(j)
 	require.JSONEq(f, first, string(text), "the stored format")
 	f.Add(text)
+	j.Stores[counts].Tombstones = &tombstoneHold{"1", 2, 3}
+	text, _ = json.Marshal(j)
+	require.Contains(f, string(text), `"tombstones":{"original_ms":"1","raised_ms":2,"since_ms":3}`)
+	f.Add(text)
 	f.Fuzz(func(_ *testing.T, text []byte) {
 		j, err := parseJournal(text)
 		if err != nil {

@@ -5,15 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// tombstoneRetention is delete.retention.ms of a scaled changelog: ten years. Kafka adds it to a time, so it cannot be the largest number.
-const tombstoneRetention = int64(3650 * 24 * time.Hour / time.Millisecond)
 
 type mode bool
 
@@ -115,8 +111,8 @@ func (t *Topic) raisesRetention() bool {
 func (s *Scaling) hold(ctx context.Context, t *Topic, m mode) error {
 	held := t.settings
 	var changes []kadm.AlterConfig
-	if held.deleteRetention < tombstoneRetention {
-		held.deleteRetention = tombstoneRetention
+	if held.deleteRetention < s.tombstoneRetention() {
+		held.deleteRetention = s.tombstoneRetention()
 		changes = append(changes, kadm.AlterConfig{Name: deleteRetentionConfig, Value: new(strconv.FormatInt(held.deleteRetention, 10))})
 	}
 	if t.raisesRetention() {
@@ -126,22 +122,25 @@ func (s *Scaling) hold(ctx context.Context, t *Topic, m mode) error {
 	if changes == nil {
 		return nil
 	}
-	alter := s.admin.AlterTopicConfigs
-	if m == onlyValidate {
-		alter = s.admin.ValidateAlterTopicConfigs
-	}
-	err := retry(ctx, func() error {
-		resps, err := alter(ctx, changes, t.Name)
-		for _, resp := range resps {
-			err = errors.Join(err, explained(resp.Err, resp.ErrMessage))
-		}
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("cannot raise the retention of %s: %w", t.Name, err)
+	if err := s.alter(ctx, t.Name, changes, m); err != nil {
+		return fmt.Errorf("cannot raise the retention of %s (--tombstone-retention sets that of tombstones): %w", t.Name, err)
 	}
 	if m == execute {
 		t.settings = held
 	}
 	return nil
+}
+
+func (a Application) alter(ctx context.Context, topic string, changes []kadm.AlterConfig, m mode) error {
+	alter := a.admin.AlterTopicConfigs
+	if m == onlyValidate {
+		alter = a.admin.ValidateAlterTopicConfigs
+	}
+	return retry(ctx, func() error {
+		resps, err := alter(ctx, changes, topic)
+		for _, resp := range resps {
+			err = errors.Join(err, explained(resp.Err, resp.ErrMessage))
+		}
+		return err
+	})
 }
