@@ -1,0 +1,107 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Properties;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.StoreQueryParameters;
+import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.kstream.Grouped;
+import org.apache.kafka.streams.kstream.KStream;
+import org.apache.kafka.streams.kstream.KTable;
+import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.kstream.TimeWindows;
+import org.apache.kafka.streams.kstream.Windowed;
+import org.apache.kafka.streams.state.QueryableStoreTypes;
+
+/**
+ * Small applications whose results a scaling could change, all in one process. Each line on standard input is {@code start ID TOPOLOGY
+ * NAME=VALUE...}, {@code stop ID} or {@code tasks ID}, and is answered by the number of that application's running tasks. {@code entries ID}
+ * counts the entries of its store.
+ */
+public final class Ordinary {
+  /** Reads keys in several forms and writes one, as a serde of JSON does. It ignores all that follows a semicolon. */
+  public static final class Lenient extends Serdes.WrapperSerde<String> {
+    public Lenient() {
+      super(Serdes.String().serializer(), (topic, key) -> key == null ? null : new String(key, StandardCharsets.UTF_8).replaceAll(" |;.*", ""));
+    }
+  }
+
+  public static void main(String[] args) throws Exception {
+    PrintStream answers = System.out;
+    System.setOut(System.err);
+    Map<String, KafkaStreams> applications = new HashMap<>();
+    BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    for (String line; (line = lines.readLine()) != null;) {
+      String[] words = line.split(" ");
+      if (words[0].equals("start")) {
+        applications.put(words[1], start(words));
+      }
+      KafkaStreams streams = applications.get(words[1]);
+      if (words[0].equals("stop")) {
+        streams.close();
+      }
+      if (words[0].equals("entries")) {
+        answers.println(entries(streams));
+        continue;
+      }
+      boolean running = streams.state() == KafkaStreams.State.RUNNING;
+      answers.println(running ? streams.metadataForLocalThreads().stream().mapToInt(thread -> thread.activeTasks().size()).sum() : 0);
+    }
+  }
+
+  private static int entries(KafkaStreams streams) {
+    int entries = 0;
+    try (var all = streams.store(StoreQueryParameters.fromNameAndType("state", QueryableStoreTypes.keyValueStore())).all()) {
+      for (; all.hasNext(); all.next()) {
+        entries++;
+      }
+    }
+    return entries;
+  }
+
+  private static KafkaStreams start(String[] words) {
+    Properties settings = new Properties();
+    settings.put(StreamsConfig.APPLICATION_ID_CONFIG, words[1]);
+    settings.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Lenient.class);
+    settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
+    for (int i = 3; i < words.length; i++) {
+      String[] setting = words[i].split("=", 2);
+      settings.put(setting[0], setting[1]);
+    }
+    StreamsBuilder builder = new StreamsBuilder();
+    String topic = settings.getProperty("topic");
+    results(words[2], builder, topic).mapValues(value -> String.valueOf(value)).to(topic + "-results");
+    KafkaStreams streams = new KafkaStreams(builder.build(settings), settings);
+    streams.start();
+    return streams;
+  }
+
+  private static KStream<String, ?> results(String topology, StreamsBuilder builder, String topic) {
+    KStream<String, String> input = builder.stream(topic);
+    TimeWindows minutes = TimeWindows.ofSizeAndGrace(Duration.ofMinutes(1), Duration.ofMinutes(1));
+    return switch (topology) {
+      case "count" -> input.groupByKey().count(Materialized.as("state")).toStream();
+      case "join" -> input.leftJoin(builder.<String, String>table(topic + "-names", Materialized.as("state")), (value, name) -> value);
+      case "rows" -> input.selectKey((key, row) -> row).toTable(Materialized.as("state")).toStream();
+      case "pages" -> byKey(input.groupBy((user, page) -> page).windowedBy(minutes).count(Materialized.as("state")));
+      case "named-pages" -> byKey(input.groupBy((user, page) -> page, Grouped.as("pages")).windowedBy(minutes).count(Materialized.as("state")));
+      case "beside" -> {
+        input.groupBy((user, page) -> page, Grouped.as("pages")).count(Materialized.as("totals"));
+        yield byKey(input.groupByKey().windowedBy(minutes).count(Materialized.as("state")));
+      }
+      default -> throw new IllegalArgumentException(topology);
+    };
+  }
+
+  private static KStream<String, Long> byKey(KTable<Windowed<String>, Long> counts) {
+    return counts.toStream((window, count) -> window.key());
+  }
+
+  private Ordinary() {}
+}
