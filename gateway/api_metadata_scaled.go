@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -61,8 +62,16 @@ type partitionFields struct {
 func scopedPartitions[P any](s *Server, scope fence.Client, topic string, id [16]byte, inKafka []P, fields func(*P) partitionFields) []P {
 	is := func(recorded [16]byte) bool { return id == recorded || id == [16]byte{} }
 	if v := scope.View(topic, id); v != nil && len(inKafka) > 0 {
-		stopped := !is(v.TopicID) || len(inKafka) > int(v.Partitions) || s.dir.metadata.InputState(s.ctx, v) != nil
-		return markedPartitions(v, scope.App.Marking(topic), stopped, inKafka, fields)
+		in, marking := scope.App.Input(topic), scope.App.Marking(topic)
+		size := int32(len(inKafka))
+		stopped := !in.Fits(cmp.Or(id, in.ID), size) || s.dir.metadata.InputState(s.ctx, v, in.Levelling()) != nil
+		if !is(in.ID) {
+			marking = scale.Marking{Factor: 1} // the new topic may get a lower mark, whose epochs a consumer would ignore
+			if in.ReplacedWhole(id, size) {
+				v = view.Whole(topic, size)
+			}
+		}
+		return markedPartitions(v, marking, stopped, inKafka, fields)
 	}
 	// A classic leader checks that each changelog has one partition for each task, also while it has grown ahead of the switch.
 	app := scope.App

@@ -324,3 +324,38 @@ func TestALaterRepartitionTopicIsServedAndPurgedAsItIs(t *testing.T) {
 		require.ErrorIs(t, s.task("app", 1).refusal(repartition, 1), kerr.FencedLeaderEpoch)
 	})
 }
+
+func TestTheTasksOfAGrownInputStopAtTheirLevel(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, apps := newScaledStand(t)
+		var records []*kgo.Record
+		for n := range 20 {
+			records = append(records, &kgo.Record{Topic: "orders", Key: []byte{byte(n)}, Value: make([]byte, 2000)}) // they are compressed
+		}
+		producer := gateway.NewClient(t, append(s.access, kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+		require.NoError(t, producer.ProduceSync(t.Context(), records...).FirstErr())
+		app := s.app("app", 2, "orders")
+		_, err := kadm.NewClient(s.direct()).UpdatePartitions(t.Context(), 3, "orders")
+		require.NoError(t, err)
+		var want []int64
+		for end := range int64(21) {
+			app.Inputs[0].Ends = []int64{end, 0}
+			apps.set(app)
+			var got []int64
+			for _, p := range s.task("app", 2).fetch(at{"orders", 0, 0}, at{"orders", 2, 0}) {
+				require.Equal(t, end, p.HighWatermark)
+				got = append(got, recordOffsets(t, p)...)
+			}
+			require.ElementsMatch(t, want, got)
+			want = append(want, end)
+		}
+
+		app.Inputs[0] = scale.Input{Topic: "orders", ID: s.topicID("orders"), Partitions: 3, Growths: 1}
+		apps.set(app)
+		f := s.task("app", 2)
+		require.ErrorIs(t, f.refusal("orders", 3), kerr.FencedLeaderEpoch, "the number had another meaning")
+		require.Greater(t, f.partitionsOf("orders")[2].LeaderEpoch, f.leaderEpoch+1000)
+		f.leaderEpoch = f.partitionsOf("orders")[3].LeaderEpoch
+		require.NoError(t, f.refusal("orders", 3))
+	})
+}

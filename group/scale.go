@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -20,7 +22,7 @@ func (m *Machine) ScaleStatus(group string) scale.Group {
 	if im == nil {
 		return scale.Group{}
 	}
-	s := scale.Group{Members: len(im.Members), Undrained: im.Undrained(), Inputs: im.KnownInputs()}
+	s := scale.Group{Members: len(im.Members), Undrained: im.Undrained(), Inputs: im.KnownInputs(), ClientIDs: m.clientIDs(im)}
 	k, ok := m.reader(im).(scalable)
 	if !ok {
 		return s
@@ -30,7 +32,22 @@ func (m *Machine) ScaleStatus(group string) scale.Group {
 	if s.Withheld != "" && s.Undrained == "" {
 		s.Unlisted = m.unlisted(app, inputs)
 	}
+	if app.Scaled() && s.Members > 0 {
+		m.compareInputs(&s, im, app)
+	}
 	return s
+}
+
+// compareInputs finds the inputs of a record that have changed, or are no longer read.
+func (m *Machine) compareInputs(s *scale.Group, im *image.Group, app *scale.App) {
+	for _, in := range app.Inputs {
+		switch t, read := m.image.Topic(in.Topic), slices.Contains(s.Inputs, in.Topic); {
+		case !read && im.PlainOffsets(in.Topic, in.ID) == nil:
+			s.Unused = append(s.Unused, in.Topic)
+		case read && t.Exists() && (in.Levelling() || m.image.Unfit(app, in.Topic)):
+			s.Changed = append(s.Changed, scale.Input{Topic: in.Topic, ID: t.ID, Partitions: t.Partitions, Repartition: in.Repartition})
+		}
+	}
 }
 
 // unlisted returns the existing topics among inputs that a record lacks.

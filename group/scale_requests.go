@@ -18,9 +18,11 @@ import (
 func outOfPlace(app *scale.App, group, clientID string) string {
 	switch own, inScope := group == app.Name, app.InScope(clientID); {
 	case own && !inScope:
-		return fmt.Sprintf("the client id %q is outside the scope of the application %q; name its client.id with streams scale --client-id", clientID, app.Name)
+		return fmt.Sprintf("the client id %q is outside the scope of the application %q; name its client.id with streams scale --client-id "+
+			"(if it ends in a UUID, all that precedes the UUID)", clientID, app.Name)
 	case !own && inScope:
-		return fmt.Sprintf("the client id %q of the group %q is in the scope of the application %q; give each a client.id of its own", clientID, group, app.Name)
+		return fmt.Sprintf("the client id %q of the group %q is in the scope of the application %q; give each a client.id of its own, "+
+			"and drop the shared prefix with streams scale --remove-client-id", clientID, group, app.Name)
 	}
 	return ""
 }
@@ -105,7 +107,7 @@ func spreadReset(app *scale.App, c *event.Commit) {
 	latest, at := make(map[string]map[int32]image.OffsetPartition), 0 // a request may name a partition many times
 	var added []image.OffsetTopic
 	for _, t := range c.Topics {
-		if latest[t.Name] == nil && app.Divided(t.Name) != nil {
+		if in := app.Divided(t.Name); latest[t.Name] == nil && in != nil && (t.ID == in.ID || t.ID == image.TopicID{}) {
 			latest[t.Name] = make(map[int32]image.OffsetPartition)
 			added = append(added, image.OffsetTopic{Name: t.Name, ID: t.ID})
 		}

@@ -21,7 +21,7 @@ func realPartition(table *lane.Table, number int32) int32 {
 // refuses that itself, after it has fenced a former member.
 func (c *offsetCommit) exists(topic Topic, number int32) bool {
 	if in := c.app.Divided(topic.Name); in != nil {
-		return within(number, c.scaledSize(in)) && !c.inputChanged(topic)
+		return within(number, c.scaledSize(in, topic)) && !c.inputChanged(topic)
 	}
 	table := c.lanes.ByID(topic.ID)
 	_, isLane := table.Lane(number)

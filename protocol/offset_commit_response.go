@@ -52,7 +52,7 @@ func (c *offsetCommit) resolveSome(metadata Lookup, absent image.Code) {
 				add(t, t.Partitions[j].Partition, unknown)
 			case c.inputChanged(topic):
 				add(t, t.Partitions[j].Partition, image.IllegalGeneration)
-			case absent == image.None && c.startsBlank(topic, &t.Partitions[j]):
+			case absent == image.None && (c.startsBlank(topic, &t.Partitions[j]) || c.resetsNewPartition(topic, t.Partitions[j].Partition)):
 				add(t, t.Partitions[j].Partition, image.None)
 			case !c.exists(topic, t.Partitions[j].Partition):
 				add(t, t.Partitions[j].Partition, beyond)

@@ -13,11 +13,21 @@ import (
 func (c *offsetCommit) byTool() bool { return c.msg.Generation < 0 && !c.transactional }
 
 // scaledSize returns how many partitions of an input a commit may name.
-func (c *offsetCommit) scaledSize(in *scale.Input) int32 {
-	if c.byTool() {
-		return in.Partitions
+func (c *offsetCommit) scaledSize(in *scale.Input, topic Topic) int32 {
+	switch {
+	case !c.byTool():
+		return in.Tasks(c.app.Factor)
+	case topic.ID != in.ID:
+		return topic.Partitions
 	}
-	return in.Tasks(c.app.Factor)
+	return in.Partitions
+}
+
+// resetsNewPartition reports whether a tool commits for a partition that an input has gained. Its number is still a task's, so the offset
+// is acknowledged and dropped, and the partition will be read from its start. After an error Kafka's reset tool would keep the state.
+func (c *offsetCommit) resetsNewPartition(topic Topic, number int32) bool {
+	in := c.app.Divided(topic.Name)
+	return in != nil && c.byTool() && topic.ID == in.ID && number >= in.Partitions && number < topic.Partitions
 }
 
 // inputChanged reports whether a transaction has to abort because an input has grown or was recreated. Producers then send keys to tasks

@@ -101,6 +101,7 @@ func samples() map[string]Record {
 		}, {Name: "empty"}}},
 	}
 	all["scaled_app"] = scaledAppSample()
+	all["scaled_app_later"] = laterScaledAppSample()
 	all["home"] = homeSample()
 	marked := homeSample()
 	marked.Mark = 1764442700000123456

@@ -3,6 +3,7 @@ package image
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -68,13 +69,37 @@ func (st *State) Withheld(app *scale.App, inputs []string) string {
 	for i := 0; app.Scaled() && i < len(inputs); i++ {
 		switch in, t := app.Input(inputs[i]), st.Topic(inputs[i]); {
 		case in == nil:
-			return fmt.Sprintf("the new input %q does not have the factor %d yet; it must exist, and be no view", inputs[i], app.Factor)
-		case !t.Exists(), app.Divided(in.Topic) == nil:
+			return fmt.Sprintf("the new input %q does not have the factor %d yet; it must be no view, and exist: kafka-topics.sh --create --topic %[1]s",
+				inputs[i], app.Factor)
+		case !st.Unfit(app, in.Topic):
 		case t.ID != in.ID:
 			return fmt.Sprintf("the input %q was recreated after the application was scaled", in.Topic)
-		case t.Partitions > in.Partitions:
+		default:
 			return fmt.Sprintf("the input %q has grown from %d to %d partitions after the application was scaled", in.Topic, in.Partitions, t.Partitions)
 		}
 	}
 	return ""
+}
+
+// Unfit reports whether a topic is a divided input of an application, which may be nil, and has changed so that no task may read it.
+func (st *State) Unfit(app *scale.App, topic string) bool {
+	in, t := app.Divided(topic), st.Topic(topic)
+	return in != nil && t.Exists() && !in.Fits(t.ID, t.Partitions)
+}
+
+// OwnsInternalTopic reports whether a topic may be a changelog or a repartition topic of an application. It is not if its name also fits
+// a longer id under which Kafka Streams runs here.
+func (st *State) OwnsInternalTopic(app, topic string) bool {
+	if record := st.App(app); record != nil && slices.Contains(record.InternalTopics(), topic) {
+		return true
+	}
+	if !scale.IsInternalTopic(app, topic) {
+		return false
+	}
+	for end, last := len(app)+1, strings.LastIndexByte(topic, '-'); end < last; end++ {
+		if im := st.groups[topic[:end]]; topic[end] == '-' && im != nil && (im.IsStreams() || im.Protocol == consumerproto.StreamsAssignor) {
+			return false
+		}
+	}
+	return true
 }

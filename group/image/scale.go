@@ -46,6 +46,10 @@ func (st *State) renumberOffsets(im *Group, old, next *scale.App) {
 	for _, o := range slices.Clone(im.Topics) {
 		before, after := inputOf(old, o), inputOf(next, o)
 		switch {
+		case before != nil && after != nil && after.Growths > before.Growths:
+			st.foldOffsets(o, before.Partitions, before.Tasks(old.Factor))
+			st.growOffsets(o, before.Partitions, after.Partitions, next.Since)
+			st.inheritOffsets(o, after.Partitions, after.Tasks(next.Factor))
 		case before != nil && after != nil:
 			st.inheritOffsets(o, before.Tasks(old.Factor), after.Tasks(next.Factor))
 		case after != nil:
@@ -64,6 +68,21 @@ func inputOf(a *scale.App, o *Offsets) *scale.Input {
 		return in
 	}
 	return nil
+}
+
+// growOffsets starts new real partitions at 0, or auto.offset.reset=latest would skip the records of the pause. The old ones lose their
+// advances, which held for other keys. now is in Unix milliseconds.
+func (st *State) growOffsets(o *Offsets, before, after int32, now int64) {
+	count := o.count
+	for partition := range after {
+		if p, ok := o.Get(partition); ok {
+			metadata, expire := o.Extra(p)
+			o.put(&OffsetPartition{Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata}, p.CommitTime, expire)
+		} else if partition >= before {
+			o.put(&OffsetPartition{Partition: partition, LeaderEpoch: -1}, now, -1)
+		}
+	}
+	st.offsets += o.count - count
 }
 
 // inheritOffsets gives each new partition the offset of the one that had its keys. The metadata holds the task's stream time.

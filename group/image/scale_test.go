@@ -17,6 +17,46 @@ func scaledAppSample() *ScaledApp {
 	}}
 }
 
+func laterScaledAppSample() *ScaledApp {
+	return &ScaledApp{App: &scale.App{
+		Name: "billing", Sequence: 1, Phase: scale.Open, Factor: 4, Target: 4, ClientIDs: []string{"bill"}, SparesDefaults: true,
+		Inputs: []scale.Input{
+			{Topic: "billing-x-repartition", ID: TopicID{2}, Partitions: 2, Repartition: true, Base: 2},
+			{Topic: "orders", ID: TopicID{1}, Partitions: 1, Growths: 1, Ends: []int64{300}},
+		},
+	}}
+}
+
+func TestTasksGoOnFromTheirLevelAfterAGrowth(t *testing.T) {
+	st := New(nil)
+	st.Apply(laterScaledAppSample())
+	for task, offset := range []int64{304, 300, 301, 309} {
+		topic := &OffsetTopic{Name: "orders", ID: TopicID{1}, Partitions: []OffsetPartition{{Partition: int32(task), Offset: offset}}}
+		st.putTopic(st.imageOf("billing"), topic, 1, -1, false)
+	}
+	o := st.Group("billing").Topics[0]
+	o.setAdvance(1, &Advance{})
+	grown := laterScaledAppSample()
+	grown.Previous = 1
+	grown.Inputs[1] = scale.Input{Topic: "orders", ID: TopicID{1}, Partitions: 2, Growths: 2}
+	st.Apply(grown)
+	var offsets []int64
+	o.Each(func(_ int32, p Offset) {
+		offsets = append(offsets, p.Offset)
+		require.Nil(t, o.Advance(p))
+	})
+	require.Equal(t, []int64{300, 0, 300, 0, 300, 0, 300, 0}, offsets)
+}
+
+func TestTheInternalTopicsOfALongerIDAreNoState(t *testing.T) {
+	st := New(nil)
+	st.imageOf("shop-audit").Protocol = "stream"
+	st.imageOf("shop-sums").Protocol = "range"
+	for topic, want := range map[string]bool{"shop-audit-x-changelog": false, "shop-audit-changelog": true, "shop-sums-x-repartition": true, "shop-x": false} {
+		require.Equal(t, want, st.OwnsInternalTopic("shop", topic), topic)
+	}
+}
+
 func scaleBilling(st *State, phase scale.Phase, factor int32) Outcome {
 	r := scaledAppSample()
 	r.Previous = 0

@@ -74,6 +74,9 @@ func shownTopic(r *kind.Reign, app *scale.App, name string, scaled []string) top
 func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []string) *resolution {
 	res := &resolution{app: app, scaled: scaled, withheld: r.Durable.Withheld(app, scaled)}
 	res.plan, res.refusal = t.Resolve(func(name string) topology.Topic { return shownTopic(r, app, name, scaled) })
+	if res.plan != nil && res.withheld != "" && slices.ContainsFunc(t.Sources(), func(name string) bool { return r.Durable.Unfit(app, name) }) {
+		res.plan.Create = nil // their sizes are about to change
+	}
 	for i := 0; res.plan != nil && i < len(res.plan.Create); i++ {
 		missing := &res.plan.Create[i]
 		if _, ok := slices.BinarySearch(scaled, missing.Name); ok && !createsWhole(r, app, missing.Name) {
@@ -95,11 +98,21 @@ func (r *resolution) stage() string {
 	case r.preparing():
 		return fmt.Sprint("to", r.app.Target, r.paused(), r.ready())
 	case r.app.Scaled():
-		return fmt.Sprint("at", r.app.Factor, r.paused(), r.ready())
+		return fmt.Sprint("at", r.app.Factor, r.paused(), r.ready()) + r.growths()
 	case r.app != nil && r.app.Target > 1:
 		return "grown"
 	}
 	return ""
+}
+
+// growths differs after each growth that the application has followed.
+func (r *resolution) growths() (text string) {
+	for _, in := range r.app.Inputs {
+		if in.Growths > 0 {
+			text += fmt.Sprint(in.Topic, in.Growths)
+		}
+	}
+	return text
 }
 
 // future returns the sub-topologies of a ready plan with the tasks that members prepare for.
@@ -189,6 +202,13 @@ func (g *Group) DescribeScaling(s *scale.Group) []string {
 	}
 	if s.Undrained == "" && slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.state.MayProcess() }) {
 		s.Undrained = "an assignment is being stored"
+	}
+	s.Internal = []string{}
+	for i := range g.topology.Subtopologies {
+		sub := &g.topology.Subtopologies[i]
+		for _, t := range slices.Concat(sub.Changelogs, sub.RepartitionSources) {
+			s.Internal = append(s.Internal, t.Name)
+		}
 	}
 	r := g.resolve()
 	if r.preparing() && !r.paused() && g.present > 0 {

@@ -6,7 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -54,4 +56,30 @@ func TestARepartitionTopicFromBeforeTheScalingGetsTheFactorBesideALaterOne(t *te
 	require.Len(t, w.status().Unlisted, 1)
 	w.listInputs()
 	a.beat("e=3 {a0 a1 a2 a3 a0 a1 a2 a3}")
+}
+
+func TestNoInternalTopicIsCreatedBeforeAGrowthIsFollowed(t *testing.T) {
+	w := scaledWorld(t)
+	w.counts[regrouped] = 0
+	w.topic("t", 1, 3)
+	require.Empty(t, w.thread("a").join("e=2 {} status 3", with(regroups(regrouped))).last.Missing)
+	require.Equal(t, []scale.Input{{Topic: "t", ID: image.TopicID{15: 1}, Partitions: 3}}, w.status().Changed)
+	require.Equal(t, []string{"c", regrouped}, w.status().Internal)
+}
+
+// The last task is on its way from a member of the old release, which owns no partition of the new source.
+func TestARollingDeployAddsASourceToTheTasksOfAScaledApplication(t *testing.T) {
+	w := scaledWorld(t)
+	w.topic("u", 3, 2)
+	a, old := w.classic("a"), w.classic("old")
+	a.topics = []string{"t", "u"}
+	a.paused(a.join())
+	w.listInputs()
+	old.owned = []int32{2, 3}
+	old.join()
+	a.joined(a.join())
+	first := consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: "t", Partitions: []int32{0, 1}}, {Topic: "u", Partitions: []int32{0, 1}}})
+	require.Equal(t, image.None, ask[event.SyncResult](w, func(req event.ReqID) event.Event {
+		return event.Sync{Req: req, Group: "g", MemberID: a.id, Generation: a.generation, Assignments: []image.Assignment{{MemberID: a.id, Bytes: first}}}
+	}).Code)
 }

@@ -120,7 +120,13 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
 	topics, byRanges, ok := m.Image().AssignedTopics(name)
 	if im := m.Image().Group(name); !ok && im != nil && (len(im.Members) > 0 && m.LanesOn(name) || m.Image().App(name) != nil) {
-		return assignedGroup{topics: im.Subscribed().Topics()}, true // their partition counts decide whether it needs lanes, or a pause
+		topics = im.Subscribed().Topics()
+		if app := m.Image().App(name); app != nil && len(im.Members) == 0 { // the first group leader sizes its internal topics by these
+			for _, in := range app.Inputs {
+				topics = append(topics, in.Topic)
+			}
+		}
+		return assignedGroup{topics: topics}, true // their partition counts decide whether it needs lanes, or a pause
 	}
 	return assignedGroup{topics, byRanges}, ok
 }

@@ -3,13 +3,18 @@ package daemon
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
+
+// levellingPatience is how long the tasks of a grown input may wait for each other before that counts as a stop.
+const levellingPatience = 10 * time.Minute
 
 // scalingOf describes the scaling of a group on the leader; nil if it has none. It does not block.
 func (p *process) scalingOf(group string) *httpapi.Scaling {
@@ -18,7 +23,8 @@ func (p *process) scalingOf(group string) *httpapi.Scaling {
 		factor := known.Witnessed.Named(group).Factor
 		return &httpapi.Scaling{
 			Phase: "lost", Factor: factor, Target: factor, Paused: true, Stopped: true,
-			Note: "the application is down, because the daemons were restored to a state from before its scaling: see docs/guides/recovery.md",
+			Note: fmt.Sprintf("Kafka Streams gets no tasks, because the topic %s shows a scaling that the daemons lack: restore a newer backup, "+
+				"or reset the application and run coordinatord streams forget %s (docs/guides/recovery.md)", fence.Witness(group, factor), group),
 		}
 	}
 	app := known.Apps.Named(group)
@@ -32,6 +38,10 @@ func (p *process) scalingOf(group string) *httpapi.Scaling {
 		s.Paused = true
 		s.Stopped = true
 		s.Note = "the application gets no tasks: " + withheld
+	case slices.ContainsFunc(app.Inputs, scale.Input.Levelling):
+		s.Stopped = time.Since(s.Since) > levellingPatience
+		s.Note = "an input has grown, and its tasks wait until the slowest has committed the offset of the foremost; to repeat records instead, " +
+			"stop the application and run kafka-consumer-groups.sh or kafka-streams-groups.sh with --reset-offsets --to-current --group " + app.Name
 	case app.Phase.AwaitsCommand() && p.scaling.Abandoned(app.Name):
 		s.Stopped = true
 		s.Note = "the application is down, and its command has gone; run it again: " + command
@@ -51,12 +61,15 @@ var (
 		"Tasks for each real partition of a scaled Kafka Streams application.", []string{"group", "phase"}, nil)
 	scaleStoppedDesc = prometheus.NewDesc("coordinatord_streams_scale_stopped",
 		"1 while an application that is scaled in place is down until an operator acts.", []string{"group", "phase"}, nil)
+	scaleReasonDesc = prometheus.NewDesc("coordinatord_streams_scale_stopped_by_reason",
+		"As coordinatord_streams_scale_stopped, with the cause and the command that helps.", []string{"group", "phase", "reason"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (scalingCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- scaleFactorDesc
 	out <- scaleStoppedDesc
+	out <- scaleReasonDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -73,9 +86,11 @@ func (c scalingCollector) Collect(out chan<- prometheus.Metric) {
 		if s == nil {
 			continue
 		}
+		reason := ""
 		if s.Stopped {
-			stopped = 1
+			stopped, reason = 1, strings.ToValidUTF8(s.Note, "?")
 		}
+		out <- prometheus.MustNewConstMetric(scaleReasonDesc, prometheus.GaugeValue, stopped, name, s.Phase, reason)
 		out <- prometheus.MustNewConstMetric(scaleFactorDesc, prometheus.GaugeValue, float64(s.Factor), name, s.Phase)
 		out <- prometheus.MustNewConstMetric(scaleStoppedDesc, prometheus.GaugeValue, stopped, name, s.Phase)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -91,6 +92,30 @@ func (s scaler) Leads() bool { return s.p.leads.Load() }
 // TopicGone implements scaling.Cluster.
 func (s scaler) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	return s.p.directory.TopicGone(ctx, id)
+}
+
+// Outdated implements scaling.Cluster.
+func (s scaler) Outdated() []string { return s.p.membersWithout(featurePositions) }
+
+// InternalTopics implements scaling.Cluster.
+func (s scaler) InternalTopics(ctx context.Context, app string, known []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.p.directory.Patience(scaleWatchTimeout))
+	defer cancel()
+	topics, err := s.p.directory.AllTopics(ctx)
+	if err != nil || known != nil {
+		return slices.DeleteFunc(topics, func(topic string) bool { return !slices.Contains(known, topic) }), err
+	}
+	s.p.loop.Load().ReadImage(func(st *image.State) {
+		topics = slices.DeleteFunc(topics, func(topic string) bool { return !st.OwnsInternalTopic(app, topic) })
+	})
+	if len(topics) > 0 {
+		return topics, nil
+	}
+	hidden, err := s.p.directory.Hidden(ctx, app+"-any-changelog")
+	if hidden {
+		return nil, fmt.Errorf("the daemon's user needs DESCRIBE on the topics with the prefix %s-", app)
+	}
+	return nil, err
 }
 
 // Acknowledge implements scaling.Cluster. Unlike a survey, it also asks the daemons that are known to be down.

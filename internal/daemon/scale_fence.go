@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -43,7 +44,7 @@ func (s scopes) Current(ctx context.Context, app *scale.App) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmFactorTimeout)
 	defer cancel()
 	status, err := scaleAdmin(s).ScaleStatus(ctx, scale.Query{Name: app.Name})
-	return err == nil && status.App != nil && status.App.Factor == app.Factor
+	return err == nil && status.App != nil && status.App.Factor == app.Factor && slices.EqualFunc(status.App.Inputs, app.Inputs, scale.Input.Equal)
 }
 
 // Processed implements gateway.Scaling. A replica that lags has lower offsets, and purges less.

@@ -61,6 +61,7 @@ func (p *process) readWitnesses() bool {
 		read = true
 		lost = slices.DeleteFunc(lost, func(w *scale.App) bool { return !fence.Lost(st.App(w.Name), w.Factor) })
 		for _, w := range lost {
+			w.SparesDefaults = true
 			w.ClientIDs = clientIDsOf(st.Group(w.Name))
 			if known := before.Named(w.Name); known != nil { // its members expire
 				w.ClientIDs = known.ClientIDs
@@ -86,32 +87,18 @@ func clientIDsOf(group *image.Group) (ids []string) {
 	return ids
 }
 
-// watchInputs keeps the metadata of scaled inputs fresh, by which the gateway stops them, and logs each stop.
+// watchInputs keeps the metadata of scaled inputs fresh, by which the gateway stops them.
 func (p *process) watchInputs() {
-	var stopped map[string]bool
 	for await.Sleep(p.ctx, scaleWatchEvery) {
-		stopped = p.checkInputs(stopped)
-	}
-}
-
-func (p *process) checkInputs(logged map[string]bool) (stopped map[string]bool) {
-	views := scopes{p}.Knowledge().Views()
-	var topics []string
-	for i := range views {
-		topics = append(topics, views[i].Topic)
-	}
-	ctx, cancel := context.WithTimeout(p.ctx, scaleWatchTimeout)
-	defer cancel()
-	if topics == nil || p.directory.RefreshTopics(ctx, topics, nil) != nil {
-		return logged
-	}
-	stopped = map[string]bool{}
-	for i, topic := range topics {
-		err := p.directory.InputState(ctx, &views[i])
-		if err != nil && !logged[topic] {
-			p.log.Error("an input of a scaled application is stopped: its tasks wait", zap.String("topic", topic), zap.Error(err))
+		views := scopes{p}.Knowledge().Views()
+		var topics []string
+		for i := range views {
+			topics = append(topics, views[i].Topic)
 		}
-		stopped[topic] = stopped[topic] || err != nil
+		if topics != nil {
+			ctx, cancel := context.WithTimeout(p.ctx, scaleWatchTimeout)
+			_ = p.directory.RefreshTopics(ctx, topics, nil) // the next round tries again
+			cancel()
+		}
 	}
-	return stopped
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// Reasons for which an input of a scaled application is stopped. Unlike a named view it cannot grow: the numbers of the new partitions
-// are taken, and keys would leave their state.
+// Reasons for which an input of a scaled application is stopped. It waits until the leader has changed the record.
 var (
 	errInputMissing   = errors.New("the topic is not known to exist")
 	errInputRecreated = errors.New("the topic was deleted and created anew")
@@ -19,8 +18,8 @@ var (
 const inputLookupTimeout = time.Second
 
 // InputState returns nil if a scaled application can read the view of an input, according to the cached metadata. It waits only for
-// a topic that is not cached.
-func (d *Directory) InputState(ctx context.Context, v *view.View) error {
+// a topic that is not cached. levelling admits a topic that has grown.
+func (d *Directory) InputState(ctx context.Context, v *view.View, levelling bool) error {
 	t, ok := d.topics.named(v.Topic)
 	if !ok {
 		ctx, cancel := context.WithTimeout(ctx, inputLookupTimeout)
@@ -33,7 +32,7 @@ func (d *Directory) InputState(ctx context.Context, v *view.View) error {
 		return errInputMissing
 	case t.id != v.TopicID:
 		return errInputRecreated
-	case t.partitions > v.Partitions:
+	case t.partitions > v.Partitions && !levelling:
 		return errInputGrown
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +38,10 @@ type Cluster interface {
 	CheckAccess(ctx context.Context, app *scale.App) error
 	// TopicGone reports whether Kafka has deleted a topic.
 	TopicGone(ctx context.Context, id [16]byte) (bool, error)
+	// InternalTopics lists an application's changelogs and repartition topics in Kafka: those among known, or with nil by their names.
+	InternalTopics(ctx context.Context, app string, known []string) ([]string, error)
+	// Outdated names the daemons that cannot read a record for which [scale.App.Extended] holds. It does not block.
+	Outdated() []string
 }
 
 // Driver is safe for concurrent use. It holds no lock during a change: the image's compare-and-set decides between two.
@@ -45,7 +51,8 @@ type Driver struct {
 	Logger  *zap.Logger
 
 	renewed  sync.Map // by application: the time.Time of its command's last sign of life in this term
-	withheld sync.Map // by application: the last scale.Group.Withheld
+	withheld sync.Map // by application: why it gets no tasks
+	tended   sync.Map // the applications whose upkeep is running
 }
 
 // Change makes a change for a user. See package scale for the errors.
@@ -64,7 +71,9 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	if apps.Named(c.Name) != status.App {
 		return scale.ErrStale
 	}
-	next, err := apps.Successor(&c.App, time.Now().UnixMilli())
+	wanted := c.App
+	wanted.SparesDefaults = d.sparesDefaults(&status, &wanted)
+	next, err := apps.Successor(&wanted, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}
@@ -79,6 +88,23 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	}
 	if next.Phase == scale.Copying { // the gateways must hide the changelogs' new partitions
 		return d.Cluster.Acknowledge(ctx, next.Name, next.Sequence)
+	}
+	return nil
+}
+
+// sparesDefaults decides on [scale.App.SparesDefaults]. Only the members show whether prefixes that are in use can be narrowed.
+func (d *Driver) sparesDefaults(status *scale.Status, wanted *scale.App) bool {
+	old := status.App
+	if old.Paused() || old != nil && len(status.ClientIDs) == 0 && slices.Equal(old.ClientIDs, wanted.ClientIDs) {
+		return old.SparesDefaults
+	}
+	return wanted.CanSpareDefaults(status.ClientIDs) && (old != nil && old.SparesDefaults || d.Cluster.Outdated() == nil)
+}
+
+// needUpgraded refuses a record that a daemon could not read.
+func (d *Driver) needUpgraded(next *scale.App) error {
+	if outdated := d.Cluster.Outdated(); outdated != nil && next.Extended() {
+		return scale.Refusef("upgrade or remove %s first", strings.Join(outdated, " and "))
 	}
 	return nil
 }
@@ -106,7 +132,7 @@ func (d *Driver) needAll(ctx context.Context, app string) error {
 }
 
 func (d *Driver) admitAttempt(ctx context.Context, old, next *scale.App, check bool) error {
-	if err := d.needAll(ctx, next.Name); err != nil {
+	if err := errors.Join(d.needUpgraded(next), d.needAll(ctx, next.Name)); err != nil {
 		return err
 	}
 	if err := d.Cluster.CheckAccess(ctx, next); err != nil {
@@ -200,6 +226,6 @@ func (d *Driver) store(ctx context.Context, old, next *scale.App, cause zap.Fiel
 		d.withheld.Delete(next.Name)
 	}
 	d.Logger.Info("the scaling of an application has changed", zap.String("group", next.Name), zap.Stringer("phase", next.Phase),
-		zap.Int32("factor", next.Factor), zap.Int32("target", next.Target), cause)
+		zap.Int32("factor", next.Factor), zap.Int32("target", next.Target), zap.Bool("levelling", slices.ContainsFunc(next.Inputs, scale.Input.Levelling)), cause)
 	return nil
 }

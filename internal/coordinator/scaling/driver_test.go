@@ -3,6 +3,7 @@ package scaling
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -18,12 +19,14 @@ import (
 // world is a real image, with a group and a cluster that the test sets.
 type world struct {
 	*Driver
-	mu            sync.Mutex
-	image         *image.State
-	group         scale.Group
-	down          error
-	follows, gone bool
-	acknowledged  uint64
+	mu                 sync.Mutex
+	image              *image.State
+	group              scale.Group
+	offsets            []scale.Offset
+	down               error
+	follows, gone      bool
+	acknowledged       uint64
+	internal, outdated []string
 }
 
 func (w *world) with(f func()) {
@@ -38,7 +41,14 @@ func (w *world) Apps() (apps scale.Apps, _ <-chan struct{}) {
 }
 
 func (w *world) ScaleStatus(_ context.Context, q scale.Query) (s scale.Status, _ error) {
-	w.with(func() { s = scale.Status{App: w.image.App(q.Name), Group: w.group} })
+	w.with(func() {
+		s = scale.Status{App: w.image.App(q.Name), Group: w.group, Offsets: w.offsets}
+		s.Unlisted = slices.DeleteFunc(slices.Clone(s.Unlisted), func(in scale.Input) bool { return s.App.Input(in.Topic) != nil })
+		s.Changed = slices.DeleteFunc(slices.Clone(s.Changed), func(now scale.Input) bool {
+			in := s.App.Input(now.Topic)
+			return in == nil || in.ID == now.ID && in.Partitions == now.Partitions
+		})
+	})
 	return s, nil
 }
 
@@ -64,10 +74,24 @@ func (w *world) Leads() (leads bool) {
 	return leads
 }
 
-func (*world) CheckScale(context.Context, *scale.App) error        { return nil }
-func (*world) Claim(context.Context, string, bool) error           { return nil }
-func (*world) CheckAccess(context.Context, *scale.App) error       { return nil }
-func (w *world) TopicGone(context.Context, [16]byte) (bool, error) { return w.gone, nil }
+func (*world) CheckScale(context.Context, *scale.App) error  { return nil }
+func (*world) Claim(context.Context, string, bool) error     { return nil }
+func (*world) CheckAccess(context.Context, *scale.App) error { return nil }
+
+func (w *world) TopicGone(context.Context, [16]byte) (gone bool, _ error) {
+	w.with(func() { gone = w.gone })
+	return gone, nil
+}
+
+func (w *world) Outdated() (nodes []string) {
+	w.with(func() { nodes = w.outdated })
+	return nodes
+}
+
+func (w *world) InternalTopics(context.Context, string, []string) (topics []string, _ error) {
+	w.with(func() { topics = w.internal })
+	return topics, nil
+}
 
 func (w *world) app() *scale.App {
 	apps, _ := w.Apps()

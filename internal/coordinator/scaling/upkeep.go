@@ -2,6 +2,7 @@ package scaling
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,10 +11,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
-const upkeepInterval = time.Second
+const (
+	upkeepInterval = time.Second
+	// upkeepBackoff follows a failure, whose cause may last, and may have taken a list of all topics to find.
+	upkeepBackoff = 4 * time.Second
+)
 
 // Run makes the changes that need no command while this daemon leads, until ctx ends.
 func (d *Driver) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
 	for await.Sleep(ctx, upkeepInterval) {
 		if !d.Cluster.Leads() {
 			d.renewed.Clear()
@@ -22,10 +29,18 @@ func (d *Driver) Run(ctx context.Context) {
 		}
 		apps, _ := d.Loop.Apps()
 		for _, app := range apps {
-			if err := d.keep(ctx, app); err != nil {
-				d.Logger.Debug("cannot change the scaling of an application; will retry", zap.String("group", app.Name), zap.Error(err))
+			if _, busy := d.tended.LoadOrStore(app.Name, true); !busy {
+				running.Go(func() { d.tend(ctx, app) }) // one application's wait for its members delays no other
 			}
 		}
+	}
+}
+
+func (d *Driver) tend(ctx context.Context, app *scale.App) {
+	defer d.tended.Delete(app.Name)
+	if err := d.keep(ctx, app); err != nil {
+		d.Logger.Debug("cannot change the scaling of an application; will retry", zap.String("group", app.Name), zap.Error(err))
+		await.Sleep(ctx, upkeepBackoff)
 	}
 }
 
@@ -43,29 +58,7 @@ func (d *Driver) keep(ctx context.Context, app *scale.App) error {
 	return err
 }
 
-// followInputs gives the factor to the inputs that a new release of an application has added. The members wait until the daemons show it.
-func (d *Driver) followInputs(ctx context.Context, app *scale.App) error {
-	status, err := d.Loop.ScaleStatus(ctx, scale.Query{Name: app.Name})
-	if err != nil || status.App != app {
-		return err
-	}
-	d.withheld.Store(app.Name, status.Withheld)
-	if len(status.Unlisted) == 0 {
-		return nil
-	}
-	extended, cause := app.Clone(), zap.String("reason", "it has new inputs")
-	extended.Inputs = append(extended.Inputs, status.Unlisted...)
-	paused, err := d.enter(ctx, extended, scale.Draining, cause)
-	if err != nil {
-		d.withheld.Store(app.Name, "its new inputs cannot get the factor: "+err.Error())
-		return err
-	}
-	d.show(ctx, paused)
-	_, err = d.enter(ctx, paused, scale.Open, cause)
-	return err
-}
-
-// Withheld returns [scale.Group.Withheld] as of a second ago. It does not block.
+// Withheld says why an application gets no tasks, and what helps, as of a few seconds ago. It does not block.
 func (d *Driver) Withheld(app *scale.App) string {
 	reason, ok := d.withheld.Load(app.Name)
 	if !ok || app.Phase != scale.Open {

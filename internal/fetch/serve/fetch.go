@@ -23,15 +23,16 @@ const mixedWait = 50 * time.Millisecond
 // cachedFetch is a Fetch request that the gateway answers itself: lanes, virtual and filtered partitions from the cache, all others from
 // the broker, in one response and with one wait.
 type cachedFetch struct {
-	conn     *Conn
-	cfg      *Config // the service's
-	clientID string
-	req      *kmsg.FetchRequest
-	session  *session.Session // has all partitions, also those that an incremental request omits
-	filter   *rackFilter      // nil: none
-	arrived  time.Time
-	scope    fence.Client
-	fenced   bool // a part is refused because of the scope
+	conn      *Conn
+	cfg       *Config // the service's
+	clientID  string
+	req       *kmsg.FetchRequest
+	session   *session.Session // has all partitions, also those that an incremental request omits
+	filter    *rackFilter      // nil: none
+	arrived   time.Time
+	scope     fence.Client
+	fenced    bool // a part is refused because of the scope
+	levelling bool // a part may end before its log
 
 	topics     map[unique.Handle[session.Topic]]fetchTopic
 	failed     map[fetch.Log]bool // filtered partitions that the cache could not serve
@@ -87,6 +88,7 @@ func (c *Conn) serveFetch(h wire.Header, req *kmsg.FetchRequest, s *session.Sess
 		f.release()
 		return wire.Verdict{Resp: resp}, nil
 	}
+	f.endAtLevels()
 	f.paceFenced()
 	f.report()
 	if f.fromBroker == nil {
@@ -114,6 +116,9 @@ func (f *cachedFetch) read(maxBytes int) error {
 	for { // each repetition gives the broker at least one more partition, or follows a new hold or leader epoch
 		if err := f.plan(); err != nil {
 			return err
+		}
+		if f.levelling {
+			lacks = allCodecs
 		}
 		f.fromCache = f.cfg.Cache.Begin(cache.Request{
 			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: maxBytes, Committed: f.committed(),

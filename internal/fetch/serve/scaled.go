@@ -46,6 +46,9 @@ func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target,
 	default:
 		part.LeaderEpoch = target.RealEpoch(part.LeaderEpoch)
 		f.viewPart(part, t, target.Bucket, denied)
+		if end, ok := f.levelOf(part); ok && part.Offset >= end {
+			part.MaxBytes = 1 // its records are dropped, and must leave room for those of the others
+		}
 	}
 }
 
@@ -58,7 +61,7 @@ func (f *cachedFetch) markBatches(part *cache.Part) {
 }
 
 func (f *cachedFetch) paceFenced() {
-	if !f.fenced || f.fromCache.HasRecords() {
+	if !f.fenced || slices.ContainsFunc(f.parts, func(p cache.Part) bool { return p.Size > 0 && p.HasRecords() }) {
 		return
 	}
 	if f.fromBroker != nil {

@@ -17,3 +17,8 @@ func HasRepartitionSuffix(topic string) bool {
 func IsRepartitionTopic(application, topic string) bool {
 	return strings.HasPrefix(topic, application+"-") && HasRepartitionSuffix(topic)
 }
+
+// IsInternalTopic reports whether a topic has the name of a changelog or a repartition topic of an application.
+func IsInternalTopic(application, topic string) bool {
+	return IsRepartitionTopic(application, topic) || strings.HasPrefix(topic, application+"-") && strings.HasSuffix(topic, "-changelog")
+}

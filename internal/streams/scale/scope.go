@@ -44,7 +44,10 @@ func RoleOf(clientID string) (role Role, base string) {
 // processID follows the application's id in a default client.id.
 var processID = regexp.MustCompile(`^-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-const processIDLength = 37
+const (
+	anyProcessID    = "-00000000-0000-0000-0000-000000000000"
+	processIDLength = len(anyProcessID)
+)
 
 // InScope reports whether a client belongs to the application, and is shown its virtual partitions.
 func (a *App) InScope(clientID string) bool {
@@ -53,8 +56,19 @@ func (a *App) InScope(clientID string) bool {
 	return role != Outside && (a.hasPrefixOf(base) || named && processID.MatchString(rest))
 }
 
+// hasPrefixOf reports whether a declared prefix covers a client.id. A default one, NAME-UUID, names its own application, so with
+// [App.SparesDefaults] the prefix must go beyond the name.
 func (a *App) hasPrefixOf(clientID string) bool {
-	return slices.ContainsFunc(a.ClientIDs, func(prefix string) bool { return strings.HasPrefix(clientID, prefix) })
+	nameEnd := len(clientID) - processIDLength
+	return slices.ContainsFunc(a.ClientIDs, func(prefix string) bool {
+		return strings.HasPrefix(clientID, prefix) && (!a.SparesDefaults || len(prefix) > nameEnd || !processID.MatchString(clientID[nameEnd:]))
+	})
+}
+
+// CanSpareDefaults reports whether the application has prefixes, and keeps these clients in its scope with [App.SparesDefaults].
+func (a *App) CanSpareDefaults(clientIDs []string) bool {
+	narrow := App{Name: a.Name, ClientIDs: a.ClientIDs, SparesDefaults: true}
+	return len(a.ClientIDs) > 0 && !slices.ContainsFunc(clientIDs, func(id string) bool { return !narrow.InScope(id) })
 }
 
 // OfClient returns the application in whose scope a client is, or nil. Scopes do not overlap. It runs for each fetch, so a default
@@ -78,7 +92,7 @@ func (as Apps) OfClient(clientID string) *App {
 // overlaps reports whether a client could be in the scopes of both applications.
 func (a *App) overlaps(b *App) bool {
 	covers := func(a, b *App) bool {
-		return a.hasPrefixOf(b.Name+"-") || slices.ContainsFunc(b.ClientIDs, a.hasPrefixOf)
+		return a.hasPrefixOf(b.Name+anyProcessID) || slices.ContainsFunc(b.ClientIDs, a.hasPrefixOf)
 	}
 	return covers(a, b) || covers(b, a)
 }

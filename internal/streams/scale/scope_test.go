@@ -31,6 +31,18 @@ func TestTheApplicationOfAClient(t *testing.T) {
 	}
 }
 
+func TestAPrefixSparesTheDefaultIDsOfOtherApplications(t *testing.T) {
+	app := &App{Name: "billing", ClientIDs: []string{"shop", "till-"}, SparesDefaults: true}
+	for id, want := range map[string]bool{
+		"shop": true, "shop-7": true, "till" + someProcess: true, "billing" + someProcess: true,
+		"shop" + someProcess: false, "shop-audit" + someProcess: false, "till-eu" + someProcess: false,
+	} {
+		require.Equal(t, want, Apps{app}.OfClient(id+someThread) != nil, id)
+	}
+	require.False(t, app.overlaps(&App{Name: "shop-audit"}))
+	require.True(t, app.overlaps(&App{Name: "till"}))
+}
+
 func BenchmarkOfClient(b *testing.B) {
 	var apps Apps
 	for n := range 1000 {

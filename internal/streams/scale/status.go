@@ -26,4 +26,15 @@ type Group struct {
 	Withheld string `json:"withheld,omitempty"`
 	// Unlisted are the new inputs that the record has to list before the members get tasks. It is set only while the group is drained.
 	Unlisted []Input `json:"unlisted,omitempty"`
+
+	// The other fields do not leave the leader.
+
+	// Changed are the members' divided inputs that have grown or were recreated, with their present ids and sizes.
+	Changed []Input `json:"-"`
+	// Unused are the inputs of the record that have neither a subscriber nor an offset. It is set only while the group has members.
+	Unused []string `json:"-"`
+	// Internal are the changelogs and repartition topics of a streams group's topology; nil for a classic group.
+	Internal []string `json:"-"`
+	// ClientIDs are those of the members.
+	ClientIDs []string `json:"-"`
 }

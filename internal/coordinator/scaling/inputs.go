@@ -1,0 +1,91 @@
+package scaling
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// revised returns the record with the inputs that the application needs next. The error tells an operator what helps.
+func (d *Driver) revised(ctx context.Context, status *scale.Status) (*scale.App, error) {
+	inputs := slices.Concat(status.App.Inputs, status.Unlisted)
+	for _, now := range status.Changed {
+		i := slices.IndexFunc(inputs, func(in scale.Input) bool { return in.Topic == now.Topic })
+		follow := d.afterGrowth
+		if now.ID != inputs[i].ID {
+			follow = d.afterRecreation
+		}
+		replacement, err := follow(ctx, status, inputs[i], now)
+		if err != nil {
+			return nil, err
+		}
+		inputs = slices.Replace(inputs, i, i+1, replacement...)
+	}
+	next, err := status.App.WithInputs(inputs, time.Now().UnixMilli())
+	if err != nil {
+		return nil, fmt.Errorf("its inputs cannot have the factor (%w): stop it, and run %s", err, moveCommand(status))
+	}
+	return next, d.needUpgraded(next)
+}
+
+// afterRecreation returns the entry of an input whose topic has a new id, or none.
+func (d *Driver) afterRecreation(ctx context.Context, status *scale.Status, in, now scale.Input) ([]scale.Input, error) {
+	if gone, err := d.Cluster.TopicGone(ctx, in.ID); err != nil || !gone {
+		return nil, fmt.Errorf("it goes on once two brokers confirm that the former %s is deleted", in.Topic)
+	}
+	switch {
+	case in.ReplacedWhole(now.ID, now.Partitions):
+		return nil, nil
+	case in.Repartition:
+		now.Base = in.Base
+		return []scale.Input{now}, nil
+	}
+	return []scale.Input{now}, d.needStateless(ctx, status, "drop the state with "+resetCommand(status))
+}
+
+// afterGrowth returns the entry of an input that has grown: with its new size if its tasks are level, and otherwise with ends.
+func (d *Driver) afterGrowth(ctx context.Context, status *scale.Status, in, now scale.Input) ([]scale.Input, error) {
+	read, err := d.statusAt(ctx, status.App, in.Topic)
+	if err != nil {
+		return nil, err
+	}
+	switch foremost, level := in.Level(read.Offsets, status.App.Factor); {
+	case now.Partitions <= in.Partitions, !level && in.Levelling(): // a broker lags, or a task does
+		return []scale.Input{in}, nil
+	case level:
+		in.Partitions = now.Partitions
+		in.Ends = nil
+		in.Growths++
+	default:
+		in.Ends = foremost
+	}
+	return []scale.Input{in}, d.needStateless(ctx, status, "keep the state with "+moveCommand(status)+", or drop it with "+resetCommand(status))
+}
+
+// needStateless fails if the application has an internal topic, whose size and content belong to its inputs as they were.
+func (d *Driver) needStateless(ctx context.Context, status *scale.Status, remedy string) error {
+	topics, err := d.Cluster.InternalTopics(ctx, status.App.Name, status.Internal)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot tell whether it has state: %w", err)
+	case len(topics) > 0:
+		return fmt.Errorf("it has state in %s: stop it, and %s", slices.Min(topics), remedy)
+	}
+	return nil
+}
+
+func sources(status *scale.Status) []string {
+	return slices.DeleteFunc(slices.Clone(status.Inputs), func(topic string) bool { return scale.IsRepartitionTopic(status.App.Name, topic) })
+}
+
+func moveCommand(status *scale.Status) string {
+	return fmt.Sprintf("coordinatord views move --streams --group %s --to %s --application-id NEW_ID", status.App.Name, strings.Join(sources(status), " --to "))
+}
+
+func resetCommand(status *scale.Status) string {
+	return fmt.Sprintf("kafka-streams-application-reset.sh --application-id %s --input-topics %s", status.App.Name, strings.Join(sources(status), ","))
+}
