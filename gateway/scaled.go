@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/wire"
@@ -14,7 +15,7 @@ import (
 type Scaling interface {
 	// Knowledge is called for most requests of Kafka Streams, and must not block.
 	Knowledge() fence.Knowledge
-	// Current reports whether the leader confirms that a record still has the application's factor.
+	// Current reports whether the leader confirms that a record still has the application's factor and inputs.
 	Current(ctx context.Context, app *scale.App) bool
 	// Processed returns, for each real partition of an input, the lowest committed offset of its tasks; 0 if one has none.
 	Processed(app *scale.App, input *scale.Input) []int64
@@ -72,11 +73,13 @@ func (s *Server) ResetHeld(app string) {
 }
 
 // joinsLost reports whether a request could give a task to a member of an application whose scaling the daemon lacks. Heartbeats pass:
-// they tell the members from before a restore to give up their tasks.
+// they tell the members from before a restore to give up their tasks. So do clients other than Kafka Streams, which have no tasks.
 func (s *Server) joinsLost(group string, msg kmsg.Request) bool {
 	switch req := msg.(type) {
-	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
-		return s.knowledge().Lost(group)
+	case *kmsg.JoinGroupRequest:
+		return len(req.Protocols) > 0 && req.Protocols[0].Name == consumerproto.StreamsAssignor && s.knowledge().Lost(group)
+	case *kmsg.SyncGroupRequest:
+		return req.Protocol != nil && *req.Protocol == consumerproto.StreamsAssignor && s.knowledge().Lost(group)
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return req.MemberEpoch == 0 && s.knowledge().Lost(group)
 	}

@@ -126,7 +126,8 @@ func TestARestoreFromBeforeAScalingStopsTheApplication(t *testing.T) {
 		a.start(1)
 		a.awaitServed(1, "never-scaled", 1)
 		require.ErrorIs(t, a.fetch(1, "app", factor), kerr.NotLeaderForPartition)
-		joined, err := (&kmsg.JoinGroupRequest{Group: "app"}).RequestWith(testContext(t), seed{kafkaClient(t, d.Bootstrap)})
+		join := &kmsg.JoinGroupRequest{Group: "app", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}}
+		joined, err := join.RequestWith(testContext(t), seed{kafkaClient(t, d.Bootstrap)})
 		require.NoError(t, err)
 		require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joined.ErrorCode)
 	}
