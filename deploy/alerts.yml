@@ -216,11 +216,11 @@ groups:
           summary: A group has members on the daemon and on Kafka, which handle the same records. See coordinatord groups list.
 
       - alert: CoordinatordScaledAppStopped
-        expr: max by (job, group, phase) (coordinatord_streams_scale_stopped) > 0
+        expr: max by (job, group, phase, reason) (coordinatord_streams_scale_stopped_by_reason) > 0 or on (job, group) max by (job, group, phase) (coordinatord_streams_scale_stopped) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The Kafka Streams application {{ $labels.group }} is down in the phase {{ $labels.phase }}. See coordinatord groups describe."
+          summary: "The Kafka Streams application {{ $labels.group }} is down in the phase {{ $labels.phase }}: {{ or $labels.reason `see coordinatord groups describe` }}"
 
       - alert: CoordinatordScalingPaused
         expr: count by (job, group) (coordinatord_streams_scale_factor{phase=~"draining|cut|copied|shown"}) > 0

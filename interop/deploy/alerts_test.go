@@ -46,7 +46,7 @@ var sick = map[string]string{
 	"CoordinatordReturnBlocked":        `coordinatord_lane_findings{job="coordinatord",instance="a",kind="warning",cause="return_blocked"} 1x400`,
 	"CoordinatordLanesRepeated":        `coordinatord_group_events_total{job="coordinatord",instance="a",event="lanes merged at their lowest offset"} 0x300 1x100`,
 	"CoordinatordGroupOnBothSides":     `coordinatord_groups_on_both_sides{job="coordinatord",instance="a"} 1x400`,
-	"CoordinatordScaledAppStopped":     `coordinatord_streams_scale_stopped{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
+	"CoordinatordScaledAppStopped":     `coordinatord_streams_scale_stopped_by_reason{job="coordinatord",instance="a",group="g",phase="cut",reason="r"} 1x400`,
 	"CoordinatordScalingPaused":        `coordinatord_streams_scale_factor{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
 	"CoordinatordGroupWaiting":         `coordinatord_groups_waiting{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordGroupUnguarded":       `coordinatord_groups_unguarded{job="coordinatord",instance="a"} 1x400`,
