@@ -48,7 +48,8 @@ func TestEvidence(t *testing.T) {
 			a.refuses("records without a key.*--accept-unordered", a.scaleArgs(4, "--store=state=key-value", "--repartition=KSTREAM-TOTABLE-0000000002=resize")...)
 			a.followsDryRun()
 		}},
-		{"empty partitions", "count", 2, emptyPartitions},
+		{"empty partitions", "count", 2, func(a *ordinary) { emptyPartitions(a, 1) }},
+		{"empty virtual partitions", "count", 2, func(a *ordinary) { emptyPartitions(a, 2) }},
 		{"grown input", "count", 2, movesAfterGrowth},
 		{"tombstones", "count", 1, endsRetention},
 	} {
@@ -90,10 +91,14 @@ func (a *ordinary) followsDryRun() {
 }
 
 // Even with auto.offset.reset=latest, the first records of a partition are not skipped when they arrive in the pause.
-func emptyPartitions(a *ordinary) {
+func emptyPartitions(a *ordinary, factor int) {
 	a.starts("auto.offset.reset=latest")
 	a.hasTasks(2)
-	s := a.stepper(2).runTo(scale.Cut)
+	if factor > 1 {
+		a.scale(factor, "--assume-earliest") // which commits nothing
+		a.hasTasks(2 * factor)
+	}
+	s := a.stepper(2 * factor).runTo(scale.Cut)
 	a.writes(a.Topic, compactKey)
 	s.finish()
 	a.hasResults("1")

@@ -65,7 +65,7 @@ func TestAStoreWithOtherKeysIsRefused(t *testing.T) {
 	m := newMover(t, "deduped", "dedupe")
 	orders := Rounds(Customers(8, 5), 5)
 	m.runBefore(orders, len(orders))
-	requireRefusal(t, "cannot tell how the store seen is keyed: 200 of its 200 entries have keys that were not found", m.args...)
+	requireRefusal(t, "the store seen has other keys than its input", m.args...)
 	topics, err := m.before.lab.kafka.ListTopics(t.Context())
 	require.NoError(t, err)
 	require.False(t, topics.Has(m.after.name+"-seen-changelog"))
