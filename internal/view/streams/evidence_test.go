@@ -187,16 +187,42 @@ func TestOnlyWindowsBehindARepartitionTopicNeedConsent(t *testing.T) {
 	}
 }
 
-// The records of the table advance the stream time of the windows.
-func TestWindowsAfterAJoinWithARepartitionedTableNeedConsent(t *testing.T) {
+// Windows after a join have the keys of the table's input, but the timestamps of the repartitioned stream.
+func TestWindowsOfTasksThatReadAnInputAndARepartitionTopic(t *testing.T) {
+	for _, protocol := range []string{"classic", "streams"} {
+		t.Run(protocol, func(t *testing.T) {
+			a := newStopped(t, 1)
+			a.reads("users", by(user))
+			a.repartitions("views")
+			a.has("hourly", Window, windowsBy(user))
+			a.assigned = map[string]int32{"users": 1, "app-views" + repartition: 1}
+			if protocol == "streams" {
+				both := reading("hourly", "users")
+				both.RepartitionSources = internalTopics("views" + repartition)
+				a.assigned = nil
+				a.storeTopology(both)
+			}
+			_, err := a.command(nil).plan(2)
+			require.NoError(t, err)
+			a.write(hourly, 1, shifted(windowsBy(user), time.Second))
+			a.refuses(2, "has windows behind a repartition topic")
+		})
+	}
+}
+
+func TestRefusedStoresGetOnlyTheirTrueReason(t *testing.T) {
 	a := newStopped(t, 1)
 	a.reads("orders", by(user))
-	a.repartitions("names")
-	a.has("hourly", Window, windowsBy(user))
-	a.assigned = map[string]int32{"orders": 1, "app-names" + repartition: 1}
-	a.refuses(2, "has windows behind a repartition topic")
-	a.assigned["orders"] = 0
-	a.scales(2)
+	a.repartitions("KTABLE-FK-JOIN-1")
+	a.write("app-KTABLE-FK-JOIN-1"+repartition, 1, by(page))
+	a.store("KTABLE-FK-JOIN-1"+changelog, 1, "compact", windowsBy(page))
+	a.topic("app-fixed"+repartition, 2, "delete")
+	a.topic("app-behind"+changelog, 2, "compact")
+	a.declared.Repartitions["fixed"] = KeyValue
+	s, err := a.command(nil).plan(2)
+	require.ErrorContains(t, err, "has a fixed size")
+	require.ErrorContains(t, err, "foreign-key join")
+	require.Len(t, s.Report().Refusals, 2)
 }
 
 func withoutKey() []keyed {

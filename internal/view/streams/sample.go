@@ -140,6 +140,11 @@ func (s *sample) add(r *kgo.Record, counts []int32, committed int64) {
 	}
 }
 
+func (s *sample) has(record uint64) bool {
+	_, ok := s.records[record]
+	return ok
+}
+
 // whole reports whether the sample reaches over all offsets that the topic has ever had.
 func (s *sample) whole() bool {
 	return !slices.ContainsFunc(s.parts, func(p samplePart) bool { return p.start > 0 || p.short })
@@ -199,7 +204,7 @@ func (all samples) cover(timestamp int64) bool {
 func (all samples) lookUp(key []byte, timestamp int64) (known, crossed bool) {
 	hash := maphash.Bytes(seed, key)
 	for _, s := range all {
-		if _, ok := s.records[hashRecord(hash, timestamp)]; ok {
+		if s.has(hashRecord(hash, timestamp)) {
 			return true, false
 		}
 		_, hasKey := s.keys[hash]

@@ -43,16 +43,17 @@ func (s *Scaling) refuseLateRecords() error {
 }
 
 func (s *Scaling) windowed(t *Topic) bool {
-	return t.evidence != nil && s.move.presumed(t) != KeyValue
+	return t.evidence != nil && (t.settings.deleted || t.Kind != "") && s.move.presumed(t) != KeyValue
 }
 
-// behindRepartition returns the evidence that the tasks of a store read a repartition topic; "" if there is none.
+// behindRepartition returns the evidence that a store gets records from a repartition topic; "" if there is none. That its tasks
+// read one does not suffice, since each operator has its own time for late records.
 func (c *classifier) behindRepartition(t *Topic) string {
 	repartitions := c.repartitions(t)
 	if len(repartitions) == 0 {
 		return ""
 	}
-	if t.subtopology != nil {
+	if t.subtopology != nil && len(t.subtopology.Sources) == 0 {
 		return "its tasks read " + repartitions[0].Name
 	}
 	if i := slices.IndexFunc(repartitions, func(r *Topic) bool { return namedAfter(r.stem, t.stem) }); i >= 0 {
@@ -62,9 +63,10 @@ func (c *classifier) behindRepartition(t *Topic) string {
 	readAlone := func(input string) bool {
 		return !slices.ContainsFunc(c.readWith(input), func(name string) bool { return find(c.topics, name) != nil })
 	}
+	readsBoth := t.subtopology != nil || len(f.fedBy) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(f.fedBy)), readAlone)
 	switch in := &f.inInputs; {
-	case len(f.fedBy) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(f.fedBy)), readAlone):
-		return "all tasks that get its keys read one"
+	case readsBoth && t.evidence.values > 0 && (in.matched == 0 || in.unmatched*10 > in.matched):
+		return "its tasks read one, and its entries do not have the keys and timestamps of their other inputs"
 	case c.readsOnlyInputs(t, f):
 		return ""
 	case in.contradicts(inputs), in.found == 0 && f.inSources.found > 0, in.unexplained.n >= fewKeys && in.unexplained.n > in.found:

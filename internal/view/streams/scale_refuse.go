@@ -127,6 +127,7 @@ func (s *Scaling) refuseAmbiguous(skipped, inputs []string) error {
 func (s *Scaling) refuseSize(t *Topic) error {
 	factor := s.move.factor()
 	follows := slices.ContainsFunc(s.move.Inputs, func(in Input) bool { return in.From.Size() == t.tasks() })
+	sameSize := slices.IndexFunc(s.topics, func(other Topic) bool { return other.repartition && other.tasks() == t.tasks() })
 	switch known := s.App.Changelog(t.Name); {
 	case t.repartition && !follows:
 		return errFixedSize(t.Name)
@@ -134,6 +135,8 @@ func (s *Scaling) refuseSize(t *Topic) error {
 		return nil
 	case known != nil && known.ID == t.id && known.Partitions*factor != t.before():
 		return fmt.Errorf("the changelog %s has %d partitions for %d tasks, and %s does not account for that", t.Name, t.before(), known.Partitions*factor, journalTopic(s.name))
+	case t.subtopology == nil && !follows && sameSize >= 0:
+		return errFixedSize(s.topics[sameSize].Name)
 	case t.subtopology == nil && !follows:
 		return fmt.Errorf("the changelog %s has %d partitions, unlike any input with offsets or members. If the application no longer has that store, add --store %s=keep", t.Name, t.before(), t.stem)
 	case len(s.details[t.Name].Partitions) > int(t.size):

@@ -154,15 +154,15 @@ func (s *Scaling) warnings() []string {
 	return warnings
 }
 
-// doubts returns the warnings about the parts of a classic topology that its topics do not reveal.
+// doubts returns the warnings about the parts of a topology that its topics do not reveal.
 func (s *Scaling) doubts() (warnings []string) {
 	c := s.classifier
-	if s.move.topology != nil || c == nil || slices.ContainsFunc(s.topics, func(t Topic) bool { return t.evidence == nil }) {
+	if c == nil || slices.ContainsFunc(s.topics, func(t Topic) bool { return t.evidence == nil }) {
 		return nil
 	}
 	var single []string
 	for _, in := range s.move.Inputs {
-		if in.From.Size() == 1 {
+		if in.From.Size() == 1 && s.move.topology == nil {
 			single = append(single, in.From.Name)
 		}
 	}

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,10 +13,19 @@ type trace struct {
 	found, crossed int64 // see [samples.lookUp]
 	missing        tally
 	unexplained    tally // missing, although the samples have the records of the entry's time
+	// matched entries have the key and the timestamp of one record. unmatched ones do not, although no record of their time is gone.
+	matched, unmatched int64
 }
 
 func (t *trace) add(r *kgo.Record, key []byte, in samples) {
 	timestamp := r.Timestamp.UnixMilli()
+	record := hashRecord(maphash.Bytes(seed, key), timestamp)
+	switch {
+	case slices.ContainsFunc(in, func(s *sample) bool { return s.has(record) }):
+		t.matched++
+	case !slices.ContainsFunc(in, func(s *sample) bool { return s.lacks(timestamp) }):
+		t.unmatched++
+	}
 	switch known, crossed := in.lookUp(key, timestamp); {
 	case !known:
 		t.missing.add(r)
