@@ -68,6 +68,9 @@ func (l *life) addsAForeignKeyJoin() {
 	l.start("count,foreign")
 	l.write(1)
 	l.gives("foreign", 2, 2)
+	out, err := l.try("streams", "scale", l.id, "--factor=4", "--assume-plain-topology", "--assume-earliest")
+	require.Error(l.T, err, out)
+	require.Contains(l.T, out, "foreign-key")
 	l.gives("count", 1, 2)
 }
 

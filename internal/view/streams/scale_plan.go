@@ -194,12 +194,12 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	for _, name := range names {
 		d, t := s.details[name], find(s.topics, name)
 		in := scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Repartition: t != nil && t.repartition}
-		if in.Repartition {
+		if in.Repartition || m.topology == nil { // only their names show the topics of a foreign-key join
 			in.Base = s.App.BaseOf(name, d.ID)
 		}
 		s.wanted.Inputs = append(s.wanted.Inputs, in)
 		if !in.Repartition {
-			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: m.factor()}})
+			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: in.Factor(m.factor())}})
 		}
 	}
 	s.refusals.add(m.refuseStrayFlags(s.topics), s.refuseTopology(), s.refuseAmbiguous(skipped, names))
