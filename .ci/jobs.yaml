@@ -61,7 +61,7 @@ jobs:
   - {name: interop-follower,     tier: full, timeout: 15m, command: make interop-follower, tools: *kafka, docs: *differences}
   - {name: interop-deviations,   tier: full, timeout: 15m, command: make interop-deviations, tools: *kafka, docs: *differences}
   - {name: interop-streams,      tier: full, timeout: 15m, command: make interop-streams, tools: *kafka, parts: [TestStreamsGroup, TestState|TestInstances, TestA]}
-  - {name: interop-scale,        tier: full, timeout: 15m, command: make interop-scale, tools: *kafka, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence]}
+  - {name: interop-scale,        tier: full, timeout: 15m, command: make interop-scale, tools: *kafka, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence, TestLife]}
   - {name: interop-views,        tier: full, timeout: 15m, command: make interop-views, tools: *clients}
   - {name: interop-lane-logs,    tier: full, timeout: 15m, command: make interop-lane-logs, tools: *clients, parts: [TestTable]}
   - {name: interop-producers,    tier: full, timeout: 15m, command: make interop-lane-producers, tools: *clients}
