@@ -235,6 +235,12 @@ interop-scale: ## part: Kafka Streams scales in place, beside the same applicati
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 2h ./scale -daemon '$(abspath $(DAEMON))' \
 		-brokers $(or $(BROKERS),$(if $(filter quick,$(INTEROP)),1,3)) -run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(SCALE_QUICK)))' $$PART
 
+.PHONY: interop-topologies interop-spring-streams
+interop-topologies: ## part: generated Kafka Streams topologies get a scaling, a backlog and a second release, beside plain Kafka: SEEDS (40) from SEED (1) on (DAEMON: another binary)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 0 ./topologies -daemon '$(abspath $(DAEMON))' -skip TestSpring -seed $(SEED) -seeds $(or $(SEEDS),40)
+interop-spring-streams: ## part: two instances of Spring Cloud Stream with default settings are scaled, and rolled to a release with a new aggregation (DAEMON: another binary)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 2 -timeout 30m ./topologies -daemon '$(abspath $(DAEMON))' -run TestSpring
+
 .PHONY: interop-views
 interop-views: ## part: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(VIEWS_QUICK)') ./views

@@ -11,7 +11,7 @@
 
 # These variables change the tests, so results are kept apart by their values.
 variables: [BROKERS, COLD, CONTROL, CUTS, DAEMON, DISRUPTIONS, EPISODE, FAULTS, FROM, FUZZTIME, GO, GOFLAGS, GORACE, INTEROP, INTEROP_KAFKA, KILLS, KILLS_WAL,
-  MINUTES, OPERATIONS, PAGE, PART, PLATFORMS, RAPID_CHECKS, RAPID_SEED, RECORDS, ROWS, SEED, SHARD, STEPS, TARGET, TRACE]
+  MINUTES, OPERATIONS, PAGE, PART, PLATFORMS, RAPID_CHECKS, RAPID_SEED, RECORDS, ROWS, SEED, SEEDS, SHARD, STEPS, TARGET, TRACE]
 
 tools:
   cc: hash "$(go env CC)"
@@ -62,6 +62,8 @@ jobs:
   - {name: interop-deviations,   tier: full, timeout: 15m, command: make interop-deviations, tools: *kafka, docs: *differences}
   - {name: interop-streams,      tier: full, timeout: 15m, command: make interop-streams, tools: *kafka, parts: [TestStreamsGroup, TestState|TestInstances, TestA]}
   - {name: interop-scale,        tier: full, timeout: 15m, command: make interop-scale, tools: *kafka, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence, TestLife]}
+  - {name: interop-topologies,   tier: full, timeout: 15m, command: make interop-topologies, tools: *kafka, docs: docs/guides/streams-scale.md}
+  - {name: interop-spring,       tier: full, timeout: 15m, command: make interop-spring-streams, tools: *kafka}
   - {name: interop-views,        tier: full, timeout: 15m, command: make interop-views, tools: *clients}
   - {name: interop-lane-logs,    tier: full, timeout: 15m, command: make interop-lane-logs, tools: *clients, parts: [TestTable]}
   - {name: interop-producers,    tier: full, timeout: 15m, command: make interop-lane-producers, tools: *clients}

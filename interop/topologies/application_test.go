@@ -1,0 +1,180 @@
+package topologies
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+const testdata = "interop/topologies/testdata/"
+
+// startHost starts the JVM of all generated applications, and returns its URL.
+func startHost(t *testing.T) string {
+	libs, err := realkafka.Install(t.Context())
+	require.NoError(t, err)
+	java, err := suite.JavaWith(t.Context(), libs, testdata+"Host.java", testdata+"Composer.java", testdata+"Keys.java")
+	require.NoError(t, err)
+	java = slices.Insert(java, slices.Index(java, "-cp"), "-Xms512m", "-Xmx1g", "-Djava.io.tmpdir="+t.TempDir(), "-Dlog4j2.configurationFile=testdata/log4j2.properties")
+	ports := make(chan string, 1)
+	cmd := exec.Command(java[0], java[1:]...)
+	cmd.Stderr = createLog(t, testbed.LogDir(t), "applications")
+	cmd.Stdout = testbed.Lines(func(line []byte) {
+		if port, ok := strings.CutPrefix(string(line), "port "); ok {
+			ports <- port
+		}
+	})
+	select {
+	case port := <-ports:
+		return "http://127.0.0.1:" + port
+	case <-testbed.StartProcess(t, "the host", cmd).Done():
+	case <-time.After(*patience):
+	}
+	require.FailNow(t, "the host does not start")
+	return ""
+}
+
+// An application is a generated one, with one instance in the host.
+type application struct {
+	*output
+	host, id    string
+	inputPrefix string
+	settings    map[string]any
+	groups      *kadm.Client // of its coordinator
+	started     bool
+}
+
+type status struct {
+	State, Failure string
+	Rebalances     int
+	Assigned       []string // the topic of each partition of each active task
+}
+
+func (r *run) newApplication(host, name, bootstrap, protocol string) *application {
+	a := &application{output: r.newOutput(r.prefix + "results-" + name), host: host, id: r.prefix + name, inputPrefix: r.inputPrefix()}
+	a.groups = kadm.NewClient(testbed.NewClient(r.T, bootstrap))
+	a.settings = map[string]any{
+		"application.id": a.id, "bootstrap.servers": bootstrap, "group.protocol": protocol, "processing.guarantee": r.guarantee,
+		"default.key.serde": "Keys", "key.encoding": r.encoding, "default.value.serde": "org.apache.kafka.common.serialization.Serdes$LongSerde",
+		"dsl.store.suppliers.class": "org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$" + r.stores + "DslStoreSuppliers",
+		"state.dir":                 r.T.TempDir(), "commit.interval.ms": 500, "repartition.purge.interval.ms": 1000, "metric.reporters": "",
+		// Windows close by event time alone.
+		"__emit.interval.ms.kstreams.windowed.aggregation__": 0,
+		// A busy broker refuses a transaction's first batch, and the producer takes very long to sort out those behind it.
+		"producer.max.in.flight.requests.per.connection": 1, "producer.transaction.timeout.ms": 60_000,
+	}
+	if protocol == "classic" {
+		a.settings["consumer.heartbeat.interval.ms"] = 500
+	}
+	if !r.cached {
+		a.settings["statestore.cache.max.bytes"] = 0
+	}
+	r.T.Cleanup(a.stop)
+	return a
+}
+
+// call sends a request to the host, and requires that the application has not failed.
+func (a *application) call(verb string, request any) (s status) {
+	a.T.Helper()
+	body, err := json.Marshal(request)
+	require.NoError(a.T, err)
+	client := http.Client{Timeout: *patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Post(a.host+"/"+verb+"/"+a.id, "application/json", bytes.NewReader(body))
+	require.NoError(a.T, err)
+	defer response.Body.Close()
+	require.NoError(a.T, json.NewDecoder(response.Body).Decode(&s))
+	require.Empty(a.T, s.Failure, "%s has failed", a.id)
+	return s
+}
+
+func (a *application) start(release []node) {
+	a.call("start", map[string]any{"Settings": a.settings, "Nodes": release, "InputPrefix": a.inputPrefix, "Results": a.topic})
+	a.started = true
+}
+
+func (a *application) stop() {
+	if a.started {
+		a.started = false
+		a.call("stop", nil)
+	}
+}
+
+func (a *application) status() status { return a.call("status", nil) }
+
+// sources returns the topics that its active tasks read.
+func (s status) sources() []string { return slices.Compact(slices.Sorted(slices.Values(s.Assigned))) }
+
+// runs returns an error unless so many tasks read each of the topics.
+func (s status) runs(tasks int, topics ...string) error {
+	for _, topic := range topics {
+		n := len(slices.DeleteFunc(slices.Clone(s.Assigned), func(other string) bool { return other != topic }))
+		if s.State != "RUNNING" || n != tasks {
+			return fmt.Errorf("it is %s with %d of %d tasks for %s", s.State, n, tasks, topic)
+		}
+	}
+	return nil
+}
+
+// drained returns an error unless an unscaled application has committed all records of its inputs and repartition topics. Its results
+// are then final, because a task flushes its caches and its producer before it commits.
+func (a *application) drained() error {
+	s := a.status()
+	if s.State != "RUNNING" || len(s.Assigned) == 0 {
+		return fmt.Errorf("it is %+v", s)
+	}
+	committed, err := a.groups.FetchOffsets(a.T.Context(), a.id)
+	if err := errors.Join(err, committed.Error()); err != nil {
+		return err
+	}
+	ends := a.offsets(a.Admin().ListEndOffsets, s.sources()...)
+	var rest kadm.Offsets
+	for _, end := range ends.Offsets().Sorted() {
+		at, _ := committed.Lookup(end.Topic, end.Partition)
+		switch from := max(at.At, 0); {
+		case from >= end.At:
+		case strings.HasPrefix(end.Topic, a.inputPrefix):
+			return fmt.Errorf("it is at %d of %d in %s", from, end.At, end.Topic)
+		default:
+			rest.AddOffset(end.Topic, end.Partition, from, -1)
+		}
+	}
+	return a.onlyMarkers(rest, ends)
+}
+
+// onlyMarkers returns an error if partitions have other records than the markers of transactions from some offsets on.
+func (r rig) onlyMarkers(from kadm.Offsets, ends kadm.ListedOffsets) error {
+	reader := testbed.NewClient(r.T, r.Kafka.Bootstrap(), kgo.ConsumePartitions(from.KOffsets()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	defer reader.Close()
+	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
+	defer cancel()
+	for len(from) > 0 {
+		fetches := reader.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for _, record := range fetches.Records() {
+			if !record.Attrs.IsControl() {
+				return fmt.Errorf("offset %d of %s is not committed", record.Offset, record.Topic)
+			}
+			if record.Offset+1 >= ends[record.Topic][record.Partition].Offset {
+				from.Delete(record.Topic, record.Partition)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,318 @@
+package topologies
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	inputKeys  = 24
+	shortGrace = time.Minute
+	longGrace  = 12 * time.Hour // covers all rounds
+)
+
+// A node is an operator of the DSL. Composer.java reads the exported fields.
+type node struct {
+	ID         int
+	Op         string
+	From, With int  // the ids of its operands
+	Named      bool // otherwise Kafka Streams generates the names of its topics
+	Grace      time.Duration
+	flow
+}
+
+// flow describes the records that leave a node. An operator is chosen only if its final results then do not depend on the tasks' pace.
+type flow struct {
+	FirstKey, Keys int
+	ordered        bool // the records of each key have one possible order
+	dense          bool // each key has a record in each round, and each task sees the rounds in order
+	rekeyed        bool // the key has changed since the last repartition topic
+	repartitioned  bool // the records have passed a repartition topic
+	shuffled       bool // they have done so with a new key, so a task gets those of several tasks
+}
+
+// An obstacle is a property for which an application cannot be scaled.
+type obstacle string
+
+// The first six are operators.
+const (
+	suppress         obstacle = "suppress"
+	outerJoinStream  obstacle = "outerJoinStream"
+	foreignKeyJoin   obstacle = "foreignKeyJoin"
+	compositeKeys    obstacle = "compositeKeys"
+	fixedRepartition obstacle = "fixedRepartition"
+	versionedTable   obstacle = "versionedTable"
+	otherStoreBytes  obstacle = "the input's keys have other bytes than the store's"
+	otherJoinBytes   obstacle = "the input's keys have other bytes than the joined table's"
+	otherPartitioner obstacle = "the producers have another partitioner"
+	lateRecords      obstacle = "a short grace period behind a repartition"
+	orderWithoutKeys obstacle = "the order of records without a key matters"
+)
+
+var (
+	indivisible = []obstacle{suppress, outerJoinStream, foreignKeyJoin, compositeKeys, fixedRepartition, versionedTable}
+	obstacles   = append([]obstacle{otherStoreBytes, lateRecords, otherJoinBytes, orderWithoutKeys, otherPartitioner}, indivisible...)
+)
+
+// A scenario is an application with two releases, and the way in which it is operated.
+type scenario struct {
+	protocol, guarantee, encoding, stores string
+	partitions, factor, threads           int
+	cached                                bool
+	keyless                               bool // the first input has no keys
+	running                               bool // it is scaled under load, not stopped
+	wiped                                 bool // the backlog meets an empty disk
+	doubled                               bool // the second release is scaled again
+	obstacle                              obstacle
+	changes                               []string // of the second release
+
+	nodes    []node // of both releases, by id; the first input is node 0
+	releases [2][]node
+}
+
+type generator struct {
+	*rand.Rand
+	*scenario
+}
+
+func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
+
+func (g generator) oneIn(n int) bool { return g.IntN(n) == 0 }
+
+// generate returns the scenario of a seed. Protocols, guarantees and obstacles take turns, so that any 40 seeds in a row have them all.
+func generate(seed int) *scenario {
+	g := generator{rand.New(rand.NewPCG(uint64(seed), 0)), new(scenario)}
+	*g.scenario = scenario{
+		protocol: []string{"classic", "streams"}[seed%2], guarantee: []string{"at_least_once", "exactly_once_v2"}[seed/2%2],
+		encoding: pick(g, "string", "json", "int", "long", "framed"), stores: pick(g, "InMemory", "InMemory", "RocksDB"),
+		partitions: pick(g, 1, 2, 3), factor: pick(g, 2, 2, 3, 4), threads: pick(g, 1, 2),
+		cached: g.oneIn(2), keyless: g.oneIn(6), running: !g.oneIn(4), wiped: g.oneIn(2), doubled: g.oneIn(4),
+	}
+	var added obstacle
+	if seed/2%3 == 1 { // a store that begins empty need not be divided
+		added, g.keyless = indivisible[seed/6%len(indivisible)], false
+	}
+	if turn := 2 * seed / 7; turn != 2*(seed+1)/7 {
+		g.prepare(obstacles[turn%len(obstacles)])
+	}
+	g.source("stream", flow{Keys: inputKeys})
+	if g.obstacle != "" {
+		g.obstruct(g.obstacle)
+	} else if !g.oneIn(4) {
+		g.branch()
+	}
+	last := len(g.nodes)
+	g.branch()
+	g.releases[0] = slices.Clone(g.nodes)
+	g.release(last, added)
+	return g.scenario
+}
+
+// prepare chooses inputs with which an application that has the obstacle is correct on plain Kafka.
+func (g generator) prepare(o obstacle) {
+	g.obstacle = o
+	g.keyless = o == orderWithoutKeys
+	switch {
+	case g.spaced():
+		g.partitions, g.encoding = 1, "json"
+	case o == lateRecords, o == orderWithoutKeys:
+		g.partitions = 1
+	case o == otherPartitioner:
+		g.partitions = pick(g, 2, 3)
+	}
+}
+
+// spaced reports whether the producer of the first input writes its JSON keys with a space, unlike the application's serde.
+func (s *scenario) spaced() bool {
+	return s.obstacle == otherStoreBytes || s.obstacle == otherJoinBytes
+}
+
+// release keeps, removes or renames the branch that begins at a node, and adds one: that of an obstacle, if one is given.
+func (g generator) release(branch int, added obstacle) {
+	first := g.releases[0]
+	kept := slices.Clone(first[:branch])
+	change := pick(g, "keep", "keep", "remove", "rename")
+	g.changes = []string{change}
+	switch change {
+	case "keep":
+		kept = first
+	case "rename":
+		kept = append(kept, g.rename(first[branch:])...)
+	}
+	if added != "" {
+		g.changes = append(g.changes, string(added))
+		g.obstruct(added)
+	} else {
+		g.branch()
+	}
+	g.releases[1] = slices.Concat(kept, g.nodes[len(first):])
+}
+
+// rename repeats a branch with new ids, and so with new internal topics. It returns the sources, which stay.
+func (g generator) rename(branch []node) (sources []node) {
+	ids := map[int]int{}
+	for _, n := range branch {
+		if n.isSource() {
+			ids[n.ID] = n.ID
+			sources = append(sources, n)
+			continue
+		}
+		n.From, n.With = ids[n.From], ids[n.With]
+		ids[n.ID] = g.add(n).ID
+	}
+	return sources
+}
+
+func (g generator) add(n node) node {
+	n.ID, n.Named = len(g.nodes), g.oneIn(2)
+	g.nodes = append(g.nodes, n)
+	return n
+}
+
+// source adds an input with the keys of a flow. Its records are copied to the results, so equal results show that all were read.
+func (g generator) source(op string, like flow) node {
+	n := g.add(node{Op: op, flow: flow{FirstKey: like.FirstKey, Keys: like.Keys, ordered: true, dense: true}})
+	if op != "globalTable" {
+		g.apply(n, "to")
+	}
+	return n
+}
+
+// secondOperands has the kind of source that each binary operator gets.
+var secondOperands = map[string]string{
+	"merge": "stream", "cogroup": "stream", "joinStream": "stream", "outerJoinStream": "stream", "joinGlobal": "globalTable",
+	"joinTable": "table", "leftJoinTable": "table", "joinTables": "table", "foreignKeyJoin": "table",
+}
+
+// apply adds operators one behind the other, and returns the last.
+func (g generator) apply(from node, ops ...string) node {
+	for _, op := range ops {
+		n := node{Op: op, From: from.ID, Grace: longGrace, flow: from.flow}
+		if source := secondOperands[op]; source != "" {
+			n.With = g.source(source, from.flow).ID
+		}
+		g.deriveFlow(&n)
+		if n.dense && n.is("tumbling", "hopping", "onWindowClose", "suppress") {
+			n.Grace = shortGrace
+		}
+		from = g.add(n)
+	}
+	return from
+}
+
+func (g generator) deriveFlow(n *node) {
+	if n.is("selectKey", "map", "regroup") {
+		keys := pick(g, n.Keys, 7)
+		n.ordered = n.ordered && keys == n.Keys && n.is("selectKey")
+		n.FirstKey, n.Keys = n.FirstKey+pick(g, 0, 100, 100), keys
+		n.rekeyed = true
+	}
+	if n.is("repartition", "fixedRepartition") || n.rekeyed && (n.storeKind() != "" || n.is("joinTable", "leftJoinTable")) {
+		n.shuffled = n.shuffled || n.rekeyed
+		n.rekeyed, n.repartitioned = false, true
+	}
+	if n.is("merge", "joinStream", "outerJoinStream") {
+		n.ordered = false
+	}
+	if !n.ordered || n.rekeyed || n.repartitioned || n.is("filter", "split", "joinTable") {
+		n.dense = false
+	}
+}
+
+// branch adds a path from the first input to the results.
+func (g generator) branch() {
+	n := g.nodes[0]
+	if g.keyless {
+		n = g.apply(n, "map")
+	}
+	for range g.IntN(4) {
+		ops := []string{"filter", "mapValues", "flatMapValues", "split", "merge", "selectKey", "selectKey", "map", "repartition", "joinTable", "leftJoinTable", "joinGlobal"}
+		if n.ordered {
+			ops = append(ops, "joinStream")
+		}
+		if n.ordered && !n.rekeyed {
+			ops = append(ops, "process")
+		}
+		n = g.apply(n, pick(g, ops...))
+	}
+	ops := []string{"to", "count", "reduce", "cogroup", "tumbling", "hopping", "session"}
+	if n.ordered {
+		ops = append(ops, "aggregate", "aggregate", "toTable", "toTable", "sliding")
+	}
+	if n.dense {
+		ops = append(ops, "onWindowClose", "onWindowClose")
+	}
+	if n = g.apply(n, pick(g, ops...)); n.storeKind() != "key-value" {
+		return // windows write their results themselves
+	}
+	if !g.oneIn(3) {
+		n = g.apply(n, pick(g, "regroup", "filterTable", "joinTables"))
+	}
+	g.apply(n, "to")
+}
+
+// obstruct adds the branch of an obstacle.
+func (g generator) obstruct(o obstacle) {
+	switch input := g.nodes[0]; o {
+	case suppress:
+		g.apply(input, "suppress")
+	case outerJoinStream, compositeKeys, fixedRepartition:
+		g.apply(input, string(o), "reduce", "to")
+	case foreignKeyJoin:
+		g.apply(input, "toTable", "foreignKeyJoin", "to")
+	case versionedTable:
+		g.source("versionedTable", input.flow)
+	case otherStoreBytes, otherPartitioner:
+		g.apply(input, "count", "to")
+	case otherJoinBytes:
+		g.apply(input, "joinTable", "to")
+	case lateRecords:
+		windows := g.apply(input, "map", "tumbling")
+		g.nodes[windows.ID].Grace = shortGrace
+	case orderWithoutKeys:
+		g.apply(input, "map", "aggregate", "to")
+	}
+}
+
+func (n node) is(ops ...string) bool { return slices.Contains(ops, n.Op) }
+
+func (n node) isSource() bool { return n.is("stream", "table", "versionedTable", "globalTable") }
+
+// storeKind returns the true value of --store for the node's stores, or "" if it has none with the keys of its records.
+func (n node) storeKind() string {
+	switch n.Op {
+	case "table", "process", "count", "reduce", "aggregate", "toTable", "cogroup", "regroup", "filterTable", "joinTables":
+		return "key-value"
+	case "tumbling", "hopping", "sliding", "onWindowClose", "suppress", "joinStream", "outerJoinStream":
+		return "window"
+	case "session":
+		return "session"
+	}
+	return ""
+}
+
+func (n node) hasWindowsBehindRepartition() bool {
+	return n.repartitioned && (n.storeKind() == "window" || n.storeKind() == "session")
+}
+
+func (n node) String() string {
+	switch {
+	case n.isSource():
+		return fmt.Sprintf("%d=%s", n.ID, n.Op)
+	case n.With != 0:
+		return fmt.Sprintf("%d=%s(%d,%d)", n.ID, n.Op, n.From, n.With)
+	}
+	return fmt.Sprintf("%d=%s(%d)", n.ID, n.Op, n.From)
+}
+
+func (s *scenario) String() string {
+	return strings.Join([]string{
+		fmt.Sprintf("%s, %s, %s keys, %s, partitions=%d factor=%d threads=%d", s.protocol, s.guarantee, s.encoding, s.stores, s.partitions, s.factor, s.threads),
+		fmt.Sprintf("cached=%t keyless=%t running=%t wiped=%t doubled=%t obstacle=%q", s.cached, s.keyless, s.running, s.wiped, s.doubled, s.obstacle),
+		fmt.Sprint("first release: ", s.releases[0]),
+		fmt.Sprint("second release: ", s.changes, s.releases[1]),
+	}, "\n")
+}

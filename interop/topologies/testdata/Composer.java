@@ -1,0 +1,161 @@
+import com.fasterxml.jackson.databind.JsonNode;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.BiFunction;
+import org.apache.kafka.common.serialization.Serde;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.common.utils.Bytes;
+import org.apache.kafka.streams.KeyValue;
+import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.kstream.Branched;
+import org.apache.kafka.streams.kstream.EmitStrategy;
+import org.apache.kafka.streams.kstream.GlobalKTable;
+import org.apache.kafka.streams.kstream.Grouped;
+import org.apache.kafka.streams.kstream.JoinWindows;
+import org.apache.kafka.streams.kstream.KStream;
+import org.apache.kafka.streams.kstream.KTable;
+import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.kstream.Produced;
+import org.apache.kafka.streams.kstream.Repartitioned;
+import org.apache.kafka.streams.kstream.SessionWindows;
+import org.apache.kafka.streams.kstream.SlidingWindows;
+import org.apache.kafka.streams.kstream.StreamJoined;
+import org.apache.kafka.streams.kstream.Suppressed;
+import org.apache.kafka.streams.kstream.TimeWindows;
+import org.apache.kafka.streams.processor.StateStore;
+import org.apache.kafka.streams.processor.api.ContextualFixedKeyProcessor;
+import org.apache.kafka.streams.processor.api.FixedKeyRecord;
+import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.WindowStore;
+
+/** Builds the topology that generator_test.go describes. Keys and values are numbers. */
+final class Composer extends StreamsBuilder {
+  private static final Duration WINDOW = Duration.ofMinutes(4);
+
+  private final Map<Integer, KStream<Long, Long>> streams = new HashMap<>();
+  private final Map<Integer, KTable<Long, Long>> tables = new HashMap<>();
+  private final Map<Integer, GlobalKTable<Long, Long>> globals = new HashMap<>();
+  private final Keys keySerde = new Keys();
+  private final String inputPrefix;
+  private final String results;
+
+  Composer(JsonNode request) {
+    keySerde.configure(Map.of("key.encoding", request.get("Settings").get("key.encoding").asText()), true);
+    inputPrefix = request.get("InputPrefix").asText();
+    results = request.get("Results").asText();
+    request.get("Nodes").forEach(this::add);
+  }
+
+  private void add(JsonNode node) {
+    int id = node.get("ID").asInt();
+    numberFrom(100 * id);
+    String name = node.get("Named").asBoolean() ? "node" + id : null;
+    KStream<Long, Long> stream = streams.get(node.get("From").asInt());
+    KTable<Long, Long> table = tables.get(node.get("From").asInt());
+    int with = node.get("With").asInt();
+    long firstKey = node.get("FirstKey").asLong();
+    long keys = node.get("Keys").asLong();
+    Duration grace = Duration.ofNanos(node.get("Grace").asLong());
+    TimeWindows windows = TimeWindows.ofSizeAndGrace(WINDOW, grace);
+    JoinWindows near = JoinWindows.ofTimeDifferenceAndGrace(Duration.ofSeconds(90), grace);
+    switch (node.get("Op").asText()) {
+      case "stream" -> streams.put(id, stream(inputPrefix + id));
+      case "table" -> tables.put(id, table(inputPrefix + id, store(name)));
+      case "versionedTable" -> tables.put(id, table(inputPrefix + id, Materialized.as(Stores.persistentVersionedKeyValueStore("node" + id, Duration.ofDays(1)))));
+      case "globalTable" -> globals.put(id, globalTable(inputPrefix + id));
+
+      case "filter" -> streams.put(id, stream.filter((key, value) -> value % 7 != 0));
+      case "mapValues" -> streams.put(id, stream.mapValues(value -> value + 1000));
+      case "flatMapValues" -> streams.put(id, stream.flatMapValues(value -> List.of(value, value + 500)));
+      case "split" -> stream.split().branch((key, value) -> value % 11 == 0).defaultBranch(Branched.withConsumer(rest -> streams.put(id, rest)));
+      case "merge" -> streams.put(id, stream.merge(streams.get(with)));
+      case "selectKey" -> streams.put(id, stream.selectKey((key, value) -> firstKey + (key + 1) % keys));
+      case "map" -> streams.put(id, stream.map((key, value) -> KeyValue.pair(firstKey + value % 100 % keys, value)));
+      case "repartition" -> streams.put(id, stream.repartition(Repartitioned.as(name)));
+      case "fixedRepartition" -> streams.put(id, stream.repartition(Repartitioned.<Long, Long>as(name).withNumberOfPartitions(2)));
+      case "process" -> streams.put(id, number(stream, "node" + id, null, (key, value) -> key));
+      case "compositeKeys" -> streams.put(id, number(stream, "node" + id, Serdes.String(), (key, value) -> key + "/" + value % 3));
+      case "joinTable" -> streams.put(id, stream.join(tables.get(with), Composer::mix));
+      case "leftJoinTable" -> streams.put(id, stream.leftJoin(tables.get(with), Composer::mix));
+      case "joinGlobal" -> streams.put(id, stream.join(globals.get(with), (key, value) -> key, Composer::mix));
+      case "joinStream" -> streams.put(id, stream.join(streams.get(with), Composer::mix, near, StreamJoined.as(name)));
+      case "outerJoinStream" -> streams.put(id, stream.outerJoin(streams.get(with), Composer::mix, near));
+
+      case "count" -> tables.put(id, stream.groupByKey().count(store(name)));
+      case "reduce" -> tables.put(id, stream.groupByKey().reduce(Long::sum, store(name)));
+      case "aggregate" -> tables.put(id, stream.groupByKey().aggregate(() -> 0L, (key, value, hash) -> mix(hash, value), store(name)));
+      case "toTable" -> tables.put(id, stream.toTable(store(name)));
+      case "cogroup" -> tables.put(id, stream.groupByKey().<Long>cogroup((key, value, sum) -> sum + value)
+          .cogroup(streams.get(with).groupByKey(), (key, value, sum) -> sum + 2 * value).aggregate(() -> 0L, store(name)));
+      case "regroup" -> tables.put(id, table.groupBy((key, value) -> KeyValue.pair(firstKey + key % keys, value))
+          .reduce(Long::sum, (sum, value) -> sum - value, store(name)));
+      case "filterTable" -> tables.put(id, table.filter((key, value) -> (key + value) % 3 != 0, store(name)));
+      case "joinTables" -> tables.put(id, table.outerJoin(tables.get(with), Composer::mix, store(name)));
+      case "foreignKeyJoin" -> tables.put(id, table.join(tables.get(with), (Long value) -> firstKey + value % keys, Composer::mix));
+
+      case "tumbling" -> write(id, stream.groupByKey().windowedBy(windows).count(store(name)));
+      case "hopping" -> write(id, stream.groupByKey().windowedBy(windows.advanceBy(WINDOW.dividedBy(2))).reduce(Long::sum, store(name)));
+      case "sliding" -> write(id, stream.groupByKey().windowedBy(SlidingWindows.ofTimeDifferenceAndGrace(WINDOW, grace)).count(store(name)));
+      case "session" -> write(id, stream.groupByKey().windowedBy(SessionWindows.ofInactivityGapAndGrace(Duration.ofSeconds(90), grace)).count(store(name)));
+      // With a cache before RocksDB, the first results take minutes, also on plain Kafka.
+      case "onWindowClose" -> write(id, stream.groupByKey().windowedBy(windows).emitStrategy(EmitStrategy.onWindowClose())
+          .count(Composer.<WindowStore<Bytes, byte[]>>store(name).withCachingDisabled()));
+      case "suppress" -> write(id, stream.groupByKey(Grouped.with(keySerde, null)).windowedBy(windows).count(store(name))
+          .suppress(Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded())));
+      case "to" -> {
+        if (table != null) {
+          write(id, table);
+        } else {
+          write(stream.selectKey((key, value) -> "record of node " + id + ": " + key + "=" + value));
+        }
+      }
+      default -> throw new IllegalArgumentException(node.toString());
+    }
+  }
+
+  /**
+   * Skips generated names up to a number. A name then tells its node, and a release never gives the name of one store to another,
+   * which would break the application on plain Kafka too.
+   */
+  private void numberFrom(int first) {
+    while (Integer.parseInt(internalStreamsBuilder.newProcessorName("")) < first) {
+      continue;
+    }
+  }
+
+  private static <S extends StateStore> Materialized<Long, Long, S> store(String name) {
+    return name == null ? Materialized.with(null, null) : Materialized.as(name);
+  }
+
+  /** A hash that depends on the order of its arguments. */
+  private static Long mix(Long left, Long right) {
+    return (31 * (left == null ? 1 : left) + (right == null ? 2 : right)) % 1_000_000_007;
+  }
+
+  /** Mixes into each value the number of records that its entry of a store has had. */
+  private <K> KStream<Long, Long> number(KStream<Long, Long> stream, String store, Serde<K> serde, BiFunction<Long, Long, K> entry) {
+    addStateStore(Stores.keyValueStoreBuilder(Stores.inMemoryKeyValueStore(store), serde, Serdes.Long()));
+    return stream.processValues(() -> new ContextualFixedKeyProcessor<Long, Long, Long>() {
+      @Override
+      public void process(FixedKeyRecord<Long, Long> record) {
+        KeyValueStore<K, Long> counts = context().getStateStore(store);
+        K key = entry.apply(record.key(), record.value());
+        Long before = counts.get(key);
+        long count = before == null ? 1 : before + 1;
+        counts.put(key, count);
+        context().forward(record.withValue(mix(record.value(), count)));
+      }
+    }, store);
+  }
+
+  private void write(int id, KTable<?, Long> table) {
+    write(table.toStream((key, value) -> "entry of node " + id + ": " + key));
+  }
+
+  private void write(KStream<String, Long> stream) {
+    stream.to(results, Produced.with(Serdes.String(), Serdes.Long()));
+  }
+}
