@@ -114,6 +114,9 @@ func (a *application) stop() {
 	}
 }
 
+// replaceDisk gives the next start an empty state directory.
+func (a *application) replaceDisk() { a.settings["state.dir"] = a.T.TempDir() }
+
 func (a *application) status() status { return a.call("status", nil) }
 
 // sources returns the topics that its active tasks read.

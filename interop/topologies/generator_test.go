@@ -190,6 +190,9 @@ var secondOperands = map[string]string{
 // apply adds operators one behind the other, and returns the last.
 func (g generator) apply(from node, ops ...string) node {
 	for _, op := range ops {
+		if op == "cogroup" && from.rekeyed && g.protocol == "streams" { // otherwise the constructor of Kafka Streams 4.4 fails
+			from = g.apply(from, "repartition")
+		}
 		n := node{Op: op, From: from.ID, Grace: longGrace, flow: from.flow}
 		if source := secondOperands[op]; source != "" {
 			n.With = g.source(source, from.flow).ID

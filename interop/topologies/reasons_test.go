@@ -101,6 +101,13 @@ var reasons = []reason{
 		name: "a repartition topic of fixed size", message: `the repartition topic (\S+) has a fixed size`, guide: "a repartition topic of fixed size",
 		holds: operator("fixedRepartition"),
 	},
+	{
+		name: "a repartition topic of fixed size", message: `would not start with the factor \d+: Existing topic (\S+) has different number of partitions`,
+		guide: "a repartition topic of fixed size",
+		holds: func(c claim) bool {
+			return c.node.is("fixedRepartition") || c.nodes[c.node.From].is("fixedRepartition")
+		},
+	},
 }
 
 // explain finds the reason of a line of a refusal; nil if there is none, or the line names nothing of the scenario.

@@ -55,6 +55,28 @@ func (r *run) negotiate(factor int, occasion string) (flags []string, accepted b
 	}
 }
 
+// execute scales after a dry run that has passed. The application may since have purged the records that proved the keys of a store
+// behind a repartition topic. The command may then ask for --store, before any change.
+func (r *run) execute(factor int, flags []string, occasion string) {
+	before := r.shape()
+	for {
+		refusal := r.streamsScale(r.subject.id, factor, flags...)
+		if refusal == "" {
+			return
+		}
+		r.T.Logf("after the dry run, with %q: %s", flags, refusal)
+		require.Equal(r.T, before, r.shape(), "a refusal has changed something")
+		for line := range strings.Lines(refusal) {
+			name, flag := r.judge(line)
+			_, claim := r.explain(line, r.release)
+			require.True(r.T, strings.HasPrefix(flag, "--store=") && claim.node.repartitioned, "the dry run has passed, but: %s", line)
+			require.NotContains(r.T, flags, flag, "the flag does not help")
+			flags = append(flags, flag)
+			r.tally.add(occasion+", refused after a purge until a true flag was added", name)
+		}
+	}
+}
+
 // judge requires that a line of a refusal has one of the listed reasons, and that it is true. It returns the reason's name, and the flag that answers it.
 func (r *run) judge(line string) (name, flag string) {
 	reason, claim := r.explain(line, r.release)
@@ -76,10 +98,9 @@ func (r *run) checkConsent(flags []string) {
 	}
 }
 
-// footprint describes all that a scaling changes, of an idle application: topics, configs, log ends, the daemon's record, and rebalances.
-func (r *run) footprint() (lines []string) {
-	ctx := r.T.Context()
-	topics := r.topics(ctx, r.subject.id+"-", r.inputPrefix())
+// footprint describes all that a scaling changes, of an idle application: its shape and its log ends.
+func (r *run) footprint() []string {
+	topics := r.topics(r.T.Context(), r.subject.id+"-", r.inputPrefix())
 	var ends kadm.ListedOffsets
 	r.until("the last transaction has its markers", func() error {
 		stable := r.offsets(r.Admin().ListCommittedOffsets, topics...)
@@ -91,9 +112,20 @@ func (r *run) footprint() (lines []string) {
 		}
 		return nil
 	})
-	ends.Each(func(end kadm.ListedOffset) {
-		lines = append(lines, fmt.Sprintf("%s-%d ends at %d", end.Topic, end.Partition, end.Offset))
-	})
+	lines := r.shape()
+	for _, end := range ends.Offsets().Sorted() {
+		lines = append(lines, fmt.Sprintf("%s-%d ends at %d", end.Topic, end.Partition, end.At))
+	}
+	return lines
+}
+
+// shape describes the application's topics with their sizes and configs, the daemon's record, and the rebalances.
+func (r *run) shape() (lines []string) {
+	ctx := r.T.Context()
+	topics := r.topics(ctx, r.subject.id+"-", r.inputPrefix())
+	for topic, partitions := range r.offsets(r.Admin().ListEndOffsets, topics...) {
+		lines = append(lines, fmt.Sprintf("%s has %d partitions", topic, len(partitions)))
+	}
 	configs, err := r.Admin().DescribeTopicConfigs(ctx, topics...)
 	require.NoError(r.T, err)
 	for _, topic := range configs {

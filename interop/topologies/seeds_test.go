@@ -89,13 +89,18 @@ func (r *run) play() (outcome string) {
 
 	r.subject.settings["num.stream.threads"] = r.threads
 	if r.wiped {
-		r.subject.settings["state.dir"] = r.T.TempDir()
+		r.subject.replaceDisk()
 	}
 	r.restartWithBacklog(31)
 	r.compare("after the backlog")
 	require.Empty(r.T, r.obstacle, "it was scaled")
 
 	r.release = r.releases[1]
+	if slices.ContainsFunc(r.release, func(n node) bool { return n.is("globalTable") }) {
+		// Kafka Streams 4.4 does not start if a global table has got the number of a sub-topology with directories on the disk.
+		r.subject.replaceDisk()
+		r.reference.replaceDisk()
+	}
 	r.createInputs(r.nodes[len(r.releases[0]):])
 	r.restartWithBacklog(7)
 	r.compare("in the second release")
@@ -125,7 +130,7 @@ func (r *run) scale(factor int, occasion string) bool {
 		if r.tasks == r.partitions {
 			r.checkConsent(flags)
 		}
-		r.underLoad(func() { require.Empty(r.T, r.streamsScale(r.subject.id, factor, flags...), "the dry run has passed") })
+		r.underLoad(func() { r.execute(factor, flags, occasion) })
 		r.tasks = r.partitions * factor
 	}
 	if !r.subject.started {
