@@ -116,7 +116,7 @@ func (l *Loop) admit(r *Request, msg kmsg.Request, clientID string) bool {
 	named, use := groupsOf(make([]string, 0, 1), msg)
 	var groups []string
 	for _, name := range named {
-		l.core.unheard.note(name, use)
+		l.core.unheard.note(name, use, msg)
 		if name != "" && (use != ToResume || !l.Stores(name)) && !l.cfg.Adopter.Skips(name, use) {
 			groups = append(groups, strings.Clone(name))
 		}

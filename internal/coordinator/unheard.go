@@ -3,11 +3,13 @@ package coordinator
 import (
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// unheardGroups has the groups that had members when the term began, until one of them sends a request. A new leader gives each a full
-// session, although it may have moved to Kafka long ago. It is safe for concurrent use.
+// unheardGroups has the groups whose members may be gone, until one of them sends a request. A new leader gives each a full
+// session, although it may have moved to Kafka long ago, and some clients stop without leaving. It is safe for concurrent use.
 type unheardGroups struct{ names sync.Map }
 
 func (u *unheardGroups) reset(st *image.State) {
@@ -24,12 +26,16 @@ func (u *unheardGroups) has(group string) bool {
 	return ok
 }
 
-func (u *unheardGroups) note(group string, use Use) {
-	if (use == ToResume || use == ToRejoin) && u.has(group) {
+// note ignores LeaveGroup, by which tools also remove members that have stopped.
+func (u *unheardGroups) note(group string, use Use, msg kmsg.Request) {
+	if (use == ToResume || use == ToRejoin) && msg.Key() != int16(kmsg.LeaveGroup) && u.has(group) {
 		u.names.Delete(group)
 	}
 }
 
-// Unheard reports whether a group had members at the last election, and no member has sent a request since. It is valid only on the
+// MarkUnheard makes a group [Loop.Unheard] until the next request of a member. It keeps the name, and does not block.
+func (l *Loop) MarkUnheard(group string) { l.core.unheard.names.Store(group, struct{}{}) }
+
+// Unheard reports whether a group had members at the last election or was marked, and no member has sent a request since. It is valid only on the
 // leader, while adoption is on, and does not block.
 func (l *Loop) Unheard(group string) bool { return l.core.unheard.has(group) }

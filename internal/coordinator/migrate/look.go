@@ -73,7 +73,7 @@ func (l *look) run(ctx context.Context, names []string) error {
 	for _, g := range groups {
 		_, guarded := l.guardOf(g.Name)
 		exempt := guarded || l.loop.HasApp(g.Name)
-		if !exempt && g.HasMembers && l.use == coordinator.ToJoin && l.loop.Unheard(g.Name) {
+		if !exempt && g.HasMembers && l.use == coordinator.ToJoin && l.mayHaveStopped(g) {
 			if err := l.besideUnheard(ctx, g); err != nil {
 				return l.postpone(g.Name, err)
 			}

@@ -47,8 +47,13 @@ func (b *Bridge) patrol(ctx context.Context, denied map[string]bool) {
 		})
 	}
 	both := make(map[string]bool)
+	var marked []string
 	for names := range slices.Chunk(names, batchGroups) {
-		b.patrolBatch(ctx, names, both, denied)
+		marked = append(marked, b.patrolBatch(ctx, names, true, both, denied)...)
+	}
+	b.awaitHeartbeats(ctx, marked)
+	for names := range slices.Chunk(marked, batchGroups) {
+		b.patrolBatch(ctx, names, false, both, denied)
 	}
 	before := *b.bothSides.Swap(&both)
 	for name := range both {
@@ -61,23 +66,29 @@ func (b *Bridge) patrol(ctx context.Context, denied map[string]bool) {
 	b.metrics.waiting.Set(float64(len(b.Waiting())))
 }
 
-func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied map[string]bool) {
+// patrolBatch looks at some groups. With mark, it marks those that may have moved to Kafka as unheard, and returns them.
+func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, both, denied map[string]bool) (marked []string) {
 	before, err := b.loop.Standings(names)
 	if err != nil {
-		return
+		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
 	onKafka := b.reading(b.client, false).read(limited, names)
 	after, err := b.loop.Standings(names)
 	if err != nil {
-		return
+		return nil
 	}
 	var outdated []string
 	standings := make(map[string]coordinator.Standing)
 	for i, g := range after {
 		theirs := onKafka[g.Name]
 		ran := before[i].HasMembers && g.HasMembers && !b.loop.Unheard(g.Name)
+		if ran && mark && b.mayHaveMoved(g, theirs) {
+			b.loop.MarkUnheard(g.Name)
+			marked = append(marked, g.Name)
+			continue
+		}
 		if ran && (theirs.HasMembers && !theirs.Guarded || unavailable(theirs.Err) && b.OnBothSides(g.Name)) {
 			both[g.Name] = true
 		}
@@ -92,7 +103,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 		}
 	}
 	if outdated == nil || b.cfg.Upgraded() != nil {
-		return
+		return marked
 	}
 	groups, _ := b.loop.Linked(ctx, outdated) // after any error, the next patrol tries again
 	var links []image.Record
@@ -108,6 +119,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, both, denied m
 		}
 	}
 	b.loop.Replicate(ctx, links)
+	return marked
 }
 
 // OnBothSides reports whether the last patrol found a running group with members on Kafka too.
