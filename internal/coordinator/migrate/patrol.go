@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -126,7 +127,16 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 func (b *Bridge) OnBothSides(group string) bool { return (*b.bothSides.Load())[group] }
 
 // Waiting returns the groups whose joins or commits this daemon refuses at present, with the reasons.
-func (b *Bridge) Waiting() map[string]error { return b.pace.waiting(b.cfg.Clock.Now()) }
+func (b *Bridge) Waiting() map[string]error {
+	waiting := b.pace.waiting(b.cfg.Clock.Now())
+	maps.DeleteFunc(waiting, func(group string, _ error) bool { return b.cfg.AtKafka(group) })
+	return waiting
+}
 
 // WaitsFor returns one entry of [Bridge.Waiting], or nil.
-func (b *Bridge) WaitsFor(group string) error { return b.pace.waitsFor(b.cfg.Clock.Now(), group) }
+func (b *Bridge) WaitsFor(group string) error {
+	if b.cfg.AtKafka(group) { // it has returned since, and its requests pass through
+		return nil
+	}
+	return b.pace.waitsFor(b.cfg.Clock.Now(), group)
+}
