@@ -19,10 +19,10 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// GroupSettings returns the settings that all daemons must share, sorted by key.
+// GroupSettings returns the group settings that a daemon announces, sorted by key.
 func (c *Config) GroupSettings() (s []nodes.Setting) {
 	for _, row := range setting.Group(&c.Group) {
-		if row.Shared() {
+		if row.Announced() {
 			s = append(s, nodes.Setting{Key: row.Key, Value: row.Value.String()})
 		}
 	}

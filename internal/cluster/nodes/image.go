@@ -261,9 +261,14 @@ func Differences(here, there *Node) string {
 	var out []string
 	for _, a := range here.Settings {
 		i, ok := there.findSetting(a.Key)
-		if ok && there.Settings[i].Value != a.Value {
+		if ok && there.Settings[i].Value != a.Value && !mayDiffer(a.Key) {
 			out = append(out, fmt.Sprintf("%s is %s on node %d and %s on node %d", a.Key, a.Value, here.ID, there.Settings[i].Value, there.ID))
 		}
 	}
 	return strings.Join(out, ", ")
+}
+
+// mayDiffer reports whether the leader's value of a setting applies. Workers rely on those of key ranges across elections.
+func mayDiffer(key string) bool {
+	return strings.HasPrefix(key, "offset") || strings.HasPrefix(key, "group.") && !strings.HasPrefix(key, "group.keyrange.")
 }

@@ -4,7 +4,6 @@ package setting
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -20,12 +19,15 @@ type Setting struct {
 // minLogCheck is in milliseconds. Each check costs every partition leader a request.
 const minLogCheck = 100
 
-const splitBy = "group.keyrange.split.by"
+const (
+	laneScope    = "group.lanes.scope"
+	lanesShownTo = "group.lanes.shown.to"
+	splitBy      = "group.keyrange.split.by"
+)
 
-// Shared reports whether the daemons of a cluster must agree on the setting, since workers rely on it across elections. Of any other
-// the leader's value applies.
-func (s Setting) Shared() bool {
-	return strings.HasPrefix(s.Key, "group.keyrange.") && s.Key != splitBy
+// Announced reports whether a daemon tells the others its value. A leader of v0.4.0 refuses any difference in an announced setting.
+func (s Setting) Announced() bool {
+	return s.Key != laneScope && s.Key != lanesShownTo && s.Key != splitBy
 }
 
 // Group returns the table in the order of the help text. Its values read and write the fields of g.
@@ -112,11 +114,11 @@ func Group(g *group.Config) []Setting {
 			"work: members share a partition that has a backlog; counts: only the numbers of members and partitions decide",
 		},
 		{
-			"group.lanes.scope", either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
+			laneScope, either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
 			"which clients are shown a member's lanes: client-and-host (those with its client id and address), or client-id if a client's address varies",
 		},
 		{
-			"group.lanes.shown.to", either(&g.Lanes.AllRequests, "consumers", "all"),
+			lanesShownTo, either(&g.Lanes.AllRequests, "consumers", "all"),
 			"which clients with a member's client id are shown its lanes: consumers, or all, producers included",
 		},
 	}, append(consumer(&g.Consumer), streams(&g.Streams)...)...)
