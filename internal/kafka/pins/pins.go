@@ -52,7 +52,9 @@ func stageRemoval(ctx context.Context, txn *transaction) error {
 		return cmp.Or(err, ErrCommitted)
 	}
 	none := kadm.Offsets{}
-	before.Each(func(pin kadm.OffsetResponse) { none.Add(kadm.Offset{Topic: pin.Topic, Partition: pin.Partition, At: -1}) })
+	before.Each(func(pin kadm.OffsetResponse) {
+		none.Add(kadm.Offset{Topic: pin.Topic, Partition: pin.Partition, At: -1})
+	})
 	if err := txn.stage(ctx, none); err != nil {
 		return err
 	}

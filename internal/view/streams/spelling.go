@@ -32,11 +32,12 @@ func normalForm(key []byte) (form []byte, certain bool) {
 		}
 	}
 	text := bytes.TrimSpace(key)
-	if len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text) {
+	switch {
+	case len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text):
 		text, certain = normalJSON(text), true
-	} else if slices.ContainsFunc(text, func(b byte) bool { return b < ' ' || b > '~' }) {
+	case slices.ContainsFunc(text, func(b byte) bool { return b < ' ' || b > '~' }):
 		return key, false
-	} else {
+	default:
 		text = bytes.TrimLeft(bytes.ToLower(text), "0")
 	}
 	if len(text) == 0 && len(key) > 0 {
