@@ -36,10 +36,11 @@ type group struct {
 	failed  bool
 
 	// The operator's intent. It follows from the seed alone, so the control takes the same steps.
-	side   side
-	topics []string
-	lanes  bool
-	parked string // a key; "": none
+	side       side
+	topics     []string
+	lanes      bool
+	parked     string // a key; "": none
+	leftParked string // the key that was parked at the last rollback
 
 	pods           []*pod // oldest first
 	started, steps int

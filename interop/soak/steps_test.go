@@ -83,6 +83,7 @@ func (g *group) play(ctx context.Context) {
 		g.steps++
 		g.note("operator", "step %d: %s", g.steps, s.name)
 		s.take()
+		g.retryLeftPark()
 		g.awaitWork(1)
 	}
 }
@@ -178,6 +179,7 @@ func (g *group) excuseOverlap(began int64) {
 
 // leaveParked ends a rollback that a parked key holds up while the group has members on the daemon. All records since the park repeat.
 func (g *group) leaveParked() {
+	g.leftParked = g.parked
 	g.endPark()
 	g.history.rewinds.begin()
 	defer g.history.rewinds.end()
@@ -247,6 +249,17 @@ func (g *group) release(args []string) {
 }
 
 func (g *group) retry() { g.release(g.keysCommand("retry", "--key", g.parked)) }
+
+// retryLeftPark ends a park that has outlasted a rollback, because the group was empty before its first member reached Kafka.
+func (g *group) retryLeftPark() {
+	if g.leftParked == "" || g.side == kafka {
+		return
+	}
+	g.history.rewinds.begin()
+	defer g.history.rewinds.end()
+	g.release(g.keysCommand("retry", "--key", g.leftParked))
+	g.leftParked = ""
+}
 
 func (g *group) skip() {
 	first := record{key: g.parked}
