@@ -143,7 +143,9 @@ func endsRetention(a *ordinary) {
 	hasRetention(1)
 	a.scale(2)
 	hasRetention(365 * 86_400_000)
-	a.changesNothing(func() { require.Contains(a.T, a.must("streams", "end-retention", a.id, "--dry-run"), "state directory") })
+	a.changesNothing(func() {
+		require.Contains(a.T, a.must("streams", "end-retention", a.id, "--dry-run"), "state directory")
+	})
 	a.must("streams", "end-retention", a.id)
 	hasRetention(1)
 

@@ -150,7 +150,9 @@ func (r *run) underLoad(f func()) {
 	defer hurry()
 	writer.Go(func() {
 		for batch := range slices.Chunk(records, len(records)/24) {
-			assert.NoError(r.T, r.producer.ProduceSync(r.T.Context(), batch...).FirstErr())
+			if !assert.NoError(r.T, r.producer.ProduceSync(r.T.Context(), batch...).FirstErr()) {
+				return
+			}
 			select {
 			case <-slow.Done():
 			case <-time.After(testbed.Interval):
