@@ -32,6 +32,22 @@ func (l *Loop) EachGroup(ctx context.Context, visit func(event.ListedGroup)) err
 	return err
 }
 
+// HasMembers reports whether a group has members. Unlike the image, it counts those that wait in their first join.
+func (l *Loop) HasMembers(ctx context.Context, name string) (bool, error) {
+	has := false
+	code, err := l.query(ctx, func(id event.ReqID) event.Event {
+		return event.Describe{Req: id, Groups: []string{name}}
+	}, func(res event.Result) image.Code {
+		g := &res.(event.DescribeResult).Groups[0]
+		has = len(g.Members) > 0
+		return g.Code
+	})
+	if err == nil && code != image.None {
+		err = ErrNotLeading
+	}
+	return err == nil && has, err
+}
+
 // Group describes one group; ok is false when there is none.
 func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, err error) {
 	out := new(Description)

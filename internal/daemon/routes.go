@@ -43,7 +43,7 @@ func (r routes) mayBeStale() bool {
 func (r routes) byReplica(group string) transit.Route {
 	p := r.p
 	if record := p.loop.Load().Home(group); record.Epoch != 0 {
-		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Epoch: record.Epoch}
+		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Native: !record.FromKafka, Epoch: record.Epoch}
 		isolated, guarded := p.directory.Table().Isolated(), record.Phase.HasGuard()
 		if isolated && guarded && transit.Expires(p.advertiser.leaderless(), guardmember.DefaultSession) {
 			return transit.Route{Unknown: true, Expiring: true, Epoch: record.Epoch}

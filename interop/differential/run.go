@@ -155,10 +155,18 @@ func playOnce(seq Sequence, try int, pair Pair, locks *sync.Map, known map[strin
 		r.unfit = r.unfit || (!pair.B.Daemon && st.unfit() != "")
 	}
 	compare(&r, known)
-	if len(r.Differences) > 0 && unanswered(time.Now()) != before {
+	if len(r.Differences) > 0 && (r.Differences[0].isPostponedJoin() || unanswered(time.Now()) != before) {
 		r.unfit = true
 	}
 	return r, slowA || slowB
+}
+
+// isPostponedJoin reports the error of a join that a late script has sent while the guard member of its empty group left (D42).
+func (d Difference) isPostponedJoin() bool {
+	if strings.Contains(d.Step, " JoinGroup ") {
+		return strings.HasPrefix(d.B, "ErrorCode=16 ")
+	}
+	return strings.Contains(d.Step, "GroupHeartbeat ") && strings.HasPrefix(d.B, "ErrorCode=14 ") || d.B == "error 14"
 }
 
 // unfit says in which way a step is not what the sequence needs to exercise its rules, "" if it is.

@@ -108,6 +108,7 @@ func consumerRestartSequences(add consumerAdder) {
 		a.conn, b.conn = s.Conn("a"), s.Conn("b")
 		g.shows("Reconciling", 4, 4)
 		b.short().is("4 null")
+		a.short().diverges("D40", "2 null", "error 16")
 		a.short().is("2 null")
 		a.owning(0, 1).is("4 null")
 		b.short().is("4 orders[2 3]")
@@ -119,8 +120,10 @@ func defaultSequences(add consumerAdder) {
 	add("default intervals", "C10.5", func(s *Script, g *Group) {
 		a, b := g.consumer("a"), g.consumer("b")
 		g.converge(a)
+		a.short().diverges("D40", "2 null", "error 16") // it has joined on another connection
 		s.DivergesAs("D15", "interval in a stable group", "5000", "1000", a.short().interval())
 		s.patient("the target", patience, func() bool { return b.poll() == "3 none" })
+		b.short().diverges("D40", "3 null", "error 16")
 		s.DivergesAs("D15", "interval while waiting", "5000", "200", b.short().interval())
 		s.DivergesAs("D15", "interval while revoking", "5000", "200", a.short().interval())
 		g.converge(a, b)

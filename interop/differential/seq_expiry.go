@@ -1,11 +1,40 @@
 package differential
 
 import (
+	"crypto/rand"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// awaitEarlyExpiry waits for the end of a group whose offsets have a retention of their own. The mirrored offsets lack it (D41), so
+// they are deleted at the broker, but only once the daemon has dropped the group by itself.
+func (g *Group) awaitEarlyExpiry() {
+	s := g.s
+	if s.target.Daemon {
+		own := s.Conn("coordinatord-cli-copy-list") // like groups export, it is not shown Kafka's groups
+		s.patient("the daemon's own group to go", patience, func() bool {
+			list := own.Send(kmsg.NewPtrListGroupsRequest()).unrecorded().(*kmsg.ListGroupsResponse)
+			return list.ErrorCode == 0 && !slices.ContainsFunc(list.Groups, func(l kmsg.ListGroupsResponseGroup) bool { return l.Group == g.ID })
+		})
+		g.awaitMirrorRound()
+		s.askBroker(g.DeleteGroupsRequest(g.ID))
+	}
+	g.Await("Dead", 0)
+}
+
+// awaitMirrorRound waits until a commit of another group has reached the broker, and so the mirror's earlier writes too.
+func (g *Group) awaitMirrorRound() {
+	commit := g.CommitRequest(-1, "", nil, "orders", 0, 1)
+	commit.Group = rand.Text()
+	g.s.ask(commit)
+	g.s.patient("a round of the mirror", 3*patience, func() bool {
+		resp := g.s.askBroker(&kmsg.DescribeGroupsRequest{Groups: []string{commit.Group}})
+		return resp.(*kmsg.DescribeGroupsResponse).Groups[0].State == "Empty"
+	})
+}
 
 // sweepSequences are those of offset expiry; they need the slow profile, where the sweep comes every second and
 // offsets are kept for a minute.
@@ -37,7 +66,7 @@ func sweepSequences(add adder) {
 			r := g.CommitRequest(-1, "", nil, "orders", 0, 7)
 			r.RetentionTimeMillis = 1500
 			c.Send(r).Want(0)
-			s.until("the group to go", gone(g))
+			g.awaitEarlyExpiry()
 			g.Fetch(c)
 			g.Describe(c)
 			g.List(c)

@@ -210,6 +210,6 @@ func stagedExpirySequences(add txnAdder) {
 		s.until("the other offset to expire", func() bool { return !g.hasOffset(1) })
 		s.Observe("the offset is kept", g.hasOffset(0), true)
 		p.abort()
-		g.Await("Dead", 0)
+		g.awaitEarlyExpiry()
 	})
 }

@@ -26,6 +26,9 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 		d.awaitPark(ctx, req.Group)
 		return d.admitJoin(req.Group, msg)
 	case *kmsg.SyncGroupRequest:
+		if req.Generation <= 0 { // no assignment has such a generation
+			return !d.atKafka(req.Group)
+		}
 		return d.awaitGuard(ctx, req.Group)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		if req.MemberEpoch == event.EpochJoin {
@@ -33,7 +36,7 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 			return d.admitJoin(req.Group, msg) && d.awaitGuard(ctx, req.Group)
 		}
 		if req.MemberEpoch < 0 {
-			d.forgetJoiner(req.Group)
+			d.noteLeave(req.Group)
 		}
 		return !d.atKafka(req.Group)
 	case *kmsg.StreamsGroupHeartbeatRequest:
@@ -41,7 +44,7 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 	case *kmsg.HeartbeatRequest:
 		return !d.atKafka(req.Group)
 	case *kmsg.LeaveGroupRequest:
-		d.forgetJoiner(req.Group)
+		d.noteLeave(req.Group)
 		return !d.atKafka(req.Group)
 	case *kmsg.OffsetCommitRequest:
 		if req.Generation < 0 {
@@ -81,30 +84,62 @@ func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
 	case phase == home.None && (group == "" || !d.guardsAll()):
 		return true
 	}
-	joining := joiner{d.joiningGroup(msg), time.Now()}
+	joining := joiner{group: d.joiningGroup(msg), at: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.startLocked(group); r != nil {
 		r.joiner = joining
+		r.maxSync = syncPatience(msg)
 		r.beginWait()
 		await.Signal(r.wake)
 	}
 	return true
 }
 
-// forgetJoiner is for a member that leaves before the runner has seen it in the image.
-func (d *Driver) forgetJoiner(group string) {
+// syncPatience returns how long the SyncGroup after a join may be held, or 0. The member's timeouts run meanwhile.
+func syncPatience(msg kmsg.Request) time.Duration {
+	req, ok := msg.(*kmsg.JoinGroupRequest)
+	if !ok {
+		return 0
+	}
+	millis := req.SessionTimeoutMillis
+	if req.RebalanceTimeoutMillis > 0 { // version 0 has none
+		millis = min(millis, req.RebalanceTimeoutMillis)
+	}
+	return time.Duration(millis) * time.Millisecond / 2
+}
+
+// noteLeave is for a member that leaves before the runner has seen it in the image.
+func (d *Driver) noteLeave(group string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.runners[group]; r != nil {
+		r.joiner.mayHaveLeft = !r.joiner.at.IsZero()
+	}
+}
+
+// checkJoiner forgets the joiner after a leave, unless a member still waits in its join.
+func (r *runner) checkJoiner(ctx context.Context) {
+	r.mu.Lock()
+	before := r.joiner
+	r.mu.Unlock()
+	if !before.mayHaveLeft {
+		return
+	}
+	if has, err := r.loop.HasMembers(ctx, r.group); has || err != nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.joiner.at.Equal(before.at) {
 		r.joiner = joiner{}
 	}
 }
 
 func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
-	for {
+	for began := time.Now(); ; {
 		phase := d.loop.Home(group).Phase
-		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.goesUnguarded(group)) { // the loop declines on a follower
+		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.goesUnguarded(group, time.Since(began))) { // the loop declines on a follower
 			return true
 		}
 		if phase != home.None && phase != home.Unguarded || !await.Sleep(ctx, guardPoll) {
@@ -114,7 +149,7 @@ func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
 }
 
 // goesUnguarded reports whether a group's members need not wait for a guard member. Each join of a group that needs one starts a runner.
-func (d *Driver) goesUnguarded(group string) bool {
+func (d *Driver) goesUnguarded(group string, held time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.runners[group]
@@ -122,7 +157,7 @@ func (d *Driver) goesUnguarded(group string) bool {
 		return true
 	}
 	r.beginWait()
-	return r.state.unguarded || time.Since(r.waiting) >= maxGuardWait
+	return r.state.unguarded || time.Since(r.waiting) >= maxGuardWait || r.maxSync > 0 && held >= r.maxSync
 }
 
 // beginWait needs Driver.mu.

@@ -19,7 +19,8 @@ type runner struct {
 	// Driver.mu guards these:
 	state   published
 	joiner  joiner
-	waiting time.Time // since when members wait for a guard member; zero: none does
+	waiting time.Time     // since when members wait for a guard member; zero: none does
+	maxSync time.Duration // see [syncPatience], for the last join; 0: no limit of its own
 
 	// Only run uses these:
 	machine home.Machine
@@ -49,6 +50,8 @@ type published struct {
 type joiner struct {
 	group home.Group
 	at    time.Time // zero: the image has had members since
+
+	mayHaveLeft bool // some member has asked to leave since
 }
 
 // joinTime is how long a join counts as in progress. One that takes longer is sent back, and counts anew.
@@ -71,7 +74,7 @@ func (r *runner) drive(ctx context.Context) {
 	defer r.endTurn()
 	r.machine = home.Machine{}
 	var result home.Result
-	for view := r.observe(); view != nil && ctx.Err() == nil; view = r.observe() {
+	for view := r.observe(ctx); view != nil && ctx.Err() == nil; view = r.observe(ctx) {
 		action := r.machine.Next(time.Now(), view, &result)
 		if action.Op == home.Stop {
 			return
@@ -130,11 +133,12 @@ func (r *runner) publish(view *home.View, op home.Op) {
 }
 
 // observe returns nil once the loop is closed.
-func (r *runner) observe() (v *home.View) {
+func (r *runner) observe(ctx context.Context) (v *home.View) {
 	select {
 	case <-r.wake:
 	default:
 	}
+	r.checkJoiner(ctx)
 	parked := false
 	r.loop.ReadImage(func(st *image.State) {
 		v = &home.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}

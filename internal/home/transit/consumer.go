@@ -39,6 +39,10 @@ func (c *Conn) consumer(req *kmsg.ConsumerGroupHeartbeatRequest) *consumer {
 			c.consumers = make(map[memberKey]*consumer)
 		}
 		m = &consumer{rebalanceTimeoutMillis: -1}
+		if unnamed := (memberKey{req.Group, ""}); req.MemberEpoch > 0 && c.consumers[unnamed] != nil { // version 0 joins without an id
+			m = c.consumers[unnamed]
+			delete(c.consumers, unnamed)
+		}
 		c.consumers[key] = m
 	}
 	if req.RebalanceTimeoutMillis != -1 {
@@ -78,15 +82,16 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	key := memberKey{req.Group, req.MemberID}
 	m := c.consumer(req)
 	isMember := req.MemberEpoch > 0
+	// A member that has changed its connection unawares may have got an empty assignment on the last one.
+	inDoubt := isMember && route.Epoch != 0 && !m.statedAll() && !m.prompted
+	undisturbed := route.settled() && m.emptied == 0
 	switch {
 	case route.settled() && (m.settled || route.Epoch == 0 && m.emptied == 0):
 		return nil, nil
 	case route.Revoke && req.MemberEpoch == 0:
 		return refuseHeartbeat(req, kerr.CoordinatorLoadInProgress), nil
-	case isMember && route.Epoch != 0 && !m.statedAll() && !m.prompted:
-		// The member has changed its connection unawares, and may have got an empty assignment on the last one.
-		m.prompted = true
-		return refuseHeartbeat(req, kerr.NotCoordinator), nil
+	case inDoubt && !undisturbed:
+		return m.prompt(req), nil
 	case isMember && !route.Revoke && m.emptied != 0:
 		req = m.full(req)
 	}
@@ -94,7 +99,11 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	if err != nil || req.MemberEpoch < 0 {
 		return resp, err
 	}
-	m.settled = route.settled() && resp.ErrorCode == 0
+	inDoubt = inDoubt && resp.ErrorCode == 0 && resp.Assignment == nil
+	if inDoubt && resp.MemberEpoch == req.MemberEpoch { // a new epoch must reach the member first
+		return m.prompt(req), nil
+	}
+	m.settled = route.settled() && resp.ErrorCode == 0 && !inDoubt
 	var released uint64
 	if route.Revoke && m.emptied == route.Epoch && m.ownsNothing() {
 		released = route.Epoch
@@ -104,7 +113,8 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 		return &kmsg.ConsumerGroupHeartbeatResponse{
 			Version: req.Version, MemberID: &req.MemberID, MemberEpoch: req.MemberEpoch, HeartbeatIntervalMillis: waitingIntervalMillis,
 		}, nil
-	case isRemoved && isMember && route.Epoch != 0: // GROUP_ID_NOT_FOUND, from a home that has not had the group, is fatal
+	case resp.ErrorCode == kerr.GroupIDNotFound.Code && isMember && route.Epoch != 0 && (!route.Native || !undisturbed):
+		// That error is fatal, and the member may come from the other home.
 		return refuseHeartbeat(req, kerr.UnknownMemberID), nil
 	case resp.ErrorCode != 0:
 		return resp, nil
@@ -129,6 +139,12 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 		})
 	}
 	return resp, nil
+}
+
+// prompt returns an error after which a client states all fields, and so gets its assignment again.
+func (m *consumer) prompt(req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
+	m.prompted = true
+	return refuseHeartbeat(req, kerr.NotCoordinator)
 }
 
 func refuseHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, err *kerr.Error) kmsg.Response {

@@ -18,6 +18,7 @@ type Route struct {
 	Unknown  bool   // this daemon cannot tell the home, so clients must retry; only Expiring and its Epoch may be set too
 	Expiring bool   // nothing may be keeping the guard member's session, so members must give up their partitions without a commit
 	New      bool   // the daemon would take the group, but does not store it: Kafka may have one of that name; no other field is set
+	Native   bool   // the record says that the group has never run on Kafka
 	Epoch    uint64 // differs between any two hand-overs of the group; 0: the group has no record of its home
 }
 
