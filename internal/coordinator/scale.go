@@ -34,7 +34,7 @@ func (p *published[T]) load() (value T, replaced <-chan struct{}) {
 // call it; it does not block.
 func (l *Loop) Apps() (apps scale.Apps, replaced <-chan struct{}) { return l.core.apps.load() }
 
-// HasApp reports whether a group is among the [Loop.Apps]. Such a group has nothing to do with Kafka's group of its name.
+// HasApp reports whether a group is among the [Loop.Apps]. Such a group is not mirrored, and takes only resets from Kafka's group.
 func (l *Loop) HasApp(group string) bool {
 	apps, _ := l.Apps()
 	return apps.Named(group) != nil

@@ -71,6 +71,9 @@ func (l *look) run(ctx context.Context, names []string) error {
 	}
 	var empty []coordinator.Standing
 	for _, g := range groups {
+		if err := l.followReset(ctx, g); err != nil {
+			return l.postpone(g.Name, err)
+		}
 		_, guarded := l.guardOf(g.Name)
 		exempt := guarded || l.loop.HasApp(g.Name)
 		if !exempt && g.HasMembers && l.use == coordinator.ToJoin && l.mayHaveStopped(g) {

@@ -28,9 +28,14 @@ func wasWritten(l *image.Link) bool {
 	})
 }
 
+// commitsCount reports whether a group may take commits that Kafka has accepted before its stopped members expired.
+func (b *Bridge) commitsCount(g coordinator.Standing) bool {
+	return wasWritten(g.Link) || hasBaseline(g.Link) && b.loop.HasApp(g.Name)
+}
+
 // mayHaveMoved reports whether a client has begun to use Kafka's group, at the mirrored offsets of a group with members.
 func (b *Bridge) mayHaveMoved(g coordinator.Standing, onKafka *Group) bool {
-	if onKafka.Guarded || !wasWritten(g.Link) || b.OnBothSides(g.Name) {
+	if onKafka.Guarded || !b.commitsCount(g) || b.OnBothSides(g.Name) {
 		return false
 	}
 	return onKafka.HasMembers || len(partitionsOf(g.Link).unexplained(onKafka.Offsets)) > 0
@@ -52,7 +57,7 @@ func (l *look) mayHaveStopped(g coordinator.Standing) bool {
 		return true
 	}
 	runs := l.OnBothSides(g.Name) || errors.Is(l.WaitsFor(g.Name), errRanOnKafka)
-	return !runs && wasWritten(g.Link) && !l.loop.Home(g.Name).Phase.HasGuard()
+	return !runs && l.commitsCount(g) && !l.loop.Home(g.Name).Phase.HasGuard()
 }
 
 // besideUnheard settles a join of a group whose members may be gone. If it has gone on or was reset at Kafka, the newcomer waits until they

@@ -104,7 +104,7 @@ var allowed = map[string][]string{
 	"internal/streams/fence":             {"internal/plant", "internal/streams/scale", "internal/view"},
 	"internal/streams/scale":             {"internal/codec/topicname", "internal/view"},
 	"internal/streams/scale/scaleclient": {"internal/streams/scale"},
-	"internal/coordinator/migrate":       {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/streams/scale/scaleclient", "internal/view", "internal/position"},
+	"internal/coordinator/migrate":       {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/watch", "internal/kafka", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/view", "internal/position"},
 	"internal/cluster":                   {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":             {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/summary", "internal/home/transit", "internal/lane", "internal/lane/laneconfig", "internal/streams/scale", "internal/view", "internal/view/registry", "raftstore"},
 	"internal/cluster/relay":             {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
