@@ -41,7 +41,8 @@ func (p *process) scalingOf(group string) *httpapi.Scaling {
 	case slices.ContainsFunc(app.Inputs, scale.Input.Levelling):
 		s.Stopped = time.Since(s.Since) > levellingPatience
 		s.Note = "an input has grown, and its tasks wait until the slowest has committed the offset of the foremost; to repeat records instead, " +
-			"stop the application and run kafka-consumer-groups.sh or kafka-streams-groups.sh with --reset-offsets --to-current --group " + app.Name
+			"stop the application and run kafka-consumer-groups.sh --all-topics or kafka-streams-groups.sh --all-input-topics " +
+			"against the daemon, with --reset-offsets --to-current --execute --group " + app.Name
 	case app.Phase.AwaitsCommand() && p.scaling.Abandoned(app.Name):
 		s.Stopped = true
 		s.Note = "the application is down, and its command has gone; run it again: " + command

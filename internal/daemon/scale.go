@@ -98,7 +98,8 @@ func (s scaler) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 func (s scaler) Outdated() []string { return s.p.membersWithout(featurePositions) }
 
 // InternalTopics implements scaling.Cluster.
-func (s scaler) InternalTopics(ctx context.Context, app string, known []string) ([]string, error) {
+func (s scaler) InternalTopics(ctx context.Context, status *scale.Status) ([]string, error) {
+	app, known := status.App.Name, status.Internal
 	ctx, cancel := context.WithTimeout(ctx, s.p.directory.Patience(scaleWatchTimeout))
 	defer cancel()
 	topics, err := s.p.directory.AllTopics(ctx)
@@ -107,6 +108,13 @@ func (s scaler) InternalTopics(ctx context.Context, app string, known []string) 
 	}
 	s.p.loop.Load().ReadImage(func(st *image.State) {
 		topics = slices.DeleteFunc(topics, func(topic string) bool { return !st.OwnsInternalTopic(app, topic) })
+	})
+	if err := s.p.directory.RefreshTopics(ctx, topics, nil); err != nil {
+		return nil, err
+	}
+	topics = slices.DeleteFunc(topics, func(topic string) bool {
+		_, partitions, ok := s.p.directory.LookupName(topic)
+		return ok && !status.MayUse(topic, partitions)
 	})
 	if len(topics) > 0 {
 		return topics, nil

@@ -38,8 +38,8 @@ type Cluster interface {
 	CheckAccess(ctx context.Context, app *scale.App) error
 	// TopicGone reports whether Kafka has deleted a topic.
 	TopicGone(ctx context.Context, id [16]byte) (bool, error)
-	// InternalTopics lists an application's changelogs and repartition topics in Kafka: those among known, or with nil by their names.
-	InternalTopics(ctx context.Context, app string, known []string) ([]string, error)
+	// InternalTopics lists an application's changelogs and repartition topics in Kafka. For a classic group it may list too many.
+	InternalTopics(ctx context.Context, status *scale.Status) ([]string, error)
 	// Outdated names the daemons that cannot read a record for which [scale.App.Extended] holds. It does not block.
 	Outdated() []string
 }
@@ -95,7 +95,7 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 // sparesDefaults decides on [scale.App.SparesDefaults]. Only the members show whether prefixes that are in use can be narrowed.
 func (d *Driver) sparesDefaults(status *scale.Status, wanted *scale.App) bool {
 	old := status.App
-	if old.Paused() || old != nil && len(status.ClientIDs) == 0 && slices.Equal(old.ClientIDs, wanted.ClientIDs) {
+	if old.Paused() || old != nil && len(status.ClientIDs) == 0 && len(old.ClientIDs) > 0 && len(wanted.ClientIDs) > 0 {
 		return old.SparesDefaults
 	}
 	return wanted.CanSpareDefaults(status.ClientIDs) && (old != nil && old.SparesDefaults || d.Cluster.Outdated() == nil)

@@ -88,7 +88,7 @@ func (w *world) Outdated() (nodes []string) {
 	return nodes
 }
 
-func (w *world) InternalTopics(context.Context, string, []string) (topics []string, _ error) {
+func (w *world) InternalTopics(context.Context, *scale.Status) (topics []string, _ error) {
 	w.with(func() { topics = w.internal })
 	return topics, nil
 }

@@ -104,3 +104,25 @@ func TestAPrefixIsNarrowedOnlyIfTheMembersStayInScope(t *testing.T) {
 		require.False(t, w.after(func() { w.group.ClientIDs = []string{"till-StreamThread-1-consumer"} }).InScope(likeADefault))
 	})
 }
+
+func TestAPrefixStaysWideWhileTheApplicationIsStopped(t *testing.T) {
+	inScaledWorld(t, func(t *testing.T, w *world) {
+		const likeADefault = "till-7-0f8fad5b-d9cb-469f-a165-70867728950e-StreamThread-1-consumer"
+		declare := func(prefix string, members ...string) {
+			change := scale.Change{App: *w.after(func() { w.group.ClientIDs = members }).Clone()}
+			change.ClientIDs = append(change.ClientIDs, prefix)
+			require.NoError(t, w.Change(t.Context(), &change, ""))
+		}
+		declare("till", likeADefault)
+		declare("till2")
+		require.True(t, w.app().InScope(likeADefault))
+	})
+}
+
+// Partition 1 gets its first record during the levelling. Its task may not read it, and the daemon advances the other.
+func TestAPartitionWithoutCommitsStaysLevel(t *testing.T) {
+	in := scale.Input{Partitions: 2}
+	in.Ends, _ = in.Level([]scale.Offset{{Offset: 5}, {Partition: 2, Offset: 9}}, 2)
+	_, level := in.Level([]scale.Offset{{Offset: 9}, {Partition: 2, Offset: 9}, {Partition: 3, Offset: 1}}, 2)
+	require.True(t, level)
+}

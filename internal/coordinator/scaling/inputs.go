@@ -68,10 +68,13 @@ func (d *Driver) afterGrowth(ctx context.Context, status *scale.Status, in, now 
 
 // needStateless fails if the application has an internal topic, whose size and content belong to its inputs as they were.
 func (d *Driver) needStateless(ctx context.Context, status *scale.Status, remedy string) error {
-	topics, err := d.Cluster.InternalTopics(ctx, status.App.Name, status.Internal)
+	topics, err := d.Cluster.InternalTopics(ctx, status)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot tell whether it has state: %w", err)
+	case len(topics) > 0 && status.Internal == nil && len(status.App.InternalTopics()) == 0:
+		return fmt.Errorf("by its name, %s is its state: stop it, and %s (a reset also deletes the topics of other applications whose ids begin with %s-)",
+			slices.Min(topics), remedy, status.App.Name)
 	case len(topics) > 0:
 		return fmt.Errorf("it has state in %s: stop it, and %s", slices.Min(topics), remedy)
 	}

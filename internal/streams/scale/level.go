@@ -20,8 +20,8 @@ func (in Input) Level(offsets []Offset, factor int32) (foremost []int64, level b
 		for _, task := range in.Virtual([]int32{p}, factor) {
 			low, high = min(low, committed[task]), max(high, committed[task])
 		}
-		// An offset beyond the end has passed only the records of other tasks.
-		level = level && (low == high || in.Levelling() && low >= in.Ends[p])
+		// An offset beyond the end has passed only the records of other tasks. The end 0 needs no commit.
+		level = level && (low == high || in.Levelling() && max(low, 0) >= in.Ends[p])
 		foremost = append(foremost, max(high, 0))
 	}
 	return foremost, level

@@ -1,5 +1,7 @@
 package scale
 
+import "slices"
+
 // Config is the group config by which the command reads a [Status] and sets a [Change], both in JSON. Kafka's ACLs on the group apply.
 const Config = "coordinatord.streams.scale"
 
@@ -10,6 +12,15 @@ type Status struct {
 
 	App *App `json:"app,omitempty"` // nil: the application has no record
 	Group
+}
+
+// MayUse reports whether a running, scaled application may use a topic of this size with the name of an internal one. Its members
+// subscribe to their repartition topics, and any changelog before those has a partition for each task of an input.
+func (s *Status) MayUse(topic string, partitions int32) bool {
+	if HasRepartitionSuffix(topic) {
+		return slices.Contains(s.Inputs, topic)
+	}
+	return s.App.Changelog(topic) != nil || slices.ContainsFunc(s.App.Inputs, func(in Input) bool { return in.Tasks(s.App.Factor) == partitions })
 }
 
 // Group is the coordinator's knowledge of an application's group, with or without a record.

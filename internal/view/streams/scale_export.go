@@ -164,7 +164,8 @@ func (e *Export) planInput(ctx context.Context, m *Move, in scale.Input, grown b
 			}
 			switch {
 			case !read && !grown:
-				return errors.New("a record is unread: pause the producers, let the application catch up, and stop it")
+				return errors.New("a record is unread: pause the producers, let the application catch up, and stop it. " +
+					"If a release has removed that source, delete the group's offsets of it, and start the application once")
 			case read && r.Offset > begins[p]:
 				return errors.New("a record was read, but an earlier one was not, so it would count twice: use views move --streams")
 			case !grown && misplaced(in.Partitions), !read && misplaced(v.Size()):
