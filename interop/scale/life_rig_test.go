@@ -159,10 +159,10 @@ func (l *life) deploy(parts string) {
 	l.hasTasks(2 * partitions) // as on Kafka, only a group leader of the new release creates its topics
 }
 
-// reset runs Kafka's tool. Later results go to a new topic.
-func (l *life) reset() {
+// resetAt runs Kafka's tool. Later results go to a new topic.
+func (l *life) resetAt(bootstrap string) {
 	l.stopAll()
-	require.Equal(l.T, "0", l.ask("reset", "-", "--bootstrap-server", l.Daemons.Bootstrap(), "--application-id", l.id, "--input-topics", l.Topic))
+	require.Equal(l.T, "0", l.ask("reset", "-", "--bootstrap-server", bootstrap, "--application-id", l.id, "--input-topics", l.Topic))
 	l.newResults()
 }
 

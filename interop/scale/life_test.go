@@ -27,6 +27,10 @@ func TestLife(t *testing.T) {
 		"grown-stateless": (*life).followsAGrowth,
 		"grown-stateful":  (*life).isResetAfterAGrowth,
 		"neighbour":       (*life).hasANeighbour,
+		"grown-quiet":     (*life).followsAGrowthWithQuietTasks,
+		"grown-beside":    (*life).followsAGrowthBesideANeighbour,
+		"optimized":       (*life).addsATableWithoutAChangelog,
+		"reset-at-kafka":  (*life).isResetAtKafka,
 	} {
 		rows[name] = func(t *testing.T, c client) { story(host.life(t, c)) }
 	}
@@ -99,7 +103,7 @@ func (l *life) isReset() {
 	l.begins("count,regroup", regroupFlag)
 	l.write(2)
 	l.gives("regroup", 1, 3)
-	l.reset()
+	l.resetAt(l.Daemons.Bootstrap())
 	l.start("count,regroup")
 	l.gives("regroup", 1, 3)
 	l.hasTasks(2 * partitions)
@@ -142,7 +146,7 @@ func (l *life) isResetAfterAGrowth() {
 		out := l.must("groups", "describe", l.id)
 		return unless(strings.Contains(out, "views move --streams --group "+l.id) && strings.Contains(out, "application-reset.sh"), "%s", out)
 	})
-	l.reset()
+	l.resetAt(l.Daemons.Bootstrap())
 	l.start("regroup")
 	l.gives("regroup", 1, 2)
 	l.hasTasks(2 * (partitions + 1))

@@ -73,7 +73,7 @@ public final class Releases {
       };
       results.mapValues(value -> String.valueOf(value)).selectKey((key, value) -> part + " " + key).to(settings.getProperty("results"));
     }
-    INSTANCES.put(instance, new KafkaStreams(builder.build(), settings));
+    INSTANCES.put(instance, new KafkaStreams(builder.build(settings), settings));
     INSTANCES.get(instance).start();
   }
 
