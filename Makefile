@@ -349,7 +349,7 @@ sim-homes: ## part: simulate hand-overs between Kafka and the daemon: SEED (1), 
 .PHONY: selftest-homes
 selftest-homes: ## part: plant faults in the hand-over
 	$(GO) test -c -vet=off -tags plant -ldflags=-w -o bin/planted/homes ./internal/home
-	@$(call each-plant,$(HOME_PLANTS),{ bin/planted/homes -test.timeout 10m -test.failfast || true; } | grep violation:)
+	@$(call each-plant,$(HOME_PLANTS),{ bin/planted/homes -test.timeout 10m || true; } | grep -m1 violation:)
 
 .PHONY: sim-fence selftest-fence
 sim-fence: ## part: simulate stale, new and restored daemons before a scaled application: SEED (1), STEPS (1000000)
