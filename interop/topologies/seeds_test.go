@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -150,7 +149,8 @@ func (r *run) underLoad(f func()) {
 	defer hurry()
 	writer.Go(func() {
 		for batch := range slices.Chunk(records, len(records)/24) {
-			if !assert.NoError(r.T, r.producer.ProduceSync(r.T.Context(), batch...).FirstErr()) {
+			if err := r.producer.ProduceSync(r.T.Context(), batch...).FirstErr(); err != nil {
+				r.T.Error(err)
 				return
 			}
 			select {
