@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
 // Only the settings of range groups must be the same on all daemons.
@@ -15,17 +17,19 @@ func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	d := newDaemonFlags()
 	cmd := &cobra.Command{}
 	d.register(cmd)
-	compared := map[string]string{}
+	announced := map[string]string{}
 	for _, s := range d.config.GroupSettings() {
-		compared[s.Key] = s.Value
+		announced[s.Key] = s.Value
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		value, ok := compared[f.Name]
-		delete(compared, f.Name)
-		require.Equal(t, strings.HasPrefix(f.Name, "group.keyrange.") && f.Name != "group.keyrange.split.by", ok, f.Name)
+		value, ok := announced[f.Name]
+		delete(announced, f.Name)
+		other := nodes.Node{Settings: []nodes.Setting{{Key: f.Name, Value: "other"}}}
+		refused := nodes.Differences(&nodes.Node{Settings: d.config.GroupSettings()}, &other) != ""
+		require.Equal(t, strings.HasPrefix(f.Name, "group.keyrange.") && f.Name != "group.keyrange.split.by", refused, f.Name)
 		if ok {
 			require.Equal(t, f.DefValue, value, f.Name)
 		}
 	})
-	require.Empty(t, compared)
+	require.Empty(t, announced)
 }
