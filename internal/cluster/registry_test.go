@@ -90,7 +90,7 @@ func (l *log) Load(uint64, func() ([]byte, []byte, bool, error)) error { return 
 func node(id uint64) nodes.Node {
 	return nodes.Node{
 		ID: id, Host: "h", Bootstrap: uint16(1000 * id), FirstPort: uint16(1000*id + 1), LastPort: uint16(1000*id + 99),
-		Settings: []nodes.Setting{{Key: "group.keyrange.max.owners", Value: "5"}},
+		Settings: []nodes.Setting{{Key: "group.keyrange.max.steps", Value: "5"}},
 	}
 }
 
@@ -237,7 +237,7 @@ func TestDifferentSettingsAreRefused(t *testing.T) {
 		})
 		announce := func(id, run uint64, size string) error {
 			n := node(id)
-			n.Run, n.Settings = run, []nodes.Setting{{Key: "group.keyrange.max.owners", Value: size}}
+			n.Run, n.Settings = run, []nodes.Setting{{Key: "group.keyrange.max.steps", Value: size}}
 			runs[id] = n
 			return r.Announce(t.Context(), n)
 		}
@@ -245,7 +245,7 @@ func TestDifferentSettingsAreRefused(t *testing.T) {
 		require.NoError(t, announce(2, 21, "5"))
 		err := announce(3, 31, "6")
 		require.ErrorIs(t, err, ErrRefused)
-		require.ErrorContains(t, err, "group.keyrange.max.owners is 6 on node 3 and 5 on node 1")
+		require.ErrorContains(t, err, "group.keyrange.max.steps is 6 on node 3 and 5 on node 1")
 		im, _ := r.Image()
 		require.Len(t, im.Nodes, 2)
 
