@@ -15,14 +15,32 @@ import (
 type idlePart struct {
 	fetch  *Fetch
 	bucket int32
-	ranges []keyrange.Range
+	single bool
+	one    [1]keyrange.Range // if single; a lane needs no allocation
+	many   []keyrange.Range  // otherwise
+}
+
+// newIdlePart copies the ranges: a read may still look at them while the connection's next fetch reuses their memory.
+func newIdlePart(f *Fetch, bucket int32, ranges []keyrange.Range) idlePart {
+	if len(ranges) == 1 {
+		return idlePart{fetch: f, bucket: bucket, single: true, one: [1]keyrange.Range(ranges)}
+	}
+	return idlePart{fetch: f, bucket: bucket, many: slices.Clone(ranges)}
+}
+
+// ranges returns nil for a part that is not filtered.
+func (w *idlePart) ranges() []keyrange.Range {
+	if w.single {
+		return w.one[:]
+	}
+	return w.many
 }
 
 // hasRecords reports whether chunks may have records for a waiting part.
 func (w *idlePart) hasRecords(chunks []*chunk) bool {
 	return slices.ContainsFunc(chunks, func(c *chunk) bool {
-		if w.ranges != nil && len(c.segments) > 0 {
-			return c.segments[0].index.Select(w.ranges, 0, 0, true).Size > 0
+		if w.ranges() != nil && len(c.segments) > 0 {
+			return c.segments[0].index.Select(w.ranges(), 0, 0, true).Size > 0
 		}
 		_, found := slices.BinarySearchFunc(c.runs, w.bucket, func(r split.Run, bucket int32) int { return cmp.Compare(r.Bucket, bucket) })
 		return found

@@ -203,7 +203,7 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 		if offset > l.bounds.high {
 			return p.verify(&r.task, f.signal) // only the leader knows whether that is out of range
 		}
-		return r.awaitRecords(p, idlePart{f, bucket, p.Ranges})
+		return r.awaitRecords(p, newIdlePart(f, bucket, p.Ranges))
 	}
 	// Each read brings at least one batch, and those of all parts may be more than the cache holds. The first parts go first.
 	_, takes := l.plan(anyOffsets)
