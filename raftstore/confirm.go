@@ -95,7 +95,7 @@ func (c *confirmer) round() error {
 		return nil
 	}
 	begun, term := time.Now(), c.raft.CurrentTerm()
-	if c.raft.VerifyLeader().Error() != nil {
+	if awaitFuture(c.raft.VerifyLeader(), c.stop) != nil {
 		return ErrNotLeader
 	}
 	var late <-chan time.Time

@@ -290,7 +290,7 @@ func (s *Store) correctAddress() {
 		}
 		defer s.changing.Store(false)
 		s.log.Info("updating this node's address in the Raft configuration", zap.String("from", m.Addr), zap.String("to", own))
-		if err := s.raft.AddVoter(serverID(m.ID), raft.ServerAddress(own), 0, s.cfg.ProposeTimeout).Error(); err != nil {
+		if err := awaitFuture(s.raft.AddVoter(serverID(m.ID), raft.ServerAddress(own), 0, s.cfg.ProposeTimeout), s.stop); err != nil {
 			s.log.Warn("cannot update this node's address in the Raft configuration", zap.Error(err))
 		}
 	})
