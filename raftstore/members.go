@@ -41,7 +41,8 @@ func (s *Store) Members() []Member {
 			m.Alive, m.Silent, m.LastIndex = true, 0, s.raft.LastIndex()
 		} else if s.clusterTransport != nil {
 			if p, ok := s.clusterTransport.progressOf(m.ID); ok {
-				m.Silent, m.LastIndex = now.Sub(p.contactAt), p.lastIndex
+				m.Silent = max(now.Sub(p.contactAt), 0) // a response may have come since now
+				m.LastIndex = p.lastIndex
 				m.Alive = m.Silent < s.cfg.HeartbeatTimeout
 			}
 		}

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -126,5 +127,26 @@ func TestSilenceIsThatOfThisLeader(t *testing.T) {
 		m, ok := find(leader.s.Members(), gone.cfg.NodeID)
 		require.True(t, ok)
 		require.EqualValues(t, -1, m.Silent)
+	})
+}
+
+// TestAResponseDuringMembersIsNoSilence: a negative silence would count a healthy node as gone, and move its clients.
+func TestAResponseDuringMembersIsNoSilence(t *testing.T) {
+	t.Parallel()
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.start(c.nodes...)
+		c.do("a=1")
+		c.converge()
+		leader, other, _ := c.split()
+		synctest.Wait()
+		transport := leader.s.clusterTransport
+		transport.mu.Lock()
+		p := transport.others[other.cfg.NodeID]
+		p.contactAt = time.Now().Add(time.Millisecond)
+		transport.others[other.cfg.NodeID] = p
+		transport.mu.Unlock()
+		m, _ := find(leader.s.Members(), other.cfg.NodeID)
+		require.Zero(t, m.Silent)
 	})
 }
