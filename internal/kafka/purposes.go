@@ -11,7 +11,7 @@ import (
 // of a connection one after another, so each would also wait for all of the daemon's background work.
 const slowResponse = 500 * time.Millisecond
 
-// Purpose is a kind of request that clients wait for.
+// Purpose is a kind of request that clients wait for, or that they must not wait behind.
 type Purpose int
 
 // The purposes.
@@ -22,6 +22,7 @@ const (
 	ForHandOvers    // a step of a guard member's join, during which members pause
 	ForDescriptions // of Kafka's groups, which each step of a hand-over needs
 	ForClients      // any other request that serves one of a client
+	ForMirror       // commits, each of which holds its connection until Kafka has replicated it
 	purposes
 )
 
@@ -32,9 +33,9 @@ type spareClients struct {
 	closed    bool
 }
 
-// ClientFor returns [Directory.Client], or while a broker is slow a client for one purpose alone.
+// ClientFor returns [Directory.Client], or while a broker is slow a client for one purpose alone. The mirror always has its own.
 func (d *Directory) ClientFor(p Purpose) *kgo.Client {
-	if d.Patience(0) < patienceFactor*slowResponse {
+	if p != ForMirror && d.Patience(0) < patienceFactor*slowResponse {
 		return d.client
 	}
 	s := &d.spares
@@ -61,6 +62,17 @@ func (d *Directory) NewClusterClient(opts ...kgo.Opt) (*kgo.Client, error) {
 		seeds = append(seeds, table.Broker(id).Addr)
 	}
 	return newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.clientLog, append(opts, d.times.clientOptions()...)...)
+}
+
+// refreshBrokers has the clients fetch the brokers' addresses, which they would do only every five minutes.
+func (s *spareClients) refreshBrokers() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, client := range s.byPurpose {
+		if client != nil {
+			client.ForceMetadataRefresh()
+		}
+	}
 }
 
 func (s *spareClients) close() {

@@ -173,6 +173,7 @@ func (d *Directory) apply(resp *kmsg.MetadataResponse) (changed bool, err error)
 		return false, nil
 	}
 	d.replace(table)
+	d.spares.refreshBrokers()
 	d.logChanges(old, table)
 	return true, nil
 }

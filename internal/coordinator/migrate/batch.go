@@ -128,7 +128,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
 	began := m.cfg.Clock.Now()
-	onKafka := m.reading(m.client, true).read(ctx, names)
+	onKafka := m.reading(m.client(), true).read(ctx, names)
 	for _, j := range jobs {
 		g := onKafka[j.Name]
 		switch {
@@ -200,13 +200,13 @@ func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *im
 
 func (m *Mirror) write(ctx context.Context, j *job) (err error) {
 	if j.commit != nil {
-		err = m.client.CommitAs(ctx, j.Name, j.sender, j.commit)
+		err = m.client().CommitAs(ctx, j.Name, j.sender, j.commit)
 	}
 	if err == nil && j.remove != nil {
-		err = m.client.deleteOffsets(ctx, j.Name, j.remove)
+		err = m.client().deleteOffsets(ctx, j.Name, j.remove)
 	}
 	if err == nil && j.removeGroup {
-		err = m.client.deleteGroup(ctx, j.Name)
+		err = m.client().deleteGroup(ctx, j.Name)
 	}
 	if err == nil && j.after != nil {
 		m.metrics.writes.Inc()

@@ -52,7 +52,6 @@ type Config struct {
 // Bridge is the daemon's access to Kafka's own groups. It implements [coordinator.Adopter].
 type Bridge struct {
 	cfg        Config
-	client     Client
 	metrics    metrics
 	warnings   *zap.Logger       // sampled, since clients and the mirror retry without end
 	loop       *coordinator.Loop // set by [Bridge.Mirror], before the first request
@@ -69,7 +68,7 @@ func New(cfg Config) *Bridge {
 		return zapcore.NewSamplerWithOptions(c, time.Minute, linesPerMinute, 0)
 	})
 	b := &Bridge{
-		cfg: cfg, client: Client{cfg.Directory.Client()}, metrics: newMetrics(cfg.Metrics), warnings: cfg.Logger.WithOptions(sampled), pace: newPace(),
+		cfg: cfg, metrics: newMetrics(cfg.Metrics), warnings: cfg.Logger.WithOptions(sampled), pace: newPace(),
 	}
 	b.bothSides.Store(new(map[string]bool))
 	return b
@@ -77,6 +76,8 @@ func New(cfg Config) *Bridge {
 
 // Enabled implements [coordinator.Adopter].
 func (b *Bridge) Enabled() bool { return b.cfg.Adopts() }
+
+func (b *Bridge) client() Client { return Client{b.cfg.Directory.ClientFor(kafka.ForMirror)} }
 
 // reading returns a reader to which the guard member of another installation is a member.
 func (b *Bridge) reading(client Client, stable bool) reading {

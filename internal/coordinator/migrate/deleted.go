@@ -89,7 +89,7 @@ func (b *Bridge) kafkaLacks(ctx context.Context, broker int32, group string, top
 		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
 		req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	fetched, found := pipeline(ctx, b.client.Broker(int(broker)), fetchByName{req})[0], make(Offsets)
+	fetched, found := pipeline(ctx, b.client().Broker(int(broker)), fetchByName{req})[0], make(Offsets)
 	err := cmp.Or(fetched.err, errGroupOmitted)
 	if g := offsetsByGroup(fetched, group)[group]; g != nil {
 		err = found.add(g)

@@ -153,10 +153,10 @@ func (j *job) syncError() error {
 // StableOffsets returns the offsets of Kafka's group, or UNSTABLE_OFFSET_COMMIT while an open transaction holds one. topics are those of
 // the members, in which the group may have no offset yet. The mirror's own outdated offsets are left out.
 func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []string) ([]image.OffsetTopic, error) {
-	if err := b.client.Stable(ctx, group, topics...); err != nil {
+	if err := b.client().Stable(ctx, group, topics...); err != nil {
 		return nil, err
 	}
-	g := b.client.Read(ctx, group)[group]
+	g := b.client().Read(ctx, group)[group]
 	if g.Err != nil {
 		return nil, g.Err
 	}

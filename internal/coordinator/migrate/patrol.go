@@ -75,7 +75,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 	}
 	limited, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
-	onKafka := b.reading(b.client, false).read(limited, names)
+	onKafka := b.reading(b.client(), false).read(limited, names)
 	after, err := b.loop.Standings(names)
 	if err != nil {
 		return nil

@@ -32,7 +32,7 @@ func (b *Bridge) retentionAt(ctx context.Context, broker int32) (retention time.
 	if now := b.cfg.Clock.Now(); now.Sub(r.asked) >= retentionMaxAge && broker != noBroker {
 		ctx, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafka.RequestTimeout))
 		defer cancel()
-		value, err := b.client.retention(ctx, broker)
+		value, err := b.client().retention(ctx, broker)
 		if err != nil {
 			return minRetention, false
 		}

@@ -22,7 +22,7 @@ func (m *Mirror) Return(ctx context.Context, group string) error {
 	if err != nil {
 		return err
 	}
-	onKafka := m.reading(m.client, true).read(ctx, []string{group})[group]
+	onKafka := m.reading(m.client(), true).read(ctx, []string{group})[group]
 	if onKafka.Err != nil {
 		return onKafka.Err
 	}
@@ -31,11 +31,11 @@ func (m *Mirror) Return(ctx context.Context, group string) error {
 	switch sender, held := m.guardOf(group); {
 	case len(lacking) == 0:
 	case held:
-		err = m.client.CommitAs(ctx, group, sender, lacking)
+		err = m.client().CommitAs(ctx, group, sender, lacking)
 	case onKafka.HasMembers:
 		err = ErrBehind
 	default:
-		err = m.client.Commit(ctx, group, lacking)
+		err = m.client().Commit(ctx, group, lacking)
 	}
 	if err != nil {
 		return err

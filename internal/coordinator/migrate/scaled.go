@@ -81,7 +81,7 @@ func (l *look) takeReset(ctx context.Context, g coordinator.Standing, app *scale
 	if !mayBeExported(app, onKafka) {
 		limited, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kafka.RequestTimeout))
 		defer cancel()
-		if err := l.client.deleteOffsets(limited, g.Name, reset.Sorted()); err != nil {
+		if err := l.client().deleteOffsets(limited, g.Name, reset.Sorted()); err != nil {
 			l.warnings.Warn("cannot delete the offsets of a reset on Kafka: run the next reset at the daemon's address", group, zap.Error(err))
 		} else {
 			for p := range reset {
