@@ -87,6 +87,7 @@ type Directory struct {
 	client  *kgo.Client
 	times   responseTimes
 	spares  spareClients
+	commits *Connections
 	table   atomic.Pointer[Table]
 	tableMu sync.Mutex    // held while the table is replaced
 	kick    chan struct{} // capacity 1: a refresh is wanted soon
@@ -138,6 +139,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 		return nil, err
 	}
 	d.client = client
+	d.commits = d.NewConnections()
 	d.shutdown, d.cancel = context.WithCancel(context.Background())
 	d.table.Store(&Table{ports: cfg.Ports})
 	d.topics.init(d)
@@ -177,6 +179,7 @@ func (d *Directory) Close() {
 	}
 	d.offsets.close()
 	d.topics.close()
+	d.commits.Close()
 	d.client.Close()
 	d.spares.close()
 	d.times.close()

@@ -1,10 +1,13 @@
 package kafka
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // slowResponse is the response time from which requests that clients wait for get connections of their own. A broker serves the requests
@@ -19,8 +22,7 @@ const (
 	forTopics Purpose = iota
 	ForACLs
 	ForGroups       // the look at Kafka's group before a group starts
-	ForHandOvers    // a step of a guard member's join, during which members pause
-	ForDescriptions // of Kafka's groups, which each step of a hand-over needs
+	ForCoordinators // their lookup, which a guard member needs first
 	ForClients      // any other request that serves one of a client
 	ForMirror       // commits, each of which holds its connection until Kafka has replicated it
 	purposes
@@ -61,7 +63,18 @@ func (d *Directory) NewClusterClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	for _, id := range table.IDs() { // the configured seeds may be gone by now
 		seeds = append(seeds, table.Broker(id).Addr)
 	}
-	return newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.clientLog, append(opts, d.times.clientOptions()...)...)
+	return newClient(append(seeds, d.cfg.Seeds...), d.cfg.Security, d.clientLog, slices.Concat(d.shortHandshake(), opts, d.times.clientOptions())...)
+}
+
+// shortHandshake saves a new client the round trip in which a broker refuses its latest version of ApiVersions.
+func (d *Directory) shortHandshake() []kgo.Opt {
+	known := d.MaxVersion(int16(kmsg.ApiVersions), -1)
+	if known <= 0 || known >= kmsg.ApiVersions.Request().MaxVersion() {
+		return nil
+	}
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.ApiVersions), known)
+	return []kgo.Opt{kgo.MaxVersions(versions)}
 }
 
 // refreshBrokers has the clients fetch the brokers' addresses, which they would do only every five minutes.

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
@@ -46,7 +48,7 @@ func (d *Directory) RefreshTopicSoon(name string) {
 
 // NewClient returns another client with the daemon's own login, whose only seed is addr. The caller closes it.
 func (d *Directory) NewClient(addr string, opts ...kgo.Opt) (*kgo.Client, error) {
-	return newClient([]string{addr}, d.cfg.Security, d.clientLog, append(opts, d.times.clientOptions()...)...)
+	return newClient([]string{addr}, d.cfg.Security, d.clientLog, slices.Concat(d.shortHandshake(), opts, d.times.clientOptions())...)
 }
 
 // User describes the daemon's own user for a log line.

@@ -3,9 +3,7 @@ package guardmember
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -72,10 +70,7 @@ func (s *session) withConnection(ctx context.Context, f func(kmsg.Requestor) err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if err := s.findCoordinator(ctx); err != nil {
-		return err
-	}
-	client, err := s.newClient(ClientID)
+	client, err := s.newClient(ctx, ClientID)
 	if err != nil {
 		return err
 	}
@@ -83,14 +78,17 @@ func (s *session) withConnection(ctx context.Context, f func(kmsg.Requestor) err
 	return f(client.SeedBrokers()[0])
 }
 
-func (s *session) newClient(clientID string) (*kgo.Client, error) {
-	addr := net.JoinHostPort(s.coordinator.Host, strconv.Itoa(int(s.coordinator.Port)))
+func (s *session) newClient(ctx context.Context, clientID string) (*kgo.Client, error) {
+	addr, err := s.pool.describer.coordinator(ctx, s.group)
+	if err != nil {
+		return nil, err
+	}
 	return s.pool.cfg.Directory.NewClient(addr, kgo.ClientID(clientID))
 }
 
 // requestID sends the first JoinGroup, whose client id begins the member id.
 func (s *session) requestID(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
-	client, err := s.newClient(s.pool.owner(s.group).idPrefix())
+	client, err := s.newClient(ctx, s.pool.owner(s.group).idPrefix())
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // A classic guard member would do for any group only where the brokers' group.consumer.migration.policy allows upgrades.
@@ -58,7 +57,12 @@ func (s *session) readTimeout(ctx context.Context) {
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: s.group, ConfigNames: []string{name}},
 	}}
 	timeout := DefaultSession
-	if resp, err := req.RequestWith(ctx, s.pool.cfg.Directory.ClientFor(kafka.ForHandOvers)); err == nil && len(resp.Resources) == 1 {
+	var resp *kmsg.DescribeConfigsResponse
+	err := s.pool.describer.atCoordinator(ctx, s.group, func(addr string) (err error) {
+		resp, err = req.RequestWith(ctx, s.pool.heartbeats.To(addr)) // the first heartbeat then finds its connection open
+		return err
+	})
+	if err == nil && len(resp.Resources) == 1 {
 		for _, c := range resp.Resources[0].Configs {
 			if c.Name != name || c.Value == nil {
 				continue
@@ -99,7 +103,7 @@ func (s *session) beatConsumer(ctx context.Context) error {
 
 // readGroup takes the member epoch and any newcomer from Kafka's description.
 func (s *session) readGroup(ctx context.Context) error {
-	g, err := s.pool.Describe(ctx, s.group)
+	g, err := s.pool.describe(ctx, s.group, true)
 	if err != nil {
 		return err
 	}

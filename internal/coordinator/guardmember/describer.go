@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -18,66 +17,54 @@ const (
 	describeTimeout = 5 * time.Second
 )
 
-// describer merges the descriptions of groups into one request at a time for each coordinator. A broker serves a connection's requests in
-// turn, so the polls of many hand-overs would hold up all other steps. It is safe for concurrent use.
-type describer struct {
-	directory *kafka.Directory
+// gatherShare is the part of [kafka.Directory.Patience] for which a request waits for further groups. Those that just miss it would lose
+// a whole round trip.
+const gatherShare = 100
 
-	mu           sync.Mutex
-	coordinators map[string]int32         // by group, as of its last description; a slow broker then delays only its own groups
-	queues       map[queueKey][]*describe // an entry exists while a goroutine serves it
+// describer merges the lookups of coordinators into one request at a time, and likewise the descriptions of groups for each coordinator.
+// It is safe for concurrent use.
+type describer struct {
+	directory    *kafka.Directory
+	connections  *kafka.Connections
+	coordinators sync.Map // addresses, by group
+
+	mu     sync.Mutex
+	queues map[queueKey][]*describe // an entry exists while a goroutine serves it
 }
 
 type queueKey struct {
-	api    kmsg.Key
-	broker int32 // -1: not known
+	api  kmsg.Key // FindCoordinator, DescribeGroups or ConsumerGroupDescribe
+	addr string   // empty for FindCoordinator
 }
 
 // describe is one merged request.
 type describe struct {
 	groups []string // distinct; fixed once it has left its queue
 	done   chan struct{}
-	shards []kgo.ResponseShard // valid after done
+
+	// Valid after done:
+	resp kmsg.Response
+	err  error
 }
 
-func newDescriber(d *kafka.Directory) *describer {
-	return &describer{directory: d, coordinators: make(map[string]int32), queues: make(map[queueKey][]*describe)}
+func newDescriber(d *kafka.Directory, connections *kafka.Connections) *describer {
+	return &describer{directory: d, connections: connections, queues: make(map[queueKey][]*describe)}
 }
 
-// request returns the response to a DescribeGroups or ConsumerGroupDescribe that was sent after the call. It is shared, and may have
-// other groups too.
-func (d *describer) request(ctx context.Context, api kmsg.Key, group string) (kmsg.Response, error) {
-	merged := d.enqueue(api, group)
+// request returns the response to a request that was sent after the call. It is shared, and may have other groups too.
+func (d *describer) request(ctx context.Context, key queueKey, group string) (kmsg.Response, error) {
+	merged := d.enqueue(key, group)
 	select {
 	case <-merged.done:
+		return merged.resp, merged.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	for _, shard := range merged.shards {
-		if slices.Contains(*groupsOf(shard.Req), group) {
-			d.mu.Lock()
-			d.coordinators[group] = shard.Meta.NodeID
-			d.mu.Unlock()
-			return shard.Resp, shard.Err
-		}
-	}
-	return nil, errGroupOmitted
 }
 
-func groupsOf(req kmsg.Request) *[]string {
-	if classic, ok := req.(*kmsg.DescribeGroupsRequest); ok {
-		return &classic.Groups
-	}
-	return &req.(*kmsg.ConsumerGroupDescribeRequest).Groups
-}
-
-func (d *describer) enqueue(api kmsg.Key, group string) *describe {
+func (d *describer) enqueue(key queueKey, group string) *describe {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := queueKey{api, -1}
-	if broker, known := d.coordinators[group]; known {
-		key.broker = broker
-	}
 	queue, served := d.queues[key]
 	if !served {
 		go d.serve(key)
@@ -96,14 +83,23 @@ func (d *describer) enqueue(api kmsg.Key, group string) *describe {
 
 // serve ends when its queue is empty.
 func (d *describer) serve(key queueKey) {
+	time.Sleep(d.directory.Patience(0) / gatherShare)
 	for merged := d.dequeue(key); merged != nil; merged = d.dequeue(key) {
-		req := key.api.Request()
-		*groupsOf(req) = merged.groups
-		ctx, cancel := context.WithTimeout(context.Background(), d.directory.Patience(describeTimeout))
-		merged.shards = d.directory.ClientFor(kafka.ForDescriptions).RequestSharded(ctx, req)
-		cancel()
+		merged.resp, merged.err = d.send(key, merged.groups)
 		close(merged.done)
 	}
+}
+
+func (d *describer) send(key queueKey, groups []string) (kmsg.Response, error) {
+	ctx, cancel := d.directory.WithPatience(context.Background(), describeTimeout, 1)
+	defer cancel()
+	if key.api == kmsg.FindCoordinator {
+		return d.directory.ClientFor(kafka.ForCoordinators).Request(ctx, &kmsg.FindCoordinatorRequest{CoordinatorKeys: groups})
+	}
+	if key.api == kmsg.DescribeGroups {
+		return d.connections.To(key.addr).Request(ctx, &kmsg.DescribeGroupsRequest{Groups: groups})
+	}
+	return d.connections.To(key.addr).Request(ctx, &kmsg.ConsumerGroupDescribeRequest{Groups: groups})
 }
 
 func (d *describer) dequeue(key queueKey) *describe {
@@ -116,10 +112,4 @@ func (d *describer) dequeue(key queueKey) *describe {
 	}
 	d.queues[key] = queue[1:]
 	return queue[0]
-}
-
-func (d *describer) forget(group string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.coordinators, group)
 }

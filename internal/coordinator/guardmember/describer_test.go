@@ -28,16 +28,18 @@ func TestDescriptionsThatWaitShareTheNextRequest(t *testing.T) {
 		return nil, nil, false
 	})
 
-	d := newDescriber(directory)
-	sent := d.enqueue(kmsg.DescribeGroups, "0")
+	connections := directory.NewConnections()
+	defer connections.Close()
+	d, key := newDescriber(directory, connections), queueKey{kmsg.DescribeGroups, cluster.ListenAddrs()[0]}
+	sent := d.enqueue(key, "0")
 	<-arrived
-	next := d.enqueue(kmsg.DescribeGroups, "0")
+	next := d.enqueue(key, "0")
 	for i := range maxDescribed + 1 {
-		d.enqueue(kmsg.DescribeGroups, fmt.Sprint(i))
+		d.enqueue(key, fmt.Sprint(i))
 	}
 	close(release)
 	require.NotSame(t, sent, next, "the response to an earlier request may be outdated")
 	<-next.done
-	require.NoError(t, next.shards[0].Err)
-	require.Len(t, next.shards[0].Resp.(*kmsg.DescribeGroupsResponse).Groups, maxDescribed)
+	require.NoError(t, next.err)
+	require.Len(t, next.resp.(*kmsg.DescribeGroupsResponse).Groups, maxDescribed)
 }

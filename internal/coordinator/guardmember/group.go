@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // Group is a classic group or a consumer group on Kafka.
@@ -51,14 +50,17 @@ var errGroupOmitted = errors.New("the coordinator's response omits the group")
 
 // Describe reads a group from Kafka.
 func (p *Pool) Describe(ctx context.Context, group string) (Group, error) {
-	g, err := p.describeClassic(ctx, group)
-	// Kafka reports a consumer group as dead; dev's fake Kafka gives its state, without members.
-	if err == nil && len(g.Members) == 0 && g.State != "Empty" && !p.classicOnly() {
-		g, err = p.describeConsumer(ctx, group)
-		if err == nil && g.State == stateDead { // it may have become classic in between
-			g, err = p.describeClassic(ctx, group)
-		}
-	}
+	s := p.session(group)
+	return p.describe(ctx, group, s != nil && s.consumer)
+}
+
+// describe saves a round trip if the group is rightly expected to be a consumer group.
+func (p *Pool) describe(ctx context.Context, group string, expectConsumer bool) (Group, error) {
+	var g Group
+	err := p.describer.atCoordinator(ctx, group, func(addr string) (err error) {
+		g, err = p.describeAt(ctx, addr, group, expectConsumer)
+		return err
+	})
 	if err != nil {
 		return Group{}, fmt.Errorf("cannot describe Kafka's group: %w", err)
 	}
@@ -68,14 +70,31 @@ func (p *Pool) Describe(ctx context.Context, group string) (Group, error) {
 	return g, nil
 }
 
+func (p *Pool) describeAt(ctx context.Context, addr, group string, expectConsumer bool) (Group, error) {
+	if expectConsumer && !p.classicOnly() {
+		if g, err := p.describeConsumer(ctx, addr, group); err == nil && g.State != stateDead {
+			return g, nil
+		}
+	}
+	g, err := p.describeClassic(ctx, addr, group)
+	// Kafka reports a consumer group as dead; dev's fake Kafka gives its state, without members.
+	if err == nil && len(g.Members) == 0 && g.State != "Empty" && !p.classicOnly() {
+		g, err = p.describeConsumer(ctx, addr, group)
+		if err == nil && g.State == stateDead { // it may have become classic in between
+			g, err = p.describeClassic(ctx, addr, group)
+		}
+	}
+	return g, err
+}
+
 // classicOnly reports whether the brokers are known to be older than Kafka 4.0.
 func (p *Pool) classicOnly() bool {
 	d := p.cfg.Directory
 	return d.Versions(-1) != nil && d.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), -1) < 1
 }
 
-func (p *Pool) describeClassic(ctx context.Context, group string) (Group, error) {
-	msg, err := p.describer.request(ctx, kmsg.DescribeGroups, group)
+func (p *Pool) describeClassic(ctx context.Context, addr, group string) (Group, error) {
+	msg, err := p.describer.request(ctx, queueKey{kmsg.DescribeGroups, addr}, group)
 	if err != nil {
 		return Group{}, err
 	}
@@ -102,9 +121,9 @@ func (p *Pool) describeClassic(ctx context.Context, group string) (Group, error)
 	return g, kerr.ErrorForCode(d.ErrorCode)
 }
 
-func (p *Pool) describeConsumer(ctx context.Context, group string) (Group, error) {
+func (p *Pool) describeConsumer(ctx context.Context, addr, group string) (Group, error) {
 	const classicMember = 0
-	msg, err := p.describer.request(ctx, kmsg.ConsumerGroupDescribe, group)
+	msg, err := p.describer.request(ctx, queueKey{kmsg.ConsumerGroupDescribe, addr}, group)
 	if err != nil {
 		return Group{}, err
 	}
@@ -121,7 +140,9 @@ func (p *Pool) describeConsumer(ctx context.Context, group string) (Group, error
 	for _, m := range d.Members {
 		topics, assigned := slices.Clone(m.SubscribedTopics), make(assignment)
 		for _, t := range m.Assignment.TopicPartitions {
-			topics = append(topics, t.Topic)
+			if t.Topic != "" { // dev's fake Kafka gives only the id
+				topics = append(topics, t.Topic)
+			}
 			assigned[t.TopicID] = len(t.Partitions)
 		}
 		g.Members = append(g.Members, Member{
@@ -145,13 +166,20 @@ func (p *Pool) remove(ctx context.Context, group string, members []Member) error
 	if len(members) == 0 {
 		return nil
 	}
+	if err := p.describer.atCoordinator(ctx, group, func(addr string) error { return p.removeAt(ctx, addr, group, members) }); err != nil {
+		return fmt.Errorf("cannot remove members from Kafka's group: %w", err)
+	}
+	return nil
+}
+
+func (p *Pool) removeAt(ctx context.Context, addr, group string, members []Member) error {
 	req := kmsg.LeaveGroupRequest{Group: group}
 	for _, m := range members {
 		req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.ID, InstanceID: m.Instance, Reason: new("coordinatord hands the group over")})
 	}
-	resp, err := req.RequestWith(ctx, p.cfg.Directory.ClientFor(kafka.ForHandOvers))
+	resp, err := req.RequestWith(ctx, p.steps.To(addr))
 	if err != nil {
-		return fmt.Errorf("cannot remove members from Kafka's group: %w", err)
+		return err
 	}
 	codes := []int16{resp.ErrorCode}
 	for _, m := range resp.Members {
@@ -159,7 +187,7 @@ func (p *Pool) remove(ctx context.Context, group string, members []Member) error
 	}
 	for _, code := range codes {
 		if code != 0 && code != kerr.UnknownMemberID.Code && code != kerr.FencedInstanceID.Code {
-			return fmt.Errorf("cannot remove members from Kafka's group: %w", kerr.ErrorForCode(code))
+			return kerr.ErrorForCode(code)
 		}
 	}
 	return nil

@@ -56,13 +56,14 @@ type Status struct {
 	Until     time.Time // the lease: the session cannot expire earlier
 }
 
-// Pool runs the guard members of one daemon. Their heartbeats share one connection to each broker. It is safe for concurrent use, but
-// Join, Resume and Leave of one group must not overlap.
+// Pool runs the guard members of one daemon. Their heartbeats share one connection to each fast broker. It is safe for concurrent use,
+// but Join, Resume and Leave of one group must not overlap.
 type Pool struct {
-	cfg       Config
-	client    *kgo.Client
-	describer *describer
-	joins     chan struct{} // a semaphore
+	cfg        Config
+	heartbeats *kafka.Connections
+	steps      *kafka.Connections // for descriptions and removals, during which members pause
+	describer  *describer
+	joins      chan struct{} // a semaphore
 
 	mu       sync.Mutex
 	sessions map[string]*session // nil: the pool is closed
@@ -70,12 +71,10 @@ type Pool struct {
 
 // New returns a pool that has dialed nothing yet. The caller closes it.
 func New(cfg Config) (*Pool, error) {
-	client, err := cfg.Directory.NewClusterClient(kgo.ClientID(ClientID))
-	if err != nil {
-		return nil, err
-	}
+	steps := cfg.Directory.NewConnections()
 	return &Pool{
-		cfg: cfg, client: client, describer: newDescriber(cfg.Directory), joins: make(chan struct{}, maxJoins), sessions: make(map[string]*session),
+		cfg: cfg, heartbeats: cfg.Directory.NewConnections(kgo.ClientID(ClientID)), steps: steps, describer: newDescriber(cfg.Directory, steps),
+		joins: make(chan struct{}, maxJoins), sessions: make(map[string]*session),
 	}, nil
 }
 
@@ -88,14 +87,15 @@ func (p *Pool) Close() {
 	for _, s := range sessions {
 		s.stop()
 	}
-	p.client.Close()
+	p.heartbeats.Close()
+	p.steps.Close()
 }
 
 // Join replaces the given members of Kafka's group, and any earlier guard member, by a new guard member. Without an error that is alone
 // and holds all partitions. After an error, such as [ErrNotAlone], the members may have been removed, and only [Pool.Leave] makes sure
 // that no guard member is left.
 func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []string) error {
-	p.Forget(group)
+	p.stop(group)
 	s, g, err := p.prepare(ctx, group, spec)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []strin
 
 // Resume continues the session of the guard member that Kafka's group has, or returns [ErrLost]. A newcomer stays without partitions.
 func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
-	p.Forget(group)
+	p.stop(group)
 	s, g, err := p.prepare(ctx, group, spec)
 	if err != nil {
 		return err
@@ -136,6 +136,7 @@ func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	m := g.Members[i]
 	s.MemberID, s.Generation = m.ID, m.epoch
 	s.consumer, s.assigned = m.consumer, m.assigned
+	s.checkedEpoch = m.epoch
 	s.Contested = len(g.Members) > 1
 	s.mustRejoin = !g.Consumer // DescribeGroups does not tell the generation
 	if s.consumer {
@@ -196,6 +197,11 @@ func (p *Pool) Update(group string, spec Spec) {
 
 // Forget stops the heartbeats of a guard member, which stays in Kafka's group until it is resumed or expires.
 func (p *Pool) Forget(group string) {
+	p.stop(group)
+	p.describer.forget(group)
+}
+
+func (p *Pool) stop(group string) {
 	p.mu.Lock()
 	s := p.sessions[group]
 	delete(p.sessions, group)
@@ -203,12 +209,11 @@ func (p *Pool) Forget(group string) {
 	if s != nil {
 		s.stop()
 	}
-	p.describer.forget(group)
 }
 
 // Leave removes the guard member from Kafka's group, also one of an earlier leader. It may be repeated.
 func (p *Pool) Leave(ctx context.Context, group string) error {
-	p.Forget(group)
+	p.stop(group)
 	g, err := p.Describe(ctx, group)
 	if err != nil {
 		return err

@@ -40,14 +40,13 @@ type session struct {
 	spec      atomic.Pointer[Spec]
 	published atomic.Pointer[state]
 	stop      func() // waits for the goroutine
+	consumer  bool   // fixed at start
 
 	// After start only its goroutine uses the fields below.
 	state
-	consumer    bool
-	timeout     time.Duration
-	coordinator *kmsg.FindCoordinatorResponse // nil: to be looked up
-	topics      []topic                       // by name
-	topicsAt    time.Time
+	timeout  time.Duration
+	topics   []topic // by name
+	topicsAt time.Time
 
 	// Of a classic member:
 	assignors  []string // by preference
@@ -77,11 +76,14 @@ func numbersBelow(n int32) []int32 {
 // prepare returns a session without a member, and Kafka's group. The spec is widened by that group's topics and assignor: the daemon's
 // group may have no members yet.
 func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, Group, error) {
-	g, err := p.Describe(ctx, group)
-	if err != nil {
+	s := &session{pool: p, group: group, timeout: cmp.Or(spec.Session, DefaultSession)}
+	s.spec.Store(new(spec))
+	lookedUp := make(chan error, 1)
+	go func() { lookedUp <- s.followSpec(ctx) }() // Kafka's group seldom has further topics
+	g, err := p.describe(ctx, group, spec.Consumer)
+	if err = cmp.Or(err, <-lookedUp); err != nil {
 		return nil, g, err
 	}
-	s := &session{pool: p, group: group, timeout: cmp.Or(spec.Session, DefaultSession)}
 	for _, m := range g.Members {
 		spec.Topics = sortedSet(spec.Topics, m.Topics)
 	}
@@ -138,8 +140,8 @@ func (s *session) beat(ctx context.Context) (err error) {
 		return ErrLost
 	case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.GroupIDNotFound):
 		return ErrLost
-	case err != nil:
-		s.coordinator = nil
+	case err != nil && !errors.Is(err, context.Canceled):
+		s.pool.describer.forget(s.group)
 	}
 	return err
 }
@@ -158,32 +160,18 @@ func (s *session) abandon(ctx context.Context) {
 
 // bounded gives a context the time of one request.
 func (s *session) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, s.pool.cfg.Directory.Patience(kafka.RequestTimeout))
+	return s.pool.cfg.Directory.WithPatience(ctx, kafka.RequestTimeout, 1)
 }
 
-func (s *session) findCoordinator(ctx context.Context) error {
-	if s.coordinator != nil {
-		return nil
-	}
-	resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKey: s.group}).RequestWith(ctx, s.pool.cfg.Directory.ClientFor(kafka.ForHandOvers))
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot find Kafka's coordinator: %w", err)
-	}
-	s.coordinator = resp
-	return nil
-}
-
-// Request implements [kmsg.Requestor] for heartbeats. The client's own routing would stay with a coordinator that has stopped responding.
+// Request implements [kmsg.Requestor] for heartbeats.
 func (s *session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if err := s.findCoordinator(ctx); err != nil {
+	addr, err := s.pool.describer.coordinator(ctx, s.group)
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
-	return s.pool.client.Broker(int(s.coordinator.NodeID)).Request(ctx, req)
+	return s.pool.heartbeats.To(addr).Request(ctx, req)
 }
 
 func (s *session) topicNames() []string {

@@ -1,0 +1,135 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// maxConnections is the bound for each broker.
+	maxConnections = 64
+	// spreadFrom is the response time below which a broker gets one connection, however many requests wait.
+	spreadFrom = slowResponse / 2
+	// keepIdle is how long a connection outlives its last request.
+	keepIdle = 2 * time.Minute
+)
+
+// Connections carries requests that each concern one group, and so cannot be merged. A broker serves the requests of a connection one
+// after another, so a slow one gets further connections. Concurrent requests have no order. It is safe for concurrent use.
+type Connections struct {
+	d    *Directory
+	opts []kgo.Opt
+
+	mu     sync.Mutex
+	byAddr map[string][]*connection // nil: closed
+}
+
+type connection struct {
+	client   *kgo.Client
+	inFlight int
+	idle     *time.Timer
+}
+
+// NewConnections dials nothing yet. The caller closes the result.
+func (d *Directory) NewConnections(opts ...kgo.Opt) *Connections {
+	return &Connections{d: d, opts: slices.Clip(opts), byAddr: make(map[string][]*connection)}
+}
+
+// To returns the sender for a broker's address. It sends each request once, and as it is.
+func (cs *Connections) To(addr string) kmsg.Requestor { return addressee{cs, addr} }
+
+type addressee struct {
+	connections *Connections
+	addr        string
+}
+
+// Request implements [kmsg.Requestor].
+func (a addressee) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	c, err := a.connections.acquire(a.addr)
+	if err != nil {
+		return nil, err
+	}
+	defer a.connections.release(c)
+	return c.client.SeedBrokers()[0].Request(ctx, req)
+}
+
+// acquire takes the first connection with a short queue, so that the others become idle once the broker is fast again.
+func (cs *Connections) acquire(addr string) (*connection, error) {
+	each := cs.d.times.of(addr)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.byAddr == nil {
+		return nil, errClosed
+	}
+	open := cs.byAddr[addr]
+	i := slices.IndexFunc(open, func(c *connection) bool { return each < spreadFrom || time.Duration(c.inFlight)*each < slowResponse })
+	var c *connection
+	switch {
+	case i >= 0:
+		c = open[i]
+	case len(open) == maxConnections:
+		c = slices.MinFunc(open, func(a, b *connection) int { return a.inFlight - b.inFlight })
+	default:
+		client, err := cs.d.NewClient(addr, cs.opts...)
+		if err != nil {
+			return nil, err
+		}
+		c = &connection{client: client}
+		c.idle = time.AfterFunc(keepIdle, func() {
+			if cs.removeIdle(addr, c) {
+				client.Close()
+			}
+		})
+		cs.byAddr[addr] = append(open, c)
+	}
+	c.inFlight++
+	return c, nil
+}
+
+func (cs *Connections) release(c *connection) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c.inFlight--
+	if cs.byAddr != nil {
+		c.idle.Reset(keepIdle)
+	}
+}
+
+func (cs *Connections) removeIdle(addr string, c *connection) (removed bool) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	i := slices.Index(cs.byAddr[addr], c)
+	if i < 0 || c.inFlight > 0 {
+		return false
+	}
+	cs.byAddr[addr] = slices.Delete(cs.byAddr[addr], i, i+1)
+	if len(cs.byAddr[addr]) == 0 {
+		delete(cs.byAddr, addr)
+	}
+	return true
+}
+
+// Close fails the requests in flight, and all later ones.
+func (cs *Connections) Close() {
+	cs.mu.Lock()
+	byAddr := cs.byAddr
+	cs.byAddr = nil
+	cs.mu.Unlock()
+	for _, open := range byAddr {
+		for _, c := range open {
+			c.idle.Stop()
+			c.client.Close()
+		}
+	}
+}
+
+// SlowCoordinator returns a sender of commits on [Connections]; ok is false unless the broker is known to be slow.
+func (d *Directory) SlowCoordinator(broker int32) (to kmsg.Requestor, ok bool) {
+	addr := d.Table().Broker(broker).Addr
+	return d.commits.To(addr), d.times.of(addr) >= spreadFrom
+}

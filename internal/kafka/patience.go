@@ -1,0 +1,42 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// WithPatience returns a context that times out after base plus n times [Directory.Patience]. Its timeout grows if the brokers turn out
+// to be slow meanwhile, so Deadline does not report it.
+func (d *Directory) WithPatience(parent context.Context, base time.Duration, n int) (context.Context, context.CancelFunc) {
+	began := time.Now()
+	remaining := func() time.Duration { return base + time.Duration(n)*d.Patience(0) - time.Since(began) }
+	timed, cancel := context.WithCancelCause(parent)
+	go func() {
+		for left := remaining(); left > 0; left = remaining() {
+			select {
+			case <-time.After(left):
+			case <-timed.Done():
+				return
+			}
+		}
+		cancel(context.DeadlineExceeded)
+	}()
+	return patientContext{parent, timed}, func() { cancel(nil) }
+}
+
+// patientContext takes values from the parent, so that its children ask it for the error.
+type patientContext struct {
+	context.Context
+	timed context.Context
+}
+
+func (c patientContext) Done() <-chan struct{} { return c.timed.Done() }
+
+func (c patientContext) Err() error {
+	err := c.timed.Err()
+	if err != nil && errors.Is(context.Cause(c.timed), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return err
+}
