@@ -21,6 +21,9 @@ const (
 	// kafkaTimeout bounds each phase of a batch that waits for Kafka, so that an unresponsive broker does not fail the groups of other
 	// brokers.
 	kafkaTimeout = 5 * time.Second
+	// phasePatience extends that for slow brokers. A read takes up to six requests in turn, and a new leader has yet to connect. A timeout
+	// closes the connection, so the next attempt would be no faster.
+	phasePatience = 4
 	// keepUnused is how long a link outlives its group on both sides.
 	keepUnused = time.Hour
 )
@@ -34,6 +37,7 @@ type job struct {
 	standing standing
 	sender   guardmember.Identity
 	want     Offsets
+	broker   int32 // its coordinator, once the step is planned
 	err      error
 }
 
@@ -58,7 +62,7 @@ func (m *Mirror) batch(ctx context.Context, jobs []*job) {
 
 // inParallel runs f for the jobs that have not failed. The directory merges their lookups, and the client pipelines their requests.
 func (m *Mirror) inParallel(ctx context.Context, jobs []*job, f func(context.Context, *job) error) {
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
+	ctx, cancel := m.cfg.Directory.WithPatience(ctx, kafkaTimeout, phasePatience)
 	defer cancel()
 	var running sync.WaitGroup
 	for _, j := range jobs {
@@ -125,7 +129,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 			carryOver(j.LinkedGroup, m.covered(j.LinkedGroup), j.before)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
+	ctx, cancel := m.cfg.Directory.WithPatience(ctx, kafkaTimeout, phasePatience)
 	defer cancel()
 	began := m.cfg.Clock.Now()
 	onKafka := m.reading(m.client(), true).read(ctx, names)
@@ -155,6 +159,7 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 	}
 	covered := m.covered(own)
 	maps.Copy(covered, j.want)
+	j.broker = onKafka.broker
 	j.step = planWithinClaim(own, j.want, onKafka, j.standing)
 	carryOver(own, covered, j.before)
 	carryOver(own, covered, j.after)
@@ -200,7 +205,7 @@ func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *im
 
 func (m *Mirror) write(ctx context.Context, j *job) (err error) {
 	if j.commit != nil {
-		err = m.client().CommitAs(ctx, j.Name, j.sender, j.commit)
+		err = commitVia(ctx, m.committer(j.broker), j.Name, j.sender, j.commit)
 	}
 	if err == nil && j.remove != nil {
 		err = m.client().deleteOffsets(ctx, j.Name, j.remove)

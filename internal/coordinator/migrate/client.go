@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,10 +24,41 @@ func (c Client) Commit(ctx context.Context, group string, offsets Offsets) error
 
 // CommitAs is like Commit, for a member of the group.
 func (c Client) CommitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
+	return commitVia(ctx, c, group, member, offsets)
+}
+
+// committer returns the sender of commits to a coordinator. At a slow one they must not wait for each other.
+func (b *Bridge) committer(broker int32) kmsg.Requestor {
+	if to, slow := b.cfg.Directory.SlowCoordinator(broker); slow {
+		return directCommitter{to}
+	}
+	return b.client()
+}
+
+// directCommitter sends commits past the client's routing, which would look up missing topic ids.
+type directCommitter struct{ to kmsg.Requestor }
+
+// Request implements kmsg.Requestor.
+func (c directCommitter) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	lacksID := func(t kmsg.OffsetCommitRequestTopic) bool { return t.TopicID == [16]byte{} }
+	if slices.ContainsFunc(req.(*kmsg.OffsetCommitRequest).Topics, lacksID) {
+		req = commitByName{req}
+	}
+	return c.to.Request(ctx, req)
+}
+
+type commitByName struct{ kmsg.Request }
+
+// MaxVersion implements kmsg.Request.
+func (commitByName) MaxVersion() int16 { return 9 }
+
+func commitVia(ctx context.Context, to kmsg.Requestor, group string, member guardmember.Identity, offsets Offsets) error {
+	names := make(map[[16]byte]string)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	req.MemberID, req.Generation = member.MemberID, member.Generation
 	for _, t := range offsets.ByTopic() {
+		names[t.ID] = t.Name
 		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Name, TopicID: t.ID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{
@@ -35,14 +67,14 @@ func (c Client) CommitAs(ctx context.Context, group string, member guardmember.I
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return fmt.Errorf("partition %s-%d: %w", t.Topic, p.Partition, err)
+				return fmt.Errorf("partition %s-%d: %w", cmp.Or(t.Topic, names[t.TopicID]), p.Partition, err)
 			}
 		}
 	}

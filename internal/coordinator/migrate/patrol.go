@@ -73,7 +73,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 	if err != nil {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafkaTimeout))
+	limited, cancel := b.cfg.Directory.WithPatience(ctx, kafkaTimeout, phasePatience)
 	defer cancel()
 	onKafka := b.reading(b.client(), false).read(limited, names)
 	after, err := b.loop.Standings(names)
