@@ -19,7 +19,8 @@ const (
 // returning empties the daemon's group, and gives Kafka its offsets. Only then, or once Kafka has passed them, is Kafka the home.
 func (m *Machine) returning() Action {
 	a := m.returnStep()
-	a.Brief = !m.boundForKafka() && !m.lapse.stranger // the gateways hold the joins of the group's next start
+	// The gateways hold the joins of an empty group's next start. But only a resumed session tells whether a newcomer waits.
+	a.Brief = a.Op != Resume && !m.boundForKafka() && !m.lapse.stranger
 	return a
 }
 

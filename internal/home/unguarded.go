@@ -143,7 +143,7 @@ func (m *Machine) besideMembers() Action {
 	if known := &m.fitness.stable; slices.ContainsFunc(known.Members, m.isMember) { // a rebalance hides their topics
 		theirs = known.Spec.Topics
 	}
-	overlaps := slices.ContainsFunc(theirs, func(topic string) bool { return slices.Contains(m.spec.Topics, topic) })
+	overlaps := m.readsAny(theirs)
 	if len(theirs) > 0 {
 		m.visited = time.Time{}
 	} else if overlaps = m.view.Joining || m.lasted(&m.visited, requestTimeout); !overlaps { // a classic group shows no topics in a rebalance
@@ -152,12 +152,20 @@ func (m *Machine) besideMembers() Action {
 	m.lapse.exposed = true
 	maySkip := m.view.NeverMirrored && !m.lapse.lost // they have begun by auto.offset.reset, and the group would resume at their commits
 	if overlaps && m.view.Own.Bound == "" && !maySkip && !plant.StrangerIgnored {
-		m.lapse.stranger = true
-		return m.enter(Returning, "it has members on Kafka too")
+		return m.stopForStranger()
 	}
 	m.unguarded = true
 	m.joinAt = m.now.Add(firstBackoff)
 	return m.stay(kafkaPoll, noGuard+"Kafka's group has other members")
+}
+
+func (m *Machine) readsAny(topics []string) bool {
+	return slices.ContainsFunc(topics, func(topic string) bool { return slices.Contains(m.spec.Topics, topic) })
+}
+
+func (m *Machine) stopForStranger() Action {
+	m.lapse.stranger = true
+	return m.enter(Returning, "it has members on Kafka too")
 }
 
 // findGuard learns whether a guarded group still has its guard member, after an election or a session without a heartbeat.
@@ -185,6 +193,12 @@ func (m *Machine) findGuard() Action {
 func (m *Machine) guardLost() Action {
 	switch {
 	case m.session > 0 || m.view.Own.Parked:
+	case m.last != Write && m.last != Describe && m.view.active(): // a write takes many round trips, during which both sides would consume
+		return do(Describe)
+	case m.did(Describe) && len(m.kafka.Members) > 0 && !m.kafka.HasGuard && m.readsAny(m.kafka.Spec.Topics) &&
+		m.view.Own.Bound == "" && !plant.StrangerIgnored:
+		m.lapse.lost, m.lapse.exposed = true, true
+		return m.stopForStranger()
 	case m.last != Write:
 		return do(Write)
 	case m.got(Write, InUse):

@@ -25,7 +25,7 @@ type unevenError struct{ error }
 func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, r.timeoutOf(a)+r.slack(a))
+		ctx, cancel = r.cfg.Directory.WithPatience(ctx, r.timeoutOf(a), slack(a))
 		defer cancel()
 	}
 	var err error
@@ -92,13 +92,16 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	return result
 }
 
-// slack extends the timeout of an action, which takes several round trips, by the brokers' response time.
-func (r *runner) slack(a *home.Action) time.Duration {
-	const roundTrips = 5
-	if a.Op == home.Wait || a.Brief {
+// slack returns how often the patience for slow brokers is added to the timeout of an action, which takes several round trips.
+func slack(a *home.Action) int {
+	const usual = 5
+	switch {
+	case a.Op == home.Wait || a.Brief:
 		return 0
+	case a.Op == home.Write || a.Op == home.Overwrite: // it first waits for the mirror's present batch
+		return 2 * usual
 	}
-	return roundTrips * r.cfg.Directory.Patience(0)
+	return usual
 }
 
 func (r *runner) write(ctx context.Context, phase home.Phase) error {

@@ -44,7 +44,7 @@ func (r *runner) pinForReturn(ctx context.Context, record home.Record) error {
 	if !record.Phase.Revokes() || !r.pool.Status(r.group).Held {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pinTimeout+r.slack(&home.Action{Op: home.PinAtKafka}))
+	ctx, cancel := r.cfg.Directory.WithPatience(ctx, pinTimeout, slack(&home.Action{Op: home.PinAtKafka}))
 	defer cancel()
 	err := r.pinAtKafka(ctx)
 	if outcomeOf(err) == home.Denied || errors.Is(err, kerr.OffsetMetadataTooLarge) {
