@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,9 +31,10 @@ type Connections struct {
 }
 
 type connection struct {
-	client   *kgo.Client
-	inFlight int
-	idle     *time.Timer
+	client    *kgo.Client
+	inFlight  int
+	idle      *time.Timer
+	responded atomic.Pointer[time.Time] // nil: never
 }
 
 // NewConnections dials nothing yet. The caller closes the result.
@@ -40,7 +42,8 @@ func (d *Directory) NewConnections(opts ...kgo.Opt) *Connections {
 	return &Connections{d: d, opts: slices.Clip(opts), byAddr: make(map[string][]*connection)}
 }
 
-// To returns the sender for a broker's address. It sends each request once, and as it is.
+// To returns the sender for a broker's address. It sends each request once, and as it is. A request times out only while its connection
+// gets no responses: to cancel it in a queue that advances would fail all others.
 func (cs *Connections) To(addr string) kmsg.Requestor { return addressee{cs, addr} }
 
 type addressee struct {
@@ -55,7 +58,20 @@ func (a addressee) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return nil, err
 	}
 	defer a.connections.release(c)
-	return c.client.SeedBrokers()[0].Request(ctx, req)
+	began := time.Now()
+	ctx, cancel := withRemaining(ctx, func() time.Duration {
+		silence := time.Since(began)
+		if at := c.responded.Load(); at != nil {
+			silence = min(silence, time.Since(*at))
+		}
+		return RequestTimeout + 2*a.connections.d.Patience(0) - silence // a login takes further round trips
+	})
+	defer cancel()
+	resp, err := c.client.SeedBrokers()[0].Request(ctx, req)
+	if err == nil {
+		c.responded.Store(new(time.Now()))
+	}
+	return resp, err
 }
 
 // acquire takes the first connection with a short queue, so that the others become idle once the broker is fast again.

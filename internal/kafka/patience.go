@@ -10,7 +10,11 @@ import (
 // to be slow meanwhile, so Deadline does not report it.
 func (d *Directory) WithPatience(parent context.Context, base time.Duration, n int) (context.Context, context.CancelFunc) {
 	began := time.Now()
-	remaining := func() time.Duration { return base + time.Duration(n)*d.Patience(0) - time.Since(began) }
+	return withRemaining(parent, func() time.Duration { return base + time.Duration(n)*d.Patience(0) - time.Since(began) })
+}
+
+// withRemaining returns a context that times out once no time remains. It asks again whenever the last answer has run out.
+func withRemaining(parent context.Context, remaining func() time.Duration) (context.Context, context.CancelFunc) {
 	timed, cancel := context.WithCancelCause(parent)
 	go func() {
 		for left := remaining(); left > 0; left = remaining() {

@@ -169,8 +169,6 @@ func (s *session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := s.bounded(ctx)
-	defer cancel()
 	return s.pool.heartbeats.To(addr).Request(ctx, req)
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -113,5 +114,33 @@ func TestAGuardMemberLeavesAtACoordinatorThatHasMoved(t *testing.T) {
 		for i := range 10 {
 			require.ErrorIs(t, pool.Resume(ctx, fmt.Sprint("g", i), Spec{}), ErrLost)
 		}
+	})
+}
+
+func TestAHeartbeatWaitsInAQueueThatAdvances(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		k := newBrakedKafka(t)
+		pool := k.newPool(t)
+		k.brake.Set(50 * time.Millisecond) // too fast for further connections
+		roundTripsOf(t, 300, func(group string, spec Spec) error {
+			spec.Consumer = true
+			return pool.Join(t.Context(), group, spec, nil)
+		})
+	})
+}
+
+func TestRequestsToASilentBrokerTimeOutTogether(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		k := newBrakedKafka(t)
+		pool := k.newPool(t)
+		silent, err := k.network.Listen(t.Context(), "tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer silent.Close()
+		waited := roundTripsOf(t, 10, func(string, Spec) error {
+			_, err := pool.heartbeats.To(silent.Addr().String()).Request(t.Context(), new(kmsg.HeartbeatRequest))
+			assert.Error(t, err)
+			return nil
+		})
+		require.LessOrEqual(t, waited, int(2*kafka.RequestTimeout/roundTrip))
 	})
 }
