@@ -19,3 +19,13 @@ func pollerOf(nc net.Conn) pollFunc {
 	}
 	return socketPoller(nc)
 }
+
+// polledClosed reports whether a connection is known to be closed.
+func polledClosed(nc net.Conn) bool {
+	poll := pollerOf(nc)
+	if poll == nil {
+		return false
+	}
+	open, _ := poll()
+	return !open
+}

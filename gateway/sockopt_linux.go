@@ -25,3 +25,21 @@ func setUserTimeout(nc net.Conn) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(userTimeout.Milliseconds())) // see above
 	})
 }
+
+// hungUp reports whether the peer has closed its side, even if bytes are unread.
+func hungUp(nc net.Conn) (closed bool) {
+	tcp, ok := nc.(*net.TCPConn)
+	if !ok {
+		return polledClosed(nc)
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return true
+	}
+	err = raw.Control(func(fd uintptr) {
+		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+		_, _ = unix.Poll(fds, 0) // a signal interrupts it only if there is no event
+		closed = fds[0].Revents != 0
+	})
+	return closed || err != nil
+}

@@ -29,6 +29,10 @@ type Conn struct {
 	between    bool   // the reader is between two requests; owned by the reader
 	client     string // the client id that the requests carry; kept so that equal ones need no allocation
 
+	hungUp    func() bool // may be nil
+	takenAt   time.Time   // when the present request was begun; owned by the reader
+	heldUntil time.Time   // see noteHeld; likewise
+
 	mu        sync.Mutex
 	change    sync.Cond // wakes the reader: an entry was removed, or the connection closed
 	ready     sync.Cond // wakes the writer: the first response is ready, or the connection closed

@@ -19,7 +19,9 @@ func (c *Conn) readRequests() error {
 			return err
 		}
 		c.cfg.Metrics.Request(h.Key, h.Version)
+		c.takenAt = time.Now()
 		err = c.take(h)
+		c.noteHeld()
 		c.releaseUnfinished()
 		if err != nil {
 			return err
@@ -239,7 +241,11 @@ func (c *Conn) serve(h Header) error {
 			return err
 		}
 	}
-	c.local.Serve(&s.Request)
+	if c.abandoned(h.Key) {
+		s.Reply(nil)
+	} else {
+		c.local.Serve(&s.Request)
+	}
 	if permission.Finish != nil {
 		return c.finish(&s.slot, permission.Finish)
 	}

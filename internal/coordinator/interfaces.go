@@ -43,6 +43,7 @@ type Call struct {
 	Host     string // "/127.0.0.1"
 	Broker   int32  // the broker id of the port it came in on; -1: the bootstrap port
 	Term     uint64 // the request may take effect in this term of leadership only; 0: in any
+	Turn     Turn   // of a commit, from [Loop.Reserve]; zero: it takes its turn now
 	To       Replier
 }
 

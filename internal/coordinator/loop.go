@@ -32,9 +32,10 @@ type Loop struct {
 	txns     transactions
 	isRange  func(group string) bool // bound once, so that a commit does not allocate it
 
-	configure func(*group.Config) // see Configure; nil: it has not been called
-	outsiders outsiders
-	unready   sync.Map // the names of the streams groups whose last response had NotReady
+	configure   func(*group.Config) // see Configure; nil: it has not been called
+	outsiders   outsiders
+	commitOrder commitOrder
+	unready     sync.Map // the names of the streams groups whose last response had NotReady
 
 	backlogsDue func()          // see [Loop.OnBacklogsDue]; may be nil
 	found       []foundBacklogs // oldest first

@@ -16,8 +16,10 @@ import (
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while it queries
 // Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, for the offsets that an empty
-// group adopts, or to verify advanced offsets.
+// group adopts, or to verify advanced offsets. A commit also waits for its [Turn].
 func (l *Loop) Serve(c Call) {
+	turn := l.turnOf(&c)
+	defer turn.End()
 	if l.serveGate(c) {
 		return
 	}
@@ -61,6 +63,7 @@ func (l *Loop) Serve(c Call) {
 	if r.Key == int16(kmsg.OffsetFetch) {
 		l.verifyAdvances(r, image.Client{ID: c.ClientID, Host: c.Host})
 	}
+	turn.await()
 	if commit, ok := req.(*protocol.TxnOffsetCommit); ok && !commit.Empty() {
 		l.serveTxnCommit(r, commit)
 		return

@@ -3,6 +3,7 @@ package relay
 import (
 	"unsafe"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
@@ -15,6 +16,7 @@ type call struct {
 	link *leaderEnd
 	forwarded
 	size int64 // bytes of the link's budget, held until the response or, for a call that parks, until the coordinator has the call
+	turn coordinator.Turn
 
 	outcome outcome
 	resp    kmsg.Response
@@ -28,6 +30,7 @@ type queue struct{ calls []*call }
 func (f *follower) add(c *call) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	c.reserve()
 	if q := f.streams[c.stream]; q != nil {
 		q.calls = append(q.calls, c)
 		return
@@ -35,6 +38,32 @@ func (f *follower) add(c *call) {
 	q := &queue{calls: []*call{c}}
 	f.streams[c.stream] = q
 	go f.drain(c.stream, q)
+}
+
+// reserver is a [Coordinator] that keeps the commits of a member in order across its connections.
+type reserver interface {
+	Reserve(group, memberID, clientID string) coordinator.Turn
+}
+
+var _ reserver = (*coordinator.Loop)(nil)
+
+// reserve takes the turn of a commit, which may have to wait behind the earlier calls of its stream.
+func (c *call) reserve() {
+	to, ok := c.link.follower.server.cfg.Coordinator.(reserver)
+	if !ok || c.key != int16(kmsg.OffsetCommit) {
+		return
+	}
+	r := kbin.Reader{Src: c.body}
+	text := r.UnsafeString
+	if (&kmsg.OffsetCommitRequest{Version: c.version}).IsFlexible() {
+		text = r.UnsafeCompactString
+	}
+	group, memberID := text(), ""
+	if c.version > 0 {
+		r.Int32() // the generation
+		memberID = text()
+	}
+	c.turn = to.Reserve(group, memberID, alias(c.client))
 }
 
 func (f *follower) drain(stream uint64, q *queue) {
@@ -51,6 +80,8 @@ func (f *follower) drain(stream uint64, q *queue) {
 		f.mu.Unlock()
 		if c.link.ctx.Err() == nil {
 			c.serve()
+		} else {
+			c.turn.End()
 		}
 	}
 }
@@ -62,6 +93,7 @@ func (f *follower) dropStream(stream uint64) {
 	if q := f.streams[stream]; q != nil {
 		for _, c := range q.calls {
 			c.link.budget.Release(c.size)
+			c.turn.End()
 		}
 		q.calls = nil
 	}
@@ -78,11 +110,12 @@ func (c *call) serve() {
 	if err != nil {
 		c.link.follower.server.cfg.Logger.Warn("cannot decode a request that another node has forwarded",
 			zap.Uint64("node", c.link.follower.id), zap.ByteString("client", c.client), zap.Error(err))
+		c.turn.End()
 		c.Reply(nil)
 		return
 	}
 	c.link.follower.server.cfg.Coordinator.Serve(coordinator.Call{
-		Msg: msg, ClientID: alias(c.client), Host: alias(c.host), Broker: c.broker, Term: c.link.follower.leaderTerm.term, To: c,
+		Msg: msg, ClientID: alias(c.client), Host: alias(c.host), Broker: c.broker, Term: c.link.follower.leaderTerm.term, Turn: c.turn, To: c,
 	})
 }
 

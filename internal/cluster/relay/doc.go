@@ -29,7 +29,8 @@
 //
 // # Guarantees
 //
-//   - The requests of one client connection take effect in their order; different connections do not wait for one another.
+//   - The requests of one client connection take effect in their order; different connections do not wait for one another,
+//     except that the commits of one member take effect in the order in which they reach the leader.
 //   - A request takes effect in the term for which it was sent, or not at all.
 //   - A request whose leader is lost is sent again if it had no effect, or if repeating it is harmless. Others get
 //     Kafka's retriable code.
