@@ -41,6 +41,7 @@ func (s *Server) route(group string) transit.Route {
 // Permit implements wire.AuthorizingUpstream. It sends the requests for Kafka's groups on the client's own broker connection, one at a
 // time, as Kafka would take them.
 func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+	u.srv.noteOffsetUses(req)
 	if u.srv.cfg.Homes == nil {
 		return u.permitOwn(req)
 	}

@@ -202,6 +202,7 @@ func (p *process) start(ctx context.Context) error {
 	}
 	p.workers.Go(func() { p.lag.Run(p.ctx) })
 	p.workers.Go(p.followReaders)
+	p.workers.Go(func() { tickReaders(p.ctx, &p.fetches) })
 	p.followRangeGroups()
 	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })

@@ -84,7 +84,10 @@ func (p *process) inquiryOf(all []event.Inspection, unguarded bool, delay time.D
 			if h.ID == [16]byte{} { // the image lacks the topics of a classic group until it commits
 				h.ID, _, _ = p.directory.LookupName(h.Topic)
 			}
-			q.Traces = append(q.Traces, readers.TraceQuery{ClientID: readers.ClientOf(h.Client.ID, ""), Topic: h.Topic, ID: h.ID, Number: h.Number, Within: h.Age + delay})
+			q.Traces = append(q.Traces, readers.TraceQuery{
+				ClientID: readers.ClientOf(h.Client.ID, ""), Topic: h.Topic, ID: h.ID, Number: h.Number, Within: h.Age + delay,
+				Client: readers.ClientOf(h.Client.ID, h.Client.Host), Group: readers.GroupKey(in.Group),
+			})
 		}
 		for j := 0; j < len(in.Access) && !unguarded; j++ {
 			q.Access = append(q.Access, readers.AccessQuery{Group: in.Group, Topic: in.Access[j].Topic})
@@ -106,6 +109,7 @@ func (p *process) ownReply(q *readers.Inquiry) *readers.Reply {
 	if p.server.Load() == nil {
 		p.fetches.CoverFrom(time.Now()) // the peer port opens first
 	}
+	p.fetches.Tick(time.Now())
 	return p.fetches.Reply(q, time.Now())
 }
 

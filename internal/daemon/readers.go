@@ -42,6 +42,13 @@ func (p *process) followReaders() {
 	}
 }
 
+// tickReaders lets a registry notice that the daemon was frozen, until ctx ends.
+func tickReaders(ctx context.Context, r *readers.Registry) {
+	for await.Sleep(ctx, readers.Interval) {
+		r.Tick(time.Now())
+	}
+}
+
 // readGroups is the loop's ReadGroups, and shows the groups to the tracker of readers too. read may be nil.
 func (p *process) readGroups(ctx context.Context, read func(*image.State, *image.Group), names ...string) error {
 	loop, began := p.loop.Load(), time.Now()

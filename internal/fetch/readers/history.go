@@ -50,6 +50,9 @@ type TraceQuery struct {
 	ID       [16]byte      `json:"id"`
 	Number   int32         `json:"number"`
 	Within   time.Duration `json:"within"` // runs that have been idle for longer are left out
+	// The member, for [Trace.Users]. Group is a [GroupKey].
+	Client Client `json:"client,omitempty"`
+	Group  uint64 `json:"group,omitempty"`
 }
 
 // Trace answers a [TraceQuery]. Daemons exchange it as JSON.
@@ -58,6 +61,7 @@ type Trace struct {
 	// Covered is for how long the daemon has missed or dropped no request, apart from histories that have expired.
 	Covered time.Duration `json:"covered"`
 	Listed  Listed        `json:"listed,omitzero"`
+	Users   []User        `json:"users,omitempty"`
 }
 
 // Run describes the requests of one connection for one number.
@@ -78,6 +82,8 @@ type Run struct {
 	Uncommitted bool `json:"uncommitted,omitempty"` // its isolation level
 	// UnknownLibrary says that the daemon does not know the habits of the client's library.
 	UnknownLibrary bool `json:"unknown_library,omitempty"`
+	// Misdated says that First or Resumed may be much older: the request has waited for a frozen daemon.
+	Misdated bool `json:"misdated,omitempty"`
 }
 
 // Lowest returns the lowest offset at which the connection has begun or resumed.
@@ -194,6 +200,7 @@ func (tr *Trace) add(q *TraceQuery, run runState, closed bool, now time.Time) {
 func (r *Registry) trace(q *TraceQuery, now time.Time) Trace {
 	tr, open := r.traceClosed(q, now)
 	tr.Listed = r.listings.within(q, now)
+	tr.Users = r.users.beside(q, now)
 	for _, t := range open {
 		t.conn.mu.Lock()
 		if p := t.partitions[q.Number]; p != nil {
@@ -204,6 +211,7 @@ func (r *Registry) trace(q *TraceQuery, now time.Time) Trace {
 		}
 		t.conn.mu.Unlock()
 	}
+	r.markMisdated(tr.Runs, now)
 	return tr
 }
 

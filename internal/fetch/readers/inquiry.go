@@ -34,7 +34,7 @@ func (r *Registry) Reply(in *Inquiry, now time.Time) *Reply {
 
 // InParts answers an inquiry by calls of ask that each fit into a message between daemons. It returns nil if one of them does.
 func (in *Inquiry) InParts(ask func(*Inquiry) *Reply) *Reply {
-	const maxTraces, maxAccess = 150, 5
+	const maxTraces, maxAccess = 120, 5
 	var parts []Inquiry
 	for traces := range slices.Chunk(in.Traces, maxTraces) {
 		parts = append(parts, Inquiry{Traces: traces})
@@ -70,6 +70,8 @@ type Grant struct {
 // heldDoubt is for how long after a held grant an unexpected offset may be that of another reader, before the member's own first fetch.
 const heldDoubt = 2 * time.Second
 
+func (g *Grant) key() holderKey { return holderKey{g.Client, g.Topic, g.Number} }
+
 func (g *Grant) expects(offset int64) bool { return g.Low <= offset && offset <= g.High }
 
 // Reading is the part of the replies that can belong to a [Grant].
@@ -82,7 +84,7 @@ type Reading struct {
 	// Own says that an open connection of its own is among the readers. Version is then the highest that it can have used.
 	Own     bool
 	Version int16
-	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, else the lowest.
+	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, if there is any.
 	First      int64
 	FirstKnown bool
 	// Lowest is an offset below which it has not begun, if LowestKnown. They are set only if First is not known.
@@ -92,7 +94,7 @@ type Reading struct {
 	UnknownLibrary bool
 	// Listed has the ListOffsets requests under its client id.
 	Listed Listed
-	// Ambiguous says that a later reply may make First known: this one took too long, or another group has just moved the number.
+	// Ambiguous says that a later reply may make First known: this one took too long, or all its fetches may be those of other readers.
 	Ambiguous bool
 	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
 	Served int64
@@ -113,6 +115,7 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 		}
 		trace := &reply.Traces[index]
 		a.Listed.Add(trace.Listed)
+		a.rivals.addUsers(trace.Users, reply)
 		a.Idle = min(a.Idle, trace.Covered, reply.Sent.Sub(g.At))
 		a.partial = a.partial || trace.Covered < reply.Received.Sub(g.At)
 		for _, run := range trace.Runs {
@@ -123,26 +126,25 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 		}
 	}
 	a.Idle = max(a.Idle, 0)
-	holders := t.holders[holderKey{g.Client, g.Topic, g.Number}]
+	holders := t.holders[g.key()]
 	a.Own = a.open >= max(1, holders)
 	died := a.closed > 0 && holders <= 1 // a member in a crash loop may never be seen alive
 	a.FirstKnown = (a.Own || died) && a.prompt && !a.doubt && !a.partial
 	if a.FirstKnown && g.Low < 0 && (holders > 1 || a.open > 1) { // without a commit, nothing tells its start from another reader's
 		a.FirstKnown = slices.Min(a.firsts) == slices.Max(a.firsts)
 	}
-	// All unexpected offsets may be those of another group's present and former holders.
-	if former := t.former.since(&g); a.FirstKnown && g.Low >= 0 && former > 0 && len(a.firsts) < holders+former && !slices.ContainsFunc(a.firsts, g.expects) {
-		a.FirstKnown = false
-		a.Ambiguous = true
+	switch expected := slices.IndexFunc(a.firsts, g.expects); {
+	case !a.FirstKnown:
+	case expected >= 0:
+		a.First = a.firsts[expected]
+	case g.Low < 0:
+		a.First = slices.Min(a.firsts)
+	default:
+		a.First, a.FirstKnown = t.unexpectedFirst(&a)
+		a.Ambiguous = !a.FirstKnown && t.cfg.Now().Sub(g.At) < historyLinger
 	}
 	if a.Own && a.early && !a.partial && !a.FirstKnown {
 		a.Lowest, a.LowestKnown = a.lowest, true
-	}
-	if a.FirstKnown {
-		a.First = slices.Min(a.firsts)
-		if i := slices.IndexFunc(a.firsts, g.expects); i >= 0 {
-			a.First = a.firsts[i]
-		}
 	}
 	return a.Reading
 }
@@ -159,6 +161,9 @@ type attribution struct {
 	partial bool  // it may be missing from the replies
 	lowest  int64 // of all runs
 	early   bool  // like prompt, of any run
+
+	candidates []candidate
+	rivals     rivals
 }
 
 func (a *attribution) add(run *Run, reply *Reply) {
@@ -208,5 +213,6 @@ func (a *attribution) add(run *Run, reply *Reply) {
 		return
 	}
 	a.firsts = append(a.firsts, first.Offset)
+	a.candidates = append(a.candidates, candidate{*run, reply, first.Offset})
 	a.prompt = a.prompt || maybeSince-first.Age < historyLinger
 }

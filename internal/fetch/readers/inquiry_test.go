@@ -39,6 +39,7 @@ func (r *grantRig) connect(offsets ...int64) *Conn {
 
 func (r *grantRig) reading() Reading {
 	q := Inquiry{Traces: []TraceQuery{{ClientID: ClientOf("app", ""), Topic: "orders", ID: ordersID, Within: time.Hour}}}
+	q.Traces[0].Client, q.Traces[0].Group = ClientOf("app", host), GroupKey("g")
 	replies := []*Reply{r.registry.Reply(&q, r.now)}
 	replies[0].Sent = r.now.Add(-r.transit)
 	replies[0].Received = r.now.Add(r.transit)
@@ -213,7 +214,8 @@ func TestAccessIsCheckedOnlyWhileAskedFor(t *testing.T) {
 
 func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 	mark, access := Mark{math.MaxInt64, math.MaxInt64}, Access{}
-	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, math.MaxInt64, mark, true, true, true}}, maxRuns), Covered: math.MaxInt64}
+	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, math.MaxInt64, mark, true, true, true, true}}, maxRuns), Covered: math.MaxInt64}
+	trace.Users = slices.Repeat([]User{{math.MaxInt64, true}}, 2*maxUsers)
 	for i := range uint64(maxVerdicts) {
 		access[math.MaxUint64-i] = false
 	}
@@ -253,13 +255,17 @@ func TestAFormerHolderInAnotherGroupDoesNotPassForTheMember(t *testing.T) {
 		r.assign("h", assignment{"x": {0}})
 		r.connect(500)
 		r.assign("h", assignment{"x": {}})
+		var fetching []*Conn
 		if moved {
 			r.assign("h", assignment{"y": {0}})
-			r.connect(510)
+			fetching = append(fetching, r.connect(510))
 		}
 		require.False(t, r.reading().FirstKnown, name)
 		require.True(t, r.reading().Ambiguous, name)
-		r.connect(400)
+		fetching = append(fetching, r.connect(400))
+		require.False(t, r.reading().FirstKnown, "the former holder may have reconnected")
+		r.now = r.now.Add(releaseGrace)
+		r.fetchInTurns(fetching...)
 		require.EqualValues(t, 400, r.reading().First, name)
 	}
 }

@@ -69,6 +69,7 @@ type Registry struct {
 	notes    atomic.Int64
 	access   accessNotes
 	listings listings
+	users    users
 
 	mu     sync.Mutex                          // never taken before a connection's
 	topics map[string]map[*topicFetch]struct{} // by appendKey
@@ -77,6 +78,8 @@ type Registry struct {
 	kept      int                 // their size, in notes
 	expired   time.Time           // when old ones were last removed
 	covered   time.Time           // see CoverFrom
+	ticked    time.Time
+	frozen    freeze // the latest
 }
 
 // appendKey encodes a client, an isolation level, and a topic's name or id, for lookups that allocate nothing.

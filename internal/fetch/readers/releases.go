@@ -5,16 +5,20 @@ import (
 	"time"
 )
 
-// releaseMemory is how long the fetches of a number's former holder are not taken for those of a member of another group. It delays the
-// verdict on that member if the former holder has not fetched.
-const releaseMemory = 15 * time.Second
+const (
+	// releaseGrace is how long a number's former holder may still fetch it. It delays the verdict on a member of another group.
+	releaseGrace = 15 * time.Second
+	// rivalMemory is how long releases are remembered, and how long a group on Kafka counts as a reader after its last [Use].
+	rivalMemory = 5 * time.Minute
+)
 
 // releases are the holdings that have lately ended.
 type releases map[holderKey][]release
 
 type release struct {
-	group string
-	at    time.Time // when it was noticed
+	group   string
+	at      time.Time // when it was noticed
+	holding *holding
 }
 
 func (g *group) holdings() map[*holding]holderKey {
@@ -33,24 +37,33 @@ func (g *group) holdings() map[*holding]holderKey {
 func (rs releases) note(r release, before, after map[*holding]holderKey) {
 	for h, key := range before {
 		if _, kept := after[h]; !kept {
+			r.holding = h
 			rs[key] = append(rs[key], r)
 		}
 	}
 }
 
-// since counts the members of other groups that have given up the number of a grant after it was made.
-func (rs releases) since(g *Grant) (n int) {
-	for _, r := range rs[holderKey{g.Client, g.Topic, g.Number}] {
-		if r.group != g.Group && !r.at.Before(g.At) {
-			n++
+// elsewhere returns until when the former holders of a grant's number in other groups may fetch it.
+func (rs releases) elsewhere(g *Grant) (ends []time.Time) {
+	for _, r := range rs[g.key()] {
+		if r.group != g.Group {
+			ends = append(ends, r.at.Add(releaseGrace))
 		}
 	}
-	return n
+	return ends
+}
+
+// mayGoOn reports whether a candidate may be a former holder that has not noticed its removal from its group.
+func (rs releases) mayGoOn(g *Grant, c *candidate) bool {
+	began := c.reply.Received.Add(-c.run.First.Age)
+	return !g.Held && !c.run.Rewound && began.Before(g.At) && slices.ContainsFunc(rs[g.key()], func(r release) bool {
+		return r.holding.removed && began.After(r.holding.after) && began.Before(r.at)
+	})
 }
 
 func (rs releases) expire(now time.Time) {
 	for key, list := range rs {
-		rs[key] = slices.DeleteFunc(list, func(r release) bool { return now.Sub(r.at) > releaseMemory })
+		rs[key] = slices.DeleteFunc(list, func(r release) bool { return now.Sub(r.at) > rivalMemory })
 		if len(rs[key]) == 0 {
 			delete(rs, key)
 		}

@@ -93,6 +93,7 @@ type holding struct {
 	after, before time.Time // it was assigned between the two
 	began         int64     // the member's first fetch offset; -1: not known
 	settled       bool      // began is final
+	removed       bool      // it has ended with its member
 }
 
 // Version changes with the members of a group or their assignments.
@@ -150,7 +151,7 @@ func (t *Tracker) replaceHoldings(group string, before, after map[*holding]holde
 			delete(t.holders, key)
 		}
 	}
-	t.former.note(release{group, t.cfg.Now()}, before, after)
+	t.former.note(release{group: group, at: t.cfg.Now()}, before, after)
 }
 
 func (g *group) setMembers(members []Member, now time.Time) {
@@ -164,8 +165,21 @@ func (g *group) setMembers(members []Member, now time.Time) {
 		m.assign(given.Assigned, holding{after: g.checked, before: now, began: -1})
 		g.members[given.ID] = m
 	}
+	for id, m := range before {
+		if g.members[id] == nil {
+			m.remove()
+		}
+	}
 	for topic, level := range g.topics {
 		level.committed = level.committed && g.allProven(topic, now)
+	}
+}
+
+func (m *member) remove() {
+	for _, mt := range m.topics {
+		for _, h := range mt.holdings {
+			h.removed = true
+		}
 	}
 }
 
