@@ -101,6 +101,7 @@ func (d *deployment) rollBackFromLanes() {
 	d.startRollback()
 	d.awaitHome(kafka)
 	for len(d.pods) > replicas {
+		d.awaitStableOnKafka()
 		d.awaitAssigned()
 		d.awaitProgress()
 		d.stop(d.pods[0])

@@ -53,6 +53,17 @@ func (d *deployment) awaitHome(home side) {
 	d.await(fmt.Sprint("the home is ", home), func(a *lab.Attempt) { d.requireHome(a, home) })
 }
 
+// awaitStableOnKafka waits for the end of a classic rebalance. If librdkafka closes with a revocation pending, it sends LeaveGroup before
+// its last commit, which every coordinator then refuses.
+func (d *deployment) awaitStableOnKafka() {
+	d.T.Helper()
+	d.await("Kafka's group is stable", func(a *lab.Attempt) {
+		groups, err := d.Admin().DescribeGroups(d.T.Context(), d.group)
+		require.NoError(a, err)
+		require.NotContains(a, groups[d.group].State, "Rebalance")
+	})
+}
+
 // split gives the group lanes, and more pods than partitions.
 func (d *deployment) split() {
 	d.Command(d.T, "lanes", "enable", d.group)
