@@ -64,7 +64,7 @@ func scopedPartitions[P any](s *Server, scope fence.Client, topic string, id [16
 	if v := scope.View(topic, id); v != nil && len(inKafka) > 0 {
 		in, marking := scope.App.Input(topic), scope.App.Marking(topic)
 		size := int32(len(inKafka))
-		stopped := !in.Fits(cmp.Or(id, in.ID), size) || s.dir.metadata.InputState(s.ctx, v, in.Levelling()) != nil
+		stopped := !in.Fits(cmp.Or(id, in.ID), size) || s.dir.metadata.InputState(s.ctx, v) != nil
 		if !is(in.ID) {
 			marking = scale.Marking{Factor: 1} // the new topic may get a lower mark, whose epochs a consumer would ignore
 			if in.ReplacedWhole(id, size) {

@@ -59,6 +59,9 @@ func (u *upstream) noteConsumer(clientID string) fence.Client {
 // ResetHeld resets the connections on which the consumers of a held application have fetched. A response from before the pause could
 // otherwise arrive after it, and a new task at the same offset would take it for its own.
 func (s *Server) ResetHeld(app string) {
+	if s.knowledge().Apps.Named(app).Paused() {
+		s.fetch.Starts.Reset(app)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.conns {
@@ -71,6 +74,9 @@ func (s *Server) ResetHeld(app string) {
 		}
 	}
 }
+
+// TaskStarts returns where the levelling tasks of an input have begun to read at this daemon.
+func (s *Server) TaskStarts(app, input string) scale.Starts { return s.fetch.Starts.Of(app, input) }
 
 // joinsLost reports whether a request could give a task to a member of an application whose scaling the daemon lacks. Heartbeats pass:
 // they tell the members from before a restore to give up their tasks. So do clients other than Kafka Streams, which have no tasks.

@@ -337,17 +337,17 @@ func TestTheTasksOfAGrownInputStopAtTheirLevel(t *testing.T) {
 		app := s.app("app", 2, "orders")
 		_, err := kadm.NewClient(s.direct()).UpdatePartitions(t.Context(), 3, "orders")
 		require.NoError(t, err)
-		var want []int64
+		app.Inputs[0].Partitions = 3
+		var want [2][]int64
 		for end := range int64(21) {
-			app.Inputs[0].Ends = []int64{end, 0}
+			app.Inputs[0].Levels = []scale.Level{{FormerCount: 2, End: end}}
 			apps.set(app)
-			var got []int64
-			for _, p := range s.task("app", 2).fetch(at{"orders", 0, 0}, at{"orders", 2, 0}) {
+			for _, p := range s.task("app", 2).fetch(at{"orders", 0, 0}, at{"orders", 3, 0}) {
 				require.Equal(t, end, p.HighWatermark)
-				got = append(got, recordOffsets(t, p)...)
+				require.ElementsMatch(t, want[p.Partition/3], recordOffsets(t, p))
 			}
-			require.ElementsMatch(t, want, got)
-			want = append(want, end)
+			former := (&view.View{Partitions: 2, Factor: 2}).RuleOf(0).Bucket([]byte{byte(end)}, end)
+			want[former] = append(want[former], end)
 		}
 
 		app.Inputs[0] = scale.Input{Topic: "orders", ID: s.topicID("orders"), Partitions: 3, Growths: 1}

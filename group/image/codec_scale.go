@@ -38,7 +38,7 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 		dst = append(codec.AppendString(dst, in.Topic), in.ID[:]...)
 		dst = append(codec.AppendVarint(dst, int64(in.Partitions)), flags)
 		if in.HasHistory() {
-			dst = appendLogEnds(codec.AppendVarint(codec.AppendVarint(dst, int64(in.Base)), int64(in.Growths)), in.Ends)
+			dst = appendLevels(codec.AppendVarint(codec.AppendVarint(dst, int64(in.Base)), int64(in.Growths)), in.Levels)
 		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.Changelogs)))
@@ -47,6 +47,22 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 		dst = appendLogEnds(codec.AppendVarint(dst, int64(c.Partitions)), c.Ends)
 	}
 	return dst
+}
+
+func appendLevels(dst []byte, levels []scale.Level) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(levels)))
+	for _, l := range levels {
+		dst = codec.AppendVarint(codec.AppendVarint(dst, int64(l.Partition)), int64(l.FormerCount))
+		dst = codec.AppendVarint(dst, l.End)
+	}
+	return dst
+}
+
+func readLevels(r *reader) (levels []scale.Level) {
+	for range r.Count(3) {
+		levels = append(levels, scale.Level{Partition: r.Int32(), FormerCount: r.Int32(), End: r.Varint()})
+	}
+	return levels
 }
 
 func appendLogEnds(dst []byte, ends []int64) []byte {
@@ -80,7 +96,7 @@ func readScaledApp(r *reader) *ScaledApp {
 		if flags&inputHistory != 0 {
 			in.Base = r.Int32()
 			in.Growths = r.Int32()
-			in.Ends = readLogEnds(r)
+			in.Levels = readLevels(r)
 		}
 		if flags&^(inputRepartition|inputHistory) != 0 || in.HasHistory() != (flags&inputHistory != 0) {
 			r.Fail(codec.ErrRange)

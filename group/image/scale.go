@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -46,10 +47,8 @@ func (st *State) renumberOffsets(im *Group, old, next *scale.App) {
 	for _, o := range slices.Clone(im.Topics) {
 		before, after := inputOf(old, o), inputOf(next, o)
 		switch {
-		case before != nil && after != nil && after.Growths > before.Growths:
-			st.foldOffsets(o, before.Partitions, before.Tasks(old.Factor))
-			st.growOffsets(o, before.Partitions, after.Partitions, next.Since)
-			st.inheritOffsets(o, after.Partitions, after.Tasks(next.Factor))
+		case before != nil && after != nil && before.ID == after.ID && (after.Growths > before.Growths || len(after.Levels) < len(before.Levels)):
+			st.followGrowth(o, before, after, next)
 		case before != nil && after != nil:
 			st.inheritOffsets(o, before.Tasks(old.Factor), after.Tasks(next.Factor))
 		case after != nil:
@@ -70,19 +69,46 @@ func inputOf(a *scale.App, o *Offsets) *scale.Input {
 	return nil
 }
 
-// growOffsets starts new real partitions at 0, or auto.offset.reset=latest would skip the records of the pause. The old ones lose their
-// advances, which held for other keys. now is in Unix milliseconds.
-func (st *State) growOffsets(o *Offsets, before, after int32, now int64) {
-	count := o.count
-	for partition := range after {
-		if p, ok := o.Get(partition); ok {
-			metadata, expire := o.Extra(p)
-			o.put(&OffsetPartition{Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata}, p.CommitTime, expire)
-		} else if partition >= before {
-			o.put(&OffsetPartition{Partition: partition, LeaderEpoch: -1}, now, -1)
+// followGrowth renumbers the offsets of an input that has grown, or has reached levels. New real partitions start at 0, or
+// auto.offset.reset=latest would skip the records of the pause.
+func (st *State) followGrowth(o *Offsets, before, after *scale.Input, app *scale.App) {
+	count, grown := o.count, after.Partitions > before.Partitions
+	o.grow(int(after.Tasks(app.Factor)), int(after.Tasks(app.Factor)))
+	for p := range before.Partitions {
+		if level := before.LevelOf(p); after.LevelOf(p) == nil && (grown || level != nil) {
+			o.shareLowest(before.Virtual([]int32{p}, app.Factor), level)
+		}
+	}
+	for task := after.Tasks(app.Factor) - 1; grown && task >= before.Partitions; task-- { // downwards, since numbers only rise
+		if p, bucket := task%after.Partitions, task/after.Partitions; p < before.Partitions {
+			o.copyOffset(p+bucket*before.Partitions, task)
+		} else {
+			o.put(&OffsetPartition{Partition: task, LeaderEpoch: -1}, app.Since, -1)
 		}
 	}
 	st.offsets += o.count - count
+}
+
+// shareLowest gives tasks that are level their lowest offset, without its advance, which held for other keys. A task without a commit
+// has begun at the end of the level, which may be nil, or later.
+func (o *Offsets) shareLowest(tasks []int32, level *scale.Level) {
+	var committed []Offset
+	for _, task := range tasks {
+		if p, ok := o.Get(task); ok && p.Offset >= 0 {
+			committed = append(committed, p)
+		}
+	}
+	if len(committed) == 0 {
+		return
+	}
+	lowest := slices.MinFunc(committed, func(a, b Offset) int { return cmp.Compare(a.Offset, b.Offset) })
+	metadata, expire := o.Extra(lowest)
+	if level != nil && len(committed) < len(tasks) && level.End < lowest.Offset {
+		lowest.Offset, lowest.Epoch = level.End, -1
+	}
+	for _, task := range tasks {
+		o.put(&OffsetPartition{Partition: task, LeaderEpoch: lowest.Epoch, Offset: lowest.Offset, Metadata: metadata}, lowest.CommitTime, expire)
+	}
 }
 
 // inheritOffsets gives each new partition the offset of the one that had its keys. The metadata holds the task's stream time.

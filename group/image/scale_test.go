@@ -22,7 +22,7 @@ func laterScaledAppSample() *ScaledApp {
 		Name: "billing", Sequence: 1, Phase: scale.Open, Factor: 4, Target: 4, ClientIDs: []string{"bill"}, SparesDefaults: true,
 		Inputs: []scale.Input{
 			{Topic: "billing-x-repartition", ID: TopicID{2}, Partitions: 2, Repartition: true, Base: 2},
-			{Topic: "orders", ID: TopicID{1}, Partitions: 1, Growths: 1, Ends: []int64{300}},
+			{Topic: "orders", ID: TopicID{1}, Partitions: 2, Growths: 1, Levels: []scale.Level{{FormerCount: 1, End: 300}}},
 		},
 	}}
 }
@@ -30,22 +30,32 @@ func laterScaledAppSample() *ScaledApp {
 func TestTasksGoOnFromTheirLevelAfterAGrowth(t *testing.T) {
 	st := New(nil)
 	st.Apply(laterScaledAppSample())
-	for task, offset := range []int64{304, 300, 301, 309} {
+	for task, offset := range []int64{304, 7, 302, 7, 301, 7, -1, 7} {
 		topic := &OffsetTopic{Name: "orders", ID: TopicID{1}, Partitions: []OffsetPartition{{Partition: int32(task), Offset: offset}}}
 		st.putTopic(st.imageOf("billing"), topic, 1, -1, false)
 	}
 	o := st.Group("billing").Topics[0]
 	o.setAdvance(1, &Advance{})
+	o.setAdvance(2, &Advance{})
 	grown := laterScaledAppSample()
 	grown.Previous = 1
-	grown.Inputs[1] = scale.Input{Topic: "orders", ID: TopicID{1}, Partitions: 2, Growths: 2}
-	st.Apply(grown)
-	var offsets []int64
-	o.Each(func(_ int32, p Offset) {
-		offsets = append(offsets, p.Offset)
-		require.Nil(t, o.Advance(p))
-	})
-	require.Equal(t, []int64{300, 0, 300, 0, 300, 0, 300, 0}, offsets)
+	gives := func(want []int64, wantAdvanced ...int32) {
+		st.Apply(grown)
+		var offsets []int64
+		var advanced []int32
+		o.Each(func(task int32, p Offset) {
+			offsets = append(offsets, p.Offset)
+			if o.Advance(p) != nil {
+				advanced = append(advanced, task)
+			}
+		})
+		require.Equal(t, want, offsets)
+		require.Equal(t, wantAdvanced, advanced)
+	}
+	grown.Inputs[1].Partitions, grown.Inputs[1].Growths = 3, 2
+	gives([]int64{304, 7, 0, 302, 7, 0, 301, 7, 0, -1, 7, 0}, 3)
+	grown.Inputs[1].Levels = nil
+	gives([]int64{300, 7, 0, 300, 7, 0, 300, 7, 0, 300, 7, 0})
 }
 
 func TestTheInternalTopicsOfALongerIDAreNoState(t *testing.T) {

@@ -40,9 +40,8 @@ func (p *process) scalingOf(group string) *httpapi.Scaling {
 		s.Note = "the application gets no tasks: " + withheld
 	case slices.ContainsFunc(app.Inputs, scale.Input.Levelling):
 		s.Stopped = time.Since(s.Since) > levellingPatience
-		s.Note = "an input has grown, and its tasks wait until the slowest has committed the offset of the foremost; to repeat records instead, " +
-			"stop the application and run kafka-consumer-groups.sh --all-topics or kafka-streams-groups.sh --all-input-topics " +
-			"against the daemon, with --reset-offsets --to-current --execute --group " + app.Name
+		s.Note = "an input has grown, and in some partitions the tasks wait until the slowest has committed the offset of the foremost; " +
+			"that needs every daemon (coordinatord cluster members), and coordinatord groups describe " + app.Name + " shows the lag"
 	case app.Phase.AwaitsCommand() && p.scaling.Abandoned(app.Name):
 		s.Stopped = true
 		s.Note = "the application is down, and its command has gone; run it again: " + command

@@ -154,6 +154,38 @@ func (s scaler) Acknowledge(ctx context.Context, app string, sequence uint64) er
 	return nil
 }
 
+// TaskStarts implements admin.Scaler.
+func (s scaler) TaskStarts(q scale.Query) scale.Starts {
+	if server := s.p.server.Load(); server != nil {
+		return server.TaskStarts(q.Name, q.OffsetsOf)
+	}
+	return nil
+}
+
+// Starts implements scaling.Cluster.
+func (s scaler) Starts(ctx context.Context, q scale.Query) (scale.Starts, error) {
+	all := s.TaskStarts(q)
+	if all == nil || !s.p.cfg.clustered() {
+		return all, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	defer cancel()
+	_, members := s.p.membership()
+	for _, m := range members {
+		if m.ID == s.p.cfg.NodeID {
+			continue
+		}
+		starts, err := s.p.clientOf(m.ID).TaskStarts(ctx, q)
+		if starts == nil {
+			return nil, err
+		}
+		for task, offset := range starts {
+			all.Lower(task, offset)
+		}
+	}
+	return all, nil
+}
+
 // Claim implements scaling.Cluster.
 func (s scaler) Claim(ctx context.Context, group string, check bool) error {
 	p, loop := s.p, s.p.loop.Load()

@@ -18,8 +18,8 @@ var (
 const inputLookupTimeout = time.Second
 
 // InputState returns nil if a scaled application can read the view of an input, according to the cached metadata. It waits only for
-// a topic that is not cached. levelling admits a topic that has grown.
-func (d *Directory) InputState(ctx context.Context, v *view.View, levelling bool) error {
+// a topic that is not cached.
+func (d *Directory) InputState(ctx context.Context, v *view.View) error {
 	t, ok := d.topics.named(v.Topic)
 	if !ok {
 		ctx, cancel := context.WithTimeout(ctx, inputLookupTimeout)
@@ -32,7 +32,7 @@ func (d *Directory) InputState(ctx context.Context, v *view.View, levelling bool
 		return errInputMissing
 	case t.id != v.TopicID:
 		return errInputRecreated
-	case t.partitions > v.Partitions && !levelling:
+	case t.partitions > v.Partitions:
 		return errInputGrown
 	}
 	return nil

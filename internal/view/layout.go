@@ -73,7 +73,7 @@ func (v *View) Real(partition int32) int32 {
 func (v *View) Bucket(partition int32) fetch.Bucket {
 	s := v.spanOfVirtual(partition)
 	log := fetch.Log{Topic: v.Topic, TopicID: v.TopicID, Partition: v.Real(partition)}
-	return fetch.Bucket{Log: log, Rule: s.Rule, Index: (partition - s.firstVirtual) / s.width()}
+	return fetch.Bucket{Log: log, Rule: v.RuleOf(log.Partition), Index: (partition - s.firstVirtual) / s.width()}
 }
 
 // Divides returns a function that reports whether one of the views divides a real partition by a rule.
@@ -97,7 +97,13 @@ func (v *View) Virtual(partition, bucket int32) int32 {
 }
 
 // RuleOf returns the rule of a real partition that the view shows.
-func (v *View) RuleOf(partition int32) fetch.Rule { return v.spanOfReal(partition).Rule }
+func (v *View) RuleOf(partition int32) fetch.Rule {
+	rule := v.spanOfReal(partition).Rule
+	if count, ok := v.FormerCounts[partition]; ok {
+		rule.Partitions = count
+	}
+	return rule
+}
 
 // PartitionFor returns the virtual partition of a record of a real partition that the view shows. nil is the null key.
 func (v *View) PartitionFor(partition int32, key []byte, offset int64) int32 {

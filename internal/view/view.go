@@ -21,6 +21,9 @@ type View struct {
 	Factor     int32 // virtual partitions for each real partition
 	// Growths are the topic's partition increases since then, the oldest first; see [View.Grow].
 	Growths []Growth `json:",omitempty"`
+	// FormerCounts has the real partitions that are still divided by an earlier partition count. Only the view of a scaled application's
+	// input has any, and that is never stored.
+	FormerCounts map[int32]int32 `json:"-"`
 	// FailOnDataLoss answers a fetch below the log start with OFFSET_OUT_OF_RANGE unless the deleted offsets are known to have had no
 	// record of the virtual partition. Otherwise only a known loss is an error.
 	FailOnDataLoss bool `json:",omitempty"`

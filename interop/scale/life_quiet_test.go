@@ -1,11 +1,15 @@
 package scale
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -28,6 +32,66 @@ func (l *life) followsAGrowthWithQuietTasks() {
 		l.writeKey(key, partitions)
 	}
 	l.gives("copy", 1, 2)
+}
+
+// The input gets its new size while a task is still behind, and only that task's partition is held.
+func (l *life) followsAGrowthBesideASlowTask() {
+	l.begins("copy")
+	l.ask("pause", l.running[0])
+	l.rounds++
+	l.writeKey(0, 0)
+	daemon := scaleclient.Client{Daemon: testbed.NewClient(l.T, l.Daemons.Bootstrap())}
+	end := l.endOffsets(l.Topic)[l.Topic][0].Offset
+	l.await("the daemon has advanced the other task", func() error {
+		offsets, err := daemon.Offsets(l.T.Context(), l.id, l.Topic)
+		ahead := func(o scale.Offset) bool { return o.Partition%partitions == 0 && o.Offset == end }
+		return errors.Join(err, unless(slices.ContainsFunc(offsets, ahead), "%v", offsets))
+	})
+	l.grow()
+	l.await("only one partition waits", func() error {
+		status, err := daemon.Status(l.T.Context(), l.id)
+		require.NoError(l.T, err)
+		in := status.App.Input(l.Topic)
+		return unless(status.App.Phase == scale.Open && in.Partitions > partitions && len(in.Levels) == 1, "%+v", in)
+	})
+	for key := 1; key < lifeKeys; key++ {
+		l.writeKey(key, int32(key%(partitions+1)))
+	}
+	l.ask("resume", l.running[0])
+	l.gives("copy", 1, 2)
+}
+
+// One task has skipped its old records, and gets no new one before the growth. It never commits.
+func (l *life) followsAGrowthWithLatest() {
+	l.begins("copy")
+	l.stopAll()
+	_, err := l.DaemonAdmin().DeleteGroup(l.T.Context(), l.id)
+	require.NoError(l.T, err)
+	l.newResults()
+	l.settings = []string{"processing.guarantee=at_least_once", "main.consumer.auto.offset.reset=latest"}
+	l.start("copy")
+	l.hasTasks(2 * partitions)
+	l.await("one task has a result", func() error {
+		l.writeKey(0, 0)
+		return unless(len(l.readAll(l.endOffsets(l.results))) > 0, "it has none")
+	})
+	l.grow()
+	l.hasTasks(2 * (partitions + 1))
+	l.rounds++
+	for key := range lifeKeys {
+		l.writeKey(key, 0)
+	}
+	l.await("the new records have results, and the skipped ones none", func() error {
+		results := 0
+		for _, r := range l.readAll(l.endOffsets(l.results)) {
+			if string(r.Value) == "2" {
+				results++
+			} else {
+				require.Equal(l.T, "copy key-0", string(r.Key))
+			}
+		}
+		return unless(results == lifeKeys, "it has %d", results)
+	})
 }
 
 // The topics of an application with a longer id, which runs on Kafka, are not this one's state.

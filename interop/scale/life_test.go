@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -29,6 +29,8 @@ func TestLife(t *testing.T) {
 		"neighbour":       (*life).hasANeighbour,
 		"grown-quiet":     (*life).followsAGrowthWithQuietTasks,
 		"grown-beside":    (*life).followsAGrowthBesideANeighbour,
+		"grown-slow":      (*life).followsAGrowthBesideASlowTask,
+		"grown-latest":    (*life).followsAGrowthWithLatest,
 		"optimized":       (*life).addsATableWithoutAChangelog,
 		"reset-at-kafka":  (*life).isResetAtKafka,
 	} {

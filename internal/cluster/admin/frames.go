@@ -105,15 +105,17 @@ type response struct {
 	Error    string              `json:"error,omitempty"`
 	Standing *raftstore.Standing `json:"standing,omitempty"`
 	Scale    scale.Status        `json:"scale,omitzero"`
-	Members  *Members            `json:"members,omitempty"`
-	Report   *nodes.Report       `json:"said,omitempty"`
-	Next     []fetch.NextRecord  `json:"seen,omitempty"`
-	Readers  []readers.Report    `json:"readers,omitempty"`
-	Reply    *readers.Reply      `json:"reply,omitempty"`
-	Refusals []cache.Refusal     `json:"refusals,omitempty"`
-	Passed   bool                `json:"lanes_passed,omitempty"`
-	Transit  [][]transit.Member  `json:"transit,omitempty"`
-	Surveyed *Surveyed           `json:"surveyed,omitempty"`
+	// TaskStarts keeps nil and empty apart.
+	TaskStarts scale.Starts       `json:"task_starts,omitzero"`
+	Members    *Members           `json:"members,omitempty"`
+	Report     *nodes.Report      `json:"said,omitempty"`
+	Next       []fetch.NextRecord `json:"seen,omitempty"`
+	Readers    []readers.Report   `json:"readers,omitempty"`
+	Reply      *readers.Reply     `json:"reply,omitempty"`
+	Refusals   []cache.Refusal    `json:"refusals,omitempty"`
+	Passed     bool               `json:"lanes_passed,omitempty"`
+	Transit    [][]transit.Member `json:"transit,omitempty"`
+	Surveyed   *Surveyed          `json:"surveyed,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`
 

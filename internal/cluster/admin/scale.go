@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	opScale     = "scale"      // reads or changes the record of a scaled application; sent to the leader
-	opScaleSeal = "scale-seal" // the receiver applies and stores that record
+	opScale       = "scale"        // reads or changes the record of a scaled application; sent to the leader
+	opScaleSeal   = "scale-seal"   // the receiver applies and stores that record
+	opScaleStarts = "scale-starts" // the receiver tells where tasks have begun to read
 )
 
 // Scaler is a node's part in the scaling of Kafka Streams applications.
@@ -19,9 +20,11 @@ type Scaler interface {
 	ChangeScale(ctx context.Context, c *scale.Change, user string) error
 	// SealScale returns once the node has applied and stored an application's record up to a sequence; at once for 0.
 	SealScale(ctx context.Context, app string, sequence uint64) error
+	// TaskStarts returns the node's own notes of the input [scale.Query.OffsetsOf].
+	TaskStarts(q scale.Query) scale.Starts
 }
 
-// scaleRequest is the content of opScale and opScaleSeal.
+// scaleRequest is the content of these operations.
 type scaleRequest struct {
 	scale.Query
 	Change   *scale.Change `json:"change,omitempty"`
@@ -61,12 +64,23 @@ func (c *Client) SealScale(ctx context.Context, app string, sequence uint64) err
 	return err
 }
 
+// TaskStarts is [Scaler.TaskStarts] at the client's node.
+func (c *Client) TaskStarts(ctx context.Context, q scale.Query) (scale.Starts, error) {
+	r, err := c.call(ctx, &request{Op: opScaleStarts, Scale: &scaleRequest{Query: q}})
+	if err != nil {
+		return nil, err
+	}
+	return r.TaskStarts, nil
+}
+
 func (s *Server) serveScale(ctx context.Context, op string, req *scaleRequest) *response {
 	switch {
 	case req == nil:
 		return outcome(errFrame)
 	case op == opScaleSeal:
 		return outcome(s.Scaler.SealScale(ctx, req.Name, req.Sequence))
+	case op == opScaleStarts:
+		return &response{TaskStarts: s.Scaler.TaskStarts(req.Query)}
 	case req.Change == nil:
 		status, err := s.Scaler.ScaleStatus(ctx, req.Query)
 		r := outcome(err)

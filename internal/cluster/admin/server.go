@@ -154,7 +154,7 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	case opStanding:
 		st := store.Standing()
 		return &response{Standing: &st}
-	case opScaleSeal:
+	case opScaleSeal, opScaleStarts:
 		return s.serveScale(ctx, req.Op, req.Scale)
 	case opSnapshot:
 		return outcome(store.TakeSnapshot(ctx))

@@ -40,6 +40,8 @@ type Cluster interface {
 	TopicGone(ctx context.Context, id [16]byte) (bool, error)
 	// InternalTopics lists an application's changelogs and repartition topics in Kafka. For a classic group it may list too many.
 	InternalTopics(ctx context.Context, status *scale.Status) ([]string, error)
+	// Starts asks every daemon about the input [scale.Query.OffsetsOf].
+	Starts(ctx context.Context, q scale.Query) (scale.Starts, error)
 	// Outdated names the daemons that cannot read a record for which [scale.App.Extended] holds. It does not block.
 	Outdated() []string
 }

@@ -23,6 +23,7 @@ type world struct {
 	image              *image.State
 	group              scale.Group
 	offsets            []scale.Offset
+	starts             scale.Starts
 	down               error
 	follows, gone      bool
 	acknowledged       uint64
@@ -46,7 +47,7 @@ func (w *world) ScaleStatus(_ context.Context, q scale.Query) (s scale.Status, _
 		s.Unlisted = slices.DeleteFunc(slices.Clone(s.Unlisted), func(in scale.Input) bool { return s.App.Input(in.Topic) != nil })
 		s.Changed = slices.DeleteFunc(slices.Clone(s.Changed), func(now scale.Input) bool {
 			in := s.App.Input(now.Topic)
-			return in == nil || in.ID == now.ID && in.Partitions == now.Partitions
+			return in == nil || in.ID == now.ID && in.Partitions == now.Partitions && !in.Levelling()
 		})
 	})
 	return s, nil
@@ -64,9 +65,17 @@ func (w *world) Replicate(_ context.Context, records []image.Record) (errs []err
 func (w *world) Acknowledge(_ context.Context, _ string, sequence uint64) (err error) {
 	w.with(func() {
 		w.acknowledged = sequence
+		if sequence > 0 {
+			w.starts = scale.Starts{}
+		}
 		err = w.down
 	})
 	return err
+}
+
+func (w *world) Starts(context.Context, scale.Query) (starts scale.Starts, _ error) {
+	w.with(func() { starts = w.starts })
+	return starts, nil
 }
 
 func (w *world) Leads() (leads bool) {

@@ -33,14 +33,14 @@ func (w *world) grow() {
 
 func TestTasksAreLevelledBeforeTheyFollowAGrowth(t *testing.T) {
 	inScaledWorld(t, func(t *testing.T, w *world) {
-		w.with(func() { w.offsets = []scale.Offset{{Partition: 1, Offset: 9}} })
+		w.with(func() { w.offsets = []scale.Offset{{Offset: 9}} })
 		levelling := w.after(w.grow)
-		require.Equal(t, scale.Input{Topic: "orders", ID: [16]byte{1}, Partitions: 1, Ends: []int64{9}}, levelling.Inputs[0])
+		require.Equal(t, scale.Input{Topic: "orders", ID: [16]byte{1}, Partitions: 3, Growths: 1, Levels: []scale.Level{{FormerCount: 1, End: 9}}}, levelling.Inputs[0])
 		require.Equal(t, scale.Open, levelling.Phase)
-		require.Same(t, levelling, w.after(func() { w.offsets = []scale.Offset{{Offset: 8}, {Partition: 1, Offset: 12}} }))
+		require.Same(t, levelling, w.after(func() { w.offsets = []scale.Offset{{Offset: 8}, {Partition: 3, Offset: 12}} }))
 
 		draining := w.after(func() {
-			w.offsets = []scale.Offset{{Offset: 9}, {Partition: 1, Offset: 12}}
+			w.offsets = []scale.Offset{{Offset: 9}, {Partition: 3, Offset: 12}}
 			w.group.Undrained = "a member has a task"
 		})
 		require.Equal(t, scale.Draining, draining.Phase)
@@ -119,10 +119,33 @@ func TestAPrefixStaysWideWhileTheApplicationIsStopped(t *testing.T) {
 	})
 }
 
-// Partition 1 gets its first record during the levelling. Its task may not read it, and the daemon advances the other.
-func TestAPartitionWithoutCommitsStaysLevel(t *testing.T) {
-	in := scale.Input{Partitions: 2}
-	in.Ends, _ = in.Level([]scale.Offset{{Offset: 5}, {Partition: 2, Offset: 9}}, 2)
-	_, level := in.Level([]scale.Offset{{Offset: 9}, {Partition: 2, Offset: 9}, {Partition: 3, Offset: 1}}, 2)
-	require.True(t, level)
+func TestEachPartitionIsLevelledByItself(t *testing.T) {
+	in := scale.Input{Partitions: 3}
+	follow := func(partitions int32, committed ...int64) []scale.Level {
+		var offsets []scale.Offset
+		for task, offset := range committed {
+			offsets = append(offsets, scale.Offset{Partition: int32(task), Offset: offset})
+		}
+		in = in.Follow(partitions, 2, offsets, func(int32) int64 { return -1 })
+		return in.Levels
+	}
+	slow := scale.Level{FormerCount: 3, End: 9}
+	require.Equal(t, []scale.Level{slow, {Partition: 1, FormerCount: 3, End: 7}}, follow(4, 5, 7, -1, 9, 6, -1))
+	require.Equal(t, []scale.Level{slow}, follow(4, 5, 7, -1, 0, 9, 8, 1, 4))
+	require.Equal(t, []scale.Level{slow, {Partition: 3, FormerCount: 4, End: 4}}, follow(5, 5, 7, 1, 0, 9, 7, 1, 4))
+}
+
+func TestATaskWithoutACommitIsLevelOnlyIfItHasBegunBeyondTheEnd(t *testing.T) {
+	inScaledWorld(t, func(t *testing.T, w *world) {
+		w.with(func() { w.offsets = []scale.Offset{{Offset: 9}} })
+		levelling := w.after(w.grow)
+		require.Same(t, levelling, w.after(func() { w.starts = scale.Starts{0: 9, 3: 8} }))
+
+		restarted := w.after(func() { w.starts = nil })
+		require.Greater(t, restarted.Sequence, levelling.Sequence, "a pause lets the tasks begin again")
+		require.Equal(t, levelling.Inputs, restarted.Inputs)
+		require.Same(t, restarted, w.after(func() {}))
+
+		require.Empty(t, w.after(func() { w.starts = scale.Starts{3: 9} }).Inputs[0].Levels)
+	})
 }

@@ -3,8 +3,10 @@ package scaling
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -47,23 +49,34 @@ func (d *Driver) afterRecreation(ctx context.Context, status *scale.Status, in, 
 	return []scale.Input{now}, d.needStateless(ctx, status, "drop the state with "+resetCommand(status))
 }
 
-// afterGrowth returns the entry of an input that has grown: with its new size if its tasks are level, and otherwise with ends.
+// afterGrowth returns the entry of an input that has grown, or is being levelled.
 func (d *Driver) afterGrowth(ctx context.Context, status *scale.Status, in, now scale.Input) ([]scale.Input, error) {
 	read, err := d.statusAt(ctx, status.App, in.Topic)
 	if err != nil {
 		return nil, err
 	}
-	switch foremost, level := in.Level(read.Offsets, status.App.Factor); {
-	case now.Partitions <= in.Partitions, !level && in.Levelling(): // a broker lags, or a task does
-		return []scale.Input{in}, nil
-	case level:
-		in.Partitions = now.Partitions
-		in.Ends = nil
-		in.Growths++
-	default:
-		in.Ends = foremost
+	next := in.Follow(now.Partitions, status.App.Factor, read.Offsets, d.startsOf(ctx, status.App, in.Topic))
+	if next.Partitions == in.Partitions {
+		return []scale.Input{next}, nil
 	}
-	return []scale.Input{in}, d.needStateless(ctx, status, "keep the state with "+moveCommand(status)+", or drop it with "+resetCommand(status))
+	return []scale.Input{next}, d.needStateless(ctx, status, "keep the state with "+moveCommand(status)+", or drop it with "+resetCommand(status))
+}
+
+// startsOf returns the last argument of [scale.Input.Follow], which asks the daemons at its first call.
+func (d *Driver) startsOf(ctx context.Context, app *scale.App, input string) func(int32) int64 {
+	ask := sync.OnceValues(func() (scale.Starts, error) {
+		return d.Cluster.Starts(ctx, scale.Query{Name: app.Name, OffsetsOf: input})
+	})
+	return func(task int32) int64 {
+		starts, err := ask()
+		if offset, ok := starts[task]; ok {
+			return offset
+		}
+		if starts == nil && err == nil && !app.Paused() {
+			return math.MaxInt64 // this only causes a pause, after which all daemons see the task begin again
+		}
+		return -1
+	}
 }
 
 // needStateless fails if the application has an internal topic, whose size and content belong to its inputs as they were.

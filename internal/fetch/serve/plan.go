@@ -40,9 +40,8 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 		switch {
 		case t.scaled:
 			t.name, t.id = t.view.Topic, t.view.TopicID
-			levelling := f.scope.App.Input(t.name).Levelling()
-			f.levelling = f.levelling || levelling
-			t.stopped = f.cfg.Metadata.InputState(f.conn.service.ctx, t.view, levelling) != nil
+			f.levelling = f.levelling || f.scope.App.Input(t.name).Levelling()
+			t.stopped = f.cfg.Metadata.InputState(f.conn.service.ctx, t.view) != nil
 		case t.view != nil:
 			t.name, t.id = t.view.Topic, t.view.TopicID
 			t.stopped = f.cfg.Metadata.ViewState(t.view) != nil

@@ -46,7 +46,11 @@ func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target,
 	default:
 		part.LeaderEpoch = target.RealEpoch(part.LeaderEpoch)
 		f.viewPart(part, t, target.Bucket, denied)
-		if end, ok := f.levelOf(part); ok && part.Offset >= end {
+		end, ok := f.levelOf(part)
+		if ok {
+			f.conn.service.Starts.note(f.scope.App.Name, part.Topic, part.Partition, part.Offset)
+		}
+		if ok && part.Offset >= end {
 			part.MaxBytes = 1 // its records are dropped, and must leave room for those of the others
 		}
 	}

@@ -10,16 +10,17 @@ import (
 // allCodecs has the cache return batches that can be cut at any record.
 const allCodecs = split.Gzip | split.Snappy | split.LZ4 | split.Zstd
 
-// levelOf returns the offset at which the log ends for a part of an input whose tasks are being levelled.
+// levelOf returns the offset at which the log ends for a part of a real partition whose tasks are being levelled.
 func (f *cachedFetch) levelOf(part *cache.Part) (end int64, ok bool) {
 	if !f.levelling || part.Refused != 0 {
 		return 0, false
 	}
-	in := f.scope.App.Input(part.Topic)
-	if in == nil || !in.Levelling() {
-		return 0, false
+	if in := f.scope.App.Input(part.Topic); in != nil {
+		if level := in.LevelOf(part.Bucket.Partition); level != nil {
+			return level.End, true
+		}
 	}
-	return in.Ends[part.Bucket.Partition], true
+	return 0, false
 }
 
 // endAtLevels removes the records beyond those ends. It lowers the bounds too, since a task with lag in one input leaves its others waiting.

@@ -96,7 +96,7 @@ func (a *App) Clone() *App {
 	c.Inputs = slices.Clone(a.Inputs)
 	for i, in := range a.Inputs {
 		c.Inputs[i].Topic = strings.Clone(in.Topic)
-		c.Inputs[i].Ends = slices.Clone(in.Ends)
+		c.Inputs[i].Levels = slices.Clone(in.Levels)
 	}
 	c.Changelogs = slices.Clone(a.Changelogs)
 	for i, log := range a.Changelogs {

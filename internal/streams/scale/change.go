@@ -74,7 +74,7 @@ func inherit(in, old *Input) {
 	}
 	in.Base = old.Base
 	in.Growths = old.Growths
-	in.Ends = old.Ends
+	in.Levels = old.Levels
 }
 
 // WithInputs returns the next record, in the same phase, for the leader's own changes of the inputs. The time is in Unix milliseconds.
@@ -90,7 +90,7 @@ func (a *App) Extended() bool {
 	return a.SparesDefaults || slices.ContainsFunc(a.Inputs, Input.HasHistory)
 }
 
-// HasHistory reports whether Base, Growths or Ends is set.
+// HasHistory reports whether Base, Growths or Levels is set.
 func (in Input) HasHistory() bool { return in.Base != 0 || in.Growths != 0 || in.Levelling() }
 
 func (p Phase) leadsTo(next Phase) bool {
@@ -193,8 +193,8 @@ func (a *App) Validate() error {
 			return fmt.Errorf("%s cannot have been created at the factor %d", in.Topic, in.Base)
 		case in.Growths < 0 || in.Growths > maxGrowths:
 			return fmt.Errorf("%s can grow at most %d times", in.Topic, maxGrowths)
-		case in.Levelling() && len(in.Ends) != int(in.Partitions):
-			return fmt.Errorf("%s has %d end offsets for %d partitions", in.Topic, len(in.Ends), in.Partitions)
+		case !in.levelsValid():
+			return fmt.Errorf("the levels of %s do not fit its %d partitions", in.Topic, in.Partitions)
 		}
 		previous = in.Topic
 	}

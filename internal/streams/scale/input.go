@@ -16,14 +16,14 @@ type Input struct {
 	Base int32 `json:"base,omitempty"`
 	// Growths counts how often the application has followed a growth of the topic.
 	Growths int32 `json:"growths,omitempty"`
-	// Ends are set while the tasks are levelled before they follow a growth. No task gets a record of a real partition from its end on.
-	Ends []int64 `json:"ends,omitempty"`
+	// Levels are the real partitions whose tasks have not followed a growth yet, ascending.
+	Levels []Level `json:"levels,omitempty"`
 }
 
 // Equal reports whether all fields are the same.
 func (in Input) Equal(other Input) bool {
 	return in.Topic == other.Topic && in.ID == other.ID && in.Partitions == other.Partitions && in.Repartition == other.Repartition &&
-		in.Base == other.Base && in.Growths == other.Growths && slices.Equal(in.Ends, other.Ends)
+		in.Base == other.Base && in.Growths == other.Growths && slices.Equal(in.Levels, other.Levels)
 }
 
 // Factor returns the tasks for each real partition, at a factor of the application.
@@ -32,12 +32,12 @@ func (in Input) Factor(factor int32) int32 { return factor / max(in.Base, 1) }
 // Tasks returns the number of virtual partitions, at a factor of the application.
 func (in Input) Tasks(factor int32) int32 { return in.Partitions * in.Factor(factor) }
 
-// Levelling reports whether the input has [Input.Ends].
-func (in Input) Levelling() bool { return len(in.Ends) > 0 }
+// Levelling reports whether the input has [Input.Levels].
+func (in Input) Levelling() bool { return len(in.Levels) > 0 }
 
 // Fits reports whether the tasks may read the input while its topic has this id and size.
 func (in Input) Fits(id [16]byte, partitions int32) bool {
-	return id == in.ID && (partitions <= in.Partitions || in.Levelling())
+	return id == in.ID && partitions <= in.Partitions
 }
 
 // ReplacedWhole reports whether a topic of this id and size has replaced a repartition topic, and needs no factor. After a reset Kafka
@@ -88,5 +88,8 @@ func (a *App) View(topic string) *view.View {
 	if in == nil {
 		return nil
 	}
-	return &view.View{Name: in.Topic, ID: in.ID, Topic: in.Topic, TopicID: in.ID, Partitions: in.Partitions, Factor: in.Factor(a.Factor)}
+	return &view.View{
+		Name: in.Topic, ID: in.ID, Topic: in.Topic, TopicID: in.ID, Partitions: in.Partitions, Factor: in.Factor(a.Factor),
+		FormerCounts: in.formerCounts(),
+	}
 }

@@ -16,3 +16,14 @@ type Offset struct {
 	LeaderEpoch int32  `json:"e"` // without a mark
 	Metadata    string `json:"m,omitempty"`
 }
+
+// Starts has the lowest offset that each levelling task of an input has fetched since the application's last pause. nil: a daemon has
+// started since then, and may have forgotten a fetch.
+type Starts map[int32]int64
+
+// Lower notes a fetch.
+func (s Starts) Lower(task int32, offset int64) {
+	if known, ok := s[task]; !ok || offset < known {
+		s[task] = offset
+	}
+}

@@ -38,6 +38,8 @@ public final class Releases {
       case "start" -> start(instance, args);
       case "stop" -> INSTANCES.remove(instance).close();
       case "delay" -> DELAYS.put(instance, Long.parseLong(args[0]));
+      case "pause" -> INSTANCES.get(instance).pause();
+      case "resume" -> INSTANCES.get(instance).resume();
       case "reset" -> { return new StreamsResetter().execute(args); }
       case "state" -> { return INSTANCES.get(instance).state(); }
       case "tasks" -> {
