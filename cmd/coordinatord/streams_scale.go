@@ -111,7 +111,10 @@ func (a *app) scale(ctx context.Context, application streams.Application, f *sca
 	plan := scaleReport{Report: scaling.Report()}
 	if err != nil || f.dryRun {
 		if plan.FlagsSuffice {
-			plan.Command = shellLine(slices.Concat(f.words, plan.MissingFlags))
+			plan.Command = shellLine(slices.Concat(f.words, plan.MissingFlags, plan.ProvenFlags))
+			for _, flag := range plan.ProvenFlags {
+				plan.Warnings = append(plan.Warnings, flag+" is proven by records that the application will purge, so keep it in the command below.")
+			}
 		}
 		return errors.Join(err, a.printScaling(f.output, plan))
 	}

@@ -83,7 +83,7 @@ func (m *Move) declared(t *Topic) Kind {
 	if t.repartition {
 		return m.Repartitions[t.stem]
 	}
-	return cmp.Or(m.Stores[t.stem], t.scaledAs)
+	return cmp.Or(m.Stores[t.stem], t.scaledAs, t.provenAs)
 }
 
 // presumed returns one of [keyedKinds] for a store that has been examined, even if it is refused.
@@ -151,6 +151,8 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (all samples, _ erro
 func (c *classifier) kind(t *Topic, s *examination) (Kind, error) {
 	declared := c.declared(t)
 	switch {
+	case t.fixed:
+		return "", errFixedSize(t.Name)
 	case declared == Keep, t.size == 0:
 		return Keep, nil
 	case !t.repartition && generated(t.stem) && unsupported(t.stem) != "":
@@ -219,11 +221,13 @@ func (c *classifier) storeKind(t *Topic, s *examination) (Kind, error) {
 	}
 }
 
+func storeFlag(t *Topic, kind Kind) string { return fmt.Sprintf("--store=%s=%s", t.stem, kind) }
+
 // needsFlag returns the error that tells the operator to declare a topic's kind.
 func needsFlag(t *Topic, reason string) error {
 	flag := "--repartition=" + t.stem + "=resize"
 	if !t.repartition {
-		flag = fmt.Sprintf("--store=%s=%s", t.stem, t.likeliest())
+		flag = storeFlag(t, t.likeliest())
 	}
 	if t.repartition && t.subtopology != nil { // the topology has its size
 		return missingFlag(flag, "cannot tell how the repartition topic %s is partitioned: it may come from repartition(), which can have a partitioner of its own. "+

@@ -267,3 +267,34 @@ func TestAPlanHasAllRefusals(t *testing.T) {
 	a.declared.Stores = map[string]Kind{"hourly": KeyValue}
 	a.refuses(8, "its keys are those of a window store")
 }
+
+func TestATopicOfFixedSizeIsOfferedNoFlag(t *testing.T) {
+	a := newStopped(t, 1)
+	a.reads("orders", by(user))
+	a.topic("app-fixed"+repartition, 2, "delete")
+	for range 2 {
+		s, err := a.command(nil).plan(2)
+		require.EqualError(t, err, errFixedSize("app-fixed"+repartition).Error())
+		require.Empty(t, s.Report().MissingFlags)
+		a.storeTopology(topology.Subtopology{Sources: []string{"orders"}, RepartitionSinks: []string{"app-fixed" + repartition}},
+			topology.Subtopology{RepartitionSources: []topology.InternalTopic{{Name: "app-fixed" + repartition, Partitions: 2}}})
+	}
+}
+
+func TestAProofOutlastsThePurgeOfItsRecords(t *testing.T) {
+	const topic = "app-totals" + repartition
+	a := newStopped(t, 1)
+	a.reads("orders", by(user))
+	a.reads(topic, by(page))
+	a.declared.Repartitions["totals"] = KeyValue
+	a.store("totals"+changelog, 1, "compact", by(page))
+	s, err := a.command(nil).plan(2)
+	require.NoError(t, err)
+	require.Equal(t, []string{"--store=totals=key-value"}, s.Report().ProvenFlags)
+
+	require.NoError(t, a.command(events{"copying": func(*command) {
+		a.write(topic, 1, by(compact))
+		a.write("app-totals"+changelog, 1, by(compact))
+		a.purge(topic, 0, 80)
+	}}).scale(2))
+}

@@ -118,10 +118,11 @@ func (s *examination) add(r *kgo.Record, sources, inputs samples) {
 		if key != nil && defaultPartition(key, int32(len(s.partitions))) != r.Partition {
 			f.misplaced.add(r)
 		}
+		hash := maphash.Bytes(seed, key)
 		if len(f.keys) < proofBits {
-			f.keys[maphash.Bytes(seed, key)] = struct{}{}
+			f.keys[hash] = struct{}{}
 		}
-		if known, crossed := sources.lookUp(key, timestamp); !known {
+		if known, crossed := sources.lookUp(hash, timestamp); !known {
 			f.unknown.add(r)
 		} else if crossed {
 			f.crossed.add(r)
@@ -129,15 +130,14 @@ func (s *examination) add(r *kgo.Record, sources, inputs samples) {
 		if r.Value == nil || len(sources) == 0 || f.malformed.n > 0 {
 			continue
 		}
-		f.addEntry(r, key, sources, inputs)
+		f.addEntry(r, key, hash, sources, inputs)
 	}
 }
 
-func (f *fit) addEntry(r *kgo.Record, key []byte, sources, inputs samples) {
-	f.inSources.add(r, key, sources)
-	f.inInputs.add(r, key, inputs)
+func (f *fit) addEntry(r *kgo.Record, key []byte, hash uint64, sources, inputs samples) {
+	f.inSources.add(r, hash, sources)
+	f.inInputs.add(r, hash, inputs)
 	f.sketch.add(key)
-	hash := maphash.Bytes(seed, key)
 	for _, s := range sources {
 		if _, ok := s.keys[hash]; ok {
 			f.fedBy[s.topic] = true

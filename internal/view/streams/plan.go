@@ -81,6 +81,8 @@ type Topic struct {
 	factor   int32                  // tasks for each partition: above 1 for a repartition topic of a scaled application
 	scaling  *progress              // of its latest scaling in place; may be nil
 	scaledAs Kind                   // by which a scaling in place has divided it; "": none has
+	provenAs Kind                   // by records that the application may purge; "": it is not
+	fixed    bool                   // a repartition topic whose size forbids a scaling in place
 	obsolete func(*kgo.Record) bool // the records that are no part of the state; may be nil
 }
 

@@ -199,12 +199,12 @@ func (all samples) cover(timestamp int64) bool {
 	return oldest <= timestamp && timestamp <= newest
 }
 
-// lookUp reports whether some record of the samples has a key, and whether the timestamp is known, but only from records with other keys.
+// lookUp reports whether some record of the samples has a key with this hash, and whether the timestamp is known, but only from records with other keys.
 // An entry gets the timestamp of the record for which it is written, so the latter is a sign of a store that is keyed by a part of the value.
-func (all samples) lookUp(key []byte, timestamp int64) (known, crossed bool) {
-	hash := maphash.Bytes(seed, key)
+func (all samples) lookUp(hash uint64, timestamp int64) (known, crossed bool) {
+	record := hashRecord(hash, timestamp)
 	for _, s := range all {
-		if s.has(hashRecord(hash, timestamp)) {
+		if s.has(record) {
 			return true, false
 		}
 		_, hasKey := s.keys[hash]

@@ -241,6 +241,7 @@ func (s *Scaling) sizeTopics() {
 			continue
 		}
 		s.refusals.add(unfit)
+		t.fixed = t.repartition && (unfit != nil || s.move.topology != nil && s.move.topology.StatesSize(t.Name))
 		if unfit != nil && !t.repartition {
 			continue
 		}
@@ -309,8 +310,20 @@ func (s *Scaling) examine(ctx context.Context) (err error) {
 		if t.evidence != nil && t.evidence.records == 0 && t.scaledAs == "" {
 			t.Kind = "" // its first entries decide
 		}
+		if t.Kind != "" && t.Refusal == nil && s.move.declared(t) == "" && t.hasFleetingProof() {
+			t.provenAs = t.Kind
+		}
 	}
 	return err
+}
+
+// hasFleetingProof reports whether the kind of a store rests on the records of a repartition topic, which the application purges.
+func (t *Topic) hasFleetingProof() bool {
+	f := t.evidence.fits[t.Kind]
+	if f == nil || t.sources.regular() && f.placementProves(t.before()) {
+		return false
+	}
+	return slices.ContainsFunc(t.sources, func(s *sample) bool { return s.repartition && f.fedBy[s.topic] })
 }
 
 // remaining counts the offsets of logs from the positions on.

@@ -28,6 +28,8 @@ type Report struct {
 	Refusals     []string `json:"refusals"`
 	MissingFlags []string `json:"missing_flags"`
 	FlagsSuffice bool     `json:"-"`
+	// ProvenFlags declare the stores whose proof the application may purge before a later command.
+	ProvenFlags []string `json:"-"`
 }
 
 // LoadReport counts the stores that active tasks open: each task has its own of each.
@@ -93,6 +95,9 @@ func (s *Scaling) Report() Report {
 		store := StoreReport{
 			Name: t.stem, Changelog: t.Name, Verdict: cmp.Or(string(t.Kind), "empty"), Declared: s.move.Stores[t.stem] != "",
 			Records: evidence.records, Bytes: evidence.bytes, Tasks: t.size, Copied: t.Records, Tombstones: t.Tombstones,
+		}
+		if t.provenAs != "" {
+			r.ProvenFlags = append(r.ProvenFlags, storeFlag(t, t.provenAs))
 		}
 		if t.Refusal != nil {
 			store.Verdict, store.Refusal = "refused", t.Refusal.Error()

@@ -2,7 +2,6 @@ package streams
 
 import (
 	"cmp"
-	"hash/maphash"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,16 +16,16 @@ type trace struct {
 	matched, unmatched int64
 }
 
-func (t *trace) add(r *kgo.Record, key []byte, in samples) {
+func (t *trace) add(r *kgo.Record, hash uint64, in samples) {
 	timestamp := r.Timestamp.UnixMilli()
-	record := hashRecord(maphash.Bytes(seed, key), timestamp)
+	record := hashRecord(hash, timestamp)
 	switch {
 	case slices.ContainsFunc(in, func(s *sample) bool { return s.has(record) }):
 		t.matched++
 	case !slices.ContainsFunc(in, func(s *sample) bool { return s.lacks(timestamp) }):
 		t.unmatched++
 	}
-	switch known, crossed := in.lookUp(key, timestamp); {
+	switch known, crossed := in.lookUp(hash, timestamp); {
 	case !known:
 		t.missing.add(r)
 		if in.cover(timestamp) {
