@@ -90,8 +90,9 @@ func (m *Machine) checkOwnGroup(im *image.Group, next *scale.App) error {
 	if err := k.CheckScaling(next); err != nil {
 		return err
 	}
+	divides := next.Target != next.Factor // otherwise only the client ids change
 	for _, topic := range im.Subscribed().Topics() {
-		if next.Input(topic) == nil {
+		if next.Input(topic) == nil && (divides || !next.ReadsWhole(topic)) {
 			return scale.Refusef("the application also reads %q, which the scaling does not cover", topic)
 		}
 	}

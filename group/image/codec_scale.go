@@ -11,6 +11,7 @@ const (
 	// The flag bits of an input.
 	inputRepartition = 1
 	inputHistory     = 2
+	inputRetired     = 4
 
 	appSparesDefaults = 0x80 // a flag bit beside the phase
 	minScaledTopic    = 19   // bytes of an input or a changelog
@@ -31,6 +32,9 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 		var flags byte
 		if in.Repartition {
 			flags = inputRepartition
+		}
+		if in.Retired {
+			flags |= inputRetired
 		}
 		if in.HasHistory() {
 			flags |= inputHistory
@@ -98,10 +102,11 @@ func readScaledApp(r *reader) *ScaledApp {
 			in.Growths = r.Int32()
 			in.Levels = readLevels(r)
 		}
-		if flags&^(inputRepartition|inputHistory) != 0 || in.HasHistory() != (flags&inputHistory != 0) {
+		if flags&^(inputRepartition|inputHistory|inputRetired) != 0 || in.HasHistory() != (flags&inputHistory != 0) {
 			r.Fail(codec.ErrRange)
 		}
 		in.Repartition = flags&inputRepartition != 0
+		in.Retired = flags&inputRetired != 0
 		a.Inputs = append(a.Inputs, in)
 	}
 	for range r.Count(minScaledTopic) {

@@ -35,7 +35,9 @@ func TestALaterRepartitionTopicHasAPartitionForEachTask(t *testing.T) {
 	a.beat("e=3 {a0 a1 a2 a3 a0 a1 a2 a3}")
 
 	next := w.record()
+	require.NoError(t, w.Leader.CheckScale(next), "as for a change of the client ids")
 	next.Target = 4
+	require.ErrorIs(t, w.Leader.CheckScale(next), scale.ErrRefused)
 	next.Inputs = append([]scale.Input{{Topic: regrouped, ID: image.TopicID{15: 5}, Partitions: 4, Base: 2}}, next.Inputs...)
 	require.NoError(t, w.Leader.CheckScale(next))
 }

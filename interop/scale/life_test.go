@@ -31,6 +31,8 @@ func TestLife(t *testing.T) {
 		"grown-beside":    (*life).followsAGrowthBesideANeighbour,
 		"grown-slow":      (*life).followsAGrowthBesideASlowTask,
 		"grown-latest":    (*life).followsAGrowthWithLatest,
+		"removed-source":  (*life).isExportedWithoutASource,
+		"later-prefix":    (*life).getsAPrefixAfterARepartition,
 		"optimized":       (*life).addsATableWithoutAChangelog,
 		"reset-at-kafka":  (*life).isResetAtKafka,
 	} {

@@ -54,6 +54,7 @@ type Driver struct {
 
 	renewed  sync.Map // by application: the time.Time of its command's last sign of life in this term
 	withheld sync.Map // by application: why it gets no tasks
+	sought   sync.Map // by application: the time.Time at which Kafka was last asked for its unused repartition topics
 	tended   sync.Map // the applications whose upkeep is running
 }
 
@@ -226,6 +227,7 @@ func (d *Driver) store(ctx context.Context, old, next *scale.App, cause zap.Fiel
 	if next.Phase == scale.None {
 		d.renewed.Delete(next.Name)
 		d.withheld.Delete(next.Name)
+		d.sought.Delete(next.Name)
 	}
 	d.Logger.Info("the scaling of an application has changed", zap.String("group", next.Name), zap.Stringer("phase", next.Phase),
 		zap.Int32("factor", next.Factor), zap.Int32("target", next.Target), zap.Bool("levelling", slices.ContainsFunc(next.Inputs, scale.Input.Levelling)), cause)

@@ -19,9 +19,9 @@ const (
 	drainPoll = 100 * time.Millisecond
 	// drainTimeout outlasts the default session of a dead instance and its transaction.
 	drainTimeout = 2 * time.Minute
+	// seekInterval lies between two questions whether an unused repartition topic is deleted.
+	seekInterval = 5 * time.Second
 )
-
-var errTopicStays = errors.New("a repartition topic that is no longer read still exists")
 
 func (d *Driver) followInputs(ctx context.Context, app *scale.App) error {
 	status, err := d.statusAt(ctx, app, "")
@@ -42,7 +42,10 @@ func (d *Driver) followInputs(ctx context.Context, app *scale.App) error {
 		return err
 	case changed:
 		reason = ""
-	case reason != "" && status.Undrained != "":
+	case reason == "": // some tasks are being levelled
+		d.withheld.Delete(app.Name)
+		return d.tidy(ctx, &status)
+	case status.Undrained != "":
 		reason += "; it will go on by itself, but " + status.Undrained
 	}
 	d.withheld.Store(app.Name, reason)
@@ -125,25 +128,41 @@ func (d *Driver) fence(ctx context.Context, old, next *scale.App, sequence uint6
 	return nil
 }
 
-// tidy makes the changes that no member notices: it drops unused inputs, and narrows the prefixes of a record from v0.4.0.
-func (d *Driver) tidy(ctx context.Context, status *scale.Status) (kept error) {
+// tidy makes the changes that no member notices: it retires and drops inputs, and narrows the prefixes of a record from v0.4.0.
+func (d *Driver) tidy(ctx context.Context, status *scale.Status) error {
 	app := status.App
 	wanted := *app
 	wanted.SparesDefaults = app.SparesDefaults || d.sparesDefaults(status, app)
-	wanted.Inputs = slices.DeleteFunc(slices.Clone(app.Inputs), func(in scale.Input) bool {
+	inputs := d.usedInputs(ctx, status)
+	changed := wanted.SparesDefaults != app.SparesDefaults || len(inputs) != len(app.Inputs)
+	read := func(in scale.Input) bool { return slices.Contains(status.Inputs, in.Topic) }
+	if status.Members > 0 && slices.ContainsFunc(inputs, read) && d.Cluster.Outdated() == nil {
+		for i, in := range inputs {
+			inputs[i].Retired = !read(in)
+			changed = changed || inputs[i].Retired != in.Retired
+		}
+	}
+	if !changed {
+		return nil
+	}
+	next, err := wanted.WithInputs(inputs, time.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	return d.store(ctx, app, next, zap.String("reason", "its members need other inputs or fewer client ids"))
+}
+
+// usedInputs omits the unused inputs. A repartition topic stays until it is deleted, since a rollback of the release needs its factor.
+func (d *Driver) usedInputs(ctx context.Context, status *scale.Status) []scale.Input {
+	last, sought := d.sought.Load(status.App.Name)
+	due := !sought || time.Since(last.(time.Time)) >= seekInterval
+	return slices.DeleteFunc(slices.Clone(status.App.Inputs), func(in scale.Input) bool {
 		unused := status.Withheld == "" && slices.Contains(status.Unused, in.Topic)
-		if !unused || !in.Repartition {
-			return unused
+		if !unused || !in.Repartition || !due {
+			return unused && !in.Repartition
 		}
-		gone, _ := d.Cluster.TopicGone(ctx, in.ID) // otherwise a rollback of the release needs its factor
-		if !gone {
-			kept = errTopicStays
-		}
+		d.sought.Store(status.App.Name, time.Now())
+		gone, _ := d.Cluster.TopicGone(ctx, in.ID) // after an error it stays
 		return gone
 	})
-	if wanted.SparesDefaults == app.SparesDefaults && len(wanted.Inputs) == len(app.Inputs) {
-		return kept
-	}
-	_, err := d.enter(ctx, &wanted, scale.Open, zap.String("reason", "its members need fewer inputs or client ids"))
-	return err
 }

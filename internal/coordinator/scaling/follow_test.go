@@ -149,3 +149,16 @@ func TestATaskWithoutACommitIsLevelOnlyIfItHasBegunBeyondTheEnd(t *testing.T) {
 		require.Empty(t, w.after(func() { w.starts = scale.Starts{3: 9} }).Inputs[0].Levels)
 	})
 }
+
+func TestASourceIsRetiredUntilMembersReadItAgain(t *testing.T) {
+	inScaledWorld(t, func(t *testing.T, w *world) {
+		w.after(func() { w.group.Unlisted = []scale.Input{{Topic: "sales", ID: [16]byte{3}, Partitions: 1}} })
+		retired := func(members int, inputs ...string) bool {
+			return w.after(func() { w.group.Members, w.group.Inputs = members, inputs }).Input("sales").Retired
+		}
+		require.False(t, retired(0, "orders"))
+		require.True(t, retired(1, "orders"))
+		require.True(t, retired(0, "orders", "sales"), "a stopped group shows the topics with offsets")
+		require.False(t, retired(1, "orders", "sales"))
+	})
+}

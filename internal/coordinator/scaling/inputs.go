@@ -29,7 +29,7 @@ func (d *Driver) revised(ctx context.Context, status *scale.Status) (*scale.App,
 	}
 	next, err := status.App.WithInputs(inputs, time.Now().UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("its inputs cannot have the factor (%w): stop it, and run %s", err, moveCommand(status))
+		return nil, fmt.Errorf("its inputs cannot have the factor (%w): stop it, and run %s", err, status.App.MoveCommand(sources(status)))
 	}
 	return next, d.needUpgraded(next)
 }
@@ -59,7 +59,7 @@ func (d *Driver) afterGrowth(ctx context.Context, status *scale.Status, in, now 
 	if next.Partitions == in.Partitions {
 		return []scale.Input{next}, nil
 	}
-	return []scale.Input{next}, d.needStateless(ctx, status, "keep the state with "+moveCommand(status)+", or drop it with "+resetCommand(status))
+	return []scale.Input{next}, d.needStateless(ctx, status, "keep the state with "+status.App.MoveCommand(sources(status))+", or drop it with "+resetCommand(status))
 }
 
 // startsOf returns the last argument of [scale.Input.Follow], which asks the daemons at its first call.
@@ -96,10 +96,6 @@ func (d *Driver) needStateless(ctx context.Context, status *scale.Status, remedy
 
 func sources(status *scale.Status) []string {
 	return slices.DeleteFunc(slices.Clone(status.Inputs), func(topic string) bool { return scale.IsRepartitionTopic(status.App.Name, topic) })
-}
-
-func moveCommand(status *scale.Status) string {
-	return fmt.Sprintf("coordinatord views move --streams --group %s --to %s --application-id NEW_ID", status.App.Name, strings.Join(sources(status), " --to "))
 }
 
 func resetCommand(status *scale.Status) string {

@@ -75,6 +75,7 @@ func inherit(in, old *Input) {
 	in.Base = old.Base
 	in.Growths = old.Growths
 	in.Levels = old.Levels
+	in.Retired = old.Retired
 }
 
 // WithInputs returns the next record, in the same phase, for the leader's own changes of the inputs. The time is in Unix milliseconds.
@@ -87,7 +88,7 @@ func (a *App) WithInputs(inputs []Input, now int64) (*App, error) {
 
 // Extended reports whether the record has a field that v0.4.0 cannot read.
 func (a *App) Extended() bool {
-	return a.SparesDefaults || slices.ContainsFunc(a.Inputs, Input.HasHistory)
+	return a.SparesDefaults || slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.HasHistory() || in.Retired })
 }
 
 // HasHistory reports whether Base, Growths or Levels is set.

@@ -1,7 +1,9 @@
 package scale
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -16,11 +18,13 @@ type Input struct {
 	Base int32 `json:"base,omitempty"`
 	// Growths counts how often the application has followed a growth of the topic.
 	Growths int32 `json:"growths,omitempty"`
+	// Retired says that the last members did not read the topic. It keeps its factor and offsets for a rollback of their release.
+	Retired bool `json:"retired,omitempty"`
 	// Levels are the real partitions whose tasks have not followed a growth yet, ascending.
 	Levels []Level `json:"levels,omitempty"`
 }
 
-// Equal reports whether all fields are the same.
+// Equal reports whether all fields are the same but Retired, which no client notices.
 func (in Input) Equal(other Input) bool {
 	return in.Topic == other.Topic && in.ID == other.ID && in.Partitions == other.Partitions && in.Repartition == other.Repartition &&
 		in.Base == other.Base && in.Growths == other.Growths && slices.Equal(in.Levels, other.Levels)
@@ -55,6 +59,18 @@ func (in Input) Virtual(partitions []int32, factor int32) (virtual []int32) {
 		}
 	}
 	return virtual
+}
+
+// WithoutRetired returns a copy of the record with only the inputs that the application still reads.
+func (a *App) WithoutRetired() *App {
+	read := a.Clone()
+	read.Inputs = slices.DeleteFunc(read.Inputs, func(in Input) bool { return in.Retired })
+	return read
+}
+
+// MoveCommand returns the command that copies the application's state to a new id without a factor.
+func (a *App) MoveCommand(sources []string) string {
+	return fmt.Sprintf("coordinatord views move --streams --group %s --to %s --application-id NEW_ID", a.Name, strings.Join(sources, " --to "))
 }
 
 // Divided returns an input whose partitions the tasks of the application, which may be nil, share; nil if the topic is none.

@@ -111,6 +111,7 @@ func (e *Export) plan(ctx context.Context) (err error) {
 	case e.Undrained != "":
 		return errors.New(e.Undrained)
 	}
+	e.App = e.App.WithoutRetired() // those topics keep their size, and Kafka gets the lowest offset of each partition
 	theirs, err := e.kafka.FetchOffsets(ctx, e.name)
 	if err = errors.Join(err, theirs.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return fmt.Errorf("cannot read its offsets at Kafka: %w", err)
@@ -164,8 +165,7 @@ func (e *Export) planInput(ctx context.Context, m *Move, in scale.Input, grown b
 			}
 			switch {
 			case !read && !grown:
-				return errors.New("a record is unread: pause the producers, let the application catch up, and stop it. " +
-					"If a release has removed that source, delete the group's offsets of it, and start the application once")
+				return errors.New("a record is unread: pause the producers, let the application catch up, and stop it")
 			case read && r.Offset > begins[p]:
 				return errors.New("a record was read, but an earlier one was not, so it would count twice: use views move --streams")
 			case !grown && misplaced(in.Partitions), !read && misplaced(v.Size()):
@@ -197,7 +197,7 @@ func (e *Export) refuseOthers(ctx context.Context) error {
 			return err
 		}
 		for _, in := range e.App.Inputs {
-			if status.App.View(in.Topic) != nil && (status.Members > 0 || status.App.Target != e.App.Factor) {
+			if status.App.View(in.Topic) != nil && !status.App.Input(in.Topic).Retired && (status.Members > 0 || status.App.Target != e.App.Factor) {
 				return fmt.Errorf("the scaled application %s also reads %s: give both one factor, stop both and export both, or use views move --streams", other.name, in.Topic)
 			}
 		}

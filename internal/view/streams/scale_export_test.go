@@ -115,3 +115,21 @@ func TestOnlyAResetApplicationIsForgotten(t *testing.T) {
 	require.NoError(t, forget())
 	require.Equal(t, []string{"orders"}, a.topics())
 }
+
+func TestARemovedSourceIsNoObstacle(t *testing.T) {
+	a := newScaled(t, 1)
+	a.stored, a.declared.AssumePlain = nil, true
+	a.scales(2)
+	a.reads("sales", by(page))
+	retire := func() {
+		record := a.record().Clone()
+		record.Inputs = append(record.Inputs, scale.Input{Topic: "sales", ID: [16]byte{1}, Partitions: 1, Retired: true})
+		a.restore(record)
+		a.stops()
+	}
+	retire()
+	a.scales(4)
+	retire()
+	require.NoError(t, a.command(nil).export(false))
+	require.Len(t, a.committed("app")["sales"], 1)
+}

@@ -213,7 +213,11 @@ func (s *Scaling) inputNames() []string {
 	if s.move.topology != nil {
 		return s.move.topology.Inputs()
 	}
-	names := slices.Clone(s.Inputs)
+	names := slices.DeleteFunc(slices.Clone(s.Inputs), func(name string) bool {
+		in := s.App.Input(name)
+		removed := in != nil && in.Retired || in == nil && !s.App.ReadsWhole(name) // its offsets outlast its entry
+		return s.Members == 0 && s.App.Scaled() && removed
+	})
 	for i := range s.topics {
 		if s.topics[i].repartition {
 			names = append(names, s.topics[i].Name)

@@ -68,13 +68,13 @@ func (s *Scaling) refuseInputs(ctx context.Context, names []string) error {
 
 // wayOut names the command that keeps the state of an application whose input has grown.
 func wayOut(record *scale.App) string {
-	words := []string{"To keep its state after a growth, stop it, and run: coordinatord views move --streams --group", record.Name}
+	var sources []string
 	for _, in := range record.Inputs {
-		if !in.Repartition {
-			words = append(words, "--to", in.Topic)
+		if !in.Repartition && !in.Retired {
+			sources = append(sources, in.Topic)
 		}
 	}
-	return strings.Join(words, " ") + " --application-id NEW"
+	return "To keep its state after a growth, stop it, and run: " + record.MoveCommand(sources)
 }
 
 func (s *Scaling) refuseTopology() error {
