@@ -93,6 +93,7 @@ func (u *upstream) createInternalTopics(clientID string, topics []kmsg.CreateTop
 	if err != nil {
 		return unreachable, nil //nolint:nilerr // The next heartbeat tries again.
 	}
+	u.warnOfWindows(clientID, topics)
 	req := &kmsg.CreateTopicsRequest{Version: version, Topics: topics, TimeoutMillis: createTimeoutMillis}
 	var denied, failed []string
 	for _, req.ValidateOnly = range []bool{true, false} {

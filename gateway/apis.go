@@ -87,7 +87,7 @@ func init() {
 		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectListOffsets, refuse: refuseListOffsets},
 		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
 		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectAddPartitions, refuse: refuseAddPartitionsToTxn},
-		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
+		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).createTopics},
 		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
 		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: always, inspect: (*upstream).describeConfigs, brokerLocal: true},
 		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},

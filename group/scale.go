@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -28,7 +29,7 @@ func (m *Machine) ScaleStatus(group string) scale.Group {
 		return s
 	}
 	inputs := k.DescribeScaling(&s)
-	s.Withheld = m.image.Withheld(app, inputs)
+	s.Withheld = cmp.Or(m.image.Withheld(app, inputs), s.Withheld)
 	if s.Withheld != "" && s.Undrained == "" {
 		s.Unlisted = m.unlisted(app, inputs)
 	}

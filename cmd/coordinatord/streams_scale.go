@@ -137,7 +137,11 @@ func (a *app) printScaling(output format, r scaleReport) error {
 		return a.printJSON(r)
 	}
 	if r.Factor == r.PreviousFactor {
-		_, err := fmt.Fprintf(a.stdout, "%s has the factor %d already.\n", r.Application, r.Factor)
+		consent := ""
+		if r.AcceptsLate {
+			consent = " Its releases may have windows behind a repartition topic."
+		}
+		_, err := fmt.Fprintf(a.stdout, "%s has the factor %d already.%s\n", r.Application, r.Factor, consent)
 		return err
 	}
 	if err := errors.Join(a.printInputs(r.Inputs), a.printStores(r.Stores)); err != nil {

@@ -14,6 +14,7 @@ const (
 	inputRetired     = 4
 
 	appSparesDefaults = 0x80 // a flag bit beside the phase
+	appAcceptsLate    = 0x40 // likewise
 	minScaledTopic    = 19   // bytes of an input or a changelog
 )
 
@@ -21,6 +22,9 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 	phase := byte(r.Phase)
 	if r.SparesDefaults {
 		phase |= appSparesDefaults
+	}
+	if r.AcceptsLate {
+		phase |= appAcceptsLate
 	}
 	dst = codec.AppendString(append(dst, phase), r.Name)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Previous), r.Sequence)
@@ -86,7 +90,9 @@ func readLogEnds(r *reader) (ends []int64) {
 
 func readScaledApp(r *reader) *ScaledApp {
 	phase := r.Byte()
-	a := &scale.App{Phase: scale.Phase(phase &^ appSparesDefaults), SparesDefaults: phase&appSparesDefaults != 0, Name: r.Name()}
+	a := &scale.App{Phase: scale.Phase(phase &^ (appSparesDefaults | appAcceptsLate)), Name: r.Name()}
+	a.SparesDefaults = phase&appSparesDefaults != 0
+	a.AcceptsLate = phase&appAcceptsLate != 0
 	previous := r.Uvarint()
 	a.Sequence = r.Uvarint()
 	a.Since = r.Varint()

@@ -16,9 +16,10 @@ type resolution struct {
 	refusal *topology.Refusal
 	hash    uint64 // of those topics, and of the stage of a scaling
 
-	app      *scale.App // nil: the application has no record of a scaling
-	scaled   []string   // the inputs that need its factor, sorted
-	withheld string     // see [image.State.Withheld]
+	app        *scale.App // nil: the application has no record of a scaling
+	scaled     []string   // the inputs that need its factor, sorted
+	withheld   string     // see [image.State.Withheld]
+	unaccepted bool       // withheld is about windows that need consent
 }
 
 func (r *resolution) ready() bool { return r.plan != nil && r.plan.Status == topology.Ready }

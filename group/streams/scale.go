@@ -77,6 +77,11 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 	if res.plan != nil && res.withheld != "" && slices.ContainsFunc(t.Sources(), func(name string) bool { return r.Durable.Unfit(app, name) }) {
 		res.plan.Create = nil // their sizes are about to change
 	}
+	if changelog := lateWindows(r, app, t); res.plan != nil && changelog != "" {
+		res.withheld = app.LateRecords(changelog)
+		res.unaccepted = true
+		res.plan.Create = nil
+	}
 	for i := 0; res.plan != nil && i < len(res.plan.Create); i++ {
 		missing := &res.plan.Create[i]
 		if _, ok := slices.BinarySearch(scaled, missing.Name); ok && !createsWhole(r, app, missing.Name) {
@@ -84,6 +89,26 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 		}
 	}
 	return res
+}
+
+// lateWindows returns a missing changelog that needs an operator's consent, or "".
+func lateWindows(r *kind.Reign, app *scale.App, t *topology.Topology) string {
+	if !app.Scaled() || !app.DividesOnlyPartition() || !r.Config.AllKnowPositions() {
+		return ""
+	}
+	for i := range t.Subtopologies {
+		sub := &t.Subtopologies[i]
+		for _, log := range sub.Changelogs {
+			windows := slices.ContainsFunc(log.Configs, func(c topology.Config) bool { return scale.KeepsWindows(c.Key, c.Value) })
+			feeds := func(source topology.InternalTopic) bool {
+				return len(sub.Sources) == 0 || slices.Contains(scale.NamedAfter(log.Name), source.Name)
+			}
+			if windows && app.Unchecked(log.Name) && partitionCount(r, log.Name) == 0 && slices.ContainsFunc(sub.RepartitionSources, feeds) {
+				return log.Name
+			}
+		}
+	}
+	return ""
 }
 
 // paused reports whether no task may be active.
@@ -211,6 +236,9 @@ func (g *Group) DescribeScaling(s *scale.Group) []string {
 		}
 	}
 	r := g.resolve()
+	if r.unaccepted {
+		s.Withheld = r.withheld
+	}
 	if r.preparing() && !r.paused() && g.present > 0 {
 		s.ColdTasks = g.coldTasks(r)
 	}

@@ -85,3 +85,40 @@ func TestARollingDeployAddsASourceToTheTasksOfAScaledApplication(t *testing.T) {
 		return event.Sync{Req: req, Group: "g", MemberID: a.id, Generation: a.generation, Assignments: []image.Assignment{{MemberID: a.id, Bytes: first}}}
 	}).Code)
 }
+
+func TestLaterWindowsBehindARepartitionTopicNeedConsentWithOnePartition(t *testing.T) {
+	for name, tt := range map[string]struct {
+		partitions, subtopology int32
+		policy                  string
+		held                    bool
+	}{
+		"behind":         {1, 1, "compact,delete", true},
+		"beside":         {1, 0, "compact,delete", false},
+		"no windows":     {1, 1, "compact", false},
+		"two partitions": {2, 1, "compact,delete", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := scaledWorld(t)
+			w.topic("u", 3, tt.partitions)
+			app := w.record()
+			app.Inputs = append(app.Inputs, scale.Input{Topic: "u", ID: image.TopicID{15: 3}, Partitions: tt.partitions})
+			w.store(app, scale.Open)
+			release := regroups(regrouped)
+			release.Subtopologies[0].Sources = []string{"t", "u"}
+			sub := &release.Subtopologies[tt.subtopology]
+			sub.Changelogs = append(sub.Changelogs, topology.InternalTopic{Name: "g-hourly-changelog", Configs: []topology.Config{{Key: "cleanup.policy", Value: tt.policy}}})
+			w.counts[regrouped], w.counts["g-hourly-changelog"] = 0, 0
+			a := w.thread("a").join("e=2 {} status 3", with(release))
+			if tt.held {
+				require.Empty(t, a.last.Missing)
+				require.Contains(t, w.status().Withheld, "streams scale g --factor 2 --accept-late-records")
+				app = w.record()
+				app.AcceptsLate = true
+				w.store(app, scale.Open)
+			} else {
+				require.Len(t, a.last.Missing, 2)
+			}
+			require.Empty(t, w.status().Withheld)
+		})
+	}
+}

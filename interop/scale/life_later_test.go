@@ -2,11 +2,14 @@ package scale
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -40,4 +43,39 @@ func (l *life) getsAPrefixAfterARepartition() {
 	l.write(1)
 	l.gives("regroup", 1, 1)
 	l.scaleTo(2, "--client-id=till")
+}
+
+// The release processes nothing without consent, and can be rolled back.
+func (l *life) addsWindows() {
+	l.Topic += "-single"
+	l.CreateTopic(l.Topic, testbed.Topic{Partitions: 1})
+	l.write(1)
+	l.start("count")
+	l.gives("count", 1, 1)
+	l.scaleTo(2)
+	isRefused := func() {
+		l.stopAll()
+		l.write(1)
+		l.start("count,hourly")
+		remedy := "streams scale " + l.id + " --factor 2 --accept-late-records"
+		l.until("the release is refused", func() error {
+			logged := slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool { return strings.Contains(n.Log.String(), remedy) })
+			if l.client == classic {
+				return unless(logged && l.ask("state", l.running[0]) == "ERROR", "it runs")
+			}
+			return unless(logged && strings.Contains(l.must("groups", "describe", l.id), remedy), "it runs")
+		})
+	}
+	isRefused()
+	l.stopAll()
+	l.start("count")
+	l.gives("count", 1, 2)
+	isRefused()
+	l.scaleTo(2, "--accept-late-records")
+	if l.client == classic {
+		l.stopAll()
+		l.start("count,hourly")
+	}
+	l.gives("hourly", 1, 1)
+	l.gives("count", 1, 3)
 }

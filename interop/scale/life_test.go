@@ -33,6 +33,7 @@ func TestLife(t *testing.T) {
 		"grown-latest":    (*life).followsAGrowthWithLatest,
 		"removed-source":  (*life).isExportedWithoutASource,
 		"later-prefix":    (*life).getsAPrefixAfterARepartition,
+		"later-windows":   (*life).addsWindows,
 		"optimized":       (*life).addsATableWithoutAChangelog,
 		"reset-at-kafka":  (*life).isResetAtKafka,
 	} {

@@ -100,6 +100,9 @@ func (r *run) play() (outcome string) {
 		r.subject.replaceDisk()
 		r.reference.replaceDisk()
 	}
+	if r.partitions == 1 && slices.ContainsFunc(r.release, node.hasWindowsBehindRepartition) { // their grace period covers the backlog
+		require.Empty(r.T, r.streamsScale(r.subject.id, r.factor, "--accept-late-records"))
+	}
 	r.createInputs(r.nodes[len(r.releases[0]):])
 	r.restartWithBacklog(7)
 	r.compare("in the second release")

@@ -76,6 +76,7 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	}
 	wanted := c.App
 	wanted.SparesDefaults = d.sparesDefaults(&status, &wanted)
+	wanted.AcceptsLate = status.App != nil && status.App.AcceptsLate || wanted.AcceptsLate && d.Cluster.Outdated() == nil
 	next, err := apps.Successor(&wanted, time.Now().UnixMilli())
 	if err != nil {
 		return err

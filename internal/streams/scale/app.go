@@ -29,6 +29,8 @@ type App struct {
 	// SparesDefaults says that no prefix covers the default client ids of an application with a longer name. The leader sets it, unless
 	// the application's own client ids have that form.
 	SparesDefaults bool `json:"spares_defaults,omitempty"`
+	// AcceptsLate says that an operator has accepted windows behind a repartition topic, also for later releases. It is never cleared.
+	AcceptsLate bool `json:"accepts_late,omitempty"`
 	// Note is the command's own text, for a later run. The daemon does not read it.
 	Note string `json:"note,omitempty"`
 }

@@ -88,7 +88,7 @@ func (a *App) WithInputs(inputs []Input, now int64) (*App, error) {
 
 // Extended reports whether the record has a field that v0.4.0 cannot read.
 func (a *App) Extended() bool {
-	return a.SparesDefaults || slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.HasHistory() || in.Retired })
+	return a.SparesDefaults || a.AcceptsLate || slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.HasHistory() || in.Retired })
 }
 
 // HasHistory reports whether Base, Growths or Levels is set.

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
 // This file has the refusals of a scaling that leaves the state whole, but changes results. The operator can accept each.
@@ -56,7 +57,7 @@ func (c *classifier) behindRepartition(t *Topic) string {
 	if t.subtopology != nil && len(t.subtopology.Sources) == 0 {
 		return "its tasks read " + repartitions[0].Name
 	}
-	if i := slices.IndexFunc(repartitions, func(r *Topic) bool { return namedAfter(r.stem, t.stem) }); i >= 0 {
+	if i := slices.IndexFunc(repartitions, func(r *Topic) bool { return slices.Contains(scale.NamedAfter(t.Name), r.Name) }); i >= 0 {
 		return "its tasks read " + repartitions[i].Name
 	}
 	f, inputs := t.evidence.fits[c.presumed(t)], t.sources.inputs()
@@ -75,10 +76,4 @@ func (c *classifier) behindRepartition(t *Topic) string {
 		return "its entries have the timestamps of input records with other keys"
 	}
 	return ""
-}
-
-// namedAfter reports whether the DSL gives these names to a repartition topic and a store of one aggregation or join.
-func namedAfter(topic, store string) bool {
-	join, isJoin := strings.CutSuffix(store, "-this-join-store")
-	return topic == store || isJoin && (topic == join+"-left" || topic == join+"-right")
 }

@@ -173,6 +173,7 @@ func (s *Scaling) change(phase scale.Phase) *scale.Change {
 	c := &scale.Change{App: *s.wanted.Clone()}
 	c.Phase, c.Sequence = phase, sequenceOf(s.App)
 	c.Note = s.token
+	c.AcceptsLate = c.AcceptsLate || s.request.AcceptLate
 	return c
 }
 

@@ -22,6 +22,8 @@ type Report struct {
 	Pause         int64    `json:"pause_ms"`
 	Irreversible  []string `json:"irreversible"`
 	Warnings      []string `json:"warnings"`
+	// AcceptsLate says that the daemons have stored a consent to windows behind a repartition topic.
+	AcceptsLate bool `json:"accepts_late_records,omitempty"`
 	// Load is absent for an application without stores.
 	Load *LoadReport `json:"load,omitempty"`
 	// Refusals are all reasons against the scaling. MissingFlags end some of them, or with FlagsSuffice all.
@@ -78,6 +80,7 @@ func (s *Scaling) Report() Report {
 		Application: s.name, Protocol: "classic", PreviousFactor: s.move.factor(), Factor: s.request.Factor, Pause: s.pause.Milliseconds(),
 		Inputs: reportInputs(s.wanted, s.request.Factor), Stores: []StoreReport{}, Irreversible: []string{}, Warnings: []string{},
 	}
+	r.AcceptsLate = s.App != nil && s.App.AcceptsLate
 	r.Refusals = []string{}
 	for _, refusal := range s.refusals {
 		r.Refusals = append(r.Refusals, refusal.Error())

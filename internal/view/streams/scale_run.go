@@ -28,7 +28,7 @@ const (
 // says which. A new [Application.Plan] and Run go on from there.
 func (s *Scaling) Run(ctx context.Context) (err error) {
 	if !s.Begins() && !s.pastCutover() {
-		return s.changeClientIDs(ctx)
+		return inOrder(ctx, s.acceptLate, s.changeClientIDs)
 	}
 	if s.Begins() {
 		if err := s.commitStarts(ctx); err != nil {
@@ -79,6 +79,17 @@ func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
 	s.progressed()
 	s.request.Observer.Phase(phase)
 	return nil
+}
+
+// acceptLate stores the consent for a later release of an application that has its factor.
+func (s *Scaling) acceptLate(ctx context.Context) error {
+	if !s.request.AcceptLate || s.App.AcceptsLate {
+		return nil
+	}
+	if err := s.enter(ctx, scale.Open); err != nil || s.App.AcceptsLate {
+		return err
+	}
+	return errors.New("it has the factor, but the consent for later releases is stored only once every daemon is upgraded")
 }
 
 // changeClientIDs changes the scope of an application that has its factor. The phase Copying waits for all daemons.

@@ -1,6 +1,7 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.Properties;
@@ -14,6 +15,7 @@ import org.apache.kafka.streams.TopologyConfig;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.tools.StreamsResetter;
 
 /**
@@ -68,6 +70,8 @@ public final class Releases {
         case "copy" -> orders.peek((key, round) -> Utils.sleep(DELAYS.getOrDefault(instance, 0L)));
         case "count" -> orders.groupByKey().count(Materialized.as(part)).toStream();
         case "regroup", "renamed" -> orders.groupBy((key, round) -> "by-" + key).count(Materialized.as(part)).toStream((by, count) -> by.substring(3));
+        case "hourly" -> orders.groupBy((key, round) -> "by-" + key).windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofHours(1), Duration.ofHours(1)))
+            .count(Materialized.as(part)).toStream((window, count) -> window.key().substring(3));
         case "names" -> builder.<String, String>stream(topic + "-names").mapValues(name -> 1);
         case "join" -> orders.join(names(builder, topic), (round, name) -> round);
         case "foreign" -> orders.toTable(Materialized.as(part)).join(names(builder, topic), (String round) -> "key-" + round, (round, name) -> name).toStream();

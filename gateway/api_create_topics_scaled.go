@@ -1,0 +1,85 @@
+package gateway
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// createTopics refuses the changelogs of a scaled application's release whose windows need consent. With the classic protocol nothing
+// else shows them before they drop records.
+func (u *upstream) createTopics(h wire.Header, body []byte) (wire.Verdict, error) {
+	app := u.srv.scopeOf(h.ClientID).App
+	if !app.Scaled() {
+		return u.viewCreateTopics(h, body)
+	}
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	req := msg.(*kmsg.CreateTopicsRequest)
+	for _, t := range uncheckedWindows(app, req.Topics) {
+		switch needed, err := u.needsConsent(h.ClientID, app, t); {
+		case err != nil:
+			return wire.Verdict{}, err
+		case needed:
+			reason := app.LateRecords(t.Topic)
+			u.srv.log.Warn("a release of a scaled application cannot start", zap.String("group", app.Name), zap.String("reason", reason))
+			return wire.Verdict{Resp: refusedByPolicy(req, reason)}, nil
+		}
+	}
+	u.warnOfWindows(h.ClientID, req.Topics)
+	return u.viewCreateTopics(h, body)
+}
+
+func uncheckedWindows(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsRequestTopic {
+	windows := func(c kmsg.CreateTopicsRequestTopicConfig) bool {
+		return c.Value != nil && scale.KeepsWindows(c.Name, *c.Value)
+	}
+	return slices.DeleteFunc(slices.Clone(topics), func(t kmsg.CreateTopicsRequestTopic) bool {
+		return !app.Unchecked(t.Topic) || !slices.ContainsFunc(t.Configs, windows)
+	})
+}
+
+// needsConsent asks the controller for a repartition topic with the store's name. A broker may not know it yet, since the group leader
+// has only just created it.
+func (u *upstream) needsConsent(clientID string, app *scale.App, t kmsg.CreateTopicsRequestTopic) (bool, error) {
+	if !app.DividesOnlyPartition() {
+		return false, nil
+	}
+	for _, name := range scale.NamedAfter(t.Topic) {
+		t.Topic = name
+		switch refused, err := u.validateName(clientID, &t); {
+		case err != nil:
+			return false, err
+		case refused != nil && refused.code == kerr.TopicAlreadyExists.Code:
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// warnOfWindows logs the windows that a scaled application creates without consent.
+func (u *upstream) warnOfWindows(clientID string, topics []kmsg.CreateTopicsRequestTopic) {
+	app := u.srv.scopeOf(clientID).App
+	for _, t := range uncheckedWindows(app, topics) {
+		u.srv.log.Warn("a scaled application has new windows; behind a repartition topic they drop records of a backlog as late: see docs/guides/streams-scale.md",
+			zap.String("group", app.Name), zap.String("changelog", t.Topic))
+	}
+}
+
+func refusedByPolicy(req *kmsg.CreateTopicsRequest, reason string) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+	for i := range req.Topics {
+		t := kmsg.NewCreateTopicsResponseTopic()
+		t.Topic = req.Topics[i].Topic
+		t.ErrorCode, t.ErrorMessage = kerr.PolicyViolation.Code, &reason
+		resp.Topics = append(resp.Topics, t)
+	}
+	return resp
+}
