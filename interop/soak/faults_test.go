@@ -123,6 +123,8 @@ func (i injection) kafkaAway() {
 }
 
 func (i injection) restartBroker(kill bool) {
+	i.replicas.Lock()
+	defer i.replicas.Unlock()
 	ctx, cancel := context.WithTimeout(i.T.Context(), 2*testbed.Patience)
 	defer cancel()
 	broker := i.Kafka.Brokers()[i.victim]

@@ -223,6 +223,8 @@ func (r *run) grow(ctx context.Context, partitions int32) {
 }
 
 func (r *run) deleteOldRecords(ctx context.Context) {
+	r.replicas.Lock()
+	defer r.replicas.Unlock()
 	p := partition{topic: narrowTopic}
 	log := r.input.logsOf(p.topic)[p]
 	needed := len(log)

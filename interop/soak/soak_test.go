@@ -51,6 +51,9 @@ type run struct {
 	outages   periods // the faults in which no group can work
 	// guardLoss is held while an outage may have ended the sessions of guard members, and by a rollback that must not meet that.
 	guardLoss sync.Mutex
+	// replicas keeps a deletion of records from meeting a stopped broker. In Kafka 4.4, a follower that returns below a log start inside a
+	// batch can fail with UnexpectedAppendOffsetException, and stays out of sync.
+	replicas sync.Mutex
 }
 
 func TestSoak(t *testing.T) {
