@@ -73,8 +73,8 @@ describe("the page", () => {
     startClient("consume", "orders", "billing", "billing-service");
     for (const name of ["east", "north", "west"]) workers[name] = startClient("work", "orders", "fulfilment", name, failingKey);
     await runClient("commit", "orders", "0", "nightly-export");
-    await sees("tr", /fulfilmentStablerange 3.*orders/);
-    await sees("tr", /billingStableclassic 1.*orders/);
+    await sees("tr", /fulfilmentStable guardedrange 3.*orders/);
+    await sees("tr", /billingStable guardedclassic 1.*orders/);
     await inspectPaused("groups");
     await link("Empty 1").click();
     await seesNo("tr", "billing");
@@ -257,7 +257,7 @@ describe("the page", () => {
     // The producer of orders has franz-go's default client id.
     const consumers = [1, 2, 3].flatMap((n) => [startClient("consume", "orders", "shipping", `shipping-${n}`), startClient("consume", "orders", "mixed", "kgo")]);
     await link("Groups").click();
-    await sees("tr", /shippingStablelanes 3/);
+    await sees("tr", /shippingStable guardedlanes 3/);
     await openGroup("shipping");
     await sees(".tiles", /Lanes\d+in \d partition/);
     await sees("[aria-label=Lanes] .owner", /^1\d\d/);
