@@ -350,6 +350,14 @@ func TestTheTasksOfAGrownInputStopAtTheirLevel(t *testing.T) {
 			want[former] = append(want[former], end)
 		}
 
+		app.Inputs[0].Levels = []scale.Level{{Partition: 1, FormerCount: 2}}
+		apps.set(app)
+		served := 0
+		for _, p := range s.task("app", 2).fetch(at{"orders", 1, 0}, at{"orders", 0, 0}, at{"orders", 3, 0}) {
+			served += len(recordOffsets(t, p))
+		}
+		require.Len(t, records, served, "another partition's level holds nothing back")
+
 		app.Inputs[0] = scale.Input{Topic: "orders", ID: s.topicID("orders"), Partitions: 3, Growths: 1}
 		apps.set(app)
 		f := s.task("app", 2)

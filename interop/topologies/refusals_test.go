@@ -2,15 +2,16 @@ package topologies
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -20,7 +21,7 @@ func (r *run) negotiate(factor int, occasion string) (flags []string, accepted b
 	before := r.footprint()
 	counted := map[string]bool{}
 	for {
-		refusal := r.streamsScale(r.subject.id, factor, append(slices.Clone(flags), "--dry-run")...)
+		plan, refusal := r.streamsScaleOutput(r.subject.id, factor, append(slices.Clone(flags), "--dry-run")...)
 		if refusal != "" {
 			refusal = r.streamsScale(r.subject.id, factor, flags...)
 			require.NotEmpty(r.T, refusal, "only the dry run refuses")
@@ -51,30 +52,21 @@ func (r *run) negotiate(factor int, occasion string) (flags []string, accepted b
 		for _, name := range slices.Compact(standing) {
 			r.tally.add(occasion+", refused", name)
 		}
-		return flags, refusal == ""
+		return append(flags, r.provenFlags(plan)...), refusal == ""
 	}
 }
 
-// execute scales after a dry run that has passed. The application may since have purged the records that proved the keys of a store
-// behind a repartition topic. The command may then ask for --store, before any change.
-func (r *run) execute(factor int, flags []string, occasion string) {
-	before := r.shape()
-	for {
-		refusal := r.streamsScale(r.subject.id, factor, flags...)
-		if refusal == "" {
-			return
-		}
-		r.T.Logf("after the dry run, with %q: %s", flags, refusal)
-		require.Equal(r.T, before, r.shape(), "a refusal has changed something")
-		for line := range strings.Lines(refusal) {
-			name, flag := r.judge(line)
-			_, claim := r.explain(line, r.release)
-			require.True(r.T, strings.HasPrefix(flag, "--store=") && claim.node.repartitioned, "the dry run has passed, but: %s", line)
-			require.NotContains(r.T, flags, flag, "the flag does not help")
-			flags = append(flags, flag)
-			r.tally.add(occasion+", refused after a purge until a true flag was added", name)
-		}
+var provenFlag = regexp.MustCompile(`(--store=(\S+)=(\S+)) is proven`)
+
+// provenFlags returns the flags that a dry run has added to its command, and requires that they are true.
+func (r *run) provenFlags(plan string) (flags []string) {
+	_, command, _ := strings.Cut(plan, ", run:")
+	for _, match := range provenFlag.FindAllStringSubmatch(plan, -1) {
+		require.Contains(r.T, command, match[1])
+		require.Equal(r.T, r.nodes[nodeID(match[2])].storeKind(), match[3], match[1])
+		flags = append(flags, match[1])
 	}
+	return flags
 }
 
 // judge requires that a line of a refusal has one of the listed reasons, and that it is true. It returns the reason's name, and the flag that answers it.

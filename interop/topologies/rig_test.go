@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -45,20 +45,26 @@ func (r rig) until(event string, check func() error) {
 // streamsScale runs the command, and returns its error message; "" if it has succeeded.
 func (r rig) streamsScale(id string, factor int, flags ...string) string {
 	r.T.Helper()
+	_, refusal := r.streamsScaleOutput(id, factor, flags...)
+	return refusal
+}
+
+func (r rig) streamsScaleOutput(id string, factor int, flags ...string) (output, refusal string) {
+	r.T.Helper()
 	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
 	defer cancel()
 	args := append([]string{"streams", "scale", id, "--factor", fmt.Sprint(factor), "--bootstrap", r.Daemons.Bootstrap()}, flags...)
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, testbed.Binary(), args...)
 	cmd.Stderr = &stderr
-	err := cmd.Run()
+	stdout, err := cmd.Output()
 	if err == nil {
-		return ""
+		return string(stdout), ""
 	}
 	require.EqualError(r.T, err, "exit status 1", "%q: %s", args, &stderr)
 	_, message, _ := strings.Cut(stderr.String(), "cannot scale "+id+":")
 	require.NotEmpty(r.T, message, "%q: %s", args, &stderr)
-	return strings.TrimSpace(message)
+	return string(stdout), strings.TrimSpace(message)
 }
 
 // offsets calls one of the methods of the admin client that list offsets.

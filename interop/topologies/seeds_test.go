@@ -132,7 +132,7 @@ func (r *run) scale(factor int, occasion string) bool {
 		if r.tasks == r.partitions {
 			r.checkConsent(flags)
 		}
-		r.underLoad(func() { r.execute(factor, flags, occasion) })
+		r.underLoad(func() { require.Empty(r.T, r.streamsScale(r.subject.id, factor, flags...), "the dry run has passed") })
 		r.tasks = r.partitions * factor
 	}
 	if !r.subject.started {
