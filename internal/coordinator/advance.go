@@ -76,6 +76,14 @@ func (vs groupViews) find(group, name string) *view.View {
 	return vs.named.Named(name)
 }
 
+// levelOf returns the level of a real partition that a group reads, or nil.
+func (vs groupViews) levelOf(group, topic string, partition int32) *scale.Level {
+	if in := vs.apps.Named(group).Input(topic); in != nil {
+		return in.LevelOf(partition)
+	}
+	return nil
+}
+
 // offsetIn returns the offset of a partition; noOffset if there is none.
 func offsetIn(offsets *image.Offsets, partition int32) viewOffset {
 	o, ok := offsets.Get(partition)
@@ -128,6 +136,9 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 		q := o.query(b.Log, a.LeaderEpoch(b.Log), now)
 		q.Committed = committed
 		q.Cursors = []fetch.Cursor{{Selector: b.Selector(), From: o.stored.Offset}}
+		if o.level = views.levelOf(o.group, v.Name, b.Partition); o.belowLevel() {
+			q.Cursors = append(q.Cursors, fetch.Cursor{Selector: b.Selector(), From: -1})
+		}
 		idle = append(idle, o)
 		queries = append(queries, q)
 	}

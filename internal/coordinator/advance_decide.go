@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -19,7 +20,11 @@ type viewOffset struct {
 	stored  keyrange.Position
 	advance *image.Advance      // nil: stored is a client's commit, or noOffset
 	judged  []keyrange.Position // the evidence of its query
+	level   *scale.Level        // of its real partition, or nil
 }
+
+// belowLevel reports whether other tasks wait for this one. Its query then has a second cursor, at the log start.
+func (o viewOffset) belowLevel() bool { return o.level != nil && o.stored.Offset < o.level.End }
 
 // commit returns the offset that the group would have without the daemon.
 func (o viewOffset) commit() keyrange.Position {
@@ -87,6 +92,11 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 	commit := o.commit()
 	next := r.Next[0]
 	b := r.Bounds
+	// Without a record below its level a task never commits, and would hold its partition for good.
+	stranded := o.belowLevel() && o.stored.Offset < b.Start && r.Next[1].Offset >= o.level.End
+	if stranded {
+		next = r.Next[1]
+	}
 	m := image.RestedPartition{From: o.stored.Offset, To: next.Offset, LeaderEpoch: next.BatchEpoch, Advance: image.Advance{Origin: commit}}
 	if o.advance != nil {
 		m.Advance = *o.advance
@@ -97,8 +107,8 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 	case o.stored == noOffset:
 		m.Advance.First = true
 		m.Advance.Origin.Offset = b.Start
-		// A first offset must be where both auto.offset.reset policies would begin.
-		return m, !next.Found && next.Offset >= b.High && b.High > 0
+		// A first offset must be where both auto.offset.reset policies would begin. After a level, both begin at its end.
+		return m, stranded || !next.Found && next.Offset >= b.High && b.High > 0
 	case next.Offset <= o.stored.Offset:
 		// The evidence is renewed after an election, while Kafka still knows the former epoch.
 		m.To, m.LeaderEpoch = o.stored.Offset, o.stored.LeaderEpoch
