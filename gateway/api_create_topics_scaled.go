@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,19 +50,32 @@ func uncheckedWindows(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) []
 // needsConsent asks the controller for a repartition topic with the store's name. A broker may not know it yet, since the group leader
 // has only just created it.
 func (u *upstream) needsConsent(clientID string, app *scale.App, t kmsg.CreateTopicsRequestTopic) (bool, error) {
-	if !app.DividesOnlyPartition() {
+	if !app.DividesOnlyPartition() || u.srv.cfg.ScaleAdmin == nil {
 		return false, nil
 	}
-	for _, name := range scale.NamedAfter(t.Topic) {
+	changelog := t.Topic
+	for _, name := range scale.NamedAfter(changelog) {
 		t.Topic = name
 		switch refused, err := u.validateName(clientID, &t); {
 		case err != nil:
 			return false, err
 		case refused != nil && refused.code == kerr.TopicAlreadyExists.Code:
-			return true, nil
+			return u.leaderRefuses(clientID, app.Name, changelog)
 		}
 	}
 	return false, nil
+}
+
+// leaderRefuses leaves the decision to the leader, which has the newest consent, and raises the alert. An error closes the connection, and
+// the client tries again.
+func (u *upstream) leaderRefuses(clientID, app, changelog string) (bool, error) {
+	ctx, cancel := u.withTimeout(scaleTimeout)
+	defer cancel()
+	err := u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{App: scale.App{Name: app}, Renew: true, Windows: changelog}, u.clientName(clientID))
+	if errors.Is(err, scale.ErrRefused) {
+		return true, nil
+	}
+	return false, err
 }
 
 // warnOfWindows logs the windows that a scaled application creates without consent.

@@ -182,9 +182,13 @@ func (g *Group) miscounted(members []image.MemberImage) string {
 	return ""
 }
 
-// DescribeScaling adds a member with suspended tasks, and returns the inputs that need the factor.
+// DescribeScaling adds whether members have assigned or suspended tasks, and returns the inputs that need the factor.
 func (g *Group) DescribeScaling(s *scale.Group) []string {
 	for _, mb := range g.Members {
+		if g.State == kind.StateStable && !s.Assigned {
+			sets, _ := consumerproto.ReadAssignment(mb.assignment)
+			s.Assigned = len(sets) > 0
+		}
 		if mb.suspended && s.Undrained == "" {
 			s.Undrained = fmt.Sprintf("the member %q has not closed its tasks", mb.ID)
 		}

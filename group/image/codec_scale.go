@@ -15,6 +15,7 @@ const (
 
 	appSparesDefaults = 0x80 // a flag bit beside the phase
 	appAcceptsLate    = 0x40 // likewise
+	appRefused        = 0x20 // likewise; a changelog follows the note
 	minScaledTopic    = 19   // bytes of an input or a changelog
 )
 
@@ -26,11 +27,17 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 	if r.AcceptsLate {
 		phase |= appAcceptsLate
 	}
+	if r.Refused != "" {
+		phase |= appRefused
+	}
 	dst = codec.AppendString(append(dst, phase), r.Name)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Previous), r.Sequence)
 	dst = codec.AppendVarint(dst, r.Since)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, int64(r.Factor)), int64(r.Target))
 	dst = codec.AppendString(appendStrings(dst, r.ClientIDs), r.Note)
+	if r.Refused != "" {
+		dst = codec.AppendString(dst, r.Refused)
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.Inputs)))
 	for _, in := range r.Inputs {
 		var flags byte
@@ -90,7 +97,7 @@ func readLogEnds(r *reader) (ends []int64) {
 
 func readScaledApp(r *reader) *ScaledApp {
 	phase := r.Byte()
-	a := &scale.App{Phase: scale.Phase(phase &^ (appSparesDefaults | appAcceptsLate)), Name: r.Name()}
+	a := &scale.App{Phase: scale.Phase(phase &^ (appSparesDefaults | appAcceptsLate | appRefused)), Name: r.Name()}
 	a.SparesDefaults = phase&appSparesDefaults != 0
 	a.AcceptsLate = phase&appAcceptsLate != 0
 	previous := r.Uvarint()
@@ -100,6 +107,9 @@ func readScaledApp(r *reader) *ScaledApp {
 	a.Target = r.Int32()
 	a.ClientIDs = r.strings()
 	a.Note = string(r.Raw())
+	if phase&appRefused != 0 {
+		a.Refused = string(r.Raw())
+	}
 	for range r.Count(minScaledTopic) {
 		in := scale.Input{Topic: r.Name(), ID: r.ID(), Partitions: r.Int32()}
 		flags := r.Byte()
@@ -118,7 +128,7 @@ func readScaledApp(r *reader) *ScaledApp {
 	for range r.Count(minScaledTopic) {
 		a.Changelogs = append(a.Changelogs, scale.Changelog{Topic: r.Name(), ID: r.ID(), Partitions: r.Int32(), Ends: readLogEnds(r)})
 	}
-	if a.Validate() != nil {
+	if a.Validate() != nil || phase&appRefused != 0 && a.Refused == "" {
 		r.Fail(codec.ErrRange)
 	}
 	return &ScaledApp{Previous: previous, App: a}

@@ -20,6 +20,7 @@ func scaledAppSample() *ScaledApp {
 func laterScaledAppSample() *ScaledApp {
 	return &ScaledApp{App: &scale.App{
 		Name: "billing", Sequence: 1, Phase: scale.Open, Factor: 4, Target: 4, ClientIDs: []string{"bill"}, SparesDefaults: true, AcceptsLate: true,
+		Refused: "billing-x-changelog",
 		Inputs: []scale.Input{
 			{Topic: "billing-x-repartition", ID: TopicID{2}, Partitions: 2, Repartition: true, Base: 2, Retired: true},
 			{Topic: "orders", ID: TopicID{1}, Partitions: 2, Growths: 1, Levels: []scale.Level{{FormerCount: 1, End: 300}}},

@@ -40,8 +40,7 @@ func (p *process) scalingOf(group string) *httpapi.Scaling {
 		s.Note = "the application gets no tasks: " + withheld
 	case slices.ContainsFunc(app.Inputs, scale.Input.Levelling):
 		s.Stopped = time.Since(s.Since) > levellingPatience
-		s.Note = "an input has grown, and in some partitions the tasks wait until the slowest has committed the offset of the foremost; " +
-			"that needs every daemon (coordinatord cluster members), and coordinatord groups describe " + app.Name + " shows the lag"
+		s.Note = app.LevellingNote()
 	case app.Phase.AwaitsCommand() && p.scaling.Abandoned(app.Name):
 		s.Stopped = true
 		s.Note = "the application is down, and its command has gone; run it again: " + command

@@ -45,14 +45,38 @@ func (l *life) getsAPrefixAfterARepartition() {
 	l.scaleTo(2, "--client-id=till")
 }
 
-// The release processes nothing without consent, and can be rolled back.
-func (l *life) addsWindows() {
+func (l *life) beginsWithOnePartition() {
 	l.Topic += "-single"
 	l.CreateTopic(l.Topic, testbed.Topic{Partitions: 1})
 	l.write(1)
 	l.start("count")
 	l.gives("count", 1, 1)
+	out := l.must("streams", "scale", l.id, "--factor=2", "--assume-plain-topology", "--assume-earliest", "--dry-run")
+	require.Contains(l.T, out, "--accept-late-records")
 	l.scaleTo(2)
+	l.hasTasks(2)
+}
+
+func (l *life) alerts() bool {
+	return slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool {
+		value, err := n.Metric(l.T.Context(), "coordinatord_streams_scale_stopped_by_reason") // only the leader has it
+		return err == nil && value > 0
+	})
+}
+
+// With consent beforehand, the release rolls like any other.
+func (l *life) rollsToWindows() {
+	l.beginsWithOnePartition()
+	l.scaleTo(2, "--accept-late-records")
+	l.deployWithTasks("count,hourly", 2)
+	l.write(1)
+	l.gives("hourly", 1, 1)
+	l.gives("count", 1, 2)
+}
+
+// The release processes nothing without consent, and can be rolled back.
+func (l *life) addsWindows() {
+	l.beginsWithOnePartition()
 	isRefused := func() {
 		l.stopAll()
 		l.write(1)
@@ -60,16 +84,18 @@ func (l *life) addsWindows() {
 		remedy := "streams scale " + l.id + " --factor 2 --accept-late-records"
 		l.until("the release is refused", func() error {
 			logged := slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool { return strings.Contains(n.Log.String(), remedy) })
-			if l.client == classic {
-				return unless(logged && l.ask("state", l.running[0]) == "ERROR", "it runs")
-			}
-			return unless(logged && strings.Contains(l.must("groups", "describe", l.id), remedy), "it runs")
+			return errors.Join(
+				unless(l.client != classic || l.ask("state", l.running[0]) == "ERROR", "it runs"),
+				unless(logged, "no log has the remedy"),
+				unless(strings.Contains(l.must("groups", "describe", l.id), remedy), "groups describe lacks the remedy"),
+				unless(l.alerts(), "there is no alert"))
 		})
 	}
 	isRefused()
 	l.stopAll()
 	l.start("count")
 	l.gives("count", 1, 2)
+	l.await("the alert has ended", func() error { return unless(!l.alerts(), "it has not") })
 	isRefused()
 	l.scaleTo(2, "--accept-late-records")
 	if l.client == classic {

@@ -34,8 +34,8 @@ func (l *life) followsAGrowthWithQuietTasks() {
 	l.gives("copy", 1, 2)
 }
 
-// The input gets its new size while a task is still behind, and only that task's partition is held.
-func (l *life) followsAGrowthBesideASlowTask() {
+// growsBesideASlowTask leaves the instance paused before the second record of the key 0, and its partition at a level.
+func (l *life) growsBesideASlowTask() {
 	l.begins("copy")
 	l.ask("pause", l.running[0])
 	l.rounds++
@@ -54,6 +54,23 @@ func (l *life) followsAGrowthBesideASlowTask() {
 		in := status.App.Input(l.Topic)
 		return unless(status.App.Phase == scale.Open && in.Partitions > partitions && len(in.Levels) == 1, "%+v", in)
 	})
+}
+
+// Kafka deletes the record for which the other task waits.
+func (l *life) followsAGrowthAfterRetention() {
+	l.growsBesideASlowTask()
+	l.stopAll()
+	deleted, err := l.Admin().DeleteRecords(l.T.Context(), l.endOffsets(l.Topic).Offsets())
+	require.NoError(l.T, errors.Join(err, deleted.Error()))
+	l.newResults()
+	l.write(1)
+	l.start("copy")
+	l.gives("copy", 3, 3)
+}
+
+// The input gets its new size while a task is still behind, and only that task's partition is held.
+func (l *life) followsAGrowthBesideASlowTask() {
+	l.growsBesideASlowTask()
 	for key := 1; key < lifeKeys; key++ {
 		l.writeKey(key, int32(key%(partitions+1)))
 	}

@@ -147,7 +147,9 @@ func (l *life) stopAll() {
 }
 
 // deploy replaces the instance, at the factor 2. Only a classic group admits two topologies at once.
-func (l *life) deploy(parts string) {
+func (l *life) deploy(parts string) { l.deployWithTasks(parts, 2*partitions) }
+
+func (l *life) deployWithTasks(parts string, tasks int) {
 	if l.client != classic {
 		l.stopAll()
 		l.start(parts)
@@ -156,7 +158,7 @@ func (l *life) deploy(parts string) {
 	l.start(parts)
 	l.await("both releases have tasks", func() error { return unless(l.ask("tasks", l.running[1]) != "0", "the new one has none") })
 	l.stop(1)
-	l.hasTasks(2 * partitions) // as on Kafka, only a group leader of the new release creates its topics
+	l.hasTasks(tasks) // as on Kafka, only a group leader of the new release creates its topics
 }
 
 // resetAt runs Kafka's tool. Later results go to a new topic.

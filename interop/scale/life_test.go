@@ -34,6 +34,8 @@ func TestLife(t *testing.T) {
 		"removed-source":  (*life).isExportedWithoutASource,
 		"later-prefix":    (*life).getsAPrefixAfterARepartition,
 		"later-windows":   (*life).addsWindows,
+		"rolled-windows":  (*life).rollsToWindows,
+		"grown-expired":   (*life).followsAGrowthAfterRetention,
 		"optimized":       (*life).addsATableWithoutAChangelog,
 		"reset-at-kafka":  (*life).isResetAtKafka,
 	} {

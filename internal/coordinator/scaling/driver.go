@@ -64,6 +64,9 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	if err != nil {
 		return err
 	}
+	if c.Windows != "" {
+		return d.admitWindows(ctx, status.App, c.Windows)
+	}
 	if status.App != nil && !c.Check {
 		d.renewed.Store(c.Name, time.Now())
 	}
@@ -77,6 +80,10 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	wanted := c.App
 	wanted.SparesDefaults = d.sparesDefaults(&status, &wanted)
 	wanted.AcceptsLate = status.App != nil && status.App.AcceptsLate || wanted.AcceptsLate && d.Cluster.Outdated() == nil
+	wanted.Refused = ""
+	if status.App != nil && !wanted.AcceptsLate {
+		wanted.Refused = status.App.Refused
+	}
 	next, err := apps.Successor(&wanted, time.Now().UnixMilli())
 	if err != nil {
 		return err

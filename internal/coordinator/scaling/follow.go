@@ -87,6 +87,9 @@ func (d *Driver) revise(ctx context.Context, status *scale.Status) (changed bool
 		paused = next
 		d.show(ctx, paused)
 	}
+	if slices.ContainsFunc(paused.Inputs, scale.Input.Levelling) {
+		d.Logger.Warn("some tasks of a scaled application wait", zap.String("group", app.Name), zap.String("reason", app.LevellingNote()))
+	}
 	_, err = d.enter(ctx, paused, scale.Open, cause)
 	return true, errors.Join(failure, err)
 }
@@ -128,13 +131,16 @@ func (d *Driver) fence(ctx context.Context, old, next *scale.App, sequence uint6
 	return nil
 }
 
-// tidy makes the changes that no member notices: it retires and drops inputs, and narrows the prefixes of a record from v0.4.0.
+// tidy makes the changes that no member notices: it retires and drops inputs, ends a refusal, and narrows the prefixes of a record from v0.4.0.
 func (d *Driver) tidy(ctx context.Context, status *scale.Status) error {
 	app := status.App
 	wanted := *app
 	wanted.SparesDefaults = app.SparesDefaults || d.sparesDefaults(status, app)
 	inputs := d.usedInputs(ctx, status)
-	changed := wanted.SparesDefaults != app.SparesDefaults || len(inputs) != len(app.Inputs)
+	if status.Assigned || status.Internal != nil { // a streams group shows the need for consent by itself
+		wanted.Refused = ""
+	}
+	changed := wanted.SparesDefaults != app.SparesDefaults || wanted.Refused != app.Refused || len(inputs) != len(app.Inputs)
 	read := func(in scale.Input) bool { return slices.Contains(status.Inputs, in.Topic) }
 	if status.Members > 0 && slices.ContainsFunc(inputs, read) && d.Cluster.Outdated() == nil {
 		for i, in := range inputs {
@@ -149,7 +155,7 @@ func (d *Driver) tidy(ctx context.Context, status *scale.Status) error {
 	if err != nil {
 		return err
 	}
-	return d.store(ctx, app, next, zap.String("reason", "its members need other inputs or fewer client ids"))
+	return d.store(ctx, app, next, zap.String("reason", "its members have changed"))
 }
 
 // usedInputs omits the unused inputs. A repartition topic stays until it is deleted, since a rollback of the release needs its factor.

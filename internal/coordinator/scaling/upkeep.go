@@ -60,11 +60,14 @@ func (d *Driver) keep(ctx context.Context, app *scale.App) error {
 
 // Withheld says why an application gets no tasks, and what helps, as of a few seconds ago. It does not block.
 func (d *Driver) Withheld(app *scale.App) string {
-	reason, ok := d.withheld.Load(app.Name)
-	if !ok || app.Phase != scale.Open {
-		return ""
+	switch reason, ok := d.withheld.Load(app.Name); {
+	case app.Phase != scale.Open:
+	case ok && reason != "":
+		return reason.(string)
+	case app.Refused != "":
+		return app.LateRecords(app.Refused)
 	}
-	return reason.(string)
+	return ""
 }
 
 // Abandoned reports whether no command has worked on an application for a [scale.Lease]. A new leader counts from its first call.

@@ -31,6 +31,9 @@ type App struct {
 	SparesDefaults bool `json:"spares_defaults,omitempty"`
 	// AcceptsLate says that an operator has accepted windows behind a repartition topic, also for later releases. It is never cleared.
 	AcceptsLate bool `json:"accepts_late,omitempty"`
+	// Refused is the changelog that a classic group's leader could not create without that consent. The daemons' leader sets it, and
+	// clears it with the consent, or once the group has tasks again.
+	Refused string `json:"refused,omitempty"`
 	// Note is the command's own text, for a later run. The daemon does not read it.
 	Note string `json:"note,omitempty"`
 }
@@ -94,6 +97,7 @@ func find[T any](sorted []T, name string, nameOf func(T) string) *T {
 func (a *App) Clone() *App {
 	c := *a
 	c.Name = strings.Clone(a.Name)
+	c.Refused = strings.Clone(a.Refused)
 	c.Note = strings.Clone(a.Note)
 	c.Inputs = slices.Clone(a.Inputs)
 	for i, in := range a.Inputs {

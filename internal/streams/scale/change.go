@@ -23,6 +23,7 @@ const (
 	MaxApps       = 10_000
 	MaxPartitions = 10_000 // of one topic, at the target
 	maxClientIDs  = 100
+	maxTopicName  = 249 // bytes, as in Kafka
 )
 
 // Change is a compare-and-set of a record.
@@ -32,6 +33,9 @@ type Change struct {
 	App
 	// Renew only renews the lease. It needs no field but Name, and may be sent beside other changes.
 	Renew bool `json:"renew,omitempty"`
+	// Windows, beside Renew, asks instead whether a changelog of windows behind a repartition topic may be created. A leader of v0.4.0
+	// sees only a renewal, and so agrees.
+	Windows string `json:"windows,omitempty"`
 	// Check only checks the change.
 	Check bool `json:"check,omitempty"`
 }
@@ -88,7 +92,8 @@ func (a *App) WithInputs(inputs []Input, now int64) (*App, error) {
 
 // Extended reports whether the record has a field that v0.4.0 cannot read.
 func (a *App) Extended() bool {
-	return a.SparesDefaults || a.AcceptsLate || slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.HasHistory() || in.Retired })
+	return a.SparesDefaults || a.AcceptsLate || a.Refused != "" ||
+		slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.HasHistory() || in.Retired })
 }
 
 // HasHistory reports whether Base, Growths or Levels is set.
@@ -182,6 +187,8 @@ func (a *App) Validate() error {
 		return fmt.Errorf("the factor %d is no multiple of the present one, %d", a.Target, a.Factor)
 	case len(a.Inputs) == 0 && a.Phase != None:
 		return errors.New("the application has no input")
+	case len(a.Refused) > maxTopicName:
+		return errors.New("the name of the refused changelog is too long")
 	case len(a.ClientIDs) > maxClientIDs || slices.Contains(a.ClientIDs, ""):
 		return fmt.Errorf("an application has at most %d prefixes of client ids, and no empty one", maxClientIDs)
 	}

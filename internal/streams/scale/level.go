@@ -80,3 +80,9 @@ func (in Input) Follow(partitions, factor int32, offsets []Offset, start func(ta
 	}
 	return next
 }
+
+// LevellingNote says why tasks wait at their levels, and which commands show the obstacle.
+func (a *App) LevellingNote() string {
+	return "an input has grown, and in some partitions the tasks wait until the slowest has committed the offset of the foremost; " +
+		"that needs every daemon (coordinatord cluster members), and coordinatord groups describe " + a.Name + " shows the lag"
+}

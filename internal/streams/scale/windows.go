@@ -39,5 +39,5 @@ func (a *App) DividesOnlyPartition() bool {
 func (a *App) LateRecords(changelog string) string {
 	return fmt.Sprintf("the new store of %s has windows behind a repartition topic, which would drop records of a backlog as late now that the "+
 		"application is scaled; roll the release back, or, if the grace period covers the longest backlog or the loss is acceptable, run "+
-		"coordinatord streams scale %s --factor %d --accept-late-records", changelog, a.Name, a.Factor)
+		"coordinatord streams scale %s --factor %d --accept-late-records and restart any instance that has failed", changelog, a.Name, a.Factor)
 }

@@ -150,6 +150,10 @@ func (s *Scaling) warnings() []string {
 			"so windows of quiet tasks stay open, and their final results and punctuations wait.",
 		"Records with different keys lose their order, even if the application gives them one key later.",
 	}
+	if s.wanted.DividesOnlyPartition() && !s.request.AcceptLate && (s.App == nil || !s.App.AcceptsLate) {
+		warnings = append(warnings, "A later release with new windows behind a repartition topic does not run without consent. "+
+			"Before you deploy one, repeat this command with --accept-late-records.")
+	}
 	warnings = append(warnings, s.doubts()...)
 	if len(s.stores()) > 0 {
 		warnings = append(warnings, s.tombstoneWarning())
