@@ -50,6 +50,8 @@ type phaseState struct {
 	spec    Spec      // of the daemon's last members
 	pins    pinState
 
+	departed []string // the last [Result.Departed]
+
 	joinAt   time.Time // of the next attempt to get a guard member
 	writeAt  time.Time // of its next attempt to overwrite Kafka's offsets
 	visited  time.Time // since when Kafka's group has had members with unknown topics
@@ -107,6 +109,8 @@ func (m *Machine) noteResult() {
 		m.open = true
 	case m.did(Describe):
 		m.noteKafka(&m.result.Kafka)
+	case m.did(Unpark):
+		m.departed = m.result.Departed
 	case m.got(Resume, Lost):
 		m.resumed = true
 	case m.did(Overwrite):

@@ -126,7 +126,7 @@ func (m *Machine) awaitRevocation() Action {
 func (m *Machine) holdsUpReturn(member Member) bool {
 	heard := m.result.Sightings[member.ID].At
 	runs := heard.After(m.began) && m.now.Sub(heard) < urgentPatience
-	return m.mayOwn(member) && (runs || !m.hasSuccessor(member))
+	return m.mayOwn(member) && !slices.Contains(m.departed, member.ID) && (runs || !m.hasSuccessor(member))
 }
 
 // hasSuccessor reports whether the instance id of a static member has joined at Kafka, which would have fenced it there.

@@ -176,7 +176,7 @@ func (m *Machine) takingOver() Action {
 // awaitRelease bounds the pause of the members that have revoked.
 func (m *Machine) awaitRelease() Action {
 	var slow []Member // that may own partitions
-	var paused, dead bool
+	var paused, dead, silent bool
 	for _, member := range m.kafka.Members {
 		switch s := m.result.Sightings[member.ID]; {
 		case !m.mayOwn(member):
@@ -185,13 +185,15 @@ func (m *Machine) awaitRelease() Action {
 			dead = true
 		case s.Slow:
 			slow = append(slow, member)
+		case !m.kafka.Spec.Consumer && m.now.Sub(s.At) >= firstPatience: // its join may wait at Kafka
+			silent = true
 		}
 	}
 	switch mayWait := m.now.Sub(m.began) < maxPatience; {
 	case mayWait && dead:
 		m.pausing = m.now
 		return m.stay(handOverPoll, "the takeover waits for the session of a member that has died")
-	case slow != nil && m.kafka.Rebalancing && !m.view.Urged: // Kafka would wait for the joins that the gateways hold
+	case (slow != nil || silent) && m.kafka.Rebalancing && !m.view.Urged: // Kafka would wait for the joins that the gateways hold
 		return m.postpone("the group has begun to rebalance")
 	case mayWait && slow != nil && !paused:
 		m.pausing = m.now

@@ -82,7 +82,7 @@ const (
 	Leave                  // remove any guard member
 	Open                   // let the daemon's group run as usual
 	Merge                  // remove Action.Remove from it, and merge its lanes; Uneven or Pending until that is done
-	Unpark                 // send its waiting joins back to the gateways
+	Unpark                 // send its waiting joins back to the gateways, and read Result.Departed
 	Close                  // remove its members, and refuse joins and commits; Pending while a transaction is open
 	Copy                   // store Kafka's offsets on the daemon; Pending while a transaction is open
 	Pin                    // complete the secured positions of the partitions that have no commit, with the earliest possible ones
@@ -128,4 +128,7 @@ type Result struct {
 	Kafka      Group
 	Sightings  map[string]Sighting // by member id
 	Inspection Inspection
+	// Departed has the ids in View.Own that have left, expired or been replaced. A classic group stores that only with its next
+	// generation, and none begins while the gateways hold the joins.
+	Departed []string
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -62,7 +63,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	case home.Merge:
 		err = errors.Join(r.loop.RemoveMembers(ctx, r.group, a.Remove), r.release(ctx, event.ReleaseMerge))
 	case home.Unpark:
-		err = r.release(ctx, event.ReleaseRevoke)
+		result.Departed, err = r.unpark(ctx)
 	case home.Close:
 		err = r.release(ctx, event.ReleaseClose)
 	case home.Copy:
@@ -180,6 +181,21 @@ func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
 		return errPending
 	}
 	return err
+}
+
+// unpark returns [home.Result.Departed]. The stored members were read first, so a new one cannot pass for departed.
+func (r *runner) unpark(ctx context.Context) (departed []string, err error) {
+	result, err := r.loop.Release(ctx, r.group, event.ReleaseRevoke)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(result.Members)
+	for _, member := range r.own.Members {
+		if _, found := slices.BinarySearch(result.Members, member.ID); !found {
+			departed = append(departed, member.ID)
+		}
+	}
+	return departed, nil
 }
 
 func (r *runner) copyOffsets(ctx context.Context, members home.Spec) error {

@@ -102,7 +102,7 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 		case !isMember:
 		case isOpaque(req), owns && !isCurrent(code):
 			return c.passJoin(homes, route, req)
-		case code != 0 && route.Kafka && c.Members.has(req.Group, func(n *note) bool { return n.joining > 0 }): // that join waits for this one
+		case code != 0 && c.joinWaitsAtKafka(route, req.Group): // for this one
 			return c.passJoin(homes, route, req)
 		case owns:
 			c.Members.update(key, func(n *note) {
@@ -117,7 +117,7 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 				n.follow(route, true)
 			})
 		}
-		if err := hold(ctx, homes, route, probe); err != nil {
+		if err := c.hold(ctx, homes, route, probe); err != nil {
 			return nil, err
 		}
 		// A static newcomer may have died meanwhile, and its join would fence its successor.
@@ -135,15 +135,25 @@ func sessionOf(req *kmsg.JoinGroupRequest) time.Duration {
 	return time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 }
 
-// hold waits until the route changes or ctx ends. A member sends no heartbeats while it joins, and the home does not know of its join.
-func hold(ctx context.Context, homes Homes, route Route, heartbeat *kmsg.HeartbeatRequest) error {
+// joinWaitsAtKafka reports whether Kafka has yet to answer a join that this gateway has passed on.
+func (c *Conn) joinWaitsAtKafka(route Route, group string) bool {
+	return route.Kafka && c.Members.has(group, func(n *note) bool { return n.joining > 0 })
+}
+
+// hold waits until the route changes, ctx ends, or another join waits at Kafka for this one. A member sends no heartbeats while it joins,
+// and the home does not know of its join.
+func (c *Conn) hold(ctx context.Context, homes Homes, route Route, heartbeat *kmsg.HeartbeatRequest) error {
 	for sentAt := time.Now(); await.Sleep(ctx, holdPoll) && homes.Route() == route; {
 		if heartbeat.MemberID == "" || time.Since(sentAt) < keepAlive {
 			continue
 		}
 		sentAt = time.Now()
-		if _, err := homes.Send(route, heartbeat); err != nil {
+		resp, err := send[*kmsg.HeartbeatResponse](homes, route, heartbeat)
+		if err != nil {
 			return err
+		}
+		if resp.ErrorCode == kerr.RebalanceInProgress.Code && c.joinWaitsAtKafka(route, heartbeat.Group) {
+			return nil
 		}
 	}
 	return nil

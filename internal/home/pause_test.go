@@ -1,0 +1,39 @@
+package home
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Its join has passed another gateway, and Kafka waits for the joins that are held.
+func TestATakeoverGainsNoPatienceForAMemberThatWaitsAtKafka(t *testing.T) {
+	for rebalancing, want := range map[bool]Phase{true: OnKafka, false: TakingOver} {
+		c := newCandidate()
+		c.machine.failures = maxDoublings
+		c.view.Record = Record{Phase: TakingOver, Epoch: 2, Spec: c.kafka.Spec}
+		c.kafka.Rebalancing = rebalancing
+		joined := c.now
+		c.b = func(s *Sighting) { s.At, s.Released = joined, 0 }
+		require.False(t, c.run(firstPatience+time.Second))
+		require.Equal(t, want, c.view.Record.Phase)
+	}
+}
+
+func TestAReturnWaitsOnlyForMembersThatTheGroupStillHas(t *testing.T) {
+	view := &View{Record: Record{Phase: Returning, Epoch: 1}, Enabled: true, Selected: true, Own: Group{Members: []Member{{ID: "a"}, {ID: "b"}}}}
+	var m Machine
+	var a Action
+	now := time.Unix(1, 0)
+	expiry := now.Add(time.Minute)
+	for ; a.Op != Close; now = now.Add(handOverPoll) {
+		view.Guard = Guard{Held: true, Contested: true, Until: now.Add(session)}
+		result := Result{Sightings: map[string]Sighting{"a": {At: now, Released: 1}}}
+		if a.Op == Unpark && now.After(expiry) {
+			result.Departed = []string{"b"}
+		}
+		a = m.Next(now, view, &result)
+	}
+	require.WithinRange(t, now, expiry, expiry.Add(time.Second))
+}
