@@ -70,6 +70,7 @@ func (a addressee) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 	resp, err := c.client.SeedBrokers()[0].Request(ctx, req)
 	if err == nil {
 		c.responded.Store(new(time.Now()))
+		a.connections.d.times.recheck(a.addr, began)
 	}
 	return resp, err
 }

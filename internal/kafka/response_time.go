@@ -86,7 +86,27 @@ func (r *responseTimes) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, e kgo.
 			maps.DeleteFunc(r.byAddr, func(_ string, t responseTime) bool { return t.estimate() == 0 })
 		}
 		r.byAddr[addr] = responseTime{last: took, before: old.last, at: time.Now()}
-	case took >= measureAfter && !r.measuring[addr] && !r.closed:
+	case took >= measureAfter:
+		r.startMeasuring(addr)
+	}
+}
+
+// recheck measures a broker that counts as fast, if it has responded slowly while another one is slow. Requests for groups yield no
+// samples, so they would go on queueing on one connection.
+func (r *responseTimes) recheck(addr string, sent time.Time) {
+	if time.Since(sent) < slowResponse || !r.d.Slow() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := r.byAddr[addr]; t.estimate() < spreadFrom && t.at.Before(sent) {
+		r.startMeasuring(addr)
+	}
+}
+
+// startMeasuring needs r.mu held.
+func (r *responseTimes) startMeasuring(addr string) {
+	if !r.measuring[addr] && !r.closed {
 		r.measuring[addr] = true
 		r.running.Go(func() { r.measure(addr) })
 	}
