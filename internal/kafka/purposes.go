@@ -35,9 +35,12 @@ type spareClients struct {
 	closed    bool
 }
 
+// Slow reports whether a broker takes so long that urgent requests must not share its connections with others.
+func (d *Directory) Slow() bool { return d.Patience(0) >= patienceFactor*slowResponse }
+
 // ClientFor returns [Directory.Client], or while a broker is slow a client for one purpose alone. The mirror always has its own.
 func (d *Directory) ClientFor(p Purpose) *kgo.Client {
-	if p != ForMirror && d.Patience(0) < patienceFactor*slowResponse {
+	if p != ForMirror && !d.Slow() {
 		return d.client
 	}
 	s := &d.spares

@@ -57,7 +57,7 @@ func (d *describer) atCoordinator(ctx context.Context, group string, f func(addr
 			return err
 		}
 		err = f(addr)
-		if code, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !code.Retriable {
+		if code, ok := errors.AsType[*kerr.Error](err); err == nil || ok && (!code.Retriable || errors.Is(err, kerr.UnstableOffsetCommit)) {
 			return err
 		}
 		d.forget(group)
@@ -65,6 +65,12 @@ func (d *describer) atCoordinator(ctx context.Context, group string, f func(addr
 			return err
 		}
 	}
+}
+
+// AtCoordinator calls f with a sender to a group's coordinator, on the connections for the steps of hand-overs. Concurrent requests have
+// no order. After a retriable error it looks up the coordinator anew, and repeats f a few times.
+func (p *Pool) AtCoordinator(ctx context.Context, group string, f func(kmsg.Requestor) error) error {
+	return p.describer.atCoordinator(ctx, group, func(addr string) error { return f(p.steps.To(addr)) })
 }
 
 func (d *describer) forget(group string) { d.coordinators.Delete(group) }

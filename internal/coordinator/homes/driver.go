@@ -86,6 +86,7 @@ func New(cfg Config) (*Driver, error) {
 func (d *Driver) Attach(loop *coordinator.Loop, mirror *migrate.Mirror) {
 	d.loop = loop
 	d.mirror = mirror
+	mirror.Attach(d.pool)
 }
 
 // Flush waits for the guard members that are about to leave, or until ctx ends. After a stop they would hold off Kafka's consumers for their session.

@@ -62,7 +62,7 @@ func (r *runner) pinAtKafka(ctx context.Context) error {
 		return nil
 	}
 	return r.commitAsMember(ctx, func() (migrate.Offsets, error) {
-		committed, _, err := r.client().Positions(ctx, r.group, pins.Topics())
+		committed, _, err := r.mirror.Urgent(r.client()).Positions(ctx, r.group, pins.Topics())
 		maps.DeleteFunc(pins, func(p migrate.Partition, _ migrate.Offset) bool { _, ok := committed[p]; return ok })
 		return pins, err
 	})
@@ -79,7 +79,7 @@ func (r *runner) findPins(ctx context.Context) error {
 
 // endPins removes the pins of a group that is empty on Kafka, or that the guard member holds. Kafka refuses that once a member has joined.
 func (r *runner) endPins(ctx context.Context, topics []string) error {
-	_, pins, err := r.client().Positions(ctx, r.group, topics)
+	_, pins, err := r.mirror.Urgent(r.client()).Positions(ctx, r.group, topics)
 	if err != nil || len(pins) == 0 {
 		return err
 	}
@@ -87,7 +87,7 @@ func (r *runner) endPins(ctx context.Context, topics []string) error {
 		pins[p] = migrate.Offset{At: -1, LeaderEpoch: -1, TopicID: pin.TopicID}
 	}
 	if guard, held := r.pool.Identity(r.group); held {
-		return r.client().CommitAs(ctx, r.group, guard, pins)
+		return r.mirror.Urgent(r.client()).CommitAs(ctx, r.group, guard, pins)
 	}
 	partitions := make(kadm.TopicsSet)
 	for p := range pins {
@@ -125,7 +125,7 @@ func (r *runner) commitAsMember(ctx context.Context, read func() (migrate.Offset
 		if offsets, err = read(); err != nil || len(offsets) == 0 {
 			return err
 		}
-		err = r.client().CommitAs(ctx, r.group, sender, offsets)
+		err = r.mirror.Urgent(r.client()).CommitAs(ctx, r.group, sender, offsets)
 		if !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.IllegalGeneration) && !errors.Is(err, kerr.StaleMemberEpoch) {
 			break
 		}

@@ -34,6 +34,7 @@ type job struct {
 	step
 	writing  bool // the group's offsets are to be written
 	final    bool // for [Mirror.Sync]: the group has just run, or is about to
+	urgent   bool // it is final, alone in its batch, and holds its group's lock; it must not use the fields of [Mirror.Run]
 	standing standing
 	sender   guardmember.Identity
 	want     Offsets
@@ -132,11 +133,13 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 	ctx, cancel := m.cfg.Directory.WithPatience(ctx, kafkaTimeout, phasePatience)
 	defer cancel()
 	began := m.cfg.Clock.Now()
-	onKafka := m.reading(m.client(), true).read(ctx, names)
+	onKafka := m.readFor(ctx, jobs, names)
 	for _, j := range jobs {
 		g := onKafka[j.Name]
 		switch {
-		case m.expired(j, g):
+		case !j.urgent && !m.locks.lockForBatch(j.Name):
+			j.err = errOvertaken
+		case !j.urgent && m.expired(j, g):
 			j.before = &image.Link{Group: j.Name, Drop: true}
 		case g == nil || !j.writing:
 		case g.Guarded && j.standing < guarded && !m.cfg.AtKafka(j.Name):
@@ -147,6 +150,14 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 			j.err = m.planJob(ctx, j, g, began)
 		}
 	}
+}
+
+// readFor reads the named ones of the jobs' groups.
+func (m *Mirror) readFor(ctx context.Context, jobs []*job, names []string) map[string]*Group {
+	if len(names) == 1 && jobs[0].urgent {
+		return map[string]*Group{names[0]: m.Urgent(m.client()).read(ctx, names[0])}
+	}
+	return m.reading(m.client(), true).read(ctx, names)
 }
 
 // planJob sets a job's step. readAt precedes the read of onKafka.
@@ -204,7 +215,9 @@ func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *im
 }
 
 func (m *Mirror) write(ctx context.Context, j *job) (err error) {
-	if j.commit != nil {
+	if j.commit != nil && j.urgent {
+		err = m.Urgent(m.client()).CommitAs(ctx, j.Name, j.sender, j.commit)
+	} else if j.commit != nil {
 		err = commitVia(ctx, m.committer(j.broker), j.Name, j.sender, j.commit)
 	}
 	if err == nil && j.remove != nil {

@@ -55,6 +55,7 @@ type Bridge struct {
 	metrics    metrics
 	warnings   *zap.Logger       // sampled, since clients and the mirror retry without end
 	loop       *coordinator.Loop // set by [Bridge.Mirror], before the first request
+	pool       *guardmember.Pool // set by [Bridge.Attach], before the first hand-over
 	pace       *pace
 	queues     queues                          // of looks
 	retentions sync.Map                        // broker id to brokerRetention

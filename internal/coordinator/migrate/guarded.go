@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -70,7 +71,8 @@ func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
 type syncRequest struct {
 	group     string
 	overwrite bool
-	done      chan error // with a buffer
+	abandoned <-chan struct{} // closed when the caller waits no longer
+	done      chan error      // with a buffer
 }
 
 // Sync writes a group's present offsets to Kafka, as its guard member if it has one. Any error but [ErrInUse] is worth a retry.
@@ -85,8 +87,13 @@ func (m *Mirror) Overwrite(ctx context.Context, group string) error {
 
 func (m *Mirror) sync(ctx context.Context, req syncRequest) error {
 	req.done = make(chan error, 1)
+	req.abandoned = ctx.Done()
+	queue := m.syncs
+	if m.Urgent(m.client()).direct {
+		queue = m.urgentSyncs
+	}
 	select {
-	case m.syncs <- req:
+	case queue <- req:
 	case <-ctx.Done():
 	}
 	select {
@@ -116,6 +123,32 @@ func (m *Mirror) serveSyncs(ctx context.Context, requests ...syncRequest) {
 			names = append(names, req.group)
 		}
 	}
+	m.locks.beginBatch()
+	defer m.locks.endBatch()
+	m.syncGroups(ctx, names, requests, false)
+}
+
+// serveUrgentSyncs serves each request by itself, beside the batches, until ctx ends.
+func (m *Mirror) serveUrgentSyncs(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		select {
+		case req := <-m.urgentSyncs:
+			running.Go(func() {
+				if m.locks.lock(req.group, req.abandoned) {
+					defer m.locks.unlock(req.group)
+					m.syncGroups(ctx, []string{req.group}, []syncRequest{req}, true)
+				}
+			})
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// syncGroups responds to requests, whose distinct groups are names.
+func (m *Mirror) syncGroups(ctx context.Context, names []string, requests []syncRequest, urgent bool) {
 	groups, err := m.loop.Linked(ctx, names)
 	if err != nil {
 		for _, req := range requests {
@@ -125,7 +158,9 @@ func (m *Mirror) serveSyncs(ctx context.Context, requests ...syncRequest) {
 	}
 	jobs := m.newJobs(groups, true)
 	for _, req := range requests {
-		if j := jobs[slices.Index(names, req.group)]; req.overwrite && j.standing == handingOver {
+		j := jobs[slices.Index(names, req.group)]
+		j.urgent = urgent
+		if req.overwrite && j.standing == handingOver {
 			j.standing = overwriting
 		}
 	}
@@ -153,10 +188,11 @@ func (j *job) syncError() error {
 // StableOffsets returns the offsets of Kafka's group, or UNSTABLE_OFFSET_COMMIT while an open transaction holds one. topics are those of
 // the members, in which the group may have no offset yet. The mirror's own outdated offsets are left out.
 func (b *Bridge) StableOffsets(ctx context.Context, group string, topics []string) ([]image.OffsetTopic, error) {
-	if err := b.client().Stable(ctx, group, topics...); err != nil {
+	client := b.Urgent(b.client())
+	if err := offsetWalk(client.eachOffset).stable(ctx, group, topics); err != nil {
 		return nil, err
 	}
-	g := b.client().Read(ctx, group)[group]
+	g := client.readOffsets(ctx, group)
 	if g.Err != nil {
 		return nil, g.Err
 	}

@@ -28,6 +28,9 @@ type Mirror struct {
 	*Bridge
 	flush chan chan struct{}
 	syncs chan syncRequest
+	// urgentSyncs replaces syncs while a broker is slow, when a batch of other groups takes many seconds.
+	urgentSyncs chan syncRequest
+	locks       groupLocks
 	// stopped maps the skipped groups that are in use on the daemon too to the time since when.
 	stopped sync.Map
 
@@ -48,12 +51,16 @@ func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 	b.loop = loop
 	return &Mirror{
 		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest), parked: make(map[string]bool), denied: make(map[string]bool),
-		pending: make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time),
+		urgentSyncs: make(chan syncRequest),
+		pending:     make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time),
 	}
 }
 
 // Run works until ctx ends.
 func (m *Mirror) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { m.serveUrgentSyncs(ctx) })
 	for rounds := 0; ctx.Err() == nil; rounds++ {
 		due, stop := m.cfg.Clock.NewTimer(m.cfg.Interval)
 		flushed := m.awaitRound(ctx, due)
@@ -130,12 +137,15 @@ func (m *Mirror) round(ctx context.Context) {
 	})
 	for names := range slices.Chunk(due, batchGroups) {
 		m.serveSyncs(ctx) // consumers wait for these
+		m.locks.beginBatch()
 		groups, err := m.loop.Linked(ctx, names)
 		if err != nil { // leadership has ended
+			m.locks.endBatch()
 			return
 		}
 		jobs := m.newJobs(groups, false)
 		m.batch(ctx, jobs)
+		m.locks.endBatch()
 		for _, j := range jobs {
 			m.account(j)
 		}

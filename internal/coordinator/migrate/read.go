@@ -105,7 +105,9 @@ func (r reading) readOnce(ctx context.Context, names []string, groups map[string
 	}
 	var running sync.WaitGroup
 	for id, names := range byBroker {
-		readAt := func(ctx context.Context, names []string, groups map[string]*Group) { r.readAt(ctx, id, names, groups) }
+		readAt := func(ctx context.Context, names []string, groups map[string]*Group) {
+			r.readAt(ctx, r.Broker(int(id)), id, names, groups)
+		}
 		running.Go(func() { r.queues.run(ctx, queueKey{id, r.stable}, readAt, names, groups) })
 	}
 	running.Wait()
@@ -165,8 +167,7 @@ func failAll(names []string, groups map[string]*Group, err error) {
 }
 
 // readAt reads the groups of one coordinator.
-func (r reading) readAt(ctx context.Context, id int32, names []string, groups map[string]*Group) {
-	broker := r.Broker(int(id))
+func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, names []string, groups map[string]*Group) {
 	results := pipeline(ctx, broker, &kmsg.DescribeGroupsRequest{Groups: names}, r.fetchRequest(names))
 	if err := results[0].err; err != nil {
 		failAll(names, groups, err)

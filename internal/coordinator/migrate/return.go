@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/guardmember"
 )
 
 // ErrBehind means that Kafka's group has members, which keep the daemon from writing commits that Kafka lacks.
@@ -22,7 +23,8 @@ func (m *Mirror) Return(ctx context.Context, group string) error {
 	if err != nil {
 		return err
 	}
-	onKafka := m.reading(m.client(), true).read(ctx, []string{group})[group]
+	client := m.Urgent(m.client())
+	onKafka := client.read(ctx, group)
 	if onKafka.Err != nil {
 		return onKafka.Err
 	}
@@ -31,11 +33,11 @@ func (m *Mirror) Return(ctx context.Context, group string) error {
 	switch sender, held := m.guardOf(group); {
 	case len(lacking) == 0:
 	case held:
-		err = m.client().CommitAs(ctx, group, sender, lacking)
+		err = client.CommitAs(ctx, group, sender, lacking)
 	case onKafka.HasMembers:
 		err = ErrBehind
 	default:
-		err = m.client().Commit(ctx, group, lacking)
+		err = client.CommitAs(ctx, group, guardmember.Identity{Generation: -1}, lacking)
 	}
 	if err != nil {
 		return err

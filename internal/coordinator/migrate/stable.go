@@ -15,7 +15,14 @@ import (
 // Stable returns UNSTABLE_OFFSET_COMMIT if an open transaction holds an offset of the group in one of the topics. It names every
 // partition, because a fetch of all offsets omits a partition whose first offset is still in its transaction.
 func (c Client) Stable(ctx context.Context, group string, topics ...string) error {
-	return c.eachOffset(ctx, group, topics, func(_ Partition, _ Offset, code int16) error {
+	return offsetWalk(c.eachOffset).stable(ctx, group, topics)
+}
+
+// offsetWalk visits the stable offset of each partition, until visit fails.
+type offsetWalk func(ctx context.Context, group string, topics []string, visit func(p Partition, o Offset, code int16) error) error
+
+func (each offsetWalk) stable(ctx context.Context, group string, topics []string) error {
+	return each(ctx, group, topics, func(_ Partition, _ Offset, code int16) error {
 		if code == kerr.UnstableOffsetCommit.Code {
 			return kerr.UnstableOffsetCommit
 		}
@@ -26,8 +33,12 @@ func (c Client) Stable(ctx context.Context, group string, topics ...string) erro
 // Positions returns a group's offsets in some topics: its commits, and the pins that [position.Metadata] marks. A partition that may have
 // a commit in an open transaction, or cannot be read, is among the commits with the offset -1.
 func (c Client) Positions(ctx context.Context, group string, topics []string) (commits, pins Offsets, err error) {
+	return offsetWalk(c.eachOffset).positions(ctx, group, topics)
+}
+
+func (each offsetWalk) positions(ctx context.Context, group string, topics []string) (commits, pins Offsets, err error) {
 	commits, pins = make(Offsets), make(Offsets)
-	return commits, pins, c.eachOffset(ctx, group, topics, func(p Partition, o Offset, code int16) error {
+	return commits, pins, each(ctx, group, topics, func(p Partition, o Offset, code int16) error {
 		if position.Marked(o.At, &o.Metadata) {
 			pins[p] = o
 		} else if o.At >= 0 || code != 0 {
@@ -37,7 +48,7 @@ func (c Client) Positions(ctx context.Context, group string, topics []string) (c
 	})
 }
 
-// eachOffset visits the stable offset of each partition, until visit fails.
+// eachOffset is an [offsetWalk].
 func (c Client) eachOffset(ctx context.Context, group string, topics []string, visit func(p Partition, o Offset, code int16) error) error {
 	if len(topics) == 0 {
 		return nil
