@@ -136,7 +136,8 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 		q := o.query(b.Log, a.LeaderEpoch(b.Log), now)
 		q.Committed = committed
 		q.Cursors = []fetch.Cursor{{Selector: b.Selector(), From: o.stored.Offset}}
-		if o.level = views.levelOf(o.group, v.Name, b.Partition); o.belowLevel() {
+		o.level = views.levelOf(o.group, v.Name, b.Partition)
+		if o.belowLevel() {
 			q.Cursors = append(q.Cursors, fetch.Cursor{Selector: b.Selector(), From: -1})
 		}
 		idle = append(idle, o)
