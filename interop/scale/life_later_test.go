@@ -2,6 +2,7 @@ package scale
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -57,10 +58,13 @@ func (l *life) beginsWithOnePartition() {
 	l.hasTasks(2)
 }
 
+// alerts reports whether the metric of the alert asks for consent.
 func (l *life) alerts() bool {
+	series := regexp.MustCompile(`coordinatord_streams_scale_stopped_by_reason\{group="` + regexp.QuoteMeta(l.id) + `".*--accept-late-records.*\} 1\n`)
 	return slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool {
-		value, err := n.Metric(l.T.Context(), "coordinatord_streams_scale_stopped_by_reason") // only the leader has it
-		return err == nil && value > 0
+		_, metrics, err := n.Get(l.T.Context(), "/metrics")
+		require.NoError(l.T, err)
+		return series.Match(metrics)
 	})
 }
 
