@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/streams/scale"
-	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 

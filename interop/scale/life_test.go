@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 

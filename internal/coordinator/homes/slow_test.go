@@ -33,7 +33,8 @@ const roundTrip = 1200 * time.Millisecond
 // oneTopic is the loop's Kafka.
 type oneTopic struct{ coordinator.Topic }
 
-func (o oneTopic) ByName(name string) (coordinator.Topic, bool)           { return o.Topic, name == o.Name }
+func (o oneTopic) ByName(name string) (coordinator.Topic, bool) { return o.Topic, name == o.Name }
+
 func (o oneTopic) ByID(id image.TopicID) (coordinator.Topic, bool)        { return o.Topic, id == o.ID }
 func (oneTopic) Fresh(string, time.Duration) bool                         { return true }
 func (oneTopic) Refresh(context.Context, []string, []image.TopicID) error { return nil }
