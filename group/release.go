@@ -30,10 +30,7 @@ func (m *Machine) release(ev event.Release) {
 	if m.isAtKafka(name) { // not sooner: a group that is merely empty takes the same steps, and stays
 		m.endParks(name, "the group has returned to Kafka", everyPark)
 	}
-	r := event.ReleaseResult{Merged: true}
-	for _, mb := range m.describe([]string{name}, reportsMissing).Groups[0].Members {
-		r.Members = append(r.Members, mb.MemberID)
-	}
+	r := event.ReleaseResult{Merged: true, Members: m.memberIDs(name)}
 	im, g := m.image.Group(name), m.loaded[name]
 	empty := len(r.Members) == 0 && (g == nil || !g.Busy && g.successor == nil)
 	if im != nil {
@@ -187,7 +184,9 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	if state := m.reign.Releases[name]; state == nil || !state.Closed {
 		return false
 	}
-	m.answerLoading(ev)
+	if !m.fenceFormerMember(ev) {
+		m.answerLoading(ev)
+	}
 	return true
 }
 
