@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
