@@ -43,6 +43,7 @@ func (l *Loop) Reserve(group, memberID, clientID string) Turn {
 	return Turn{o, committer, line.next}
 }
 
+// turnOf gives a TxnOffsetCommit no turn: its verification refuses a stalled copy, which must not hold up the next transaction.
 func (l *Loop) turnOf(c *Call) Turn {
 	if c.Turn != (Turn{}) {
 		return c.Turn
@@ -55,8 +56,6 @@ func (l *Loop) turnOf(c *Call) Turn {
 	case protocol.FineCommit:
 		head, _ := m.Fine()
 		return l.Reserve(head.Group, head.MemberID, c.ClientID)
-	case *kmsg.TxnOffsetCommitRequest:
-		return l.Reserve(m.Group, m.TransactionalID, "\x00") // a line apart from those with reserved turns
 	}
 	return Turn{}
 }
