@@ -18,6 +18,9 @@ func TestAGroupThatHasMovedBackStaysDeletedOnKafka(t *testing.T) {
 	kafka.commit("g", "t", 3)
 	daemon.commit("g", "t", 5)
 	kafka.await("g", 5)
+	// A later round shows that the write is recorded. A new leader rightly repeats one whose outcome it does not know.
+	daemon.commit("later", "t", 1)
+	kafka.await("later", 1)
 	kafka.remove("g")
 	d.Kill()
 	d.launch().serving() // a new leader compares all groups
