@@ -110,6 +110,12 @@ func report(out io.Writer, jobs []job, verdicts []verdict) error {
 	if len(names[flaky]) > 0 {
 		fmt.Fprintln(out, "flaky:", strings.Join(names[flaky], ", "))
 	}
+	for i, v := range verdicts {
+		if v.failure != "" {
+			fmt.Fprintf(out, "from the log of %s:\n", jobs[i].Name)
+			printExcerpts(out, v.failure, recapLines)
+		}
+	}
 	fmt.Fprintf(out, "%d passed, %d failed\n", len(names[passed])+len(names[flaky]), len(names[failed]))
 	if len(names[failed]) > 0 {
 		return fmt.Errorf("not passed: %s", strings.Join(names[failed], ", "))

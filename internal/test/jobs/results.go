@@ -116,6 +116,7 @@ type verdict struct {
 	status  status
 	seconds float64
 	note    string
+	failure string // the path of the log, if the last attempt has failed
 }
 
 func (v verdict) ok() bool { return v.status == passed || v.status == flaky }
@@ -126,10 +127,10 @@ func (h history) verdict() verdict {
 	}
 	last := h[len(h)-1]
 	if last.Error != "" {
-		return verdict{failed, last.Seconds, last.Error + ": " + last.Log}
+		return verdict{failed, last.Seconds, last.Error + ": " + last.Log, last.Log}
 	}
 	if i := slices.IndexFunc(h, func(a attempt) bool { return a.Error != "" }); i >= 0 {
-		return verdict{flaky, last.Seconds, "passed after a failure: " + h[i].Log}
+		return verdict{flaky, last.Seconds, "passed after a failure: " + h[i].Log, ""}
 	}
-	return verdict{passed, last.Seconds, ""}
+	return verdict{passed, last.Seconds, "", ""}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,7 +22,11 @@ const (
 	stopTimeout = 10 * time.Second
 	// excerptLines is the length of each of the two excerpts of a failed job's log. A CI machine may keep nothing else.
 	excerptLines = 150
+	// recapLines is their length at the end of the run, for a CI machine that keeps only the end of the output.
+	recapLines = 10
 )
+
+var failureLine = regexp.MustCompile(`Error Trace:|--- FAIL|^panic:|^DIFFERENCE |^MISMATCH `)
 
 // A runner runs one job at a time: on a small machine, suites side by side starve each other's brokers.
 type runner struct {
@@ -50,7 +55,7 @@ func (r *runner) run(ctx context.Context, j job, h history) (verdict, error) {
 	}
 	if failure != nil {
 		a.Error = failure.Error()
-		r.printExcerpts(a.Log)
+		printExcerpts(r.out, a.Log, excerptLines)
 		r.stopKafka() // The next job must not inherit the cause.
 	}
 	after, err := readTree(r.table.Variables)
@@ -137,16 +142,14 @@ func (r *runner) stopKafka() {
 	}
 }
 
-// printExcerpts prints the lines around the first failed test, and the end of the log.
-func (r *runner) printExcerpts(logPath string) {
+// printExcerpts prints count lines from a log's first failure on, and as many of its end.
+func printExcerpts(out io.Writer, logPath string, count int) {
 	text, _ := os.ReadFile(logPath) // Without a log, the attempt's error has the reason.
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	first := slices.IndexFunc(lines, func(line string) bool {
-		return strings.Contains(line, "Error Trace:") || strings.Contains(line, "--- FAIL") || strings.HasPrefix(line, "panic:")
-	})
+	first := slices.IndexFunc(lines, failureLine.MatchString)
 	for i, line := range lines {
-		if first >= 0 && i >= first-5 && i < first+excerptLines || i >= len(lines)-excerptLines {
-			fmt.Fprintf(r.out, "%8d| %.500s\n", i+1, line)
+		if first >= 0 && i >= first-2 && i < first+count || i >= len(lines)-count {
+			fmt.Fprintf(out, "%8d| %.500s\n", i+1, line)
 		}
 	}
 }
