@@ -19,6 +19,9 @@ const (
 	ClaimCommits
 )
 
+// DeletesAtKafka reports whether a deletion on the daemon is mirrored.
+func (c Claim) DeletesAtKafka() bool { return c == ClaimUnstated || c == ClaimFull }
+
 // SentIgnored in [LinkedPartition.Sent] marks an offset on Kafka that the group must not take although it has none: a client has
 // deleted the group's own, for example. To earlier releases it means the same as -1.
 const SentIgnored = -2

@@ -1,17 +1,21 @@
 package coordinator
 
 import (
+	"math"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// knownGroups publishes the names of the groups that the image stores, or whose lanes are switched on. The loop writes it.
+// knownGroups publishes the names of the groups that the image stores, whose lanes are switched on, or whose deletion has yet to reach
+// Kafka. The loop writes it.
 type knownGroups struct {
 	stored   sync.Map // a set of names
 	count    int      // of stored
 	switched sync.Map // a set of names
+	deleting sync.Map // a set of names
 }
 
 // applied mirrors the effect of a record, in constant time if it creates or deletes at most one group.
@@ -20,6 +24,8 @@ func (k *knownGroups) applied(st *image.State, rec image.Record) {
 	case *image.LaneSwitch:
 		k.follow(st, r.Group)
 	case *image.GroupDelete:
+		k.follow(st, r.Group)
+	case *image.Link:
 		k.follow(st, r.Group)
 	case *image.OffsetDelete:
 		k.follow(st, r.Group)
@@ -34,6 +40,11 @@ func (k *knownGroups) applied(st *image.State, rec image.Record) {
 }
 
 func (k *knownGroups) follow(st *image.State, name string) {
+	if l := st.Link(name); l != nil && l.Deleted && l.Mirrored && l.Terms.Claim.DeletesAtKafka() {
+		k.deleting.Store(l.Group, nil)
+	} else {
+		k.deleting.Delete(name)
+	}
 	switch _, was := k.stored.Load(name); {
 	case was && st.Group(name) == nil:
 		k.stored.Delete(name)
@@ -54,10 +65,11 @@ func (k *knownGroups) load(st *image.State) {
 	for _, im := range st.Groups() {
 		k.follow(st, im.Name)
 	}
-	for _, name := range st.SwitchedGroups() {
+	deleted, _ := st.Changed(math.MaxUint64)
+	for _, name := range slices.Concat(st.SwitchedGroups(), deleted) {
 		k.follow(st, name)
 	}
-	for _, names := range []*sync.Map{&k.stored, &k.switched} {
+	for _, names := range []*sync.Map{&k.stored, &k.switched, &k.deleting} {
 		for name := range names.Range {
 			k.follow(st, name.(string))
 		}
@@ -73,5 +85,11 @@ func (l *Loop) Stores(group string) bool {
 // LanesSwitchedOn reports whether an operator has enabled lanes for a group, by this node's image. It is called like [Loop.Stores].
 func (l *Loop) LanesSwitchedOn(group string) bool {
 	_, ok := l.core.known.switched.Load(group)
+	return ok
+}
+
+// AwaitsDeletion reports whether the mirror has yet to repeat a client's deletion in Kafka's group. It is called like [Loop.Stores].
+func (l *Loop) AwaitsDeletion(group string) bool {
+	_, ok := l.core.known.deleting.Load(group)
 	return ok
 }

@@ -58,7 +58,8 @@ func (r routes) byReplica(group string) transit.Route {
 		return transit.Route{}
 	}
 	if p.takes(group) {
-		return transit.Route{New: group != ""} // the group without a name adopts nothing
+		// The group without a name adopts nothing, and the mirror of a deleted group is not shown in its place.
+		return transit.Route{New: group != "" && !p.loop.Load().AwaitsDeletion(group)}
 	}
 	if !p.cfg.clustered() {
 		return transit.Route{Kafka: true}

@@ -1,7 +1,6 @@
 package differential
 
 import (
-	"crypto/rand"
 	"fmt"
 	"time"
 )
@@ -136,7 +135,6 @@ func (s *Script) createTopic(topic string, partitions int32) {
 	s.makeTopic(topic, partitions)
 	// The daemon may hear of it a little later.
 	g := s.Group("probe", 9)
-	g.ID = rand.Text() // outside the play: a deleted group is listed until the mirror has deleted it at the broker too
 	s.until("the topic to be known", func() bool {
 		return codes(s.ask(g.CommitRequest(-1, "", nil, topic, 0, 0)))[0] == 0
 	})

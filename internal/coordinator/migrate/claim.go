@@ -44,7 +44,7 @@ func isCopy(own *coordinator.LinkedGroup) bool { return termsOf(own).Claim == im
 
 // deletesAtKafka reports whether a deletion under a link, which may be nil, is to be mirrored.
 func deletesAtKafka(l *image.Link) bool {
-	return l == nil || l.Terms.Claim == image.ClaimUnstated || l.Terms.Claim == image.ClaimFull
+	return l == nil || l.Terms.Claim.DeletesAtKafka()
 }
 
 // planWithinClaim is plan without the writes that the group's claim does not cover.

@@ -104,6 +104,33 @@ func TestADeletionReachesKafkaBeforeItsGroupIsForgotten(t *testing.T) {
 	kafka.await("g", -1)
 }
 
+func TestADeletedGroupIsGoneBeforeKafkaHasDeletedItsMirror(t *testing.T) {
+	t.Parallel()
+	cluster, d, kafka, daemon := bothSides(t, "--mirror-interval", "20ms", "--group-authorization", "off", "--mirror-offsets")
+	daemon.commit("g", "t", 5)
+	daemon.awaitMirrorRound(kafka)
+	cluster.ControlKey(int16(kmsg.DeleteGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
+		resp.Groups = []kmsg.DeleteGroupsResponseGroup{{Group: "g", ErrorCode: kerr.UnknownServerError.Code}}
+		return resp, nil, true
+	})
+	daemon.remove("g")
+	requireGone := func(daemon groupSide) {
+		listed, err := daemon.ListGroups(testContext(t))
+		require.NoError(t, err)
+		require.NotContains(t, listed, "g")
+		described, err := daemon.DescribeGroups(testContext(t), "g")
+		require.NoError(t, err)
+		require.Equal(t, "Dead", described["g"].State)
+	}
+	requireGone(daemon)
+	require.Zero(t, d.terminate())
+	d.launch().serving()
+	requireGone(sideAt(t, d.Bootstrap))
+	require.EqualValues(t, 5, kafka.offset("g"))
+}
+
 func TestADeletionOnKafkaCounts(t *testing.T) {
 	t.Parallel()
 	withAndWithoutMirror(t, []string{"joins", "fetches", "rests"}, func(t *testing.T, d *node, kafka, daemon groupSide) {
