@@ -88,6 +88,9 @@ func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.startLocked(group); r != nil {
+		if r.closing || d.loop.Home(group).Phase.Revokes() {
+			return false
+		}
 		r.joiner = joining
 		r.maxSync = syncPatience(msg)
 		r.beginWait()

@@ -19,6 +19,7 @@ type runner struct {
 	// Driver.mu guards these:
 	state   published
 	joiner  joiner
+	closing bool          // the return of the empty group is being stored
 	waiting time.Time     // since when members wait for a guard member; zero: none does
 	maxSync time.Duration // see [syncPatience], for the last join; 0: no limit of its own
 
@@ -83,8 +84,28 @@ func (r *runner) drive(ctx context.Context) {
 			r.endTurn()
 		}
 		r.publish(view, action.Op)
-		result = r.perform(ctx, view.Record, &action)
+		result = r.performUnlessJoined(ctx, view, &action)
 	}
+}
+
+// performUnlessJoined closes an empty group only if it is still empty, and admits no join until the record does the same. A member
+// that joined in between would lose its first assignment at once.
+func (r *runner) performUnlessJoined(ctx context.Context, view *home.View, a *home.Action) home.Result {
+	if a.Op != home.Store || a.Record.Phase != home.Returning || len(view.Own.Members) > 0 || view.Joining {
+		return r.perform(ctx, view.Record, a)
+	}
+	r.mu.Lock()
+	joined := time.Since(r.joiner.at) < joinTime
+	r.closing = !joined
+	r.mu.Unlock()
+	if joined {
+		return home.Result{Outcome: home.Pending}
+	}
+	result := r.perform(ctx, view.Record, a)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closing = false
+	return result
 }
 
 // maxTakeovers bounds the running groups that are being taken over. Their requests share a connection, and their members pause.

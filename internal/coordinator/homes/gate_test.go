@@ -1,0 +1,40 @@
+package homes
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
+)
+
+func TestAJoinIsNeverAdmittedToAnEmptyGroupThatThenCloses(t *testing.T) {
+	for name, joinsFirst := range map[string]bool{"after the decision": true, "during the write": false} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				l, ctx := newBusyLeader(t), t.Context()
+				r := &runner{Driver: l.Driver, group: "g", wake: make(chan struct{}, 1)}
+				l.term = ctx
+				l.runners[r.group] = r
+				guarded := home.Record{}.Successor(home.Guarded, time.Now().UnixMilli())
+				require.NoError(t, r.store(ctx, r.group, home.Record{}, guarded, ""))
+				view := &home.View{Record: l.loop.Home(r.group)}
+				closing := &home.Action{Op: home.Store, Record: view.Record.Successor(home.Returning, time.Now().UnixMilli())}
+
+				join := func() bool { return l.admitJoin(r.group, &kmsg.JoinGroupRequest{Group: r.group}) }
+				admitted := joinsFirst && join()
+				l.cfg.Positions = func() bool { // called just before the record is proposed
+					admitted = admitted || join()
+					return true
+				}
+				r.performUnlessJoined(ctx, view, closing)
+
+				require.Equal(t, joinsFirst, admitted)
+				require.Equal(t, !joinsFirst, l.loop.Home(r.group).Phase == home.Returning)
+			})
+		})
+	}
+}
