@@ -35,14 +35,17 @@ func (p *process) canPark(group string) error {
 	return nil
 }
 
+// canChange makes the checks that an older leader would omit. Otherwise they are the leader's: a follower learns of a takeover later
+// than the command that waits for it.
 func (p *process) canChange(group string, op laneconfig.KeyOp) error {
-	if op != laneconfig.Take {
+	outdated := p.membersWithout(featurePositions)
+	switch {
+	case outdated == nil:
+		return nil
+	case op != laneconfig.Take:
 		return p.canPark(group)
 	}
-	if outdated := p.membersWithout(featurePositions); outdated != nil {
-		return refuseKeys(image.UnsupportedVersion, "the daemons do not have the group, and cannot take it from Kafka: upgrade or remove %s first", strings.Join(outdated, " and "))
-	}
-	return nil
+	return refuseKeys(image.UnsupportedVersion, "the daemons do not have the group, and cannot take it from Kafka: upgrade or remove %s first", strings.Join(outdated, " and "))
 }
 
 // ListKeys implements gateway.KeyAdmin.
@@ -126,6 +129,9 @@ func (p *process) storeKeyChange(ctx context.Context, group, user string, c lane
 	}
 	if c.Op == laneconfig.Take {
 		return incident{p, loop, group}.take(ctx)
+	}
+	if err := p.canPark(group); err != nil {
+		return err
 	}
 	change := event.ChangePark{
 		Op: parkOps[c.Op], Group: group, Topic: c.Topic, ID: c.TopicID, Partition: c.Partition, Slot: c.Slot, Offset: -1, From: c.From, To: c.To, User: user,
