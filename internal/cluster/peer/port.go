@@ -203,9 +203,9 @@ func (p *Port) serve(raw net.Conn) {
 
 // handshake reads the hello and sends the welcome.
 func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
+	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout)) // first, or it could replace the deadline of a closing port
 	end := context.AfterFunc(p.ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer end()
-	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	conn := raw
 	var shown *x509.Certificate
 	if p.cfg.TLS != nil {
