@@ -34,7 +34,7 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 	}
 	m.reign.Propose(record, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(image.Outcome) {
 		delete(m.reign.Repeated, name)
-		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Reason: record.Mode.String()})
+		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Value: record.Mode.String(), Reason: record.Mode.String()})
 		respond(image.None)
 		if endsParks {
 			m.endParks(name, "lanes are switched off", everyPark)

@@ -150,7 +150,8 @@ func (m *Machine) reportDivided(im *image.Group) {
 			m.reign.Repeated[im.Name] += spread
 			m.reign.Notice(event.Notice{
 				Kind: event.LanesRepeat, Group: im.Name, Generation: im.Generation, Count: int(min(spread, math.MaxInt32)),
-				Reason: pi.Topic + "-" + strconv.Itoa(int(pi.Partition)) + ": the group returns to Kafka; processed records within this many offsets come again",
+				Subject: event.AboutPartition(pi.Topic, pi.Partition),
+				Reason:  pi.Topic + "-" + strconv.Itoa(int(pi.Partition)) + ": the group returns to Kafka; processed records within this many offsets come again",
 			})
 		}
 	}

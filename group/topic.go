@@ -43,7 +43,7 @@ func (m *Machine) topicGone(e *event.TopicGone) {
 	lost := m.parksGoneWith(name, e.ID)
 	m.reign.Propose(&image.TopicDrop{Name: name, ID: e.ID}, &kind.Waiter{Landed: func(o image.Outcome) {
 		if o.Removed > 0 {
-			m.reign.Notice(event.Notice{Kind: event.TopicOffsetsDropped, Reason: name, Count: o.Removed})
+			m.reign.Notice(event.Notice{Kind: event.TopicOffsetsDropped, Subject: event.AboutTopic(name), Reason: name, Count: o.Removed})
 			for _, n := range lost {
 				m.reign.Notice(n)
 			}
@@ -59,7 +59,8 @@ func (m *Machine) parksGoneWith(topic string, id image.TopicID) (notices []event
 	for _, im := range m.image.Groups() {
 		if slices.ContainsFunc(rangePartitions(im), func(pi *image.PartitionImage) bool { return pi.HasParks() && pi.Topic == topic && pi.ID == id }) {
 			notices = append(notices, event.Notice{
-				Kind: event.ParkedRecordsGone, Group: im.Name, Generation: im.Generation, Reason: "topic " + topic + " was deleted, and its keys are no longer parked",
+				Kind: event.ParkedRecordsGone, Group: im.Name, Generation: im.Generation, Subject: event.AboutTopic(topic),
+				Reason: "topic " + topic + " was deleted, and its keys are no longer parked",
 			})
 		}
 	}

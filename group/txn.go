@@ -44,7 +44,7 @@ func (m *Machine) appendDropped(notices []event.Notice, t image.Txn) []event.Not
 		for i := range im.Staged {
 			if s := &im.Staged[i]; s.Txn == t {
 				notices = append(notices, event.Notice{
-					Kind: event.StagedDropped, Group: im.Name, Count: len(s.Partitions),
+					Kind: event.StagedDropped, Group: im.Name, Count: len(s.Partitions), Value: t.TransactionalID,
 					Reason: "cannot determine the outcome of a transaction of " + t.TransactionalID + "; its records may be processed again",
 				})
 			}

@@ -7,6 +7,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/coordinatord/coordinatord/internal/logfield"
 )
 
 func checkLogging(format, level string) error {
@@ -56,7 +58,7 @@ func newEncoder(format string) zapcore.Encoder {
 	}
 	enc.EncodeTime = zapcore.TimeEncoderOfLayout("2006-01-02T15:04:05.000Z07:00")
 	enc.EncodeLevel = zapcore.CapitalLevelEncoder
-	return zapcore.NewConsoleEncoder(enc)
+	return logfield.Console(enc)
 }
 
 // lockedWriter makes each entry one write.

@@ -26,7 +26,7 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 	g.answerJoin(mb, kind.RefusedJoin(image.FencedInstanceID, mb.ID))
 	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.FencedInstanceID})
 	g.rename(mb, strings.Clone(id))
-	g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: "in place of " + was.oldID})
+	g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: g.Generation, Member: mb.ID, Value: was.oldID, Reason: "in place of " + was.oldID})
 	g.updateMember(mb, j)
 	g.Renew(&mb.Member)
 	switch g.State {

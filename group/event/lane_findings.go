@@ -19,7 +19,7 @@ func (d *LaneDescription) Add(f lane.Finding) {
 
 // NoticeOf returns the notice that logs a new finding of a group.
 func NoticeOf(f *lane.Finding, group string, generation int32) Notice {
-	n := Notice{Kind: LanesWarning, Group: group, Generation: generation, Member: f.Member, Reason: f.Text}
+	n := Notice{Kind: LanesWarning, Group: group, Generation: generation, Member: f.Member, Subject: AboutTopic(f.Topic), Value: string(f.Cause), Reason: f.Text}
 	switch f.Kind {
 	case lane.Withheld:
 		n.Kind = LanesWithheld

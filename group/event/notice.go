@@ -8,6 +8,8 @@ type Notice struct {
 	Member     string // "" when the notice is not about one member
 	Reason     string
 	Count      int // members of a generation, offsets expired; 0 when it has no meaning
+	Subject    Subject
+	Value      string // one more name, by Kind: a replaced member, a worker, a mode, a cause; "" when there is none
 }
 
 // NoticeKind is the type of a notice. It is the text of the log line and the label of the metric.

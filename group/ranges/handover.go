@@ -44,7 +44,7 @@ func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *me
 	}
 	if holds(pi, to) {
 		delete(g.handovers, key)
-		g.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Reason: partText(key)})
+		g.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.subject(), Reason: partText(key)})
 		return
 	}
 	h.to, h.reconciled = to, g.reconciled
@@ -67,7 +67,7 @@ func (g *Group) beginHandover(key partKey, pi *image.PartitionImage, whole *memb
 	}
 	g.handovers[key] = h
 	g.Notice(event.Notice{
-		Kind: event.HandOverBegun, Group: g.Name, Generation: g.Generation, Member: whole.ID, Reason: partText(key),
+		Kind: event.HandOverBegun, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.subject(), Reason: partText(key),
 	})
 	return h
 }
@@ -151,7 +151,7 @@ func (g *Group) endHandovers() {
 			id = mb.ID
 		}
 		g.Notice(event.Notice{
-			Kind: event.HandOverTimedOut, Group: g.Name, Generation: g.Generation, Member: id,
+			Kind: event.HandOverTimedOut, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.subject(),
 			Reason: partText(key) + ": not all ranges were given back in time",
 		})
 	}
@@ -216,7 +216,7 @@ func (g *Group) findLateDrains() {
 					id = mb.ID
 				}
 				g.Notice(event.Notice{
-					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id,
+					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.subject().InRange(d.Range),
 					Reason: partText(key) + ": range " + d.Range.String() + " is not given back; only this range is withheld",
 				})
 			}

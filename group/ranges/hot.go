@@ -86,7 +86,7 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 			g.structure++
 			g.version++
 			g.Notice(event.Notice{
-				Kind: event.SlotIsHot, Group: g.Name, Generation: g.Generation, Member: mb.ID, Count: int(l.PerMille),
+				Kind: event.SlotIsHot, Group: g.Name, Generation: g.Generation, Member: mb.ID, Count: int(l.PerMille), Subject: key.subject().InSlot(l.Slot),
 				Reason: partText(key) + ": slot " + keyrange.Range{Lo: l.Slot, Hi: l.Slot}.String() + " gets a range of its own",
 			})
 		}

@@ -343,7 +343,7 @@ func (g *Group) whyNotMerged(col *column) string {
 }
 
 func (g *Group) noticeMerged(key partKey, repeated int64, why string) {
-	n := event.Notice{Kind: event.LanesMerged, Group: g.Name, Generation: g.Generation, Reason: partText(key)}
+	n := event.Notice{Kind: event.LanesMerged, Group: g.Name, Generation: g.Generation, Subject: key.subject(), Reason: partText(key)}
 	if repeated > 0 {
 		g.Repeated[g.Name] += repeated
 		n.Kind, n.Count = event.LanesRepeat, int(min(repeated, 1<<31-1))
@@ -360,7 +360,7 @@ func (g *Group) giveUpMerge(m *merge, why string) {
 		l.mergeAt = g.Now + l.mergeDelay
 	}
 	g.Notice(event.Notice{
-		Kind: event.LanesNotMerged, Group: g.Name, Generation: g.Generation,
+		Kind: event.LanesNotMerged, Group: g.Name, Generation: g.Generation, Subject: m.keys[0].subject(),
 		Reason: partText(m.keys[0]) + ": " + why + "; the members keep their lanes for " + l.mergeDelay.String() + " or longer",
 	})
 	g.endMerge(m)

@@ -83,6 +83,8 @@ func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 // partText formats a partition as topic-number.
 func partText(key partKey) string { return key.topic + "-" + strconv.Itoa(int(key.partition)) }
 
+func (k partKey) subject() event.Subject { return event.AboutPartition(k.topic, k.partition) }
+
 // awaitsLogStart requests the log start offsets of the partitions that a plain member is about to get, and reports whether to wait for
 // one. A plain member starts at the low watermark, and a gap there must be detected and logged first.
 func (g *Group) awaitsLogStart(mb *member) bool {

@@ -95,7 +95,7 @@ func (g *Group) noticeChanges(n changeCounts) {
 // noticeReplaced reports the static member whose place a join has taken; mirror fences it.
 func (g *Group) noticeReplaced(in *joining) {
 	if old := g.Static(in.InstanceID); old != nil && old.ID != in.id {
-		g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: in.generation, Member: in.id, Reason: "in place of " + old.ID})
+		g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: in.generation, Member: in.id, Value: old.ID, Reason: "in place of " + old.ID})
 	}
 }
 

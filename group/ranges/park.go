@@ -69,7 +69,10 @@ func (g *Group) reconcileParks() {
 func EndParks(g *kind.Group, why string, ends func(image.ParkedSlot) bool) {
 	slots := slices.DeleteFunc(g.Image.Parked(), func(s image.ParkedSlot) bool { return !ends(s) })
 	updateParks(g, retriesOf(slots), func(c *image.ParkChange) {
-		g.Notice(event.Notice{Kind: event.ParkEnded, Group: g.Name, Generation: g.Generation, Reason: slotText(c) + ": " + why + "; its records are delivered"})
+		g.Notice(event.Notice{
+			Kind: event.ParkEnded, Group: g.Name, Generation: g.Generation, Subject: slotSubject(c),
+			Reason: slotText(c) + ": " + why + "; its records are delivered",
+		})
 	})
 }
 

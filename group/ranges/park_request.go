@@ -209,12 +209,17 @@ func slotText(c *image.ParkChange) string {
 	return fmt.Sprintf("slot %08x of %s-%d", c.Slot, c.Topic, c.Partition)
 }
 
+func slotSubject(c *image.ParkChange) event.Subject {
+	return event.AboutPartition(c.Topic, c.Partition).InSlot(c.Slot)
+}
+
 func noticePark(g *kind.Group, c *image.ParkChange, why string) {
-	n := event.Notice{Group: g.Name, Generation: g.Generation, Reason: slotText(c), Count: int(c.Lost)}
+	n := event.Notice{Group: g.Name, Generation: g.Generation, Subject: slotSubject(c), Reason: slotText(c), Count: int(c.Lost)}
 	switch c.Op {
 	case image.OpPark:
 		n.Kind = event.KeyParked
 		if c.Offset >= 0 {
+			n.Subject = n.Subject.At(c.Offset)
 			n.Reason += fmt.Sprintf(", for the record at offset %d", c.Offset)
 		}
 	case image.OpRetry:
@@ -233,6 +238,7 @@ func noticePark(g *kind.Group, c *image.ParkChange, why string) {
 		n.Kind = event.ParkedRecordsGone
 	}
 	if c.To > 0 {
+		n.Subject = n.Subject.Between(c.From, c.To)
 		n.Reason += fmt.Sprintf(", offsets %d to %d", c.From, c.To-1)
 	}
 	n.Reason += ": " + why

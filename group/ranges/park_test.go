@@ -78,7 +78,9 @@ func TestParksAreRefusedWithAReason(t *testing.T) {
 	w.requireRefusal(park, "limit of 100")
 	w.do(event.ChangePark{Req: w.Request("retry"), Op: image.OpRetry, Group: w.group, User: "User:ann"})
 	require.Empty(t, w.describe().Parked)
-	require.Contains(t, w.told, event.Notice{Kind: event.KeyRetried, Group: w.group, Generation: 1, Reason: `slot 00000000 of t-0: by user "User:ann"`})
+	require.Contains(t, w.told, event.Notice{
+		Kind: event.KeyRetried, Group: w.group, Generation: 1, Subject: event.AboutPartition("t", 0).InSlot(0), Reason: `slot 00000000 of t-0: by user "User:ann"`,
+	})
 	require.Zero(t, w.finish())
 }
 

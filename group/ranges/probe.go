@@ -34,7 +34,11 @@ func StepProbe(g *kind.Group, p *kind.Probing) {
 		parkCulprit(g, p)
 	}
 	for _, e := range p.TakeEvents() {
-		g.Notice(event.Notice{Kind: probeNotices[e.Kind], Group: g.Name, Generation: g.Generation, Member: e.Member, Reason: e.Text})
+		n := event.Notice{Kind: probeNotices[e.Kind], Group: g.Name, Generation: g.Generation, Member: e.Member, Reason: e.Text}
+		if r := e.Record; r != nil {
+			n.Subject = event.AboutPartition(r.Topic, r.Partition).At(r.Offset)
+		}
+		g.Notice(n)
 	}
 }
 

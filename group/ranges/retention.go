@@ -143,7 +143,7 @@ func (g *Group) raise(key partKey, r keyrange.Range, to int64) {
 
 func (g *Group) noticeDeleted(key partKey, from, logStart int64) {
 	g.Notice(event.Notice{
-		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Count: int(min(logStart-from, 1<<31-1)),
+		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Subject: key.subject().Between(from, logStart), Count: int(min(logStart-from, 1<<31-1)),
 		Reason: partText(key) + ": offsets " + strconv.FormatInt(from, 10) + " to " + strconv.FormatInt(logStart, 10) +
 			" were removed from the log before all of them were processed",
 	})

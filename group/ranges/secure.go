@@ -201,7 +201,7 @@ func (g *Group) reportUnsecured(e *exposure) {
 	}
 	g.securing.waived = true
 	g.Notice(event.Notice{
-		Kind: event.LanesWarning, Group: g.Name, Generation: g.Generation,
+		Kind: event.LanesWarning, Group: g.Name, Generation: g.Generation, Subject: event.AboutPartition(e.Topic, e.Partition),
 		Reason: partText(partKey{e.Topic, e.ID, e.Partition}) + " has no commit, and starts by auto.offset.reset in this rebalance: " + string(e.doubt),
 	})
 }

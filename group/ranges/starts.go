@@ -130,7 +130,7 @@ func (g *Group) policyOf(topic string) resetPolicy {
 	if differ {
 		p = resetPolicy{reset: keyrange.ResetEarliest}
 		g.Notice(event.Notice{
-			Kind: event.ResetPoliciesDiffer, Group: g.Name, Generation: g.Generation,
+			Kind: event.ResetPoliciesDiffer, Group: g.Name, Generation: g.Generation, Subject: event.AboutTopic(topic),
 			Reason: "topic " + topic + ": the earliest offset is taken",
 		})
 	}

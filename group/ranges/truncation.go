@@ -236,7 +236,7 @@ func (g *Group) lowered(key partKey) {
 		return
 	}
 	g.Notice(event.Notice{
-		Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation,
+		Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation, Subject: key.subject().At(l.truncation.at),
 		Reason: partText(key) + ": the log was truncated to " + strconv.FormatInt(l.truncation.at, 10) + " in leader epoch " +
 			strconv.Itoa(int(l.epoch)) + "; its records are read again from there",
 	})

@@ -70,7 +70,7 @@ func (c *composer) takeWorkers(in *joining, sm, before *image.RangeMember, repla
 // takeWorkerFrom takes a worker from a member, or removes the member if it has no other.
 func (c *composer) takeWorkerFrom(id, worker, to string) {
 	c.g.Notice(event.Notice{
-		Kind: event.WorkerFenced, Group: c.g.Name, Member: id, Reason: "member " + to + " has claimed worker " + worker,
+		Kind: event.WorkerFenced, Group: c.g.Name, Member: id, Value: worker, Reason: "member " + to + " has claimed worker " + worker,
 	})
 	i := slices.IndexFunc(c.r.Members, func(sm image.RangeMember) bool { return sm.Member.MemberID == id })
 	if i < 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 )
 
-// noticeLog writes a line for each notice, with fixed keys, and counts it. Notices that clients can cause at will are
+// noticeLog writes a line for each notice, and counts it. Notices that clients can cause at will are
 // limited, so that a client in a loop does not fill the disk.
 type noticeLog struct {
 	log     *zap.Logger
@@ -83,12 +83,7 @@ func (n *noticeLog) write(now time.Time, e *event.Notice) {
 	if ce == nil {
 		return
 	}
-	fields := make([]zap.Field, 0, 6)
-	fields = append(fields, zap.String("group", e.Group), zap.Int32("generation", e.Generation),
-		zap.String("member", e.Member), zap.String("reason", e.Reason))
-	if e.Count != 0 {
-		fields = append(fields, zap.Int("count", e.Count))
-	}
+	fields := noticeFields(e)
 	if suppressed > 0 {
 		fields = append(fields, zap.Int("suppressed", suppressed))
 	}

@@ -72,7 +72,7 @@ func (r *Reign) commitLanded(f *Flight, o *image.Outcome) {
 			code = image.IllegalGeneration
 		}
 		if o.Stale {
-			r.Notice(event.Notice{Kind: event.CommitStale, Group: strings.Clone(f.name), Reason: code.String()})
+			r.Notice(event.Notice{Kind: event.CommitStale, Group: strings.Clone(f.name), Value: code.String(), Reason: code.String()})
 		}
 		if f.ByEpoch {
 			code = code.ByEpoch()

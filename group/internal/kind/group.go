@@ -154,6 +154,6 @@ func (g *Group) RevokeTickets() {
 // NoticeFenced reports a request that was refused because another process has replaced its static member. It ignores other codes.
 func (g *Group) NoticeFenced(code image.Code, generation int32, memberID, request string) {
 	if code == image.FencedInstanceID {
-		g.Notice(event.Notice{Kind: event.MemberFenced, Group: g.Name, Generation: generation, Member: memberID, Reason: request})
+		g.Notice(event.Notice{Kind: event.MemberFenced, Group: g.Name, Generation: generation, Member: memberID, Value: request, Reason: request})
 	}
 }

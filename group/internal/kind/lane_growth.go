@@ -90,7 +90,7 @@ func (t *TopicLanes) renumber() {
 	}
 	next.Resize(t.inKafka())
 	t.propose(next, func() {
-		r.Notice(event.Notice{Kind: event.LanesRenumbered, Reason: "topic " + t.name, Count: int(next.Partitions)})
+		r.Notice(event.Notice{Kind: event.LanesRenumbered, Subject: event.AboutTopic(t.name), Reason: "topic " + t.name, Count: int(next.Partitions)})
 		r.Dispatch(event.TopicSeen{Name: t.name, ID: t.id, Partitions: next.Partitions})
 	})
 }

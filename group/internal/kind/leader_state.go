@@ -64,7 +64,7 @@ func (r *Reign) Propose(record image.Record, w *Waiter) *Flight {
 // RefuseJoin answers a JoinGroup with an error and reports it.
 func (r *Reign) RefuseJoin(j *event.Join, code image.Code, memberID string) {
 	if code == image.FencedInstanceID {
-		r.Notice(event.Notice{Kind: event.MemberFenced, Group: j.Group, Member: memberID, Reason: "join"})
+		r.Notice(event.Notice{Kind: event.MemberFenced, Group: j.Group, Member: memberID, Value: "join", Reason: "join"})
 	} else {
 		r.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: memberID, Reason: "join: " + code.String()})
 	}

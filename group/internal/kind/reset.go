@@ -25,6 +25,7 @@ func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
 				continue
 			}
 			n.Count++
+			n.Subject = event.AboutPartition(t.Name, at.Partition).At(lowest)
 			n.Reason = fmt.Sprintf("%s-%d: records of parked keys wait from offset %d on, and ", t.Name, at.Partition, lowest)
 			switch {
 			case at.Offset < 0:
@@ -73,7 +74,7 @@ func (r *Reign) passesPark(im *image.Group, topics []image.OffsetTopic) bool {
 		for _, at := range t.Partitions {
 			if lowest, passed := r.Durable.ParkedBelow(im, t, &at); passed && !im.ReadsWhole(t.Name) {
 				r.Notice(event.Notice{
-					Kind: event.ParkSpared, Group: im.Name, Generation: im.Generation, Count: 1,
+					Kind: event.ParkSpared, Group: im.Name, Generation: im.Generation, Count: 1, Subject: event.AboutPartition(t.Name, at.Partition).At(lowest),
 					Reason: fmt.Sprintf("%s-%d: records of parked keys wait from offset %d on, and a transaction without a member would pass them; "+
 						"retry or skip the keys first", t.Name, at.Partition, lowest),
 				})

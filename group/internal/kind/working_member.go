@@ -58,7 +58,8 @@ func (w *WorkingCopy[M]) Predecessor(id string, instance *string, reason string,
 			w.Dismiss(mb, event.MemberLeft, "joins under another instance id")
 		}
 		w.remove(old)
-		w.Report(event.MemberReplaced, id, "in place of "+w.hooks.Common(old).ID)
+		oldID := w.hooks.Common(old).ID
+		w.Notice(event.Notice{Kind: event.MemberReplaced, Group: w.Name, Generation: w.Epoch, Member: id, Value: oldID, Reason: "in place of " + oldID})
 		return old, true
 	}
 	if mb == nil {

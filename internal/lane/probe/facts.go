@@ -101,6 +101,7 @@ type Event struct {
 	Kind   EventKind
 	Member string
 	Text   string
+	Record *Culprit // at which the group has stalled or a trial has failed; else nil
 }
 
 // EventKind says what has happened.

@@ -180,8 +180,8 @@ func (p *Probe) enter(s State) {
 	p.version++
 }
 
-func (p *Probe) tell(kind EventKind, text string) {
-	p.events = append(p.events, Event{Kind: kind, Member: p.holder, Text: text})
+func (p *Probe) tell(kind EventKind, record *Culprit, text string) {
+	p.events = append(p.events, Event{Kind: kind, Member: p.holder, Text: text, Record: record})
 }
 
 func (p *Probe) patience() time.Duration { return max(leastPatience, 3*p.after) }
@@ -189,7 +189,7 @@ func (p *Probe) patience() time.Duration { return max(leastPatience, 3*p.after) 
 func (p *Probe) blame(c Culprit, evidence string) {
 	p.culprit, p.vain = c, 0
 	p.convicts = slices.DeleteFunc(p.convicts, func(o convict) bool { return o.Culprit == c })
-	p.tell(Ended, evidence)
+	p.tell(Ended, nil, evidence)
 	p.enter(Parking)
 }
 
@@ -199,7 +199,7 @@ func (p *Probe) GiveUp(why string) { p.backOff(Ended, "the probe has parked noth
 func (p *Probe) backOff(kind EventKind, text string) {
 	pause := 2 * p.after << min(p.vain, maxDoublings)
 	text += "; no probe begins for " + pause.String()
-	p.tell(kind, text)
+	p.tell(kind, nil, text)
 	p.vain++
 	p.backoffEnd = p.now + pause
 	p.reset(BackedOff)
@@ -209,7 +209,7 @@ func (p *Probe) backOff(kind EventKind, text string) {
 // Cancel ends any probe or back-off and restarts all clocks, after a change that may have fixed the stall.
 func (p *Probe) Cancel(why string) {
 	if p.Running() && p.state != Parking {
-		p.tell(Ended, why)
+		p.tell(Ended, nil, why)
 	}
 	p.reset(Watching)
 }

@@ -38,7 +38,8 @@ func (p *Probe) begin(f *Facts, r *rest, member string) {
 	p.turn = p.vain // the same order would meet the same bad witnesses
 	p.enter(Revoking)
 	p.Include(refine(p.scope(r, member), leastLanes<<min(p.vain, maxRefinements), f.Shared))
-	p.tell(Begun, "the group is stalled at "+Culprit{r.Log, r.records[0]}.String()+"; the records of "+strconv.Itoa(len(p.lanes))+
+	first := Culprit{r.Log, r.records[0]}
+	p.tell(Begun, &first, "the group is stalled at "+first.String()+"; the records of "+strconv.Itoa(len(p.lanes))+
 		" lanes are released a few at a time")
 }
 

@@ -247,7 +247,8 @@ func (p *Probe) fail(gone bool) {
 		how = "the member has gone"
 	}
 	p.failures++
-	p.tell(TrialFailed, "a trial of size "+strconv.Itoa(t.size)+" has failed at "+t.pending[0].culprit().String()+": "+how)
+	first := t.pending[0].culprit()
+	p.tell(TrialFailed, &first, "a trial of size "+strconv.Itoa(t.size)+" has failed at "+first.String()+": "+how)
 	if p.holder != p.tainted {
 		p.inRow++
 		p.repeats = 0

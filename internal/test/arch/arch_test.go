@@ -29,6 +29,7 @@ var allowed = map[string][]string{
 	"group/internal/observe":             {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "keyrange"},
 	"group/consumer":                     {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
 	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange", "internal/position"},
+	"internal/logfield":                  {},
 	"internal/await":                     {},
 	"internal/codec":                     {},
 	"internal/codec/consumerproto":       {},
@@ -46,7 +47,7 @@ var allowed = map[string][]string{
 	"worker/internal/example":            {"worker"},
 	"worker/workertest":                  {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                            {"internal/auth/acl", "internal/auth/aclcache", "internal/await", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/codec/topicname", "internal/codec/topicregex", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
-	"internal/coordinator":               {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
+	"internal/coordinator":               {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/logfield", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
 	"internal/coordinator/homes":         {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "internal/kafka/pins", "internal/lane", "wire/krframe", "internal/position"},
 	"internal/kafka/pins":                {"internal/await", "internal/position"},
 	"internal/home":                      {"internal/plant"},
@@ -132,7 +133,7 @@ var allowed = map[string][]string{
 	"internal/test/groupsim/cmd/sim":     {"internal/test/groupsim"},
 	"internal/test/sim":                  {"assignment", "group", "group/event", "group/image", "internal/balance", "internal/coordinator/txn", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":          {"internal/test/sim"},
-	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/streams/scale", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
+	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/logfield", "internal/streams/scale", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.
