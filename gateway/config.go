@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
@@ -19,6 +20,8 @@ type Config struct {
 	Ports Ports
 	// Proxies are the networks whose connections begin with a PROXY header; nil: none. It is a pointer so that Config is comparable.
 	Proxies *[]netip.Prefix
+	// Limiter bounds the connections of all ports together, by the address in the PROXY header if there is one. nil: no limit.
+	Limiter *connlimit.Limiter
 	// SASL means that the brokers' listener requires a login. Then only ApiVersions, SaslHandshake and SaslAuthenticate are accepted
 	// until the broker has authenticated the client.
 	SASL bool

@@ -9,28 +9,23 @@ import (
 
 // A newcomer is a client before its first request.
 type newcomer struct {
-	addr   net.Addr // its own, also behind a proxy
 	conn   net.Conn // decrypted
 	user   string   // of its certificate; empty: it logs in by itself
 	broker int32    // -1: any
 }
 
-// identify reads all that precedes a client's first request: the PROXY header and the TLS handshake. After an error only addr is valid.
+// identify performs a client's TLS handshake, and finds its user and its broker.
 func (s *Server) identify(stop context.Context, accepted net.Conn, portID int32) (newcomer, error) {
-	addr, err := s.clientAddr(stop, accepted)
-	if err != nil {
-		return newcomer{addr: accepted.RemoteAddr()}, err
-	}
 	conn, err := s.secure(stop, accepted)
 	if err != nil {
-		return newcomer{addr: addr}, err
+		return newcomer{}, err
 	}
 	user, err := s.userOf(conn)
 	if err != nil {
-		return newcomer{addr: addr}, err
+		return newcomer{}, err
 	}
 	broker, err := s.brokerOf(stop, conn, portID)
-	return newcomer{addr: addr, conn: conn, user: user, broker: broker}, err
+	return newcomer{conn: conn, user: user, broker: broker}, err
 }
 
 // brokerOf returns the broker that a connection is for, or -1 for any. portID is the first broker id of its port, or -1 for the bootstrap

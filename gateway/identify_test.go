@@ -14,12 +14,15 @@ import (
 	"time"
 
 	"github.com/pires/go-proxyproto"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/coordinatord/coordinatord/internal/codec/proxyheader"
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
@@ -178,13 +181,36 @@ func TestSlowProxyHeaders(t *testing.T) {
 	})
 }
 
+func TestConnectionsAreCountedBehindTheProxy(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
+		const name, otherClient = "other.kafka.test", "PROXY TCP4 203.0.113.8 192.0.2.1 5000 443\r\n"
+		e := newEntrance(t, true)
+		e.srv.cfg.Limiter = connlimit.New(connlimit.Limits{Total: 2, PerIP: 1}, prometheus.NewRegistry(), e.srv.log)
+		silent := e.connect(listedProxy, headerV1)
+		synctest.Wait()
+		for range 20 {
+			require.Nil(t, e.request(e.connect(listedProxy, headerV2), name))
+		}
+		require.Len(t, e.logs.TakeAll(), 1)
+		served := e.connect(listedProxy, otherClient)
+		require.NotNil(t, e.request(served, name))
+		require.Nil(t, e.request(e.connect(unlisted, ""), name), "the total is reached")
+
+		silent.Close() // its handshake fails
+		served.Close()
+		synctest.Wait()
+		require.NotNil(t, e.request(e.connect(listedProxy, headerV2), name))
+		require.NotNil(t, e.request(e.connect(listedProxy, otherClient), name))
+	})
+}
+
 func FuzzProxyHeader(f *testing.F) {
 	for _, header := range []string{headerV1, headerV2, headerLocal} {
 		f.Add([]byte(header + "request\n"))
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {
 		r := bytes.NewReader(input)
-		if _, err := readProxyHeader(r); err != nil {
+		if _, err := proxyheader.Read(r); err != nil {
 			return
 		}
 		length := bytes.IndexByte(input, '\n') + 1

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/codec/proxyheader"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -66,7 +67,7 @@ func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
 	c := tls.Server(nc, s.cfg.TLS.Config)
 	if err := c.HandshakeContext(stop); err != nil {
 		if other, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-			if isProxyHeader(other.RecordHeader) {
+			if proxyheader.Begins(other.RecordHeader) {
 				return nil, errProxyHeader
 			}
 			return nil, errPlaintext

@@ -16,8 +16,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 
-// checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, and logging.
-var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "log-format", "log-level"}
+// checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, those that it judges, and logging.
+var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-key-search", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
@@ -68,6 +68,7 @@ serve that are not listed below are accepted and ignored.`,
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
 			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)
 			list = append(list, findingsOf(daemon.CheckViews(ctx, cfg), false)...)
+			list = append(list, findingsOf(daemon.CheckKeySearch(&cfg), false)...)
 			return a.printFindings(output, list)
 		}),
 	}

@@ -31,7 +31,7 @@ func nextSteps(program, bootstrap string, cfg *daemon.Config, kafka *fakekafka.C
 		}
 		fmt.Fprintf(&b, "  browse:   %s%s/\n", prefix, cfg.HTTP)
 	}
-	if cfg.TLS.Cert != "" || cfg.HTTPAccess != (daemon.HTTPAccess{}) {
+	if cfg.TLS.Cert != "" || cfg.HTTPAccess.TokenFile != "" || cfg.HTTPAccess.Cert != "" {
 		b.WriteString("Add the TLS settings or the token that this daemon requires.\n")
 	}
 	b.WriteString("Ctrl-C stops the daemon.\n\n")

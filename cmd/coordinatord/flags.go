@@ -64,6 +64,8 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.DurationVar(&c.RelayTimeout, "relay-timeout", c.RelayTimeout, "in a cluster: how long a group request waits for a leader before it fails with a retriable error")
 	fs.StringVar(&c.HTTP, "http", c.HTTP, "address of the HTTP API (/metrics, /livez, /readyz, /v1/...), host:port; empty disables it")
 	fs.StringVar(&c.HTTPAccess.TokenFile, "http-token-file", "", "file with the token that --http requires, except for /livez and /readyz; reloaded when it changes")
+	fs.StringVar(&c.HTTPAccess.LagTokenFile, "http-lag-token-file", "", "file with a second token, which opens only /v1/groups/GROUP/lag, for autoscalers; reloaded when it changes")
+	fs.BoolVar(&c.HTTPAccess.KeySearch, "http-key-search", c.HTTPAccess.KeySearch, "let whois and the web page search a topic's records for a key; with false they need the key's partition")
 	fs.StringVar(&c.HTTPAccess.Cert, "http-tls-cert", "", "PEM file with the certificate chain of --http; reloaded when it changes")
 	fs.StringVar(&c.HTTPAccess.Key, "http-tls-key", "", "PEM file with the certificate's key")
 	fs.BoolVar(&c.Pprof, "pprof", c.Pprof, "serve profiles under /debug/pprof/ on --http")
@@ -87,6 +89,8 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.DurationVar(&c.StopTimeout, "stop-timeout", c.StopTimeout, "time limit of a graceful shutdown: for requests in flight and, in a cluster, for clients to move to other daemons")
 
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
+	fs.Int32Var(&c.Connections.Total, "max.connections", c.Connections.Total, "most client connections of this daemon, over all ports; further ones are closed at once")
+	fs.Int32Var(&c.Connections.PerIP, "max.connections.per.ip", c.Connections.PerIP, "most connections from one client address, which a PROXY header may name, over all ports")
 	fs.Int32Var(&c.TransactionVersion, "transaction-version", c.TransactionVersion, "highest transaction.version offered to clients, 1 or 2; 0 turns transactional offset commits off")
 	fs.Var(setting.Bytes(&c.ViewCacheBytes), "view-cache-bytes", "size of the record cache for views")
 	fs.StringVar(&c.ViewCompression, "view-compression", c.ViewCompression, "codec of the batches that views and filtered fetches send: producer (the codec that they have in Kafka), or none, which saves processor time and sends more bytes")

@@ -63,7 +63,7 @@ func CheckFeatures(ctx context.Context, cfg Config, group string) []gateway.Find
 	if err != nil {
 		findings = append(findings, gateway.Finding{Text: fmt.Sprintf("Cannot check %v.", err)})
 	}
-	return append(findings, settingFindings(ctx, client, &cfg)...)
+	return slices.Concat(findings, settingFindings(ctx, client, &cfg), connectionFindings(ctx, client, cfg.Connections), rackFindings(ctx, client, cfg.Rack))
 }
 
 func featureFindings(ctx context.Context, client migrate.Client, handOver bool, group string) ([]gateway.Finding, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/auth/principal"
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 )
 
 // Config is the configuration of one daemon process. The command line fills it; [Config.Validate] reports errors by flag name.
@@ -22,6 +23,7 @@ type Config struct {
 	BrokerPorts   PortRange // --broker-ports
 	FirstBrokerID int32     // --first-broker-id, the broker id behind the first port of the range; AnyBrokerID: not given
 	LoadBalancer  LoadBalancer
+	Connections   connlimit.Limits // --max.connections, --max.connections.per.ip
 	// AdvertiseReturnDelay is how long a daemon of a cluster must have been back before its address is advertised again.
 	AdvertiseReturnDelay time.Duration // --advertise-return-delay
 
@@ -126,6 +128,7 @@ func DefaultConfig() Config {
 		AdvertiseHost:         "localhost",
 		BrokerPorts:           PortRange{9193, 9224},
 		FirstBrokerID:         AnyBrokerID,
+		Connections:           connlimit.Limits{Total: connlimit.Unlimited, PerIP: connlimit.Unlimited},
 		AdvertiseReturnDelay:  30 * time.Second,
 		RaftListen:            "127.0.0.1:9190",
 		RelayTimeout:          5 * time.Second,
@@ -135,6 +138,7 @@ func DefaultConfig() Config {
 		LagInterval:           5 * time.Second,
 		LagMaxGauges:          1000,
 		HTTP:                  "127.0.0.1:9191",
+		HTTPAccess:            HTTPAccess{KeySearch: true},
 		TLS:                   ClientTLS{Mode: "required", MinVersion: "1.2", ClientAuth: "none", ClientPrincipal: principalLogin, MappingRules: principal.Default},
 		Security:              Security{Protocol: "PLAINTEXT"},
 		GroupAuthorization:    gateway.RightsKafka,

@@ -216,6 +216,7 @@ func (p *process) start(ctx context.Context) error {
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.saveCachesLoop)
 	p.workers.Go(p.watchKafka)
+	p.workers.Go(func() { watchRack(p.ctx, p.cfg.Rack, p.directory, p.log) })
 	if !reachable {
 		p.workers.Go(p.awaitKafka)
 	}

@@ -18,6 +18,9 @@ type HTTPAccess struct {
 	TokenFile string // --http-token-file; empty: no authentication
 	Cert      string // --http-tls-cert, PEM with the chain; empty: not encrypted
 	Key       string // --http-tls-key, PEM
+
+	LagTokenFile string // --http-lag-token-file; empty: lag needs the main token
+	KeySearch    bool   // --http-key-search
 }
 
 func (c *Config) validateHTTP() error {
@@ -27,6 +30,8 @@ func (c *Config) validateHTTP() error {
 		return bad("a certificate and its key belong together", "http-tls-cert", "http-tls-key")
 	case c.HTTP == "" && a.TokenFile != "":
 		return bad("the token is for --http, which is off", "http-token-file", "http")
+	case a.LagTokenFile != "" && a.TokenFile == "":
+		return bad("a token for lag needs a main token, without which HTTP is open to all", "http-lag-token-file", "http-token-file")
 	case c.HTTP == "" && a.Cert != "":
 		return bad("the certificate is for --http, which is off", "http-tls-cert", "http")
 	}
@@ -34,28 +39,45 @@ func (c *Config) validateHTTP() error {
 }
 
 // open reads the files, which are read again when they change.
-func (a *HTTPAccess) open(log *zap.Logger) (token func() string, encrypted *tls.Config, err error) {
-	if a.TokenFile != "" {
-		secret, err := openSecret(log, "http-token-file", a.TokenFile, false)
-		if err != nil {
-			return nil, nil, err
-		}
-		if strings.ContainsFunc(secret.Value(), func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return nil, nil, fmt.Errorf("--http-token-file: %s has a space or a character that is not allowed in an HTTP header", a.TokenFile)
-		}
-		token = secret.Value
+func (a *HTTPAccess) open(log *zap.Logger) (opts httpapi.Options, err error) {
+	opts.NoKeySearch = !a.KeySearch
+	opts.Token, err = openToken(log, "http-token-file", a.TokenFile)
+	if err != nil {
+		return opts, err
+	}
+	opts.LagToken, err = openToken(log, "http-lag-token-file", a.LagTokenFile)
+	if err != nil {
+		return opts, err
+	}
+	if opts.LagToken != nil && opts.LagToken() == opts.Token() {
+		return opts, bad("the tokens must differ, or the one for lag opens everything", "http-lag-token-file", "http-token-file")
 	}
 	if a.Cert != "" {
 		pair, err := openPair(log, "http-tls", a.Cert, a.Key, false)
 		if err != nil {
-			return nil, nil, err
+			return opts, err
 		}
-		encrypted = &tls.Config{
+		opts.TLS = &tls.Config{
 			MinVersion:     tls.VersionTLS12,
 			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Certificate(), nil },
 		}
 	}
-	return token, encrypted, nil
+	return opts, nil
+}
+
+// openToken returns nil for an empty path.
+func openToken(log *zap.Logger, setting, path string) (func() string, error) {
+	if path == "" {
+		return nil, nil
+	}
+	secret, err := openSecret(log, setting, path, false)
+	if err != nil {
+		return nil, err
+	}
+	if strings.ContainsFunc(secret.Value(), func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return nil, fmt.Errorf("--%s: %s has a space or a character that is not allowed in an HTTP header", setting, path)
+	}
+	return secret.Value, nil
 }
 
 func (p *process) startHTTP(ctx context.Context, registry *registry) error {
@@ -63,16 +85,16 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 		return nil
 	}
 	log := p.log.Named("http")
-	token, encrypted, err := p.cfg.HTTPAccess.open(log)
+	opts, err := p.cfg.HTTPAccess.open(log)
 	if err != nil {
 		return err
 	}
 	switch {
 	case loopback(p.cfg.HTTP):
-	case token == nil:
+	case opts.Token == nil:
 		log.Warn("THE HTTP PORT IS NOT AUTHENTICATED, SO ANY HOST THAT REACHES IT CAN READ GROUPS, MEMBERS AND OFFSETS: set --http-token-file",
 			zap.String("http", p.cfg.HTTP))
-	case encrypted == nil:
+	case opts.TLS == nil:
 		log.Warn("THE TOKEN FOR HTTP TRAVELS IN CLEAR TEXT: set --http-tls-cert and --http-tls-key", zap.String("http", p.cfg.HTTP))
 	}
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.HTTP)
@@ -80,11 +102,11 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 		return portError("http", err)
 	}
 	p.httpAddr.Store(new(ln.Addr().String()))
-	p.http = httpapi.Serve(ln, p, httpapi.Options{
-		Metrics: p.metricsHandler(registry), Forward: p.forwardHTTP, Pprof: p.cfg.Pprof, Token: token, TLS: encrypted,
-		Addresses: p.addresses,
-	}, log)
-	p.log.Info("serving HTTP", zap.Stringer("address", ln.Addr()), zap.Bool("tls", encrypted != nil), zap.Bool("token", token != nil))
+	opts.Metrics, opts.Pprof = p.metricsHandler(registry), p.cfg.Pprof
+	opts.Forward, opts.Addresses = p.forwardHTTP, p.addresses
+	opts.Proxies = p.cfg.LoadBalancer.Proxies
+	p.http = httpapi.Serve(ln, p, opts, log)
+	p.log.Info("serving HTTP", zap.Stringer("address", ln.Addr()), zap.Bool("tls", opts.TLS != nil), zap.Bool("token", opts.Token != nil))
 	return nil
 }
 

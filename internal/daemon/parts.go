@@ -14,6 +14,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/coordinator/scaling"
@@ -162,6 +163,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
 		Homes:        routes{p},
+		Limiter:      connlimit.New(p.cfg.Connections, registry, p.log.Named("gateway")),
 		Metrics:      newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))
 	if err != nil {

@@ -322,6 +322,10 @@ func (c *Config) validateLimits() error {
 		return bad(fmt.Sprintf("%q is neither producer nor none", c.ViewCompression), "view-compression")
 	case c.SocketRequestMaxBytes < minRequest:
 		return bad(fmt.Sprintf("%d bytes are too few for ordinary requests; it must be at least %d", c.SocketRequestMaxBytes, minRequest), "socket.request.max.bytes")
+	case c.Connections.Total < 1:
+		return bad("it must be at least 1", "max.connections")
+	case c.Connections.PerIP < 1:
+		return bad("it must be at least 1", "max.connections.per.ip")
 	case c.StopTimeout < 0:
 		return bad("it must not be negative", "stop-timeout")
 	}

@@ -17,6 +17,8 @@ type handlers struct {
 	src     Source
 	forward func(ctx context.Context, target string) (status int, body []byte, err error) // may be nil
 	log     *zap.Logger
+
+	noKeySearch bool
 }
 
 // live reports that the process responds. It checks no other process, because a failure would trigger a restart that does not help.
@@ -115,6 +117,10 @@ func (h *handlers) key(w http.ResponseWriter, r *http.Request) {
 	q, err := keyQuery(r)
 	if err != nil {
 		write(w, http.StatusBadRequest, Problem{err.Error()})
+		return
+	}
+	if h.noKeySearch && q.Partition < 0 {
+		write(w, http.StatusForbidden, Problem{"key search is closed by --http-key-search=false: give the key's partition"})
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)

@@ -5,9 +5,10 @@ import (
 	"sync"
 )
 
-// limit bounds the number of open connections. Further ones wait in the kernel's accept queue.
-func limit(ln net.Listener, n int) net.Listener {
-	return &limitListener{Listener: ln, slots: make(chan struct{}, n), done: make(chan struct{})}
+// limit bounds the number of open connections. Further ones wait in the kernel's accept queue. At the bound keep-alive is
+// switched off, which closes idle connections: a client that leaks them would otherwise make the liveness probe fail.
+func limit(ln net.Listener, n int, keepAlive func(bool)) net.Listener {
+	return &limitListener{Listener: ln, keepAlive: keepAlive, slots: make(chan struct{}, n), done: make(chan struct{})}
 }
 
 type limitListener struct {
@@ -15,9 +16,12 @@ type limitListener struct {
 	slots chan struct{}
 	once  sync.Once
 	done  chan struct{}
+
+	keepAlive func(bool)
 }
 
 func (l *limitListener) Accept() (net.Conn, error) {
+	l.keepAlive(len(l.slots) < cap(l.slots))
 	select {
 	case l.slots <- struct{}{}:
 	case <-l.done:

@@ -43,6 +43,13 @@ func groupRoutes(group http.HandlerFunc, below map[string]http.HandlerFunc) http
 	}
 }
 
+// isLagPath reads the escaped path, as groupRoutes does, since a group's name may end in "/lag".
+func isLagPath(u *url.URL) bool {
+	below, ok := strings.CutPrefix(u.EscapedPath(), groupPrefix)
+	_, route, _ := strings.Cut(below, "/")
+	return ok && route == "lag"
+}
+
 func noRoute(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusNotFound, Problem{"there is no " + r.URL.Path})
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -72,6 +73,12 @@ type Options struct {
 	// Token returns the bearer token that all requests need, except liveness and readiness; nil: none.
 	Token func() string
 	TLS   *tls.Config // for [Serve], with GetCertificate; nil: plaintext
+	// LagToken returns a second token, which opens only /v1/groups/{group}/lag; nil: none.
+	LagToken func() string
+	// NoKeySearch refuses the queries for a key that would read records: those without a partition.
+	NoKeySearch bool
+	// Proxies are the networks whose connections to [Serve] may begin with a PROXY header.
+	Proxies []netip.Prefix
 	// Addresses serves GET /v1/addresses. May be nil.
 	Addresses func() Addresses
 	// Loopback means that the listener is on loopback. [Serve] detects that itself.
@@ -107,7 +114,7 @@ func Serve(ln net.Listener, src Source, opts Options, log *zap.Logger) *Server {
 	}
 	go func() {
 		defer close(s.done)
-		ln, serve := limit(ln, maxConnections), s.http.Serve
+		ln, serve := limit(proxyListener{ln, opts.Proxies}, maxConnections, s.http.SetKeepAlivesEnabled), s.http.Serve
 		if opts.TLS != nil {
 			serve = func(ln net.Listener) error { return s.http.ServeTLS(ln, "", "") }
 		}
@@ -128,7 +135,7 @@ func (s *Server) Close(ctx context.Context) {
 
 // Handler returns the routes.
 func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
-	h := &handlers{src: src, forward: opts.Forward, log: log}
+	h := &handlers{src: src, forward: opts.Forward, noKeySearch: opts.NoKeySearch, log: log}
 	mux := http.NewServeMux()
 	get := func(path string, h http.Handler) {
 		// A pattern with a method would leave 405 to the mux, whose response is not JSON.
@@ -157,7 +164,7 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 		mux.Handle("/debug/pprof/trace", longer(http.HandlerFunc(pprof.Trace)))
 	}
 	mux.HandleFunc("/", noRoute)
-	return guard(opts.Loopback, withPage(refuseOtherSites(authorize(opts.Token, mux))))
+	return guard(opts.Loopback, withPage(refuseOtherSites(authorize(opts.Token, opts.LagToken, mux))))
 }
 
 // withPage serves the files of the web page, and leaves other paths to api. The files hold no data, so they need no token, and other sites

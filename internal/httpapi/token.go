@@ -8,13 +8,15 @@ import (
 )
 
 // authorize refuses requests without the token, if there is one. Liveness and readiness are exempt, because probes cannot send a
-// token.
-func authorize(token func() string, next http.Handler) http.Handler {
+// token. lagToken may be nil.
+func authorize(token, lagToken func() string, next http.Handler) http.Handler {
 	if token == nil {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/livez" && r.URL.Path != "/readyz" && !hasToken(r, token()) {
+		probe := r.URL.Path == "/livez" || r.URL.Path == "/readyz"
+		autoscaler := lagToken != nil && isLagPath(r.URL) && hasToken(r, lagToken())
+		if !probe && !autoscaler && !hasToken(r, token()) {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			write(w, http.StatusUnauthorized, Problem{"this port requires the token of --http-token-file, as Authorization: Bearer"})
 			return

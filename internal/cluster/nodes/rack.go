@@ -1,6 +1,8 @@
 package nodes
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -14,6 +16,19 @@ const (
 
 // Racks has the racks of brokers, by id. Without it the placement ignores racks.
 type Racks map[int32]string
+
+// Warning tells an operator that no broker is in a daemon's rack. It is empty if one is, without a rack, and while no broker is known.
+func (r Racks) Warning(rack string) string {
+	known := slices.Compact(slices.Sorted(maps.Values(r)))
+	if rack == "" || len(known) == 0 || slices.Contains(known, rack) {
+		return ""
+	}
+	theirs := "The brokers have no broker.rack."
+	if named := slices.DeleteFunc(known, func(s string) bool { return s == "" }); len(named) > 0 {
+		theirs = fmt.Sprintf("The brokers' racks are %q.", named)
+	}
+	return fmt.Sprintf("No broker is in the rack %q of --rack, so it keeps no traffic within a zone. %s", rack, theirs)
+}
 
 // RackSetting returns the setting by which a node announces its rack.
 func RackSetting(rack string) Setting { return Setting{Key: rackPrefix + rack, Value: "1"} }
