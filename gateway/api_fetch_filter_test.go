@@ -96,7 +96,7 @@ func TestAMalformedFilterReadsWhole(t *testing.T) {
 		s := newStand(t, 1, localFunc(echo), nil, kfake.SeedTopics(1, "orders"))
 		s.writeKeys("orders", 0, "a", "mine")
 		valid, f := rackFor("orders"), s.fetcher()
-		for _, rack := range []string{"zone-a", valid[:len(valid)-4], krframe.MetadataPrefix, valid + strings.Repeat("A", 40_000), "zone-" + valid} {
+		for _, rack := range []string{"zone-a", valid[:len(valid)-4], krframe.MetadataPrefix, valid + strings.Repeat("A", krframe.MaxParsedRack-len(valid)), "zone-" + valid} {
 			f.rack, f.epoch = rack, -1
 			require.Equal(t, []string{"a", "mine"}, contents(t, f.fetch(at{"orders", 0, 0})["orders-0"]))
 		}

@@ -196,7 +196,8 @@ func TestWaitForRoomEnds(t *testing.T) {
 	bubble(t, func(t testing.TB) {
 		cfg := Config{MaxHeldBytes: 150_000, MaxLargeBytes: 150_000, ProgressTimeout: 500 * time.Millisecond}.Defaults()
 		commit := kmsg.NewPtrOffsetCommitRequest()
-		commit.Version, commit.Group = 8, string(make([]byte, 90_000))
+		commit.Version, commit.Group = 8, "g"
+		commit.UnknownTags.Set(99, make([]byte, 90_000))
 		a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
 		a.write(request(1, commit))
 		a.take()

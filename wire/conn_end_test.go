@@ -2,11 +2,13 @@ package wire
 
 import (
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestNilAnswerClosesTheConnectionInItsTurn(t *testing.T) {
@@ -21,6 +23,19 @@ func TestNilAnswerClosesTheConnectionInItsTurn(t *testing.T) {
 		r.expect(1)
 		r.eof()
 		require.ErrorIs(t, r.ended(), errNoResponse)
+	})
+}
+
+func TestAnswerWithAnOverlongStringClosesTheConnectionInItsTurn(t *testing.T) {
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{})
+		r.write(heartbeat(1), heartbeat(2))
+		h1, h2 := r.take(), r.take()
+		h2.Reply(&kmsg.JoinGroupResponse{MemberID: strings.Repeat("m", 1<<15)})
+		answer(h1)
+		r.expect(1)
+		r.eof()
+		require.ErrorIs(t, r.ended(), errFieldTooLong)
 	})
 }
 

@@ -3,14 +3,16 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var (
-	errNoResponse = errors.New("the request has no response")
-	errTruncated  = errors.New("the body is truncated or has a wrong length field")
+	errNoResponse   = errors.New("the request has no response")
+	errFieldTooLong = errors.New("a field is longer than Kafka's protocol allows")
+	errTruncated    = errors.New("the body is truncated or has a wrong length field")
 )
 
 // unsafeReader is the form of decoding in which strings alias the bytes they were read from.
@@ -52,6 +54,10 @@ func decode(key, version int16, body []byte, fine bool) (kmsg.Request, error) {
 	}
 	if err == nil {
 		err = checkNulls(msg, body)
+	}
+	// Kafka refuses a string of more than 32,767 bytes. Once stored, it would spoil each response that names it.
+	if err == nil && own && len(body) > math.MaxInt16 && msg.AppendTo(make([]byte, 0, len(body))) == nil {
+		err = errFieldTooLong
 	}
 	if err != nil {
 		return nil, decodeError(key, version, body, err)

@@ -3,6 +3,7 @@ package wire
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"math"
 
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -51,6 +52,9 @@ func decodeCommit(version int16, body []byte, fine bool) (kmsg.Request, error) {
 	head := kmsg.NewOffsetCommitRequest()
 	head.Version = version
 	head.Group = b.UnsafeCompactString()
+	if len(head.Group) > math.MaxInt16 {
+		return nil, errFieldTooLong
+	}
 	head.Generation = b.Int32()
 	head.MemberID = b.UnsafeCompactString()
 	head.InstanceID = b.UnsafeCompactNullableString()

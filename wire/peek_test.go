@@ -22,8 +22,10 @@ func TestPeekSelectsRequestsByContent(t *testing.T) {
 		r := &rig{t: t, nc: client, conn: NewConn(&cfg, server, 3, peekingUp{up}, nil)}
 		go func() { _ = r.conn.Run() }()
 		defer r.conn.Close()
-		fetch := func(corr int32, rack string) []byte {
-			return request(corr, &kmsg.FetchRequest{Version: 12, Rack: rack})
+		fetch := func(corr int32, text string) []byte {
+			req := &kmsg.FetchRequest{Version: 12}
+			req.UnknownTags.Set(99, []byte(text))
+			return request(corr, req)
 		}
 		plain, inspected, large := fetch(1, "rack"), fetch(2, "look"), fetch(3, "look"+strings.Repeat("-", bufSize))
 		r.write(plain, inspected[:len(inspected)-3])

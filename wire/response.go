@@ -116,14 +116,23 @@ func (c *Conn) encode(s Slot, resp kmsg.Response) error {
 		return errNoResponse
 	}
 	c.up.Review(resp)
-	return c.wr.Append(func(dst []byte) []byte {
+	tooLong := false
+	err := c.wr.Append(func(dst []byte) []byte {
 		start := len(dst)
 		dst = append(dst, 0, 0, 0, 0)
 		dst = appendResponseHeader(dst, s.Key, s.Version, s.Corr)
-		dst = resp.AppendTo(dst)
-		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-sizeLen))
-		return dst
+		whole := resp.AppendTo(dst)
+		if whole == nil {
+			tooLong = true
+			return dst[:start]
+		}
+		binary.BigEndian.PutUint32(whole[start:], uint32(len(whole)-start-sizeLen))
+		return whole
 	})
+	if tooLong {
+		return errFieldTooLong
+	}
+	return err
 }
 
 // appendFrame appends a response whose body is encoded already.

@@ -135,7 +135,11 @@ func appendResponse(dst []byte, sequence uint64, o outcome, body func([]byte) []
 	dst = binary.BigEndian.AppendUint64(dst, sequence)
 	dst = append(dst, byte(o))
 	if body != nil {
-		dst = body(dst)
+		whole := body(dst)
+		if whole == nil { // kmsg's sign of a field that is too long for the protocol
+			return appendResponse(dst[:start], sequence, outcomeClose, nil)
+		}
+		dst = whole
 	}
 	dst, ok := finish(dst, start)
 	if !ok { // no client takes a response of this size either

@@ -41,6 +41,8 @@ func (s *Scaling) commit(ctx context.Context) error {
 		return err
 	}
 	s.inTransaction = false
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout) // franz-go repeats EndTxn for as long as Kafka is away
+	defer cancel()
 	if err := s.writer.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return fmt.Errorf("cannot commit a transaction: %w", err)
 	}
