@@ -36,6 +36,8 @@ type levelling struct {
 	// inexact says that no wait would level the lanes: those behind have processed the records at their commits, or none is ever fetched.
 	inexact bool
 	fetched bool // a member has fetched a lane
+	// unserved says that a lane was behind before the last revocation because its member had not got its next record.
+	unserved bool
 
 	lift     *lift // nil: the holds are in force
 	lifts    int
@@ -112,6 +114,7 @@ func (g *Group) followLevelling(m *merge, col *column) {
 	if g.mayBeLevel(m) {
 		m.revoking = true
 		v.tried = v.behind
+		v.unserved = slices.ContainsFunc(laggards, g.isUnserved)
 	}
 }
 
@@ -139,6 +142,12 @@ func (g *Group) resumedAfterCommit(l laggard) bool {
 	w := g.lanes.watchOf(l.key)
 	r := w.backlogs[l.lane].Reading
 	return w.hasRecordAtCommit(l.lane) && r.FirstKnown && r.First == l.offset+1 && !g.partitionOf(l.key).Lanes.Transactional
+}
+
+// isUnserved reports whether the fetches of a lane are followed, and do not show that its member has got its next record.
+func (g *Group) isUnserved(l laggard) bool {
+	r := g.lanes.watchOf(l.key).backlogs[l.lane].Reading
+	return r.GrantedAt != 0 && max(r.Served, r.Last) <= l.offset
 }
 
 // raiseHolds follows the commits of records that a member had fetched before the hold.

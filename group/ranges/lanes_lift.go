@@ -127,7 +127,7 @@ func (g *Group) endTrial(m *merge, col *column) {
 // commitsFallShort reports whether the way in which members commit explains all lanes that are behind. Transactions are left out, since
 // their duplicates cannot be taken back.
 func (g *Group) commitsFallShort(m *merge) bool {
-	return !g.lanes.transacts && !slices.ContainsFunc(g.laggardsOf(m), func(l laggard) bool {
+	return !g.lanes.transacts && !m.level.unserved && !slices.ContainsFunc(g.laggardsOf(m), func(l laggard) bool {
 		return g.partitionOf(l.key).Lanes.Transactional || m.holds[l.key]-l.offset > maxStrides*m.level.stride && !g.resumedAfterCommit(l)
 	})
 }

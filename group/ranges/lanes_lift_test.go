@@ -249,3 +249,31 @@ func TestATrialThatRaisesTheHoldIsNotFruitless(t *testing.T) {
 	w.run(8 * time.Second)
 	require.Contains(t, w.describe().Lanes.WaitsFor, "the faster lanes wait")
 }
+
+// The lane passes a lifted hold in one stride, and stops short of the next hold, like that of a member that commits every nth record.
+func TestTheWayBackWaitsForALaneThatWasNotServed(t *testing.T) {
+	for name, rejoins := range map[string]bool{"since its grant": true, "since its last commit": false} {
+		t.Run(name, func(t *testing.T) {
+			w := newGuardWorld(t, "g", application{})
+			w.split()
+			c, missing := w.consumers[1], &application{skips: skipsLanes}
+			c.app = missing
+			w.run(3 * time.Second)
+			w.setMode(lane.Off)
+			w.run(30 * time.Second)
+			require.Contains(t, w.describe().Lanes.WaitsFor, "the faster lanes go on")
+			c.app = w.app
+			w.run(laneStep)
+			c.app = missing
+			if rejoins {
+				c.commit()
+				c.join()
+			}
+			w.run(time.Minute)
+			require.Zero(t, w.noticed(event.LanesRepeat))
+			c.app = w.app
+			w.awaitWhole()
+			require.Zero(t, w.finish())
+		})
+	}
+}
