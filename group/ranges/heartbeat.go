@@ -56,6 +56,8 @@ func (g *Group) needsRejoin(mb *member) bool {
 	switch {
 	case mb.joined || mb.joining > 0 || mb.Sync != 0:
 		return false
+	case !mb.rejoinDemanded && g.Now < mb.reminder.notBefore:
+		return false
 	case mb.rejoinDemanded || mb.mustRevoke || mb.hasReturning || mb.reminder.due:
 		return true
 	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:

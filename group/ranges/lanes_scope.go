@@ -21,6 +21,8 @@ const (
 	reportAfter = 27 * time.Second
 	// maxReminders bounds the rejoins in a row for a member that has other reasons not to fetch.
 	maxReminders = 6
+	// reachPatience is how long a rejoin waits for all daemons to show the member its lanes.
+	reachPatience = 3 * time.Second
 )
 
 // reminder is the state of the rejoins that make a member read Metadata again.
@@ -28,6 +30,8 @@ type reminder struct {
 	due   bool
 	count int           // since the member last fetched all its lanes
 	at    time.Duration // of the last demand to rejoin, for any reason
+	// notBefore delays a demand to rejoin while the member's Metadata request would be shown no lanes; 0: it would be.
+	notBefore time.Duration
 }
 
 // idleness describes the lane of a topic that a member has left unfetched for longest.
@@ -65,8 +69,9 @@ func (g *Group) idleMembers(c *class, topic string) map[*member]idleness {
 	return idle
 }
 
-// tendScope sees to it that the members of a class find their lanes of a topic in Metadata.
-func (g *Group) tendScope(c *class, topic string) {
+// tendScope sees to it that the members of a class find their lanes of a topic in Metadata. It returns those that are to rejoin, and
+// would not find them yet.
+func (g *Group) tendScope(c *class, topic string) (unshown []*member) {
 	t, idle := g.Tables.Of(topic), g.idleMembers(c, topic)
 	for _, mb := range c.admitted {
 		client := g.LaneClient(mb.Client)
@@ -79,7 +84,14 @@ func (g *Group) tendScope(c *class, topic string) {
 		if !signs.Has(lane.AsksAgain) {
 			missed = missed && hiddenAt >= mb.reminder.at
 		}
-		widened := t.NoteMember(client, !g.lanes.settled || mb.rejoinDemanded || mb.reminder.due, missed)
+		rejoins := mb.isDue() || mb.rejoinDemanded
+		widened := t.NoteMember(client, !g.lanes.settled || rejoins, missed)
+		if signs.Has(lane.AsksBeforeJoin) && (rejoins || missed) {
+			g.lanes.tickAt = min(g.lanes.tickAt, g.Now+laneInterval) // the reach lapses unless it is renewed, and slow lookups cause no event
+			if rejoins && !widened {
+				unshown = append(unshown, mb)
+			}
+		}
 		if missed && widened && !signs.Has(lane.AsksAgain) && mb.profile == nil && !mb.reminder.due && !mb.rejoinDemanded {
 			mb.reminder.due = true
 			mb.reminder.count++
@@ -91,6 +103,19 @@ func (g *Group) tendScope(c *class, topic string) {
 		}
 	}
 	t.Poll(g.namedDeadLetters(topic), len(idle) > 0)
+	return unshown
+}
+
+// delayRejoins makes some members wait with their rejoin, and ends the wait of all others. sarama reads Metadata only before it joins, and
+// stays silent on an assigned lane that it has not found there.
+func (g *Group) delayRejoins(unshown []*member) {
+	for _, mb := range g.Members {
+		if !slices.Contains(unshown, mb) {
+			mb.reminder.notBefore = 0
+		} else if mb.reminder.notBefore == 0 {
+			mb.reminder.notBefore = g.Now + reachPatience
+		}
+	}
 }
 
 // namedDeadLetters returns the dead-letter topics whose names depend on the group.

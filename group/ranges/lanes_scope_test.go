@@ -111,3 +111,46 @@ func TestDeadLetterTopicsGetTheNumbersOfTheirTopic(t *testing.T) {
 		}
 	}
 }
+
+// saramaWorld returns a split group at rest, whose members read Metadata only before they join.
+func saramaWorld(t *testing.T) *guardWorld {
+	w := newGuardWorld(t, "g", application{})
+	w.reportSigns(lane.Hidden | lane.AsksBeforeJoin)
+	w.split()
+	w.run(10 * time.Second)
+	require.Equal(t, lane.Narrow, w.consumers[0].reach())
+	return w
+}
+
+// A merge that finds the lanes apart gives them back in the same rebalance.
+func TestSaramaIsShownItsLanesBeforeAMergeMakesItRejoin(t *testing.T) {
+	w := saramaWorld(t)
+	w.setMode(lane.Off)
+	c := w.consumers[0]
+	for began := w.Now; ; w.run(laneStep) {
+		require.Less(t, w.Now.Sub(began), time.Minute)
+		w.pass(time.Second) // surveys get no result meanwhile
+		c.beatAt = w.Now
+		if c.mustRejoin() {
+			break
+		}
+	}
+	require.Equal(t, lane.Narrow|lane.Rejoining, c.reach())
+	require.False(t, slices.ContainsFunc(w.surveys, func(s event.Survey) bool { return !s.Poll }), "a daemon may lack the table")
+}
+
+func TestSaramaIsShownItsLanesForAsLongAsItsRejoinTakes(t *testing.T) {
+	w := saramaWorld(t)
+	c := w.consumers[1]
+	c.app = &application{skips: skipsLanes}
+	c.join()
+	w.run(5 * laneStep)
+	c.busyUntil = w.Now.Add(time.Hour)
+	w.run(15 * time.Second)
+	require.True(t, c.mustRejoin())
+	w.lookupTime = 12 * time.Second
+	sequence := w.table().Sequence
+	w.run(25 * time.Second)
+	require.Equal(t, lane.Narrow|lane.Rejoining, c.reach())
+	require.Equal(t, sequence, w.table().Sequence, "the lanes were hidden in between")
+}

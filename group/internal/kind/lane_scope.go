@@ -123,7 +123,7 @@ func (t *TopicLanes) NoteMember(c lane.Client, rejoining, missed bool) (widened 
 	}
 	switch {
 	case s.signs.Has(lane.AsksBeforeJoin):
-		return spread == 0 || spread.Has(lane.Rejoining)
+		return spread == 0 || spread.Has(lane.Rejoining) && reach.Has(lane.Rejoining)
 	case s.signs.Has(lane.AsksAgain):
 		if missed {
 			s.missedUntil = now + reachLinger
