@@ -131,10 +131,11 @@ var allowed = map[string][]string{
 	"internal/test/bench":                {"internal/dev/oracle", "internal/view", "group", "group/image", "internal/test/testca", "internal/httpapi", "internal/test/lab", "internal/test/load", "internal/test/realkafka", "keyrange", "worker"},
 	"internal/dev/oracle":                {},
 	"internal/dev/demo":                  {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker", "internal/dev", "internal/dev/fakekafka", "internal/lane", "internal/lane/laneconfig"},
+	"internal/test/digest":               {},
 	"internal/test/groupsim":             {"assignment", "group", "group/event", "group/image", "internal/codec/consumerproto", "internal/streams/scale", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
-	"internal/test/groupsim/cmd/sim":     {"internal/test/groupsim"},
+	"internal/test/groupsim/cmd/sim":     {"internal/test/digest", "internal/test/groupsim"},
 	"internal/test/sim":                  {"assignment", "group", "group/event", "group/image", "internal/balance", "internal/coordinator/txn", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
-	"internal/test/sim/cmd/sim":          {"internal/test/sim"},
+	"internal/test/sim/cmd/sim":          {"internal/test/digest", "internal/test/sim"},
 	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/logfield", "internal/streams/scale", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
 }
 

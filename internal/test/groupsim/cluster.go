@@ -53,6 +53,9 @@ func (w *world) expect(answered func(event.Result)) event.ReqID {
 }
 
 func (w *world) take(fx event.Effects) {
+	if Observe != nil {
+		Observe(fx)
+	}
 	for _, n := range fx.Notices {
 		if n.Kind == event.MemberExpired || n.Kind == event.RequestRefused {
 			w.log("leader", n)

@@ -56,3 +56,6 @@ func brief(v reflect.Value) string {
 		return fmt.Sprint(v)
 	}
 }
+
+// Observe, if not nil, is given the effects of each step of the leader. It must be set before the first episode.
+var Observe func(effects any)

@@ -187,6 +187,9 @@ func compactable(r *event.PartitionRanges) bool {
 
 // take does what a step of the leader asks for.
 func (c *cluster) take(fx event.Effects) {
+	if Observe != nil {
+		Observe(fx)
+	}
 	for _, reply := range fx.Replies {
 		c.answer(reply)
 	}

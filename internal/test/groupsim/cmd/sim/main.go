@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/coordinatord/coordinatord/internal/test/digest"
 	"github.com/coordinatord/coordinatord/internal/test/groupsim"
 )
 
@@ -16,12 +17,21 @@ func main() {
 	episode := flag.Uint64("episode", 0, "play only this episode, and print its trace")
 	expect := flag.Bool("expect-violation", false, "succeed only if a rule is found broken: for planted faults")
 	streams := flag.Bool("streams", false, "simulate streams groups")
+	digests := flag.Bool("digest", false, "print a hash of the leader's records, responses, notices and lookups")
 	flag.Parse()
+	var sum digest.Sum
+	if *digests {
+		groupsim.Observe = sum.Add
+	}
 	subject, target := groupsim.Consumers, "sim KIND=consumer"
 	if *streams {
 		subject, target = groupsim.Streams, "sim KIND=streams"
 	}
-	if err := run(subject, target, *seed, *steps, *episode, *expect); err != nil {
+	err := run(subject, target, *seed, *steps, *episode, *expect)
+	if *digests {
+		fmt.Println("digest", &sum)
+	}
+	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}

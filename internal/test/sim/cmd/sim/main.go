@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/digest"
 	"github.com/coordinatord/coordinatord/internal/test/sim"
 )
 
@@ -38,7 +39,12 @@ func main() {
 	world := flag.String("world", "", "stay in one of the worlds: "+strings.Join(sim.Profiles(), ", "))
 	lanes := flag.Bool("lanes", false, "play the worlds of lanes: "+strings.Join(sim.LaneProfiles(), ", "))
 	profile := flag.String("cpuprofile", "", "where to write a profile")
+	digests := flag.Bool("digest", false, "print a hash of the leader's records, responses, notices and lookups")
 	flag.Parse()
+	var sum digest.Sum
+	if *digests {
+		sim.Observe = sum.Add
+	}
 	s := ranges
 	if *lanes {
 		s = withLanes
@@ -61,6 +67,9 @@ func main() {
 	}
 	code := s.play(*world, *seed, *steps, *episode, *plays, *lines, *expect)
 	stop()
+	if *digests {
+		fmt.Println("digest", &sum)
+	}
 	os.Exit(code)
 }
 
