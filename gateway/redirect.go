@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,14 +62,25 @@ func (u *upstream) kafkaCoordinators(clientID string, groups []string) (map[stri
 	if len(groups) == 0 {
 		return nil, nil
 	}
-	brokerResp, err := u.tryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: findBatched, CoordinatorKeys: groups}, brokerReadTimeout)
-	if brokerResp == nil {
-		return nil, err
+	version := min(findBatched, u.srv.dir.metadata.MaxVersion(kmsg.FindCoordinator.Int16(), u.broker))
+	perRequest := len(groups)
+	if version < findBatched {
+		perRequest = 1
 	}
-	table, found := u.srv.dir.metadata.Table(), map[string]coordinator{}
-	for _, c := range brokerResp.(*kmsg.FindCoordinatorResponse).Coordinators {
-		if host, port, ok := table.Advertised(c.NodeID); ok && c.ErrorCode == codeNone {
-			found[c.Key] = coordinator{id: c.NodeID, host: host, port: port}
+	found := map[string]coordinator{}
+	for keys := range slices.Chunk(groups, perRequest) {
+		msg, err := u.tryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: keys[0], CoordinatorKeys: keys}, brokerReadTimeout)
+		if msg == nil {
+			return found, err
+		}
+		resp := msg.(*kmsg.FindCoordinatorResponse)
+		if version < findBatched {
+			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: keys[0], NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}}
+		}
+		for _, c := range resp.Coordinators {
+			if host, port, ok := u.srv.dir.metadata.Table().Advertised(c.NodeID); ok && c.ErrorCode == codeNone {
+				found[c.Key] = coordinator{id: c.NodeID, host: host, port: port}
+			}
 		}
 	}
 	return found, nil
