@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"math"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,16 @@ import (
 // TestReadWithoutDescribe: Kafka lets a user commit offsets of a topic that the user may read, even if DESCRIBE on it is denied.
 func TestReadWithoutDescribe(t *testing.T) {
 	t.Parallel()
+	readIsProbedByFetch(t, kmsg.MetadataResponseTopic{Topic: new("t"), ErrorCode: 29})
+}
+
+// TestReadThatIsNotReported: a broker without KIP-430 lists a topic for all who may describe it.
+func TestReadThatIsNotReported(t *testing.T) {
+	t.Parallel()
+	readIsProbedByFetch(t, kmsg.MetadataResponseTopic{Topic: new("t"), AuthorizedOperations: math.MinInt32})
+}
+
+func readIsProbedByFetch(t *testing.T, listed kmsg.MetadataResponseTopic) {
 	const readable, denied, throttled = 3, 29, -1 // the broker's answers to a Fetch
 	for name, sasl := range map[string]bool{"with a login": true, "anonymous": false} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +46,7 @@ func TestReadWithoutDescribe(t *testing.T) {
 					return true
 				})
 				g.fakeBroker.mu.Lock()
-				g.topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), ErrorCode: denied}}
+				g.topics = []kmsg.MetadataResponseTopic{listed}
 				g.fakeBroker.mu.Unlock()
 				c := dialRaw(t, newGuardedStand(t, g, sasl, gateway.RightsKafka).port(0))
 				if sasl {

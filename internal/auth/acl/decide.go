@@ -14,7 +14,7 @@ const (
 	Allowed Verdict = iota
 	Denied
 	Unknown
-	// Hidden comes only from a [Probe] for READ on a topic that the client may not describe. [HiddenProbes] resolve it.
+	// Hidden comes only from a [Probe] for READ on a topic whose operations Metadata does not show. [HiddenProbes] resolve it.
 	Hidden
 )
 

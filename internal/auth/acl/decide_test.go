@@ -128,7 +128,7 @@ func TestProbesAskInTheBrokersVersions(t *testing.T) {
 		{Topic: &b, AuthorizedOperations: 1 << acl.Describe}, {Topic: &a, ErrorCode: 3, AuthorizedOperations: 1 << acl.Read},
 	}})
 	require.Equal(t, []acl.Verdict{acl.Allowed, acl.Denied}, got)
-	probes = acl.Probes(acl.Group, acl.Read, names[:1], nil)
+	probes = acl.Probes(acl.Group, acl.Read, names[:1], func(int16) int16 { return 4 })
 	for code, want := range map[int16]acl.Verdict{0: acl.Allowed, 16: acl.Allowed, 25: acl.Allowed, 30: acl.Denied, 34: acl.Unknown} {
 		require.Equal(t, []acl.Verdict{want}, probes[0].Verdicts(&kmsg.HeartbeatResponse{ErrorCode: code}))
 	}

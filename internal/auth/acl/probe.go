@@ -13,7 +13,8 @@ type Probe struct {
 	Req   kmsg.Request
 	Names []string // the names of the resources that it checks
 
-	op Operation
+	kind Kind
+	op   Operation
 }
 
 const (
@@ -22,20 +23,26 @@ const (
 	probeNames = 1000
 )
 
-// Versions of the probes: the first with the needed fields, or the newest without side effects.
+// Versions of the probes: the first with the needed fields, or the newest without side effects. An older broker gets its own newest.
 const (
 	findMany         = 4 // FindCoordinator for several groups (KIP-699)
 	heartbeatVersion = 4
 	endTxnVersion    = 3
 	metadataVersion  = 9
-	fetchVersion     = 11 // names topics, and is in every Kafka that has metadataVersion
+	fetchVersion     = 11 // names topics
 )
 
-// Probes returns the requests that check one operation on each of the names. newest returns the broker's newest version of an API.
+// Probes returns the requests that check one operation on each of the names. newest returns the broker's newest version of an API,
+// and -1 if it lacks the API.
 func Probes(kind Kind, op Operation, names []string, newest func(key int16) int16) []Probe {
 	var probes []Probe
-	add := func(req kmsg.Request, names ...string) { probes = append(probes, Probe{req, names, op}) }
+	add := func(req kmsg.Request, names ...string) {
+		req.SetVersion(max(0, min(req.GetVersion(), newest(req.Key()))))
+		probes = append(probes, Probe{req, names, kind, op})
+	}
 	switch {
+	case kind == Cluster && newest(int16(kmsg.DescribeCluster)) < 0:
+		add(&kmsg.MetadataRequest{Version: metadataVersion, Topics: []kmsg.MetadataRequestTopic{}, IncludeClusterAuthorizedOperations: true}, names...)
 	case kind == Cluster:
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeClusterAuthorizedOperations = true
@@ -71,19 +78,19 @@ func Probes(kind Kind, op Operation, names []string, newest func(key int16) int1
 	return probes
 }
 
-// HiddenProbes returns the requests that check READ on topics that Metadata hides: a DENY of DESCRIBE leaves READ in force. They fetch
-// partition -1, which Kafka looks up only after authorization. They are reserved for this case, since a Fetch counts against the
-// client's quota.
-func HiddenProbes(names []string) (probes []Probe) {
+// HiddenProbes returns the requests that check READ where Metadata does not show it: a DENY of DESCRIBE hides a topic but leaves READ
+// in force, and some brokers report no operations (KIP-430). They fetch partition -1, which Kafka looks up only after authorization.
+// They are reserved for these cases, since a Fetch counts against the client's quota. newest is as for [Probes].
+func HiddenProbes(names []string, newest func(key int16) int16) (probes []Probe) {
 	for some := range slices.Chunk(names, probeNames) {
 		req := kmsg.NewPtrFetchRequest()
-		req.Version, req.MaxBytes = fetchVersion, 0
+		req.Version, req.MaxBytes = min(fetchVersion, newest(req.Key())), 0
 		for _, name := range some {
 			none := kmsg.NewFetchRequestTopicPartition()
 			none.Partition = -1
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{none}})
 		}
-		probes = append(probes, Probe{fetchByName{req}, some, Read})
+		probes = append(probes, Probe{fetchByName{req}, some, Topic, Read})
 	}
 	return probes
 }
@@ -138,13 +145,11 @@ func (p *Probe) Verdicts(partial kmsg.Response) []Verdict {
 			one(resp.ErrorCode)
 			break
 		}
-		codes := make(map[string]int16, len(resp.Coordinators))
+		found := make(map[string]Verdict, len(resp.Coordinators))
 		for i := range resp.Coordinators {
-			codes[resp.Coordinators[i].Key] = resp.Coordinators[i].ErrorCode
+			found[resp.Coordinators[i].Key] = verdictOf(resp.Coordinators[i].ErrorCode)
 		}
-		for i, name := range p.Names {
-			verdicts[i] = verdictOf(codes[name])
-		}
+		p.fill(verdicts, found, Unknown)
 	case *kmsg.MetadataResponse:
 		p.readMetadata(resp, verdicts)
 	case *kmsg.FetchResponse:
@@ -154,20 +159,46 @@ func (p *Probe) Verdicts(partial kmsg.Response) []Verdict {
 }
 
 func (p *Probe) readMetadata(resp *kmsg.MetadataResponse, verdicts []Verdict) {
-	refused := make(map[string]Verdict)
+	if p.kind == Cluster {
+		verdicts[0] = p.verdictIn(resp.AuthorizedOperations)
+		return
+	}
+	unreported := Unknown
+	if p.op == Read {
+		unreported = Hidden
+	}
+	found := make(map[string]Verdict, len(resp.Topics))
 	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		reported := t.AuthorizedOperations != math.MinInt32 // not reported for an invalid topic name
-		switch {
+		switch t := &resp.Topics[i]; {
 		case t.Topic == nil:
 		case t.ErrorCode == codeTopicDenied && p.op == Read:
-			refused[*t.Topic] = Hidden
-		case t.ErrorCode == codeTopicDenied, reported && t.AuthorizedOperations>>p.op&1 == 0:
-			refused[*t.Topic] = Denied
+			found[*t.Topic] = Hidden
+		case t.ErrorCode == codeTopicDenied:
+			found[*t.Topic] = Denied
+		case t.AuthorizedOperations != math.MinInt32:
+			found[*t.Topic] = p.verdictIn(t.AuthorizedOperations)
+		case p.op == Describe: // Metadata itself needs it
+			found[*t.Topic] = Allowed
 		}
 	}
+	p.fill(verdicts, found, unreported)
+}
+
+// verdictIn reads a set of authorized operations.
+func (p *Probe) verdictIn(operations int32) Verdict {
+	if operations>>p.op&1 == 0 {
+		return Denied
+	}
+	return Allowed
+}
+
+// fill orders the verdicts of a response by the probe's names.
+func (p *Probe) fill(verdicts []Verdict, found map[string]Verdict, unreported Verdict) {
 	for i, name := range p.Names {
-		verdicts[i] = refused[name]
+		verdicts[i] = unreported
+		if v, ok := found[name]; ok {
+			verdicts[i] = v
+		}
 	}
 }
 

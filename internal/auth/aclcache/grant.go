@@ -26,7 +26,7 @@ type Grant struct {
 	permission
 	state    atomic.Int64 // the verdict's time by Config.Clock, times two, plus one if allowed; 0: no verdict
 	probedAt atomic.Int64 // when the open probe was sent; 0: none is open
-	// hidden marks READ on a topic that the client may not describe, which takes another kind of probe.
+	// hidden marks READ on a topic whose operations Metadata does not show, which takes another kind of probe.
 	hidden atomic.Bool
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -48,11 +49,28 @@ func probesFor(metadata *kafka.Directory, grants []*Grant, broker int32) []Probe
 			visible = append(visible, g)
 		}
 	}
-	add(visible, func(names []string) []acl.Probe {
-		return acl.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return metadata.MaxVersion(key, broker) })
-	})
-	add(hidden, acl.HiddenProbes)
+	versions := metadata.Versions(broker)
+	newest := func(key int16) int16 { return newestIn(versions, key) }
+	add(visible, func(names []string) []acl.Probe { return acl.Probes(grants[0].kind, grants[0].op, names, newest) })
+	add(hidden, func(names []string) []acl.Probe { return acl.HiddenProbes(names, newest) })
 	return out
+}
+
+// assumedVersions stand in until a broker has listed its own. All later releases of Kafka take the probes in them.
+var assumedVersions = kversion.V2_8_0()
+
+// newestIn returns the newest version of an API, and -1 if it is not listed. versions may be nil.
+func newestIn(versions *kmsg.ApiVersionsResponse, key int16) int16 {
+	if versions == nil {
+		version, _ := assumedVersions.LookupMaxKeyVersion(key)
+		return version
+	}
+	for i := range versions.ApiKeys {
+		if k := &versions.ApiKeys[i]; k.ApiKey == key {
+			return k.MaxVersion
+		}
+	}
+	return -1
 }
 
 // resourceName returns the name under which Kafka knows the resource: a view has the ACLs of its topic.
