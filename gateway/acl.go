@@ -30,7 +30,7 @@ const (
 // KnownRights returns the cached permissions of clients without a login, encoded for a daemon that has to start while Kafka is down. It
 // returns nil if there are none to store.
 func (s *Server) KnownRights() []byte {
-	if s.cfg.Rights.Mode == RightsOff || s.cfg.SASL {
+	if s.cfg.Rights.Mode == RightsOff || s.cfg.ownPrincipals() {
 		return nil
 	}
 	return s.acls.Encode()

@@ -10,7 +10,7 @@ import (
 
 // ClientsHaveOwnACLs reports whether Kafka may deny a client a topic that the daemon can read. It may wait for Kafka.
 func (s *Server) ClientsHaveOwnACLs() bool {
-	return s.cfg.SASL && !s.acls.NoAuthorizer()
+	return s.cfg.ownPrincipals() && !s.acls.NoAuthorizer()
 }
 
 // checkMemberAccess finds out whether the member that sends a request has READ on the topics that the leader has asked about. To join a

@@ -61,6 +61,9 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 	for _, id := range ids {
 		c.broker(ctx, d, table.Broker(id))
 	}
+	if cfg.KeyPairs != nil {
+		c.keyPairs(ctx, d, table)
+	}
 	if bootstrap != "" {
 		c.gateway(ctx, bootstrap, fmt.Sprintf("The bootstrap address %s", bootstrap), "", -1)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
@@ -26,9 +27,12 @@ type Config struct {
 	// until the broker has authenticated the client.
 	SASL bool
 	// Principal maps a client's certificate to its Kafka user name. Clients do not log in then: the daemon does it for them, with
-	// delegation tokens. It requires SASL, and TLS with mandatory client certificates. nil: clients log in by themselves. It is a
-	// pointer so that Config is comparable.
+	// delegation tokens or KeyPairs. It requires TLS with mandatory client certificates, and either SASL or KeyPairs. nil: clients log
+	// in by themselves. It is a pointer so that Config is comparable.
 	Principal *func(*x509.Certificate) (user string, err error)
+	// KeyPairs has the pairs with which clients' broker connections are opened, on a listener with only mutual TLS. A client without
+	// one is refused. It requires Principal. May be nil.
+	KeyPairs *keypairs.Directory
 	// Rights configures ACLs for groups. The zero value enforces none.
 	Rights Rights
 	// Wire holds the bounds of client connections.
@@ -71,3 +75,6 @@ type Config struct {
 	// Metrics may be nil.
 	Metrics Metrics
 }
+
+// ownPrincipals reports whether Kafka tells clients from each other and from the daemon.
+func (c *Config) ownPrincipals() bool { return c.SASL || c.KeyPairs != nil }

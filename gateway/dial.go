@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -35,6 +36,11 @@ type failure struct {
 }
 
 func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
+	return d.dialAs(ctx, addr, nil)
+}
+
+// dialAs presents a client's key pair to the broker; nil: the daemon's, if it has one.
+func (d *dials) dialAs(ctx context.Context, addr string, pair *keypairs.Pair) (net.Conn, error) {
 	if d.dir.metadata.Unreachable(addr) {
 		return nil, fmt.Errorf("broker at %s: %w", addr, errCutOff)
 	}
@@ -45,7 +51,10 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, f.err
 	}
 	start := time.Now()
-	nc, err := d.connect(ctx, addr)
+	nc, err := d.connect(ctx, addr, pair)
+	if errors.Is(err, errPairRefused) {
+		return nil, err // a backoff would lock out the other users
+	}
 	if err != nil && ctx.Err() != nil {
 		return nil, err // the client has gone, which says nothing about the broker
 	}
@@ -69,7 +78,7 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // connect opens a connection, with TLS if that is configured.
-func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
+func (d *dials) connect(ctx context.Context, addr string, pair *keypairs.Pair) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	nc, err := kafka.Security(d.dir.cfg.Security).Dial(ctx, addr)
@@ -81,7 +90,12 @@ func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if config == nil {
 		return nc, nil
 	}
-	c, err := encrypt(ctx, nc, addr, config)
+	var c net.Conn
+	if pair == nil {
+		c, err = encrypt(ctx, nc, addr, config)
+	} else {
+		c, err = encryptAs(ctx, nc, addr, config, pair)
+	}
 	if err != nil {
 		_ = nc.Close() // never used
 	}

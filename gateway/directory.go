@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -71,6 +72,8 @@ type DirectoryConfig struct {
 	Encrypted bool
 	// Tokens makes [Check] verify that each broker accepts delegation tokens, with which clients are logged in.
 	Tokens bool
+	// KeyPairs makes [Check] verify that the brokers accept the clients' key pairs. May be nil.
+	KeyPairs *keypairs.Directory
 	// CheckCertificate is the client certificate that [Check] shows to the daemon's ports. May be nil.
 	CheckCertificate *tls.Certificate
 	// ServerCertificate is the daemon's certificate in DER, where its ports demand one of clients. Without a CheckCertificate,

@@ -44,7 +44,11 @@ func newFakeBroker(t testing.TB, handle func(net.Conn, frame) bool) *fakeBroker 
 
 func newFakeBrokerAt(t testing.TB, addr string, handle func(net.Conn, frame) bool) *fakeBroker {
 	t.Helper()
-	b := &fakeBroker{t: t, ln: gateway.Listen(t, addr), handle: handle, conns: map[net.Conn]struct{}{}}
+	return newFakeBrokerOn(t, gateway.Listen(t, addr), handle)
+}
+
+func newFakeBrokerOn(t testing.TB, ln net.Listener, handle func(net.Conn, frame) bool) *fakeBroker {
+	b := &fakeBroker{t: t, ln: ln, handle: handle, conns: map[net.Conn]struct{}{}}
 	b.accepting.Go(b.accept)
 	t.Cleanup(b.close)
 	return b

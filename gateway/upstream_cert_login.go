@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"time"
@@ -11,13 +12,14 @@ import (
 )
 
 // Clients that have only a certificate do not log in. The daemon logs in for each on its broker connection, so that Kafka sees
-// the client's own user.
+// the client's own user: with a delegation token, or with a key pair of that user.
 
 // certLogin is the login state of a client that is authenticated by its certificate.
 type certLogin struct {
-	user      string    // the Kafka user; empty: the client is not authenticated by a certificate
-	renewAt   time.Time // when to log in again; zero: never
-	expiresAt time.Time // when the session expires; zero: never
+	user      string            // the Kafka user; empty: the client is not authenticated by a certificate
+	leaf      *x509.Certificate // the client's
+	renewAt   time.Time         // when to log in again; zero: never
+	expiresAt time.Time         // when the session expires; zero: never
 }
 
 var errNoCertificate = errors.New("the client presented no certificate")
@@ -27,16 +29,30 @@ func (s *Server) userOf(nc net.Conn) (string, error) {
 	if s.cfg.Principal == nil {
 		return "", nil
 	}
-	c, ok := nc.(*tls.Conn)
-	if !ok || len(c.ConnectionState().PeerCertificates) == 0 {
+	leaf := peerCertificate(nc)
+	if leaf == nil {
 		return "", errNoCertificate
 	}
-	return (*s.cfg.Principal)(c.ConnectionState().PeerCertificates[0])
+	if s.cfg.KeyPairs != nil {
+		if _, err := s.cfg.KeyPairs.For(leaf); err != nil {
+			return "", err
+		}
+	}
+	return (*s.cfg.Principal)(leaf)
 }
 
-// setCertUser makes the upstream log in as user.
-func (u *upstream) setCertUser(user string) {
-	u.cert.user = user
+// peerCertificate returns the certificate that a client has presented, or nil.
+func peerCertificate(nc net.Conn) *x509.Certificate {
+	c, ok := nc.(*tls.Conn)
+	if !ok || len(c.ConnectionState().PeerCertificates) == 0 {
+		return nil
+	}
+	return c.ConnectionState().PeerCertificates[0]
+}
+
+// setCertUser makes the upstream log in as the user of a certificate.
+func (u *upstream) setCertUser(user string, leaf *x509.Certificate) {
+	u.cert = certLogin{user: user, leaf: leaf}
 	u.login = &login{user: user, state: loginDone, accepted: true}
 }
 
@@ -78,6 +94,13 @@ func (u *upstream) logInAgain() error {
 
 // logIn opens a connection to a broker on which the client's user is logged in.
 func (u *upstream) logIn(ctx context.Context, addr string) (net.Conn, error) {
+	if pairs := u.srv.cfg.KeyPairs; pairs != nil {
+		pair, err := pairs.For(u.cert.leaf)
+		if err != nil {
+			return nil, err
+		}
+		return u.srv.dials.dialAs(ctx, addr, pair)
+	}
 	begin := time.Now()
 	nc, session, err := u.srv.tokens.login(ctx, addr, u.cert.user)
 	if err != nil {

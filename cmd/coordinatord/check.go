@@ -17,7 +17,7 @@ import (
 )
 
 // checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, those that it judges, and logging.
-var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-key-search", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-key-search", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {

@@ -82,6 +82,9 @@ func (c *clientFlags) explain(err error) error {
 		return fmt.Errorf("cannot connect to %s: %w", addr, dial)
 	}
 	if closed, ok := errors.AsType[*kgo.ErrFirstReadEOF](firstShardError(err)); ok {
+		if s := c.security.config.Security; s.Protocol == "SSL" && s.TLSCert != "" {
+			return fmt.Errorf("the port at %s closed the connection: it needs a SASL login, or has no usable key pair for the subject of --kafka-tls-cert; the daemon's log says which", addr)
+		}
 		// Only the error's text distinguishes a missing SASL login from a TLS mismatch.
 		if strings.Contains(closed.Error(), "SASL") {
 			return fmt.Errorf("the port at %s requires a SASL login: set --kafka-security-protocol to SASL_PLAINTEXT or SASL_SSL, with --kafka-sasl-mechanism and its credentials", addr)

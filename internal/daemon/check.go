@@ -27,13 +27,18 @@ func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Lo
 	if err != nil {
 		return append(findings, gateway.Finding{Text: err.Error() + "."})
 	}
+	pairs, err := cfg.openKeyPairs(log)
+	if err != nil {
+		return append(findings, gateway.Finding{Text: err.Error() + "."})
+	}
 	findings = append(findings, gateway.Check(ctx, gateway.DirectoryConfig{
 		Seeds:       cfg.KafkaBrokers,
 		Ports:       cfg.ports(),
 		LeaderHints: cfg.LeaderHints,
 		Security:    security,
 		Encrypted:   cfg.TLS.Cert != "",
-		Tokens:      cfg.TLS.ClientPrincipal == principalCertificate,
+		Tokens:      cfg.TLS.ClientPrincipal == principalCertificate && pairs == nil,
+		KeyPairs:    pairs,
 
 		CheckCertificate:  client,
 		ServerCertificate: cfg.TLS.mutualTLSCertificate(),

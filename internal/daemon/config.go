@@ -99,7 +99,8 @@ type Security struct {
 	PasswordFile string
 	OAuthToken   string
 	// OAuthTokenFile is read at every login, so that another process can renew the token.
-	OAuthTokenFile string
+	OAuthTokenFile  string
+	OAuthExtensions string // name=value,name=value
 
 	TLSCA         string // --kafka-tls-ca, PEM; empty: the system's CAs
 	TLSCert       string // --kafka-tls-cert, PEM

@@ -131,6 +131,13 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	if err != nil {
 		return err
 	}
+	pairs, err := p.cfg.openKeyPairs(p.log.Named("gateway"))
+	if err != nil {
+		return err
+	}
+	if pairs != nil {
+		registry.MustRegister(keyPairsExpiry(p.cfg.TLS.KeyPairs, pairs))
+	}
 	doubter := startDoubter(p)
 	if doubter != nil {
 		p.doubter.Store(&doubter)
@@ -143,6 +150,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 
 		Proxies:   &p.cfg.LoadBalancer.Proxies,
 		Principal: p.cfg.TLS.principal(),
+		KeyPairs:  pairs,
 
 		Rights: gateway.Rights{Mode: p.cfg.GroupAuthorization, Cache: p.cfg.AuthorizationCache},
 		Wire: wire.Config{

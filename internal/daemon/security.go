@@ -19,12 +19,13 @@ func (s *Security) encrypted() bool { return strings.HasSuffix(s.Protocol, "SSL"
 // because earlier releases did not check file modes.
 func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 	out := gateway.Security{
-		Protocol:  s.Protocol,
-		Mechanism: s.Mechanism,
-		Username:  s.Username,
-		Password:  s.Password,
-		Token:     s.OAuthToken,
-		TokenFile: s.OAuthTokenFile,
+		Protocol:   s.Protocol,
+		Mechanism:  s.Mechanism,
+		Username:   s.Username,
+		Password:   s.Password,
+		Token:      s.OAuthToken,
+		TokenFile:  s.OAuthTokenFile,
+		Extensions: s.OAuthExtensions,
 	}
 	if s.PasswordFile != "" {
 		password, err := openSecret(log, "kafka-sasl-password-file", s.PasswordFile, lax)

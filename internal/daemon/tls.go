@@ -25,6 +25,7 @@ type ClientTLS struct {
 
 	ClientPrincipal string // --tls-client-principal: login, or certificate for clients that do not log in
 	MappingRules    string // --tls-principal-mapping-rules, in Kafka's syntax; with certificate
+	KeyPairs        string // --kafka-tls-client-pairs, a directory; empty: certificate uses delegation tokens
 }
 
 // The values of --tls-mode, --tls-min-version and --tls-client-auth.
@@ -163,8 +164,12 @@ func (c *Config) registerExpiries(reg prometheus.Registerer) {
 			continue // reported when its listener is opened
 		}
 		registered[f.cert] = true
-		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "coordinatord_tls_certificate_expiry_timestamp_seconds", Help: "When a certificate expires, in Unix time.", ConstLabels: prometheus.Labels{"file": f.cert},
-		}, func() float64 { return float64(pair.Expires().Unix()) }))
+		reg.MustRegister(expiryGauge(f.cert, func() float64 { return float64(pair.Expires().Unix()) }))
 	}
+}
+
+func expiryGauge(file string, unixSeconds func() float64) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "coordinatord_tls_certificate_expiry_timestamp_seconds", Help: "When a certificate expires, in Unix time.", ConstLabels: prometheus.Labels{"file": file},
+	}, unixSeconds)
 }

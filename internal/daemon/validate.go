@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -206,11 +207,8 @@ func (c *Config) validateKafka() error {
 	if c.KafkaRefresh < minRefresh {
 		return bad(fmt.Sprintf("it must be at least %v: each refresh sends a request to every broker", minRefresh), "kafka-refresh-interval")
 	}
-	if c.Security.Protocol == "SSL" && c.Security.TLSCert != "" {
-		return bad("Kafka identifies SSL clients by their certificate, so every client would have the daemon's principal: use SASL_SSL, with which each client authenticates itself", "kafka-tls-cert", "kafka-security-protocol")
-	}
-	if c.TLS.ClientPrincipal == principalCertificate && (c.Security.Protocol == "PLAINTEXT" || c.Security.Protocol == "SSL") {
-		return bad("the daemon logs clients in at Kafka, and the protocol "+c.Security.Protocol+" has no login: use SASL_PLAINTEXT or SASL_SSL", "tls-client-principal", "kafka-security-protocol")
+	if err := c.validatePrincipals(); err != nil {
+		return err
 	}
 	if c.AuthorizationCache < 0 || c.AuthorizationCache > maxAuthorizationCache {
 		return bad(fmt.Sprintf("it must be between 0 and %v", maxAuthorizationCache), "authorization-cache")
@@ -222,6 +220,12 @@ func (c *Config) validateKafka() error {
 func (s *Security) Validate() error {
 	if err := s.validateTLS(); err != nil {
 		return err
+	}
+	if s.OAuthExtensions != "" && s.Mechanism != "OAUTHBEARER" {
+		return bad("only OAUTHBEARER takes extensions", "kafka-sasl-oauth-extensions", "kafka-sasl-mechanism")
+	}
+	if _, err := kafka.ParseOAuthExtensions(s.OAuthExtensions); err != nil {
+		return bad(err.Error(), "kafka-sasl-oauth-extensions")
 	}
 	switch s.Protocol {
 	case "PLAINTEXT", "SSL":

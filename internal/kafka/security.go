@@ -34,6 +34,8 @@ type Security struct {
 	// can renew it.
 	Token     string
 	TokenFile string
+	// Extensions are sent with each OAUTHBEARER login, and have the form name=value,name=value.
+	Extensions string
 
 	dial *DialFunc // nil: TCP
 }
@@ -119,13 +121,16 @@ func (s Security) scram(context.Context) (scram.Auth, error) {
 }
 
 func (s Security) oauthBearer() (sasl.Mechanism, error) {
+	extensions, err := ParseOAuthExtensions(s.Extensions)
 	switch {
+	case err != nil:
+		return nil, err
 	case s.Username != "" || s.Password != "" || s.PasswordFrom != nil:
 		return nil, errors.New("a user name or password is given, but the SASL mechanism is OAUTHBEARER")
 	case s.Token != "" && s.TokenFile != "":
 		return nil, errors.New("the SASL mechanism OAUTHBEARER takes a token or a token file, not both")
 	case s.Token != "":
-		return oauth.Auth{Token: s.Token}.AsMechanism(), nil
+		return oauth.Auth{Token: s.Token, Extensions: extensions}.AsMechanism(), nil
 	case s.TokenFile != "":
 		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 			raw, err := certs.ReadSecret(s.TokenFile)
@@ -136,7 +141,7 @@ func (s Security) oauthBearer() (sasl.Mechanism, error) {
 			if token == "" {
 				return oauth.Auth{}, fmt.Errorf("the OAUTHBEARER token file %s is empty", s.TokenFile)
 			}
-			return oauth.Auth{Token: token}, nil
+			return oauth.Auth{Token: token, Extensions: extensions}, nil
 		}), nil
 	}
 	return nil, errors.New("the SASL mechanism OAUTHBEARER needs a token or a token file")

@@ -118,6 +118,22 @@ func readPool(path string) (pool *x509.CertPool, unused []error, err error) {
 	return pool, b.unused, nil
 }
 
+// ReadWholePair reads a certificate and its key once. Unlike [NewPair], it refuses a chain with a damaged block, as in a half-written file.
+func ReadWholePair(certPath, keyPath string) (*tls.Certificate, error) {
+	if err := Guarded(keyPath); err != nil {
+		return nil, err
+	}
+	chain, err := readCertificates(certPath)
+	if err != nil {
+		return nil, err
+	}
+	if chain.parseErr != nil {
+		return nil, chain.parseErr
+	}
+	pair, _, err := readPair(certPath, keyPath)
+	return pair, err
+}
+
 // readPair returns the certificate of a key with its chain, and warnings about the other blocks of both files, which may be one.
 func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, err error) {
 	chain, err := readCertificates(certPath)

@@ -30,8 +30,8 @@ const maxName = 4096
 
 var errText = errors.New("the certificate's name has line breaks, control characters or letters in an old encoding")
 
-// nameOf formats a DER subject as Java, and so Kafka, does: by RFC 2253, with the last attribute first.
-func nameOf(subject []byte) (string, error) {
+// Name formats a DER subject as Java, and so Kafka, does: by RFC 2253, with the last attribute first.
+func Name(subject []byte) (string, error) {
 	var sets []attributeSET
 	if rest, err := asn1.Unmarshal(subject, &sets); err != nil || len(rest) > 0 {
 		return "", errors.New("cannot decode the certificate's name")

@@ -90,7 +90,7 @@ func clip(text string) string {
 
 // User returns the name of Kafka's user for a certificate, whose subject is given in DER.
 func (r Rules) User(subject []byte) (string, error) {
-	name, err := nameOf(subject)
+	name, err := Name(subject)
 	if err != nil {
 		return "", err
 	}

@@ -27,14 +27,14 @@ func TestNames(t *testing.T) {
 	} {
 		der, err := hex.DecodeString(subject)
 		require.NoError(t, err)
-		got, err := nameOf(der)
+		got, err := Name(der)
 		require.NoError(t, err, want)
 		require.Equal(t, want, got)
 	}
 	for _, bad := range []string{"", "30", "300f310d300b06035504030c04610a2062", "300f310d300b06035504031e0400610062"} {
 		der, err := hex.DecodeString(bad)
 		require.NoError(t, err)
-		_, err = nameOf(der)
+		_, err = Name(der)
 		require.Error(t, err, bad)
 	}
 }
@@ -149,7 +149,7 @@ func FuzzNames(f *testing.F) {
 		f.Add(der)
 	}
 	f.Fuzz(func(t *testing.T, der []byte) {
-		if name, err := nameOf(der); err == nil && strings.ContainsFunc(name, isControlOrNewline) {
+		if name, err := Name(der); err == nil && strings.ContainsFunc(name, isControlOrNewline) {
 			t.Fatalf("%q has a line break", name)
 		}
 	})
