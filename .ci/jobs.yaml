@@ -68,7 +68,7 @@ jobs:
   - {name: interop-lane-logs,    tier: full, timeout: 15m, command: make interop-lane-logs, tools: *clients, parts: [TestTable]}
   - {name: interop-producers,    tier: full, timeout: 15m, command: make interop-lane-producers, tools: *clients}
   - {name: interop-habits,       tier: full, timeout: 15m, command: make interop-habits, tools: *clients, parts: [TestHabits]}
-  - {name: interop-rollout,      tier: full, timeout: 15m, command: make interop-rollout, tools: *clients, parts: [TestKills, TestRollingDeploys|TestOverSASLSSL, TestPauses|TestMishaps, TestCopies|TestWaysBack, TestGuard, TestOdd|TestBroker|TestHidden]}
+  - {name: interop-rollout,      tier: full, timeout: 15m, command: make interop-rollout, tools: *clients, parts: [TestKills, TestRollingDeploys|TestOverSASLSSL, TestOverMutualTLS, TestPauses|TestMishaps, TestCopies|TestWaysBack, TestGuard, TestOdd|TestBroker|TestHidden]}
   - {name: interop-stuck,        tier: full, timeout: 15m, command: make interop-stuck, tools: *clients}
   - {name: interop-lag,          tier: full, timeout: 15m, command: make interop-lag, tools: *clients}
   - {name: interop-autoscaling,  tier: full, timeout: 15m, command: make interop-autoscaling, tools: *clients}

@@ -81,7 +81,11 @@ func revoke(t *testing.T, k *kafka) {
 	require.NoError(t, err)
 	require.Len(t, resp.(*kmsg.DeleteACLsResponse).Results[0].MatchingACLs, 1)
 	// The controller has answered; the broker learns of it a moment later.
-	reader := as(t, k.Bootstrap(), "reader")
+	addr := k.Bootstrap()
+	if mutualPorts[k.Encrypted()] != nil {
+		addr = k.Encrypted()
+	}
+	reader := as(t, addr, "reader")
 	await(t, "the broker to apply the deletion", func() bool { return beat(t, reader, own) == refused })
 }
 

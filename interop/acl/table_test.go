@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,36 +27,58 @@ type kafka struct {
 // start starts Kafka with the permissions of some users, and a cluster of daemons. With free, a name without a rule is open to all.
 func start(t *testing.T, users []user, free bool, daemons int) (*kafka, *lab.Cluster) {
 	t.Helper()
-	var names []string
+	c := testbed.StartWithACLs(t, kafkaOptions(free), namesOf(users)...)
+	k, b := populate(t, users, testbed.Options{Kafka: c, Daemons: daemons, DaemonUser: gateway})
+	return k, b.Daemons
+}
+
+func namesOf(users []user) (names []string) {
 	for _, u := range users {
 		names = append(names, u.name)
 	}
-	c := testbed.StartWithACLs(t, realkafka.Options{Heap: "512m", Properties: map[string]string{
+	return names
+}
+
+func kafkaOptions(free bool) realkafka.Options {
+	return realkafka.Options{Heap: "512m", Properties: map[string]string{
 		"allow.everyone.if.no.acl.found":           strconv.FormatBool(free),
 		"group.streams.initial.rebalance.delay.ms": "0",
 		"group.streams.assignment.interval.ms":     "0",
-	}}, names...)
+	}}
+}
+
+// populate creates the users' ACLs and the topics at o.Kafka, and starts the daemons.
+func populate(t *testing.T, users []user, o testbed.Options) (*kafka, *testbed.Bed) {
+	t.Helper()
+	c := o.Kafka
 	resp, err := as(t, c.Bootstrap(), super).ask(acls(users))
 	require.NoError(t, err)
 	for _, r := range resp.(*kmsg.CreateACLsResponse).Results {
 		require.Zero(t, r.ErrorCode)
 	}
-	b := testbed.New(t, testbed.Options{Kafka: c, Name: orders, User: super})
+	o.Name, o.User = orders, super
+	b := testbed.New(t, o)
 	b.CreateTopic(payments, testbed.Topic{})
 	listed, err := b.Admin().ListTopics(t.Context(), orders, payments)
 	require.NoError(t, err)
 	require.NoError(t, listed.Error())
-	b = b.WithOtherDaemons(testbed.Options{Daemons: daemons, Replicated: true, DaemonUser: gateway, Args: []string{
+	b = b.WithOtherDaemons(testbed.Options{Daemons: o.Daemons, Replicated: true, DaemonUser: o.DaemonUser, Args: []string{
 		"--authorization-cache", cache.String(), "--transaction-version", "2",
 		"--group.streams.initial.rebalance.delay.ms", "0", "--group.streams.assignment.interval.ms", "0",
 		"--adopt-offsets=false", // the tables play the same groups on Kafka and on the daemons
 	}})
-	return &kafka{c, topics{orders: listed[orders].ID, payments: listed[payments].ID}}, b.Daemons
+	return &kafka{c, topics{orders: listed[orders].ID, payments: listed[payments].ID}}, b
 }
 
 func as(t *testing.T, addr, name string) *client {
 	t.Helper()
-	c, err := login(addr, name, name)
+	c := new(client)
+	var err error
+	if m := mutualPorts[addr]; m != nil {
+		c.Conn, err = load.DialTLS(addr, m.Config(t, name))
+	} else {
+		c, err = login(addr, name, name)
+	}
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c

@@ -12,6 +12,7 @@ const (
 	CAVariable       = "INTEROP_CA" // a PEM file with who signs the brokers' certificates; empty: PLAINTEXT
 	UserVariable     = "INTEROP_USER"
 	PasswordVariable = "INTEROP_PASSWORD"
+	KeyPairVariable  = "INTEROP_KEY_PAIR" // a PEM file with a key and its certificate, for mutual TLS
 )
 
 // Login is what those variables say.
@@ -33,5 +34,13 @@ func login(env func(string) string) (*Login, error) {
 	if !pool.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s: %s has no certificate", CAVariable, file)
 	}
-	return &Login{&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool}, env(UserVariable), env(PasswordVariable)}, nil
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool}
+	if both := env(KeyPairVariable); both != "" {
+		pair, err := tls.LoadX509KeyPair(both, both)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", KeyPairVariable, err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return &Login{config, env(UserVariable), env(PasswordVariable)}, nil
 }

@@ -77,7 +77,9 @@ func (a application) install(t *testing.T) podCommand {
 		if a.library == streams {
 			cmd.Env = append(cmd.Env, "INTEROP_STATE="+d.T.TempDir())
 		}
-		if d.authority != nil {
+		if d.Mutual != nil {
+			cmd.Env = append(cmd.Env, member.CAVariable+"="+d.Mutual.File, member.KeyPairVariable+"="+d.Mutual.Users[podUser].Both, member.UserVariable+"=", member.PasswordVariable+"=")
+		} else if d.authority != nil {
 			cmd.Env = append(cmd.Env, member.CAVariable+"="+d.authority.File, member.UserVariable+"="+podUser, member.PasswordVariable+"="+podUser)
 		}
 		return cmd

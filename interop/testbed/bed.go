@@ -49,7 +49,8 @@ type Bed struct {
 	Daemons *lab.Cluster
 	Direct  *kgo.Client // of Kafka itself; it produces to Topic
 	Topic   string
-	End     int64 // behind the last record that Produce has written
+	End     int64   // behind the last record that Produce has written
+	Mutual  *Mutual // see Options.Mutual
 
 	user      string            // see Options.User
 	authority *testca.Authority // see Options.Authority
@@ -74,6 +75,8 @@ type Options struct {
 	DaemonUser string          // the daemons' user, if it is not User
 	// Authority has signed Kafka's keystore. With it and User, the daemons use SASL_SSL on both sides.
 	Authority *testca.Authority
+	// Mutual makes the daemons, commands and DaemonAdmin use certificates instead of SASL. It needs Authority.
+	Mutual *Mutual
 }
 
 // Topic describes a topic; the zero value is one partition with a replica on each broker.
@@ -92,7 +95,7 @@ func Start(t *testing.T, o Options) *Bed {
 // New creates a topic, and returns a bed without daemons.
 func New(t *testing.T, o Options) *Bed {
 	t.Helper()
-	b := &Bed{T: t, Kafka: o.Kafka, user: o.User, authority: o.Authority}
+	b := &Bed{T: t, Kafka: o.Kafka, user: o.User, authority: o.Authority, Mutual: o.Mutual}
 	if b.Kafka == nil {
 		b.Kafka = SharedKafka(t)
 	}
@@ -141,6 +144,9 @@ func (b *Bed) startDaemons(o Options) {
 		daemons.Kafka = b.Kafka.Encrypted()
 		daemons.Args = append(daemons.Args, "--tls-cert", files.Cert, "--tls-key", files.Key)
 	}
+	if b.Mutual != nil {
+		daemons.Args = append(daemons.Args, b.Mutual.daemonFlags()...)
+	}
 	b.Daemons = lab.StartForTest(t, daemons)
 	for i, rack := range o.Racks {
 		n := b.Daemons.Nodes[i]
@@ -169,6 +175,9 @@ func Login(user string) kgo.Opt {
 func (b *Bed) loginFlags(user string) []string {
 	if user == "" {
 		return nil
+	}
+	if b.Mutual != nil {
+		return b.Mutual.loginFlags(user)
 	}
 	flags := []string{"--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=" + user, "--kafka-sasl-password=" + user}
 	if b.authority != nil {
@@ -202,7 +211,9 @@ func (b *Bed) Admin() *kadm.Client {
 // DaemonAdmin returns a new admin client of the daemons.
 func (b *Bed) DaemonAdmin() *kadm.Client {
 	options := []kgo.Opt{Login(b.user)}
-	if b.authority != nil {
+	if b.Mutual != nil {
+		options = []kgo.Opt{kgo.DialTLSConfig(b.Mutual.Config(b.T, b.user))}
+	} else if b.authority != nil {
 		options = append(options, kgo.DialTLSConfig(b.authority.Client()))
 	}
 	return kadm.NewClient(NewClient(b.T, b.Daemons.Bootstrap(), options...))

@@ -30,6 +30,7 @@ type Broker struct {
 	enter       []string // See Host.Command.
 	inner       string   // The listener between brokers, never authenticated.
 	of          int      // How many brokers the cluster has.
+	plugins     []string
 	libs, dir   string
 	heap, level string
 	measured    bool
@@ -168,7 +169,7 @@ func (b *Broker) launch() error {
 	cmd := exec.Command("java", append(jvm, "-Xmx"+b.heap,
 		"-Djava.awt.headless=true", "-Dkafka.log.level="+b.level,
 		"-Dlog4j2.configurationFile="+b.file("log4j2.properties"), "-Dlog4j.shutdownHookEnabled=false",
-		"-cp", b.libs+"/*", "kafka.Kafka", b.file("server.properties"))...)
+		"-cp", strings.Join(append([]string{b.libs + "/*"}, b.plugins...), ":"), "kafka.Kafka", b.file("server.properties"))...)
 	if len(b.enter) > 0 {
 		cmd = exec.Command(b.enter[0], slices.Concat(b.enter[1:], cmd.Args)...)
 	}

@@ -64,6 +64,10 @@ type Options struct {
 	// Keystore names a PEM file with a key and its certificate. If it is set, each broker has another listener for clients, with TLS
 	// and, as the first one, with or without SASL; see Broker.Encrypted.
 	Keystore string
+	// Truststore names a PEM file with CAs. If it is set, that listener demands a certificate from one of them, and has no SASL.
+	Truststore string
+	// Plugins are further entries of the brokers' class path.
+	Plugins []string
 	// Listeners are further plaintext listeners.
 	Listeners []Listener
 	// Hosts has one entry for each broker, if they are not to run on loopback.
@@ -161,8 +165,8 @@ func (c *Cluster) start(ctx context.Context, libs string, o Options) error {
 	for i := range o.Brokers {
 		b := &Broker{
 			ID: o.FirstID + i*o.IDStep, Addr: port(i, 0), Encrypted: port(i, 3), Controller: port(i, 2), inner: port(i, 1), of: o.Brokers,
-			enter: o.Hosts[i].Command,
-			libs:  libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i*o.IDStep)),
+			enter: o.Hosts[i].Command, plugins: o.Plugins,
+			libs: libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i*o.IDStep)),
 			heap: o.Heap, level: o.LogLevel, measured: o.Measured, log: discardIfNil(o.Log),
 		}
 		if b.heap == "" {
@@ -251,6 +255,12 @@ func (c *Cluster) properties(o Options, b *Broker, voters []string, controller s
 				p["listener.name."+listener+".scram-sha-"+m+".sasl.jaas.config"] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 			}
 		}
+	}
+	if o.Truststore != "" {
+		secure = "SSL"
+		p["listener.name.encrypted.ssl.client.auth"] = "required"
+		p["listener.name.encrypted.ssl.truststore.type"] = "PEM"
+		p["listener.name.encrypted.ssl.truststore.location"] = o.Truststore
 	}
 	if o.Keystore != "" {
 		p["listeners"] += ",ENCRYPTED://" + b.Encrypted

@@ -61,6 +61,11 @@ final class Lines {
     c.put("security.protocol", "SSL");
     c.put("ssl.truststore.type", "PEM");
     c.put("ssl.truststore.location", ca);
+    String pair = System.getenv("INTEROP_KEY_PAIR");
+    if (pair != null) {
+      c.put("ssl.keystore.type", "PEM");
+      c.put("ssl.keystore.location", pair);
+    }
     if (System.getenv("INTEROP_USER").isEmpty()) {
       return;
     }

@@ -30,6 +30,8 @@ def main():
         config.update({"session.timeout.ms": member.session_ms(a), "heartbeat.interval.ms": member.HEARTBEAT_MS})
     if login := member.login():
         config.update({"security.protocol": "SSL", "ssl.ca.location": login.ca})
+    if pair := os.environ.get("INTEROP_KEY_PAIR"):
+        config.update({"ssl.certificate.location": pair, "ssl.key.location": pair})
     if login and login.user:
         config.update({"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN",
                        "sasl.username": login.user, "sasl.password": login.password})
