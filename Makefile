@@ -186,6 +186,10 @@ interop-franz: ## part: franz-go's own transactional tests on a real Apache Kafk
 interop-share: ## part: share groups and their tools through three daemons beside three real brokers; one of each is killed
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m ./share
 
+.PHONY: interop-tenants
+interop-tenants: ## part: a client that leaks connections, beside a broker with a limit for each address (part of a full make interop)
+	cd interop && $(GO) test -vet=off -count=1 -v ./tenants
+
 .PHONY: interop-one-port
 interop-one-port: ## part: three clients on lanes through one TLS port, behind HAProxy with the PROXY protocol, with broker ids 4 and 100 (part of a full make interop)
 	cd interop && deploy/with-tools haproxy $(GO) test -vet=off -count=1 -v -timeout 30m ./oneport

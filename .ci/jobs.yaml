@@ -81,6 +81,7 @@ jobs:
   - {name: interop-share,        tier: full, timeout: 15m, command: make interop-share, tools: *kafka}
   - {name: interop-guard-member, tier: full, timeout: 15m, command: make interop-guard-member, tools: *kafka}
   - {name: interop-one-port,     tier: full, timeout: 15m, command: make interop-one-port, tools: *clients}
+  - {name: interop-tenants,      tier: full, timeout: 10m, command: make interop-tenants, tools: *clients}
   - {name: interop-migration,    tier: full, timeout: 15m, command: make interop-migration, tools: *kafka}
   - {name: interop-go,           tier: full, timeout: 15m, command: make interop-go, tools: *kafka}
   - {name: interop-twin,         tier: full, timeout: 15m, command: make interop-twin, tools: *kafka}
