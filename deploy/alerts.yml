@@ -3,14 +3,14 @@ groups:
   - name: coordinatord
     rules:
       - alert: CoordinatordNoLeader
-        expr: (sum by (job) (coordinatord_leading) or sum by (job) (up{job="coordinatord"})) == 0
+        expr: (sum by (job) (coordinatord_leading) or sum by (job) (up{job=~"coordinatord(/.+)?"})) == 0
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: No daemon of {{ $labels.job }} coordinates. No group can commit or rebalance.
 
       - alert: CoordinatordDown
-        expr: up{job="coordinatord"} == 0
+        expr: up{job=~"coordinatord(/.+)?"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -57,6 +57,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A Kafka quota throttles the reads of {{ $labels.instance }}, which slows the consumers of all views. Its log names the user."
+
+      - alert: CoordinatordConnectionsRefused
+        expr: increase(coordinatord_connections_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients beyond --{{ $labels.limit }}. Its log names the address with the most connections."
 
       - alert: CoordinatordIsolated
         expr: coordinatord_isolated == 1 and on (job) max by (job) (coordinatord_leading) == 1

@@ -19,3 +19,5 @@ spec:
         url: http://coordinatord.coordinatord.svc:9191/v1/groups/billing/lag?topic=orders&per_consumer=1000
         valueLocation: wanted_consumers # one for each 1000 unprocessed records, as far as more consumers help
         targetValue: "1"
+        authMode: bearer
+      authenticationRef: {name: coordinatord-lag}

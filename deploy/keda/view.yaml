@@ -19,3 +19,5 @@ spec:
         url: http://coordinatord.coordinatord.svc:9191/v1/groups/shipping/lag?topic=orders.x8
         valueLocation: lag_records
         targetValue: "1000" # unprocessed records for each replica
+        authMode: bearer
+      authenticationRef: {name: coordinatord-lag}

@@ -35,6 +35,7 @@ var documents = map[string]string{
 	"examples/grafana-dashboard.json": "deploy/grafana-dashboard.json",
 	"examples/keda-lanes.yaml":        "deploy/keda/lanes.yaml",
 	"examples/keda-view.yaml":         "deploy/keda/view.yaml",
+	"examples/keda-auth.yaml":         "deploy/keda/authentication.yaml",
 	"examples/prometheus.yml":         "deploy/prometheus.yml",
 }
 

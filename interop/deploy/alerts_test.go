@@ -26,6 +26,7 @@ var sick = map[string]string{
 	"CoordinatordNotPromoted":          `coordinatord_raft_unpromoted{job="coordinatord",instance="a",shard="0"} 1x400`,
 	"CoordinatordKafkaAway":            `coordinatord_kafka_reachable{job="coordinatord",instance="a"} 0x400`,
 	"CoordinatordThrottled":            `coordinatord_kafka_throttled_seconds_total{job="coordinatord",instance="a"} 0+2x400`,
+	"CoordinatordConnectionsRefused":   `coordinatord_connections_refused_total{job="coordinatord",instance="a",limit="max.connections"} 0+1x400`,
 	"CoordinatordCutOffFromBroker":     `coordinatord_kafka_brokers_cut_off{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordSpuriousElections":    `coordinatord_raft_spurious_elections_total{job="coordinatord",instance="a",shard="0"} 0x200 1x200`,
 	"CoordinatordGroupLagging":         `coordinatord_group_lag_seconds{job="coordinatord",instance="a",group="g",topic="t"} 0+5x400`,

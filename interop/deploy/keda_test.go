@@ -88,7 +88,13 @@ func triggerProblems(t *testing.T, dir, text string) (problems []string) {
 		}
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(text), &object))
+	// That schema leaves out the parameters of authentication, which the scalers share.
+	modes := regexp.MustCompile(`;authMode,.* enum=([\w;]+)`).FindStringSubmatch(shell.Read(t, dir, "pkg/scalers/authentication/authentication_types.go"))
+	require.NotNil(t, modes)
 	for _, trigger := range object.Spec.Triggers {
+		if slices.Contains(strings.Split(modes[1], ";"), trigger.Metadata["authMode"]) {
+			delete(trigger.Metadata, "authMode")
+		}
 		for _, scaler := range known.Scalers {
 			if scaler.Type != trigger.Type {
 				continue
@@ -124,14 +130,14 @@ func TestKEDA(t *testing.T) {
 	}
 	files, err := filepath.Glob(filepath.Join(root, "deploy/keda/*.yaml"))
 	require.NoError(t, err)
-	require.Len(t, files, 2)
+	require.Len(t, files, 3)
 	for _, file := range files {
 		_, text, _ := strings.Cut(shell.Read(t, file), "\n") // below its comment
 		require.True(t, slices.Contains(examples, text), "docs/guides/lag.md differs from %s", file)
 	}
 	for right, wrong := range map[string]string{
 		"v1alpha1": "v1", "maxReplicaCount": "maxReplicas", "stabilizationWindowSeconds": "window", `"1"`: "1",
-		"valueLocation": "location", "metrics-api": "metrics",
+		"valueLocation": "location", "metrics-api": "metrics", "bearer": "token", "authenticationRef": "authRef",
 	} {
 		require.NotEmpty(t, problems(strings.Replace(examples[0], right, wrong, 1)), wrong)
 	}

@@ -18,6 +18,7 @@ replicas: 3
 dataDaemons: {}
 
 # A label of the pods whose value is a daemon's rack, such as topology.kubernetes.io/zone where Kubernetes copies that from the node.
+# Its values must be those of the brokers' broker.rack, which may be zone ids instead. Otherwise the daemons log a warning.
 rackLabel: ""
 
 # Number of broker ports, from 9193. A broker gets the port 9193 + (its id modulo this number).
@@ -30,6 +31,9 @@ clients:
   advertiseTemplate: ""
   # Networks of load balancers that send the PROXY protocol. No client may connect from them directly.
   proxyProtocolFrom: []
+  # For a Kafka with only mutual TLS: Secrets with the clients' key pairs, each as NAME.crt and NAME.key, such as those of Strimzi's users.
+  # They become the directory of the setting kafka-tls-client-pairs. A change of this list restarts the daemons; one within a Secret does not.
+  keyPairSecrets: []
 
 # The port between the daemons needs one of these.
 peer:
@@ -41,6 +45,8 @@ peer:
 http:
   # Secret with the key "token".
   tokenSecret: ""
+  # Another such Secret, whose token opens only the lag of groups, for autoscalers. It needs tokenSecret.
+  lagTokenSecret: ""
   # Secret with tls.crt and tls.key.
   tlsSecret: ""
 
@@ -56,7 +62,8 @@ service:
   # {pod} and {node} in a value become the daemon's pod name and node id.
   annotations: {}
   # These two apply to the type LoadBalancer. Cluster can replace the clients' addresses, by which lanes recognise members.
-  externalTrafficPolicy: Local
+  # Empty: Local, or Cluster with clients.proxyProtocolFrom, which must then list the nodes too.
+  externalTrafficPolicy: ""
   loadBalancerSourceRanges: []
 
 # For the Prometheus Operator. It uses the token and the ca.crt of the Secrets under `http`.
@@ -64,6 +71,8 @@ serviceMonitor:
   enabled: false
   labels: {}
   interval: 15s
+  # The label job. Empty: coordinatord/NAMESPACE/RELEASE. The alerts match coordinatord and coordinatord/ANYTHING.
+  job: ""
   # A name in the certificate of http.tlsSecret. Empty: that of the bootstrap Service.
   serverName: ""
 
@@ -85,12 +94,18 @@ storage:
 # Allow twice the setting view-cache-bytes (256 MiB) for the cache alone.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
+# Adds a memory limit to resources that request memory and have none: twice the request, and at least 1Gi plus four times the settings
+# view-cache-bytes and client-buffer-bytes. It does not apply if extraEnv has one of these or GOMEMLIMIT.
+autoMemoryLimit: true
 
 # Keep this above the setting stop-timeout.
 terminationGracePeriodSeconds: 30
 
 podAnnotations: {}
 podLabels: {}
+# Empty: runAsUser, runAsGroup and fsGroup are 65532. Any other value replaces all three; the daemon needs an fsGroup to read its Secrets.
+# On OpenShift, which assigns them, use {runAsNonRoot: true}.
+podSecurityContext: {}
 # An existing account. Its API token is not mounted.
 serviceAccountName: ""
 priorityClassName: ""

@@ -42,6 +42,7 @@ func TestValues(t *testing.T) {
 		"settings.listen=:9092": "settings.listen",
 		"settings.node-id=1":    "settings.node-id",
 		"settings.role=data":    "settings.role",
+		"http.lagTokenSecret=a": "needs another Secret",
 
 		"clients.advertiseTemplate=kafka.example.com:443":     "advertiseTemplate",
 		"clients.advertiseTemplate=b{broker}.example.com:443": "needs clients.tlsSecret",
@@ -66,6 +67,7 @@ func TestInstall(t *testing.T) {
 	for name, data := range map[string]object{
 		"certificate": {"tls.crt": shell.Read(t, cert.Cert), "tls.key": shell.Read(t, cert.Key), "ca.crt": shell.Read(t, ca.File)},
 		"token":       {"token": token},
+		"lag-token":   {"token": "lag-" + token},
 	} {
 		require.NoError(t, k.call(resources+"secrets", object{"metadata": object{"name": name}, "stringData": data}, nil))
 	}
@@ -76,6 +78,8 @@ func TestInstall(t *testing.T) {
 			k.checkOptionalValues(t, p)
 		}
 	})
+
+	t.Run("upgrade", k.checkUpgrade)
 
 	pods := k.install(t, "coordinatord", "testdata/secure.yaml", 3+1)
 	for _, p := range pods {
@@ -88,9 +92,20 @@ func TestInstall(t *testing.T) {
 		k.checkService(t, p.Metadata.Name, p, 1, 9192, 9193, 9194, 9195)
 	}
 	bootstraps, targets := k.run(t, pods)
-	t.Run("dashboard", func(t *testing.T) {
-		prometheus, api := startPrometheus(t, ca, token, targets)
-		checkQueries(t, prometheus, api, consume(t, bootstraps))
+	running, down := jobOf(t, "coordinatord"), jobOf(t, "old")
+	prometheus, api := startPrometheus(t, ca, token, []object{
+		{"labels": object{"job": running}, "targets": targets},
+		{"labels": object{"job": down}, "targets": []string{shell.Loopback(shell.Ports(t, 1))}},
+	})
+	t.Run("dashboard", func(t *testing.T) { checkQueries(t, prometheus, api, running, consume(t, bootstraps)) })
+	t.Run("two releases in one Prometheus", func(t *testing.T) { checkAlertsOfReleases(t, prometheus, api, running, down) })
+	t.Run("the token for lag", func(t *testing.T) {
+		consume(t, bootstraps)()
+		for _, target := range targets {
+			autoscaler := endpoint{"https://" + target, "lag-" + token, ca}
+			prometheus.Await(t, func() error { return autoscaler.call("/v1/groups/billing/lag", nil, nil) })
+			require.ErrorContains(t, autoscaler.call("/v1/groups/billing", nil, nil), "401")
+		}
 	})
 }
 

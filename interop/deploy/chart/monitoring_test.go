@@ -62,22 +62,26 @@ func TestDashboardSchema(t *testing.T) {
 	}
 }
 
-func startPrometheus(t *testing.T, ca *testca.Authority, token string, targets []string) (shell.Server, endpoint) {
+func startPrometheus(t *testing.T, ca *testca.Authority, token string, staticConfigs []object) (shell.Server, endpoint) {
+	targets, err := json.Marshal(staticConfigs)
+	require.NoError(t, err)
 	sh, address := shell.Shell{Dir: t.TempDir()}, shell.Loopback(shell.Ports(t, 1))
 	config := shell.Write(t, sh.Dir, "prometheus.yml", fmt.Sprintf(`
+global: {evaluation_interval: 1s}
+rule_files: [%q]
 scrape_configs:
   - job_name: coordinatord
     scrape_interval: 1s
     scheme: https
     authorization: {credentials: %q}
     tls_config: {ca_file: %q}
-    static_configs: [{targets: ["%s"]}]
-`, token, ca.File, strings.Join(targets, `", "`)))
+    static_configs: %s
+`, rulesFile(t), token, ca.File, targets))
 	return sh.Start(t, "prometheus", "--config.file", config, "--storage.tsdb.path", sh.Dir, "--web.listen-address", address), endpoint{url: "http://" + address, ca: ca}
 }
 
 // checkQueries requires a number from every query of the dashboard, with the labels that its legend uses. traffic keeps the counters moving.
-func checkQueries(t *testing.T, server shell.Server, api endpoint, traffic func()) {
+func checkQueries(t *testing.T, server shell.Server, api endpoint, job string, traffic func()) {
 	var d struct {
 		Panels []struct {
 			Targets []struct{ Expr, LegendFormat string }
@@ -100,7 +104,7 @@ func checkQueries(t *testing.T, server shell.Server, api endpoint, traffic func(
 	for expr, legend := range legends {
 		server.Await(t, func() error {
 			traffic()
-			return checkQuery(api, strings.NewReplacer("$job", "coordinatord", "$__rate_interval", "1m").Replace(expr), legend)
+			return checkQuery(api, strings.NewReplacer("$job", job, "$__rate_interval", "1m").Replace(expr), legend)
 		})
 	}
 }

@@ -26,14 +26,16 @@ func (k controlPlane) checkOptionalValues(t *testing.T, p pod) {
 	k.requireFields(t, "pods/"+name,
 		`"team":"payments"`, `"serviceAccountName":"streaming"`, `"priorityClassName":"system-cluster-critical"`, `"value":"900MiB"`,
 		`"mountPath":"/run/token"`, `"name":"first-token"`, `"name":"renew-token"`, `"mountPath":"/etc/coordinatord/secrets/certificate"`,
+		`"mountPath":"/etc/coordinatord/client-pairs/team.b"`, `"optional":true,"secretName":"alice"`,
 		`"app.kubernetes.io/name":"`+labels["app.kubernetes.io/name"]+`"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone"`)
 	k.requireFields(t, "services/"+name,
-		`"externalTrafficPolicy":"Local"`, `"loadBalancerSourceRanges":["192.0.2.0/24"]`, `"port":443,"protocol":"TCP","targetPort":9192}]`,
+		`"externalTrafficPolicy":"Cluster"`, `"loadBalancerSourceRanges":["192.0.2.0/24"]`, `"port":443,"protocol":"TCP","targetPort":9192}]`,
 		name+".example.com,*.n"+labels["apps.kubernetes.io/pod-index"]+".example.com")
 	for _, volume := range p.Spec.Volumes {
 		if volume.ConfigMap.Name != "" {
 			k.requireFields(t, "configmaps/"+volume.ConfigMap.Name,
-				"advertise-template: b{broker}.n{node}.example.com:443", "advertise-port-offset: -8749", "proxy-protocol-from:", `\ntls-cert:`)
+				"advertise-template: b{broker}.n{node}.example.com:443", "advertise-port-offset: -8749", "proxy-protocol-from:", `\ntls-cert:`,
+				`kafka-tls-client-pairs: /etc/coordinatord/client-pairs\n`)
 		}
 	}
 }

@@ -57,8 +57,17 @@ advertise-port-offset: {{ sub (int .) 9192 }}
 {{- with (.Values.clients).proxyProtocolFrom }}
 proxy-protocol-from: {{ toJson . }}
 {{- end }}
+{{- if (.Values.clients).keyPairSecrets }}
+kafka-tls-client-pairs: /etc/coordinatord/client-pairs
+{{- end }}
 {{- with .Values.http.tokenSecret }}
 http-token-file: /etc/coordinatord/secrets/{{ . }}/token
+{{- end }}
+{{- with .Values.http.lagTokenSecret }}
+  {{- if or (eq . ($.Values.http.tokenSecret | default "")) (not (or $.Values.http.tokenSecret (hasKey $.Values.settings "http-token-file"))) }}
+    {{- fail "http.lagTokenSecret needs another Secret as http.tokenSecret, which closes the other paths" }}
+  {{- end }}
+http-lag-token-file: /etc/coordinatord/secrets/{{ . }}/token
 {{- end }}
 {{- with .Values.http.tlsSecret }}
 http-tls-cert: /etc/coordinatord/secrets/{{ . }}/tls.crt
@@ -83,6 +92,22 @@ matchLabels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
 matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [coordinatord, coordinatord-data]}]
 {{- end }}
 
+{{/*
+The default of service.externalTrafficPolicy. With Local, health checks go to kube-proxy, which refuses a PROXY header. A release that
+already runs with such headers keeps its policy: with Cluster, connections come from the nodes, which its list may lack.
+*/}}
+{{- define "coordinatord.trafficPolicy" -}}
+{{- $policy := "Local" }}
+{{- if (.Values.clients).proxyProtocolFrom }}
+  {{- $name := include "coordinatord.name" . }}
+  {{- $policy = "Cluster" }}
+  {{- if lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "coordinatord.yaml" "" | contains "proxy-protocol-from:" }}
+    {{- $policy = lookup "v1" "Service" .Release.Namespace (print $name "-1") | dig "spec" "externalTrafficPolicy" $policy }}
+  {{- end }}
+{{- end }}
+{{- $policy }}
+{{- end }}
+
 {{/* The Service of one daemon. Its argument has the chart's context as "root", and pod and labels. */}}
 {{- define "coordinatord.podService" -}}
 ---
@@ -96,7 +121,7 @@ metadata:
 spec:
   type: {{ .root.Values.service.type }}
   {{- if eq .root.Values.service.type "LoadBalancer" }}
-  externalTrafficPolicy: {{ .root.Values.service.externalTrafficPolicy | default "Local" }}
+  externalTrafficPolicy: {{ .root.Values.service.externalTrafficPolicy | default (include "coordinatord.trafficPolicy" .root) }}
   {{- with .root.Values.service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

@@ -6,7 +6,7 @@ peers (the headless Service), configMap, checksum (of the settings), replicas, f
 {{- $set := . }}
 {{- with .root }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.http.tlsSecret) }}
-{{- $secrets := concat (list .Values.peer.tlsSecret .Values.http.tokenSecret .Values.http.tlsSecret (.Values.clients).tlsSecret) .Values.secrets | compact | uniq }}
+{{- $secrets := concat (list .Values.peer.tlsSecret .Values.http.tokenSecret .Values.http.tlsSecret (.Values.clients).tlsSecret .Values.http.lagTokenSecret) .Values.secrets | compact | uniq }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -54,13 +54,11 @@ spec:
                 labelSelector:
                   matchLabels: {{- $set.labels | nindent 20 }}
         {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- $security := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+      {{- range $key, $value := .Values.podSecurityContext | default (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) }}
+        {{- $_ := set $security $key $value }}
+      {{- end }}
+      securityContext: {{ toJson $security }}
       containers:
         - name: coordinatord
           image: {{ .Values.image | quote }}
@@ -108,7 +106,7 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
-          resources: {{ $set.resources | default .Values.resources | toJson }}
+          resources: {{ include "coordinatord.resources" (dict "root" . "resources" ($set.resources | default .Values.resources)) }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -119,6 +117,9 @@ spec:
             {{- range $i, $secret := $secrets }}
             - {name: secret-{{ $i }}, mountPath: /etc/coordinatord/secrets/{{ $secret }}, readOnly: true}
             {{- end }}
+            {{- range $i, $secret := (.Values.clients).keyPairSecrets }}
+            - {name: client-pair-{{ $i }}, mountPath: /etc/coordinatord/client-pairs/{{ $secret }}, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
@@ -127,6 +128,11 @@ spec:
         {{- range $i, $secret := $secrets }}
         - name: secret-{{ $i }}
           secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
+        {{- end }}
+        {{- /* Optional, so that the deletion of one user keeps no daemon from starting. */}}
+        {{- range $i, $secret := (.Values.clients).keyPairSecrets }}
+        - name: client-pair-{{ $i }}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 0440, optional: true}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:

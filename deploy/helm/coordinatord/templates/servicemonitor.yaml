@@ -15,8 +15,8 @@ spec:
       relabelings:
         # The headless Services have each daemon once.
         - {action: keep, sourceLabels: [__meta_kubernetes_service_name], regex: "{{ $name }}-peers|{{ include "coordinatord.dataName" . }}-peers"}
-        # The job that the alerts expect.
-        - {action: replace, targetLabel: job, replacement: coordinatord}
+        # The alerts take each job for one cluster of daemons.
+        - {action: replace, targetLabel: job, replacement: {{ .Values.serviceMonitor.job | default (printf "coordinatord/%s/%s" .Release.Namespace .Release.Name) | quote }}}
       {{- with .Values.http.tokenSecret }}
       authorization:
         credentials: {name: {{ quote . }}, key: token}

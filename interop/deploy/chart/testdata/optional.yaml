@@ -6,8 +6,9 @@ service:
   type: LoadBalancer
   annotations: {example.com/hostname: "{pod}.example.com,*.n{node}.example.com"}
   loadBalancerSourceRanges: [192.0.2.0/24]
-clients: {tlsSecret: certificate, advertiseTemplate: "b{broker}.n{node}.example.com:443", proxyProtocolFrom: [192.0.2.0/24, "2001:db8::1"]}
+clients: {keyPairSecrets: [alice, team.b], tlsSecret: certificate, advertiseTemplate: "b{broker}.n{node}.example.com:443", proxyProtocolFrom: [192.0.2.0/24, "2001:db8::1"]}
 podLabels: {team: payments, app.kubernetes.io/name: ignored}
+podSecurityContext: {runAsNonRoot: true}
 serviceAccountName: streaming
 priorityClassName: system-cluster-critical
 extraEnv: [{name: GOMEMLIMIT, value: 900MiB}]
