@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/memory"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -74,6 +75,8 @@ type fetchClient struct{ *upstream }
 func (u fetchClient) Sender(clientID string) lane.Client { return u.sender(clientID) }
 
 func (u fetchClient) UntilClosed() (context.Context, context.CancelFunc) { return u.untilClosed() }
+
+func (u fetchClient) Lease() *memory.Lease { return u.lease.current }
 
 func (u fetchClient) WarnSelfAssigned(topic, clientID string) {
 	u.warnCollision(collidingReader, topic, clientID)

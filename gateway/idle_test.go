@@ -70,7 +70,7 @@ func useOnce(addr string, requests []byte) net.Conn {
 	return nc
 }
 
-func memory() (inUse uint64) {
+func memoryInUse() (inUse uint64) {
 	runtime.GC()
 	runtime.GC() // the second one empties the pools
 	var m runtime.MemStats
@@ -85,10 +85,10 @@ func TestIdleConnectionsAreCheap(t *testing.T) {
 	broker := newFakeBroker(t, nil)
 	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), nil)
 	waitForVersions(t, s)
-	before, dialled := memory(), broker.accepted()
+	before, dialled := memoryInUse(), broker.accepted()
 	cmd, stdin, line := startChild(t, fmt.Sprintf("%s=%s %d", idleClients, s.port(0), count))
 	require.Equal(t, "open\n", line)
-	each := (memory() - before) / count
+	each := (memoryInUse() - before) / count
 	t.Logf("%d bytes for each of %d idle connections", each, count)
 	require.Less(t, each, uint64(limit))
 	require.LessOrEqual(t, broker.accepted(), dialled+1, "idle connections have dialled the broker")

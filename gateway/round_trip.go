@@ -70,8 +70,7 @@ func (u *upstream) readInline(s wire.Slot) ([]byte, error) {
 	if size > u.srv.cfg.MaxEditedBytes {
 		return nil, fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(s.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
-	u.rd.Discard(sizeLen)
-	frame, err := u.rd.ReadFull(nil, int(size))
+	frame, err := readFrame(u.srv.ctx, u.rd, int(size), u.lease.current)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the broker's response: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/memory"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -88,7 +89,15 @@ func (u *upstream) edit(s wire.Slot, size int, w *wire.Writer) error {
 		return fmt.Errorf("the broker's %s response of %d bytes exceeds the limit of %d for responses that are rewritten",
 			kmsg.NameForKey(s.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
-	frame, err := u.readWhole(s, size)
+	var lease *memory.Lease
+	if size > memory.Small {
+		if err := w.Flush(); err != nil { // earlier responses do not wait for the budget
+			return err
+		}
+		lease = u.srv.wire.Budget.Lease()
+		defer lease.Release()
+	}
+	frame, err := u.readWhole(s, size, lease)
 	if err != nil {
 		return fmt.Errorf("cannot read the broker's response: %w", err)
 	}
@@ -106,12 +115,17 @@ func (u *upstream) edit(s wire.Slot, size int, w *wire.Writer) error {
 	if err != nil {
 		return err
 	}
-	return w.WriteResponse(s, body) // a copy
+	if lease == nil {
+		return w.WriteResponse(s, body) // a copy
+	}
+	out := lease.Send([][]byte{body}, nil)
+	defer out.Close()
+	return w.WriteLeased(s, out)
 }
 
 // readWhole consumes a response and returns it without its length prefix. Produce responses are frequent and small, so they are not
 // copied and are valid only until the next read.
-func (u *upstream) readWhole(s wire.Slot, size int) ([]byte, error) {
+func (u *upstream) readWhole(s wire.Slot, size int, lease *memory.Lease) ([]byte, error) {
 	if s.Key == keyProduce && size <= maxInPlace {
 		b, err := u.rd.Peek(4 + size)
 		if err != nil {
@@ -120,8 +134,7 @@ func (u *upstream) readWhole(s wire.Slot, size int) ([]byte, error) {
 		u.rd.Discard(4 + size)
 		return b[4 : 4+size], nil
 	}
-	u.rd.Discard(4)
-	return u.rd.ReadFull(nil, size)
+	return readFrame(u.srv.ctx, u.rd, size, lease)
 }
 
 const maxInPlace = 32 << 10

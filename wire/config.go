@@ -5,6 +5,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/coordinatord/coordinatord/internal/memory"
 )
 
 // Config holds the bounds of connections; [Config.Defaults] fills those that are zero.
@@ -21,6 +23,8 @@ type Config struct {
 	// MaxUnfinishedBytes bounds, over all connections, the bytes received so far of requests that are larger than 64 KiB, are held in
 	// memory and are not yet dispatched. 128 MiB.
 	MaxUnfinishedBytes int64
+	// Budget is the memory for the large messages of all connections. The bytes under MaxUnfinishedBytes count against it. 64 MiB.
+	Budget *memory.Budget
 	// MaxInFlight is the number of requests of one connection that may await their responses; more wait in the socket. 256.
 	MaxInFlight int
 	// IdleTimeout closes a connection on which nothing happens: connections.max.idle.ms, 10 minutes.
@@ -88,6 +92,9 @@ func (c Config) Defaults() Config {
 	}
 	if c.Log == nil {
 		c.Log = zap.NewNop()
+	}
+	if c.Budget == nil {
+		c.Budget = memory.NewBudget(memory.Config{Log: c.Log})
 	}
 	return c
 }

@@ -15,6 +15,7 @@ func (c *Conn) acquireUnfinished(h Header, n int) error {
 	err := c.acquireBudget(c.cfg.unfinished, h, int64(n))
 	if err == nil {
 		c.unfinished += int64(n)
+		c.cfg.Budget.Charge(int64(n))
 	}
 	return err
 }
@@ -22,6 +23,7 @@ func (c *Conn) acquireUnfinished(h Header, n int) error {
 func (c *Conn) releaseUnfinished() {
 	if c.unfinished > 0 {
 		c.cfg.unfinished.Release(c.unfinished)
+		c.cfg.Budget.Charge(-c.unfinished)
 		c.unfinished = 0
 	}
 }

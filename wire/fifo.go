@@ -1,21 +1,27 @@
 package wire
 
-// entry is one slot of a connection's response queue. The response comes from req, body or parts, whichever is set, or else from the
-// broker.
+import "github.com/coordinatord/coordinatord/internal/memory"
+
+// entry is one slot of a connection's response queue. The response comes from req, body, parts or leased, whichever is set, or else
+// from the broker.
 type entry struct {
 	Slot
-	req   *Request
-	body  []byte
-	parts *Parts
-	held  int32 // bytes that stay in memory until the response is written
-	large bool  // held counts against MaxLargeBytes
+	req    *Request
+	body   []byte
+	parts  *Parts
+	leased *memory.Outgoing
+	held   int32 // bytes that stay in memory until the response is written
+	large  bool  // held counts against MaxLargeBytes
 }
 
 // local reports whether Local answers the entry's request. Other entries with a req have their response from the start.
 func (e *entry) local() bool { return e.req != nil && e.req.Msg != nil }
 
-// done releases the memory of a response in parts.
+// done releases the memory of an encoded response.
 func (e *entry) done() {
+	if e.leased != nil {
+		e.leased.Close()
+	}
 	if e.parts != nil && e.parts.Done != nil {
 		e.parts.Done()
 	}

@@ -303,7 +303,10 @@ func (c *Conn) respond(h Header, v Verdict) error {
 	if v.Parts != nil {
 		e.parts, e.held = v.Parts, int32(min(v.Parts.size(), int(c.cfg.MaxHeldBytes)))
 	}
-	if e.req == nil && e.body == nil && e.parts == nil {
+	if v.Leased != nil {
+		e.leased, e.held = v.Leased, int32(min(v.Leased.Len(), int(c.cfg.MaxHeldBytes)))
+	}
+	if e.req == nil && e.body == nil && e.parts == nil && e.leased == nil {
 		return nil
 	}
 	if err := c.enqueue(e); err != nil {

@@ -23,6 +23,8 @@ func (c *Conn) writeResponses() error {
 			err = c.encode(e.Slot, e.req.slot.resp)
 		case e.parts != nil:
 			err = c.writeParts(e)
+		case e.leased != nil:
+			err = c.wr.WriteLeased(e.Slot, e.leased)
 		case e.body != nil:
 			err = c.wr.Append(func(dst []byte) []byte { return appendFrame(dst, e.Slot, e.body) })
 		default:
@@ -89,17 +91,21 @@ func (c *Conn) dequeue(e *entry) {
 }
 
 func (c *Conn) writeParts(e *entry) error {
-	err := c.wr.Append(func(dst []byte) []byte {
-		start := len(dst)
-		dst = append(dst, 0, 0, 0, 0)
-		dst = appendResponseHeader(dst, e.Key, e.Version, e.Corr)
-		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-sizeLen+e.parts.size()))
-		return dst
-	})
-	if err != nil {
+	if err := c.wr.writeHeader(e.Slot, e.parts.size()); err != nil {
 		return err
 	}
 	return c.wr.WriteAll(e.parts.Pieces)
+}
+
+// writeHeader begins a response whose body has size bytes.
+func (w *Writer) writeHeader(s Slot, size int) error {
+	return w.Append(func(dst []byte) []byte {
+		start := len(dst)
+		dst = append(dst, 0, 0, 0, 0)
+		dst = appendResponseHeader(dst, s.Key, s.Version, s.Corr)
+		binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-sizeLen+size))
+		return dst
+	})
 }
 
 func (c *Conn) flush() error {

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/memory"
 )
 
 // Route says how a request is handled.
@@ -35,14 +37,17 @@ type Slot struct {
 	Note         any   // Verdict.Note of an inspected request
 }
 
-// Verdict is the decision on an inspected request: at most one of Resp, Body, Parts and Pass is set. If none is, the request gets no
-// response.
+// Verdict is the decision on an inspected request: at most one of Resp, Body, Parts, Leased and Pass is set. If none is, the request gets
+// no response.
 type Verdict struct {
 	Resp  kmsg.Response // the response
 	Body  []byte        // the encoded response, without its header; must not be modified
 	Parts *Parts        // the encoded response, in pieces
 	Pass  bool          // forward the request to the broker
 	Note  any           // stored in the Slot of a forwarded request
+
+	// Leased is the encoded response, held under [Config.Budget]. The connection closes it.
+	Leased *memory.Outgoing
 
 	// After delays Resp, as a broker does with a fetch that finds no records.
 	After time.Duration

@@ -1,6 +1,13 @@
 package main
 
-import "os"
+import (
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/memory"
+)
 
 // heapFloorBytes is the size of a ballast that the garbage collector counts as live memory.
 const heapFloorBytes = 32 << 20
@@ -18,4 +25,12 @@ func keepHeap() {
 		}
 	}
 	heapFloor = make([]byte, heapFloorBytes)
+}
+
+// fitContainer adapts the defaults to a container's memory limit in bytes; 0: none.
+func fitContainer(cfg *daemon.Config, flags *pflag.FlagSet, limit int64) {
+	cfg.MemoryLimit = limit
+	if limit > 0 && !flags.Changed("view-cache-bytes") {
+		cfg.ViewCacheBytes = min(cfg.ViewCacheBytes, memory.CacheWithin(limit))
+	}
 }

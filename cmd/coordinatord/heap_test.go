@@ -5,6 +5,7 @@ import (
 	"runtime/metrics"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,4 +29,17 @@ func TestKeepHeap(t *testing.T) {
 	require.GreaterOrEqual(t, goal(), before+heapFloorBytes)
 	require.GreaterOrEqual(t, goal(), uint64(2*heapFloorBytes))
 	runtime.KeepAlive(heapFloor)
+}
+
+func TestOnlyTheDefaultCacheShrinksToItsContainer(t *testing.T) {
+	for limit, want := range map[int64]int64{0: 256, 32: 16, 512: 128, 1024: 256, 8192: 256} {
+		d, cmd := newDaemonFlags(), new(cobra.Command)
+		d.register(cmd)
+		fitContainer(&d.config, cmd.Flags(), limit<<20)
+		require.Equal(t, want<<20, d.config.ViewCacheBytes)
+
+		require.NoError(t, cmd.Flags().Set("view-cache-bytes", "268435456"))
+		fitContainer(&d.config, cmd.Flags(), limit<<20)
+		require.EqualValues(t, 256<<20, d.config.ViewCacheBytes)
+	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"os/signal"
 	"syscall"
 
@@ -10,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/memory/cgroup"
 )
 
 func (a *app) serveCommand() *cobra.Command {
@@ -29,6 +31,7 @@ and exits 0; on a second SIGTERM or Ctrl-C it exits at once.`,
 			}
 			ignoreBrokenPipe()
 			keepHeap()
+			fitContainer(&cfg, cmd.Flags(), cgroup.MemoryLimit(os.DirFS("/")))
 			log, queue := startLog(d.logFormat, d.logLevel, a.stderr)
 			defer queue.close()
 			cfg.LogDropped, cfg.Release = queue.dropped.Load, version()

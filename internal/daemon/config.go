@@ -59,6 +59,8 @@ type Config struct {
 	LaneGroups            string        // --lanes-groups: a regular expression for whole group names; empty: none
 	ConnectionsMaxIdle    time.Duration // connections.max.idle.ms
 	SocketRequestMaxBytes int32         // socket.request.max.bytes
+	ClientBufferBytes     int64         // --client-buffer-bytes, at least 4 MiB; 0: it follows the cache
+	MemoryLimit           int64         // of the container, in bytes; 0: none
 	ViewCacheBytes        int64         // --view-cache-bytes, at least 16 MiB
 	ViewCompression       string        // --view-compression: producer or none
 	ViewSpillDir          string        // --view-spill-dir; empty: none

@@ -178,6 +178,7 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.openCache(registry); err != nil {
 		return err
 	}
+	p.workers.Go(func() { keepMemoryLimit(p.ctx, &p.cfg, p.cache.Stats, p.log) })
 	p.openReaders()
 	p.openLag()
 	registry.MustRegister(lagCollector{p.lastLag, p.cfg.LagMaxGauges}, parkedCollector{p.lastLag, p.retentionOf})

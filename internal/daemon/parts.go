@@ -155,6 +155,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Rights: gateway.Rights{Mode: p.cfg.GroupAuthorization, Cache: p.cfg.AuthorizationCache},
 		Wire: wire.Config{
 			FineCommits:     true,
+			Budget:          openBudget(&p.cfg, registry, p.log.Named("gateway")),
 			MaxRequestBytes: p.cfg.SocketRequestMaxBytes,
 			IdleTimeout:     p.cfg.ConnectionsMaxIdle,
 			LeaderHints:     p.cfg.LeaderHints,

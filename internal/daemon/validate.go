@@ -320,6 +320,8 @@ func (c *Config) validateLimits() error {
 		return bad(fmt.Sprintf("%d is not 0, 1 or 2", c.TransactionVersion), "transaction-version")
 	case c.ViewCacheBytes < minViewCache:
 		return bad(fmt.Sprintf("%d bytes hold too few records for readers to share them; it must be at least %d", c.ViewCacheBytes, minViewCache), "view-cache-bytes")
+	case c.ClientBufferBytes != 0 && c.ClientBufferBytes < minClientBuffer:
+		return bad(fmt.Sprintf("%d bytes hold too few responses; it must be 0 or at least %d", c.ClientBufferBytes, minClientBuffer), "client-buffer-bytes")
 	case c.ViewSpillBytes < minViewCache:
 		return bad(fmt.Sprintf("%d bytes hold too few records to help a reader; it must be at least %d", c.ViewSpillBytes, minViewCache), "view-spill-bytes")
 	case c.ViewCompression != compressionProducer && c.ViewCompression != compressionNone:

@@ -35,6 +35,16 @@ type Request struct {
 	Reader uint64
 	// Uncompressed has the codecs whose batches the client gets uncompressed.
 	Uncompressed split.Codecs
+	// Room must cover the results before they are kept. nil: there is no bound.
+	Room Room
+}
+
+// Room is the memory for the results of a fetch, which the cache cannot evict. Sizes are in bytes, and do not add up.
+type Room interface {
+	// TryHold reports whether there is room without a wait.
+	TryHold(size int) bool
+	// Hold waits for room. It fails only if ctx ends.
+	Hold(ctx context.Context, size int) error
 }
 
 // Fetch is a request that is being answered. It is for one goroutine, which calls [Fetch.Release] in the end.
@@ -90,7 +100,7 @@ func (f *Fetch) Hurry() { f.hurried = true }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
 // the response is due. It waits beyond the deadline, while records or bounds that Kafka has already are being read: for a second or two
-// at most, plus a few response times of a slow leader. It may be called again.
+// at most, plus a few response times of a slow leader. It also waits for its [Room]. It may be called again.
 func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 	var timer *time.Timer
 	f.waiting = true
@@ -104,6 +114,15 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 			continue
 		}
 		if !until.After(now) || ctx.Err() != nil {
+			if f.Room != nil && !f.Room.TryHold(f.size) {
+				f.putBack()
+				if f.Room.Hold(ctx, f.size) != nil {
+					f.Shrink(0)
+					return due
+				}
+				deadline = time.Now() // room is not held for new records, but evicted ones are read again
+				continue
+			}
 			if s.verifying && !now.Before(f.heldUntil) {
 				f.carryOver()
 			}

@@ -46,6 +46,9 @@ type cachedFetch struct {
 	direct     []kmsg.FetchRequestTopic // for the broker
 	fromBroker *kmsg.FetchResponse      // nil if direct is empty
 
+	room    room
+	rotates bool // a cap applies, and no session gives the partitions their turns
+
 	pieces [][]byte // of the encoded response
 	buffer []byte   // for the pieces that are not records; its length stays 0
 }
@@ -77,6 +80,7 @@ func (c *Conn) serveFetch(h wire.Header, req *kmsg.FetchRequest, s *session.Sess
 	f.clientID, f.req = h.ClientID, req
 	f.session, f.filter = s, filter
 	f.arrived = time.Now()
+	f.room.lease = c.client.Lease()
 	limit := c.service.quotas.Lookup(quota.Client{Broker: c.broker, User: c.client.User(), ID: h.ClientID})
 	if err := f.read(limit.MaxBytes(int(req.MaxBytes))); err != nil {
 		f.discard()
@@ -121,7 +125,7 @@ func (f *cachedFetch) read(maxBytes int) error {
 			lacks = allCodecs
 		}
 		f.fromCache = f.cfg.Cache.Begin(cache.Request{
-			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: maxBytes, Committed: f.committed(),
+			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: f.capCache(maxBytes), Committed: f.committed(), Room: &f.room,
 			Marker: marker, Reader: c.reader, Uncompressed: lacks, MaxLaneRecords: f.lanes.maxRecords,
 		})
 		ctx, cancel := c.client.UntilClosed()
@@ -169,6 +173,11 @@ func (f *cachedFetch) await(ctx context.Context, deadline time.Time) (diverted b
 			f.fit(size)
 			return false, nil //nolint:nilerr // A client that is still connected gets the partial result.
 		}
+		if f.room.lease.Size() > 0 { // nothing is held during the wait at the broker
+			f.fromCache.Start()
+			f.fromBroker = nil
+			f.room.release()
+		}
 		if size > 0 && wait > 0 {
 			turn *= 2 // each turn transfers these records again
 		}
@@ -207,7 +216,12 @@ func (f *cachedFetch) fetchFromBroker(wait time.Duration) (err error) {
 		req.MinBytes, req.MaxWaitMillis = 0, f.req.MaxWaitMillis
 	}
 	req.MaxBytes = max(1, req.MaxBytes-size)
+	capped := f.capBroker(&req)
 	f.fromBroker, err = f.conn.client.FetchFromBroker(f.clientID, &req)
+	f.room.broker = f.room.lease.Size()
+	if err == nil && capped && !session.Incremental(f.req) && len(f.fromBroker.Topics) > 0 {
+		f.fromBroker.Topics = asRequested(f.direct, f.fromBroker.Topics)
+	}
 	if err == nil && f.lanes.withheld {
 		f.removeHeldRecords()
 	}
@@ -238,9 +252,10 @@ func (f *cachedFetch) discard() {
 		f.fromCache.Release()
 	}
 	f.fromCache, f.fromBroker = nil, nil
+	f.room.release()
 }
 
-// release ends the fetch. It may run on the goroutine that writes to the client, while the next request is being read.
+// release ends the fetch. It may run on another goroutine, while the next request is being read.
 func (f *cachedFetch) release() {
 	if f.fromCache != nil {
 		f.fromCache.Release()
