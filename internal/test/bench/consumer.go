@@ -149,7 +149,7 @@ func consumerMemory(ctx context.Context, e *env) error {
 		return err
 	}
 	defer d.Kill()
-	empty, err := memory(ctx, s, d)
+	empty, err := footprintOf(ctx, s, d)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func consumerMemory(ctx context.Context, e *env) error {
 	if err := work.Wait(); err != nil {
 		return err
 	}
-	full, err := memory(ctx, s, d)
+	full, err := footprintOf(ctx, s, d)
 	if err != nil {
 		return err
 	}

@@ -105,11 +105,15 @@ var measurements = slices.Concat([]measurement{
 	{"view-speeds", viewSpeeds},
 	{"view-memory", viewMemory},
 	{"view-soak", viewSoak},
+	{"memory-mixed", memoryMixed},
+	{"memory-connections", memoryConnections},
+	{"memory-brokers", memoryBrokers},
 	{"security", security},
 	{"restart", restart},
 	{"soak", soak},
 	// These come last, as they leave Kafka with many partitions.
 	{"consumer", consumerProtocol},
+	{"memory-consumers", memoryConsumers},
 	{"large-groups", largeGroups},
 	{"lane-many-groups", manyGroupsOnLanes.measure},
 	{"lane-many-members", manyMembersOnLanes.measure},
@@ -122,10 +126,11 @@ var measurements = slices.Concat([]measurement{
 // alsoSelects has the measurements that a name selects beside its own.
 var alsoSelects = map[string][]string{
 	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
-	"view-conditions": {"view-memory", "view-read", "view-connections"},
+	"view-conditions": {"memory-mixed", "view-memory", "view-read", "view-connections"},
 	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
 	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-many-groups", "lane-many-members"),
 	"lane-loads":      namesOf(laneLoads),
+	"memory":          {"memory-mixed", "memory-connections", "memory-brokers", "memory-consumers"},
 	"fast":            {"fast-lanes", "fast-views"},
 	"idle":            {"idle-requests", "idle-partitions"},
 	"streams":         {"streams-join", "streams-pause", "streams-speed", "streams-scale-speed", "streams-scale-pause", "streams-scale-memory"},

@@ -37,7 +37,7 @@ func restart(ctx context.Context, e *env) error {
 		return err
 	}
 	defer func() { d.Kill() }()
-	empty, err := memory(ctx, s, d)
+	empty, err := footprintOf(ctx, s, d)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func restart(ctx context.Context, e *env) error {
 			return err
 		}
 	}
-	full, err := memory(ctx, s, d)
+	full, err := footprintOf(ctx, s, d)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ type footprint struct {
 	own      int64 // resident without page cache
 }
 
-func memory(ctx context.Context, s *lab.Server, d *lab.Daemon) (f footprint, err error) {
+func footprintOf(ctx context.Context, s *lab.Server, d *lab.Daemon) (f footprint, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.HTTP+"/debug/pprof/heap?gc=1&debug=1", nil)
 	if err != nil {
 		return f, err

@@ -32,7 +32,7 @@ func soak(ctx context.Context, e *env) error {
 		if _, err := load.Closed(ctx, d.Bootstrap, load.Commits("soak", "commits", commitConns, commitGroups, commitPartitions), 4, step); err != nil {
 			return err
 		}
-		f, err := memory(ctx, s, d)
+		f, err := footprintOf(ctx, s, d)
 		if err != nil {
 			return err
 		}
