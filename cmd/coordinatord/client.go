@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
@@ -90,6 +91,9 @@ func (c *clientFlags) explain(err error) error {
 			return fmt.Errorf("the port at %s requires a SASL login: set --kafka-security-protocol to SASL_PLAINTEXT or SASL_SSL, with --kafka-sasl-mechanism and its credentials", addr)
 		}
 		return fmt.Errorf("the port at %s closed the connection at once: check that --kafka-security-protocol matches its use of TLS", addr)
+	}
+	if refused := firstShardError(err); errors.Is(refused, kerr.SaslAuthenticationFailed) {
+		return errors.New(printable(refused.Error())) // only the broker's message names a missing OAuth extension
 	}
 	return rootCause(err)
 }
