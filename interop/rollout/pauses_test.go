@@ -18,9 +18,15 @@ const defaultHeartbeat = 3 * time.Second
 func TestPauses(t *testing.T) {
 	var rows []row
 	for _, app := range applications() {
-		if !app.transactional {
-			app.timed = true
-			rows = append(rows, row{story: "pause", app: app, play: comparePauses})
+		app.timed = true
+		r := row{story: "pause", app: app, play: comparePauses}
+		switch {
+		case app.transactional:
+		case app.static && app.library == java:
+			// Its pauses include the start of a JVM, which takes up to five times as long once the other rows have begun.
+			t.Run("alone", func(t *testing.T) { runRows(t, oneBroker, []row{r}) })
+		default:
+			rows = append(rows, r)
 		}
 	}
 	runRows(t, oneBroker, rows)
