@@ -35,7 +35,7 @@ func (u *upstream) describesLanes(r *kmsg.DescribeConfigsRequestResource) bool {
 		return !isLaneConfig(name) && name != laneconfig.Check && name != laneconfig.Status && name != laneconfig.List
 	}
 	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
-		len(r.ConfigNames) > 0 && (!slices.ContainsFunc(r.ConfigNames, other) || describesKeys(r))
+		len(r.ConfigNames) > 0 && (!slices.ContainsFunc(r.ConfigNames, other) || describesKeys(r) || listsParked(r))
 }
 
 // includesLaneMode reports whether the lane mode, or an option, belongs among Kafka's configs of a resource.
@@ -84,6 +84,8 @@ func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequest
 		return []kmsg.DescribeConfigsResponseResource{{
 			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: refused.code, ErrorMessage: &refused.text,
 		}}, nil
+	case listsParked(r):
+		return parkedList(groups), nil
 	case r.ResourceName != "":
 		described := laneConfigs(groups[0], r.ConfigNames...)
 		if slices.Contains(r.ConfigNames, laneconfig.Check) {
@@ -120,6 +122,9 @@ func (u *upstream) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
 
 // requestedLanes returns the group that a resource names or, for [laneconfig.List], all that the client may describe.
 func (u *upstream) requestedLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]laneconfig.Group, *refusal, error) {
+	if listsParked(r) {
+		return u.groupsWithParks(clientID)
+	}
 	listing := r.ResourceName == "" && slices.Contains(r.ConfigNames, laneconfig.List)
 	if !listing {
 		if refused, err := u.mayDescribeGroup(clientID, r.ResourceName); refused != nil || err != nil {

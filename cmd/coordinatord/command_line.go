@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/coordinatord/coordinatord/internal/attention"
 )
 
 // commandWords returns the command line of cmd without one flag. A secret is replaced by a placeholder.
@@ -35,7 +37,7 @@ func shellLine(words []string) string {
 	for i, word := range words {
 		parts := strings.Split(word, "=")
 		for j, part := range parts {
-			parts[j] = shellWord(part)
+			parts[j] = attention.ShellWord(part)
 		}
 		quoted[i] = strings.Join(parts, "=")
 	}

@@ -2,11 +2,10 @@ package main
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/attention"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
@@ -53,7 +52,7 @@ func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
 	if g.Streams != nil || g.Protocol == "stream" {
 		return []string{"Kafka Streams cannot park keys: its exception handlers decide on a record that fails."}
 	}
-	group := shellWord(g.Group)
+	group := attention.ShellWord(g.Group)
 	lanes := g.Lanes != nil && g.Lanes.Mode != lane.Off.String()
 	workers := g.Shared != nil && !lanes
 	lines = append(lines, "If one record fails, there or later in its batch, park its key. The consumer's log has its OFFSET:")
@@ -72,16 +71,6 @@ func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
 		enable += " " + optionWords(g.Lanes.Options)
 	}
 	return append(lines, "Or let the daemon find it:", enable)
-}
-
-var plainWord = regexp.MustCompile(`^[\w.:/-]+$`)
-
-// shellWord quotes a name that a client has chosen, for a command that the operator may paste.
-func shellWord(name string) string {
-	if plainWord.MatchString(name) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }
 
 func probeLines(g *laneconfig.Group) []string {

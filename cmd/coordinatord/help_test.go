@@ -12,9 +12,13 @@ import (
 
 func TestHelpHasGroups(t *testing.T) {
 	help := runCommand(t, nil, "--help").stdout
-	require.Regexp(t, `(?s)Examples:\n.*\nRun:\n.*  serve .*\nManage:\n.*  groups .*\nDiagnose:\n.*  status `, help)
+	require.Regexp(t, `(?s)Examples:\n.*\nRun:\n.*  serve .*\nManage:\n.*  groups .*  keys .*\nDiagnose:\n.*  status `, help)
 	require.NotRegexp(t, `.{81}`, help)
-	require.Regexp(t, `(?s)\nFlags:\n.*--data-dir.*\nKafka flags:\n.*--kafka-brokers.*\nGroup flags:\n`, runCommand(t, nil, "serve", "--help").stdout)
+	first, rest, _ := strings.Cut(runCommand(t, nil, "serve", "--help").stdout, "\nGeneral flags:\n")
+	require.Regexp(t, `(?s)\nCommon flags:\n +--kafka-brokers .*--data-dir`, first)
+	require.Equal(t, 12, strings.Count(first, "\n      --"))
+	require.Regexp(t, `(?s)--log-level.*\nKafka flags:\n.*--kafka-tls-ca.*\nGroup flags:\n`, rest)
+	require.NotContains(t, rest, "\n      --data-dir")
 	require.Regexp(t, `\nConnection flags:\n +--daemon host:port`, runCommand(t, nil, "status", "--help").stdout)
 }
 

@@ -35,9 +35,9 @@ on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
 	}
 	cmd.AddCommand(
 		a.keyCommand("", a.listKeys, &cobra.Command{
-			Use:   "list --group G",
+			Use:   "list [--group G]",
 			Short: "List the parked keys, with their waiting records",
-			Long:  "Keys are read with your own login. Without READ on the topic you see their slots.",
+			Long:  "Without a group, lists the keys of all groups that you may describe.\nKeys are read with your own login. Without READ on the topic you see their slots.",
 		}),
 		a.keyCommand(laneconfig.Park, a.parkKey, &cobra.Command{
 			Use:   "park --group G",
@@ -81,6 +81,9 @@ func (a *app) keyCommand(op laneconfig.KeyOp, body func(context.Context, *keyCli
 		}
 		defer client.Close()
 		c := &keyClient{laneClient: laneClient{&f.clientFlags, client}, asked: f}
+		if f.group == "" {
+			return a.listAllKeys(ctx, c)
+		}
 		err = c.refresh(ctx)
 		if op == laneconfig.Park && errors.Is(err, kerr.GroupIDNotFound) {
 			err = a.takeGroup(ctx, c, err)

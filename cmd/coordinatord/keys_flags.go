@@ -29,7 +29,11 @@ type keyFlags struct {
 
 func (f *keyFlags) register(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.group, "group", "", "the group (required)")
+	usage := "the group (required)"
+	if f.op == "" {
+		usage = "the group (default: all)"
+	}
+	fs.StringVar(&f.group, "group", "", usage)
 	fs.StringVar(&f.topic, "topic", "", "the topic, if the group reads several")
 	if f.op != "" {
 		fs.StringVar(&f.keyText, "key", "", "the key, as text")
@@ -53,8 +57,11 @@ func (f *keyFlags) register(cmd *cobra.Command) {
 	fs.Lookup("timeout").DefValue = keysTimeout.String()
 }
 
-// check returns a usage error unless the flags name a group and, for a change, one key.
+// check returns a usage error unless the flags of a change name a group and one key.
 func (f *keyFlags) check(cmd *cobra.Command) error {
+	if f.op == "" && !cmd.Flags().Changed(groupFlag) {
+		return nil
+	}
 	if f.group == "" {
 		return usagef("--group is required")
 	}

@@ -17,7 +17,7 @@ import (
 func TestKeysUsageErrors(t *testing.T) {
 	nobody := "--bootstrap=" + closedAddress(t)
 	for command, says := range map[string]string{
-		"keys list":                                "--group is required",
+		"keys retry --all":                         "--group is required",
 		"keys skip g --all":                        "name a key",
 		"keys park g --key a --offset 1":           "only one of them",
 		"keys park g --offset 1":                   "needs --partition",

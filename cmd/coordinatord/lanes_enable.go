@@ -58,7 +58,7 @@ too. It must exceed the consumers' commit interval plus their longest poll.
 	fs := cmd.Flags()
 	fs.BoolVar(&f.noMerge, "no-merge", false, "keep partitions split when consumers leave")
 	fs.BoolVar(&f.merge, "merge", false, "merge lanes in a group connect-*, whose sink must resume from its commits; other groups merge anyway")
-	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except a missing permission")
+	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except acl (a missing permission), assignor and producer")
 	fs.StringArrayVar(&f.deadLetterTopics, "dead-letter-topic", nil,
 		"a `topic` to which the application writes with a record's partition number; can be repeated; Spring's default names need no flag")
 	fs.DurationVar(&f.parkAfter, "park-after", 0, "find and park the key of a record that has stalled its consumer for this long; 0: never")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coordinatord/coordinatord/internal/attention"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
@@ -20,6 +21,7 @@ type statusReport struct {
 	httpapi.Readiness
 	Kafka         httpapi.Kafka  `json:"kafka"`
 	GroupsByState map[string]int `json:"groups_by_state"`
+	Attention     attention.List `json:"attention"`
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -27,12 +29,14 @@ func (a *app) statusCommand() *cobra.Command {
 	var short bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the status of a running daemon; exit 1 if it is not ready",
-		Args:  cobra.NoArgs,
+		Short: "Show a daemon's status and the groups that need attention",
+		Long: `Shows the status of a running daemon, and each group that needs attention with
+the next command. Exits 1 if the daemon is not ready, whatever its groups do.`,
+		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
-			return a.status(ctx, &c, short)
+			return a.status(ctx, &c, short, a.connectionFlags(cmd))
 		}),
 	}
 	c.httpFlags(cmd)
@@ -40,7 +44,7 @@ func (a *app) statusCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) status(ctx context.Context, c *clientFlags, short bool) error {
+func (a *app) status(ctx context.Context, c *clientFlags, short bool, connection string) error {
 	var report statusReport
 	code, body, err := c.http.fetch(ctx, "/readyz")
 	if err != nil {
@@ -58,7 +62,15 @@ func (a *app) status(ctx context.Context, c *clientFlags, short bool) error {
 	if err := c.get(ctx, "/v1/kafka", &report.Kafka); err != nil {
 		return err
 	}
+	needs := c.attention(ctx, &report.Cluster)
+	for i := range needs.Items {
+		needs.Items[i].Next += connection
+	}
+	report.Attention = needs.List
 	if report.Ready {
+		report.GroupsByState = needs.GroupsByState
+	}
+	if report.Ready && report.GroupsByState == nil { // an older release does not count them
 		var groups httpapi.Groups
 		if err := c.get(ctx, "/v1/groups", &groups); err != nil {
 			return err
@@ -107,6 +119,14 @@ func (a *app) printStatus(output format, r *statusReport) error {
 	if output == formatJSON {
 		return a.printJSON(r)
 	}
+	if err := a.printDaemon(r); err != nil {
+		return err
+	}
+	_, err := fmt.Fprint(a.stdout, attentionText(&r.Attention))
+	return err
+}
+
+func (a *app) printDaemon(r *statusReport) error {
 	leader := fmt.Sprint(r.LeaderID)
 	if r.LeaderID == 0 {
 		leader = "none known"

@@ -23,14 +23,15 @@ var ErrClosed = errors.New("coordinator: closed")
 // Loop owns a [Core], with one goroutine, one inbox and one timer. Every input of the state machine passes through the inbox in order,
 // so the machine needs no lock.
 type Loop struct {
-	cfg      Config
-	core     *Core
-	log      Log // nil until Attach
-	notices  *noticeLog
-	leading  atomic.Bool
-	resolver *resolver.Resolver
-	txns     transactions
-	isRange  func(group string) bool // bound once, so that a commit does not allocate it
+	cfg       Config
+	core      *Core
+	log       Log // nil until Attach
+	notices   *noticeLog
+	turnovers turnovers
+	leading   atomic.Bool
+	resolver  *resolver.Resolver
+	txns      transactions
+	isRange   func(group string) bool // bound once, so that a commit does not allocate it
 
 	configure   func(*group.Config) // see Configure; nil: it has not been called
 	outsiders   outsiders
@@ -70,8 +71,8 @@ func New(cfg Config) *Loop {
 	l := &Loop{
 		cfg:     cfg,
 		core:    NewCore(cfg.Group),
-		notices: newNoticeLog(cfg.Logger, cfg.Metrics),
-		wake:    make(chan struct{}, 1),
+		notices: newNoticeLog(cfg.Logger, cfg.Metrics), turnovers: make(turnovers),
+		wake: make(chan struct{}, 1),
 	}
 	l.core.laneSource = cfg.Lanes
 	l.isRange = l.core.assigned.isRange
@@ -262,6 +263,7 @@ func (l *Loop) flush(now time.Time) {
 		}
 		for i := range out.Notices {
 			l.notices.write(now, &out.Notices[i])
+			l.turnovers.note(&out.Notices[i])
 		}
 		var refused []refusal
 		for _, p := range out.Proposals {

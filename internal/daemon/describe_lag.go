@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lag"
+	"github.com/coordinatord/coordinatord/internal/lag/stall"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -139,7 +140,7 @@ func addRangeLag(shared *httpapi.RangePartition, p *lag.PartitionLag, measured *
 	}
 }
 
-func stallsJSON(stalls []lag.Stall) (out []laneconfig.Stall) {
+func stallsJSON(stalls []stall.Stall) (out []laneconfig.Stall) {
 	for _, s := range stalls {
 		out = append(out, laneconfig.Stall{Topic: s.Topic, Partition: s.Partition, Offset: s.Offset, Seconds: int64(s.For.Seconds()), Uncommitted: s.Uncommitted})
 	}

@@ -48,6 +48,24 @@ func (p *process) ParkedKeys(ctx context.Context, group string) (laneconfig.Keys
 	return list, nil
 }
 
+// ParkedGroups implements httpapi.Source.
+func (p *process) ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error) {
+	loop := p.loop.Load()
+	if loop == nil {
+		return laneconfig.ParkedGroups{}, fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
+	}
+	keys := make(map[string]int)
+	err := loop.ReadGroups(ctx, func(_ *image.State, im *image.Group) {
+		if im.HasParks() && !(routes{p}).Route(im.Name).Kafka {
+			keys[im.Name] = len(im.Parked())
+		}
+	})
+	if err != nil {
+		return laneconfig.ParkedGroups{}, unavailable(err)
+	}
+	return laneconfig.ParkedGroups{Keys: keys}, nil
+}
+
 func (p *process) parkedJSON(slots []image.ParkedSlot, measured *lag.GroupLag) (keys []laneconfig.ParkedKey) {
 	for _, s := range slots {
 		k := laneconfig.ParkedKey{

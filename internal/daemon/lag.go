@@ -46,6 +46,7 @@ func (p *process) progress(ctx context.Context, names ...string) ([]lag.Group, e
 		if !(routes{p}).Route(im.Name).Kafka { // or its offsets here are old
 			g := lag.GroupOf(im, im.Ranges != nil && p.lanesOn(st, im.Name))
 			g.App = st.App(im.Name)
+			g.Joins, g.Lost = p.loop.Load().Turnover(im.Name)
 			groups = append(groups, g)
 		}
 	}

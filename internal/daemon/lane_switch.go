@@ -50,6 +50,15 @@ func (s laneSwitch) ListLanes(ctx context.Context) (laneconfig.Groups, error) {
 	return list, err
 }
 
+// ParkedGroups lets the gateway serve [laneconfig.ParkedList].
+func (s laneSwitch) ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error) {
+	list, err := s.p.ParkedGroups(ctx)
+	if errors.Is(err, httpapi.ErrUnavailable) && s.p.cfg.clustered() {
+		err = s.askLeader(ctx, httpapi.ParkedPath, &list)
+	}
+	return list, err
+}
+
 // CheckLanes implements gateway.LaneAdmin.
 func (s laneSwitch) CheckLanes(ctx context.Context, group string) (laneconfig.Report, error) {
 	report, err := s.p.CheckLanes(ctx, group)

@@ -18,7 +18,8 @@ type handlers struct {
 	forward func(ctx context.Context, target string) (status int, body []byte, err error) // may be nil
 	log     *zap.Logger
 
-	noKeySearch bool
+	noKeySearch    bool
+	attentionCache attentionCache
 }
 
 // live reports that the process responds. It checks no other process, because a failure would trigger a restart that does not help.

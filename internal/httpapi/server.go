@@ -55,6 +55,9 @@ type Source interface {
 	CheckLanes(ctx context.Context, group string) (laneconfig.Report, error)
 	// ParkedKeys lists slots, never keys. An error that wraps ErrNotFound names the missing group.
 	ParkedKeys(ctx context.Context, group string) (laneconfig.Keys, error)
+	ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error)
+	// Attention returns all problems of all groups, in order.
+	Attention(ctx context.Context) (Attention, error)
 	// Key finds a key's owner. An error that wraps ErrNotFound names the missing group, topic or partition.
 	Key(ctx context.Context, q KeyQuery) (Key, error)
 	// GroupLag returns a group's lag in a topic, or in all for "". An error that wraps ErrNotFound names the missing group or topic.
@@ -148,6 +151,8 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 	get("/v1/views", http.HandlerFunc(h.views))
 	get("/v1/views/{view}", http.HandlerFunc(h.viewUsage))
 	get("/v1/lanes", http.HandlerFunc(h.lanes))
+	get(AttentionPath, http.HandlerFunc(h.attention))
+	get(ParkedPath, http.HandlerFunc(h.parkedGroups))
 	get("/v1/groups", http.HandlerFunc(h.groups))
 	mux.Handle(groupPrefix, groupRoutes(h.group, map[string]http.HandlerFunc{"key": h.key, "keys": h.parkedKeys, "lag": h.groupLag, "lanes": h.checkLanes}))
 	if opts.Addresses != nil {

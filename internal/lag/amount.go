@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lag/stall"
 )
 
 // Amount is the lag of some part of a group. The zero value is a counted lag of 0.
@@ -80,7 +82,8 @@ type GroupLag struct {
 	Time    time.Time  // of the measurement
 	Topics  []TopicLag // by name; none: the group reads no topic, and has no lag
 
-	active time.Time // see [Group.Active]
+	active   time.Time // see [Group.Active]
+	turnover stall.Turnover
 }
 
 // isActive reports whether the group has members, or has recently had some or committed.
@@ -98,6 +101,8 @@ type TopicLag struct {
 	ID         [16]byte       // of the present topic or view of the name
 	Partitions []PartitionLag // ascending; a Monitor does not keep them
 	Parked     []ParkedLag
+
+	subscribed bool // see [Topic.Whole]
 }
 
 // Partition returns the lag in a partition, nil if it was not measured. t may be nil.

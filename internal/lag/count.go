@@ -37,15 +37,16 @@ type bounds struct{ start, stable, end int64 }
 // part is the records of a log that a group has processed up to one offset.
 type part struct {
 	filter
-	from    int64 // -1: there is no commit, and [measurement.place] has not run yet
-	guessed bool  // the group's offset lies beyond the log, and from stands in for it
-	parked  bool
-	// lacksCommit says that from was -1.
-	lacksCommit bool
+	from      int64 // -1: there is no commit, and [measurement.place] has not run yet
+	guessed   bool  // the group's offset lies beyond the log, and from stands in for it
+	parked    bool
+	committed int64 // the first value of from
+	unplaced  bool  // there is no commit, and no owner was seen to begin
 
 	// The results:
-	amount Amount
-	next   int64 // the offset of the first unprocessed record, or the log end; -1: not known
+	amount  Amount
+	next    int64 // the offset of the first unprocessed record, or the log end; -1: not known
+	hasMore bool  // a record after that one was read
 }
 
 // wanted is a read that would improve a result.
@@ -152,6 +153,7 @@ func (c *counter) amount(p *part) (a Amount) {
 		c.suspended = append(c.suspended, at)
 	}
 	sampled := c.addStable(&a, p.filter, at, found || at > from)
+	p.hasMore = sampled != nil
 	if open := c.end - max(at, c.stable); open > 0 { // whether these count is decided when the first open transaction ends
 		a.records, a.Estimated = a.records+float64(open)*p.share(), true
 	}

@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/lag/stall"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Group is the progress of a group, as a [Meter] takes it.
 type Group struct {
+	stall.Turnover
 	Name    string
 	Members int
 	Active  time.Time  // its last commit or change of state
@@ -49,6 +52,12 @@ type Step struct {
 // GroupOf copies a group's progress from its replicated state. lanesOn says that the next member of an empty group would resume its lanes.
 func GroupOf(im *image.Group, lanesOn bool) Group {
 	g := Group{Name: im.Name, Members: len(im.Members)}
+	for i := range im.Members {
+		// Static members and Kafka Streams stop without leaving.
+		if m := &im.Members[i]; m.InstanceID != nil || im.IsStreams() || im.Protocol == consumerproto.StreamsAssignor {
+			g.Linger = max(g.Linger, time.Duration(m.SessionTimeout)*time.Millisecond)
+		}
+	}
 	active := im.StateTime
 	for _, offsets := range im.Topics {
 		t := g.topic(offsets.Topic.Name)

@@ -112,6 +112,7 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 		g.Name = groups[i].Name
 		g.Members = groups[i].Members
 		g.active = groups[i].Active
+		g.turnover = groups[i].Turnover
 		for j := range groups[i].Topics {
 			if t := s.addTopic(g, groups[i].App, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
 				g.Topics = append(g.Topics, t)
@@ -208,7 +209,7 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 
 // addTopic divides a group's topic into parts, and adds them to their logs.
 func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataErr error) TopicLag {
-	out := TopicLag{Name: t.Name}
+	out := TopicLag{Name: t.Name, subscribed: t.Whole}
 	for _, k := range t.parked {
 		out.Parked = append(out.Parked, ParkedLag{Parked: k, Amount: Amount{Err: errUnmeasured}, First: -1})
 	}
@@ -288,7 +289,7 @@ func partsOf(steps []Step, cuts []uint32, of fetch.Selector) []part {
 	parts := make([]part, len(steps))
 	for i, step := range steps {
 		of.Slots = keyrange.Range{Lo: step.Lo, Hi: math.MaxUint32}
-		parts[i] = part{filter: filter{Selector: of}, from: step.Offset}
+		parts[i] = part{filter: filter{Selector: of}, from: step.Offset, committed: step.Offset}
 		if i > 0 {
 			parts[i-1].Slots.Hi = step.Lo - 1
 		}

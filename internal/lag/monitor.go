@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/lag/stall"
 )
 
 const (
@@ -52,10 +53,11 @@ type Round struct {
 	// Ranked has each topic of each group, in the order in which alerts need them. First come the groups that have had members or have
 	// committed within the last hour, then the others. Among each, unknown lag comes first, and then the oldest records.
 	Ranked []Pair
+	Survey Survey
 
 	byName  map[string]*GroupLag
 	history map[string][]Point
-	rests   map[string]rests
+	watches map[string]*stall.Watch
 	expires time.Time
 }
 
@@ -106,11 +108,13 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 	before := cmp.Or(m.last.Load(), new(Round))
 	now := time.Now()
 	partitions := 0
-	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point), rests: make(map[string]rests)}
+	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point), watches: make(map[string]*stall.Watch)}
+	r.Survey = Survey{Began: cmp.Or(before.Survey.Began, now), Stalls: make(map[string][]stall.Stall)}
 	for i := range all {
 		g := &all[i]
-		if rests := before.rests[g.Name].next(g); rests != nil {
-			r.rests[g.Name] = rests
+		if w := g.watched(before.watches[g.Name]); w != nil {
+			r.watches[g.Name] = w
+			r.Survey.add(g, w)
 		}
 		if len(g.Topics) == 0 {
 			continue

@@ -27,9 +27,11 @@ func (s *measurement) place(ctx context.Context, groups []GroupLag) {
 	for i, answer := range s.Readers(ctx, questions) {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
+			owner, owned := answer.Positions[p.Partition]
 			for k := range p.parts {
+				p.parts[k].unplaced = p.parts[k].from < 0 && (!owned || owner.Began < 0)
 				p.parts[k].uncommitted = answer.Uncommitted
-				p.parts[k].place(answer.Positions[p.Partition], p.log.end)
+				p.parts[k].place(owner, p.log.end)
 			}
 		}
 	}
@@ -44,7 +46,7 @@ func (p *PartitionLag) lacksOffset() bool {
 // The log start is the last resort, since the reset policy of the next consumer is not known.
 func (p *part) place(owner readers.Position, end int64) {
 	if p.from < 0 {
-		p.from, p.lacksCommit = max(0, owner.Began), true
+		p.from = max(0, owner.Began)
 	}
 	if p.from <= end {
 		return

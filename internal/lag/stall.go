@@ -1,94 +1,96 @@
 package lag
 
 import (
-	"cmp"
-	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lag/stall"
 )
 
-const (
-	// stallAfter is how long a record must have been the first unprocessed one of its part.
-	stallAfter = 30 * time.Second
-	// restartsWithin is how long an empty group may be one whose members crash.
-	restartsWithin = 10 * time.Minute
-	// maxStalls bounds the result for a group, and maxRests the memory.
-	maxStalls, maxRests = 20, 1024
-)
+// maxStalls bounds the result of [Round.Stalls].
+const maxStalls = 20
 
-// Stall is a record that has stayed the first unprocessed one of a partition or lane, while the group had members.
-type Stall struct {
-	Topic       string
-	Partition   int32
-	Offset      int64
-	For         time.Duration
-	Uncommitted bool // the group has no offset of the partition
-}
-
-// rests has the time from which each first unprocessed record of a group has been that. Stall.For is 0 in its keys.
-type rests map[Stall]time.Time
-
-// next returns the rests after a measurement. Those of a topic stay while it is not measured: an empty group without offsets reads none.
-func (before rests) next(g *GroupLag) (after rests) {
-	if g.Members == 0 && g.Time.Sub(g.active) > restartsWithin {
+// watched returns the watch of a group after this measurement.
+func (g *GroupLag) watched(before *stall.Watch) *stall.Watch {
+	f := stall.Facts{Turnover: g.turnover, Now: g.Time, Active: g.active, Members: g.Members, AtEnd: g.Err == nil && g.Records() == 0}
+	if !before.Wants(&f) {
 		return nil
 	}
-	add := func(s Stall, since time.Time) {
-		if after == nil {
-			after = make(rests)
-		}
-		if len(after) < maxRests {
-			after[s] = since
-		}
-	}
-	for s, since := range before {
-		if t := g.Topic(s.Topic); t != nil && t.Err != nil || g.Members == 0 && t.Partition(s.Partition) == nil {
-			add(s, since)
-		}
-	}
-	for s := range g.firstRecords {
-		add(s, cmp.Or(before[s], g.Time))
-	}
-	return after
-}
-
-func (g *GroupLag) firstRecords(yield func(Stall) bool) {
+	f.Unmeasured = g.isUnmeasured
 	for i := range g.Topics {
 		t := &g.Topics[i]
 		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			for k := 0; k < len(p.parts) && p.Err == nil && !p.Unread; k++ {
-				part := &p.parts[k]
-				s := Stall{Topic: t.Name, Partition: p.Partition, Offset: max(part.next, part.from), Uncommitted: part.lacksCommit}
-				if part.amount.Records() > 0 && s.Offset < p.log.stable && !yield(s) {
-					return
-				}
+			if p := &t.Partitions[j]; p.Err == nil && !p.Unread {
+				addHeads(&f, t, p)
 			}
 		}
 	}
+	return before.Next(&f)
 }
 
-// Stalls returns the stalls of a group, the longest first. now is a later measurement than the round's. A group that was stopped has none:
-// members must have been there, or have come and gone, long after the record. Partitions without a commit come last, since their
-// consumers may have begun at the log end.
-func (r *Round) Stalls(now *GroupLag) (stalls []Stall) {
-	tried := now.active
-	if now.Members > 0 {
-		tried = now.Time
+func (g *GroupLag) isUnmeasured(at stall.Place) bool {
+	t := g.Topic(at.Topic)
+	if p := t.Partition(at.Partition); p != nil {
+		return p.Err != nil
 	}
-	for s, since := range r.rests[now.Name].next(now) {
-		if tried.Sub(since) >= stallAfter {
-			s.For = now.Time.Sub(since)
-			stalls = append(stalls, s)
+	return t != nil && t.Err != nil || g.Members == 0 && at.At < 0 // an empty group without offsets reads no topic
+}
+
+func addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
+	for i := range p.parts {
+		part := &p.parts[i]
+		if part.committed >= 0 {
+			f.Commits++
+			f.Sum += part.committed
 		}
-	}
-	slices.SortFunc(stalls, func(a, b Stall) int {
+		offset := max(part.next, part.from)
+		if part.amount.Records() == 0 || offset >= p.log.stable {
+			continue
+		}
+		h := stall.Head{Place: stall.Place{Topic: t.Name, Partition: p.Partition, At: offset}, Offset: offset}
+		if part.committed < p.log.start || part.allKeys() { // retention and compaction are no progress
+			h.At = max(-1, part.committed)
+		}
 		switch {
-		case a.Uncommitted && !b.Uncommitted:
-			return 1
-		case b.Uncommitted && !a.Uncommitted:
-			return -1
+		case !t.subscribed:
+			h.Evidence = stall.Unsubscribed
+		case part.unplaced || part.guessed:
+			h.Evidence = stall.Unplaced
+		case part.next < 0:
+			h.Evidence = stall.Unread
+		case part.next == part.committed && !part.hasMore:
+			h.Evidence = stall.Last
 		}
-		return cmp.Or(cmp.Compare(b.For, a.For), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
-	})
+		f.Heads = append(f.Heads, h)
+	}
+}
+
+// Stalls returns the [stall.Watch.Suspects] of a group. now is a later measurement than the round's.
+func (r *Round) Stalls(now *GroupLag) []stall.Stall {
+	stalls := now.watched(r.watches[now.Name]).Suspects()
 	return stalls[:min(len(stalls), maxStalls)]
+}
+
+// Survey is the stalls of all groups.
+type Survey struct {
+	Began  time.Time                // the first of the unbroken series of rounds; zero: there is no round
+	Stalls map[string][]stall.Stall // the proven ones, by group
+	// Early counts the groups that may have stalled before Began, while it is too soon to tell.
+	Early int
+	// Blind counts the active groups whose logs could not be read. Err is the cause for one of them, if it is known.
+	Blind int
+	Err   error
+}
+
+func (s *Survey) add(g *GroupLag, w *stall.Watch) {
+	switch stalls := w.Stalls(); {
+	case len(stalls) > 0:
+		s.Stalls[g.Name] = stalls
+	case g.Err != nil:
+		s.Blind++
+		s.Err = g.Err
+	case w.Blind():
+		s.Blind++
+	case g.Time.Sub(s.Began) < stall.Patience && w.WaitsSince(s.Began):
+		s.Early++
+	}
 }

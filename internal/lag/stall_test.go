@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/lag/stall"
 )
 
 func TestStalls(t *testing.T) {
@@ -17,15 +19,15 @@ func TestStalls(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		group func(round int) Group
-		want  []Stall
+		want  []stall.Stall
 	}{
-		"a hang":       {func(int) Group { return at(7, 1) }, []Stall{{Offset: 7}}},
-		"a crash loop": {func(round int) Group { return at(7, round%2) }, []Stall{{Offset: 7}}},
+		"a hang":       {func(int) Group { return at(7, 1) }, []stall.Stall{{Offset: 7}}},
+		"a crash loop": {func(round int) Group { return at(7, round%2) }, []stall.Stall{{Offset: 7}}},
 		"no commit": {func(round int) Group {
 			g := at(-1, 1-round%2)
 			g.Topics = g.Topics[:g.Members]
 			return g
-		}, []Stall{{Uncommitted: true}}},
+		}, []stall.Stall{{Uncommitted: true}}},
 		"a backlog":       {func(round int) Group { return at(int64(round), 1) }, nil},
 		"aborted records": {func(int) Group { return at(100, 1) }, nil},
 		"a stopped group": {func(round int) Group {
@@ -49,13 +51,4 @@ func TestStalls(t *testing.T) {
 			require.Equal(t, tc.want, monitor.Last().Stalls(&now), name)
 		})
 	}
-}
-
-func TestAPartitionWithoutACommitIsTheLastSuspect(t *testing.T) {
-	quiet, stuck := Stall{Topic: "t", Uncommitted: true}, Stall{Topic: "t", Partition: 1, Offset: 7}
-	now := &GroupLag{Name: "g", Time: time.Unix(1000, 0), active: time.Unix(1000, 0)}
-	round := Round{rests: map[string]rests{"g": {quiet: time.Unix(1, 0), stuck: time.Unix(900, 0)}}}
-	stalls := round.Stalls(now)
-	require.Len(t, stalls, 2)
-	require.Equal(t, stuck.Partition, stalls[0].Partition)
 }

@@ -15,7 +15,8 @@ func (f *Finding) Same(other *Finding) bool {
 	return f.Kind == other.Kind && f.Cause == other.Cause && f.Topic == other.Topic && f.Member == other.Member
 }
 
-// Forced returns the finding as it stands under --force, which leaves only a warning of all but a missing permission.
+// Forced returns the finding as it stands under --force, which leaves only a warning of all but [CauseACL], [CauseAssignor]
+// and [CauseProducer]. The last two have no restraint to lift.
 func (f Finding) Forced() Finding {
 	if f.Cause != CauseACL && (f.Restraint != 0 || f.Cause == CauseFormat) {
 		f.Kind = Warning

@@ -21,7 +21,7 @@ const (
 
 // Options are an operator's choices for a group's lanes, beside the mode.
 type Options struct {
-	// Force splits partitions in spite of findings, other than a missing permission.
+	// Force splits partitions in spite of findings, other than [CauseACL], [CauseAssignor] and [CauseProducer].
 	Force bool `json:"force,omitempty"`
 	// Merge lets the mode On merge a group for which [MergesByDefault] is false.
 	Merge bool `json:"merge,omitempty"`

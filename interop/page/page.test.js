@@ -7,7 +7,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { complaints, inspect, launch, openTab, quick } from "./browser.js";
-import { bin, run, scratch, start, startCluster, startDev, stopAll } from "./processes.js";
+import { bin, paste, run, scratch, start, startCluster, startDev, stopAll } from "./processes.js";
 
 const failingKey = "customer-42";
 
@@ -278,6 +278,39 @@ describe("the page", () => {
     await sees("tr", /kgo.*client\.id/);
     await inspectPaused("lanes-collision");
     for (const consumer of consumers) consumer.kill();
+  });
+
+  test("begins with the groups that need attention, and says when they are not known", async () => {
+    const [group, list] = ["<i>night's shift", "[aria-label='Needs attention']"];
+    await runClient("topic", "jobs", "1");
+    await runClient("fill", "jobs", "10", "0");
+    await runClient("commit", "jobs", "0", group);
+    await run("coordinatord", "lanes", "enable", group, "--bootstrap", target.bootstrap);
+    await run("coordinatord", "keys", "park", group, "--partition", "0", "--offset", "0", "--bootstrap", target.bootstrap);
+    await link("Groups").click();
+    await sees(`.heading + ${list} li`, `parked ${group}`);
+    const command = await page.locator(`${list} li`, { hasText: group }).locator("code").textContent();
+    assert.match(String(command), / --daemon \S+$/);
+    assert.match((await paste(String(command))).stdout, /^jobs +0 +0 /m);
+    await inspectPaused("attention");
+    await link(`parked ${group}`).press("Enter");
+    await sees("h2", "Parked keys");
+    await link("Groups").click();
+    await sees(`${list} li`, group);
+    await run("coordinatord", "keys", "retry", group, "--all", "--bootstrap", target.bootstrap);
+    await seesNo(`${list} li`, group);
+
+    for (const [response, text] of /** @type {const} */ ([
+      [{ json: { items: [] } }, /No group needs attention\.$/],
+      [{ json: { items: [], unknown: ["Kafka is away"] } }, /^Needs attentionNot known: Kafka is away$/],
+      [{ status: 503, json: { error: "no leader" } }, /^Needs attentionNot known: no leader$/],
+    ])) {
+      await page.route("**/v1/attention?*", (route) => route.fulfill(response));
+      await page.reload();
+      await sees(list, text);
+    }
+    await page.unroute("**/v1/attention?*");
+    await run("coordinatord", "groups", "delete", group, "--bootstrap", target.bootstrap);
   });
 
   test("shows the factor of a scaled application", async () => {

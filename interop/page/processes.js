@@ -33,6 +33,9 @@ process.on("exit", () => running.forEach((child) => child.kill()));
 /** Runs a program to its end, and rejects if it fails. @param {string} program @param {string[]} args */
 export const run = (program, ...args) => promisify(execFile)(join(bin, program), args, { env: cleanEnv, timeout: 300_000 });
 
+/** Runs a line as an operator's shell would. @param {string} line */
+export const paste = (line) => promisify(execFile)("bash", ["-c", line], { env: { ...cleanEnv, PATH: `${bin}:${cleanEnv.PATH}` }, timeout: 300_000 });
+
 /** Starts a program that runs until stopAll. @param {string} program @param {string[]} args */
 export function start(program, ...args) {
   const child = spawn(join(bin, program), args, { env: program === "cluster" ? process.env : cleanEnv });

@@ -33,6 +33,8 @@ type Mirror struct {
 	locks       groupLocks
 	// stopped maps the skipped groups that are in use on the daemon too to the time since when.
 	stopped sync.Map
+	// failures maps the groups that have been pending for failingAfter to their last errors.
+	failures sync.Map
 
 	// Only Run uses the fields below. A new leader rebuilds it in its first round.
 	cursor  coordinator.Cursor
@@ -159,6 +161,7 @@ func (m *Mirror) reset() {
 	clear(m.pending)
 	clear(m.skipped)
 	m.stopped.Clear()
+	m.failures.Clear()
 	clear(m.unused)
 	clear(m.parked)
 }
@@ -175,10 +178,16 @@ func (m *Mirror) account(j *job) {
 			m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
 		}
 		m.postpone(j)
+		if since, pending := m.pending[j.Name]; pending && m.cfg.Clock.Now().Sub(since) >= failingAfter {
+			m.failures.Store(j.Name, j.err)
+		} else {
+			m.failures.Delete(j.Name)
+		}
 		return
 	}
 	delete(m.pending, j.Name)
 	delete(m.denied, j.Name)
+	m.failures.Delete(j.Name)
 	m.warnOfParks(j)
 	now := m.cfg.Clock.Now()
 	switch {
@@ -212,6 +221,17 @@ func (m *Mirror) warnOfParks(j *job) {
 func (m *Mirror) Stopped(group string) bool {
 	_, stopped := m.stopped.Load(group)
 	return stopped
+}
+
+// failingAfter is the delay at which the alert on the mirror fires.
+const failingAfter = time.Minute
+
+// Failure returns why a group has not been mirrored for a minute or more, or nil. It does not block.
+func (m *Mirror) Failure(group string) error {
+	if cause, failing := m.failures.Load(group); failing {
+		return cause.(error)
+	}
+	return nil
 }
 
 func (m *Mirror) setGauges() {

@@ -19,6 +19,11 @@ const (
 	FindPrefix = "coordinatord.keys.find="
 )
 
+// ParkedGroups lists the groups that have parked keys.
+type ParkedGroups struct {
+	Keys map[string]int `json:"keys_by_group"`
+}
+
 // Keys lists parked keys of a group.
 type Keys struct {
 	Group  string      `json:"group"`

@@ -27,6 +27,8 @@ const (
 	// List, requested for the group with the empty name, is the number of groups with lanes that the client may describe. A
 	// resource with the [Status] of each follows.
 	List = "coordinatord.lanes.list"
+	// ParkedList is like [List] for the groups with parked keys. Their resources have no configs.
+	ParkedList = "coordinatord.parked.list"
 )
 
 // The errors after which a mode is certainly not stored.

@@ -30,6 +30,8 @@ var allowed = map[string][]string{
 	"group/consumer":                     {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
 	"group/ranges":                       {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange", "internal/position"},
 	"internal/logfield":                  {},
+	"internal/lag/stall":                 {},
+	"internal/attention":                 {"internal/lag/stall", "internal/lane"},
 	"internal/await":                     {},
 	"internal/memory":                    {},
 	"internal/memory/cgroup":             {},
@@ -51,12 +53,12 @@ var allowed = map[string][]string{
 	"worker/internal/example":            {"worker"},
 	"worker/workertest":                  {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                            {"internal/auth/acl", "internal/auth/aclcache", "internal/auth/keypairs", "internal/await", "internal/codec/consumerproto", "internal/codec/proxyheader", "internal/codec/streamsproto", "internal/codec/topicname", "internal/codec/topicregex", "internal/connlimit", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/serve", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/home/transit", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/memory", "internal/streams/fence", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view", "wire", "wire/krframe"},
-	"internal/coordinator":               {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lane", "internal/logfield", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
+	"internal/coordinator":               {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/fetch", "internal/fetch/cursor", "internal/fetch/watch", "internal/home", "internal/lag/stall", "internal/lane", "internal/logfield", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/view", "keyrange", "protocol", "raftstore"},
 	"internal/coordinator/homes":         {"group/event", "group/image", "internal/await", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/migrate", "internal/home", "internal/home/transit", "internal/kafka", "internal/kafka/pins", "internal/lane", "wire/krframe", "internal/position"},
 	"internal/kafka/pins":                {"internal/await", "internal/position"},
 	"internal/home":                      {"internal/plant"},
 	"internal/home/transit":              {"internal/await", "internal/codec/consumerproto", "internal/lane/whole", "wire/krframe"},
-	"internal/httpapi":                   {"internal/codec/proxyheader", "internal/httpapi/page", "internal/lane/laneconfig"},
+	"internal/httpapi":                   {"internal/attention", "internal/codec/proxyheader", "internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":              {},
 	"internal/daemon/setting":            {"group", "wire/krframe"},
 	"internal/auth/certs":                {},
@@ -99,7 +101,7 @@ var allowed = map[string][]string{
 	"internal/codec/streamsproto":        {"internal/streams/topology"},
 	"group/streams":                      {"group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "internal/streams/scale", "internal/streams/tasks", "internal/streams/topology"},
 	"internal/kafka/groupinfo":           {"group/image", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/streams/topology"},
-	"internal/lag":                       {"group/image", "internal/await", "internal/balance", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/split", "internal/fetch/watch", "internal/streams/scale", "internal/view", "keyrange"},
+	"internal/lag":                       {"group/image", "internal/await", "internal/balance", "internal/codec/consumerproto", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/split", "internal/fetch/watch", "internal/lag/stall", "internal/streams/scale", "internal/view", "keyrange"},
 	"internal/fetch/split":               {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":             {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":               {"internal/await", "internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/fetch/watch", "internal/plant", "keyrange", "wire/krframe"},
@@ -114,7 +116,7 @@ var allowed = map[string][]string{
 	"internal/cluster":                   {"internal/cluster/nodes", "internal/replicated", "raftstore"},
 	"internal/cluster/admin":             {"internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/fetch", "internal/fetch/cache", "internal/fetch/readers", "internal/fetch/summary", "internal/home/transit", "internal/lane", "internal/lane/laneconfig", "internal/streams/scale", "internal/view", "internal/view/registry", "raftstore"},
 	"internal/cluster/relay":             {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
-	"internal/daemon":                    {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/auth/keypairs", "internal/auth/principal", "internal/await", "internal/balance", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/codec/servername", "internal/connlimit", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/homes", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/scaling", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch", "internal/fetch/cache", "internal/fetch/cursor", "internal/fetch/readers", "internal/fetch/summary", "internal/fetch/truncation", "internal/fetch/watch", "internal/home", "internal/home/transit", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/kafka/source", "internal/lag", "internal/lane", "internal/lane/laneconfig", "internal/memory", "internal/replicated", "internal/streams/fence", "internal/streams/scale", "internal/streams/tasks", "internal/streams/topology", "internal/view", "internal/view/registry", "keyrange", "protocol", "raftstore", "wire", "wire/krframe"},
+	"internal/daemon":                    {"assignment", "gateway", "group", "group/event", "group/image", "internal/attention", "internal/auth/certs", "internal/auth/keypairs", "internal/auth/principal", "internal/await", "internal/balance", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/codec/servername", "internal/connlimit", "internal/coordinator", "internal/coordinator/guardmember", "internal/coordinator/homes", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/scaling", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch", "internal/fetch/cache", "internal/fetch/cursor", "internal/fetch/readers", "internal/fetch/summary", "internal/fetch/truncation", "internal/fetch/watch", "internal/home", "internal/home/transit", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/kafka/source", "internal/lag", "internal/lag/stall", "internal/lane", "internal/lane/laneconfig", "internal/memory", "internal/replicated", "internal/streams/fence", "internal/streams/scale", "internal/streams/tasks", "internal/streams/topology", "internal/view", "internal/view/registry", "keyrange", "protocol", "raftstore", "wire", "wire/krframe"},
 	"internal/test/arch":                 {},
 	"internal/plant":                     {},
 	"internal/test/bubble":               {},
@@ -139,7 +141,7 @@ var allowed = map[string][]string{
 	"internal/test/groupsim/cmd/sim":     {"internal/test/digest", "internal/test/groupsim"},
 	"internal/test/sim":                  {"assignment", "group", "group/event", "group/image", "internal/balance", "internal/coordinator/txn", "internal/lane", "internal/lane/guard", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":          {"internal/test/digest", "internal/test/sim"},
-	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/logfield", "internal/memory", "internal/memory/cgroup", "internal/streams/scale", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
+	"cmd/coordinatord":                   {"gateway", "group", "group/event", "group/image", "internal/attention", "internal/auth/certs", "internal/await", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch", "internal/fetch/scan", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/logfield", "internal/memory", "internal/memory/cgroup", "internal/streams/scale", "internal/view", "internal/view/streams", "keyrange", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.
@@ -149,6 +151,7 @@ const everywhere = "internal/plant"
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/observe", "group/ranges", "group/streams",
 	"internal/streams/fence", "internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
+	"internal/attention", "internal/lag/stall",
 	"internal/balance", "internal/home", "internal/position", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 

@@ -65,6 +65,7 @@ func TestReferencePages(t *testing.T) {
 	for path, query := range map[string]string{
 		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
 		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/keys": "", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
+		"/v1/attention": "", "/v1/parked": "",
 	} {
 		status, _ := d.get(strings.ReplaceAll(path, "{group}", "h") + query)
 		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)

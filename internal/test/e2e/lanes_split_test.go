@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/attention"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
@@ -98,6 +99,7 @@ func TestLanesExplainACollision(t *testing.T) {
 	laneMember(t, d, "kgo")
 	d.awaitOutput("groups describe g", `^note: .*client\.id`, ` nothing: .*client\.id`)
 	d.awaitOutput("lanes list", `^g +on .*client\.id`)
+	require.Contains(t, d.followAdvice(attention.LanesWithheld), "client.id")
 	d.logged(`client\.id`)
 	_, metrics := d.get("/metrics")
 	require.Contains(t, metrics, "\ncoordinatord_lane_groups_limited 1\n")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/coordinatord/coordinatord/internal/attention"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
@@ -214,6 +215,7 @@ func TestKafkaIsUsedBesideARunningGroup(t *testing.T) {
 	stray, _ := kafka.join("g")
 	d.awaitMetric("groups_on_both_sides 1")
 	require.Regexp(t, "g +Stable .* daemon +both-sides", d.run("groups", "list").stdout)
+	require.Contains(t, d.followAdvice(attention.BothSides), "stop one side")
 	stray.Close()
 	d.awaitMetric("groups_on_both_sides 0")
 	member.Close()
@@ -230,6 +232,7 @@ func TestAStoppedMirrorShowsInItsDelay(t *testing.T) {
 	kafka.commit("g", "t", 15)
 	d.awaitMetric(`mirror_delay_seconds [0.]*[1-9].*`)
 	require.Equal(t, httpapi.PhaseMirrorStopped, d.group("g").Phase)
+	require.Contains(t, d.followAdvice(attention.MirrorStopped), "another client")
 	kafka.remove("g")
 	require.NoError(t, member.CommitRecords(testContext(t), record))
 	kafka.await("g", 1)

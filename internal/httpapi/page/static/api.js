@@ -1,7 +1,7 @@
 // The JSON API. Paths are relative, so that the page also works below a path of a reverse proxy.
 
 /** @import { Pace, Resource } from "./poll.js" */
-/** @import { Cluster, Group, GroupsPage, GroupSummary, Kafka, Key, Readiness, View, ViewUse } from "./types.js" */
+/** @import { Attention, Cluster, Group, GroupsPage, GroupSummary, Kafka, Key, Readiness, View, ViewUse } from "./types.js" */
 import { paces, watch, watchList } from "./poll.js";
 
 /** @returns {Resource<Readiness>} */
@@ -12,6 +12,9 @@ export const cluster = () => watch("v1/cluster", paces.health);
 
 /** @returns {Resource<Kafka>} */
 export const kafka = () => watch("v1/kafka", paces.health);
+
+/** @param {number} limit @returns {Resource<Attention>} */
+export const attention = (limit) => watch(`v1/attention?limit=${limit}`, paces.list);
 
 /** @returns {Resource<{ views: View[] }>} */
 export const views = () => watch("v1/views", paces.list);

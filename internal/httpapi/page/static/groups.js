@@ -1,7 +1,8 @@
-// The first screen: a summary and the list of groups.
+// The first screen: the groups that need attention, a summary, and the list of all.
 
 /** @import { GroupSummary } from "./types.js" */
 import * as api from "./api.js";
+import { attentionCard } from "./attention.js";
 import { kafkaTile, leaderTile } from "./cluster.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
@@ -37,7 +38,7 @@ function currentPage() {
 
 export function groupsScreen() {
   const views = api.views().data?.views;
-  return [heading("Groups"), ...loaded(currentPage(), ({ groups, page }) => {
+  return [heading("Groups"), attentionCard(), ...loaded(currentPage(), ({ groups, page }) => {
     /** @param {string[]} states */
     const count = (states) => states.reduce((sum, state) => sum + (page.states[state] ?? 0), 0);
     const choices = choice("groups", "state", [["", "All"], ...[...phases].map(([phase, states]) => [phase, `${phase} ${number(count(states))}`])]);

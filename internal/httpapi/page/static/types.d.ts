@@ -15,6 +15,8 @@ export interface LagPoint { time: string; records?: Int64; seconds?: number }
 export interface Home { home?: "daemon" | "kafka"; phase?: string; home_reason?: string }
 export interface Scaling { phase: string; factor: number; target: number; paused: boolean; stopped: boolean; note?: string }
 export interface GroupSummary extends Lag, Home { group: string; state: string; type: string; shared?: boolean; scaling?: Scaling }
+export interface Attention { items: AttentionItem[]; omitted?: number; unknown?: string[] }
+export interface AttentionItem { group: string; problem: string; detail: string; next: string }
 export interface GroupsPage { offset: number; matching: number; total: number; states: Record<string, number>; next?: string; previous?: string }
 
 export interface Group extends Lag, Home {

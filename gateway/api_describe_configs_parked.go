@@ -1,0 +1,55 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// parkedLister is a [LaneSwitch] that serves [laneconfig.ParkedList].
+type parkedLister interface {
+	ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error)
+}
+
+func listsParked(r *kmsg.DescribeConfigsRequestResource) bool {
+	return r.ResourceName == "" && slices.Equal(r.ConfigNames, []string{laneconfig.ParkedList})
+}
+
+// groupsWithParks returns the names of the groups with parked keys that the client may describe. An error closes its connection.
+func (u *upstream) groupsWithParks(clientID string) ([]laneconfig.Group, *refusal, error) {
+	lister, ok := u.srv.cfg.LaneSwitch.(parkedLister)
+	if !ok {
+		return nil, refusef(kerr.InvalidRequest, "this gateway cannot list parked keys"), nil
+	}
+	ctx, cancel := u.withTimeout(laneSwitchTimeout)
+	defer cancel()
+	parked, err := lister.ParkedGroups(ctx)
+	if errors.Is(err, laneconfig.ErrBehind) {
+		return nil, refusef(kerr.InvalidRequest, "%v", err), nil
+	}
+	if err != nil {
+		return nil, refusef(kerr.RequestTimedOut, "%v", err), nil
+	}
+	var groups []laneconfig.Group
+	for _, name := range slices.Sorted(maps.Keys(parked.Keys)) {
+		groups = append(groups, laneconfig.Group{Group: name})
+	}
+	return u.describableGroups(clientID, groups)
+}
+
+func parkedList(groups []laneconfig.Group) []kmsg.DescribeConfigsResponseResource {
+	all := []kmsg.DescribeConfigsResponseResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		Configs:      []kmsg.DescribeConfigsResponseResourceConfig{jsonConfig(laneconfig.ParkedList, len(groups))},
+	}}
+	for i := range groups {
+		all = append(all, kmsg.DescribeConfigsResponseResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: groups[i].Group})
+	}
+	return all
+}

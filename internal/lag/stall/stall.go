@@ -1,0 +1,220 @@
+// Package stall decides from successive measurements whether a group has stopped at a record. It is pure.
+//
+// The evidence belongs to the record, and never to a member or a generation, so it outlasts rebalances and restarts.
+package stall
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// Patience is how long members must have left a record unprocessed. It exceeds the clients' default commit intervals and sessions.
+	Patience = time.Minute
+	// suspectAfter is the shorter time for [Watch.Suspects].
+	suspectAfter = 30 * time.Second
+	// sessionMargin covers the delay with which a measurement sees that a session has expired.
+	sessionMargin = 15 * time.Second
+	// crashLoop is how many starts without progress prove a stall, however short they were.
+	crashLoop = 3
+	// restartsWithin is how long an empty group may be one whose members crash.
+	restartsWithin = 10 * time.Minute
+	// abandonedAfter is how long an empty group keeps a stall.
+	abandonedAfter = 24 * time.Hour
+)
+
+// Evidence says how sure it is that the members owe a commit.
+type Evidence uint8
+
+// The kinds of [Evidence].
+const (
+	Waiting      Evidence = iota // the record was read from the log
+	Last                         // only the record at the committed offset was, which some clients have processed
+	Unread                       // the offsets were not read, and may be markers or aborted records
+	Unplaced                     // there is no commit, and the members may have begun beyond the record
+	Unsubscribed                 // the members do not read the topic
+)
+
+// Place identifies the first unprocessed record of a partition, a lane or a key range.
+type Place struct {
+	Topic     string
+	Partition int32
+	At        int64 // changes with progress alone; -1: there is no commit
+}
+
+// Head is such a record in one measurement.
+type Head struct {
+	Place
+	Offset   int64
+	Evidence Evidence
+}
+
+// Turnover is the coming and going of a group's members, which may happen between two measurements.
+type Turnover struct {
+	Joins int  // grows with each new member
+	Lost  bool // the last member to go has timed out, and none has joined since
+	// Linger is how long a present member would stay in the group after an orderly stop; 0: all of them would leave.
+	Linger time.Duration
+}
+
+// Facts are one measurement of a group.
+type Facts struct {
+	Turnover
+	Now     time.Time
+	Active  time.Time // its last commit or change of state
+	Members int
+	Heads   []Head
+	// Unmeasured reports whether a place may be missing from Heads only because its partition was not measured.
+	Unmeasured func(Place) bool
+	// Commits is the number of committed offsets, and Sum their sum. AtEnd says that the group has no lag.
+	Commits int
+	Sum     int64
+	AtEnd   bool
+}
+
+// Stall is a record at which a group has stopped.
+type Stall struct {
+	Topic       string
+	Partition   int32
+	Offset      int64
+	For         time.Duration
+	Uncommitted bool // the group has no offset of the partition
+}
+
+// rest is the history of a head.
+type rest struct {
+	Head
+	since    time.Time
+	due      time.Time     // since when a commit is owed; zero: that is not sure
+	attended time.Duration // for how long the group has had members since then
+	met      bool          // whether it has had any
+	starts   int           // how often it has started anew
+	stalled  bool
+}
+
+// Watch is the memory of one group. It is immutable, and nil is a group that nothing is known of.
+type Watch struct {
+	last        Facts // without Heads and Unmeasured
+	rests       []rest
+	advanced    time.Time // when an offset was last seen to rise
+	commitsNext bool      // the members commit the offset after their last record
+}
+
+// Wants reports whether [Watch.Next] would keep anything. It needs no heads and no offsets.
+func (w *Watch) Wants(f *Facts) bool {
+	idle := f.Now.Sub(f.Active)
+	if f.Members > 0 || idle <= restartsWithin {
+		return true
+	}
+	// A group that advanced until its members left was stopped with a backlog.
+	return w != nil && idle <= abandonedAfter && (f.Lost || f.Active.Sub(w.advanced) >= suspectAfter) && slices.ContainsFunc(w.rests, isStalled)
+}
+
+// Next returns the memory after a further measurement.
+func (w *Watch) Next(f *Facts) *Watch {
+	if !w.Wants(f) {
+		return nil
+	}
+	if w == nil {
+		w = new(Watch)
+	}
+	next := &Watch{last: *f, advanced: w.advanced, commitsNext: w.commitsNext}
+	next.last.Heads, next.last.Unmeasured = nil, nil
+	if f.Members == 0 {
+		next.last.Linger = w.last.Linger
+	}
+	if f.Commits == w.last.Commits && f.Sum > w.last.Sum {
+		next.advanced = f.Now
+		next.commitsNext = w.commitsNext || f.AtEnd && f.Members > 0 && w.last.Members > 0 // otherwise it may be a reset
+	}
+	before := make(map[Place]rest, len(w.rests))
+	for _, r := range w.rests {
+		before[r.Place] = r
+		if f.Unmeasured(r.Place) { // an outage of Kafka neither proves nor ends a stall
+			next.rests = append(next.rests, r)
+		}
+	}
+	for _, h := range f.Heads {
+		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last))
+	}
+	return next
+}
+
+// follow adds the last measurement to a rest, which is zero for a new head.
+func (w *Watch) follow(r rest, h Head, before *Facts) rest {
+	f := &w.last
+	r.since = cmp.Or(r.since, f.Now)
+	if h.Evidence == Unsubscribed && r.stalled && f.Lost { // its only reader has timed out
+		return r
+	}
+	if h.Evidence == Unsubscribed || r.Evidence == Unsubscribed && f.Members == 0 {
+		h.Evidence = Unsubscribed
+		return rest{Head: h, since: r.since}
+	}
+	r.Head = h
+	switch {
+	case r.due.IsZero() && (h.Evidence == Waiting || h.Evidence == Last && w.commitsNext):
+		r.due = f.Now
+	case r.due.IsZero():
+		return r
+	case f.Members > 0 && before.Members > 0:
+		r.attended += f.Now.Sub(before.Now)
+	case f.Joins != before.Joins:
+		r.starts++
+	}
+	r.met = r.met || f.Members > 0
+	failed := f.Members == 0 && (r.starts >= crashLoop || r.met && f.Lost && f.Linger == 0) || r.starts > crashLoop
+	r.stalled = r.stalled || r.attended >= max(Patience, f.Linger+sessionMargin) || failed && f.Now.Sub(r.due) >= Patience
+	return r
+}
+
+func isStalled(r rest) bool { return r.stalled }
+
+// Stalls returns the stalls that are proven, the longest first. Partitions without a commit come last.
+func (w *Watch) Stalls() []Stall { return w.list(isStalled) }
+
+// Suspects is like Stalls for an operator who has doubts about the group already. It adds each record that was the first one long before
+// the group's last sign of life.
+func (w *Watch) Suspects() []Stall {
+	return w.list(func(r rest) bool {
+		tried := w.last.Active
+		if w.last.Members > 0 {
+			tried = w.last.Now
+		}
+		return r.stalled || tried.Sub(r.since) >= suspectAfter
+	})
+}
+
+// Blind reports whether the members have long stayed before offsets that could not be read.
+func (w *Watch) Blind() bool {
+	return w != nil && w.last.Members > 0 && slices.ContainsFunc(w.rests, func(r rest) bool {
+		return r.Evidence == Unread && r.due.IsZero() && w.last.Now.Sub(r.since) >= Patience
+	})
+}
+
+// WaitsSince reports whether a record has been the first one at least since a time.
+func (w *Watch) WaitsSince(t time.Time) bool {
+	return w != nil && slices.ContainsFunc(w.rests, func(r rest) bool { return r.Evidence != Unsubscribed && !r.since.After(t) })
+}
+
+func (w *Watch) list(wanted func(rest) bool) (stalls []Stall) {
+	if w == nil {
+		return nil
+	}
+	for _, r := range w.rests {
+		if wanted(r) {
+			stalls = append(stalls, Stall{r.Topic, r.Partition, r.Offset, w.last.Now.Sub(r.since), r.At < 0})
+		}
+	}
+	slices.SortFunc(stalls, func(a, b Stall) int {
+		switch {
+		case a.Uncommitted && !b.Uncommitted:
+			return 1
+		case b.Uncommitted && !a.Uncommitted:
+			return -1
+		}
+		return cmp.Or(cmp.Compare(b.For, a.For), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
+	return slices.Compact(stalls) // lanes whose records were not read share their offset
+}
