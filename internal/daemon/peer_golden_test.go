@@ -1,0 +1,102 @@
+package daemon
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+)
+
+var update = flag.Bool("update", false, "write the responses of testdata/peer-responses.txt")
+
+// Daemons of other releases rely on these responses, and on which operations are served before the log is open.
+func TestPeerResponsesDoNotChange(t *testing.T) {
+	const path = "testdata/peer-responses.txt"
+	golden, err := os.ReadFile(path)
+	require.NoError(t, err)
+	starting, leader := startFounder(t, 3), startFounder(t, 1)
+	require.Eventually(t, func() bool { return starting.peers.Load() != nil && leader.leads.Load() && leader.Reasons() == nil }, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return !strings.Contains(exchange(t, starting, `{"op":"standing"}`), "code") }, time.Minute, 10*time.Millisecond)
+	var got strings.Builder
+	for request := range strings.Lines(string(golden)) {
+		if strings.HasPrefix(request, "{") {
+			fmt.Fprintf(&got, "%s  starting: %s\n  leader:   %s\n", request, exchange(t, starting, request), exchange(t, leader, request))
+		}
+	}
+	if *update {
+		require.NoError(t, os.WriteFile(path, []byte(got.String()), 0o644))
+		return
+	}
+	require.Equal(t, string(golden), got.String())
+}
+
+// startFounder starts the first daemon of a new cluster. The other voters never respond, so only a lone voter opens its log.
+func startFounder(t *testing.T, voters uint64) *process {
+	t.Helper()
+	brokers, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(brokers.Close)
+	listen := func() net.Listener {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		t.Cleanup(func() { ln.Close() })
+		return ln
+	}
+	cfg := DefaultConfig()
+	cfg.DataDir, cfg.KafkaBrokers = t.TempDir(), brokers.ListenAddrs()
+	cfg.Listen, cfg.RaftListen = "127.0.0.1:0", "127.0.0.1:0"
+	cfg.HTTP, cfg.AdvertiseHost = "", "127.0.0.1"
+	for id := range voters {
+		cfg.Cluster = append(cfg.Cluster, Peer{ID: id + 1, Addr: listen().Addr().String()})
+	}
+	free := listen()
+	port := uint16(free.Addr().(*net.TCPAddr).Port)
+	cfg.BrokerPorts = PortRange{port, port}
+	free.Close()
+	p, started := newProcess(cfg, zap.NewNop()), make(chan error)
+	go func() { started <- p.start(t.Context()) }()
+	t.Cleanup(func() {
+		err := <-started
+		p.stop()
+		if err != nil {
+			require.ErrorIs(t, err, context.Canceled)
+		}
+	})
+	return p
+}
+
+// exchange returns the response to a request, without the values that differ from run to run.
+func exchange(t *testing.T, p *process, request string) string {
+	t.Helper()
+	conn, err := new(peer.Dialer).Dial(t.Context(), peer.Admin, p.peers.Load().Addr().String(), 1)
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...))
+	require.NoError(t, err)
+	if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil {
+		return "closes the connection"
+	}
+	var response map[string]any
+	require.NoError(t, json.NewDecoder(conn).Decode(&response))
+	for _, key := range []string{"standing", "members", "said", "addresses", "reply"} {
+		if response[key] != nil {
+			response[key] = "..."
+		}
+	}
+	text, err := json.Marshal(response)
+	require.NoError(t, err)
+	return string(text)
+}
