@@ -7,7 +7,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
 // copyUnlessOutdated is copyOne, but an export needs --force to overwrite the commits of a group that has moved on at Kafka.

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/view/streams"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
 func (a *app) streamsCommand() *cobra.Command {
@@ -51,7 +51,7 @@ func onlyOnCommandLine(cmd *cobra.Command, flags ...string) {
 	}
 }
 
-// withDaemon calls use with a client for a [streams.Application], within --timeout if that is set.
+// withDaemon calls use with a client for a [mover.Application], within --timeout if that is set.
 func (c *clientFlags) withDaemon(ctx context.Context, use func(context.Context, *kgo.Client) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -59,7 +59,7 @@ func (c *clientFlags) withDaemon(ctx context.Context, use func(context.Context, 
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 	}
-	client, err := c.client(streams.FreshMetadata(), kgo.RetryTimeout(30*time.Second))
+	client, err := c.client(mover.FreshMetadata(), kgo.RetryTimeout(30*time.Second))
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (a *app) printList(heading string, items []string) {
 	}
 }
 
-func (a *app) printInputs(inputs []streams.InputReport) error {
+func (a *app) printInputs(inputs []mover.InputReport) error {
 	t := table{heading: []string{"INPUT", "PARTITIONS", "TASKS"}}
 	for _, in := range inputs {
 		t.add(in.Name, in.Partitions, in.Tasks)

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
-	"github.com/coordinatord/coordinatord/internal/view/streams"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
 // exportFlags are the flags of streams export.
@@ -20,9 +20,9 @@ type exportFlags struct {
 
 // exportReport is the JSON output of streams export.
 type exportReport struct {
-	Application string                `json:"application"`
-	Executed    bool                  `json:"executed"`
-	Inputs      []streams.InputReport `json:"inputs"`
+	Application string              `json:"application"`
+	Executed    bool                `json:"executed"`
+	Inputs      []mover.InputReport `json:"inputs"`
 }
 
 func (a *app) streamsExportCommand() *cobra.Command {
@@ -73,7 +73,7 @@ func (a *app) export(ctx context.Context, daemon *kgo.Client, name string, f *ex
 	if err := f.checkSides(first, daemon, brokers); err != nil {
 		return err
 	}
-	export, err := streams.NewApplication(daemon, name).PlanExport(ctx, brokers, f.acceptMisplaced)
+	export, err := mover.NewApplication(daemon, name).PlanExport(ctx, brokers, f.acceptMisplaced)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ starts at the lowest offset of the former tasks.`,
 		Args: oneApplication,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
-				removed, err := streams.NewApplication(client, args[0]).Forget(ctx)
+				removed, err := mover.NewApplication(client, args[0]).Forget(ctx)
 				switch {
 				case err != nil:
 					return fmt.Errorf("cannot forget %s: %w", args[0], err)

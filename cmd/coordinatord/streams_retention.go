@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/view/streams"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
 // retentionFlags are the flags of streams end-retention.
@@ -19,9 +19,9 @@ type retentionFlags struct {
 
 // retentionReport is the JSON output of streams end-retention.
 type retentionReport struct {
-	Application string                    `json:"application"`
-	Executed    bool                      `json:"executed"`
-	Changelogs  []streams.RaisedRetention `json:"changelogs"`
+	Application string                  `json:"application"`
+	Executed    bool                    `json:"executed"`
+	Changelogs  []mover.RaisedRetention `json:"changelogs"`
 }
 
 func (a *app) streamsEndRetentionCommand() *cobra.Command {
@@ -55,7 +55,7 @@ missed tombstones, and would keep stale entries.`,
 }
 
 func (a *app) endRetention(ctx context.Context, client *kgo.Client, name string, f *retentionFlags) error {
-	application := streams.NewApplication(client, name)
+	application := mover.NewApplication(client, name)
 	raised, err := application.RaisedRetentions(ctx)
 	if err != nil {
 		return err

@@ -12,14 +12,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
-	"github.com/coordinatord/coordinatord/internal/view/streams"
 )
 
 // scaleFlags are the flags of streams scale.
 type scaleFlags struct {
 	clientFlags
-	request     streams.Request
+	request     mover.Request
 	state       stateFlags
 	dryRun, yes bool
 	words       []string // of the command line, but for --dry-run
@@ -28,7 +28,7 @@ type scaleFlags struct {
 // scaleReport is the JSON output of streams scale.
 type scaleReport struct {
 	Executed bool `json:"executed"`
-	streams.Report
+	mover.Report
 	// Command would run the plan, with the missing flags. It is absent after a run, and if no flag ends some refusal.
 	Command string `json:"command,omitempty"`
 }
@@ -52,7 +52,7 @@ that they ask for. After any failure, run the same command again.`,
 			}
 			f.words = a.commandWords(cmd, args, "dry-run")
 			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
-				if err := a.scale(ctx, streams.NewApplication(client, args[0]), &f); err != nil {
+				if err := a.scale(ctx, mover.NewApplication(client, args[0]), &f); err != nil {
 					return fmt.Errorf("cannot scale %s: %w", args[0], err)
 				}
 				return nil
@@ -77,7 +77,7 @@ that they ask for. After any failure, run the same command again.`,
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
 	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
-	fs.DurationVar(&f.request.TombstoneRetention, "tombstone-retention", streams.DefaultTombstoneRetention,
+	fs.DurationVar(&f.request.TombstoneRetention, "tombstone-retention", mover.DefaultTombstoneRetention,
 		"how long the changelogs keep tombstones for disks from before the scaling, until streams end-retention")
 	onlyOnCommandLine(cmd, "factor", "tombstone-retention", "dry-run", "yes", "store", "repartition", "assume-plain-topology", "assume-earliest",
 		"assume-unjoined", "accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
@@ -92,15 +92,15 @@ func (f *scaleFlags) check() error {
 		return usagef("--factor is needed, from 2 to %d", scale.MaxFactor)
 	case slices.Contains(q.ClientIDs, ""):
 		return usagef("--client-id: the prefix is empty")
-	case q.TombstoneRetention < streams.MinTombstoneRetention:
-		return usagef("--tombstone-retention must be at least %.0fh", streams.MinTombstoneRetention.Hours())
+	case q.TombstoneRetention < mover.MinTombstoneRetention:
+		return usagef("--tombstone-retention must be at least %.0fh", mover.MinTombstoneRetention.Hours())
 	case q.WarmUpTimeout < 0:
 		return usagef("--warm-up-timeout must not be negative")
 	}
 	return f.state.parse()
 }
 
-func (a *app) scale(ctx context.Context, application streams.Application, f *scaleFlags) error {
+func (a *app) scale(ctx context.Context, application mover.Application, f *scaleFlags) error {
 	bar := &progressBar{w: a.stderr, redraw: isTerminal(a.stderr), printedAt: time.Now()}
 	f.request.Declared, f.request.Observer = f.state.move, bar
 	scaling, err := application.Plan(ctx, f.request)
@@ -171,7 +171,7 @@ func (a *app) printScaling(output format, r scaleReport) error {
 	return err
 }
 
-func (a *app) printStores(stores []streams.StoreReport) error {
+func (a *app) printStores(stores []mover.StoreReport) error {
 	if len(stores) == 0 {
 		return nil
 	}
@@ -186,7 +186,7 @@ func (a *app) printStores(stores []streams.StoreReport) error {
 	return a.printTable(&t)
 }
 
-// progressBar implements [streams.Observer]. A terminal gets one line that is redrawn; a log gets a line every five seconds.
+// progressBar implements [mover.Observer]. A terminal gets one line that is redrawn; a log gets a line every five seconds.
 type progressBar struct {
 	w         io.Writer
 	redraw    bool

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/view/streams"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
 // copyTimeout is the default of --timeout where state is copied.
@@ -29,7 +29,7 @@ type applicationTopic struct {
 	Partitions int32  `json:"partitions"`
 	Records    int64  `json:"records"` // copied; 0 in a dry run
 
-	Kind      streams.Kind     `json:"kind"`
+	Kind      mover.Kind       `json:"kind"`
 	Retention *raisedRetention `json:"retention_ms,omitempty"` // only if the copy's is longer
 }
 
@@ -50,7 +50,7 @@ type raisedRetention struct {
 // stateFlags declare the layouts that --streams cannot detect, and the losses that are accepted.
 type stateFlags struct {
 	stores, repartitions []string
-	move                 streams.Move // has the flags after parse
+	move                 mover.Move // has the flags after parse
 }
 
 const unjoinedUsage = "declare that this `INPUT` meets no store that has its keys in other bytes, which the classic protocol does not show. Can be repeated"
@@ -74,17 +74,17 @@ func (s *stateFlags) given() bool {
 }
 
 func (s *stateFlags) parse() (err error) {
-	s.move.Stores, err = parseKinds("--store", s.stores, map[string]streams.Kind{
-		"key-value": streams.KeyValue, "window": streams.Window, "session": streams.Session, "keep": streams.Keep,
+	s.move.Stores, err = parseKinds("--store", s.stores, map[string]mover.Kind{
+		"key-value": mover.KeyValue, "window": mover.Window, "session": mover.Session, "keep": mover.Keep,
 	})
 	if err == nil {
-		s.move.Repartitions, err = parseKinds("--repartition", s.repartitions, map[string]streams.Kind{"resize": streams.KeyValue, "keep": streams.Keep})
+		s.move.Repartitions, err = parseKinds("--repartition", s.repartitions, map[string]mover.Kind{"resize": mover.KeyValue, "keep": mover.Keep})
 	}
 	return err
 }
 
-func parseKinds(flag string, values []string, kinds map[string]streams.Kind) (map[string]streams.Kind, error) {
-	declared := map[string]streams.Kind{}
+func parseKinds(flag string, values []string, kinds map[string]mover.Kind) (map[string]mover.Kind, error) {
+	declared := map[string]mover.Kind{}
 	for _, value := range values {
 		name, word, _ := strings.Cut(value, "=")
 		kind, ok := kinds[word]
@@ -122,7 +122,7 @@ func (f *moveFlags) checkApplication() error {
 
 // taskOffsets sets f.record. For a scaled application it replaces the offsets of real partitions by those of the tasks.
 func (f *moveFlags) taskOffsets(ctx context.Context, client *kgo.Client, committed kadm.OffsetResponses) (_ kadm.OffsetResponses, err error) {
-	application := streams.NewApplication(client, f.group)
+	application := mover.NewApplication(client, f.group)
 	f.record, err = application.Record(ctx)
 	switch {
 	case err != nil:
@@ -155,9 +155,9 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 				begins[v].At, begins[v].LeaderEpoch = *r.New, r.epoch
 			}
 		}
-		m.Inputs = append(m.Inputs, streams.Input{From: in.from, To: in.to, Begins: begins})
+		m.Inputs = append(m.Inputs, mover.Input{From: in.from, To: in.to, Begins: begins})
 	}
-	plan, err := streams.Prepare(ctx, client, m)
+	plan, err := mover.Prepare(ctx, client, m)
 	if err == nil && !f.dryRun {
 		err = plan.Copy(ctx, client)
 	}
@@ -197,7 +197,7 @@ func (a *app) printApplication(f *moveFlags, before, after string, report applic
 		t.add(c.Name, c.Copy, c.Partitions, c.Records, string(c.Kind))
 		if r := c.Retention; r != nil {
 			fmt.Fprintf(&text, "%s gets retention.ms=%d, so that Kafka keeps its oldest records for %.0f hours. Start the application by then; set %d again when it has caught up.\n",
-				c.Copy, r.Copy, streams.RestoreTime.Hours(), r.Original)
+				c.Copy, r.Copy, mover.RestoreTime.Hours(), r.Original)
 		}
 	}
 	if err := a.printTable(&t); err != nil {

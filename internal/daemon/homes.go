@@ -1,6 +1,6 @@
 package daemon
 
-import "github.com/coordinatord/coordinatord/internal/coordinator/homes"
+import "github.com/coordinatord/coordinatord/internal/home/homes"
 
 func (p *process) openHomes(registry *registry) (err error) {
 	p.homes, err = homes.New(homes.Config{

@@ -7,9 +7,9 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/coordinator/homes"
-	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/home/homes"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
 // A member may not have fetched a partition at all, as when it has paused it. The fetches under its client id are then those of a namesake,

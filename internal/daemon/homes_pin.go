@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/coordinator/homes"
-	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/home/homes"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
 // startOffsets is the Starts of homes.Config. It omits the partitions that only namesakes may have fetched.

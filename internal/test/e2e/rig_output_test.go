@@ -1,8 +1,8 @@
 package e2e
 
 import (
-	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
-	"github.com/coordinatord/coordinatord/internal/view/streams"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
 // Warnings of the commands.
@@ -71,7 +71,7 @@ type resetReport struct {
 // scaleReport is the output of streams scale.
 type scaleReport struct {
 	Executed bool
-	streams.Report
+	mover.Report
 }
 
 // relocationReport is the output of views move.
@@ -92,6 +92,6 @@ type applicationTopic struct {
 	Name, Copy string
 	Partitions int32
 	Records    int64
-	Kind       streams.Kind
+	Kind       mover.Kind
 	Retention  any `json:"retention_ms"`
 }

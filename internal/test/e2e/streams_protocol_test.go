@@ -12,10 +12,10 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/internal/view/streams"
 )
 
 const noInitialDelay = "--group.streams.initial.rebalance.delay.ms=0"
@@ -212,7 +212,7 @@ func TestStreamsProtocolForOperators(t *testing.T) {
 	var report relocationReport
 	require.NoError(t, json.Unmarshal([]byte(run(exitOK, append(move, "--store", "counts=key-value")...)), &report))
 	require.True(t, report.ByTopology)
-	require.Equal(t, []applicationTopic{{"g-counts-changelog", "g.t.x4-counts-changelog", 4, 5, streams.KeyValue, nil}}, report.Topics)
+	require.Equal(t, []applicationTopic{{"g-counts-changelog", "g.t.x4-counts-changelog", 4, 5, mover.KeyValue, nil}}, report.Topics)
 }
 
 func TestWarmUpsAreDescribed(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/view/streams"
+	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
 // TestAnApplicationMovesWithItsState: it has another id then, and nothing of the old one has changed.
@@ -45,7 +45,7 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 	require.Equal(t, exitOK, r.code, r.stderr)
 	var report relocationReport
 	require.NoError(t, json.Unmarshal([]byte(r.stdout), &report))
-	require.Equal(t, []applicationTopic{{"app-counts-changelog", "app-2-counts-changelog", 4, 17, streams.KeyValue, nil}}, report.Topics)
+	require.Equal(t, []applicationTopic{{"app-counts-changelog", "app-2-counts-changelog", 4, 17, mover.KeyValue, nil}}, report.Topics)
 	moved, err := admin.FetchOffsets(t.Context(), "app-2")
 	require.NoError(t, err)
 	require.Equal(t, "names 1 5, orders.x4 0 17, orders.x4 1 17, orders.x4 2 17, orders.x4 3 17", committedText(moved))

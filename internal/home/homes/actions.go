@@ -1,0 +1,232 @@
+package homes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
+)
+
+var errPending = errors.New("the daemon's group has not given up its partitions yet")
+
+// unevenError is [event.ReleaseResult.WaitsFor].
+type unevenError struct{ error }
+
+// perform carries out an action that was decided on a record.
+func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
+	if a.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = r.cfg.Directory.WithPatience(ctx, r.timeoutOf(a), slack(a))
+		defer cancel()
+	}
+	var err error
+	switch a.Op {
+	case home.Wait, home.Stop:
+		select {
+		case <-ctx.Done():
+		case <-r.wake:
+		}
+	case home.Store:
+		if a.Record.Phase == home.None {
+			r.mirrorDeletion(ctx)
+		}
+		var positions []image.Record
+		if positions, err = r.carryPositions(ctx, record, a.Record.Phase); err == nil {
+			err = r.store(ctx, r.group, record, a.Record, r.machine.Reason(), positions...)
+		}
+	case home.Describe:
+		result.Kafka, err = r.describe(ctx)
+	case home.QueryMembers:
+		result.Sightings, err = r.querySightings(ctx, r.group)
+	case home.Inspect:
+		err = r.inspect(ctx, a.Spec.Topics, &result)
+	case home.Probe:
+		err = r.probe(ctx, a.Spec.Topics)
+	case home.Join:
+		err = r.asLeader(ctx, func() error { return r.join(ctx, a) })
+	case home.Resume:
+		err = r.pool.Resume(ctx, r.group, guardSpec(a.Spec))
+	case home.Leave:
+		err = r.asLeader(ctx, func() error { return r.pool.Leave(ctx, r.group) })
+	case home.Open:
+		err = r.release(ctx, event.ReleaseOff)
+	case home.Merge:
+		err = errors.Join(r.loop.RemoveMembers(ctx, r.group, a.Remove), r.release(ctx, event.ReleaseMerge))
+	case home.Unpark:
+		result.Departed, err = r.unpark(ctx)
+	case home.Close:
+		err = r.release(ctx, event.ReleaseClose)
+	case home.Copy:
+		err = r.copyOffsets(ctx, record.Spec)
+	case home.Pin:
+		err = r.pin(ctx, record)
+	case home.PinAtKafka:
+		err = r.pinAtKafka(ctx)
+	case home.Secure:
+		err = r.secure(ctx, a.Spec, a.Members)
+	case home.FindPins:
+		err = r.findPins(ctx)
+	case home.EndPins:
+		if len(a.Members) == 0 {
+			err = r.endPins(ctx, record.Spec.Topics)
+		} else {
+			err = r.endPinsInUse(ctx, record.Spec.Topics)
+		}
+	case home.Write:
+		err = r.write(ctx, record.Phase)
+	case home.Overwrite:
+		err = r.mirror.Overwrite(ctx, r.group)
+	}
+	if err != nil {
+		result.Outcome, result.Error = outcomeOf(err), err.Error()
+	}
+	return result
+}
+
+// slack returns how often the patience for slow brokers is added to the timeout of an action, which takes several round trips.
+func slack(a *home.Action) int {
+	const usual = 5
+	switch {
+	case a.Op == home.Wait || a.Brief:
+		return 0
+	case a.Op == home.Write || a.Op == home.Overwrite: // it first waits for the mirror's present batch
+		return 2 * usual
+	}
+	return usual
+}
+
+func (r *runner) write(ctx context.Context, phase home.Phase) error {
+	if phase.HasGuard() {
+		return r.mirror.Return(ctx, r.group)
+	}
+	return r.mirror.Sync(ctx, r.group)
+}
+
+func outcomeOf(err error) home.Outcome {
+	switch {
+	case errors.As(err, new(unevenError)):
+		return home.Uneven
+	case errors.Is(err, errPending), errors.Is(err, kerr.UnstableOffsetCommit):
+		return home.Pending
+	case errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
+		return home.Denied
+	case isRefusal(err):
+		return home.Refused
+	case errors.Is(err, guardmember.ErrNotAlone), errors.Is(err, migrate.ErrInUse):
+		return home.InUse
+	case errors.Is(err, migrate.ErrBehind):
+		return home.Behind
+	case errors.Is(err, guardmember.ErrLost):
+		return home.Lost
+	}
+	return home.Failed
+}
+
+func guardSpec(s home.Spec) guardmember.Spec {
+	return guardmember.Spec{Consumer: s.Consumer, Assignors: s.Assignors, Topics: s.Topics}
+}
+
+// asLeader verifies leadership before f, which could remove the guard member of a later leader.
+func (r *runner) asLeader(ctx context.Context, f func() error) error {
+	if _, err := r.loop.Linked(ctx, []string{r.group}); err != nil {
+		return err
+	}
+	return f()
+}
+
+func (r *runner) client() migrate.Client { return migrate.Client{Client: r.cfg.Directory.Client()} }
+
+func (r *runner) describe(ctx context.Context) (home.Group, error) {
+	g, err := r.pool.Describe(ctx, r.group)
+	if err != nil || g.State != "Dead" {
+		return r.kafkaGroup(&g), err
+	}
+	other := r.client().Read(ctx, r.group)[r.group]
+	if other.HasMembers {
+		return home.Group{Members: []home.Member{{}}, Bound: "it is not a group of plain consumers", Foreign: true}, nil
+	}
+	return home.Group{}, other.Err
+}
+
+func (r *runner) probe(ctx context.Context, topics []string) error {
+	if err := r.awaitTurn(ctx); err != nil {
+		return err
+	}
+	may, err := r.client().MayJoin(ctx, r.group)
+	if err != nil {
+		return err
+	}
+	if !may {
+		return fmt.Errorf("the daemon's user lacks READ on the group: %w", kerr.GroupAuthorizationFailed)
+	}
+	return r.checkTopics(ctx, topics)
+}
+
+func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
+	result, err := r.loop.Release(ctx, r.group, step)
+	if result.WaitsFor != "" {
+		return unevenError{errors.New(result.WaitsFor)}
+	}
+	if err == nil && (step == event.ReleaseMerge && !result.Merged || step == event.ReleaseClose && !result.Final) {
+		return errPending
+	}
+	return err
+}
+
+// unpark returns [home.Result.Departed]. The stored members were read first, so a new one cannot pass for departed.
+func (r *runner) unpark(ctx context.Context) (departed []string, err error) {
+	result, err := r.loop.Release(ctx, r.group, event.ReleaseRevoke)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(result.Members)
+	for _, member := range r.own.Members {
+		if _, found := slices.BinarySearch(result.Members, member.ID); !found {
+			departed = append(departed, member.ID)
+		}
+	}
+	return departed, nil
+}
+
+func (r *runner) copyOffsets(ctx context.Context, members home.Spec) error {
+	offsets, err := r.mirror.StableOffsets(ctx, r.group, members.Topics)
+	if err != nil {
+		return err
+	}
+	if err := r.mirror.DropDeleted(ctx, r.group, offsets); err != nil {
+		return err
+	}
+	if err := r.commit(ctx, offsets); err != nil || len(members.ClientIDs) > 0 {
+		return err
+	}
+	return r.mirror.EndClaim(ctx, r.group) // an empty group may start on Kafka again
+}
+
+// mirrorDeletion runs before a record is dropped, which ends the mirroring of a group from Kafka. After an error Kafka keeps its offsets.
+func (r *runner) mirrorDeletion(ctx context.Context) {
+	if r.Follows(r.group) && !r.loop.Stores(r.group) {
+		if err := r.mirror.Sync(ctx, r.group); err != nil && ctx.Err() == nil {
+			r.cfg.Logger.Warn("a group is gone from the daemon, and Kafka may keep its offsets", zap.String("group", r.group), zap.Error(err))
+		}
+	}
+}
+
+// commit stores offsets in the daemon's empty group.
+func (r *runner) commit(ctx context.Context, offsets []image.OffsetTopic) error {
+	if len(offsets) == 0 {
+		return nil
+	}
+	r.loop.SeeTopics(offsets)
+	adoption := image.OffsetAdopt{Group: r.group, CommitTime: time.Now().UnixMilli(), Topics: offsets}
+	return r.loop.Replicate(ctx, []image.Record{adoption.Commit()})[0]
+}

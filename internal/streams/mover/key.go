@@ -1,0 +1,56 @@
+package mover
+
+import (
+	"encoding/binary"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+)
+
+// Kind says how the records of an internal topic are partitioned in the copy. It holds for the whole topic: the bytes of one key can fit
+// several kinds.
+type Kind string
+
+// The record key is the key of the input or repartition record for which a task has written an entry.
+const (
+	KeyValue Kind = "key-value" // the entry's key is the record key
+	Window   Kind = "window"    // the record key, the window's start and a sequence number
+	Session  Kind = "session"   // the record key, the session's end and its start
+	Keep     Kind = "keep"      // the copy has as many partitions as the original, and each record stays in its own
+)
+
+// keyedKinds are the kinds that have a record key.
+var keyedKinds = [...]Kind{KeyValue, Window, Session}
+
+// The lengths of the suffixes after the record key.
+const (
+	windowSuffix  = 8 + 4
+	sessionSuffix = 8 + 8
+)
+
+// maxTimestamp bounds the numbers that are plausible as Unix milliseconds: the year 6429.
+const maxTimestamp = 1 << 47
+
+// recordKey returns the record key within an entry's key; false if the key cannot be of this kind.
+func (k Kind) recordKey(key []byte) ([]byte, bool) {
+	n := len(key)
+	switch k {
+	case Window:
+		if n < windowSuffix || binary.BigEndian.Uint64(key[n-windowSuffix:]) >= maxTimestamp {
+			return nil, false
+		}
+		return key[:n-windowSuffix], true
+	case Session:
+		if n < sessionSuffix {
+			return nil, false
+		}
+		end, start := binary.BigEndian.Uint64(key[n-16:]), binary.BigEndian.Uint64(key[n-8:])
+		return key[:n-sessionSuffix], start <= end && end < maxTimestamp
+	case KeyValue, Keep:
+	}
+	return key, true
+}
+
+// defaultPartition returns the partition that Kafka's default partitioner gives to a key that is not null.
+func defaultPartition(key []byte, partitions int32) int32 {
+	return fetch.Rule{Partitions: 1, Factor: partitions}.Bucket(key, 0)
+}

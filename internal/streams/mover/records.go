@@ -1,0 +1,110 @@
+package mover
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+)
+
+// place returns the partition of the copy for a record of the original; false if its key is not of the topic's kind.
+func (t *Topic) place(r *kgo.Record) (int32, bool) {
+	if t.Kind == Keep {
+		return r.Partition, true
+	}
+	key, ok := t.Kind.recordKey(r.Key)
+	return fetch.Rule{Partitions: 1, Factor: t.Partitions}.Bucket(key, r.Offset), ok
+}
+
+// eachPage visits the committed records of an extent that belong to the state, as [eachPage] does.
+func (t *Topic) eachPage(ctx context.Context, client *kgo.Client, partition int32, e extent, visit pageVisitor) error {
+	return eachPage(ctx, client, t.Name, partition, e, scan.ReadCommitted, func(records []*kgo.Record, next int64) error {
+		if t.obsolete != nil {
+			records = slices.DeleteFunc(records, t.obsolete)
+		}
+		return visit(records, next)
+	})
+}
+
+// copy copies the records of a topic to a new one, keeping the order of each key, and reads them back.
+func (t *Topic) copy(ctx context.Context, client *kgo.Client) error {
+	w, err := newWriter(client, "", stepBytes)
+	if err != nil {
+		return err
+	}
+	defer w.producer.Close()
+	t.written = make([]int64, t.Partitions)
+	for p, e := range t.extents {
+		err := t.eachPage(ctx, client, int32(p), e, func(records []*kgo.Record, _ int64) error {
+			if err := w.copy(ctx, t, records); err != nil || !w.due() {
+				return err
+			}
+			return w.verify(ctx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return w.verify(ctx)
+}
+
+// copy writes each record to its partition of t.Copy, unless it is there. It takes the records over.
+func (w *writer) copy(ctx context.Context, t *Topic, records []*kgo.Record) error {
+	w.count(records)
+	for _, r := range records {
+		partition, ok := t.place(r)
+		if !ok {
+			return fmt.Errorf("the key at offset %d of partition %d is not that of a %s store", r.Offset, r.Partition, t.Kind)
+		}
+		if t.inPlace() && partition == r.Partition {
+			continue
+		}
+		if t.inPlace() && (r.Key == nil || partition%t.before() != r.Partition) {
+			return fmt.Errorf("the key at offset %d of partition %d belongs to another task", r.Offset, r.Partition)
+		}
+		t.Records++
+		if err := w.write(ctx, t, partition, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// delete writes a tombstone for each key whose last record among these has a value and is chosen, with that record's timestamp. It takes
+// the records over.
+func (w *writer) delete(ctx context.Context, t *Topic, records []*kgo.Record, chosen func(*kgo.Record) bool) error {
+	w.count(records)
+	last := make(map[uint64]int, len(records)) // by the hash of a key. A collision only repeats a tombstone.
+	for i, r := range records {
+		hash := maphash.Bytes(seed, r.Key)
+		if earlier, ok := last[hash]; ok && bytes.Equal(records[earlier].Key, r.Key) {
+			records[earlier].Value = nil
+		}
+		last[hash] = i
+	}
+	for _, r := range records {
+		if r.Value == nil || !chosen(r) {
+			continue
+		}
+		r.Value, r.Headers = nil, nil
+		t.Tombstones++
+		if err := w.write(ctx, t, r.Partition, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sizeOf(r *kgo.Record) int64 {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return int64(size)
+}

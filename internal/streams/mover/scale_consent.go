@@ -1,0 +1,79 @@
+package mover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// This file has the refusals of a scaling that leaves the state whole, but changes results. The operator can accept each.
+
+// refuseUnordered samples all inputs, also those that feed no store.
+func (s *Scaling) refuseUnordered(ctx context.Context) error {
+	var all []error
+	for _, in := range s.move.Inputs {
+		sample, err := s.classifier.sample(ctx, in.From, sampleOffsets/10)
+		if err != nil {
+			return fmt.Errorf("cannot read its input %s: %w", in.From.Name, err)
+		}
+		if sample.keyless.n > 0 && !s.request.AcceptUnordered {
+			all = append(all, missingFlag("--accept-unordered", "the input %s has records without a key, such as %s. They would be spread over the tasks and lose their order, "+
+				"so that an older change could replace a newer one. Give them keys, or add --accept-unordered if their order does not matter", sample.topic, sample.keyless.first))
+		}
+	}
+	return errors.Join(all...)
+}
+
+func (s *Scaling) refuseLateRecords() error {
+	var all []error
+	for _, t := range s.stores() {
+		if !s.windowed(t) || s.request.AcceptLate {
+			continue
+		}
+		if evidence := s.classifier.behindRepartition(t); evidence != "" {
+			all = append(all, missingFlag("--accept-late-records", "the store %s has windows behind a repartition topic: %s. The tasks before that topic would pass through a backlog "+
+				"at different event times, and the windows would drop the records of the slower tasks as late. Add --accept-late-records if the grace period covers "+
+				"the longest backlog, or if that loss is acceptable", t.stem, evidence))
+		}
+	}
+	return errors.Join(all...)
+}
+
+func (s *Scaling) windowed(t *Topic) bool {
+	return t.evidence != nil && (t.settings.deleted || t.Kind != "") && s.move.presumed(t) != KeyValue
+}
+
+// behindRepartition returns the evidence that a store gets records from a repartition topic; "" if there is none. That its tasks
+// read one does not suffice, since each operator has its own time for late records.
+func (c *classifier) behindRepartition(t *Topic) string {
+	repartitions := c.repartitions(t)
+	if len(repartitions) == 0 {
+		return ""
+	}
+	if t.subtopology != nil && len(t.subtopology.Sources) == 0 {
+		return "its tasks read " + repartitions[0].Name
+	}
+	if i := slices.IndexFunc(repartitions, func(r *Topic) bool { return slices.Contains(scale.NamedAfter(t.Name), r.Name) }); i >= 0 {
+		return "its tasks read " + repartitions[i].Name
+	}
+	f, inputs := t.evidence.fits[c.presumed(t)], t.sources.inputs()
+	readAlone := func(input string) bool {
+		return !slices.ContainsFunc(c.readWith(input), func(name string) bool { return find(c.topics, name) != nil })
+	}
+	readsBoth := t.subtopology != nil || len(f.fedBy) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(f.fedBy)), readAlone)
+	switch in := &f.inInputs; {
+	case readsBoth && t.evidence.values > 0 && (in.matched == 0 || in.unmatched*10 > in.matched):
+		return "its tasks read one, and its entries do not have the keys and timestamps of their other inputs"
+	case c.readsOnlyInputs(t, f):
+		return ""
+	case in.contradicts(inputs), in.found == 0 && f.inSources.found > 0, in.unexplained.n >= fewKeys && in.unexplained.n > in.found:
+		return "no input has " + in.example() + " of its changelog"
+	case in.crossed >= fewKeys && in.crossed*2 > in.found:
+		return "its entries have the timestamps of input records with other keys"
+	}
+	return ""
+}

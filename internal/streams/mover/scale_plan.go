@@ -1,0 +1,339 @@
+package mover
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// Request asks for a scaling in place.
+type Request struct {
+	Factor int32 // tasks for each real partition
+	// Declared has the operator's declarations: Stores, Repartitions, Unjoined, AcceptExpired, AssumePlain and AssumeEarliest.
+	Declared         Move
+	ClientIDs        []string      // prefixes, besides those of the record
+	RemovedClientIDs []string      // prefixes that the record is to lose
+	WarmUpTimeout    time.Duration // 0: no warm-ups
+	Observer         Observer
+	// TombstoneRetention is the least delete.retention.ms of the changelogs; 0: [DefaultTombstoneRetention].
+	TombstoneRetention time.Duration
+	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered with records that have no key.
+	AcceptLate, AcceptUnordered bool
+}
+
+// Observer follows a scaling, on the caller's goroutine.
+type Observer interface {
+	// Phase reports a phase that was stored, or is resumed.
+	Phase(scale.Phase)
+	// Progress reports how many of the offsets of an activity are done. With a total of 0 the activity is a wait.
+	Progress(activity string, done, total int64)
+}
+
+// Scaling is a scaling in place.
+type Scaling struct {
+	Application
+	snapshot
+	request Request
+	token   string // marks the records of this run
+
+	move       Move
+	topics     []Topic    // the changelogs, and before the cutover the repartition topics
+	wanted     *scale.App // the record, but for phase and sequence
+	classifier *classifier
+	refusals   refusals // of the plan
+	instances  int      // that ran at that time
+
+	writer        *writer
+	inTransaction bool
+	progressed    func()    // keeps the attempt alive
+	pausedAt      time.Time // zero unless this run has drained the application
+	pause         time.Duration
+}
+
+// Plan checks a scaling, or finds where an earlier command has left it, and changes nothing. The error has all refusals. With them it also
+// returns a Scaling, of which only [Scaling.Report] may be used. ctx must outlast the Scaling, and its end closes connections.
+func (a Application) Plan(ctx context.Context, q Request) (*Scaling, error) {
+	if _, err := a.failOver(ctx); err != nil {
+		return nil, err
+	}
+	found, err := a.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Scaling{Application: a, snapshot: found, request: q, token: rand.Text()}
+	err = s.plan(ctx)
+	if err != nil && len(s.refusals) == 0 {
+		return nil, err
+	}
+	return s, err
+}
+
+// Begins reports whether [Scaling.Run] will pause the application. Otherwise it finishes an earlier scaling, or has none to do.
+func (s *Scaling) Begins() bool { return !s.pastCutover() && s.request.Factor != s.move.factor() }
+
+func (s *snapshot) pastCutover() bool { return s.App != nil && s.App.Phase >= scale.Cut }
+
+func (s *Scaling) plan(ctx context.Context) error {
+	s.move, s.topics = s.request.Declared, nil
+	s.move.From, s.move.Record = s.name, s.App
+	if err := s.readTopology(ctx); err != nil {
+		return err
+	}
+	if err := s.refuseFactor(); err != nil {
+		return err
+	}
+	if !s.Begins() {
+		return s.resume(ctx)
+	}
+	if err := s.discover(ctx); err != nil {
+		return err
+	}
+	check := s.change(scale.Copying)
+	check.Check = true
+	err := s.checkChange(ctx, check)
+	if err != nil && !errors.Is(err, scale.ErrRefused) {
+		return err
+	}
+	denied := errors.Join(s.refuseHidden(ctx), s.refuseRights(), s.configure(ctx))
+	s.refusals.add(err, s.refuseUndeclared(), denied)
+	if denied == nil {
+		s.classifier = s.move.classifier(s.client, s.topics)
+		s.refusals.add(s.examine(ctx), s.validate(ctx), s.checkStarts(ctx))
+	}
+	return errors.Join(s.refusals...)
+}
+
+// checkChange has the daemons check a change. The lease of a dead command may end meanwhile.
+func (s *Scaling) checkChange(ctx context.Context, check *scale.Change) error {
+	return retry(ctx, func() error {
+		now, err := s.daemon.Status(ctx, s.name)
+		if err != nil {
+			return err
+		}
+		check.Sequence = sequenceOf(now.App)
+		return s.daemon.Change(ctx, check)
+	})
+}
+
+func (s *Scaling) readTopology(ctx context.Context) error {
+	err := retry(ctx, func() error {
+		g, err := s.daemon.Describe(ctx, s.name)
+		s.move.topology, s.move.assigned = g.Topology, g.Subtopologies
+		s.instances = max(g.Instances, min(g.Members, 1)) // a classic group shows no subscriptions during a rebalance
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("cannot describe its group, which needs DESCRIBE on all its topics: %w", err)
+	}
+	return nil
+}
+
+func (s *Scaling) clientIDs() []string {
+	ids := slices.Clone(s.request.ClientIDs)
+	if s.App != nil {
+		ids = append(ids, s.App.ClientIDs...)
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return slices.Contains(s.request.RemovedClientIDs, id) })
+}
+
+// resume takes the topics from the record and the journal: from the cutover on, nothing is decided again.
+func (s *Scaling) resume(ctx context.Context) error {
+	s.wanted = s.App.Clone()
+	if !s.App.Phase.AwaitsCommand() {
+		return nil
+	}
+	for _, c := range s.App.Changelogs {
+		p := s.journal.store(c.Topic)
+		if p == nil || s.details[c.Topic].ID != c.ID || int(p.Before) != len(c.Ends) {
+			return fmt.Errorf("its changelog %s was deleted during the scaling: reset the application, and run streams forget", c.Topic)
+		}
+		if p.Tombstones != nil {
+			s.request.TombstoneRetention = time.Duration(p.Tombstones.Raised) * time.Millisecond
+		}
+		t := Topic{Name: c.Topic, Copy: c.Topic, Kind: p.Kind, Partitions: p.After, size: p.After, factor: 1, extents: make([]extent, p.Before)}
+		t.stem = strings.TrimSuffix(strings.TrimPrefix(t.Name, s.name+"-"), changelog)
+		s.journal.describe(&t)
+		s.topics = append(s.topics, t)
+	}
+	return s.configure(ctx)
+}
+
+// discover finds the inputs and internal topics, and sets the wanted record. It begins the refusals with those that allow further checks.
+func (s *Scaling) discover(ctx context.Context) (err error) {
+	m := &s.move
+	m.Inputs, s.refusals = nil, nil
+	if len(s.Inputs) == 0 && m.topology == nil {
+		return errors.New("the daemon knows no Kafka Streams application with this id, or its home is Kafka: " +
+			"stop all instances, wait until groups list shows it as Empty, and start them with the daemon in bootstrap.servers")
+	}
+	m.Committed, err = s.TaskOffsets(ctx, m.Record)
+	if err != nil {
+		return err
+	}
+	var skipped []string
+	err = retry(ctx, func() error {
+		s.topics, skipped, err = m.own(ctx, s.admin, s.details)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	names := s.inputNames()
+	if err := s.refuseInputs(ctx, names); err != nil {
+		return err
+	}
+	s.wanted = &scale.App{Name: s.name, Target: s.request.Factor, ClientIDs: s.clientIDs()}
+	for _, name := range names {
+		d, t := s.details[name], find(s.topics, name)
+		in := scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Repartition: t != nil && t.repartition}
+		if in.Repartition || m.topology == nil { // only their names show the topics of a foreign-key join
+			in.Base = s.App.BaseOf(name, d.ID)
+		}
+		s.wanted.Inputs = append(s.wanted.Inputs, in)
+		if !in.Repartition {
+			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: in.Factor(m.factor())}})
+		}
+	}
+	s.refusals.add(m.refuseStrayFlags(s.topics), s.refuseTopology(), s.refuseAmbiguous(skipped, names))
+	s.sizeTopics()
+	return nil
+}
+
+// inputNames returns the source and repartition topics, sorted. Of a classic group that has stopped, perhaps since the plan, the daemon
+// names only those with offsets.
+func (s *Scaling) inputNames() []string {
+	if s.move.topology != nil {
+		return s.move.topology.Inputs()
+	}
+	names := slices.DeleteFunc(slices.Clone(s.Inputs), func(name string) bool {
+		in := s.App.Input(name)
+		removed := in != nil && in.Retired || in == nil && !s.App.ReadsWhole(name) // its offsets outlast its entry
+		return s.Members == 0 && s.App.Scaled() && removed
+	})
+	for i := range s.topics {
+		if s.topics[i].repartition {
+			names = append(names, s.topics[i].Name)
+		}
+	}
+	if s.wanted != nil {
+		for _, in := range s.wanted.Inputs {
+			names = append(names, in.Topic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// sizeTopics drops the changelogs that are refused or declared not to be the application's, and gives the other topics their new number of tasks.
+func (s *Scaling) sizeTopics() {
+	var used []Topic
+	for _, t := range s.topics {
+		t.Copy = t.Name
+		s.journal.describe(&t)
+		t.size = t.tasks() / s.move.factor() * s.request.Factor
+		unfit := s.refuseSize(&t)
+		foreign := !t.repartition && s.move.topology == nil && s.move.declared(&t) == Keep && (t.ambiguous || unfit != nil) && s.App.Changelog(t.Name) == nil
+		if foreign || !t.repartition && s.move.topology != nil && s.wanted.Input(t.Name) != nil { // see refuseTopology
+			continue
+		}
+		s.refusals.add(unfit)
+		t.fixed = t.repartition && (unfit != nil || s.move.topology != nil && s.move.topology.StatesSize(t.Name))
+		if unfit != nil && !t.repartition {
+			continue
+		}
+		used = append(used, t)
+		if !t.repartition {
+			s.wanted.Changelogs = append(s.wanted.Changelogs, scale.Changelog{Topic: t.Name, ID: t.id, Partitions: t.before() / s.move.factor()})
+		}
+	}
+	s.topics = used
+}
+
+func (s *Scaling) stores() (stores []*Topic) {
+	for i := range s.topics {
+		if !s.topics[i].repartition {
+			stores = append(stores, &s.topics[i])
+		}
+	}
+	return stores
+}
+
+// configure reads the settings of the topics. A retention that an earlier attempt has raised says nothing about the store.
+func (s *Scaling) configure(ctx context.Context) error {
+	if len(s.topics) == 0 {
+		return nil
+	}
+	if err := retry(ctx, func() error { return configure(ctx, s.admin, s.topics) }); err != nil {
+		return err
+	}
+	for _, t := range s.stores() {
+		if p := s.journal.store(t.Name); p != nil && p.Retention >= 0 && (s.journal.Stage == copying || s.pastCutover()) {
+			t.Retention = min(t.Retention, p.Retention)
+		}
+	}
+	return nil
+}
+
+// examine judges the topics by all that is committed in them now. It reads only the records that it has not seen.
+func (s *Scaling) examine(ctx context.Context) (err error) {
+	var done, total int64
+	for i := range s.topics {
+		t := &s.topics[i]
+		logs, err := committedExtents(ctx, s.client, t.Name, t.before())
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", t.Name, err)
+		}
+		t.extents = logs
+		next := starts(logs)
+		if t.evidence != nil {
+			next = t.evidence.next
+		}
+		total += remaining(logs, next)
+	}
+	s.move.Committed, err = s.TaskOffsets(ctx, s.move.Record)
+	if err != nil {
+		return err
+	}
+	s.classifier.report = func(offsets int64) {
+		done += offsets
+		s.request.Observer.Progress("Checking", done, total)
+	}
+	if err := s.classifier.read(ctx); err != nil {
+		return err
+	}
+	err = errors.Join(s.classifier.classify(time.Now()), s.refuseLateRecords(), s.refuseUnordered(ctx))
+	for _, t := range s.stores() {
+		if t.evidence != nil && t.evidence.records == 0 && t.scaledAs == "" {
+			t.Kind = "" // its first entries decide
+		}
+		if t.Kind != "" && t.Refusal == nil && s.move.declared(t) == "" && t.hasFleetingProof() {
+			t.provenAs = t.Kind
+		}
+	}
+	return err
+}
+
+// hasFleetingProof reports whether the kind of a store rests on the records of a repartition topic, which the application purges.
+func (t *Topic) hasFleetingProof() bool {
+	f := t.evidence.fits[t.Kind]
+	if f == nil || t.sources.regular() && f.placementProves(t.before()) {
+		return false
+	}
+	return slices.ContainsFunc(t.sources, func(s *sample) bool { return s.repartition && f.fedBy[s.topic] })
+}
+
+// remaining counts the offsets of logs from the positions on.
+func remaining(logs []extent, positions []int64) (offsets int64) {
+	for p, e := range logs {
+		offsets += max(0, e.end-max(e.start, positions[p]))
+	}
+	return offsets
+}

@@ -1,0 +1,190 @@
+package mover
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// Report describes a scaling to the operator.
+type Report struct {
+	Application    string        `json:"application"`
+	Protocol       string        `json:"protocol"`
+	PreviousFactor int32         `json:"previous_factor"`
+	Factor         int32         `json:"factor"`
+	Inputs         []InputReport `json:"inputs"`
+	Stores         []StoreReport `json:"stores"`
+	// ExpectedPause is a rough estimate in milliseconds, with the restore. Pause is this run's time from the phase Draining to Open.
+	ExpectedPause int64    `json:"expected_pause_ms"`
+	Pause         int64    `json:"pause_ms"`
+	Irreversible  []string `json:"irreversible"`
+	Warnings      []string `json:"warnings"`
+	// AcceptsLate says that the daemons have stored a consent to windows behind a repartition topic.
+	AcceptsLate bool `json:"accepts_late_records,omitempty"`
+	// Load is absent for an application without stores.
+	Load *LoadReport `json:"load,omitempty"`
+	// Refusals are all reasons against the scaling. MissingFlags end some of them, or with FlagsSuffice all.
+	Refusals     []string `json:"refusals"`
+	MissingFlags []string `json:"missing_flags"`
+	FlagsSuffice bool     `json:"-"`
+	// ProvenFlags declare the stores whose proof the application may purge before a later command.
+	ProvenFlags []string `json:"-"`
+}
+
+// LoadReport counts the stores that active tasks open: each task has its own of each.
+type LoadReport struct {
+	Instances int `json:"instances"` // that run now
+	Before    int `json:"stores_before"`
+	After     int `json:"stores_after"`
+	// PerInstance is After, spread evenly over the instances, or over one if none runs.
+	PerInstance int `json:"stores_per_instance"`
+}
+
+// InputReport is a source topic or a repartition topic.
+type InputReport struct {
+	Name       string `json:"name"`
+	Partitions int32  `json:"partitions"`
+	Tasks      int32  `json:"tasks"`
+}
+
+// StoreReport is a store with a changelog.
+type StoreReport struct {
+	Name      string `json:"name"`
+	Changelog string `json:"changelog"`
+	Verdict   string `json:"verdict"` // a [Kind], "empty" or "refused"
+	Declared  bool   `json:"declared"`
+	Refusal   string `json:"refusal,omitempty"`
+	// Records and Bytes are those of the changelog, uncompressed; 0 for a run that began after the cutover.
+	Records int64 `json:"records"`
+	Bytes   int64 `json:"bytes"`
+	Tasks   int32 `json:"tasks"`
+	// Copied and Tombstones count the records that this run has written.
+	Copied     int64 `json:"copied"`
+	Tombstones int64 `json:"tombstones"`
+}
+
+// The parts of a pause, on a small machine.
+const (
+	rebalanceTime = 3 * time.Second
+	tombstoneTime = 4 * time.Microsecond // to write and to restore
+	restoreTime   = 4 * time.Microsecond // of an entry
+	readTime      = 10 * time.Nanosecond // of a byte
+)
+
+// Report describes the plan, and after [Scaling.Run] its result.
+func (s *Scaling) Report() Report {
+	r := Report{
+		Application: s.name, Protocol: "classic", PreviousFactor: s.move.factor(), Factor: s.request.Factor, Pause: s.pause.Milliseconds(),
+		Inputs: reportInputs(s.wanted, s.request.Factor), Stores: []StoreReport{}, Irreversible: []string{}, Warnings: []string{},
+	}
+	r.AcceptsLate = s.App != nil && s.App.AcceptsLate
+	r.Refusals = []string{}
+	for _, refusal := range s.refusals {
+		r.Refusals = append(r.Refusals, refusal.Error())
+	}
+	r.MissingFlags, r.FlagsSuffice = s.refusals.flags()
+	if s.move.topology != nil {
+		r.Protocol = "streams"
+	}
+	if r.Factor == r.PreviousFactor {
+		return r
+	}
+	pause := rebalanceTime
+	for _, t := range s.stores() {
+		evidence := cmp.Or(t.evidence, &examination{})
+		store := StoreReport{
+			Name: t.stem, Changelog: t.Name, Verdict: cmp.Or(string(t.Kind), "empty"), Declared: s.move.Stores[t.stem] != "",
+			Records: evidence.records, Bytes: evidence.bytes, Tasks: t.size, Copied: t.Records, Tombstones: t.Tombstones,
+		}
+		if t.provenAs != "" {
+			r.ProvenFlags = append(r.ProvenFlags, storeFlag(t, t.provenAs))
+		}
+		if t.Refusal != nil {
+			store.Verdict, store.Refusal = "refused", t.Refusal.Error()
+		}
+		r.Stores = append(r.Stores, store)
+		moving := time.Duration(store.Records - store.Records*int64(r.PreviousFactor)/int64(r.Factor))
+		pause += moving*tombstoneTime + time.Duration(store.Bytes)*readTime
+		if !s.warmsUp() {
+			pause += moving*restoreTime + time.Duration(store.Bytes)*readTime
+		}
+	}
+	r.ExpectedPause = pause.Milliseconds()
+	r.Irreversible = append(r.Irreversible, "The factor cannot be lowered, so begin with a small one and double it later. "+
+		"The application needs the daemon until streams export or views move --streams takes it back.")
+	if len(r.Stores) > 0 {
+		r.Load = s.load()
+		r.Irreversible = append(r.Irreversible,
+			"The changelogs grow, even if the scaling is abandoned, and Kafka cannot shrink them.",
+			"Entries that move are deleted from their old partitions, also for other readers. A false declaration damages the only copy.")
+	}
+	r.Warnings = s.warnings()
+	return r
+}
+
+func (s *Scaling) load() *LoadReport {
+	load := &LoadReport{Instances: s.instances}
+	for _, t := range s.stores() {
+		load.Before += int(t.before())
+		load.After += int(t.size)
+	}
+	instances := max(s.instances, 1)
+	load.PerInstance = (load.After + instances - 1) / instances
+	return load
+}
+
+func reportInputs(record *scale.App, factor int32) (inputs []InputReport) {
+	for _, in := range record.Inputs {
+		inputs = append(inputs, InputReport{in.Topic, in.Partitions, in.Tasks(factor)})
+	}
+	return inputs
+}
+
+func (s *Scaling) warnings() []string {
+	warnings := []string{
+		"The command cannot see stores without a changelog, nor processors that read the entries of other keys. Both give wrong results after a scaling.",
+		"Each task has its own stream time, which only the records of its keys advance. Ticks that are sent to each partition no longer reach each task, " +
+			"so windows of quiet tasks stay open, and their final results and punctuations wait.",
+		"Records with different keys lose their order, even if the application gives them one key later.",
+	}
+	if s.wanted.DividesOnlyPartition() && !s.request.AcceptLate && (s.App == nil || !s.App.AcceptsLate) {
+		warnings = append(warnings, "A later release with new windows behind a repartition topic does not run without consent. "+
+			"Before you deploy one, repeat this command with --accept-late-records.")
+	}
+	warnings = append(warnings, s.doubts()...)
+	if len(s.stores()) > 0 {
+		warnings = append(warnings, s.tombstoneWarning())
+	}
+	for _, t := range s.stores() {
+		if t.raisesRetention() || t.settings.retention > t.Retention {
+			warnings = append(warnings, fmt.Sprintf("%s gets a longer retention.ms for the restore. Set %d again when the application has caught up.", t.Name, t.Retention))
+		}
+	}
+	return warnings
+}
+
+// doubts returns the warnings about the parts of a topology that its topics do not reveal.
+func (s *Scaling) doubts() (warnings []string) {
+	c := s.classifier
+	if c == nil || slices.ContainsFunc(s.topics, func(t Topic) bool { return t.evidence == nil }) {
+		return nil
+	}
+	var single []string
+	for _, in := range s.move.Inputs {
+		if in.From.Size() == 1 && s.move.topology == nil {
+			single = append(single, in.From.Name)
+		}
+	}
+	if left, right := c.disjoint(single); left != nil && slices.ContainsFunc(s.stores(), (*Topic).dividesOnlyTask) {
+		warnings = append(warnings, fmt.Sprintf("Two inputs share no key: %s, and %s. If they are joined, equal keys must have the same bytes in both.", left.show(), right.show()))
+	}
+	for _, t := range s.stores() {
+		if s.windowed(t) && len(c.repartitions(t)) > 0 && c.behindRepartition(t) == "" && t.evidence.fits[c.presumed(t)].inInputs.found == 0 {
+			warnings = append(warnings, fmt.Sprintf("Nothing shows whether the windows of %s follow a repartition topic. If so, they drop records of a backlog as late.", t.stem))
+		}
+	}
+	return warnings
+}

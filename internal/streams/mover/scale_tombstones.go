@@ -1,0 +1,143 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// An instance with a disk from before a scaling learns only from tombstones that entries have moved. It resumes the changelog at its
+// checkpoint, which compaction leaves valid, so it cannot tell that it has missed some. Only the operator knows when no such disk is left.
+
+const day = 24 * time.Hour
+
+// The values of delete.retention.ms for a scaled changelog.
+const (
+	DefaultTombstoneRetention = 365 * day // hosted services allow less than two years
+	MinTombstoneRetention     = day
+	// unjournaledRetention was set by v0.4.0, whose journal lacks a [tombstoneHold].
+	unjournaledRetention = 3650 * day
+)
+
+// A tombstoneHold is the journal of a raised delete.retention.ms.
+type tombstoneHold struct {
+	Original string `json:"original_ms"` // as the topic had set it; "": the broker's default
+	Raised   int64  `json:"raised_ms"`   // a lower value is no longer the scaling's
+	Since    int64  `json:"since_ms"`    // the Unix time at which the present copy began; 0: not known
+}
+
+// held returns the hold that is in force on a changelog, or nil. p may be nil.
+func (p *progress) held(t *Topic) *tombstoneHold {
+	if p == nil {
+		return nil
+	}
+	if hold := cmp.Or(p.Tombstones, &tombstoneHold{Raised: unjournaledRetention.Milliseconds()}); t.settings.deleteRetention >= hold.Raised {
+		return hold
+	}
+	return nil
+}
+
+// tombstoneRetention is in milliseconds.
+func (s *Scaling) tombstoneRetention() int64 {
+	return cmp.Or(s.request.TombstoneRetention, DefaultTombstoneRetention).Milliseconds()
+}
+
+// nextHold returns the hold for a copy that begins now. It keeps the original of an earlier hold.
+func (s *Scaling) nextHold(t *Topic, now time.Time) *tombstoneHold {
+	next := &tombstoneHold{Raised: s.tombstoneRetention(), Since: now.UnixMilli()}
+	if old := s.journal.store(t.Name).held(t); old != nil {
+		next.Original, next.Raised = old.Original, min(old.Raised, next.Raised)
+	} else if own := t.settings.own[deleteRetentionConfig]; own != nil {
+		next.Original = *own
+	}
+	return next
+}
+
+// keepsDeletions reports whether compaction cannot have removed the deletion of an entry that was copied. h may be nil.
+func (h *tombstoneHold) keepsDeletions(now time.Time) bool {
+	return h != nil && (h.Since == 0 || now.UnixMilli()-h.Since < h.Raised/2)
+}
+
+// dropHold gives the copy under a new id the original retention, since that id has no old disks.
+func (t *Topic) dropHold() {
+	switch hold := t.scaling.held(t); {
+	case hold == nil:
+	case hold.Original == "":
+		delete(t.settings.own, deleteRetentionConfig)
+	default:
+		t.settings.own[deleteRetentionConfig] = &hold.Original
+	}
+}
+
+// RaisedRetention is a changelog whose delete.retention.ms a scaling has raised.
+type RaisedRetention struct {
+	Changelog string `json:"changelog"`
+	Present   int64  `json:"present_ms"`
+	Original  string `json:"original_ms"` // "": the broker's default
+}
+
+// RaisedRetentions checks a call of [Application.EndRetention], and returns the changelogs that it would change.
+func (a Application) RaisedRetentions(ctx context.Context) ([]RaisedRetention, error) {
+	return a.endRetention(ctx, onlyValidate)
+}
+
+// EndRetention gives the changelogs the delete.retention.ms that they had before they were scaled, and returns those that it has changed.
+// It fails during a scaling.
+func (a Application) EndRetention(ctx context.Context) ([]RaisedRetention, error) {
+	return a.endRetention(ctx, execute)
+}
+
+func (a Application) endRetention(ctx context.Context, m mode) ([]RaisedRetention, error) {
+	raised := []RaisedRetention{}
+	s, err := a.look(ctx)
+	switch err = cmp.Or(err, a.refuseHidden(ctx)); {
+	case err != nil:
+		return nil, err
+	case s.App == nil && s.journal == nil:
+		return nil, errors.New("it is not scaled")
+	case s.App != nil && s.App.Phase != scale.Open:
+		return nil, errUnfinished(s.App)
+	case s.journal == nil:
+		return raised, nil
+	}
+	var topics []Topic
+	for _, name := range slices.Sorted(maps.Keys(s.journal.Stores)) {
+		topics = append(topics, Topic{Name: name})
+	}
+	if err := retry(ctx, func() error { return configure(ctx, a.admin, topics) }); err != nil {
+		return nil, err
+	}
+	for i := range topics {
+		t := &topics[i]
+		hold, own := s.journal.store(t.Name).held(t), t.settings.own[deleteRetentionConfig]
+		if hold == nil || own == nil || *own == hold.Original {
+			continue
+		}
+		change := kadm.AlterConfig{Name: deleteRetentionConfig, Value: &hold.Original}
+		if hold.Original == "" {
+			change = kadm.AlterConfig{Name: deleteRetentionConfig, Op: kadm.DeleteConfig}
+		}
+		if err := a.alter(ctx, t.Name, []kadm.AlterConfig{change}, m); err != nil {
+			return nil, fmt.Errorf("cannot set %s of %s: %w", deleteRetentionConfig, t.Name, err)
+		}
+		raised = append(raised, RaisedRetention{t.Name, t.settings.deleteRetention, hold.Original})
+	}
+	return raised, nil
+}
+
+func (s *Scaling) tombstoneWarning() string {
+	retention := s.tombstoneRetention()
+	for _, t := range s.stores() {
+		retention = max(retention, t.settings.deleteRetention)
+	}
+	return fmt.Sprintf("The changelogs keep tombstones for %d days (%s), and grow with each deleted key. Once every state directory has caught up after the scaling "+
+		"or is wiped, run: coordinatord streams end-retention %s", retention/day.Milliseconds(), deleteRetentionConfig, s.name)
+}
