@@ -56,7 +56,7 @@ func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartb
 			s.regex = strings.Clone(*stated)
 		}
 	}
-	note, err := u.match(s, req.ClientID, first)
+	note, err := u.match(s, first)
 	now := u.srv.clock()
 	changed := note.Regex != "" && (note.Regex != s.noted.Regex || !slices.Equal(note.Topics, s.noted.Topics))
 	if err != nil || !first && !changed && time.Duration(now-s.notedAt) < noteInterval {
@@ -92,7 +92,7 @@ func (u *upstream) learnRegex(key memberKey, s *subscriber) func(kmsg.Response) 
 
 // match returns the topics of a member's regex. The note is empty while the topic list or a permission is unknown: an incomplete list
 // would revoke partitions from the member.
-func (u *upstream) match(s *subscriber, clientID string, wait bool) (topicregex.Note, error) {
+func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if s.regex == "" {
 		return topicregex.Note{}, nil
 	}
@@ -114,7 +114,7 @@ func (u *upstream) match(s *subscriber, clientID string, wait bool) (topicregex.
 	}
 	note := topicregex.Note{Regex: s.regex, Topics: make([]string, 0, len(s.matches))}
 	for _, g := range s.matches {
-		switch verdict := u.acls.Effective(g, clientID); {
+		switch verdict := g.Latest(); {
 		case !enforced || verdict == acl.Allowed:
 			note.Topics = append(note.Topics, g.Name())
 		case verdict == acl.Unknown:

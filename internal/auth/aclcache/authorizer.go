@@ -7,18 +7,6 @@ import (
 // Authorizer returns the authorizer of a request with a client id. Unlike [Client.Verdicts], it obeys [Config.LogOnly].
 func (c *Client) Authorizer(clientID string) acl.Authorizer { return authorizer{c, clientID} }
 
-// Effective returns the latest verdict of a grant, for a request with a client id. Unlike [Grant.Latest], it obeys [Config.LogOnly].
-func (c *Client) Effective(g *Grant, clientID string) acl.Verdict {
-	verdict := g.Latest()
-	if !c.cache.cfg.LogOnly {
-		return verdict
-	}
-	if verdict == acl.Denied {
-		c.cache.denials.logMissing(c.conn.ClientName(clientID), g.permission)
-	}
-	return acl.Allowed
-}
-
 type authorizer struct {
 	client   *Client
 	clientID string
