@@ -1,7 +1,3 @@
-// Package transit is a gateway's part in the hand-over of a group between Kafka and the daemon. It notes the members that pass through,
-// makes them revoke their partitions while the old home still takes their commits, and keeps them waiting until the route changes.
-//
-// The old home sees no rebalance, so a hand-over can be abandoned at any time: the members then get their assignments back.
 package transit
 
 import (

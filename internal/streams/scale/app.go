@@ -1,5 +1,3 @@
-// Package scale is the pure model of a Kafka Streams application that is scaled in place: its replicated record, the changes of its
-// phase, and the marks by which leader epochs name a factor.
 package scale
 
 import (
