@@ -364,14 +364,14 @@ describe("the page", () => {
     const filter = page.getByLabel("Filter groups");
     await filter.fill("TENANT");
     await sees(".pager", "1–20 of 100,000");
-    await link("Next").click();
+    await page.getByLabel("Pages of groups").getByRole("link", { name: "Next" }).click();
     await sees("tr", /tenant-00039.*orders/);
     await page.reload();
     await sees(".pager", "21–40 of 100,000");
     assert.equal(await page.locator("tbody tr").count(), 20);
     assert(described.size <= 40, `${described.size} groups were described`);
     if (!quick) await inspectPaused("thousands");
-    await link("Previous").click();
+    await page.getByLabel("Pages of groups").getByRole("link", { name: "Previous" }).click();
     await sees("tr", /tenant-00000.*orders/);
     await filter.fill("tenant-9999");
     await sees("tr", /tenant-99990.*orders/);
