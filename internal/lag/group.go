@@ -53,8 +53,8 @@ type Step struct {
 func GroupOf(im *image.Group, lanesOn bool) Group {
 	g := Group{Name: im.Name, Members: len(im.Members)}
 	for i := range im.Members {
-		// Static members and Kafka Streams stop without leaving.
-		if m := &im.Members[i]; m.InstanceID != nil || im.IsStreams() || im.Protocol == consumerproto.StreamsAssignor {
+		// Static members, and Kafka Streams with the classic protocol, stop without leaving.
+		if m := &im.Members[i]; m.InstanceID != nil || im.Protocol == consumerproto.StreamsAssignor {
 			g.Linger = max(g.Linger, time.Duration(m.SessionTimeout)*time.Millisecond)
 		}
 	}

@@ -287,7 +287,8 @@ describe("the page", () => {
     await runClient("commit", "jobs", "0", group);
     await run("coordinatord", "lanes", "enable", group, "--bootstrap", target.bootstrap);
     await run("coordinatord", "keys", "park", group, "--partition", "0", "--offset", "0", "--bootstrap", target.bootstrap);
-    await link("Groups").click();
+    const filtered = `${target.url}#groups?problems=shift`; // the consumers that earlier tests have killed may fill the first page
+    await page.goto(filtered);
     await sees(`.heading + ${list} li`, `parked ${group}`);
     const command = await page.locator(`${list} li`, { hasText: group }).locator("code").textContent();
     assert.match(String(command), / --daemon \S+$/);
@@ -295,7 +296,7 @@ describe("the page", () => {
     await inspectPaused("attention");
     await link(`parked ${group}`).press("Enter");
     await sees("h2", "Parked keys");
-    await link("Groups").click();
+    await page.goto(filtered);
     await sees(`${list} li`, group);
     await run("coordinatord", "keys", "retry", group, "--all", "--bootstrap", target.bootstrap);
     await seesNo(`${list} li`, group);
