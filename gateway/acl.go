@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -42,13 +43,13 @@ func (s *Server) RestoreRights(data []byte) error {
 	return s.acls.Restore(data)
 }
 
-// authorize checks a client's permissions. A request whose permissions are all cached costs no allocation and no shared lock.
-func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
+// Authorize checks a client's permissions. A request whose permissions are all cached costs no allocation and no shared lock.
+func (u *upstream) Authorize(req *wire.Request) (wire.Permission, error) {
 	if u.srv.cfg.Rights.Mode == RightsOff {
 		return wire.Permission{}, nil
 	}
 	if u.loggedOut() {
-		return wire.Permission{}, errLostLogin
+		return wire.Permission{}, messages.ErrLostLogin
 	}
 	if u.allowedByCache(req.Msg) {
 		return wire.Permission{}, nil
@@ -92,7 +93,7 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 		return resp, nil
 	}
 	if u.loggedOut() {
-		return nil, errLostLogin
+		return nil, messages.ErrLostLogin
 	}
 	if u.allowedByCache(req) {
 		return resp, nil
@@ -118,17 +119,11 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 // aclConn implements aclcache.Conn.
 type aclConn struct{ *upstream }
 
-// HasLogin implements aclcache.Conn.
-func (u aclConn) HasLogin() bool { return u.login != nil }
-
-// ClientName implements aclcache.Conn.
-func (u aclConn) ClientName(clientID string) string { return u.clientName(clientID) }
-
 // TopicName implements aclcache.Conn.
 func (u aclConn) TopicName(id [16]byte) (string, acl.Verdict) {
 	name, _, ok := u.srv.dir.metadata.LookupID(id)
 	if !ok {
-		ctx, done := u.dialContext()
+		ctx, done := u.DialContext()
 		defer done()
 		if err := u.srv.dir.metadata.RefreshTopics(ctx, nil, [][16]byte{id}); err != nil {
 			return "", acl.Unknown

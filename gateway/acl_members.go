@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 )
 
@@ -13,32 +14,22 @@ func (s *Server) ClientsHaveOwnACLs() bool {
 	return s.cfg.ownPrincipals() && !s.acls.NoAuthorizer()
 }
 
-// checkMemberAccess finds out whether the member that sends a request has READ on the topics that the leader has asked about. To join a
+// CheckMemberAccess finds out whether the member that sends a request has READ on the topics that the leader has asked about. To join a
 // group takes no permission on a topic, but lanes change the topic for other clients.
-func (u *upstream) checkMemberAccess(msg kmsg.Request) error {
+func (u *upstream) CheckMemberAccess(msg kmsg.Request) error {
 	notes := u.srv.cfg.Readers
 	if notes == nil || !notes.ChecksAccess() || u.loggedOut() {
 		return nil
 	}
-	var group, member string
-	switch r := msg.(type) {
-	case *kmsg.JoinGroupRequest:
-		group, member = r.Group, r.MemberID
-	case *kmsg.SyncGroupRequest:
-		group, member = r.Group, r.MemberID
-	case *kmsg.HeartbeatRequest:
-		group, member = r.Group, r.MemberID
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		group, member = r.Group, r.MemberID
-	}
-	if member == "" {
+	member, _, _ := messages.GroupOf(msg)
+	if member.ID == "" {
 		return nil
 	}
-	topics := notes.AccessDue(group, member, time.Now())
+	topics := notes.AccessDue(member.Group, member.ID, time.Now())
 	verdicts, err := u.acls.Verdicts(acl.Topic, acl.Read, topics)
 	for i, v := range verdicts {
 		if v == acl.Allowed || v == acl.Denied {
-			notes.NoteAccess(group, member, topics[i], v == acl.Allowed, time.Now())
+			notes.NoteAccess(member.Group, member.ID, topics[i], v == acl.Allowed, time.Now())
 		}
 	}
 	return err

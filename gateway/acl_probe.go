@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -24,7 +25,7 @@ const probeTimeout = 5 * time.Second
 // ProbeAndWait implements aclcache.Conn.
 func (u aclConn) ProbeAndWait(grants []*aclcache.Grant) error {
 	if u.loginLostAt.IsZero() {
-		if err := u.awaitIdle(); err != nil {
+		if err := u.AwaitIdle(); err != nil {
 			return err
 		}
 		u.collectProbes()
@@ -127,7 +128,7 @@ func (u *upstream) readProbe(a *aclcache.Probe, timeout time.Duration) error {
 		return err
 	}
 	resp := a.Req.ResponseKind()
-	if err := decode(resp, s.Version, body); err != nil {
+	if err := messages.Decode(resp, s.Version, body); err != nil {
 		return fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
 	u.probes.Complete(a, resp)

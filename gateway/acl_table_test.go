@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -103,10 +104,11 @@ func answerTo(req kmsg.Request) kmsg.Response {
 
 // loggedInUpstream has no broker, so it can use only cached permissions.
 func loggedInUpstream(t *testing.T) *upstream {
-	s := &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka}}}
+	s := &Server{dir: &Directory{}, since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka}}}
 	s.acls = aclcache.New(t.Context(), aclcache.Config{TTL: time.Hour, Clock: s.clock})
-	u := &upstream{srv: s, login: &login{}}
-	u.acls = s.acls.Open(aclConn{u})
+	s.initFeatures()
+	u := newUpstream(s, 0)
+	u.login = &login{}
 	return u
 }
 
@@ -117,7 +119,7 @@ func TestCachedPermissionsAllocateNothing(t *testing.T) {
 	l.acls.Grant(acl.Topic, acl.Read, "t").Record(acl.Allowed, l.srv.clock())
 	l.traits.Store(unnamedClient)
 	l.srv.libraries = newRecentSet(time.Minute, 100)
-	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {notedAt: l.srv.clock()}}
+	l.subscribers = map[messages.Member]*subscriber{{Group: "g", ID: "m"}: {notedAt: l.srv.clock()}}
 	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
 	for _, msg := range []kmsg.Request{short, &kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {
 		req := &wire.Request{Msg: msg}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -75,7 +76,7 @@ func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
 		return body, nil
 	}
 	resp := kmsg.ResponseForKey(s.Key)
-	if err := decode(resp, s.Version, body); err != nil {
+	if err := messages.Decode(resp, s.Version, body); err != nil {
 		return nil, err
 	}
 	if found, ok := resp.(*kmsg.FindCoordinatorResponse); ok && s.Note != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -51,8 +52,8 @@ func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxn
 	translated, client := false, u.newProducer(h.ClientID, 0)
 	for i := range forwarded.Topics {
 		t := &forwarded.Topics[i]
-		table := u.srv.laneTables().ByName(t.Topic)
-		partitions, shown, viewed := u.srv.shownOf(table, client.countIn(table))
+		table := u.srv.catalog.LaneTables().ByName(t.Topic)
+		partitions, shown, viewed := u.srv.catalog.ShownOf(table, client.countIn(table))
 		t.Partitions = nil
 		for _, number := range req.Topics[i].Partitions {
 			key := produceEntry{t.Topic, number}
@@ -68,7 +69,7 @@ func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxn
 	if !translated {
 		return wire.Verdict{Pass: true}, nil
 	}
-	msg, err := u.roundTrip(h.ClientID, &forwarded)
+	msg, err := u.RoundTrip(h.ClientID, &forwarded)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -98,7 +99,7 @@ func refuseAddPartitionsToTxn(_ *upstream, msg kmsg.Request) (wire.Verdict, erro
 		t.Topic = req.Topics[i].Topic
 		for _, partition := range req.Topics[i].Partitions {
 			p := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
-			p.Partition, p.ErrorCode = partition, codeCoordinatorLoading
+			p.Partition, p.ErrorCode = partition, errcode.CoordinatorLoading
 			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -84,7 +85,7 @@ func (u *upstream) noteAltered(s wire.Slot, body []byte) ([]byte, error) {
 	ofGroup := func(r kmsg.AlterConfigsResponseResource) bool {
 		return r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ErrorCode == 0
 	}
-	if decode(&resp, version, body) == nil && slices.ContainsFunc(resp.Resources, ofGroup) {
+	if messages.Decode(&resp, version, body) == nil && slices.ContainsFunc(resp.Resources, ofGroup) {
 		u.srv.dir.metadata.GroupConfigsAltered()
 	}
 	return body, nil

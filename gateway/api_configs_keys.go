@@ -98,7 +98,7 @@ func (u *upstream) changeKey(clientID string, r *kmsg.IncrementalAlterConfigsReq
 	if refused, err := u.mayChangeKey(clientID, r.ResourceName, &change); refused != nil || err != nil || validateOnly {
 		return refused, err
 	}
-	user := cmp.Or(fetchClient{u}.User(), u.clientName(clientID))
+	user := cmp.Or(u.User(), u.ClientName(clientID))
 	return u.askKeyAdmin(func(ctx context.Context, admin KeyAdmin) error {
 		return admin.ChangeKey(ctx, r.ResourceName, user, change)
 	}), nil
@@ -135,7 +135,7 @@ func (u *upstream) askKeyAdmin(ask func(context.Context, KeyAdmin) error) *refus
 	if !ok {
 		return refusef(kerr.UnsupportedVersion, "this gateway cannot park keys")
 	}
-	ctx, cancel := u.withTimeout(laneSwitchTimeout)
+	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
 	defer cancel()
 	err := ask(ctx, admin)
 	if refused, ok := errors.AsType[*laneconfig.KeyError](err); ok {

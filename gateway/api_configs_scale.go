@@ -106,13 +106,13 @@ func (u *upstream) makeScaleChange(clientID, group string, text []byte, validate
 		return refused, err
 	}
 	return u.askScaleAdmin(func(ctx context.Context) error {
-		return u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &change, u.clientName(clientID))
+		return u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &change, u.ClientName(clientID))
 	}), nil
 }
 
 // askScaleAdmin runs a call with a timeout, and returns its error as the command reads it.
 func (u *upstream) askScaleAdmin(call func(context.Context) error) *refusal {
-	ctx, cancel := u.withTimeout(scaleTimeout)
+	ctx, cancel := u.WithTimeout(scaleTimeout)
 	defer cancel()
 	err := call(ctx)
 	if err == nil {

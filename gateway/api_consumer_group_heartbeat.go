@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
@@ -25,8 +26,6 @@ const (
 	maxSubscribers = 10_000
 )
 
-type memberKey struct{ group, member string }
-
 // subscriber is a connection's state of one member's regex subscription.
 type subscriber struct {
 	regex   string            // "": none
@@ -43,7 +42,7 @@ func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartb
 		msg.UnknownTags = kmsg.Tags{}
 		req.Body = msg.AppendTo(nil)
 	}
-	key := memberKey{msg.Group, msg.MemberID}
+	key := messages.Member{Group: msg.Group, ID: msg.MemberID}
 	if msg.MemberEpoch < 0 {
 		delete(u.subscribers, key)
 		return wire.Permission{}, nil
@@ -70,7 +69,7 @@ func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartb
 
 // learnRegex removes the note from the response, and keeps its regex. After an error the member is forgotten, since the request may or
 // may not have taken effect.
-func (u *upstream) learnRegex(key memberKey, s *subscriber) func(kmsg.Response) (kmsg.Response, error) {
+func (u *upstream) learnRegex(key messages.Member, s *subscriber) func(kmsg.Response) (kmsg.Response, error) {
 	return func(msg kmsg.Response) (kmsg.Response, error) {
 		resp := msg.(*kmsg.ConsumerGroupHeartbeatResponse)
 		note, ok := topicregex.Get(&resp.UnknownTags)
@@ -83,9 +82,9 @@ func (u *upstream) learnRegex(key memberKey, s *subscriber) func(kmsg.Response) 
 			*s = subscriber{regex: note.Regex, notedAt: s.notedAt}
 		}
 		if u.subscribers == nil || len(u.subscribers) > maxSubscribers {
-			u.subscribers = make(map[memberKey]*subscriber)
+			u.subscribers = make(map[messages.Member]*subscriber)
 		}
-		u.subscribers[memberKey{strings.Clone(key.group), strings.Clone(key.member)}] = s
+		u.subscribers[messages.Member{Group: strings.Clone(key.Group), ID: strings.Clone(key.ID)}] = s
 		return resp, nil
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -74,8 +76,8 @@ const (
 func (u *upstream) sourceTopic(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
 	end := time.Now().Add(min(time.Duration(timeoutMillis)*time.Millisecond, maxTopicWait))
 	for first := true; ; first = false {
-		found, refused, err := u.checkTopicAccess(clientID, name, operationRead)
-		if refused != nil || err != nil || found.ErrorCode != codeUnknownTopic && len(found.Partitions) > 0 {
+		found, refused, err := u.checkTopicAccess(clientID, name, messages.OperationRead)
+		if refused != nil || err != nil || found.ErrorCode != errcode.UnknownTopic && len(found.Partitions) > 0 {
 			return found, refused, err
 		}
 		if first {
@@ -149,7 +151,7 @@ func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, t
 	switch {
 	case refused != nil || err != nil:
 		return nil, refused, err
-	case topic.ErrorCode == codeUnknownTopic || len(topic.Partitions) == 0:
+	case topic.ErrorCode == errcode.UnknownTopic || len(topic.Partitions) == 0:
 		return nil, refusef(kerr.InvalidConfig, "%s: there is no topic %s", view.ConfigOf, c.Topic), nil
 	case topic.IsInternal:
 		return nil, refusef(kerr.InvalidConfig, "%s: %s is an internal topic of Kafka", view.ConfigOf, c.Topic), nil
@@ -249,7 +251,7 @@ func (u *upstream) validateName(clientID string, t *kmsg.CreateTopicsRequestTopi
 		return errNoResponse, nil
 	}
 	if a := &resp.Topics[0]; a.ErrorCode != 0 {
-		refused := &refusal{code: a.ErrorCode, text: errorText(a.ErrorCode)}
+		refused := &refusal{code: a.ErrorCode, text: errcode.Text(a.ErrorCode)}
 		if a.ErrorMessage != nil {
 			refused.text = *a.ErrorMessage
 		}

@@ -15,7 +15,7 @@ import (
 // createTopics refuses the changelogs of a scaled application's release whose windows need consent. With the classic protocol nothing
 // else shows them before they drop records.
 func (u *upstream) createTopics(h wire.Header, body []byte) (wire.Verdict, error) {
-	app := u.srv.scopeOf(h.ClientID).App
+	app := u.srv.catalog.ScopeOf(h.ClientID).App
 	if !app.Scaled() {
 		return u.viewCreateTopics(h, body)
 	}
@@ -69,9 +69,9 @@ func (u *upstream) needsConsent(clientID string, app *scale.App, t kmsg.CreateTo
 // leaderRefuses leaves the decision to the leader, which has the newest consent, and raises the alert. An error closes the connection, and
 // the client tries again.
 func (u *upstream) leaderRefuses(clientID, app, changelog string) (bool, error) {
-	ctx, cancel := u.withTimeout(scaleTimeout)
+	ctx, cancel := u.WithTimeout(scaleTimeout)
 	defer cancel()
-	err := u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{App: scale.App{Name: app}, Renew: true, Windows: changelog}, u.clientName(clientID))
+	err := u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{App: scale.App{Name: app}, Renew: true, Windows: changelog}, u.ClientName(clientID))
 	if errors.Is(err, scale.ErrRefused) {
 		return true, nil
 	}
@@ -80,7 +80,7 @@ func (u *upstream) leaderRefuses(clientID, app, changelog string) (bool, error) 
 
 // warnOfWindows logs the windows that a scaled application creates without consent.
 func (u *upstream) warnOfWindows(clientID string, topics []kmsg.CreateTopicsRequestTopic) {
-	app := u.srv.scopeOf(clientID).App
+	app := u.srv.catalog.ScopeOf(clientID).App
 	for _, t := range uncheckedWindows(app, topics) {
 		u.srv.log.Warn("a scaled application has new windows; behind a repartition topic they drop records of a backlog as late: see docs/guides/streams-scale.md",
 			zap.String("group", app.Name), zap.String("changelog", t.Topic))

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -26,7 +28,7 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 		return nil
 	}
 	listed, code, err := u.listKafkaGroups(r.ClientID, kafkaGroupTypes, nil)
-	if code != codeNone {
+	if code != errcode.None {
 		return err
 	}
 	here := deletions{}
@@ -56,10 +58,10 @@ func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
 
 func (u *upstream) deleteOnKafka(clientID string, version int16, groups deletions) error {
 	for _, g := range groups {
-		g.ErrorCode = codeCoordinatorNotAvailable // unless the broker responds
+		g.ErrorCode = errcode.CoordinatorNotAvailable // unless the broker responds
 	}
 	version = min(version, u.srv.dir.metadata.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
-	msg, err := u.tryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, brokerWriteTimeout)
+	msg, err := u.TryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, messages.BrokerWriteTimeout)
 	if msg == nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -65,7 +66,7 @@ func (u *upstream) inspectDeleteRecords(h wire.Header, body []byte) (wire.Verdic
 }
 
 func (u *upstream) deletions(clientID string, t *kmsg.DeleteRecordsRequestTopic) []deletion {
-	known := u.srv.knowledge()
+	known := u.srv.catalog.Knowledge()
 	scope := known.Client(clientID)
 	input := scope.View(t.Topic, [16]byte{})
 	readers, mayPurge := known.Purge(scope, t.Topic)
@@ -82,7 +83,7 @@ func (u *upstream) deletions(clientID string, t *kmsg.DeleteRecordsRequestTopic)
 		case input != nil && input.Has(d.number):
 			d.partition = input.Real(d.number)
 		case input != nil:
-			d.refused = codeUnknownTopic
+			d.refused = errcode.UnknownTopic
 		case isView || viewed && d.number >= partitions && d.number < shown:
 			d.refused = kerr.PolicyViolation.Code
 		}
@@ -131,7 +132,7 @@ func (r deletionResults) of(deletions []deletion) (partitions []kmsg.DeleteRecor
 	for _, d := range slices.SortedStableFunc(slices.Values(deletions), refusedLast) {
 		p, ok := r[d.partition]
 		if !ok || d.refused != 0 {
-			p = kmsg.DeleteRecordsResponseTopicPartition{LowWatermark: -1, ErrorCode: cmp.Or(d.refused, codeUnknownTopic)}
+			p = kmsg.DeleteRecordsResponseTopicPartition{LowWatermark: -1, ErrorCode: cmp.Or(d.refused, errcode.UnknownTopic)}
 		}
 		p.Partition = d.number
 		partitions = append(partitions, p)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -50,7 +51,7 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 	for _, v := range own {
 		t := kmsg.NewDeleteTopicsResponseTopic()
 		t.Topic, t.TopicID = &v.Name, v.ID
-		_, refused, err := u.checkTopicAccess(h.ClientID, v.Name, operationDelete)
+		_, refused, err := u.checkTopicAccess(h.ClientID, v.Name, messages.OperationDelete)
 		if err != nil {
 			return wire.Verdict{}, err
 		}

@@ -1,10 +1,14 @@
 package gateway
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
+)
 
 func (d *Directory) rewriteDescribeCluster(version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
-	if err := decode(resp, version, body); err != nil {
+	if err := messages.Decode(resp, version, body); err != nil {
 		return nil, err
 	}
 	const controllers = 2

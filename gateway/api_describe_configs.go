@@ -79,7 +79,7 @@ func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequ
 	if req.Resources == nil {
 		return nil, nil
 	}
-	brokerResp, err := u.roundTrip(clientID, req)
+	brokerResp, err := u.RoundTrip(clientID, req)
 	if err == nil {
 		return brokerResp.(*kmsg.DescribeConfigsResponse).Resources, nil
 	}

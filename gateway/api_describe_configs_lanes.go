@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
@@ -23,7 +24,7 @@ type laneLister func() (laneconfig.Groups, error)
 
 func (u *upstream) laneLister(timeout time.Duration) laneLister {
 	return sync.OnceValues(func() (laneconfig.Groups, error) {
-		ctx, cancel := u.withTimeout(timeout)
+		ctx, cancel := u.WithTimeout(timeout)
 		defer cancel()
 		return u.srv.cfg.LaneSwitch.ListLanes(ctx)
 	})
@@ -58,7 +59,7 @@ func (u *upstream) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.Des
 	list := u.laneLister(laneModeTimeout)
 	for i := range resp.Resources {
 		r := &resp.Resources[i]
-		if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || r.ErrorCode != codeNone || wanted[r.ResourceName] == nil {
+		if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || r.ErrorCode != errcode.None || wanted[r.ResourceName] == nil {
 			continue
 		}
 		if all, err := list(); err == nil {
@@ -109,7 +110,7 @@ func (u *upstream) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
 	if !ok {
 		return
 	}
-	ctx, cancel := u.withTimeout(laneSwitchTimeout)
+	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
 	defer cancel()
 	switch report, err := admin.CheckLanes(ctx, r.ResourceName); {
 	case err == nil:
@@ -180,7 +181,7 @@ func (u *upstream) describableGroups(clientID string, groups []laneconfig.Group)
 		return nil, nil, err
 	}
 	shown := msg.(*kmsg.ListGroupsResponse)
-	if shown.ErrorCode != codeNone {
+	if shown.ErrorCode != errcode.None {
 		return nil, errNoResponse, nil
 	}
 	kept := make([]laneconfig.Group, len(shown.Groups))

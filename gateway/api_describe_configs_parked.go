@@ -27,7 +27,7 @@ func (u *upstream) groupsWithParks(clientID string) ([]laneconfig.Group, *refusa
 	if !ok {
 		return nil, refusef(kerr.InvalidRequest, "this gateway cannot list parked keys"), nil
 	}
-	ctx, cancel := u.withTimeout(laneSwitchTimeout)
+	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
 	defer cancel()
 	parked, err := lister.ParkedGroups(ctx)
 	if errors.Is(err, laneconfig.ErrBehind) {

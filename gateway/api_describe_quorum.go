@@ -1,11 +1,15 @@
 package gateway
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
+)
 
 // rewriteDescribeQuorum removes the listeners of controllers. Clients only display them, and do not dial them.
 func (*Directory) rewriteDescribeQuorum(version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
-	if err := decode(resp, version, body); err != nil {
+	if err := messages.Decode(resp, version, body); err != nil {
 		return nil, err
 	}
 	for i := range resp.Nodes {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -66,12 +67,12 @@ func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.V
 
 // changesDescription reports whether the response to a request may differ from Kafka's.
 func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPartitionsRequest) bool {
-	if u.srv.scopeOf(clientID).App != nil {
+	if u.srv.catalog.ScopeOf(clientID).App != nil {
 		return true
 	}
-	views, tables := u.srv.dir.metadata.Views(), u.srv.laneTables()
+	views, tables := u.srv.dir.metadata.Views(), u.srv.catalog.LaneTables()
 	changes := func(t *lane.Table) bool {
-		return t != nil && (t.CountOf(u.sender(clientID)) > 0 || u.srv.topicOfTable(t).partitions > t.First)
+		return t != nil && (t.CountOf(u.sender(clientID)) > 0 || u.srv.catalog.TopicOfTable(t).Partitions > t.First)
 	}
 	if len(req.Topics) == 0 {
 		return tables.Any(changes)
@@ -84,7 +85,7 @@ func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPa
 // allTopics lists the topics that the client may describe.
 func (u *upstream) allTopics(clientID string) (topics []kmsg.DescribeTopicPartitionsRequestTopic, err error) {
 	const version = 9 // every broker with DescribeTopicPartitions has it
-	msg, err := u.roundTrip(clientID, &kmsg.MetadataRequest{Version: version})
+	msg, err := u.RoundTrip(clientID, &kmsg.MetadataRequest{Version: version})
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +110,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		requested := kmsg.NewDescribeTopicPartitionsRequestTopic()
 		requested.Topic = topic
 		req.Topics = append(req.Topics, requested)
-		msg, err := u.roundTrip(clientID, req)
+		msg, err := u.RoundTrip(clientID, req)
 		if err != nil {
 			return out, err
 		}
@@ -143,7 +144,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 			p = out.Partitions[at]
 		}
 		if stopped || at < 0 { // a broker that lags does not know a new partition yet
-			p.LeaderID, p.ErrorCode = -1, codeLeaderNotAvailable
+			p.LeaderID, p.ErrorCode = -1, errcode.LeaderNotAvailable
 		}
 		p.Partition = int32(i)
 		shown[i] = p
@@ -160,7 +161,7 @@ func (u *upstream) showDescribed(clientID, name string, out kmsg.DescribeTopicPa
 		out.Partitions = scopedPartitions(u.srv, scope, name, out.TopicID, out.Partitions, func(p *partition) partitionFields {
 			return partitionFields{&p.Partition, &p.LeaderID, &p.LeaderEpoch, &p.ErrorCode}
 		})
-	} else if t := u.srv.laneTables().ByID(out.TopicID); t != nil {
+	} else if t := u.srv.catalog.LaneTables().ByID(out.TopicID); t != nil {
 		count, _ := u.srv.countFor(u.adminRequester(clientID), t)
 		out.Partitions = shownPartitions(out.Partitions, t, count, func(p *partition) (number, epoch *int32, leader int32) {
 			return &p.Partition, &p.LeaderEpoch, p.LeaderID

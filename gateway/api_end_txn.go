@@ -3,6 +3,7 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -17,17 +18,17 @@ func (u *upstream) gateEndTxn(h wire.Header, body []byte) (wire.Verdict, error) 
 	var verdict wire.Verdict
 	replicated := u.srv.cfg.Transactions.EndTxn(u.srv.ctx, req.TransactionalID, req.Commit, u.broker, func() bool {
 		verdict, err = u.forwardGated(h, req)
-		return err == nil && verdict.Resp.(*kmsg.EndTxnResponse).ErrorCode == codeNone
+		return err == nil && verdict.Resp.(*kmsg.EndTxnResponse).ErrorCode == errcode.None
 	})
 	if !replicated {
 		u.noteTxnRefused(req.TransactionalID)
-		verdict.Resp = &kmsg.EndTxnResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+		verdict.Resp = &kmsg.EndTxnResponse{Version: h.Version, ErrorCode: errcode.CoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return verdict, err
 }
 
 func refuseEndTxn(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	resp := msg.ResponseKind().(*kmsg.EndTxnResponse)
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = codeCoordinatorLoading, -1, -1
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = errcode.CoordinatorLoading, -1, -1
 	return wire.Verdict{Resp: resp}, nil
 }

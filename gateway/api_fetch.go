@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -28,21 +30,21 @@ func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 			r.Span(4 + 2 + 8 + 8 + 8) // Partition, error code, high watermark, last stable offset, log start offset.
 			for range r.CompactArrayLen() {
 				r.Span(8 + 8) // An aborted transaction: producer id, first offset.
-				skipTags(&r)
+				messages.SkipTags(&r)
 				if !r.Ok() {
-					return nil, errTruncated
+					return nil, messages.ErrTruncated
 				}
 			}
 			r.Int32() // The preferred read replica.
 			skipCompactNullable(&r)
-			skipTags(&r)
+			messages.SkipTags(&r)
 			if !r.Ok() {
-				return nil, errTruncated
+				return nil, messages.ErrTruncated
 			}
 		}
-		skipTags(&r)
+		messages.SkipTags(&r)
 		if !r.Ok() {
-			return nil, errTruncated
+			return nil, messages.ErrTruncated
 		}
 	}
 	return d.rewriteTrailingEndpoints(keyFetch, version, body, r)
@@ -63,7 +65,7 @@ func refuseFetch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 func notLeaderFetch(req *kmsg.FetchRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	if req.Version >= versionFetchSessions && req.SessionID != 0 && req.SessionEpoch > 0 {
-		resp.ErrorCode = codeNoFetchSession
+		resp.ErrorCode = errcode.NoFetchSession
 		return resp
 	}
 	for i := range req.Topics {
@@ -71,7 +73,7 @@ func notLeaderFetch(req *kmsg.FetchRequest) kmsg.Response {
 		t.Topic, t.TopicID = req.Topics[i].Topic, req.Topics[i].TopicID
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewFetchResponseTopicPartition()
-			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
+			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, errcode.NotLeader
 			p.HighWatermark = -1
 			p.LastStableOffset = -1
 			p.LogStartOffset = -1

@@ -3,6 +3,8 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 )
 
@@ -10,7 +12,7 @@ import (
 // --group-authorization says.
 func (u fetchClient) DeniedTopics(names []string) (map[string]int16, error) {
 	if u.loggedOut() {
-		return nil, errLostLogin
+		return nil, messages.ErrLostLogin
 	}
 	u.collectProbes()
 	open := u.acls.UncachedReads(names)
@@ -25,7 +27,7 @@ func (u fetchClient) DeniedTopics(names []string) (map[string]int16, error) {
 		case acl.Denied:
 			codes[open[i]] = kerr.TopicAuthorizationFailed.Code
 		case acl.Unknown, acl.Hidden:
-			codes[open[i]] = codeNotLeader
+			codes[open[i]] = errcode.NotLeader
 		}
 	}
 	return codes, err

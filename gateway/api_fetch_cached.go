@@ -1,12 +1,12 @@
 package gateway
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
@@ -60,7 +60,7 @@ func (u *upstream) awaitUnmuted() {
 	timer := time.NewTimer(time.Until(until))
 	defer timer.Stop()
 	_ = u.Flush() // an error recurs at the next write
-	ctx, cancel := u.untilClosed()
+	ctx, cancel := u.UntilClosed()
 	defer cancel()
 	select {
 	case <-timer.C:
@@ -74,22 +74,10 @@ type fetchClient struct{ *upstream }
 
 func (u fetchClient) Sender(clientID string) lane.Client { return u.sender(clientID) }
 
-func (u fetchClient) UntilClosed() (context.Context, context.CancelFunc) { return u.untilClosed() }
-
 func (u fetchClient) Lease() *memory.Lease { return u.lease.current }
 
 func (u fetchClient) WarnSelfAssigned(topic, clientID string) {
 	u.warnCollision(collidingReader, topic, clientID)
-}
-
-func (u fetchClient) User() string {
-	switch {
-	case u.cert.user != "":
-		return u.cert.user
-	case u.login != nil:
-		return u.login.principal.name
-	}
-	return "ANONYMOUS"
 }
 
 func (u fetchClient) Format(version int16) (cache.Marker, split.Codecs) {
@@ -99,7 +87,7 @@ func (u fetchClient) Format(version int16) (cache.Marker, split.Codecs) {
 
 func (u fetchClient) FetchFromBroker(clientID string, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	body, err := u.roundTripBody(clientID, req)
-	if errors.Is(err, errLostLogin) {
+	if errors.Is(err, messages.ErrLostLogin) {
 		return nil, err
 	}
 	if err != nil {
@@ -109,5 +97,5 @@ func (u fetchClient) FetchFromBroker(clientID string, req *kmsg.FetchRequest) (*
 		return nil, err
 	}
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	return resp, decode(resp, req.Version, body)
+	return resp, messages.Decode(resp, req.Version, body)
 }

@@ -5,14 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
-)
-
-// The coordinator types of FindCoordinator (KIP-98, KIP-932).
-const (
-	coordinatorGroup       = int8(0)
-	coordinatorTransaction = int8(1)
 )
 
 // FindCoordinator serves a lookup of group coordinators, whether or not the groups exist. The response names a live broker's id with its
@@ -21,20 +17,20 @@ const (
 func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kmsg.FindCoordinatorResponse, local bool) {
 	kind := req.CoordinatorType
 	if req.Version == 0 {
-		kind = coordinatorGroup // Version 0 has no other.
+		kind = messages.CoordinatorGroup // Version 0 has no other.
 	}
-	if kind == coordinatorTransaction {
+	if kind == messages.CoordinatorTransaction {
 		return nil, false
 	}
 	resp = kmsg.NewPtrFindCoordinatorResponse()
 	resp.Version = req.Version
 	// known is false where Kafka fails the request as a whole; then the entries of the batched form carry a message.
 	const shareCoordinator = int8(2)
-	known := kind == coordinatorGroup || kind == shareCoordinator
+	known := kind == messages.CoordinatorGroup || kind == shareCoordinator
 	table := d.metadata.Table()
 	lookup := func(key string) coordinator {
-		if kind != coordinatorGroup {
-			return noCoordinator(codeInvalidRequest)
+		if kind != messages.CoordinatorGroup {
+			return noCoordinator(errcode.InvalidRequest)
 		}
 		if table.Isolated() && !d.metadata.Redirects().Has(key, time.Now()) {
 			return detour(table, key)
@@ -48,8 +44,8 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 		resp.Host = c.host
 		resp.Port = c.port
 		message := "NONE" // The literal text of Kafka's error 0.
-		if c.code != codeNone {
-			message = errorText(c.code)
+		if c.code != errcode.None {
+			message = errcode.Text(c.code)
 		}
 		resp.ErrorMessage = &message
 		return resp, true
@@ -65,7 +61,7 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 		entry.Port = c.port
 		message := ""
 		if !known {
-			message = errorText(c.code)
+			message = errcode.Text(c.code)
 		}
 		entry.ErrorMessage = &message
 		resp.Coordinators = append(resp.Coordinators, entry)
@@ -84,7 +80,7 @@ const (
 // is down. librdkafka may keep the old address of an id despite new metadata, and resolves it again only after this error. Its lookups
 // have versions below 4.
 func (u *upstream) forceRediscovery(resp *kmsg.FindCoordinatorResponse, now time.Time) {
-	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.metadata.Table().Reachable(resp.NodeID) {
+	if resp.Version >= 4 || resp.ErrorCode != errcode.None || u.srv.dir.metadata.Table().Reachable(resp.NodeID) {
 		return
 	}
 	if _, ok := u.srv.dir.metadata.Table().Alias(resp.NodeID); ok && u.traits.Load().aliases {
@@ -96,7 +92,7 @@ func (u *upstream) forceRediscovery(resp *kmsg.FindCoordinatorResponse, now time
 		u.coordinatorNamedAt = now
 	default:
 		u.coordinatorNamedAt = time.Time{}
-		none, message := noCoordinator(codeCoordinatorNotAvailable), errorText(codeCoordinatorNotAvailable)
+		none, message := noCoordinator(errcode.CoordinatorNotAvailable), errcode.Text(errcode.CoordinatorNotAvailable)
 		resp.ErrorCode = none.code
 		resp.ErrorMessage = &message
 		resp.NodeID = none.id
@@ -118,18 +114,18 @@ func noCoordinator(code int16) coordinator { return coordinator{code: code, id: 
 func coordinatorOf(t *kafka.Table, group string) coordinator {
 	id, ok := t.Coordinator(group)
 	if !ok {
-		return noCoordinator(codeCoordinatorNotAvailable)
+		return noCoordinator(errcode.CoordinatorNotAvailable)
 	}
 	host, port, ok := t.Advertised(id)
 	if !ok {
-		return noCoordinator(codeCoordinatorNotAvailable)
+		return noCoordinator(errcode.CoordinatorNotAvailable)
 	}
 	return coordinator{id: id, host: host, port: port}
 }
 
 func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
-	if err := decode(resp, version, body); err != nil {
+	if err := messages.Decode(resp, version, body); err != nil {
 		return nil, err
 	}
 	d.advertiseCoordinators(resp)
@@ -147,7 +143,7 @@ func (d *Directory) advertiseCoordinators(resp *kmsg.FindCoordinatorResponse) {
 		h, p, ok := table.Advertised(*id)
 		if !ok {
 			d.metadata.WarnNoPort(*id)
-			*code = codeCoordinatorNotAvailable
+			*code = errcode.CoordinatorNotAvailable
 			*id = -1
 			h = ""
 			p = -1
@@ -167,8 +163,8 @@ func (d *Directory) advertiseCoordinators(resp *kmsg.FindCoordinatorResponse) {
 func refuseFindCoordinator(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
-	c := noCoordinator(codeCoordinatorNotAvailable)
-	text := errorText(c.code)
+	c := noCoordinator(errcode.CoordinatorNotAvailable)
+	text := errcode.Text(c.code)
 	if req.Version < 4 {
 		resp.ErrorCode = c.code
 		resp.ErrorMessage = &text

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 )
 
 func TestFindCoordinatorShapes(t *testing.T) {
@@ -23,7 +26,7 @@ func TestFindCoordinatorShapes(t *testing.T) {
 		// What a client sees is what survives the encoding.
 		body := resp.AppendTo(nil)
 		seen := kmsg.NewPtrFindCoordinatorResponse()
-		require.NoError(t, decode(seen, version, body))
+		require.NoError(t, messages.Decode(seen, version, body))
 
 		id, ok := d.Table().Coordinator("g1")
 		require.True(t, ok)
@@ -84,7 +87,7 @@ func TestFindCoordinatorErrors(t *testing.T) {
 		for _, kind := range []int8{3, -1, math.MaxInt8} {
 			resp, local := ask(version, kind)
 			require.True(t, local)
-			check(resp, 42, errorText(42))
+			check(resp, 42, errcode.Text(42))
 		}
 	}
 	// Version 0 has no kind; a field that was never on the wire must not matter.
@@ -105,12 +108,12 @@ func TestClientsForgetALostAddress(t *testing.T) {
 			req.Version, req.CoordinatorKey, req.CoordinatorKeys = version, "g", []string{"g"}
 			resp, _ := d.FindCoordinator(req)
 			l.forceRediscovery(resp, begin.Add(time.Duration(ms)*time.Millisecond))
-			require.Equal(t, resp.ErrorCode != codeNone, resp.NodeID < 0)
+			require.Equal(t, resp.ErrorCode != errcode.None, resp.NodeID < 0)
 			codes = append(codes, resp.ErrorCode)
 		}
 		return codes
 	}
-	const refused = codeCoordinatorNotAvailable
+	const refused = errcode.CoordinatorNotAvailable
 	require.Equal(t, []int16{0, 0, refused, 0, 0, refused}, lookUp(2, false, 0, 20, 1000, 1500, 1520, 2500))
 	require.Equal(t, []int16{0, 0, 0}, lookUp(2, false, 0, 10_000, 20_000), "who asks so rarely is connected")
 	require.Equal(t, []int16{0, 0, 0}, lookUp(2, true, 0, 1000, 2000), "every address leads somewhere")

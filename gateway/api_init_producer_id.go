@@ -3,6 +3,7 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -19,7 +20,7 @@ func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict,
 	var verdict wire.Verdict
 	if !u.srv.cfg.Transactions.InitProducerID(u.srv.ctx, *req.TransactionalID, u.broker, func() { verdict, err = u.forwardGated(h, req) }) {
 		u.noteTxnRefused(*req.TransactionalID)
-		verdict.Resp = &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+		verdict.Resp = &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: errcode.CoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return verdict, err
 }
@@ -28,6 +29,6 @@ func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict,
 // transactional id. NOT_COORDINATOR would make it look up a null id.
 func refuseInitProducerID(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	resp := msg.ResponseKind().(*kmsg.InitProducerIDResponse)
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = codeCoordinatorLoading, -1, -1
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = errcode.CoordinatorLoading, -1, -1
 	return wire.Verdict{Resp: resp}, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -42,7 +43,7 @@ func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	}
 	types = slices.DeleteFunc(types, func(name string) bool { return !passesFilter(req.TypesFilter, name) })
 	onlyShare := len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(name string) bool { return !strings.EqualFold(name, typeShare) })
-	if len(types) == 0 || resp.ErrorCode != codeNone && !onlyShare {
+	if len(types) == 0 || resp.ErrorCode != errcode.None && !onlyShare {
 		return nil
 	}
 	groups, code, err := u.listKafkaGroups(r.ClientID, types, req.StatesFilter)

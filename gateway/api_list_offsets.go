@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -41,14 +43,14 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 			}
 		}
 	}
-	if err := a.send(req, func(req kmsg.Request) (kmsg.Response, error) { return u.roundTrip(h.ClientID, req) }); err != nil {
-		if errors.Is(err, errLostLogin) {
+	if err := a.send(req, func(req kmsg.Request) (kmsg.Response, error) { return u.RoundTrip(h.ClientID, req) }); err != nil {
+		if errors.Is(err, messages.ErrLostLogin) {
 			return wire.Verdict{}, err
 		}
 		return wire.Verdict{Resp: notLeaderListOffsets(req)}, nil
 	}
 	for i := range targets {
-		if t := &targets[i]; t.Kind == serve.Lane && needsLeader(a.result(t, codeUnknownTopic).ErrorCode) {
+		if t := &targets[i]; t.Kind == serve.Lane && needsLeader(a.result(t, errcode.UnknownTopic).ErrorCode) {
 			atLeaders.add(t)
 		}
 	}
@@ -87,13 +89,13 @@ type offsetTarget struct {
 
 // response returns the result of a partition, from those of the port's broker and those of other leaders.
 func (t *offsetTarget) response(atBroker, atLeaders *offsetQueries) kmsg.ListOffsetsResponseTopicPartition {
-	p := atBroker.result(t, codeUnknownTopic)
+	p := atBroker.result(t, errcode.UnknownTopic)
 	switch {
 	case t.Kind == serve.Lane && needsLeader(p.ErrorCode):
-		p = atLeaders.result(t, codeNotLeader)
-	case t.Kind == serve.Scaled && p.ErrorCode == codeNone && p.Offset >= 0:
+		p = atLeaders.result(t, errcode.NotLeader)
+	case t.Kind == serve.Scaled && p.ErrorCode == errcode.None && p.Offset >= 0:
 		p.LeaderEpoch = t.ShownEpoch(p.LeaderEpoch)
-	case t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
+	case t.Kind == serve.Blank && (p.ErrorCode == errcode.None || needsLeader(p.ErrorCode)):
 		// An empty log. If the number becomes a partition, or is a lane that this daemon does not know yet, 0 skips no record.
 		p = kmsg.ListOffsetsResponseTopicPartition{Timestamp: -1, Offset: -1}
 		if at := t.requested.Timestamp; at == kafka.AtLatest || at == kafka.AtEarliest || at == atEarliestLocal {
@@ -103,7 +105,7 @@ func (t *offsetTarget) response(atBroker, atLeaders *offsetQueries) kmsg.ListOff
 	p.Partition = t.requested.Partition
 	if t.Numbered() {
 		p.LeaderEpoch = -1
-		if p.OldStyleOffsets == nil && p.ErrorCode == codeNone && p.Offset >= 0 {
+		if p.OldStyleOffsets == nil && p.ErrorCode == errcode.None && p.Offset >= 0 {
 			p.OldStyleOffsets = []int64{p.Offset} // for version 0
 		}
 	}
@@ -207,7 +209,7 @@ func notLeaderListOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 		t.Topic = req.Topics[i].Topic
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewListOffsetsResponseTopicPartition()
-			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
+			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, errcode.NotLeader
 			p.Timestamp = -1
 			p.Offset = -1
 			p.LeaderEpoch = -1

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -50,7 +52,7 @@ func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byt
 	for range count {
 		id, host, port, rest := l.next()
 		if !l.r.Ok() {
-			return nil, false, errTruncated
+			return nil, false, messages.ErrTruncated
 		}
 		newHost, newPort, ok := table.Advertised(id)
 		d.metadata.Observe(table, id, host, port)
@@ -67,7 +69,7 @@ func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byt
 		out = append(out, rest...)
 	}
 	if !l.r.Ok() {
-		return nil, false, errTruncated
+		return nil, false, messages.ErrTruncated
 	}
 	return append(out, l.r.Src...), true, nil
 }
@@ -75,7 +77,7 @@ func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byt
 // decodeMetadata decodes the whole response and removes the brokers that have no port.
 func (d *Directory) decodeMetadata(table *kafka.Table, version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrMetadataResponse()
-	if err := decode(resp, version, body); err != nil {
+	if err := messages.Decode(resp, version, body); err != nil {
 		return nil, err
 	}
 	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.MetadataResponseBroker) (int32, *string, *int32) {
@@ -99,7 +101,7 @@ func maskLeaders(table *kafka.Table, resp *kmsg.MetadataResponse) {
 				continue
 			}
 			if _, _, ok := table.Advertised(p.Leader); !ok {
-				p.Leader, p.ErrorCode = -1, codeLeaderNotAvailable
+				p.Leader, p.ErrorCode = -1, errcode.LeaderNotAvailable
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -17,11 +18,11 @@ var errFactorUnknown = errors.New("the client's application is being scaled, and
 // confirmedScope returns the treatment of a client for a response with partition counts. A classic leader dies of counts from two
 // factors, so a daemon that may have missed the switch closes the connection, and the client asks again.
 func (u *upstream) confirmedScope(clientID string) (fence.Client, error) {
-	scope := u.srv.scopeOf(clientID)
+	scope := u.srv.catalog.ScopeOf(clientID)
 	if !scope.Held || !scope.App.Paused() || scope.Role == scale.Restorer {
 		return scope, nil
 	}
-	ctx, cancel := u.untilClosed()
+	ctx, cancel := u.UntilClosed()
 	defer cancel()
 	if !u.srv.cfg.Scaling.Current(ctx, scope.App) {
 		return scope, errFactorUnknown
@@ -94,7 +95,7 @@ func markedPartitions[P any](v *view.View, marking scale.Marking, stopped bool, 
 		p := fields(&shown[number])
 		if stopped || !listed || *p.epoch > marking.MaxEpoch() {
 			*p.leader = -1
-			*p.code = codeLeaderNotAvailable
+			*p.code = errcode.LeaderNotAvailable
 		}
 		*p.number = number
 		*p.epoch = marking.Shown(min(*p.epoch, marking.MaxEpoch()))

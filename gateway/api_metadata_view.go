@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -37,7 +39,7 @@ func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.
 		t := &req.Topics[i]
 		if v := shown[i]; v != nil {
 			topics = append(topics, u.srv.dir.viewTopic(v, resp))
-		} else if found := findTopic(resp, t.Topic, t.TopicID); found != nil {
+		} else if found := messages.FindTopic(resp, t.Topic, t.TopicID); found != nil {
 			topics = append(topics, *found)
 		}
 	}
@@ -65,7 +67,7 @@ func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views 
 	var topics []kmsg.MetadataResponseTopic
 	for i := range views.Views {
 		// Without its topic in the list, the client may not see the view.
-		if v := &views.Views[i]; (tool || v.Listed) && findTopic(resp, &v.Topic, [16]byte{}) != nil {
+		if v := &views.Views[i]; (tool || v.Listed) && messages.FindTopic(resp, &v.Topic, [16]byte{}) != nil {
 			t := u.srv.dir.viewTopic(v, resp)
 			t.IsInternal = !v.Listed
 			topics = append(topics, t)
@@ -121,7 +123,7 @@ func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataR
 // can be reached, it comes from the cache.
 func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	body, err := u.roundTripBody(clientID, req)
-	if errors.Is(err, errLostLogin) {
+	if errors.Is(err, messages.ErrLostLogin) {
 		return nil, err
 	}
 	if err != nil {
@@ -134,18 +136,7 @@ func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.M
 		return nil, err
 	}
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	return resp, decode(resp, req.Version, body)
-}
-
-// findTopic returns a topic of a response, by id if that is set, or else by name; nil if it is missing.
-func findTopic(resp *kmsg.MetadataResponse, name *string, id [16]byte) *kmsg.MetadataResponseTopic {
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		if id != ([16]byte{}) && t.TopicID == id || id == ([16]byte{}) && name != nil && t.Topic != nil && *t.Topic == *name {
-			return t
-		}
-	}
-	return nil
+	return resp, messages.Decode(resp, req.Version, body)
 }
 
 // viewTopic derives a view's metadata from a response that has its source topic. The partitions of a stopped view have no leader, so
@@ -153,19 +144,19 @@ func findTopic(resp *kmsg.MetadataResponse, name *string, id [16]byte) *kmsg.Met
 func (d *Directory) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.Topic, t.TopicID = &v.Name, v.ID
-	topic := findTopic(resp, &v.Topic, [16]byte{})
+	topic := messages.FindTopic(resp, &v.Topic, [16]byte{})
 	if topic == nil {
-		topic = findTopic(resp, nil, v.TopicID) // an unknown topic that was requested by id has no name
+		topic = messages.FindTopic(resp, nil, v.TopicID) // an unknown topic that was requested by id has no name
 	}
-	if topic == nil || topic.ErrorCode != codeNone && topic.ErrorCode != codeLeaderNotAvailable {
-		t.ErrorCode = codeUnknownTopic
+	if topic == nil || topic.ErrorCode != errcode.None && topic.ErrorCode != errcode.LeaderNotAvailable {
+		t.ErrorCode = errcode.UnknownTopic
 		if topic != nil {
 			t.ErrorCode = topic.ErrorCode
 		}
 		return t
 	}
 	t.ErrorCode = topic.ErrorCode
-	t.AuthorizedOperations = topic.AuthorizedOperations &^ operationWrite
+	t.AuthorizedOperations = topic.AuthorizedOperations &^ messages.OperationWrite
 	if topic.AuthorizedOperations < 0 { // not requested
 		t.AuthorizedOperations = topic.AuthorizedOperations
 	}
@@ -184,7 +175,7 @@ func (d *Directory) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.Me
 			p = *from
 		}
 		if stopped || p.Leader < 0 {
-			p.Leader, p.ErrorCode = -1, codeLeaderNotAvailable
+			p.Leader, p.ErrorCode = -1, errcode.LeaderNotAvailable
 		}
 		p.Partition = int32(i)
 		t.Partitions[i] = p

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/wire"
@@ -33,10 +35,10 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 	if !slices.ContainsFunc(targets, func(t *epochTarget) bool { return t.Kind != serve.Real || t.fenced }) {
 		return wire.Verdict{Pass: true}, nil
 	}
-	switch brokerResp, err := u.roundTrip(h.ClientID, epochRequest(*req, targets)); {
+	switch brokerResp, err := u.RoundTrip(h.ClientID, epochRequest(*req, targets)); {
 	case err == nil:
-		takeEpochs(targets, brokerResp, codeUnknownTopic)
-	case errors.Is(err, errLostLogin):
+		takeEpochs(targets, brokerResp, errcode.UnknownTopic)
+	case errors.Is(err, messages.ErrLostLogin):
 		return wire.Verdict{}, err
 	default:
 		return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
@@ -47,7 +49,7 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 		}
 	}
 	if atLeaders != nil {
-		takeEpochs(atLeaders, u.requestAtLeaders(epochRequest(kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1}, atLeaders)), codeNotLeader)
+		takeEpochs(atLeaders, u.requestAtLeaders(epochRequest(kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1}, atLeaders)), errcode.NotLeader)
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	for i := range req.Topics {
@@ -81,14 +83,14 @@ func (t *epochTarget) otherFactor(scope fence.Client) bool {
 func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	p := t.result
 	onlyMark := t.Kind == serve.Scaled && t.RealEpoch(t.requested.LeaderEpoch) < 0
-	unknown := p.ErrorCode == codeNone && (onlyMark || t.Numbered() && p.EndOffset < 0)
+	unknown := p.ErrorCode == errcode.None && (onlyMark || t.Numbered() && p.EndOffset < 0)
 	switch {
 	case t.fenced:
 		p = kmsg.OffsetForLeaderEpochResponseTopicPartition{ErrorCode: kerr.FencedLeaderEpoch.Code, LeaderEpoch: -1, EndOffset: -1}
-	case unknown || t.Kind == serve.Blank && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
+	case unknown || t.Kind == serve.Blank && (p.ErrorCode == errcode.None || needsLeader(p.ErrorCode)):
 		// No position is truncated. After an unknown end, a client would reset its offset, and might skip records.
 		p = kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: t.requested.LeaderEpoch, EndOffset: math.MaxInt64}
-	case p.ErrorCode == codeNone && p.LeaderEpoch >= 0:
+	case p.ErrorCode == errcode.None && p.LeaderEpoch >= 0:
 		p.LeaderEpoch = t.ShownEpoch(p.LeaderEpoch)
 	}
 	p.Partition = t.requested.Partition
@@ -157,7 +159,7 @@ func notLeaderOffsetForLeaderEpoch(req *kmsg.OffsetForLeaderEpochRequest) kmsg.R
 		t.Topic = req.Topics[i].Topic
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
+			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, errcode.NotLeader
 			p.LeaderEpoch, p.EndOffset = -1, -1
 			t.Partitions = append(t.Partitions, p)
 		}

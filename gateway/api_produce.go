@@ -5,6 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -20,7 +22,7 @@ func (u *upstream) editProduce(s wire.Slot, body []byte) ([]byte, error) {
 		return body, nil
 	}
 	resp := kmsg.NewPtrProduceResponse()
-	if err := decode(resp, s.Version, body); err != nil {
+	if err := messages.Decode(resp, s.Version, body); err != nil {
 		return nil, err
 	}
 	if client, ok := s.Note.(*producer); ok {
@@ -40,7 +42,7 @@ func refuseViews(views *view.Image, resp *kmsg.ProduceResponse) (changed bool) {
 			continue
 		}
 		for j := range t.Partitions {
-			if p := &t.Partitions[j]; p.ErrorCode == codeUnknownTopic || p.ErrorCode == kerr.UnknownTopicID.Code {
+			if p := &t.Partitions[j]; p.ErrorCode == errcode.UnknownTopic || p.ErrorCode == kerr.UnknownTopicID.Code {
 				p.ErrorCode, changed = codeReadOnly, true
 			}
 		}
@@ -66,20 +68,20 @@ func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 			for range r.CompactArrayLen() {
 				r.Int32()
 				skipCompactNullable(&r)
-				skipTags(&r)
+				messages.SkipTags(&r)
 				if !r.Ok() {
-					return nil, errTruncated
+					return nil, messages.ErrTruncated
 				}
 			}
 			skipCompactNullable(&r)
-			skipTags(&r)
+			messages.SkipTags(&r)
 			if !r.Ok() {
-				return nil, errTruncated
+				return nil, messages.ErrTruncated
 			}
 		}
-		skipTags(&r)
+		messages.SkipTags(&r)
 		if !r.Ok() {
-			return nil, errTruncated
+			return nil, messages.ErrTruncated
 		}
 	}
 	r.Int32() // The throttle time.
@@ -91,7 +93,7 @@ func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 func refuseProduce(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.ProduceRequest)
 	if req.Acks == 0 {
-		return wire.Verdict{}, errAcksZeroRejected
+		return wire.Verdict{}, messages.ErrAcksZeroRejected
 	}
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	for i := range req.Topics {
@@ -100,7 +102,7 @@ func refuseProduce(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 		for j := range req.Topics[i].Partitions {
 			p := kmsg.NewProduceResponseTopicPartition()
 			p.Partition = req.Topics[i].Partitions[j].Partition
-			p.ErrorCode = codeNotLeader
+			p.ErrorCode = errcode.NotLeader
 			p.BaseOffset = -1
 			p.LogAppendTime, p.LogStartOffset = -1, -1
 			t.Partitions = append(t.Partitions, p)

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
@@ -43,19 +45,19 @@ func (u *upstream) inspectProduce(h wire.Header, body []byte) (wire.Verdict, err
 
 // planTopic adds a topic of the request to the plan. It returns false if the topic has lanes and its partition count is not known.
 func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.ProduceRequestTopic) bool {
-	t := tableOf(u.srv.laneTables(), topic.Topic, topic.TopicID)
+	t := catalog.TableOf(u.srv.catalog.LaneTables(), topic.Topic, topic.TopicID)
 	if client.countIn(t) == 0 {
 		plan.keep(topic, topic.Partitions...)
 		return true
 	}
-	state := u.srv.topicOfTable(t)
-	if !state.known {
+	state := u.srv.catalog.TopicOfTable(t)
+	if !state.Known {
 		return false
 	}
-	partitions, limit := t.Real(state.partitions), t.Limit(state.partitions)
+	partitions, limit := t.Real(state.Partitions), t.Limit(state.Partitions)
 	var asIs, high []kmsg.ProduceRequestTopicPartition
 	for _, entry := range topic.Partitions {
-		if !state.recreated && entry.Partition >= partitions && entry.Partition < limit {
+		if !state.Recreated && entry.Partition >= partitions && entry.Partition < limit {
 			high = append(high, entry)
 		} else {
 			asIs = append(asIs, entry)
@@ -67,7 +69,7 @@ func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.Pr
 	}
 	// Real partitions come first: they have the older records of a producer whose count has just risen.
 	for _, entry := range asIs {
-		if transactional && !state.recreated && entry.Partition >= 0 && entry.Partition < partitions && u.srv.mergesSequences(client, t) {
+		if transactional && !state.Recreated && entry.Partition >= 0 && entry.Partition < partitions && u.srv.mergesSequences(client, t) {
 			plan.sequence(t, entry, entry.Partition)
 		} else {
 			plan.keep(topic, entry)
@@ -224,7 +226,7 @@ const maxUnreadEntries = 128
 func (u *upstream) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, error) {
 	acked := plan.req.Acks != 0
 	if acked {
-		if err := u.awaitIdle(); err != nil {
+		if err := u.AwaitIdle(); err != nil {
 			return wire.Verdict{}, err
 		}
 	}
@@ -279,7 +281,7 @@ func (u *upstream) receivePart(h wire.Header, plan *producePlan, n int) error {
 	}
 	u.noteResponse()
 	resp := kmsg.NewPtrProduceResponse()
-	if err := decode(resp, h.Version, body); err != nil {
+	if err := messages.Decode(resp, h.Version, body); err != nil {
 		return fmt.Errorf("cannot decode the broker's Produce response: %w", err)
 	}
 	return plan.merge(n, resp)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -92,7 +93,7 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 	if !ok {
 		return failedProduce(kerr.InvalidRecord.Code), nil
 	}
-	s := u.srv.sequences.of(sequenceKey{fetchClient{u}.User(), e.id, e.real, batch.Producer, batch.Epoch})
+	s := u.srv.sequences.of(sequenceKey{u.User(), e.id, e.real, batch.Producer, batch.Epoch})
 	if !s.mu.TryLock() { // a batch from the producer's former connection
 		return failedProduce(kerr.RequestTimedOut.Code), nil
 	}
@@ -104,7 +105,7 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 		s.numbers[e.Partition] = batch.First // if this batch fails, the next one must not overtake it
 	}
 	end, err := u.logEnd(clientID, e)
-	if err != nil || end.ErrorCode != codeNone {
+	if err != nil || end.ErrorCode != errcode.None {
 		return failedProduce(end.ErrorCode), err
 	}
 	// A batch's own sequence is safe in any doubt: the broker expects it only if the producer has used no other number.
@@ -128,19 +129,19 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 	case appended(&result, end.Offset):
 		s.next = (merged + batch.Count) & math.MaxInt32
 		s.numbers[e.Partition] = (batch.First + batch.Count) & math.MaxInt32
-		s.last = append(s.last[max(0, len(s.last)+1-brokerBatches):], storedBatch{e.Partition, batch.First, merged, end.LeaderEpoch, result.ErrorCode == codeNone})
+		s.last = append(s.last[max(0, len(s.last)+1-brokerBatches):], storedBatch{e.Partition, batch.First, merged, end.LeaderEpoch, result.ErrorCode == errcode.None})
 	}
 	return result, err
 }
 
 func droppedAsRetry(result *produceResult, logEnd int64) bool {
-	return result.ErrorCode == kerr.DuplicateSequenceNumber.Code || result.ErrorCode == codeNone && result.BaseOffset < logEnd
+	return result.ErrorCode == kerr.DuplicateSequenceNumber.Code || result.ErrorCode == errcode.None && result.BaseOffset < logEnd
 }
 
 // appended reports whether the leader has written a batch. A broker that gives up waiting for its followers still returns the offset.
 func appended(result *produceResult, logEnd int64) bool {
 	code := result.ErrorCode
-	return result.BaseOffset >= logEnd && (code == codeNone || code == kerr.RequestTimedOut.Code || code == kerr.NotEnoughReplicasAfterAppend.Code)
+	return result.BaseOffset >= logEnd && (code == errcode.None || code == kerr.RequestTimedOut.Code || code == kerr.NotEnoughReplicasAfterAppend.Code)
 }
 
 // produceAgain sends the retry of a batch.
@@ -149,7 +150,7 @@ func (u *upstream) produceAgain(clientID string, plan *producePlan, e *txnEntry,
 		return u.produceAt(clientID, plan, e, b.merged)
 	}
 	end, err := u.logEnd(clientID, e)
-	if err != nil || end.ErrorCode != codeNone {
+	if err != nil || end.ErrorCode != errcode.None {
 		return failedProduce(end.ErrorCode), err
 	}
 	result, err := u.produceAt(clientID, plan, e, b.merged)
@@ -159,7 +160,7 @@ func (u *upstream) produceAgain(clientID string, plan *producePlan, e *txnEntry,
 	if (end.LeaderEpoch < 0 || end.LeaderEpoch != b.leaderEpoch) && droppedAsRetry(&result, end.Offset) {
 		return failedProduce(kerr.OutOfOrderSequenceNumber.Code), nil
 	}
-	b.replicated = result.ErrorCode == codeNone
+	b.replicated = result.ErrorCode == errcode.None
 	return result, nil
 }
 
@@ -170,7 +171,7 @@ func (u *upstream) produceAt(clientID string, plan *producePlan, e *txnEntry, fi
 	split.ReplaceSequence(e.Records, first)
 	req := *plan.req
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: e.topic, TopicID: e.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: e.real, Records: e.Records}}}}
-	msg, err := u.roundTrip(clientID, &req)
+	msg, err := u.RoundTrip(clientID, &req)
 	if err != nil {
 		return produceResult{}, err
 	}
@@ -187,7 +188,7 @@ func (u *upstream) produceAt(clientID string, plan *producePlan, e *txnEntry, fi
 // logEnd returns the log end offset at the connection's broker. A consumer would get the high watermark, which lacks the latest batches.
 func (u *upstream) logEnd(clientID string, e *txnEntry) (end kmsg.ListOffsetsResponseTopicPartition, err error) {
 	const debuggingReplica = -2
-	msg, err := u.roundTrip(clientID, &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: debuggingReplica, Topics: []kmsg.ListOffsetsRequestTopic{
+	msg, err := u.RoundTrip(clientID, &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: debuggingReplica, Topics: []kmsg.ListOffsetsRequestTopic{
 		{Topic: e.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: e.real, CurrentLeaderEpoch: -1, Timestamp: kafka.AtLatest}}},
 	}})
 	if err != nil {
@@ -203,10 +204,10 @@ func (u *upstream) logEnd(clientID string, e *txnEntry) (end kmsg.ListOffsetsRes
 // sequenceAtRest returns the sequence that the broker expects of a producer that has no open transaction in the partition, so that the batch
 // cannot be a retry. Otherwise, and for a client without READ on the topic, it returns -1.
 func (u *upstream) sequenceAtRest(clientID string, e *txnEntry, batch split.Sequence) (int32, error) {
-	if _, err := u.srv.dir.maxForwardedVersion(int16(kmsg.DescribeProducers), u.broker); err != nil {
+	if _, err := u.ForwardedVersion(int16(kmsg.DescribeProducers)); err != nil {
 		return -1, nil //nolint:nilerr // The broker is too old to tell.
 	}
-	msg, err := u.roundTrip(clientID, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: e.topic, Partitions: []int32{e.real}}}})
+	msg, err := u.RoundTrip(clientID, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: e.topic, Partitions: []int32{e.real}}}})
 	if err != nil {
 		return -1, err
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -90,7 +92,7 @@ func (l *login) inspect(h wire.Header, body []byte) (wire.Verdict, error) {
 	}
 	if !isPassedMechanism(req.Mechanism) {
 		resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
-		resp.ErrorCode, resp.SupportedMechanisms = codeUnsupportedMechanism, passedMechanisms[:]
+		resp.ErrorCode, resp.SupportedMechanisms = errcode.UnsupportedMechanism, passedMechanisms[:]
 		return wire.Verdict{Resp: resp}, nil
 	}
 	l.mu.Lock()
@@ -114,7 +116,7 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 		return l.learnHandshake(s, body)
 	}
 	var resp kmsg.SASLAuthenticateResponse
-	if err := decode(&resp, s.Version, body); err != nil {
+	if err := messages.Decode(&resp, s.Version, body); err != nil {
 		return nil, fmt.Errorf("cannot decode the broker's SaslAuthenticate response: %w", err)
 	}
 	switch {
@@ -135,7 +137,7 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 // keepsSession reports whether an error leaves the client's session intact. A broker refuses the exchange but keeps the session if
 // re-authentication (KIP-368) is off, or was attempted twice within a second.
 func (l *login) keepsSession(code int16) bool {
-	if code != codeIllegalSASLState || !l.accepted {
+	if code != errcode.IllegalSASLState || !l.accepted {
 		return false
 	}
 	if l.handshakes == 0 {
@@ -146,7 +148,7 @@ func (l *login) keepsSession(code int16) bool {
 
 func (l *login) learnHandshake(s wire.Slot, body []byte) ([]byte, error) {
 	var resp kmsg.SASLHandshakeResponse
-	if err := decode(&resp, s.Version, body); err != nil {
+	if err := messages.Decode(&resp, s.Version, body); err != nil {
 		return nil, fmt.Errorf("cannot decode the broker's SaslHandshake response: %w", err)
 	}
 	l.handshakes--
@@ -203,10 +205,10 @@ func refuseLogin(h wire.Header, body []byte) (wire.Verdict, error) {
 	resp := msg.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.SASLHandshakeResponse:
-		r.ErrorCode = codeIllegalSASLState
+		r.ErrorCode = errcode.IllegalSASLState
 	case *kmsg.SASLAuthenticateResponse:
 		text := "clients of this port are known by their certificates: set security.protocol to SSL"
-		r.ErrorCode, r.ErrorMessage = codeIllegalSASLState, &text
+		r.ErrorCode, r.ErrorMessage = errcode.IllegalSASLState, &text
 	}
 	return wire.Verdict{Resp: resp}, nil
 }

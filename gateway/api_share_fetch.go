@@ -3,6 +3,7 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -16,7 +17,7 @@ func (u *upstream) viewShareFetch(h wire.Header, body []byte) (wire.Verdict, err
 	for i := range req.Topics {
 		if v := u.srv.dir.metadata.Views().WithID(req.Topics[i].TopicID); v != nil {
 			resp := req.ResponseKind().(*kmsg.ShareFetchResponse)
-			resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, notForShareGroups(v)
+			resp.ErrorCode, resp.ErrorMessage = errcode.InvalidRequest, notForShareGroups(v)
 			return wire.Verdict{Resp: resp}, nil
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -30,7 +32,7 @@ func (u *upstream) inspectShareGroup(h wire.Header, body []byte) (wire.Verdict, 
 		for _, topic := range req.SubscribedTopicNames {
 			if v := u.srv.dir.metadata.Views().Named(topic); v != nil && !leaves {
 				resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
-				resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, notForShareGroups(v)
+				resp.ErrorCode, resp.ErrorMessage = errcode.InvalidRequest, notForShareGroups(v)
 				return wire.Verdict{Resp: resp}, nil
 			}
 		}
@@ -50,7 +52,7 @@ func notForShareGroups(v *view.View) *string {
 // may not describe.
 func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
 	msg := kmsg.ResponseForKey(s.Key)
-	if err := decode(msg, s.Version, body); err != nil {
+	if err := messages.Decode(msg, s.Version, body); err != nil {
 		return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
 	note := func(group string, code int16) {

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -30,7 +32,7 @@ func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) erro
 	}
 	req := *r.Msg.(*kmsg.StreamsGroupDescribeRequest)
 	req.Version, req.Groups = min(req.Version, u.srv.dir.metadata.MaxVersion(keyStreamsDescribe, u.broker)), slices.Sorted(maps.Keys(missing))
-	brokerResp, err := u.tryRoundTrip(r.ClientID, &req, brokerReadTimeout)
+	brokerResp, err := u.TryRoundTrip(r.ClientID, &req, messages.BrokerReadTimeout)
 	if brokerResp == nil {
 		return err
 	}
@@ -38,7 +40,7 @@ func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) erro
 	for _, described := range brokerResp.(*kmsg.StreamsGroupDescribeResponse).Groups {
 		switch g := missing[described.Group]; {
 		case g == nil:
-		case described.ErrorCode == codeNone, described.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		case described.ErrorCode == errcode.None, described.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 			*g = described
 		case described.ErrorCode == kerr.NotCoordinator.Code:
 			elsewhere = append(elsewhere, described.Group)

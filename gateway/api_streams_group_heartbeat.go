@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/wire"
@@ -44,7 +46,7 @@ func (u *upstream) permitStreamsHeartbeat(req *wire.Request, msg *kmsg.StreamsGr
 	if refusal != nil { // Kafka reports it after it has authorized the group, and before it authorizes the topics
 		authorized = &wire.Request{Msg: &kmsg.StreamsGroupHeartbeatRequest{Version: msg.Version, Group: msg.Group}, ClientID: req.ClientID}
 	}
-	if p, err := u.authorize(authorized); err != nil || p.Resp != nil {
+	if p, err := u.Authorize(authorized); err != nil || p.Resp != nil {
 		return p, err
 	}
 	if refusal != nil {
@@ -59,7 +61,7 @@ func (u *upstream) permitStreamsHeartbeat(req *wire.Request, msg *kmsg.StreamsGr
 // an error code, which would be fatal to the application.
 func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGroupHeartbeatResponse) (err error) {
 	c := &u.streams
-	c.hasMember = c.hasMember || resp.ErrorCode == codeNone
+	c.hasMember = c.hasMember || resp.ErrorCode == errcode.None
 	missing := streamsproto.TakeMissing(resp)
 	if missing == nil {
 		c.attempted = nil
@@ -89,7 +91,7 @@ func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGro
 // the client may create all of them.
 func (u *upstream) createInternalTopics(clientID string, topics []kmsg.CreateTopicsRequestTopic) (failure string, err error) {
 	const unreachable = "; Creation failed: Kafka cannot be reached."
-	version, err := u.srv.dir.maxForwardedVersion(int16(kmsg.CreateTopics), u.broker)
+	version, err := u.ForwardedVersion(int16(kmsg.CreateTopics))
 	if err != nil {
 		return unreachable, nil //nolint:nilerr // The next heartbeat tries again.
 	}
@@ -97,7 +99,7 @@ func (u *upstream) createInternalTopics(clientID string, topics []kmsg.CreateTop
 	req := &kmsg.CreateTopicsRequest{Version: version, Topics: topics, TimeoutMillis: createTimeoutMillis}
 	var denied, failed []string
 	for _, req.ValidateOnly = range []bool{true, false} {
-		resp, err := u.tryRoundTrip(clientID, req, brokerWriteTimeout)
+		resp, err := u.TryRoundTrip(clientID, req, messages.BrokerWriteTimeout)
 		if resp == nil {
 			return unreachable, err
 		}
@@ -115,11 +117,11 @@ func (u *upstream) createInternalTopics(clientID string, topics []kmsg.CreateTop
 func creationFailures(resp *kmsg.CreateTopicsResponse) (denied, failed []string) {
 	for i := range resp.Topics {
 		switch t := &resp.Topics[i]; t.ErrorCode {
-		case codeNone, kerr.TopicAlreadyExists.Code: // another member was faster
+		case errcode.None, kerr.TopicAlreadyExists.Code: // another member was faster
 		case kerr.TopicAuthorizationFailed.Code:
 			denied = append(denied, t.Topic)
 		default:
-			reason := errorText(t.ErrorCode)
+			reason := errcode.Text(t.ErrorCode)
 			if t.ErrorMessage != nil && *t.ErrorMessage != "" {
 				reason = *t.ErrorMessage
 			}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -27,7 +29,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 		return nil, errors.New("the ApiVersions response is shorter than its error code")
 	}
 	code := int16(binary.BigEndian.Uint16(body))
-	if code == codeUnsupportedVersion {
+	if code == errcode.UnsupportedVersion {
 		requestVersion = 0
 	}
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
@@ -39,7 +41,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 		return nil, err
 	}
 	switch {
-	case code == codeUnsupportedVersion:
+	case code == errcode.UnsupportedVersion:
 		return d.unsupportedVersionResponse(resp), nil
 	case code != 0:
 		return body, nil // An error has no list to edit.
@@ -92,7 +94,7 @@ func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
 
 func (d *Directory) unsupportedVersionResponse(fromBroker *kmsg.ApiVersionsResponse) []byte {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ErrorCode = codeUnsupportedVersion
+	resp.ErrorCode = errcode.UnsupportedVersion
 	key := kmsg.NewApiVersionsResponseApiKey()
 	key.ApiKey, key.MaxVersion = keyAPIVersions, wire.APIVersionsMax
 	for i := range fromBroker.ApiKeys {
@@ -174,7 +176,7 @@ func (d *Directory) newestLookup(own int16, fromBroker *kmsg.ApiVersionsResponse
 func (d *Directory) newestOffsets(own int16) int16 {
 	const showsIDs, looksUpIDs = 10, 12 // versions of Metadata
 	if v := d.metadata.MaxVersion(keyMetadata, -1); showsIDs <= v && v < looksUpIDs {
-		return min(commitTopicIDs, fetchTopicIDs) - 1
+		return min(messages.CommitTopicIDs, messages.FetchTopicIDs) - 1
 	}
 	return own
 }
@@ -191,7 +193,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	req := msg.(*kmsg.ApiVersionsRequest)
 	if req.Version >= 3 && (!validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion)) {
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-		resp.ErrorCode = codeInvalidRequest
+		resp.ErrorCode = errcode.InvalidRequest
 		return wire.Verdict{Resp: resp}, nil
 	}
 	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil { // a command that looks for the daemons
@@ -233,9 +235,9 @@ func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	clusterID := table.ClusterID()
 	switch {
 	case req.ClusterID == nil || req.NodeID == -1:
-		resp.ErrorCode = codeInvalidRequest
+		resp.ErrorCode = errcode.InvalidRequest
 	case clusterID != "" && *req.ClusterID != clusterID, u.broker >= 0 && req.NodeID != u.broker && !table.IsAlias(req.NodeID, u.broker):
-		resp.ErrorCode = codeRebootstrapRequired
+		resp.ErrorCode = errcode.RebootstrapRequired
 	default:
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -366,7 +367,7 @@ func FuzzEditAPIVersions(f *testing.F) {
 		}
 		switch int16(binary.BigEndian.Uint16(got)) {
 		case 0:
-		case codeUnsupportedVersion:
+		case errcode.UnsupportedVersion:
 			version = 0
 		default:
 			return

@@ -149,7 +149,7 @@ const (
 func (u *upstream) meets(c condition) bool {
 	return c == always || c == withLogin && u.login != nil || c == withGate && u.srv.cfg.Transactions != nil ||
 		(c == withViews || c == withViewsOrLanes) && len(u.srv.dir.metadata.Views().Views) > 0 ||
-		(c == withLanes || c == withViewsOrLanes) && u.srv.laneTables() != nil
+		(c == withLanes || c == withViewsOrLanes) && u.srv.catalog.LaneTables() != nil
 }
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -155,7 +156,7 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 		c.bad("%s asks for a client certificate, and is not recognized without one: set --check-tls-cert and --check-tls-key (%v).", what, err)
 	case err != nil:
 		c.bad("%s cannot be reached from here: %v.", what, err)
-	case resp.ErrorCode == codeRebootstrapRequired:
+	case resp.ErrorCode == errcode.RebootstrapRequired:
 		c.bad("%s belongs to another broker id or another cluster.", what)
 	case resp.ErrorCode != 0:
 		c.bad("%s responds with error code %d.", what, resp.ErrorCode)
@@ -244,7 +245,7 @@ func requestVersions(ctx context.Context, security Security, addr string, config
 		req.ClusterID, req.NodeID = &clusterID, id
 	}
 	resp, err := roundTripVersions(conn, req)
-	if err == nil && resp.ErrorCode == codeUnsupportedVersion && req.Version > 0 {
+	if err == nil && resp.ErrorCode == errcode.UnsupportedVersion && req.Version > 0 {
 		plain := kmsg.NewPtrApiVersionsRequest()
 		plain.Version = 0
 		return roundTripVersions(conn, plain)
@@ -296,7 +297,7 @@ func roundTripVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVe
 		return nil, explainReadError(err)
 	}
 	version := req.Version
-	if int16(binary.BigEndian.Uint16(body)) == codeUnsupportedVersion {
+	if int16(binary.BigEndian.Uint16(body)) == errcode.UnsupportedVersion {
 		version = 0
 	}
 	return kafka.DecodeAPIVersions(version, body)

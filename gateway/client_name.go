@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// clientName identifies the client in the log: by its user if the SASL mechanism reveals that, or else by its client id.
-func (u *upstream) clientName(clientID string) string {
+// ClientName identifies the client in the log: by its user if the SASL mechanism reveals that, or else by its client id.
+func (u *upstream) ClientName(clientID string) string {
 	if u.login == nil {
 		return "User:ANONYMOUS"
 	}
@@ -35,3 +35,17 @@ func userIn(message []byte) string {
 	}
 	return strings.ToValidUTF8(user[:min(len(user), maxUser)], "")
 }
+
+// User returns the name under which the client is authenticated; empty if the mechanism does not reveal it.
+func (u *upstream) User() string {
+	switch {
+	case u.cert.user != "":
+		return u.cert.user
+	case u.login != nil:
+		return u.login.principal.name
+	}
+	return "ANONYMOUS"
+}
+
+// HasLogin reports whether Kafka knows the client as a principal of its own.
+func (u *upstream) HasLogin() bool { return u.login != nil }

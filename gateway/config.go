@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -78,3 +79,9 @@ type Config struct {
 
 // ownPrincipals reports whether Kafka tells clients from each other and from the daemon.
 func (c *Config) ownPrincipals() bool { return c.SASL || c.KeyPairs != nil }
+
+// Lanes is the source of the lane tables.
+type Lanes = catalog.Lanes
+
+// Scaling is the source of the Kafka Streams applications that are scaled in place.
+type Scaling = catalog.Scaling

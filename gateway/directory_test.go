@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
@@ -167,7 +168,7 @@ func TestDirectoryNoPort(t *testing.T) {
 			got, err := d.Rewrite(keyMetadata, 12, body)
 			require.NoError(t, err)
 			resp := kmsg.NewPtrMetadataResponse()
-			require.NoError(t, decode(resp, 12, got))
+			require.NoError(t, messages.Decode(resp, 12, got))
 			require.Len(t, resp.Brokers, 1)
 			require.Equal(t, int32(0), resp.Brokers[0].NodeID)
 			for _, p := range resp.Topics[0].Partitions {
@@ -253,12 +254,12 @@ func TestLocalMetadata(t *testing.T) {
 				body, err := d.Rewrite(keyMetadata, version, resp.AppendTo(nil))
 				require.NoError(t, err)
 				want := kmsg.NewPtrMetadataResponse()
-				require.NoError(t, decode(want, version, body))
+				require.NoError(t, messages.Decode(want, version, body))
 				req.Version = version
 				local, ok := d.LocalMetadata(req)
 				require.True(t, ok)
 				got := kmsg.NewPtrMetadataResponse()
-				require.NoError(t, decode(got, version, local.AppendTo(nil)))
+				require.NoError(t, messages.Decode(got, version, local.AppendTo(nil)))
 				for _, resp := range []*kmsg.MetadataResponse{want, got} {
 					for _, topic := range resp.Topics { // The fake cluster lists partitions in any order.
 						slices.SortFunc(topic.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return int(a.Partition - b.Partition) })

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire"
@@ -45,55 +47,24 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	if u.srv.cfg.Homes == nil {
 		return u.permitOwn(req)
 	}
-	group, ofMember, ok := groupOf(req.Msg)
+	member, ofMember, ok := messages.GroupOf(req.Msg)
 	if !ok {
 		return u.permitBatch(req)
 	}
-	if u.srv.joinsLost(group, req.Msg) {
-		resp, err := u.srv.cfg.Homes.Refuse(req.Msg, codeCoordinatorLoading)
+	if u.srv.joinsLost(member.Group, req.Msg) {
+		resp, err := u.srv.cfg.Homes.Refuse(req.Msg, errcode.CoordinatorLoading)
 		return wire.Permission{Resp: resp}, err
 	}
-	if route := u.srv.route(group); !ofMember && !route.Kafka && !route.Unknown {
+	if route := u.srv.route(member.Group); !ofMember && !route.Kafka && !route.Unknown {
 		return u.permitOwn(req)
 	}
-	u.homes = groupHomes{u, req, group}
+	u.homes = groupHomes{u, req, member.Group}
 	resp, err := u.transit.Serve(u.accepting, &u.homes, req.Msg)
 	u.homes = groupHomes{}
 	if resp == nil && err == nil {
 		return u.permitOwn(req)
 	}
 	return wire.Permission{Resp: resp}, err
-}
-
-// groupOf returns the group of a request that can name only one. ofMember says that the request concerns membership.
-func groupOf(msg kmsg.Request) (group string, ofMember, ok bool) {
-	switch r := msg.(type) {
-	case *kmsg.OffsetCommitRequest:
-		return r.Group, false, true
-	case *wire.OffsetCommit:
-		return r.Group, false, true
-	case *wire.FineCommit:
-		return r.Group, false, true
-	case *kmsg.TxnOffsetCommitRequest:
-		return r.Group, false, true
-	case *kmsg.OffsetDeleteRequest:
-		return r.Group, false, true
-	case *kmsg.OffsetFetchRequest:
-		return r.Group, false, r.Version < fetchBatched
-	case *kmsg.JoinGroupRequest:
-		return r.Group, true, true
-	case *kmsg.SyncGroupRequest:
-		return r.Group, true, true
-	case *kmsg.HeartbeatRequest:
-		return r.Group, true, true
-	case *kmsg.LeaveGroupRequest:
-		return r.Group, true, true
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return r.Group, true, true
-	case *kmsg.StreamsGroupHeartbeatRequest:
-		return r.Group, true, true
-	}
-	return "", false, false
 }
 
 // groupHomes implements transit.Homes for one request of a client.
@@ -110,10 +81,10 @@ func (h *groupHomes) Route() transit.Route { return h.u.srv.route(h.group) }
 func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
 	switch {
 	case route.Expiring: // a client that looks for its coordinator sends no heartbeats
-		return h.u.srv.cfg.Homes.Refuse(msg, codeCoordinatorLoading)
+		return h.u.srv.cfg.Homes.Refuse(msg, errcode.CoordinatorLoading)
 	case route.Unknown:
 		h.u.needsOtherDaemon.Store(true)
-		return h.u.srv.cfg.Homes.Refuse(msg, codeNotCoordinator)
+		return h.u.srv.cfg.Homes.Refuse(msg, errcode.NotCoordinator)
 	case route.Kafka && h.u.srv.needsDaemon(msg):
 		return h.refuseOnKafka(route, msg)
 	case route.Kafka:
@@ -144,7 +115,7 @@ func (s *Server) needsDaemon(msg kmsg.Request) bool {
 
 // refuseOnKafka makes such a member wait for the takeover, or fail if none is to come.
 func (h *groupHomes) refuseOnKafka(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
-	code, fix := codeCoordinatorLoading, "it waits until the daemon has the group"
+	code, fix := errcode.CoordinatorLoading, "it waits until the daemon has the group"
 	if route.Epoch == 0 {
 		code, fix = kerr.InconsistentGroupProtocol.Code, "add the group to --coordinate-groups"
 	}
@@ -154,12 +125,12 @@ func (h *groupHomes) refuseOnKafka(route transit.Route, msg kmsg.Request) (kmsg.
 
 // RealPartitions implements transit.Homes.
 func (h *groupHomes) RealPartitions(topic string) (count int32, hasLanes bool) {
-	t := h.u.srv.laneTables().ByName(topic)
+	t := h.u.srv.catalog.LaneTables().ByName(topic)
 	if t == nil {
 		return 0, false
 	}
-	state := h.u.srv.topicOfTable(t)
-	return t.Real(state.partitions), !state.recreated
+	state := h.u.srv.catalog.TopicOfTable(t)
+	return t.Real(state.Partitions), !state.Recreated
 }
 
 var errUnanswered = errors.New("the coordinator has no response to the request")
@@ -177,7 +148,7 @@ func (u *upstream) askDaemon(client *wire.Request, msg kmsg.Request) (kmsg.Respo
 		return nil, err
 	}
 	u.local.Serve(req)
-	ctx, cancel := u.untilClosed()
+	ctx, cancel := u.UntilClosed()
 	defer cancel()
 	select {
 	case <-ctx.Done():

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -43,7 +45,9 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			group:   itself,
 			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.DescribeGroupsResponse).Groups },
 			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
-			missing: func(g *result) bool { return g.ErrorCode == notFound || g.ErrorCode == codeNone && g.State == "Dead" },
+			missing: func(g *result) bool {
+				return g.ErrorCode == notFound || g.ErrorCode == errcode.None && g.State == "Dead"
+			},
 		}.permit(u, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		type result = kmsg.ConsumerGroupDescribeResponseGroup
@@ -142,7 +146,7 @@ func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, un
 	if len(missing) == 0 {
 		return nil
 	}
-	resp, err := u.askKafka(req.ClientID, req.Msg, brokerReadTimeout)
+	resp, err := u.askKafka(req.ClientID, req.Msg, messages.BrokerReadTimeout)
 	if err != nil {
 		return err
 	}
@@ -150,16 +154,16 @@ func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, un
 	for _, found := range *b.results(resp) {
 		switch group, code := b.fields(&found); {
 		case missing[group] == nil || b.missing(&found):
-		case *code == codeNone, *code == kerr.NonEmptyGroup.Code, *code == kerr.TopicAuthorizationFailed.Code:
+		case *code == errcode.None, *code == kerr.NonEmptyGroup.Code, *code == kerr.TopicAuthorizationFailed.Code:
 			*missing[group] = found
-		case *code == codeNotCoordinator && u.traits.Load().retriesAdmin:
+		case *code == errcode.NotCoordinator && u.traits.Load().retriesAdmin:
 			elsewhere = append(elsewhere, group)
 		}
 	}
 	redirected, err := u.redirectElsewhere(req.ClientID, elsewhere)
 	for _, group := range redirected {
 		_, code := b.fields(missing[group])
-		*code = codeNotCoordinator
+		*code = errcode.NotCoordinator
 	}
 	return err
 }
@@ -172,11 +176,11 @@ func (u *upstream) nameKafkaCoordinators(clientID string, req *kmsg.FindCoordina
 	}
 	part := *req
 	part.CoordinatorKeys = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return !needsNoLeader(key) })
-	single := req.Version < findBatched && needsNoLeader(req.CoordinatorKey)
-	if req.CoordinatorType != coordinatorGroup || !single && len(part.CoordinatorKeys) == 0 {
+	single := req.Version < messages.FindBatched && needsNoLeader(req.CoordinatorKey)
+	if req.CoordinatorType != messages.CoordinatorGroup || !single && len(part.CoordinatorKeys) == 0 {
 		return nil
 	}
-	msg, err := u.tryRoundTrip(clientID, &part, brokerReadTimeout)
+	msg, err := u.TryRoundTrip(clientID, &part, messages.BrokerReadTimeout)
 	if err != nil {
 		return err
 	}

@@ -9,18 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 // Clients are offered the daemon's versions of the group APIs before they name a group. So a request for one of Kafka's groups may have
-// to be translated for an older broker. Most versions only add fields; the exceptions follow.
-const (
-	fetchBatched      = 8  // the first OffsetFetch with several groups
-	fetchTopicIDs     = 10 // the first OffsetFetch with topic ids
-	txnCommitTopicIDs = 6
-	leaveBatched      = 3 // the first LeaveGroup with several members
-)
+// to be translated for an older broker. Most versions only add fields; this file handles the exceptions.
 
 const (
 	// passTimeout exceeds the request timeouts of clients.
@@ -36,13 +32,13 @@ func (u *upstream) askKafka(clientID string, req kmsg.Request, timeout time.Dura
 		return u.srv.cfg.Homes.Refuse(req, kerr.UnknownMemberID.Code)
 	}
 	version, code := u.brokerVersion(req)
-	if code != codeNone {
+	if code != errcode.None {
 		return u.srv.cfg.Homes.Refuse(req, code)
 	}
 	offered := req.GetVersion()
 	ids, ok := u.nameTopics(clientID, req, version)
 	if !ok {
-		return u.srv.cfg.Homes.Refuse(req, codeCoordinatorLoading)
+		return u.srv.cfg.Homes.Refuse(req, errcode.CoordinatorLoading)
 	}
 	req.SetVersion(version)
 	resp, err := u.passGroupRequest(clientID, req, timeout)
@@ -51,7 +47,7 @@ func (u *upstream) askKafka(clientID string, req kmsg.Request, timeout time.Dura
 		return nil, err
 	}
 	if resp == nil {
-		return u.srv.cfg.Homes.Refuse(req, codeNotCoordinator)
+		return u.srv.cfg.Homes.Refuse(req, errcode.NotCoordinator)
 	}
 	resp.SetVersion(offered)
 	if ids != nil {
@@ -64,34 +60,34 @@ func (u *upstream) askKafka(clientID string, req kmsg.Request, timeout time.Dura
 func (u *upstream) brokerVersion(req kmsg.Request) (version, code int16) {
 	versions := u.srv.dir.metadata.Versions(u.broker)
 	if versions == nil {
-		return 0, codeNotCoordinator
+		return 0, errcode.NotCoordinator
 	}
 	i := slices.IndexFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() })
 	switch {
 	case i >= 0 && req.GetVersion() >= versions.ApiKeys[i].MinVersion:
-		return min(req.GetVersion(), versions.ApiKeys[i].MaxVersion), codeNone
+		return min(req.GetVersion(), versions.ApiKeys[i].MaxVersion), errcode.None
 	case req.Key() == keyConsumerDescribe, req.Key() == keyStreamsDescribe:
 		return 0, kerr.GroupIDNotFound.Code // tools go on with DescribeGroups
 	}
-	return 0, codeUnsupportedVersion
+	return 0, errcode.UnsupportedVersion
 }
 
-// passGroupRequest is tryRoundTrip for a request whose fields may be those of a newer version.
+// passGroupRequest is TryRoundTrip for a request whose fields may be those of a newer version.
 func (u *upstream) passGroupRequest(clientID string, msg kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
 		defer context.AfterFunc(u.accepting, u.Close)() // a daemon that stops does not wait for Kafka's rebalance
-		return u.tryRoundTrip(clientID, req, rebalanceTimeout)
+		return u.TryRoundTrip(clientID, req, rebalanceTimeout)
 	case *kmsg.OffsetFetchRequest:
-		if req.Version < fetchBatched && len(req.Groups) > 0 {
+		if req.Version < messages.FetchBatched && len(req.Groups) > 0 {
 			return u.fetchOffsetsSingly(clientID, req)
 		}
 	case *kmsg.LeaveGroupRequest:
-		if req.Version < leaveBatched && len(req.Members) == 1 {
+		if req.Version < messages.LeaveBatched && len(req.Members) == 1 {
 			req.MemberID = req.Members[0].MemberID
 		}
 	}
-	return u.tryRoundTrip(clientID, msg, timeout)
+	return u.TryRoundTrip(clientID, msg, timeout)
 }
 
 func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
@@ -104,7 +100,7 @@ func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequ
 		for i, t := range g.Topics {
 			one.Topics[i] = kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions}
 		}
-		msg, err := u.tryRoundTrip(clientID, one, passTimeout)
+		msg, err := u.TryRoundTrip(clientID, one, passTimeout)
 		if msg == nil {
 			return nil, err
 		}
@@ -122,8 +118,6 @@ func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequ
 	}
 	return all, nil
 }
-
-const commitTopicIDs = 10 // the first version of OffsetCommit that has them
 
 // nameTopics adds the names of a request's topics if the broker's version has no topic ids, and then returns the ids by name. It fails
 // if Kafka cannot be asked. An unknown id gets a name that no topic can have.
@@ -146,19 +140,19 @@ func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) 
 	}
 	switch req := msg.(type) {
 	case *kmsg.OffsetCommitRequest:
-		if loses(commitTopicIDs) {
+		if loses(messages.CommitTopicIDs) {
 			for i := range req.Topics {
 				req.Topics[i].Topic = nameOf(req.Topics[i].TopicID)
 			}
 		}
 	case *kmsg.TxnOffsetCommitRequest:
-		if loses(txnCommitTopicIDs) {
+		if loses(messages.TxnCommitTopicIDs) {
 			for i := range req.Topics {
 				req.Topics[i].Topic = nameOf(req.Topics[i].TopicID)
 			}
 		}
 	case *kmsg.OffsetFetchRequest:
-		if loses(fetchTopicIDs) {
+		if loses(messages.FetchTopicIDs) {
 			for _, g := range req.Groups {
 				for i := range g.Topics {
 					g.Topics[i].Topic = nameOf(g.Topics[i].TopicID)
@@ -195,10 +189,10 @@ func (u *upstream) identifyFetched(g *kmsg.OffsetFetchResponseGroup, ids map[str
 			unnamed = append(unnamed, t.Topic)
 		}
 	}
-	ctx, done := u.dialContext()
+	ctx, done := u.DialContext()
 	defer done()
 	if unnamed != nil && u.srv.dir.metadata.RefreshTopics(ctx, unnamed, nil) != nil {
-		*g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: codeCoordinatorLoading}
+		*g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: errcode.CoordinatorLoading}
 		return
 	}
 	kept := g.Topics[:0]

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -62,15 +64,15 @@ func detour(t *kafka.Table, group string) coordinator {
 			return coordinator{id: b.ID, host: b.Host, port: b.Port}
 		}
 	}
-	return noCoordinator(codeCoordinatorNotAvailable)
+	return noCoordinator(errcode.CoordinatorNotAvailable)
 }
 
 // noteNoCoordinator marks the connection for DismissMembers if an isolated daemon could name no other daemon.
 func (u *upstream) noteNoCoordinator(resp *kmsg.FindCoordinatorResponse) {
 	none := func(c kmsg.FindCoordinatorResponseCoordinator) bool {
-		return c.ErrorCode == codeCoordinatorNotAvailable
+		return c.ErrorCode == errcode.CoordinatorNotAvailable
 	}
-	if resp.ErrorCode == codeCoordinatorNotAvailable || slices.ContainsFunc(resp.Coordinators, none) {
+	if resp.ErrorCode == errcode.CoordinatorNotAvailable || slices.ContainsFunc(resp.Coordinators, none) {
 		u.needsOtherDaemon.Store(true)
 	}
 }
@@ -101,7 +103,7 @@ func detourProducer(table *kafka.Table, key string, resp *kmsg.FindCoordinatorRe
 			*id, *host, *port = b.ID, b.Host, b.Port
 		}
 	}
-	if resp.Version < findBatched {
+	if resp.Version < messages.FindBatched {
 		rename(&resp.NodeID, &resp.Host, &resp.Port)
 	}
 	for i := range resp.Coordinators {

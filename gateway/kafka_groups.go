@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -30,11 +32,11 @@ func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
 	if msg, ok := req.Msg.(*kmsg.StreamsGroupHeartbeatRequest); ok {
 		return u.permitStreamsHeartbeat(req, msg)
 	}
-	p, err := u.authorize(req)
+	p, err := u.Authorize(req)
 	if err != nil || p.Resp != nil {
 		return p, err
 	}
-	if err := u.checkMemberAccess(req.Msg); err != nil {
+	if err := u.CheckMemberAccess(req.Msg); err != nil {
 		return p, err
 	}
 	u.noteLibrary(req)
@@ -62,7 +64,7 @@ func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
 
 // hasShareGroups reports whether the port offers share groups.
 func (u *upstream) hasShareGroups() bool {
-	_, err := u.srv.dir.maxForwardedVersion(int16(kmsg.ShareGroupHeartbeat), u.broker)
+	_, err := u.ForwardedVersion(int16(kmsg.ShareGroupHeartbeat))
 	return err == nil
 }
 
@@ -70,11 +72,11 @@ func (u *upstream) hasShareGroups() bool {
 func (u *upstream) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
 	version := min(listByType, u.srv.dir.metadata.MaxVersion(int16(kmsg.ListGroups), u.broker))
 	if version < 0 {
-		return nil, codeCoordinatorNotAvailable, nil
+		return nil, errcode.CoordinatorNotAvailable, nil
 	}
-	brokerResp, err := u.tryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: version, TypesFilter: types, StatesFilter: states}, brokerReadTimeout)
+	brokerResp, err := u.TryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: version, TypesFilter: types, StatesFilter: states}, messages.BrokerReadTimeout)
 	if brokerResp == nil {
-		return nil, codeCoordinatorNotAvailable, err
+		return nil, errcode.CoordinatorNotAvailable, err
 	}
 	resp := brokerResp.(*kmsg.ListGroupsResponse)
 	if version < listByType { // the broker has only classic groups, and may know neither filter

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -30,7 +32,7 @@ func (u *upstream) decoySubscription(clientID, group string, subscription []byte
 		return nil
 	}
 	narrow := slices.ContainsFunc(m.Topics, func(topic string) bool {
-		reach, _ := u.srv.laneTables().ByName(topic).ReachOf(u.sender(clientID))
+		reach, _ := u.srv.catalog.LaneTables().ByName(topic).ReachOf(u.sender(clientID))
 		return reach != 0
 	})
 	if !narrow {
@@ -42,7 +44,7 @@ func (u *upstream) decoySubscription(clientID, group string, subscription []byte
 // decoyedAssignment is the last assignment on a connection, if it was sent with decoys. It belongs to the goroutine that reads from the
 // client.
 type decoyedAssignment struct {
-	member     memberKey
+	member     messages.Member
 	assignment *kmsg.ConsumerGroupHeartbeatResponseAssignment // without them; nil: there is none
 	requested  bool                                           // the client has since asked for a decoy
 }
@@ -50,13 +52,13 @@ type decoyedAssignment struct {
 // assignDecoys makes librdkafka read Metadata before it hands lanes to the application. With the consumer protocol it does so only for an
 // unknown topic id, and then goes on without that topic. It would ask again at each heartbeat, so the next response drops the decoys.
 func (u *upstream) assignDecoys(clientID string, req *kmsg.ConsumerGroupHeartbeatRequest, p wire.Permission) wire.Permission {
-	if u.libraryOf(clientID, kmsg.ConsumerGroupHeartbeat, req.Version) != libRdkafka || u.srv.laneTables() == nil && u.decoyed.assignment == nil {
+	if u.libraryOf(clientID, kmsg.ConsumerGroupHeartbeat, req.Version) != libRdkafka || u.srv.catalog.LaneTables() == nil && u.decoyed.assignment == nil {
 		return p
 	}
-	member := memberKey{strings.Clone(req.Group), strings.Clone(req.MemberID)}
+	member := messages.Member{Group: strings.Clone(req.Group), ID: strings.Clone(req.MemberID)}
 	return wire.Permission{Finish: func(msg kmsg.Response) (kmsg.Response, error) {
 		switch resp := msg.(*kmsg.ConsumerGroupHeartbeatResponse); {
-		case resp.ErrorCode != codeNone || resp.MemberEpoch < 0:
+		case resp.ErrorCode != errcode.None || resp.MemberEpoch < 0:
 			u.decoyed = decoyedAssignment{}
 		case resp.Assignment != nil:
 			u.decoyed = decoyedAssignment{}
@@ -78,7 +80,7 @@ func (u *upstream) assignDecoys(clientID string, req *kmsg.ConsumerGroupHeartbea
 // decoysFor returns a decoy for each topic of which an assignment has lanes.
 func (s *Server) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (decoys []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
 	for _, topic := range a.Topics {
-		t := s.laneTables().ByID(topic.TopicID)
+		t := s.catalog.LaneTables().ByID(topic.TopicID)
 		if t != nil && slices.ContainsFunc(topic.Partitions, func(number int32) bool { return number >= t.Partitions }) {
 			decoys = append(decoys, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: decoyID(t.ID), Partitions: []int32{0}})
 		}
@@ -89,7 +91,7 @@ func (s *Server) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (de
 // takeDecoys notes and removes the decoys of a Metadata request. One with an id is replaced by its topic. For those with a name it returns
 // the entries of the response.
 func (u *upstream) takeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataResponseTopic, found bool) {
-	tables, kept := u.srv.laneTables(), req.Topics[:0]
+	tables, kept := u.srv.catalog.LaneTables(), req.Topics[:0]
 	for _, t := range req.Topics {
 		if t.Topic != nil && strings.HasPrefix(*t.Topic, consumerproto.DecoyPrefix) {
 			u.role.noteGroup(strings.TrimPrefix(*t.Topic, consumerproto.DecoyPrefix))

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -17,7 +18,7 @@ const leaderRequestTimeout = 5 * time.Second
 // lane at another partition's leader. Brokers check ACLs first, so the client is known to be authorized then.
 func needsLeader(code int16) bool {
 	switch code {
-	case codeNotLeader, kerr.ReplicaNotAvailable.Code, kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code:
+	case errcode.NotLeader, kerr.ReplicaNotAvailable.Code, kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code:
 		return true
 	}
 	return false

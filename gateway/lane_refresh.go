@@ -95,7 +95,7 @@ func (u *upstream) leadAlone(clientID string, req *kmsg.JoinGroupRequest, p wire
 
 // subscribesToLanes reports whether a protocol is that of a plain consumer of a topic with a lane table.
 func (s *Server) subscribesToLanes(p kmsg.JoinGroupRequestProtocol) bool {
-	topics, tables := make(map[string]struct{}), s.laneTables()
+	topics, tables := make(map[string]struct{}), s.catalog.LaneTables()
 	if tables == nil || p.Name == krframe.ProtocolName || !consumerproto.ReadTopics(p.Metadata, topics) {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -46,7 +47,7 @@ func TestAClientRefreshesAsItsSlowestMember(t *testing.T) {
 
 func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
 	s := &Server{}
-	s.cfg.Lanes = tableOfOrders{}
+	s.catalog = &catalog.Catalog{Lanes: tableOfOrders{}}
 	for _, c := range []struct {
 		software, protocol, topic, leader string
 		leads                             bool
@@ -76,7 +77,7 @@ func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
 func TestLibrdkafkaIsAssignedADecoyUntilItHasReadTheLanes(t *testing.T) {
 	type assignment = kmsg.ConsumerGroupHeartbeatResponseAssignment
 	s, orders := &Server{}, [16]byte{1}
-	s.cfg.Lanes = tableOfOrders{}
+	s.catalog = &catalog.Catalog{Lanes: tableOfOrders{}}
 	of := func(number int32) *assignment {
 		return &assignment{Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{{TopicID: orders, Partitions: []int32{number}}}}
 	}

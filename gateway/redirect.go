@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 )
 
 // FindCoordinator does not name the type of its group, and a share group is served only by its coordinator in Kafka. So Kafka's
 // NOT_COORDINATOR redirects the group: its later lookups are forwarded to Kafka (ADR 25).
-
-const findBatched = 4 // the first version of FindCoordinator with several keys
 
 func (u *upstream) redirect(group string) { u.srv.dir.metadata.Redirects().Add(group, time.Now()) }
 
@@ -33,18 +34,18 @@ func (u *upstream) redirectElsewhere(clientID string, groups []string) (redirect
 // because the daemon may have a group of the same name.
 func (u *upstream) followRedirects(clientID string, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {
 	keys := req.CoordinatorKeys
-	if req.Version < findBatched {
+	if req.Version < messages.FindBatched {
 		keys = []string{req.CoordinatorKey}
 	}
 	var groups []string
 	now := time.Now()
 	for _, key := range keys {
-		if req.CoordinatorType == coordinatorGroup && u.srv.dir.metadata.Redirects().Has(key, now) {
+		if req.CoordinatorType == messages.CoordinatorGroup && u.srv.dir.metadata.Redirects().Has(key, now) {
 			groups = append(groups, key)
 		}
 	}
 	found, err := u.kafkaCoordinators(clientID, groups)
-	if c, ok := found[req.CoordinatorKey]; ok && req.Version < findBatched {
+	if c, ok := found[req.CoordinatorKey]; ok && req.Version < messages.FindBatched {
 		resp.NodeID, resp.Host, resp.Port = c.id, c.host, c.port
 	}
 	for i := range resp.Coordinators {
@@ -62,23 +63,23 @@ func (u *upstream) kafkaCoordinators(clientID string, groups []string) (map[stri
 	if len(groups) == 0 {
 		return nil, nil
 	}
-	version := min(findBatched, u.srv.dir.metadata.MaxVersion(kmsg.FindCoordinator.Int16(), u.broker))
+	version := min(messages.FindBatched, u.srv.dir.metadata.MaxVersion(kmsg.FindCoordinator.Int16(), u.broker))
 	perRequest := len(groups)
-	if version < findBatched {
+	if version < messages.FindBatched {
 		perRequest = 1
 	}
 	found := map[string]coordinator{}
 	for keys := range slices.Chunk(groups, perRequest) {
-		msg, err := u.tryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: keys[0], CoordinatorKeys: keys}, brokerReadTimeout)
+		msg, err := u.TryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: keys[0], CoordinatorKeys: keys}, messages.BrokerReadTimeout)
 		if msg == nil {
 			return found, err
 		}
 		resp := msg.(*kmsg.FindCoordinatorResponse)
-		if version < findBatched {
+		if version < messages.FindBatched {
 			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: keys[0], NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}}
 		}
 		for _, c := range resp.Coordinators {
-			if host, port, ok := u.srv.dir.metadata.Table().Advertised(c.NodeID); ok && c.ErrorCode == codeNone {
+			if host, port, ok := u.srv.dir.metadata.Table().Advertised(c.NodeID); ok && c.ErrorCode == errcode.None {
 				found[c.Key] = coordinator{id: c.NodeID, host: host, port: port}
 			}
 		}

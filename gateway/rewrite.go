@@ -31,12 +31,6 @@ func (d *Directory) Rewrite(key, version int16, body []byte) (newBody []byte, er
 	return newBody, nil
 }
 
-// decode decodes a response body into resp, which may then point into body.
-func decode(resp kmsg.Response, version int16, body []byte) error {
-	resp.SetVersion(version)
-	return resp.ReadFrom(body)
-}
-
 // reachableController returns the controller id for clients: the one that Kafka names, or other if that has no port. Brokers name any
 // live broker there, and forward the controller's requests (KIP-500).
 func reachableController(table *kafka.Table, id, other int32) int32 {

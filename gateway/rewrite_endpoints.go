@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -27,7 +28,7 @@ func (d *Directory) rewriteTrailingEndpoints(key, version int16, body []byte, r 
 // is removed from both the endpoints and the hints, or the client would look for a broker id that its metadata does not have.
 func (d *Directory) rewriteLeaderHints(key, version int16, body []byte) ([]byte, error) {
 	resp := kmsg.ResponseForKey(key)
-	if err := decode(resp, version, body); err != nil {
+	if err := messages.Decode(resp, version, body); err != nil {
 		return nil, err
 	}
 	table := d.metadata.Table()
@@ -109,12 +110,12 @@ func (d *Directory) spliceEndpoints(body []byte, r kbin.Reader) ([]byte, bool, e
 		found = r.Uvarint() == tagNodeEndpoints || found
 		r.Span(int(r.Uvarint()))
 		if !r.Ok() {
-			return nil, false, errTruncated
+			return nil, false, messages.ErrTruncated
 		}
 	}
 	switch {
 	case !r.Ok():
-		return nil, false, errTruncated
+		return nil, false, messages.ErrTruncated
 	case len(r.Src) > 0:
 		return nil, false, errTrailing
 	case !found:
@@ -149,7 +150,7 @@ func (d *Directory) endpoints(table *kafka.Table, value []byte) ([]byte, bool, e
 	for range count {
 		id, host, port, rest := l.next()
 		if !l.r.Ok() {
-			return nil, false, errTruncated
+			return nil, false, messages.ErrTruncated
 		}
 		d.metadata.Observe(table, id, host, port)
 		newHost, newPort, ok := table.Advertised(id)
@@ -163,22 +164,11 @@ func (d *Directory) endpoints(table *kafka.Table, value []byte) ([]byte, bool, e
 	}
 	switch {
 	case !l.r.Ok():
-		return nil, false, errTruncated
+		return nil, false, messages.ErrTruncated
 	case len(l.r.Src) > 0:
 		return nil, false, errTrailing
 	}
 	return dst, true, nil
-}
-
-// skipTags is kmsg.SkipTags, but does not make the reader escape to the heap: it runs for every Produce response.
-func skipTags(r *kbin.Reader) {
-	for range r.Uvarint() {
-		r.Uvarint()
-		r.Span(int(r.Uvarint()))
-		if !r.Ok() {
-			return
-		}
-	}
 }
 
 func skipCompact(r *kbin.Reader) { r.Span(int(r.Uvarint()) - 1) }
@@ -189,10 +179,7 @@ func skipCompactNullable(r *kbin.Reader) {
 	}
 }
 
-var (
-	errTruncated = errors.New("the response is truncated")
-	errTrailing  = errors.New("the response has trailing bytes")
-)
+var errTrailing = errors.New("the response has trailing bytes")
 
 // brokerList reads the array of brokers that Metadata and the endpoints of KIP-951 have in common: id, host, port, rack
 // from v1 on, tags when flexible.
@@ -212,7 +199,7 @@ func (l *brokerList) next() (id int32, host []byte, port int32, rest []byte) {
 		l.skipNullable()
 	}
 	if l.flexible {
-		skipTags(&l.r)
+		messages.SkipTags(&l.r)
 	}
 	return id, host, port, before[:len(before)-len(l.r.Src)]
 }

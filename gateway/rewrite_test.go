@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 )
 
 // oracle changes a decoded answer as Rewrite has to, in the plainest way.
@@ -150,7 +152,7 @@ func oracle(ports Ports, resp kmsg.Response) {
 // wantRewritten returns what Rewrite has to make of body, in kmsg's own encoding; false when kmsg cannot read it.
 func wantRewritten(ports Ports, key, version int16, body []byte) ([]byte, bool) {
 	want := kmsg.ResponseForKey(key)
-	if decode(want, version, body) != nil {
+	if messages.Decode(want, version, body) != nil {
 		return nil, false
 	}
 	oracle(ports, want)
@@ -242,7 +244,7 @@ func TestRewriteTruncated(t *testing.T) {
 				continue
 			}
 			resp := kmsg.ResponseForKey(key)
-			require.Error(t, decode(resp, newest, got), "%s cut at %d of %d", kmsg.NameForKey(key), n, len(body))
+			require.Error(t, messages.Decode(resp, newest, got), "%s cut at %d of %d", kmsg.NameForKey(key), n, len(body))
 		}
 	}
 }
@@ -274,7 +276,7 @@ func FuzzRewrite(f *testing.F) {
 		require.NoError(t, err)
 		// Compared after kmsg has read both: it writes lengths and tags in one way only, brokers may use others.
 		resp := kmsg.ResponseForKey(key)
-		require.NoError(t, decode(resp, version, got))
+		require.NoError(t, messages.Decode(resp, version, got))
 		require.Equal(t, want, resp.AppendTo(nil))
 	})
 }

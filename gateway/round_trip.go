@@ -6,27 +6,28 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// roundTrip sends a request on the client's own broker connection and waits for the response, so that Kafka applies the client's ACLs
+// RoundTrip sends a request on the client's own broker connection and waits for the response, so that Kafka applies the client's ACLs
 // and quotas. The client's earlier requests complete first. Only the goroutine that reads the client's requests may call it. The broker
 // must support the request's version. The response has the brokers' own addresses, not the advertised ones.
-func (u *upstream) roundTrip(clientID string, req kmsg.Request) (kmsg.Response, error) {
+func (u *upstream) RoundTrip(clientID string, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	body, err := u.roundTripBody(clientID, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := decode(resp, req.GetVersion(), body); err != nil {
+	if err := messages.Decode(resp, req.GetVersion(), body); err != nil {
 		return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(req.Key()), err)
 	}
 	return resp, nil
 }
 
-// roundTripBody is roundTrip without decoding the response.
+// roundTripBody is RoundTrip without decoding the response.
 func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, error) {
-	if err := u.awaitIdle(); err != nil {
+	if err := u.AwaitIdle(); err != nil {
 		return nil, err
 	}
 	h := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}
@@ -36,7 +37,7 @@ func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, err
 	body, err := u.roundTripRaw(h, req)
 	if err != nil {
 		if u.login != nil {
-			return nil, errLostLogin
+			return nil, messages.ErrLostLogin
 		}
 		u.drop() // the connection may be in the middle of a frame
 		u.pending.Store(0)
@@ -79,8 +80,8 @@ func (u *upstream) readInline(s wire.Slot) ([]byte, error) {
 
 const sizeLen = 4 // of a length prefix
 
-// awaitIdle flushes the broker connection, and waits until no request is in flight on it.
-func (u *upstream) awaitIdle() error {
+// AwaitIdle flushes the broker connection, and waits until no request is in flight on it.
+func (u *upstream) AwaitIdle() error {
 	if err := u.Flush(); err != nil {
 		return err
 	}
@@ -98,4 +99,9 @@ func (u *upstream) awaitIdle() error {
 		u.idle.Wait()
 	}
 	return nil
+}
+
+// ForwardedVersion returns the newest version of a forwarded API that the port offers, or an error if it offers none.
+func (u *upstream) ForwardedVersion(key int16) (int16, error) {
+	return u.srv.dir.maxForwardedVersion(key, u.broker)
 }

@@ -6,19 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// Timeouts for tryRoundTrip.
-const (
-	brokerReadTimeout  = 4 * time.Second  // below the request timeouts of clients, which still get the daemon's part of the response
-	brokerWriteTimeout = 15 * time.Second // above Kafka's own timeouts for writes of a coordinator
-)
-
-// tryRoundTrip is roundTrip for a request that the daemon serves even while Kafka is down. The response is nil if the broker cannot be
+// TryRoundTrip is RoundTrip for a request that the daemon serves even while Kafka is down. The response is nil if the broker cannot be
 // reached or does not respond within timeout, plus its usual response time. An error closes the client's connection.
-func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
-	if err := u.awaitIdle(); err != nil {
+func (u *upstream) TryRoundTrip(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
+	if err := u.AwaitIdle(); err != nil {
 		return nil, err
 	}
 	if !u.loginLostAt.IsZero() {
@@ -26,9 +21,9 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.
 	}
 	h, unacked := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}, u.unacked
 	switch err := u.Connect(h, true); {
-	case errors.Is(err, errAcksZeroRejected):
+	case errors.Is(err, messages.ErrAcksZeroRejected):
 		return nil, err
-	case errors.Is(err, errLostLogin):
+	case errors.Is(err, messages.ErrLostLogin):
 		u.markLoginLost()
 		return nil, u.demandLogin()
 	case err != nil:
@@ -42,12 +37,12 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.
 	switch {
 	case err == nil && inTime:
 		resp := req.ResponseKind()
-		if err := decode(resp, h.Version, body); err != nil {
+		if err := messages.Decode(resp, h.Version, body); err != nil {
 			return nil, err
 		}
 		return resp, nil
 	case unacked:
-		return nil, errAcksZeroRejected
+		return nil, messages.ErrAcksZeroRejected
 	case u.login != nil:
 		_ = nc.Close() // it may be in the middle of a response
 		u.markLoginLost()
@@ -57,11 +52,11 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.
 	return nil, nil
 }
 
-// demandLogin returns errLostLogin if the broker at which the client's login was lost accepts connections again.
+// demandLogin returns messages.ErrLostLogin if the broker at which the client's login was lost accepts connections again.
 func (u *upstream) demandLogin() error {
 	if nc, err := u.dialTo(u.peer); err == nil {
 		_ = nc.Close() // the dial only tested the broker
-		return errLostLogin
+		return messages.ErrLostLogin
 	}
 	return nil
 }

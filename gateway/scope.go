@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -91,7 +92,7 @@ func (r *role) noteGroup(group string) {
 
 // noteLookup takes a FindCoordinator request.
 func (u *upstream) noteLookup(clientID string, req *kmsg.FindCoordinatorRequest) {
-	if req.CoordinatorType == coordinatorTransaction {
+	if req.CoordinatorType == messages.CoordinatorTransaction {
 		u.role.produces = true
 		return
 	}
@@ -113,14 +114,8 @@ func (u *upstream) noteAutoCreation(clientID string) {
 // noteMember takes a member's request.
 func (r *role) noteMember(msg kmsg.Request) {
 	r.consumes = true
-	switch req := msg.(type) {
-	case *kmsg.JoinGroupRequest:
-		r.noteGroup(req.Group)
-	case *kmsg.HeartbeatRequest:
-		r.noteGroup(req.Group)
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		r.noteGroup(req.Group)
-	}
+	member, _, _ := messages.GroupOf(msg)
+	r.noteGroup(member.Group)
 }
 
 // requester is the sender of a request for metadata, as of that request. It is never changed.
@@ -196,7 +191,7 @@ func (s *Server) reaches(q *requester, t *lane.Table, reach lane.Reach) bool {
 		return true
 	case q.library.combines:
 		// A consumer of another topic may well produce to this one.
-		if q.hasLanes || len(q.groups) == maxRoleGroups || slices.ContainsFunc(q.groups, func(group string) bool { return s.mayHoldLanes(group, t.Topic) }) {
+		if q.hasLanes || len(q.groups) == maxRoleGroups || slices.ContainsFunc(q.groups, func(group string) bool { return s.catalog.MayHoldLanes(group, t.Topic) }) {
 			return true
 		}
 	case q.consumes:
@@ -220,17 +215,6 @@ func (s *Server) reaches(q *requester, t *lane.Table, reach lane.Reach) bool {
 		return true
 	}
 	return alone && reach.Has(lane.Missed)
-}
-
-// laneGroups is an optional extension of [Lanes].
-type laneGroups interface {
-	// MayHoldLanes reports whether the members of a group may be assigned lanes of a topic. It must not block.
-	MayHoldLanes(group, topic string) bool
-}
-
-func (s *Server) mayHoldLanes(group, topic string) bool {
-	groups, ok := s.cfg.Lanes.(laneGroups)
-	return !ok || groups.MayHoldLanes(group, topic)
 }
 
 // noteCount is countFor for a Metadata response that is being sent.

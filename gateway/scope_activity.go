@@ -109,7 +109,7 @@ func (s *Server) Produces(c lane.Client, topic string, id [16]byte) bool {
 // ProducesInScope is [Server.Produces] for the producers that would notice a change of the client's count. narrow says that the client will
 // be [lane.Narrow] if it is not in the scope yet.
 func (s *Server) ProducesInScope(c lane.Client, topic string, id [16]byte, narrow bool) bool {
-	if reach, ok := s.laneTables().ByID(id).ReachOf(c); ok {
+	if reach, ok := s.catalog.LaneTables().ByID(id).ReachOf(c); ok {
 		narrow = reach != 0
 	}
 	if !narrow {

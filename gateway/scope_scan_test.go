@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
@@ -84,7 +86,7 @@ func FuzzAnyMetadataTopic(f *testing.F) {
 			return false
 		})
 		resp := kmsg.NewPtrMetadataResponse()
-		if version < 0 || version > resp.MaxVersion() || decode(resp, version, body) != nil {
+		if version < 0 || version > resp.MaxVersion() || messages.Decode(resp, version, body) != nil {
 			return
 		}
 		for _, decoded := range resp.Topics {
@@ -144,7 +146,7 @@ func (f fixedTables) LaneTables() (*lane.Tables, <-chan struct{}) { return f.tab
 func TestProduceToTopicsWithoutLanesDoesNotAllocate(t *testing.T) {
 	table := &lane.Table{Topic: "orders", ID: [16]byte{1}, Partitions: 1, First: 100}
 	table.Show(lane.Client{ID: "viewer"}, 128)
-	u := &upstream{srv: &Server{cfg: Config{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}, activity: newActivity()}}
+	u := &upstream{srv: &Server{catalog: &catalog.Catalog{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}, activity: newActivity()}}
 	u.traits.Store(unnamedClient)
 	for _, version := range []int16{7, 13} {
 		for _, clientID := range [][]byte{[]byte("viewer"), []byte("outsider")} {

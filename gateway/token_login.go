@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -122,7 +124,7 @@ func (t *token) scram(nc net.Conn, sha512 bool) (sasl.Mechanism, error) {
 	switch {
 	case resp.ErrorCode == 0:
 		return mechanism, nil
-	case resp.ErrorCode != codeUnsupportedMechanism:
+	case resp.ErrorCode != errcode.UnsupportedMechanism:
 		return nil, kerr.ErrorForCode(resp.ErrorCode)
 	case !sha512 && slices.Contains(resp.SupportedMechanisms, "SCRAM-SHA-512"), sha512 && slices.Contains(resp.SupportedMechanisms, "SCRAM-SHA-256"):
 		return nil, errOtherSCRAM
@@ -152,5 +154,5 @@ func roundTripConn(nc net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	if err != nil {
 		return err
 	}
-	return decode(resp, req.GetVersion(), body)
+	return messages.Decode(resp, req.GetVersion(), body)
 }

@@ -26,7 +26,7 @@ const gatedTimeout = 2 * time.Minute
 
 // forwardGated returns the broker's response to a client's request, or the API's retriable error if there is none.
 func (u *upstream) forwardGated(h wire.Header, req kmsg.Request) (wire.Verdict, error) {
-	resp, err := u.tryRoundTrip(h.ClientID, req, gatedTimeout)
+	resp, err := u.TryRoundTrip(h.ClientID, req, gatedTimeout)
 	switch {
 	case resp != nil || err != nil:
 		return wire.Verdict{Resp: resp}, err

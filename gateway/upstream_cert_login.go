@@ -72,10 +72,10 @@ func (u *upstream) ensureLogin(h wire.Header) error {
 
 // logInAgain replaces a broker connection whose session is about to expire. The client does not notice.
 func (u *upstream) logInAgain() error {
-	if err := u.awaitIdle(); err != nil {
+	if err := u.AwaitIdle(); err != nil {
 		return err
 	}
-	ctx, done := u.dialContext()
+	ctx, done := u.DialContext()
 	defer done()
 	old := u.cert
 	nc, err := u.logIn(ctx, u.peer)

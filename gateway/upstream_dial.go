@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -52,10 +53,10 @@ func (u *upstream) check() error {
 	u.collectProbes() // or their responses would count as unexpected bytes
 	if !u.isOpen() {
 		if u.login != nil && u.login.begun() {
-			return errLostLogin
+			return messages.ErrLostLogin
 		}
 		if u.unacked {
-			return errAcksZeroRejected
+			return messages.ErrAcksZeroRejected
 		}
 		u.drop()
 		return nil
@@ -106,7 +107,7 @@ func (u *upstream) drop() {
 // fallback: it has the same Metadata, and rejects requests for a leader with Kafka's own errors. A client with a login gets no fallback,
 // because the gateway could not repeat the login on the way back.
 func (u *upstream) dial(h wire.Header) error {
-	ctx, done := u.dialContext()
+	ctx, done := u.DialContext()
 	defer done()
 	if u.broker < 0 {
 		addr, err := u.srv.dir.metadata.Bootstrap(ctx)
@@ -129,8 +130,8 @@ func (u *upstream) dial(h wire.Header) error {
 	return nil
 }
 
-// dialContext returns a context for one dial, which Close cancels.
-func (u *upstream) dialContext() (context.Context, func()) {
+// DialContext returns a context for one dial, which Close cancels.
+func (u *upstream) DialContext() (context.Context, func()) {
 	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.cfg.DialTimeout+u.srv.dir.metadata.Patience(kafka.DefaultHold))
 	u.mu.Lock()
 	u.cancel = cancel
@@ -154,7 +155,7 @@ func (u *upstream) open(ctx context.Context, addr string, fallback bool) error {
 }
 
 func (u *upstream) dialTo(addr string) (net.Conn, error) {
-	ctx, done := u.dialContext()
+	ctx, done := u.DialContext()
 	defer done()
 	return u.srv.dials.dial(ctx, addr)
 }

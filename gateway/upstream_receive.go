@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// flushClient flushes the client's responses before a wait for the broker. During a roundTrip the client's writer belongs to another
+// flushClient flushes the client's responses before a wait for the broker. During a RoundTrip the client's writer belongs to another
 // goroutine.
 func (u *upstream) flushClient() error {
 	if u.readsInline {

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
+	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -23,14 +25,7 @@ type Views interface {
 	Delete(ctx context.Context, name string) error
 }
 
-// Bits of a topic's authorized operations.
-const (
-	operationRead   = 1 << 3
-	operationWrite  = 1 << 4
-	operationDelete = 1 << 6
-)
-
-var operationWords = map[int32]string{operationRead: "read", operationDelete: "delete"}
+var operationWords = map[int32]string{messages.OperationRead: "read", messages.OperationDelete: "delete"}
 
 // refusal is the error of one topic in a response, with a message for the operator.
 type refusal struct {
@@ -67,10 +62,10 @@ func changeRefusal(err error) *refusal {
 // errNoResponse is the error of a topic whose request needed a response from Kafka and got none.
 var errNoResponse = refusef(kerr.RequestTimedOut, "Kafka does not respond: try again later")
 
-// refuseOnBrokerError maps the error of a roundTrip to errNoResponse. Only a lost login stays an error, which closes the client's
+// refuseOnBrokerError maps the error of a RoundTrip to errNoResponse. Only a lost login stays an error, which closes the client's
 // connection.
 func refuseOnBrokerError(err error) (*refusal, error) {
-	if errors.Is(err, errLostLogin) {
+	if errors.Is(err, messages.ErrLostLogin) {
 		return nil, err
 	}
 	return errNoResponse, nil
@@ -78,7 +73,7 @@ func refuseOnBrokerError(err error) (*refusal, error) {
 
 // change runs a change of the views within the client's timeout.
 func (u *upstream) change(timeoutMillis int32, do func(ctx context.Context) error) *refusal {
-	ctx, cancel := u.withTimeout(time.Duration(timeoutMillis) * time.Millisecond)
+	ctx, cancel := u.WithTimeout(time.Duration(timeoutMillis) * time.Millisecond)
 	defer cancel()
 	return changeRefusal(do(ctx))
 }
@@ -96,25 +91,25 @@ func (u *upstream) checkTopicAccess(clientID, name string, operation int32) (*km
 		refused, err := refuseOnBrokerError(err)
 		return nil, refused, err
 	}
-	found := findTopic(msg.(*kmsg.MetadataResponse), &name, [16]byte{})
+	found := messages.FindTopic(msg.(*kmsg.MetadataResponse), &name, [16]byte{})
 	switch {
 	case found == nil:
 		return nil, errNoResponse, nil
 	case found.ErrorCode == kerr.TopicAuthorizationFailed.Code,
-		(found.ErrorCode == 0 || found.ErrorCode == codeUnknownTopic) && found.AuthorizedOperations&operation == 0:
+		(found.ErrorCode == 0 || found.ErrorCode == errcode.UnknownTopic) && found.AuthorizedOperations&operation == 0:
 		return nil, refusef(kerr.TopicAuthorizationFailed, "not authorized to %s the topic %s", operationWords[operation], name), nil
 	}
 	return found, nil, nil
 }
 
-// roundTripNewest is roundTrip with the newest version of the request that the broker supports.
+// roundTripNewest is RoundTrip with the newest version of the request that the broker supports.
 func (u *upstream) roundTripNewest(clientID string, req kmsg.Request) (kmsg.Response, error) {
-	version, err := u.srv.dir.maxForwardedVersion(req.Key(), u.broker)
+	version, err := u.ForwardedVersion(req.Key())
 	if err != nil {
 		return nil, err
 	}
 	req.SetVersion(min(version, req.MaxVersion()))
-	return u.roundTrip(clientID, req)
+	return u.RoundTrip(clientID, req)
 }
 
 // forwardRemaining forwards a request from which the views have been removed; if nothing remains, the response is empty. An error closes
@@ -123,5 +118,5 @@ func (u *upstream) forwardRemaining(clientID string, req kmsg.Request, remains b
 	if !remains {
 		return req.ResponseKind(), nil
 	}
-	return u.roundTrip(clientID, req)
+	return u.RoundTrip(clientID, req)
 }

@@ -1,0 +1,2 @@
+// Package errcode has the error codes of Kafka that the gateway sends and compares, as constants.
+package errcode
