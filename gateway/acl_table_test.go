@@ -117,8 +117,6 @@ func TestCachedPermissionsAllocateNothing(t *testing.T) {
 	l := loggedInUpstream(t)
 	l.acls.Grant(acl.Group, acl.Read, "g").Record(acl.Allowed, l.srv.clock())
 	l.acls.Grant(acl.Topic, acl.Read, "t").Record(acl.Allowed, l.srv.clock())
-	l.traits.Store(unnamedClient)
-	l.srv.libraries = newRecentSet(time.Minute, 100)
 	l.subscribers = map[messages.Member]*subscriber{{Group: "g", ID: "m"}: {notedAt: l.srv.clock()}}
 	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
 	for _, msg := range []kmsg.Request{short, &kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {

@@ -28,11 +28,11 @@ func addStandbyAliases(table *kafka.Table, resp *kmsg.MetadataResponse) {
 // broker's port at another daemon (ADR 22).
 func (u *upstream) addAliases(resp kmsg.Response) {
 	table := u.srv.dir.metadata.Table()
-	if u.traits.Load().aliases {
+	if u.client.Library().Aliases {
 		nameAliases(table, resp)
 	}
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
-		if u.traits.Load().standbyAliases {
+		if u.client.Library().StandbyAliases {
 			addStandbyAliases(table, metadata)
 		}
 		addDetours(table, metadata)
@@ -72,7 +72,7 @@ func nameAliases(table *kafka.Table, resp kmsg.Response) {
 // editAliases is addAliases for a broker's encoded response.
 func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
 	table := u.srv.dir.metadata.Table()
-	if changes := u.traits.Load().aliases && table.AnyAlias() || u.traits.Load().standbyAliases && table.StandbyAliases() != nil || table.Isolated(); !changes {
+	if changes := u.client.Library().Aliases && table.AnyAlias() || u.client.Library().StandbyAliases && table.StandbyAliases() != nil || table.Isolated(); !changes {
 		return body, nil
 	}
 	resp := kmsg.ResponseForKey(s.Key)

@@ -49,11 +49,11 @@ func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxn
 	forwarded := *req
 	forwarded.Topics = slices.Clone(req.Topics)
 	numbers := map[produceEntry][]int32{}
-	translated, client := false, u.newProducer(h.ClientID, 0)
+	translated, client := false, u.client.NewProducer(h.ClientID, 0)
 	for i := range forwarded.Topics {
 		t := &forwarded.Topics[i]
 		table := u.srv.catalog.LaneTables().ByName(t.Topic)
-		partitions, shown, viewed := u.srv.catalog.ShownOf(table, client.countIn(table))
+		partitions, shown, viewed := u.srv.catalog.ShownOf(table, client.CountIn(table))
 		t.Partitions = nil
 		for _, number := range req.Topics[i].Partitions {
 			key := produceEntry{t.Topic, number}

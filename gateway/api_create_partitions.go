@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -45,9 +46,9 @@ func (u *upstream) growthRefusal(clientID, topic string, count int32) *refusal {
 	if v := u.srv.dir.metadata.Views().Named(topic); v != nil {
 		return refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor, or add partitions to the topic", v.Name, v.Topic, v.Size())
 	}
-	if partitions, shown, ok := u.viewedTopic(clientID, topic); ok && count >= shown {
+	if partitions, shown, ok := u.client.ShownCounts(clientID, topic); ok && count >= shown {
 		return refusef(kerr.InvalidPartitions, "the real partition count of %s is %d: this client is shown %d, lanes included, because it has the client.id of a consumer; %s",
-			topic, partitions, shown, collisionFix)
+			topic, partitions, shown, clients.CollisionFix)
 	}
 	return nil
 }

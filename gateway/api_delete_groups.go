@@ -46,7 +46,7 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 
 // redirectDeletions sets NOT_COORDINATOR for the groups that another broker coordinates, so that the client retries there.
 func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
-	if !u.traits.Load().retriesAdmin {
+	if !u.client.Library().RetriesAdmin {
 		return nil
 	}
 	redirected, err := u.redirectElsewhere(clientID, slices.Sorted(maps.Keys(groups)))

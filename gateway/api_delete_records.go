@@ -75,7 +75,7 @@ func (u *upstream) deletions(clientID string, t *kmsg.DeleteRecordsRequestTopic)
 		processed = append(processed, u.srv.cfg.Scaling.Processed(app, app.Input(t.Topic)))
 	}
 	isView := u.srv.dir.metadata.Views().Named(t.Topic) != nil
-	partitions, shown, viewed := u.viewedTopic(clientID, t.Topic)
+	partitions, shown, viewed := u.client.ShownCounts(clientID, t.Topic)
 	deletions := make([]deletion, len(t.Partitions))
 	for i, p := range t.Partitions {
 		d := deletion{number: p.Partition, partition: p.Partition, offset: p.Offset}

@@ -72,7 +72,7 @@ func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPa
 	}
 	views, tables := u.srv.dir.metadata.Views(), u.srv.catalog.LaneTables()
 	changes := func(t *lane.Table) bool {
-		return t != nil && (t.CountOf(u.sender(clientID)) > 0 || u.srv.catalog.TopicOfTable(t).Partitions > t.First)
+		return t != nil && (t.CountOf(u.client.Sender(clientID)) > 0 || u.srv.catalog.TopicOfTable(t).Partitions > t.First)
 	}
 	if len(req.Topics) == 0 {
 		return tables.Any(changes)
@@ -162,7 +162,7 @@ func (u *upstream) showDescribed(clientID, name string, out kmsg.DescribeTopicPa
 			return partitionFields{&p.Partition, &p.LeaderID, &p.LeaderEpoch, &p.ErrorCode}
 		})
 	} else if t := u.srv.catalog.LaneTables().ByID(out.TopicID); t != nil {
-		count, _ := u.srv.countFor(u.adminRequester(clientID), t)
+		count, _ := u.srv.clients.CountFor(u.client.AdminRequester(clientID), t)
 		out.Partitions = shownPartitions(out.Partitions, t, count, func(p *partition) (number, epoch *int32, leader int32) {
 			return &p.Partition, &p.LeaderEpoch, p.LeaderID
 		})

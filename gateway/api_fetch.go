@@ -11,11 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// The first Fetch versions that have a feature.
-const (
-	versionFetchSessions = 7
-	versionFetchZstd     = 10
-)
+const versionFetchSessions = 7 // the first version of Fetch that has them
 
 // rewriteFetch replaces the endpoints of a Fetch response of version 16 or above. It skips the records without decoding them.
 func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {

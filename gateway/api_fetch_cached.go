@@ -40,8 +40,8 @@ func (u *upstream) Inspects(h wire.Header, body []byte) bool {
 
 func (u *upstream) noteFetch(h wire.Header, body []byte) {
 	if u.fetchNotes != nil {
-		u.fetchNotes.UnknownLibrary = !u.knowsLibrary(h)
-		u.fetchNotes.Note(h.ClientID, u.host, h.Version, body, time.Now())
+		u.fetchNotes.UnknownLibrary = !u.client.KnowsLibrary(h.ClientID, h.Version)
+		u.fetchNotes.Note(h.ClientID, u.client.Host, h.Version, body, time.Now())
 	}
 }
 
@@ -72,17 +72,16 @@ func (u *upstream) awaitUnmuted() {
 // fetchClient implements serve.Client.
 type fetchClient struct{ *upstream }
 
-func (u fetchClient) Sender(clientID string) lane.Client { return u.sender(clientID) }
+func (u fetchClient) Sender(clientID string) lane.Client { return u.client.Sender(clientID) }
 
 func (u fetchClient) Lease() *memory.Lease { return u.lease.current }
 
 func (u fetchClient) WarnSelfAssigned(topic, clientID string) {
-	u.warnCollision(collidingReader, topic, clientID)
+	u.client.WarnSelfAssigned(topic, clientID)
 }
 
 func (u fetchClient) Format(version int16) (cache.Marker, split.Codecs) {
-	traits := u.traits.Load()
-	return traits.markerFor(version), traits.lacks(version)
+	return u.client.Format(version)
 }
 
 func (u fetchClient) FetchFromBroker(clientID string, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {

@@ -83,7 +83,7 @@ func (u *upstream) forceRediscovery(resp *kmsg.FindCoordinatorResponse, now time
 	if resp.Version >= 4 || resp.ErrorCode != errcode.None || u.srv.dir.metadata.Table().Reachable(resp.NodeID) {
 		return
 	}
-	if _, ok := u.srv.dir.metadata.Table().Alias(resp.NodeID); ok && u.traits.Load().aliases {
+	if _, ok := u.srv.dir.metadata.Table().Alias(resp.NodeID); ok && u.client.Library().Aliases {
 		return // the alias has the same effect, without the delay
 	}
 	switch since := now.Sub(u.coordinatorNamedAt); {
@@ -194,7 +194,7 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.FindCoordinatorRequest)
-	u.noteLookup(h.ClientID, req)
+	u.client.NoteLookup(h.ClientID, req)
 	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
 		return wire.Verdict{Pass: true, Note: u.detouredKey(req)}, nil

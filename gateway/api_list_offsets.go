@@ -34,7 +34,9 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 	if !slices.ContainsFunc(targets, func(t offsetTarget) bool { return t.Kind != serve.Real }) {
 		return wire.Verdict{Pass: true}, nil
 	}
-	u.role.hasLanes = u.role.hasLanes || slices.ContainsFunc(targets, func(t offsetTarget) bool { return t.Kind == serve.Lane })
+	if slices.ContainsFunc(targets, func(t offsetTarget) bool { return t.Kind == serve.Lane }) {
+		u.client.NoteLanes()
+	}
 	var a, atLeaders offsetQueries
 	for _, lanes := range [...]bool{false, true} { // a shared query has the leader epoch of its first partition, and lanes have none
 		for i := range targets {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -31,7 +32,7 @@ func (u *upstream) confirmedScope(clientID string) (fence.Client, error) {
 }
 
 // showPartitions gives the topics of a Metadata response the partitions that a client is shown.
-func (u *upstream) showPartitions(clientID string, q *requester, resp *kmsg.MetadataResponse) error {
+func (u *upstream) showPartitions(clientID string, q *clients.Requester, resp *kmsg.MetadataResponse) error {
 	scope, err := u.confirmedScope(clientID)
 	if err != nil {
 		return err

@@ -3,10 +3,10 @@ package gateway
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -47,15 +47,11 @@ func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// toolClient is the client id prefix of Kafka's own tools. They look for a topic in the list of all topics before they describe, alter
-// or delete it.
-const toolClient = "adminclient-"
-
 // listTopics handles a request for all topics. Real topics with a view's name are left out: a client would take their ids and sizes for
 // those of the views. Listed views are added for every client. Kafka's tools get the others too, marked as internal, so that programs
 // which use the same admin client to select topics by pattern skip them.
 func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
-	tool := strings.HasPrefix(clientID, toolClient)
+	tool := clients.IsTool(clientID)
 	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return v.Listed || u.srv.dir.metadata.HasStray(&v) }) {
 		return wire.Verdict{Pass: true}, nil
 	}

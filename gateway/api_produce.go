@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -25,7 +26,7 @@ func (u *upstream) editProduce(s wire.Slot, body []byte) ([]byte, error) {
 	if err := messages.Decode(resp, s.Version, body); err != nil {
 		return nil, err
 	}
-	if client, ok := s.Note.(*producer); ok {
+	if client, ok := s.Note.(*clients.Producer); ok {
 		u.noteProduced(client, resp)
 	}
 	if !refuseViews(views, resp) {

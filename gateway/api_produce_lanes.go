@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
+	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -44,9 +45,9 @@ func (u *upstream) inspectProduce(h wire.Header, body []byte) (wire.Verdict, err
 }
 
 // planTopic adds a topic of the request to the plan. It returns false if the topic has lanes and its partition count is not known.
-func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.ProduceRequestTopic) bool {
+func (u *upstream) planTopic(plan *producePlan, client *clients.Producer, topic *kmsg.ProduceRequestTopic) bool {
 	t := catalog.TableOf(u.srv.catalog.LaneTables(), topic.Topic, topic.TopicID)
-	if client.countIn(t) == 0 {
+	if client.CountIn(t) == 0 {
 		plan.keep(topic, topic.Partitions...)
 		return true
 	}
@@ -65,11 +66,11 @@ func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.Pr
 	}
 	transactional := plan.req.TransactionID != nil
 	if len(high) > 0 {
-		u.noteTranslated(client, t, transactional)
+		u.client.NoteTranslated(client, t, transactional)
 	}
 	// Real partitions come first: they have the older records of a producer whose count has just risen.
 	for _, entry := range asIs {
-		if transactional && !state.Recreated && entry.Partition >= 0 && entry.Partition < partitions && u.srv.mergesSequences(client, t) {
+		if transactional && !state.Recreated && entry.Partition >= 0 && entry.Partition < partitions && u.srv.clients.MergesSequences(client, t) {
 			plan.sequence(t, entry, entry.Partition)
 		} else {
 			plan.keep(topic, entry)
@@ -86,18 +87,6 @@ func (u *upstream) planTopic(plan *producePlan, client *producer, topic *kmsg.Pr
 		}
 	}
 	return true
-}
-
-// noteTranslated remembers a scoped client that produces to numbers above the real partitions.
-func (u *upstream) noteTranslated(c *producer, t *lane.Table, transactional bool) {
-	if t.CountOf(c.Client) == 0 || t.BlanksOnly() {
-		return // dead letters
-	}
-	u.srv.activity.note(lane.ProducedToLane, c.Client, t.Topic, time.Now())
-	if c.library != nil && (transactional || c.library != libKafkaJS) { // kafkajs has no queues, so its count may fall
-		u.srv.activity.note(lane.NeedsCount, c.Client, t.Topic, time.Now())
-	}
-	u.warnCollision(collidingProducer, t.Topic, c.ID)
 }
 
 // renumberProducer gives the batches of a lane number a producer id of their own, in place. Each number has its own sequence numbers, so

@@ -199,7 +199,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil { // a command that looks for the daemons
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
-	u.traits.Store(traitsOf(req))
+	u.client.Identify(req)
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}

@@ -26,7 +26,7 @@ type coordinatorLookup struct {
 func (u *upstream) beginLookup() {
 	metadata := u.srv.dir.metadata
 	metadata.CheckAdvertised()
-	if u.traits.Load().aliases && metadata.Table().AnyAlias() {
+	if u.client.Library().Aliases && metadata.Table().AnyAlias() {
 		u.lookup.since = time.Now()
 	}
 }
@@ -34,7 +34,7 @@ func (u *upstream) beginLookup() {
 // expectLookup shortens polls from the first Fetch after a daemon's death, since the lookup would come too late to shorten the poll
 // before it.
 func (u *upstream) expectLookup() {
-	if !u.traits.Load().lookupsAfterFetches {
+	if !u.client.Library().LookupsAfterFetches {
 		return
 	}
 	alias := u.srv.dir.metadata.Table().AnyAlias()

@@ -88,7 +88,7 @@ func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response,
 	case route.Kafka && h.u.srv.needsDaemon(msg):
 		return h.refuseOnKafka(route, msg)
 	case route.Kafka:
-		h.u.noteLibrary(h.req)
+		h.u.client.NoteLibrary(h.req)
 		return h.u.askKafka(h.req.ClientID, msg, passTimeout)
 	}
 	return h.u.askDaemon(h.req, msg)

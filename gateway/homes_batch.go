@@ -156,7 +156,7 @@ func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, un
 		case missing[group] == nil || b.missing(&found):
 		case *code == errcode.None, *code == kerr.NonEmptyGroup.Code, *code == kerr.TopicAuthorizationFailed.Code:
 			*missing[group] = found
-		case *code == errcode.NotCoordinator && u.traits.Load().retriesAdmin:
+		case *code == errcode.NotCoordinator && u.client.Library().RetriesAdmin:
 			elsewhere = append(elsewhere, group)
 		}
 	}

@@ -39,13 +39,13 @@ func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
 	if err := u.CheckMemberAccess(req.Msg); err != nil {
 		return p, err
 	}
-	u.noteLibrary(req)
+	u.client.NoteLibrary(req)
 	if msg, ok := req.Msg.(*kmsg.JoinGroupRequest); ok {
-		return u.leadAlone(req.ClientID, msg, p), nil
+		return u.client.LeadAlone(req.ClientID, msg, p), nil
 	}
 	if msg, ok := req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 		p, err = u.resolveRegex(req, msg)
-		return u.assignDecoys(req.ClientID, msg, p), err
+		return u.client.AssignDecoys(req.ClientID, msg, p), err
 	}
 	merge := apiOf(req.Msg.Key()).merge
 	if merge == nil || req.Msg.Key() != int16(kmsg.ListGroups) && !u.hasShareGroups() {

@@ -5,12 +5,10 @@ import (
 	"hash/crc32"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -129,16 +127,6 @@ func TestLaneProducerIDsNeverChange(t *testing.T) {
 	require.EqualValues(t, 0x4006_4000_0000_03e8, laneProducerID(1000, 100))
 }
 
-func TestRecentSetIsBounded(t *testing.T) {
-	s, now := newRecentSet(time.Minute, 100), time.Unix(0, 0)
-	for key := range uint64(1000) {
-		s.add(key, now)
-		require.True(t, s.has(key-min(key, 50), now))
-	}
-	require.LessOrEqual(t, len(s.newer)+len(s.older), 100)
-	require.False(t, s.has(999, now.Add(time.Minute)))
-}
-
 type fixedTables struct{ tables *lane.Tables }
 
 func (f fixedTables) LaneTables() (*lane.Tables, <-chan struct{}) { return f.tables, nil }
@@ -146,8 +134,9 @@ func (f fixedTables) LaneTables() (*lane.Tables, <-chan struct{}) { return f.tab
 func TestProduceToTopicsWithoutLanesDoesNotAllocate(t *testing.T) {
 	table := &lane.Table{Topic: "orders", ID: [16]byte{1}, Partitions: 1, First: 100}
 	table.Show(lane.Client{ID: "viewer"}, 128)
-	u := &upstream{srv: &Server{catalog: &catalog.Catalog{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}, activity: newActivity()}}
-	u.traits.Store(unnamedClient)
+	s := &Server{dir: &Directory{}, cfg: Config{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}}
+	s.initFeatures()
+	u := newUpstream(s, 0)
 	for _, version := range []int16{7, 13} {
 		for _, clientID := range [][]byte{[]byte("viewer"), []byte("outsider")} {
 			body, route := sampleProduce(version), wire.Look

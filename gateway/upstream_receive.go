@@ -17,13 +17,13 @@ func (u *upstream) flushClient() error {
 	if u.readsInline {
 		return nil
 	}
-	return u.client.Flush()
+	return u.responses.Flush()
 }
 
 // Receive implements wire.Upstream. The wait for the start of a response has no timeout, as a fetch or a transaction may take long; the
 // rest is subject to the progress timeout.
 func (u *upstream) Receive(s wire.Slot, w *wire.Writer) error {
-	u.client = w
+	u.responses = w
 	size, err := u.awaitResponse(s)
 	if err != nil {
 		return err

@@ -1,11 +1,11 @@
-package gateway
+package clients
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -19,14 +19,15 @@ func (tableOfOrders) LaneTables() (*lane.Tables, <-chan struct{}) {
 	return lane.NewTables([]*lane.Table{{Topic: "orders", ID: [16]byte{1}, Partitions: 1}}), nil
 }
 
-func connectionOf(s *Server, software string) *upstream {
-	u := &upstream{srv: s, host: "/h"}
-	u.traits.Store(traitsOf(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software}))
-	return u
+func connectionOf(s *Registry, software string) *Conn {
+	cn := s.Open(false)
+	cn.Host = "/h"
+	cn.Identify(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software})
+	return cn
 }
 
 func TestAClientRefreshesAsItsSlowestMember(t *testing.T) {
-	s := &Server{since: time.Now(), activity: newActivity(), libraries: newRecentSet(libraryMemory, maxLibraryKeys)}
+	s := NewRegistry(&catalog.Catalog{Lanes: tableOfOrders{}}, zap.NewNop())
 	for _, step := range []struct {
 		software string
 		msg      kmsg.Request
@@ -38,7 +39,7 @@ func TestAClientRefreshesAsItsSlowestMember(t *testing.T) {
 		{"", new(kmsg.HeartbeatRequest), lane.RefreshOnExpiry},
 		{"sarama", new(kmsg.HeartbeatRequest), lane.RefreshOnExpiry},
 	} {
-		connectionOf(s, step.software).noteLibrary(&wire.Request{Msg: step.msg, ClientID: "app"})
+		connectionOf(s, step.software).NoteLibrary(&wire.Request{Msg: step.msg, ClientID: "app"})
 		require.Equal(t, step.want, s.RefreshOf(lane.Client{ID: "app", Host: "/h"}), step.software)
 		require.Equal(t, step.want, s.RefreshOf(lane.Client{ID: "app"}), step.software)
 	}
@@ -46,8 +47,7 @@ func TestAClientRefreshesAsItsSlowestMember(t *testing.T) {
 }
 
 func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
-	s := &Server{}
-	s.catalog = &catalog.Catalog{Lanes: tableOfOrders{}}
+	s := NewRegistry(&catalog.Catalog{Lanes: tableOfOrders{}}, zap.NewNop())
 	for _, c := range []struct {
 		software, protocol, topic, leader string
 		leads                             bool
@@ -63,7 +63,7 @@ func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
 		req := &kmsg.JoinGroupRequest{Protocols: []kmsg.JoinGroupRequestProtocol{{Name: c.protocol, Metadata: subscription}}}
 		want := kmsg.JoinGroupResponse{MemberID: "m", LeaderID: c.leader, Protocol: &c.protocol}
 		got := want
-		if p := connectionOf(s, c.software).leadAlone("app", req, wire.Permission{}); p.Finish != nil {
+		if p := connectionOf(s, c.software).LeadAlone("app", req, wire.Permission{}); p.Finish != nil {
 			_, err := p.Finish(&got)
 			require.NoError(t, err)
 		}
@@ -76,14 +76,13 @@ func TestLibrdkafkaLeadsItselfToReadTheLanes(t *testing.T) {
 
 func TestLibrdkafkaIsAssignedADecoyUntilItHasReadTheLanes(t *testing.T) {
 	type assignment = kmsg.ConsumerGroupHeartbeatResponseAssignment
-	s, orders := &Server{}, [16]byte{1}
-	s.catalog = &catalog.Catalog{Lanes: tableOfOrders{}}
+	s, orders := NewRegistry(&catalog.Catalog{Lanes: tableOfOrders{}}, zap.NewNop()), [16]byte{1}
 	of := func(number int32) *assignment {
 		return &assignment{Topics: []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{{TopicID: orders, Partitions: []int32{number}}}}
 	}
-	heartbeat := func(u *upstream, a *assignment) *assignment {
+	heartbeat := func(cn *Conn, a *assignment) *assignment {
 		resp := &kmsg.ConsumerGroupHeartbeatResponse{Assignment: a}
-		if p := u.assignDecoys("app", &kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m"}, wire.Permission{}); p.Finish != nil {
+		if p := cn.AssignDecoys("app", &kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m"}, wire.Permission{}); p.Finish != nil {
 			_, err := p.Finish(resp)
 			require.NoError(t, err)
 		}
@@ -91,22 +90,22 @@ func TestLibrdkafkaIsAssignedADecoyUntilItHasReadTheLanes(t *testing.T) {
 	}
 	require.Equal(t, of(100), heartbeat(connectionOf(s, "kgo"), of(100)))
 
-	u := connectionOf(s, "librdkafka")
-	sent := heartbeat(u, of(100))
+	cn := connectionOf(s, "librdkafka")
+	sent := heartbeat(cn, of(100))
 	require.Len(t, sent.Topics, 2)
 	readMetadata := func() {
 		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: sent.Topics[1].TopicID}}}
-		_, found := u.takeDecoys(req)
+		_, found := cn.TakeDecoys(req)
 		require.True(t, found)
 		require.Equal(t, orders, req.Topics[0].TopicID)
 	}
-	require.Nil(t, heartbeat(u, nil))
+	require.Nil(t, heartbeat(cn, nil))
 	readMetadata()
-	require.Equal(t, of(100), heartbeat(u, nil))
-	require.Nil(t, heartbeat(u, nil))
+	require.Equal(t, of(100), heartbeat(cn, nil))
+	require.Nil(t, heartbeat(cn, nil))
 
-	heartbeat(u, of(101))
-	require.Equal(t, of(0), heartbeat(u, of(0)))
+	heartbeat(cn, of(101))
+	require.Equal(t, of(0), heartbeat(cn, of(0)))
 	readMetadata()
-	require.Nil(t, heartbeat(u, nil), "a replaced assignment does not return")
+	require.Nil(t, heartbeat(cn, nil), "a replaced assignment does not return")
 }

@@ -1,4 +1,4 @@
-package gateway
+package clients
 
 import (
 	"slices"
@@ -26,13 +26,13 @@ func decoyID(id [16]byte) [16]byte {
 // decoySubscription returns a franz-go member's subscription with a decoy, or nil if it needs none. franz-go asks a random broker for
 // Metadata, and in a narrow scope few of its connections are shown lanes; each miss costs 5 s. As a leader it adds its group's topics to
 // each request.
-func (u *upstream) decoySubscription(clientID, group string, subscription []byte) []byte {
+func (cn *Conn) decoySubscription(clientID, group string, subscription []byte) []byte {
 	var m kmsg.ConsumerMemberMetadata
 	if m.ReadFrom(subscription) != nil {
 		return nil
 	}
 	narrow := slices.ContainsFunc(m.Topics, func(topic string) bool {
-		reach, _ := u.srv.catalog.LaneTables().ByName(topic).ReachOf(u.sender(clientID))
+		reach, _ := cn.registry.catalog.LaneTables().ByName(topic).ReachOf(cn.Sender(clientID))
 		return reach != 0
 	})
 	if !narrow {
@@ -49,26 +49,26 @@ type decoyedAssignment struct {
 	requested  bool                                           // the client has since asked for a decoy
 }
 
-// assignDecoys makes librdkafka read Metadata before it hands lanes to the application. With the consumer protocol it does so only for an
+// AssignDecoys makes librdkafka read Metadata before it hands lanes to the application. With the consumer protocol it does so only for an
 // unknown topic id, and then goes on without that topic. It would ask again at each heartbeat, so the next response drops the decoys.
-func (u *upstream) assignDecoys(clientID string, req *kmsg.ConsumerGroupHeartbeatRequest, p wire.Permission) wire.Permission {
-	if u.libraryOf(clientID, kmsg.ConsumerGroupHeartbeat, req.Version) != libRdkafka || u.srv.catalog.LaneTables() == nil && u.decoyed.assignment == nil {
+func (cn *Conn) AssignDecoys(clientID string, req *kmsg.ConsumerGroupHeartbeatRequest, p wire.Permission) wire.Permission {
+	if !cn.libraryOf(clientID, kmsg.ConsumerGroupHeartbeat, req.Version).decoyTopicID || cn.registry.catalog.LaneTables() == nil && cn.decoyed.assignment == nil {
 		return p
 	}
 	member := messages.Member{Group: strings.Clone(req.Group), ID: strings.Clone(req.MemberID)}
 	return wire.Permission{Finish: func(msg kmsg.Response) (kmsg.Response, error) {
 		switch resp := msg.(*kmsg.ConsumerGroupHeartbeatResponse); {
 		case resp.ErrorCode != errcode.None || resp.MemberEpoch < 0:
-			u.decoyed = decoyedAssignment{}
+			cn.decoyed = decoyedAssignment{}
 		case resp.Assignment != nil:
-			u.decoyed = decoyedAssignment{}
-			if decoys := u.srv.decoysFor(resp.Assignment); len(decoys) > 0 {
-				u.decoyed = decoyedAssignment{member: member, assignment: resp.Assignment}
+			cn.decoyed = decoyedAssignment{}
+			if decoys := cn.registry.decoysFor(resp.Assignment); len(decoys) > 0 {
+				cn.decoyed = decoyedAssignment{member: member, assignment: resp.Assignment}
 				resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: slices.Concat(resp.Assignment.Topics, decoys)}
 			}
-		case u.decoyed.requested && u.decoyed.member == member:
-			resp.Assignment = u.decoyed.assignment
-			u.decoyed = decoyedAssignment{}
+		case cn.decoyed.requested && cn.decoyed.member == member:
+			resp.Assignment = cn.decoyed.assignment
+			cn.decoyed = decoyedAssignment{}
 		}
 		if p.Finish != nil {
 			return p.Finish(msg)
@@ -78,9 +78,9 @@ func (u *upstream) assignDecoys(clientID string, req *kmsg.ConsumerGroupHeartbea
 }
 
 // decoysFor returns a decoy for each topic of which an assignment has lanes.
-func (s *Server) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (decoys []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
+func (reg *Registry) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (decoys []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) {
 	for _, topic := range a.Topics {
-		t := s.catalog.LaneTables().ByID(topic.TopicID)
+		t := reg.catalog.LaneTables().ByID(topic.TopicID)
 		if t != nil && slices.ContainsFunc(topic.Partitions, func(number int32) bool { return number >= t.Partitions }) {
 			decoys = append(decoys, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: decoyID(t.ID), Partitions: []int32{0}})
 		}
@@ -88,13 +88,13 @@ func (s *Server) decoysFor(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (de
 	return decoys
 }
 
-// takeDecoys notes and removes the decoys of a Metadata request. One with an id is replaced by its topic. For those with a name it returns
+// TakeDecoys notes and removes the decoys of a Metadata request. One with an id is replaced by its topic. For those with a name it returns
 // the entries of the response.
-func (u *upstream) takeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataResponseTopic, found bool) {
-	tables, kept := u.srv.catalog.LaneTables(), req.Topics[:0]
+func (cn *Conn) TakeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataResponseTopic, found bool) {
+	tables, kept := cn.registry.catalog.LaneTables(), req.Topics[:0]
 	for _, t := range req.Topics {
 		if t.Topic != nil && strings.HasPrefix(*t.Topic, consumerproto.DecoyPrefix) {
-			u.role.noteGroup(strings.TrimPrefix(*t.Topic, consumerproto.DecoyPrefix))
+			cn.role.noteGroup(strings.TrimPrefix(*t.Topic, consumerproto.DecoyPrefix))
 			entry := kmsg.NewMetadataResponseTopic()
 			entry.Topic = t.Topic
 			named = append(named, entry)
@@ -103,7 +103,7 @@ func (u *upstream) takeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataR
 		}
 		if id := decoyID(t.TopicID); tables.ByID(id) != nil {
 			t.TopicID = id
-			u.decoyed.requested = true
+			cn.decoyed.requested = true
 			found = true
 		}
 		kept = append(kept, t)

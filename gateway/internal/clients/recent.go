@@ -1,4 +1,4 @@
-package gateway
+package clients
 
 import (
 	"hash/maphash"

@@ -1,4 +1,4 @@
-package gateway
+package clients
 
 import (
 	"sync"
@@ -11,11 +11,11 @@ const (
 	// recentMemory is how long a sign lasts; producedMemory is the same for the rare ones, Produced and AutoCreates.
 	recentMemory   = 5 * time.Minute
 	producedMemory = 25 * time.Hour
-	// producerRenewal is how often a connection renews its signs, which spares the other requests the shared lock.
-	producerRenewal = 10 * time.Second
+	// ProducerRenewal is how often a connection renews its signs, which spares the other requests the shared lock.
+	ProducerRenewal = 10 * time.Second
 	// reconnectGrace is how long a producer without a connection may still have records in its queues.
 	reconnectGrace = 5 * time.Second
-	// maxActivityKeys bounds each memory to about 10 MiB. A sign has two keys: with the host, and for any host.
+	// maxActivityKeys take about 10 MiB. A sign has two keys: with the host, and for any host.
 	maxActivityKeys = 1 << 17
 )
 
@@ -24,9 +24,12 @@ const anyTopic = ""
 
 // The signs that stay within a daemon.
 const (
-	producedUnknown lane.Signs = 1 << (15 - iota) // as Produced, by a client that has no [library]
+	producedUnknown lane.Signs = 1 << (15 - iota) // as Produced, by a client whose library is not distinct
 	disconnected                                  // a producer's connection has closed
 )
+
+// refreshSign returns the sign of a member that refreshes its Metadata in a known way. These signs stay within a daemon too.
+func refreshSign(r lane.Refresh) lane.Signs { return disconnected >> r }
 
 // activity remembers the signs of clients. Any goroutine may use it.
 type activity struct {
@@ -38,7 +41,7 @@ type activity struct {
 
 func newActivity() *activity {
 	return &activity{
-		recent: newRecentSet(recentMemory+producerRenewal, maxActivityKeys), lasting: newRecentSet(producedMemory, maxActivityKeys),
+		recent: newRecentSet(recentMemory+ProducerRenewal, 2*maxActivityKeys), lasting: newRecentSet(producedMemory, maxActivityKeys),
 		producing: map[lane.Client]int{},
 	}
 }
@@ -70,8 +73,9 @@ func (a *activity) age(sign lane.Signs, c lane.Client, topics ...string) (age ti
 	return age, ok
 }
 
-// countProducer is called with 1 and -1 as a connection begins and ends to be that of a producer, which may be nil.
-func (a *activity) countProducer(c *producer, delta int) {
+// CountProducer is called with 1 and -1 as a connection begins and ends to be that of a producer, which may be nil.
+func (reg *Registry) CountProducer(c *Producer, delta int) {
+	a := reg.activity
 	if c == nil {
 		return
 	}
@@ -90,7 +94,7 @@ func (a *activity) countProducer(c *producer, delta int) {
 
 // stillProduces reports whether a sign of a producer is recent, and the producer has not gone.
 func (a *activity) stillProduces(sign lane.Signs, c lane.Client, topic string, id [16]byte) bool {
-	if age, ok := a.age(sign, c, topic, string(id[:])); !ok || age >= recentMemory+producerRenewal {
+	if age, ok := a.age(sign, c, topic, string(id[:])); !ok || age >= recentMemory+ProducerRenewal {
 		return false
 	}
 	a.mu.Lock()
@@ -102,26 +106,26 @@ func (a *activity) stillProduces(sign lane.Signs, c lane.Client, topic string, i
 
 // Produces reports whether a client has sent a Produce request for a topic to this server within the last five minutes, and is still
 // connected or was a few seconds ago. An empty host stands for any.
-func (s *Server) Produces(c lane.Client, topic string, id [16]byte) bool {
-	return s.activity.stillProduces(lane.Produced, c, topic, id)
+func (reg *Registry) Produces(c lane.Client, topic string, id [16]byte) bool {
+	return reg.activity.stillProduces(lane.Produced, c, topic, id)
 }
 
-// ProducesInScope is [Server.Produces] for the producers that would notice a change of the client's count. narrow says that the client will
+// ProducesInScope is [Registry.Produces] for the producers that would notice a change of the client's count. narrow says that the client will
 // be [lane.Narrow] if it is not in the scope yet.
-func (s *Server) ProducesInScope(c lane.Client, topic string, id [16]byte, narrow bool) bool {
-	if reach, ok := s.catalog.LaneTables().ByID(id).ReachOf(c); ok {
+func (reg *Registry) ProducesInScope(c lane.Client, topic string, id [16]byte, narrow bool) bool {
+	if reach, ok := reg.catalog.LaneTables().ByID(id).ReachOf(c); ok {
 		narrow = reach != 0
 	}
 	if !narrow {
-		return s.Produces(c, topic, id)
+		return reg.Produces(c, topic, id)
 	}
-	return s.activity.stillProduces(producedUnknown, c, topic, id) || s.activity.stillProduces(lane.ProducedToLane, c, topic, id)
+	return reg.activity.stillProduces(producedUnknown, c, topic, id) || reg.activity.stillProduces(lane.ProducedToLane, c, topic, id)
 }
 
 // Activity returns this server's observations of a client. An empty host stands for any.
-func (s *Server) Activity(c lane.Client, topic string, id [16]byte) (a lane.Activity) {
+func (reg *Registry) Activity(c lane.Client, topic string, id [16]byte) (a lane.Activity) {
 	for sign := lane.Produced; sign <= lane.AutoCreates; sign <<= 1 {
-		if age, ok := s.activity.age(sign, c, topic, string(id[:]), anyTopic); ok {
+		if age, ok := reg.activity.age(sign, c, topic, string(id[:]), anyTopic); ok {
 			a.Add(lane.Activity{Signs: sign, HiddenAgo: age})
 		}
 	}
