@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -151,4 +152,33 @@ func refuseMetadata(u *upstream, msg kmsg.Request) (wire.Verdict, error) {
 		return wire.Verdict{}, fmt.Errorf("metadata: %w", errNotCached)
 	}
 	return wire.Verdict{Resp: resp}, nil
+}
+
+// Metadata sends a Metadata request on the client's connection, and returns the response with the advertised addresses. While no broker
+// can be reached, it comes from the cache.
+func (u *upstream) Metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	body, err := u.roundTripBody(clientID, req)
+	if errors.Is(err, messages.ErrLostLogin) {
+		return nil, err
+	}
+	if err != nil {
+		if resp, ok := u.srv.dir.LocalMetadata(req); ok && u.login == nil {
+			return resp, nil
+		}
+		return nil, err
+	}
+	if body, err = u.srv.dir.Rewrite(keyMetadata, req.Version, body); err != nil {
+		return nil, err
+	}
+	resp := req.ResponseKind().(*kmsg.MetadataResponse)
+	return resp, messages.Decode(resp, req.Version, body)
+}
+
+// editMetadata applies lanes and aliases to a broker's response.
+func (u *upstream) editMetadata(s wire.Slot, body []byte) ([]byte, error) {
+	body, err := u.partitions.EditMetadata(s, body)
+	if err != nil {
+		return nil, err
+	}
+	return u.editAliases(s, body)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -67,7 +68,7 @@ func init() {
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {
-			maxVersion: 13, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectMetadata,
+			maxVersion: 13, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).Metadata),
 			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editMetadata, refuse: refuseMetadata, discovery: true,
 		},
 		kmsg.FindCoordinator: {
@@ -84,8 +85,8 @@ func init() {
 		kmsg.SASLHandshake:    {maxVersion: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 		kmsg.SASLAuthenticate: {maxVersion: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 
-		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectListOffsets, refuse: refuseListOffsets},
-		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
+		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).ListOffsets), refuse: stateless(partitions.RefuseListOffsets)},
+		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).OffsetForLeaderEpoch), refuse: stateless(partitions.RefuseOffsetForLeaderEpoch)},
 		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectAddPartitions, refuse: refuseAddPartitionsToTxn},
 		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).createTopics},
 		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
@@ -94,7 +95,7 @@ func init() {
 		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: always, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectCreatePartitions},
 		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: always, inspect: (*upstream).inspectDeleteRecords},
-		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectDescribePartitions},
+		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).DescribeTopicPartitions)},
 
 		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
 		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},

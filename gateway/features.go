@@ -1,8 +1,12 @@
 package gateway
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/gateway/internal/clients"
+	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
+	"github.com/coordinatord/coordinatord/wire"
 )
 
 // initFeatures gives each feature its part of the configuration.
@@ -10,4 +14,16 @@ func (s *Server) initFeatures() {
 	cfg, metadata := &s.cfg, s.dir.metadata
 	s.catalog = &catalog.Catalog{Context: s.ctx, Metadata: metadata, Lanes: cfg.Lanes, Scaling: cfg.Scaling}
 	s.clients = clients.NewRegistry(s.catalog, s.wire.Log)
+	s.partitions = &partitions.Config{Context: s.ctx, Metadata: metadata, Catalog: s.catalog, Clients: s.clients, Readers: cfg.Readers}
+}
+
+// stateless adapts a refusal that needs nothing of the connection to the table of APIs.
+func stateless(refuse func(kmsg.Request) (wire.Verdict, error)) func(*upstream, kmsg.Request) (wire.Verdict, error) {
+	return func(_ *upstream, msg kmsg.Request) (wire.Verdict, error) { return refuse(msg) }
+}
+
+// The following functions adapt a feature's method to the table of APIs, as its inspect or its edit.
+
+func inPartitions[A, R any](method func(*partitions.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
+	return func(u *upstream, a A, body []byte) (R, error) { return method(u.partitions, a, body) }
 }

@@ -1,4 +1,4 @@
-package gateway
+package partitions
 
 import (
 	"cmp"
@@ -18,27 +18,27 @@ var errFactorUnknown = errors.New("the client's application is being scaled, and
 
 // confirmedScope returns the treatment of a client for a response with partition counts. A classic leader dies of counts from two
 // factors, so a daemon that may have missed the switch closes the connection, and the client asks again.
-func (u *upstream) confirmedScope(clientID string) (fence.Client, error) {
-	scope := u.srv.catalog.ScopeOf(clientID)
+func (cn *Conn) confirmedScope(clientID string) (fence.Client, error) {
+	scope := cn.cfg.Catalog.ScopeOf(clientID)
 	if !scope.Held || !scope.App.Paused() || scope.Role == scale.Restorer {
 		return scope, nil
 	}
-	ctx, cancel := u.UntilClosed()
+	ctx, cancel := cn.upstream.UntilClosed()
 	defer cancel()
-	if !u.srv.cfg.Scaling.Current(ctx, scope.App) {
+	if !cn.cfg.Catalog.Scaling.Current(ctx, scope.App) {
 		return scope, errFactorUnknown
 	}
 	return scope, nil
 }
 
-// showPartitions gives the topics of a Metadata response the partitions that a client is shown.
-func (u *upstream) showPartitions(clientID string, q *clients.Requester, resp *kmsg.MetadataResponse) error {
-	scope, err := u.confirmedScope(clientID)
+// Show gives the topics of a Metadata response the partitions that a client is shown.
+func (cn *Conn) Show(clientID string, q *clients.Requester, resp *kmsg.MetadataResponse) error {
+	scope, err := cn.confirmedScope(clientID)
 	if err != nil {
 		return err
 	}
 	if scope.App == nil {
-		u.srv.showLanes(q, resp)
+		cn.showLanes(q, resp)
 		return nil
 	}
 	for i := range resp.Topics {
@@ -47,7 +47,7 @@ func (u *upstream) showPartitions(clientID string, q *clients.Requester, resp *k
 		if t.Topic == nil || scope.App.Phase == scale.Warming && scope.App.Changelog(*t.Topic) != nil {
 			continue
 		}
-		t.Partitions = scopedPartitions(u.srv, scope, *t.Topic, t.TopicID, t.Partitions, func(p *kmsg.MetadataResponseTopicPartition) partitionFields {
+		t.Partitions = scopedPartitions(cn.cfg, scope, *t.Topic, t.TopicID, t.Partitions, func(p *kmsg.MetadataResponseTopicPartition) partitionFields {
 			return partitionFields{&p.Partition, &p.Leader, &p.LeaderEpoch, &p.ErrorCode}
 		})
 	}
@@ -61,12 +61,12 @@ type partitionFields struct {
 }
 
 // scopedPartitions returns the partitions of a topic that a client in a scope is shown. id is zero if the response has none.
-func scopedPartitions[P any](s *Server, scope fence.Client, topic string, id [16]byte, inKafka []P, fields func(*P) partitionFields) []P {
+func scopedPartitions[P any](cfg *Config, scope fence.Client, topic string, id [16]byte, inKafka []P, fields func(*P) partitionFields) []P {
 	is := func(recorded [16]byte) bool { return id == recorded || id == [16]byte{} }
 	if v := scope.View(topic, id); v != nil && len(inKafka) > 0 {
 		in, marking := scope.App.Input(topic), scope.App.Marking(topic)
 		size := int32(len(inKafka))
-		stopped := !in.Fits(cmp.Or(id, in.ID), size) || s.dir.metadata.InputState(s.ctx, v) != nil
+		stopped := !in.Fits(cmp.Or(id, in.ID), size) || cfg.Metadata.InputState(cfg.Context, v) != nil
 		if !is(in.ID) {
 			marking = scale.Marking{Factor: 1} // the new topic may get a lower mark, whose epochs a consumer would ignore
 			if in.ReplacedWhole(id, size) {

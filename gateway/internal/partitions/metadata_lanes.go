@@ -1,4 +1,4 @@
-package gateway
+package partitions
 
 import (
 	"cmp"
@@ -15,33 +15,33 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectMetadata handles the views and decoys in a Metadata request. For lanes it notes the client, which the response does not name.
-func (u *upstream) inspectMetadata(h wire.Header, body []byte) (v wire.Verdict, err error) {
+// Metadata handles the views and decoys in a Metadata request. For lanes it notes the client, which the response does not name.
+func (cn *Conn) Metadata(h wire.Header, body []byte) (v wire.Verdict, err error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return v, err
 	}
 	req := msg.(*kmsg.MetadataRequest)
-	decoys, edited := u.client.TakeDecoys(req)
-	q := u.client.MetadataRequester(h.ClientID, req)
+	decoys, edited := cn.client.TakeDecoys(req)
+	q := cn.client.MetadataRequester(h.ClientID, req)
 	v.Pass = true
-	if u.meets(withViews) {
-		if v, err = u.viewMetadata(h, req); err != nil {
+	if len(cn.cfg.Metadata.Views().Views) > 0 {
+		if v, err = cn.viewMetadata(h, req); err != nil {
 			return v, err
 		}
 	}
-	if v.Pass && (edited || u.srv.catalog.ScopeOf(h.ClientID).App != nil) {
+	if v.Pass && (edited || cn.cfg.Catalog.ScopeOf(h.ClientID).App != nil) {
 		if edited {
 			req = realMetadata(req, make([]*view.View, len(req.Topics)))
 		}
-		resp, err := u.metadata(h.ClientID, req)
+		resp, err := cn.upstream.Metadata(h.ClientID, req)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
 		v = wire.Verdict{Resp: resp}
 	}
 	if resp, ok := v.Resp.(*kmsg.MetadataResponse); ok {
-		if err := u.showPartitions(h.ClientID, q, resp); err != nil {
+		if err := cn.Show(h.ClientID, q, resp); err != nil {
 			return wire.Verdict{}, err
 		}
 		resp.Topics = append(resp.Topics, decoys...)
@@ -51,13 +51,13 @@ func (u *upstream) inspectMetadata(h wire.Header, body []byte) (v wire.Verdict, 
 	return v, nil
 }
 
-// editMetadata applies lanes and aliases to a broker's response. It is decoded for lanes only if a topic in it changes.
-func (u *upstream) editMetadata(s wire.Slot, body []byte) ([]byte, error) {
+// EditMetadata applies lanes to a broker's response. It is decoded only if a topic in it changes.
+func (cn *Conn) EditMetadata(s wire.Slot, body []byte) ([]byte, error) {
 	q, noted := s.Note.(*clients.Requester)
-	if tables := u.srv.catalog.LaneTables(); noted && tables != nil {
+	if tables := cn.cfg.Catalog.LaneTables(); noted && tables != nil {
 		changes, err := anyMetadataTopic(s.Version, body, func(name []byte, id [16]byte, partitions int32) bool {
 			t := catalog.TableOf(tables, string(name), id)
-			return partitions > 0 && t.ShownFor(u.srv.clients.NoteCount(q, t), partitions) != partitions
+			return partitions > 0 && t.ShownFor(cn.cfg.Clients.NoteCount(q, t), partitions) != partitions
 		})
 		if err != nil {
 			return nil, err
@@ -67,25 +67,25 @@ func (u *upstream) editMetadata(s wire.Slot, body []byte) ([]byte, error) {
 			if err := messages.Decode(resp, s.Version, body); err != nil {
 				return nil, err
 			}
-			u.srv.showLanes(q, resp)
+			cn.showLanes(q, resp)
 			body = resp.AppendTo(nil)
 		}
 	}
-	return u.editAliases(s, body)
+	return body, nil
 }
 
 // showLanes gives the topics of a response the partition counts that a client is shown.
-func (s *Server) showLanes(q *clients.Requester, resp *kmsg.MetadataResponse) {
-	tables := s.catalog.LaneTables()
+func (cn *Conn) showLanes(q *clients.Requester, resp *kmsg.MetadataResponse) {
+	tables := cn.cfg.Catalog.LaneTables()
 	for i := range resp.Topics {
 		topic := &resp.Topics[i]
 		if topic.Topic == nil || len(topic.Partitions) == 0 {
 			continue // unknown
 		}
 		t, inKafka := catalog.TableOf(tables, *topic.Topic, topic.TopicID), int32(len(topic.Partitions))
-		count := s.clients.NoteCount(q, t)
+		count := cn.cfg.Clients.NoteCount(q, t)
 		// In a version without topic ids, the table applies unless the topic is known to be another: responses must not flap.
-		if t.ShownFor(count, inKafka) == inKafka || topic.TopicID == ([16]byte{}) && s.catalog.TopicOfTable(t).Recreated {
+		if t.ShownFor(count, inKafka) == inKafka || topic.TopicID == ([16]byte{}) && cn.cfg.Catalog.TopicOfTable(t).Recreated {
 			continue
 		}
 		topic.Partitions = shownPartitions(topic.Partitions, t, count, func(p *kmsg.MetadataResponseTopicPartition) (number, epoch *int32, leader int32) {

@@ -1,4 +1,4 @@
-package gateway
+package partitions
 
 import (
 	"errors"
@@ -15,16 +15,16 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectOffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, a scaled input, a lane or a blank, with the epochs
+// OffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, a scaled input, a lane or a blank, with the epochs
 // of the real partitions. Lanes show no leader epoch, but their batches have one, which a client may ask about.
-func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) OffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
 	var targets, atLeaders []*epochTarget
-	resolver := u.fetch.Resolver(h.ClientID)
+	resolver := cn.fetch.Resolver(h.ClientID)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
 			t := &epochTarget{Target: resolver.Resolve(req.Topics[i].Topic, p.Partition), requested: p}
@@ -35,7 +35,7 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 	if !slices.ContainsFunc(targets, func(t *epochTarget) bool { return t.Kind != serve.Real || t.fenced }) {
 		return wire.Verdict{Pass: true}, nil
 	}
-	switch brokerResp, err := u.RoundTrip(h.ClientID, epochRequest(*req, targets)); {
+	switch brokerResp, err := cn.upstream.RoundTrip(h.ClientID, epochRequest(*req, targets)); {
 	case err == nil:
 		takeEpochs(targets, brokerResp, errcode.UnknownTopic)
 	case errors.Is(err, messages.ErrLostLogin):
@@ -49,7 +49,7 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 		}
 	}
 	if atLeaders != nil {
-		takeEpochs(atLeaders, u.requestAtLeaders(epochRequest(kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1}, atLeaders)), errcode.NotLeader)
+		takeEpochs(atLeaders, cn.requestAtLeaders(epochRequest(kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1}, atLeaders)), errcode.NotLeader)
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	for i := range req.Topics {
@@ -147,7 +147,8 @@ func takeEpochs(targets []*epochTarget, resp kmsg.Response, missing int16) {
 	}
 }
 
-func refuseOffsetForLeaderEpoch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
+// RefuseOffsetForLeaderEpoch responds with NOT_LEADER_OR_FOLLOWER while no broker can be reached.
+func RefuseOffsetForLeaderEpoch(msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
 	return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
 }

@@ -1,4 +1,4 @@
-package gateway
+package partitions
 
 import (
 	"cmp"
@@ -12,19 +12,19 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectDescribePartitions handles a DescribeTopicPartitions request for a view, or for a topic whose lanes change its partition count.
+// DescribeTopicPartitions handles a DescribeTopicPartitions request for a view, or for a topic whose lanes change its partition count.
 // Responses are paginated, and the pages of these differ from Kafka's, so all pages of the real topics are read and paginated again.
-func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) DescribeTopicPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeTopicPartitionsRequest)
-	if req.Cursor != nil && req.Cursor.Partition < 0 || !u.changesDescription(h.ClientID, req) { // Kafka rejects such a cursor
+	if req.Cursor != nil && req.Cursor.Partition < 0 || !cn.changesDescription(h.ClientID, req) { // Kafka rejects such a cursor
 		return wire.Verdict{Pass: true}, nil
 	}
 	if len(req.Topics) == 0 {
-		req.Topics, err = u.allTopics(h.ClientID)
+		req.Topics, err = cn.allTopics(h.ClientID)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
@@ -47,7 +47,7 @@ func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.V
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			break
 		}
-		t, err := u.describePartitions(h.ClientID, h.Version, name)
+		t, err := cn.describePartitions(h.ClientID, h.Version, name)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
@@ -66,13 +66,13 @@ func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.V
 }
 
 // changesDescription reports whether the response to a request may differ from Kafka's.
-func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPartitionsRequest) bool {
-	if u.srv.catalog.ScopeOf(clientID).App != nil {
+func (cn *Conn) changesDescription(clientID string, req *kmsg.DescribeTopicPartitionsRequest) bool {
+	if cn.cfg.Catalog.ScopeOf(clientID).App != nil {
 		return true
 	}
-	views, tables := u.srv.dir.metadata.Views(), u.srv.catalog.LaneTables()
+	views, tables := cn.cfg.Metadata.Views(), cn.cfg.Catalog.LaneTables()
 	changes := func(t *lane.Table) bool {
-		return t != nil && (t.CountOf(u.client.Sender(clientID)) > 0 || u.srv.catalog.TopicOfTable(t).Partitions > t.First)
+		return t != nil && (t.CountOf(cn.client.Sender(clientID)) > 0 || cn.cfg.Catalog.TopicOfTable(t).Partitions > t.First)
 	}
 	if len(req.Topics) == 0 {
 		return tables.Any(changes)
@@ -83,9 +83,9 @@ func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPa
 }
 
 // allTopics lists the topics that the client may describe.
-func (u *upstream) allTopics(clientID string) (topics []kmsg.DescribeTopicPartitionsRequestTopic, err error) {
+func (cn *Conn) allTopics(clientID string) (topics []kmsg.DescribeTopicPartitionsRequestTopic, err error) {
 	const version = 9 // every broker with DescribeTopicPartitions has it
-	msg, err := u.RoundTrip(clientID, &kmsg.MetadataRequest{Version: version})
+	msg, err := cn.upstream.RoundTrip(clientID, &kmsg.MetadataRequest{Version: version})
 	if err != nil {
 		return nil, err
 	}
@@ -96,8 +96,8 @@ func (u *upstream) allTopics(clientID string) (topics []kmsg.DescribeTopicPartit
 }
 
 // describePartitions returns all partitions of a topic or a view.
-func (u *upstream) describePartitions(clientID string, version int16, name string) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
-	v := u.srv.dir.metadata.Views().Named(name)
+func (cn *Conn) describePartitions(clientID string, version int16, name string) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
+	v := cn.cfg.Metadata.Views().Named(name)
 	topic := name
 	if v != nil {
 		topic = v.Topic
@@ -110,7 +110,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		requested := kmsg.NewDescribeTopicPartitionsRequestTopic()
 		requested.Topic = topic
 		req.Topics = append(req.Topics, requested)
-		msg, err := u.RoundTrip(clientID, req)
+		msg, err := cn.upstream.RoundTrip(clientID, req)
 		if err != nil {
 			return out, err
 		}
@@ -127,13 +127,13 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: topic, Partition: resp.NextCursor.Partition}
 	}
 	if v == nil {
-		return u.showDescribed(clientID, name, out)
+		return cn.showDescribed(clientID, name, out)
 	}
 	out.Topic = &v.Name
 	if out.ErrorCode != 0 {
 		return out, nil
 	}
-	stopped := u.srv.dir.metadata.ViewState(v) != nil
+	stopped := cn.cfg.Metadata.ViewState(v) != nil
 	out.TopicID = v.ID
 	shown := make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, v.Size())
 	for i := range shown {
@@ -154,15 +154,15 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 }
 
 // showDescribed gives a real topic the partitions that a client is shown.
-func (u *upstream) showDescribed(clientID, name string, out kmsg.DescribeTopicPartitionsResponseTopic) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
+func (cn *Conn) showDescribed(clientID, name string, out kmsg.DescribeTopicPartitionsResponseTopic) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
 	type partition = kmsg.DescribeTopicPartitionsResponseTopicPartition
-	scope, err := u.confirmedScope(clientID)
+	scope, err := cn.confirmedScope(clientID)
 	if scope.App != nil {
-		out.Partitions = scopedPartitions(u.srv, scope, name, out.TopicID, out.Partitions, func(p *partition) partitionFields {
+		out.Partitions = scopedPartitions(cn.cfg, scope, name, out.TopicID, out.Partitions, func(p *partition) partitionFields {
 			return partitionFields{&p.Partition, &p.LeaderID, &p.LeaderEpoch, &p.ErrorCode}
 		})
-	} else if t := u.srv.catalog.LaneTables().ByID(out.TopicID); t != nil {
-		count, _ := u.srv.clients.CountFor(u.client.AdminRequester(clientID), t)
+	} else if t := cn.cfg.Catalog.LaneTables().ByID(out.TopicID); t != nil {
+		count, _ := cn.cfg.Clients.CountFor(cn.client.AdminRequester(clientID), t)
 		out.Partitions = shownPartitions(out.Partitions, t, count, func(p *partition) (number, epoch *int32, leader int32) {
 			return &p.Partition, &p.LeaderEpoch, p.LeaderID
 		})

@@ -1,4 +1,4 @@
-package gateway
+package partitions
 
 import (
 	"context"
@@ -26,10 +26,10 @@ func needsLeader(code int16) bool {
 
 // requestAtLeaders sends a request with the daemon's own login to the leaders of its partitions. The response lacks the partitions whose
 // leaders cannot be reached; its version may be another than the request's.
-func (u *upstream) requestAtLeaders(req kmsg.Request) kmsg.Response {
-	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.dir.metadata.Patience(leaderRequestTimeout))
+func (cn *Conn) requestAtLeaders(req kmsg.Request) kmsg.Response {
+	ctx, cancel := context.WithTimeout(cn.cfg.Context, cn.cfg.Metadata.Patience(leaderRequestTimeout))
 	defer cancel()
-	if resp, _ := u.srv.dir.metadata.ClientFor(kafka.ForClients).Request(ctx, req); resp != nil { // an error concerns some of the leaders
+	if resp, _ := cn.cfg.Metadata.ClientFor(kafka.ForClients).Request(ctx, req); resp != nil { // an error concerns some of the leaders
 		return resp
 	}
 	return req.ResponseKind()

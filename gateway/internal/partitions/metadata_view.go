@@ -1,7 +1,6 @@
-package gateway
+package partitions
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,10 +15,10 @@ import (
 // viewMetadata handles a Metadata request that names a view. It requests the source topic under the client's login, and derives the
 // view's partitions from the topic's. Unless a view is listed, only Kafka's own tools see it in a list of all topics: a consumer that
 // subscribes to a pattern would read a topic twice.
-func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.Verdict, error) {
-	views := u.srv.dir.metadata.Views()
+func (cn *Conn) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.Verdict, error) {
+	views := cn.cfg.Metadata.Views()
 	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) {
-		return u.listTopics(h.ClientID, req, views)
+		return cn.listTopics(h.ClientID, req, views)
 	}
 	shown := make([]*view.View, len(req.Topics))
 	named := false
@@ -30,7 +29,7 @@ func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.
 	if !named {
 		return wire.Verdict{Pass: true}, nil
 	}
-	resp, err := u.metadata(h.ClientID, realMetadata(req, shown))
+	resp, err := cn.upstream.Metadata(h.ClientID, realMetadata(req, shown))
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -38,7 +37,7 @@ func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if v := shown[i]; v != nil {
-			topics = append(topics, u.srv.dir.viewTopic(v, resp))
+			topics = append(topics, cn.viewTopic(v, resp))
 		} else if found := messages.FindTopic(resp, t.Topic, t.TopicID); found != nil {
 			topics = append(topics, *found)
 		}
@@ -50,12 +49,12 @@ func (u *upstream) viewMetadata(h wire.Header, req *kmsg.MetadataRequest) (wire.
 // listTopics handles a request for all topics. Real topics with a view's name are left out: a client would take their ids and sizes for
 // those of the views. Listed views are added for every client. Kafka's tools get the others too, marked as internal, so that programs
 // which use the same admin client to select topics by pattern skip them.
-func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
+func (cn *Conn) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
 	tool := clients.IsTool(clientID)
-	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return v.Listed || u.srv.dir.metadata.HasStray(&v) }) {
+	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return v.Listed || cn.cfg.Metadata.HasStray(&v) }) {
 		return wire.Verdict{Pass: true}, nil
 	}
-	resp, err := u.metadata(clientID, req)
+	resp, err := cn.upstream.Metadata(clientID, req)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -64,7 +63,7 @@ func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views 
 	for i := range views.Views {
 		// Without its topic in the list, the client may not see the view.
 		if v := &views.Views[i]; (tool || v.Listed) && messages.FindTopic(resp, &v.Topic, [16]byte{}) != nil {
-			t := u.srv.dir.viewTopic(v, resp)
+			t := cn.viewTopic(v, resp)
 			t.IsInternal = !v.Listed
 			topics = append(topics, t)
 		}
@@ -115,29 +114,9 @@ func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataR
 	return &forwarded
 }
 
-// metadata sends a Metadata request on the client's connection, and returns the response with the advertised addresses. While no broker
-// can be reached, it comes from the cache.
-func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	body, err := u.roundTripBody(clientID, req)
-	if errors.Is(err, messages.ErrLostLogin) {
-		return nil, err
-	}
-	if err != nil {
-		if resp, ok := u.srv.dir.LocalMetadata(req); ok && u.login == nil {
-			return resp, nil
-		}
-		return nil, err
-	}
-	if body, err = u.srv.dir.Rewrite(keyMetadata, req.Version, body); err != nil {
-		return nil, err
-	}
-	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	return resp, messages.Decode(resp, req.Version, body)
-}
-
 // viewTopic derives a view's metadata from a response that has its source topic. The partitions of a stopped view have no leader, so
 // that clients wait.
-func (d *Directory) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.MetadataResponseTopic {
+func (cn *Conn) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.Topic, t.TopicID = &v.Name, v.ID
 	topic := messages.FindTopic(resp, &v.Topic, [16]byte{})
@@ -162,7 +141,7 @@ func (d *Directory) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.Me
 			byNumber[p.Partition] = p
 		}
 	}
-	stopped := d.metadata.ViewStopped(v, topic, resp.Version)
+	stopped := cn.cfg.Metadata.ViewStopped(v, topic, resp.Version)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, v.Size())
 	for i := range t.Partitions {
 		p := kmsg.NewMetadataResponseTopicPartition()

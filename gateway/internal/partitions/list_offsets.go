@@ -1,4 +1,4 @@
-package gateway
+package partitions
 
 import (
 	"errors"
@@ -15,17 +15,17 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectListOffsets handles a ListOffsets request that names a view, a lane or a blank. Virtual partitions and lanes have the offsets of
+// ListOffsets handles a ListOffsets request that names a view, a lane or a blank. Virtual partitions and lanes have the offsets of
 // their real partition. Kafka rejects duplicate partitions, so those with the same real partition and timestamp share one query.
-func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) ListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
-	noteListOffsets(u.srv.cfg.Readers, h.ClientID, req)
+	noteListOffsets(cn.cfg.Readers, h.ClientID, req)
 	var targets []offsetTarget
-	resolver := u.fetch.Resolver(h.ClientID)
+	resolver := cn.fetch.Resolver(h.ClientID)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
 			targets = append(targets, offsetTarget{resolver.Resolve(req.Topics[i].Topic, p.Partition), p})
@@ -35,7 +35,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 		return wire.Verdict{Pass: true}, nil
 	}
 	if slices.ContainsFunc(targets, func(t offsetTarget) bool { return t.Kind == serve.Lane }) {
-		u.client.NoteLanes()
+		cn.client.NoteLanes()
 	}
 	var a, atLeaders offsetQueries
 	for _, lanes := range [...]bool{false, true} { // a shared query has the leader epoch of its first partition, and lanes have none
@@ -45,7 +45,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 			}
 		}
 	}
-	if err := a.send(req, func(req kmsg.Request) (kmsg.Response, error) { return u.RoundTrip(h.ClientID, req) }); err != nil {
+	if err := a.send(req, func(req kmsg.Request) (kmsg.Response, error) { return cn.upstream.RoundTrip(h.ClientID, req) }); err != nil {
 		if errors.Is(err, messages.ErrLostLogin) {
 			return wire.Verdict{}, err
 		}
@@ -58,7 +58,7 @@ func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict,
 	}
 	own := kmsg.NewPtrListOffsetsRequest()
 	own.ReplicaID, own.IsolationLevel = -1, req.IsolationLevel
-	_ = atLeaders.send(own, func(req kmsg.Request) (kmsg.Response, error) { return u.requestAtLeaders(req), nil }) // it cannot fail
+	_ = atLeaders.send(own, func(req kmsg.Request) (kmsg.Response, error) { return cn.requestAtLeaders(req), nil }) // it cannot fail
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	for i := range req.Topics {
 		t := kmsg.NewListOffsetsResponseTopic()
@@ -199,7 +199,8 @@ func (a *offsetQueries) result(t *offsetTarget, missing int16) kmsg.ListOffsetsR
 	return p
 }
 
-func refuseListOffsets(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
+// RefuseListOffsets responds with NOT_LEADER_OR_FOLLOWER while no broker can be reached.
+func RefuseListOffsets(msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.ListOffsetsRequest)
 	return wire.Verdict{Resp: notLeaderListOffsets(req)}, nil
 }
