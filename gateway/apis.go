@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
+	"github.com/coordinatord/coordinatord/gateway/internal/produce"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -60,8 +61,8 @@ var apis []*api
 func init() {
 	apis = []*api{
 		kmsg.Produce: {
-			maxVersion: 13, inspectIf: ifPeeked, inspect: (*upstream).inspectProduce, editIf: withViews, edit: (*upstream).editProduce,
-			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
+			maxVersion: 13, inspectIf: ifPeeked, inspect: inProduce((*produce.Conn).Produce), editIf: withViews, edit: inProduce((*produce.Conn).Edit),
+			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: stateless(produce.Refuse),
 		},
 		kmsg.Fetch: {
 			maxVersion: 18, inspectIf: withViewsOrLanes, scoped: true, inspect: (*upstream).inspectFetch,
@@ -87,7 +88,7 @@ func init() {
 
 		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).ListOffsets), refuse: stateless(partitions.RefuseListOffsets)},
 		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).OffsetForLeaderEpoch), refuse: stateless(partitions.RefuseOffsetForLeaderEpoch)},
-		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectAddPartitions, refuse: refuseAddPartitionsToTxn},
+		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: inProduce((*produce.Conn).AddPartitionsToTxn), refuse: stateless(produce.RefuseAddPartitionsToTxn)},
 		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).createTopics},
 		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
 		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: always, inspect: (*upstream).describeConfigs, brokerLocal: true},

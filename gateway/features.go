@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
+	"github.com/coordinatord/coordinatord/gateway/internal/produce"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -15,6 +16,9 @@ func (s *Server) initFeatures() {
 	s.catalog = &catalog.Catalog{Context: s.ctx, Metadata: metadata, Lanes: cfg.Lanes, Scaling: cfg.Scaling}
 	s.clients = clients.NewRegistry(s.catalog, s.wire.Log)
 	s.partitions = &partitions.Config{Context: s.ctx, Metadata: metadata, Catalog: s.catalog, Clients: s.clients, Readers: cfg.Readers}
+	s.produce = produce.New(produce.Config{
+		Metadata: metadata, Catalog: s.catalog, Clients: s.clients, Rewrite: s.dir.Rewrite, MaxHeldBytes: s.wire.MaxHeldBytes,
+	})
 }
 
 // stateless adapts a refusal that needs nothing of the connection to the table of APIs.
@@ -26,4 +30,8 @@ func stateless(refuse func(kmsg.Request) (wire.Verdict, error)) func(*upstream, 
 
 func inPartitions[A, R any](method func(*partitions.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
 	return func(u *upstream, a A, body []byte) (R, error) { return method(u.partitions, a, body) }
+}
+
+func inProduce[A, R any](method func(*produce.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
+	return func(u *upstream, a A, body []byte) (R, error) { return method(u.produce, a, body) }
 }

@@ -105,3 +105,12 @@ func (u *upstream) AwaitIdle() error {
 func (u *upstream) ForwardedVersion(key int16) (int16, error) {
 	return u.srv.dir.maxForwardedVersion(key, u.broker)
 }
+
+// ReadResponse implements produce.Upstream.
+func (u *upstream) ReadResponse(s wire.Slot) ([]byte, error) {
+	body, err := u.readInline(s)
+	if err == nil {
+		u.noteResponse()
+	}
+	return body, err
+}

@@ -1,4 +1,4 @@
-package gateway
+package produce
 
 import (
 	"errors"
@@ -11,20 +11,20 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectAddPartitions refuses to add a view to a transaction. The request's other partitions get OPERATION_NOT_ATTEMPTED, as in Kafka.
-func (u *upstream) inspectAddPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+// AddPartitionsToTxn refuses to add a view to a transaction. The request's other partitions get OPERATION_NOT_ATTEMPTED, as in Kafka.
+func (cn *Conn) AddPartitionsToTxn(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.AddPartitionsToTxnRequest)
-	views := u.srv.dir.metadata.Views()
+	views := cn.cfg.Metadata.Views()
 	named := false
 	for i := range req.Topics {
 		named = named || views.Named(req.Topics[i].Topic) != nil
 	}
 	if !named {
-		return u.addRealPartitions(h, req)
+		return cn.addRealPartitions(h, req)
 	}
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	for i := range req.Topics {
@@ -45,15 +45,15 @@ func (u *upstream) inspectAddPartitions(h wire.Header, body []byte) (wire.Verdic
 }
 
 // addRealPartitions adds the real partition of each lane number to the transaction.
-func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxnRequest) (wire.Verdict, error) {
+func (cn *Conn) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxnRequest) (wire.Verdict, error) {
 	forwarded := *req
 	forwarded.Topics = slices.Clone(req.Topics)
 	numbers := map[produceEntry][]int32{}
-	translated, client := false, u.client.NewProducer(h.ClientID, 0)
+	translated, client := false, cn.client.NewProducer(h.ClientID, 0)
 	for i := range forwarded.Topics {
 		t := &forwarded.Topics[i]
-		table := u.srv.catalog.LaneTables().ByName(t.Topic)
-		partitions, shown, viewed := u.srv.catalog.ShownOf(table, client.CountIn(table))
+		table := cn.cfg.Catalog.LaneTables().ByName(t.Topic)
+		partitions, shown, viewed := cn.cfg.Catalog.ShownOf(table, client.CountIn(table))
 		t.Partitions = nil
 		for _, number := range req.Topics[i].Partitions {
 			key := produceEntry{t.Topic, number}
@@ -69,7 +69,7 @@ func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxn
 	if !translated {
 		return wire.Verdict{Pass: true}, nil
 	}
-	msg, err := u.RoundTrip(h.ClientID, &forwarded)
+	msg, err := cn.upstream.RoundTrip(h.ClientID, &forwarded)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -88,7 +88,8 @@ func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxn
 	return wire.Verdict{Resp: resp}, nil
 }
 
-func refuseAddPartitionsToTxn(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
+// RefuseAddPartitionsToTxn responds with COORDINATOR_LOAD_IN_PROGRESS while no broker can be reached.
+func RefuseAddPartitionsToTxn(msg kmsg.Request) (wire.Verdict, error) {
 	resp := msg.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	req := msg.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version > 3 {

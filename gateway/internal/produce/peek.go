@@ -1,4 +1,4 @@
-package gateway
+package produce
 
 import (
 	"hash/maphash"
@@ -28,8 +28,8 @@ const (
 	unackedSample = time.Second
 )
 
-// produceConn is the state of the produce path on one connection. It belongs to the goroutine that reads from the client.
-type produceConn struct {
+// peekState is what a connection keeps from one Produce request to the next.
+type peekState struct {
 	client    *clients.Producer   // of the last request
 	noted     map[uint64]struct{} // hashes of the topics that were noted since renewedAt
 	renewedAt time.Time
@@ -39,20 +39,20 @@ type produceConn struct {
 	inScope bool         // client is in the scope of a table
 }
 
-// PeekProduce implements wire.ProducePeeker. It notes the request's topics, and selects the requests that may name a lane number.
-func (u *upstream) PeekProduce(h wire.Header, clientID, start []byte, more bool) (wire.Route, any) {
-	p, now := &u.produce, time.Now()
+// Peek is wire.ProducePeeker's PeekProduce. It notes the request's topics, and selects the requests that may name a lane number.
+func (cn *Conn) Peek(h wire.Header, clientID, start []byte, more bool) (wire.Route, any) {
+	p, now := &cn.peeked, time.Now()
 	if p.client == nil || p.client.ID != string(clientID) {
-		u.srv.clients.CountProducer(p.client, -1)
-		*p = produceConn{client: u.client.NewProducer(string(clientID), h.Version)}
-		u.srv.clients.CountProducer(p.client, 1)
+		cn.cfg.Clients.CountProducer(p.client, -1)
+		*p = peekState{client: cn.client.NewProducer(string(clientID), h.Version)}
+		cn.cfg.Clients.CountProducer(p.client, 1)
 	}
-	if tables := u.srv.catalog.LaneTables(); tables != p.tables {
+	if tables := cn.cfg.Catalog.LaneTables(); tables != p.tables {
 		p.tables, p.inScope = tables, p.client.InAnyScope(tables)
 	}
 	seen := scanProduce(h.Version, start, func(topic []byte) int32 {
-		u.noteTopic(topic, now)
-		return u.firstTranslated(h.Version, start, topic)
+		cn.noteTopic(topic, now)
+		return cn.firstTranslated(h.Version, start, topic)
 	})
 	switch {
 	case seen.found:
@@ -65,7 +65,7 @@ func (u *upstream) PeekProduce(h wire.Header, clientID, start []byte, more bool)
 		return wire.Look, nil
 	case seen.acks != 0:
 		return wire.Forward, p.client // the response names all topics
-	case now.Sub(p.sampledAt) >= unackedSample && h.Size <= u.srv.wire.MaxHeldBytes:
+	case now.Sub(p.sampledAt) >= unackedSample && h.Size <= cn.cfg.MaxHeldBytes:
 		p.sampledAt = now
 		return wire.Look, nil
 	}
@@ -75,15 +75,15 @@ func (u *upstream) PeekProduce(h wire.Header, clientID, start []byte, more bool)
 var topicSeed = maphash.MakeSeed()
 
 // noteTopic remembers that the connection's client produces to a topic, given by name or id.
-func (u *upstream) noteTopic(topic []byte, now time.Time) {
-	p := &u.produce
+func (cn *Conn) noteTopic(topic []byte, now time.Time) {
+	p := &cn.peeked
 	if now.Sub(p.renewedAt) >= clients.ProducerRenewal || len(p.noted) >= maxConnTopics {
 		p.renewedAt, p.noted = now, map[uint64]struct{}{}
 	}
 	key := maphash.Bytes(topicSeed, topic)
 	if _, ok := p.noted[key]; !ok {
 		p.noted[key] = struct{}{}
-		u.srv.clients.NoteProducer(p.client, string(topic), now)
+		cn.cfg.Clients.NoteProducer(p.client, string(topic), now)
 	}
 }
 
@@ -92,8 +92,8 @@ const noNumber = math.MaxInt32
 
 // firstTranslated returns the lowest number of a topic, given by name or id, whose batches may have to be changed. start is the
 // beginning of the request.
-func (u *upstream) firstTranslated(version int16, start, topic []byte) int32 {
-	p := &u.produce
+func (cn *Conn) firstTranslated(version int16, start, topic []byte) int32 {
+	p := &cn.peeked
 	if !p.inScope {
 		return noNumber
 	}
@@ -107,7 +107,7 @@ func (u *upstream) firstTranslated(version int16, start, topic []byte) int32 {
 		return noNumber
 	}
 	r := messages.FieldReader{Reader: kbin.Reader{Src: start}, Flexible: version >= versionProduceFlexible}
-	if version >= versionProduceTransactions && len(r.Text()) > 0 && u.srv.clients.MergesSequences(p.client, t) {
+	if version >= versionProduceTransactions && len(r.Text()) > 0 && cn.cfg.Clients.MergesSequences(p.client, t) {
 		return 0
 	}
 	return t.Partitions
@@ -122,10 +122,10 @@ func topicKey(version int16, name string, id [16]byte) string {
 }
 
 // noteProduced remembers the topics of a response whose request was too large to show them.
-func (u *upstream) noteProduced(c *clients.Producer, resp *kmsg.ProduceResponse) {
+func (cn *Conn) noteProduced(c *clients.Producer, resp *kmsg.ProduceResponse) {
 	now := time.Now()
 	for i := range resp.Topics {
-		u.srv.clients.NoteProducer(c, topicKey(resp.Version, resp.Topics[i].Topic, resp.Topics[i].TopicID), now)
+		cn.cfg.Clients.NoteProducer(c, topicKey(resp.Version, resp.Topics[i].Topic, resp.Topics[i].TopicID), now)
 	}
 }
 

@@ -1,4 +1,4 @@
-package gateway
+package produce
 
 import (
 	"errors"
@@ -21,8 +21,8 @@ import (
 // stands for partition v modulo the real count. Only requests of scoped clients are translated: for any other client a high number may be a new
 // partition that this daemon does not know yet.
 
-// inspectProduce handles a request that [upstream.PeekProduce] has selected.
-func (u *upstream) inspectProduce(h wire.Header, body []byte) (wire.Verdict, error) {
+// Produce handles a request that [Conn.Peek] has selected.
+func (cn *Conn) Produce(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -30,9 +30,9 @@ func (u *upstream) inspectProduce(h wire.Header, body []byte) (wire.Verdict, err
 	req := msg.(*kmsg.ProduceRequest)
 	plan, now := newProducePlan(req), time.Now()
 	for i := range req.Topics {
-		u.noteTopic([]byte(topicKey(req.Version, req.Topics[i].Topic, req.Topics[i].TopicID)), now)
-		if !u.planTopic(plan, u.produce.client, &req.Topics[i]) {
-			return refuseProduce(u, req)
+		cn.noteTopic([]byte(topicKey(req.Version, req.Topics[i].Topic, req.Topics[i].TopicID)), now)
+		if !cn.planTopic(plan, cn.peeked.client, &req.Topics[i]) {
+			return Refuse(req)
 		}
 	}
 	switch {
@@ -41,17 +41,17 @@ func (u *upstream) inspectProduce(h wire.Header, body []byte) (wire.Verdict, err
 	case req.Acks == 0 && len(plan.resp.Topics)+len(plan.transactional) > 0:
 		return wire.Verdict{}, errors.New("refused a transactional batch with acks=0")
 	}
-	return u.sendPlan(h, plan)
+	return cn.sendPlan(h, plan)
 }
 
 // planTopic adds a topic of the request to the plan. It returns false if the topic has lanes and its partition count is not known.
-func (u *upstream) planTopic(plan *producePlan, client *clients.Producer, topic *kmsg.ProduceRequestTopic) bool {
-	t := catalog.TableOf(u.srv.catalog.LaneTables(), topic.Topic, topic.TopicID)
+func (cn *Conn) planTopic(plan *producePlan, client *clients.Producer, topic *kmsg.ProduceRequestTopic) bool {
+	t := catalog.TableOf(cn.cfg.Catalog.LaneTables(), topic.Topic, topic.TopicID)
 	if client.CountIn(t) == 0 {
 		plan.keep(topic, topic.Partitions...)
 		return true
 	}
-	state := u.srv.catalog.TopicOfTable(t)
+	state := cn.cfg.Catalog.TopicOfTable(t)
 	if !state.Known {
 		return false
 	}
@@ -66,11 +66,11 @@ func (u *upstream) planTopic(plan *producePlan, client *clients.Producer, topic 
 	}
 	transactional := plan.req.TransactionID != nil
 	if len(high) > 0 {
-		u.client.NoteTranslated(client, t, transactional)
+		cn.client.NoteTranslated(client, t, transactional)
 	}
 	// Real partitions come first: they have the older records of a producer whose count has just risen.
 	for _, entry := range asIs {
-		if transactional && !state.Recreated && entry.Partition >= 0 && entry.Partition < partitions && u.srv.clients.MergesSequences(client, t) {
+		if transactional && !state.Recreated && entry.Partition >= 0 && entry.Partition < partitions && cn.cfg.Clients.MergesSequences(client, t) {
 			plan.sequence(t, entry, entry.Partition)
 		} else {
 			plan.keep(topic, entry)
@@ -83,7 +83,7 @@ func (u *upstream) planTopic(plan *producePlan, client *clients.Producer, topic 
 		case renumberProducer(entry.Records, entry.Partition):
 			plan.translate(topic, entry, entry.Partition%partitions)
 		default:
-			plan.refuse(topic, entry.Partition, refusef(kerr.InvalidRecord, "a transactional batch needs a transactional id in its request"))
+			plan.refuse(topic, entry.Partition, kerr.InvalidRecord, "a transactional batch needs a transactional id in its request")
 		}
 	}
 	return true
@@ -159,11 +159,11 @@ func (p *producePlan) add(topic *kmsg.ProduceRequestTopic, entry kmsg.ProduceReq
 	last.Partitions = append(last.Partitions, entry)
 }
 
-func (p *producePlan) refuse(topic *kmsg.ProduceRequestTopic, number int32, why *refusal) {
+func (p *producePlan) refuse(topic *kmsg.ProduceRequestTopic, number int32, code *kerr.Error, reason string) {
 	result := kmsg.NewProduceResponseTopicPartition()
 	result.Partition = number
-	result.ErrorCode = why.code
-	result.ErrorMessage = &why.text
+	result.ErrorCode = code.Code
+	result.ErrorMessage = &reason
 	result.BaseOffset = -1
 	p.translated = true
 	p.report(topic.Topic, topic.TopicID, &result)
@@ -212,10 +212,10 @@ const maxUnreadEntries = 128
 
 // sendPlan sends the requests of a plan on the client's connection, after its earlier requests. If the connection fails meanwhile, the
 // client's is closed too, as the outcome is unknown.
-func (u *upstream) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, error) {
+func (cn *Conn) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, error) {
 	acked := plan.req.Acks != 0
 	if acked {
-		if err := u.AwaitIdle(); err != nil {
+		if err := cn.upstream.AwaitIdle(); err != nil {
 			return wire.Verdict{}, err
 		}
 	}
@@ -223,14 +223,14 @@ func (u *upstream) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, err
 	var frame []byte
 	read, unread := 0, 0
 	for n, req := range plan.requests {
-		if err := u.Connect(h, acked); err != nil {
-			if n > 0 || !u.Refusable(h) {
+		if err := cn.upstream.Connect(h, acked); err != nil {
+			if n > 0 || !cn.upstream.Refusable(h) {
 				return wire.Verdict{}, err
 			}
-			return refuseProduce(u, plan.req)
+			return Refuse(plan.req)
 		}
 		frame = formatter.AppendRequest(frame[:0], req, h.Corr)
-		if err := u.Send(frame); err != nil {
+		if err := cn.upstream.Send(frame); err != nil {
 			return wire.Verdict{}, err
 		}
 		for i := range req.Topics {
@@ -240,7 +240,7 @@ func (u *upstream) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, err
 			continue
 		}
 		for unread = 0; read <= n; read++ {
-			if err := u.receivePart(h, plan, read); err != nil {
+			if err := cn.receivePart(h, plan, read); err != nil {
 				return wire.Verdict{}, err
 			}
 		}
@@ -250,25 +250,24 @@ func (u *upstream) sendPlan(h wire.Header, plan *producePlan) (wire.Verdict, err
 	}
 	for i := range plan.transactional {
 		e := &plan.transactional[i]
-		result, err := u.produceInSequence(h.ClientID, plan, e)
+		result, err := cn.produceInSequence(h.ClientID, plan, e)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
 		result.Partition = e.Partition
 		plan.report(e.topic, e.id, &result)
 	}
-	refuseViews(u.srv.dir.metadata.Views(), plan.resp)
-	body, err := u.srv.dir.Rewrite(h.Key, h.Version, plan.resp.AppendTo(nil))
+	refuseViews(cn.cfg.Metadata.Views(), plan.resp)
+	body, err := cn.cfg.Rewrite(h.Key, h.Version, plan.resp.AppendTo(nil))
 	return wire.Verdict{Body: body}, err
 }
 
 // receivePart reads the response to request n of a plan.
-func (u *upstream) receivePart(h wire.Header, plan *producePlan, n int) error {
-	body, err := u.readInline(wire.Slot{Key: h.Key, Version: h.Version, Corr: h.Corr})
+func (cn *Conn) receivePart(h wire.Header, plan *producePlan, n int) error {
+	body, err := cn.upstream.ReadResponse(wire.Slot{Key: h.Key, Version: h.Version, Corr: h.Corr})
 	if err != nil {
 		return err
 	}
-	u.noteResponse()
 	resp := kmsg.NewPtrProduceResponse()
 	if err := messages.Decode(resp, h.Version, body); err != nil {
 		return fmt.Errorf("cannot decode the broker's Produce response: %w", err)

@@ -1,4 +1,4 @@
-package gateway
+package produce
 
 import (
 	"bytes"
@@ -8,7 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
+	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
@@ -41,7 +44,7 @@ func FuzzScanProduce(f *testing.F) {
 			return scanProduce(version, b, func(topic []byte) int32 { seen = append(seen, string(topic)); return firstOf(string(topic)) })
 		}
 		whole := scan(body)
-		msg, err := wire.Decode(keyProduce, version, body)
+		msg, err := wire.Decode(int16(kmsg.Produce), version, body)
 		if err != nil {
 			return
 		}
@@ -98,13 +101,13 @@ func (f fixedTables) LaneTables() (*lane.Tables, <-chan struct{}) { return f.tab
 func TestProduceToTopicsWithoutLanesDoesNotAllocate(t *testing.T) {
 	table := &lane.Table{Topic: "orders", ID: [16]byte{1}, Partitions: 1, First: 100}
 	table.Show(lane.Client{ID: "viewer"}, 128)
-	s := &Server{dir: &Directory{}, cfg: Config{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}}
-	s.initFeatures()
-	u := newUpstream(s, 0)
+	topics := &catalog.Catalog{Lanes: fixedTables{lane.NewTables([]*lane.Table{table})}}
+	registry := clients.NewRegistry(topics, zap.NewNop())
+	cn := New(Config{Catalog: topics, Clients: registry}).Open(nil, registry.Open(false))
 	for _, version := range []int16{7, 13} {
 		for _, clientID := range [][]byte{[]byte("viewer"), []byte("outsider")} {
 			body, route := sampleProduce(version), wire.Look
-			require.Zero(t, testing.AllocsPerRun(100, func() { route, _ = u.PeekProduce(wire.Header{Version: version}, clientID, body, false) }))
+			require.Zero(t, testing.AllocsPerRun(100, func() { route, _ = cn.Peek(wire.Header{Version: version}, clientID, body, false) }))
 			require.Equal(t, wire.Forward, route)
 		}
 	}

@@ -1,4 +1,4 @@
-package gateway
+package produce
 
 import (
 	"errors"
@@ -88,23 +88,23 @@ func failedProduce(code int16) produceResult {
 }
 
 // produceInSequence stores a transactional batch in its real partition.
-func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnEntry) (produceResult, error) {
+func (cn *Conn) produceInSequence(clientID string, plan *producePlan, e *txnEntry) (produceResult, error) {
 	batch, ok := split.ReadSequence(e.Records)
 	if !ok {
 		return failedProduce(kerr.InvalidRecord.Code), nil
 	}
-	s := u.srv.sequences.of(sequenceKey{u.User(), e.id, e.real, batch.Producer, batch.Epoch})
+	s := cn.sequences.of(sequenceKey{cn.upstream.User(), e.id, e.real, batch.Producer, batch.Epoch})
 	if !s.mu.TryLock() { // a batch from the producer's former connection
 		return failedProduce(kerr.RequestTimedOut.Code), nil
 	}
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(s.last, func(b storedBatch) bool { return b.number == e.Partition && b.first == batch.First }); i >= 0 {
-		return u.produceAgain(clientID, plan, e, &s.last[i])
+		return cn.produceAgain(clientID, plan, e, &s.last[i])
 	}
 	if _, seen := s.numbers[e.Partition]; !seen {
 		s.numbers[e.Partition] = batch.First // if this batch fails, the next one must not overtake it
 	}
-	end, err := u.logEnd(clientID, e)
+	end, err := cn.logEnd(clientID, e)
 	if err != nil || end.ErrorCode != errcode.None {
 		return failedProduce(end.ErrorCode), err
 	}
@@ -113,7 +113,7 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 	if s.numbers[e.Partition] == batch.First {
 		next := s.next
 		if next < 0 {
-			if next, err = u.sequenceAtRest(clientID, e, batch); err != nil {
+			if next, err = cn.sequenceAtRest(clientID, e, batch); err != nil {
 				return produceResult{}, err
 			}
 		}
@@ -121,7 +121,7 @@ func (u *upstream) produceInSequence(clientID string, plan *producePlan, e *txnE
 			merged = next
 		}
 	}
-	result, err := u.produceAt(clientID, plan, e, merged)
+	result, err := cn.produceAt(clientID, plan, e, merged)
 	switch {
 	case err != nil:
 	case droppedAsRetry(&result, end.Offset):
@@ -145,15 +145,15 @@ func appended(result *produceResult, logEnd int64) bool {
 }
 
 // produceAgain sends the retry of a batch.
-func (u *upstream) produceAgain(clientID string, plan *producePlan, e *txnEntry, b *storedBatch) (produceResult, error) {
+func (cn *Conn) produceAgain(clientID string, plan *producePlan, e *txnEntry, b *storedBatch) (produceResult, error) {
 	if b.replicated {
-		return u.produceAt(clientID, plan, e, b.merged)
+		return cn.produceAt(clientID, plan, e, b.merged)
 	}
-	end, err := u.logEnd(clientID, e)
+	end, err := cn.logEnd(clientID, e)
 	if err != nil || end.ErrorCode != errcode.None {
 		return failedProduce(end.ErrorCode), err
 	}
-	result, err := u.produceAt(clientID, plan, e, b.merged)
+	result, err := cn.produceAt(clientID, plan, e, b.merged)
 	if err != nil {
 		return result, err
 	}
@@ -167,11 +167,11 @@ func (u *upstream) produceAgain(clientID string, plan *producePlan, e *txnEntry,
 var errNotOnePartition = errors.New("the broker's response does not have exactly the requested partition")
 
 // produceAt sends one batch with another first sequence.
-func (u *upstream) produceAt(clientID string, plan *producePlan, e *txnEntry, first int32) (produceResult, error) {
+func (cn *Conn) produceAt(clientID string, plan *producePlan, e *txnEntry, first int32) (produceResult, error) {
 	split.ReplaceSequence(e.Records, first)
 	req := *plan.req
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: e.topic, TopicID: e.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: e.real, Records: e.Records}}}}
-	msg, err := u.RoundTrip(clientID, &req)
+	msg, err := cn.upstream.RoundTrip(clientID, &req)
 	if err != nil {
 		return produceResult{}, err
 	}
@@ -186,9 +186,9 @@ func (u *upstream) produceAt(clientID string, plan *producePlan, e *txnEntry, fi
 }
 
 // logEnd returns the log end offset at the connection's broker. A consumer would get the high watermark, which lacks the latest batches.
-func (u *upstream) logEnd(clientID string, e *txnEntry) (end kmsg.ListOffsetsResponseTopicPartition, err error) {
+func (cn *Conn) logEnd(clientID string, e *txnEntry) (end kmsg.ListOffsetsResponseTopicPartition, err error) {
 	const debuggingReplica = -2
-	msg, err := u.RoundTrip(clientID, &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: debuggingReplica, Topics: []kmsg.ListOffsetsRequestTopic{
+	msg, err := cn.upstream.RoundTrip(clientID, &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: debuggingReplica, Topics: []kmsg.ListOffsetsRequestTopic{
 		{Topic: e.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: e.real, CurrentLeaderEpoch: -1, Timestamp: kafka.AtLatest}}},
 	}})
 	if err != nil {
@@ -203,11 +203,11 @@ func (u *upstream) logEnd(clientID string, e *txnEntry) (end kmsg.ListOffsetsRes
 
 // sequenceAtRest returns the sequence that the broker expects of a producer that has no open transaction in the partition, so that the batch
 // cannot be a retry. Otherwise, and for a client without READ on the topic, it returns -1.
-func (u *upstream) sequenceAtRest(clientID string, e *txnEntry, batch split.Sequence) (int32, error) {
-	if _, err := u.ForwardedVersion(int16(kmsg.DescribeProducers)); err != nil {
+func (cn *Conn) sequenceAtRest(clientID string, e *txnEntry, batch split.Sequence) (int32, error) {
+	if _, err := cn.upstream.ForwardedVersion(int16(kmsg.DescribeProducers)); err != nil {
 		return -1, nil //nolint:nilerr // The broker is too old to tell.
 	}
-	msg, err := u.RoundTrip(clientID, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: e.topic, Partitions: []int32{e.real}}}})
+	msg, err := cn.upstream.RoundTrip(clientID, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: e.topic, Partitions: []int32{e.real}}}})
 	if err != nil {
 		return -1, err
 	}
