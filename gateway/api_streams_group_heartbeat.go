@@ -1,16 +1,12 @@
 package gateway
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
-	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/wire"
@@ -19,12 +15,8 @@ import (
 // The internal topics of a streams group are created with the rights of the member whose heartbeat finds them missing. So the coordinator
 // names them in a note of its response, and the gateway creates them on the member's own broker connection.
 
-const (
-	// createTimeoutMillis is the time that Kafka's controller gets to create internal topics. The heartbeat's response waits for it.
-	createTimeoutMillis = 5000
-	// minCreatePause is the least time between two attempts of a connection, also when its member's heartbeats are more frequent.
-	minCreatePause = time.Second
-)
+// minCreatePause is the least time between two attempts of a connection, also when its member's heartbeats are more frequent.
+const minCreatePause = time.Second
 
 // streamsConn is a connection's state of streams groups.
 type streamsConn struct {
@@ -72,7 +64,7 @@ func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGro
 		names[i] = missing[i].Topic
 	}
 	if !slices.Equal(names, c.attempted) || !time.Now().Before(c.retryAt) {
-		c.failure, err = u.createInternalTopics(clientID, missing)
+		c.failure, err = u.admin.CreateInternalTopics(clientID, missing)
 		if err != nil {
 			return err
 		}
@@ -85,50 +77,4 @@ func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGro
 		}
 	}
 	return nil
-}
-
-// createInternalTopics returns the text that Kafka appends to the status after a failure, or "". As in Kafka, no topic is created unless
-// the client may create all of them.
-func (u *upstream) createInternalTopics(clientID string, topics []kmsg.CreateTopicsRequestTopic) (failure string, err error) {
-	const unreachable = "; Creation failed: Kafka cannot be reached."
-	version, err := u.ForwardedVersion(int16(kmsg.CreateTopics))
-	if err != nil {
-		return unreachable, nil //nolint:nilerr // The next heartbeat tries again.
-	}
-	u.warnOfWindows(clientID, topics)
-	req := &kmsg.CreateTopicsRequest{Version: version, Topics: topics, TimeoutMillis: createTimeoutMillis}
-	var denied, failed []string
-	for _, req.ValidateOnly = range []bool{true, false} {
-		resp, err := u.TryRoundTrip(clientID, req, messages.BrokerWriteTimeout)
-		if resp == nil {
-			return unreachable, err
-		}
-		if denied, failed = creationFailures(resp.(*kmsg.CreateTopicsResponse)); denied != nil {
-			return "; Unauthorized to CREATE on topics " + streamsproto.Shorten(strings.Join(denied, ", ")) + ".", nil
-		}
-	}
-	if failed != nil {
-		return "; Creation failed: " + streamsproto.Shorten(strings.Join(failed, ", ")) + ".", nil
-	}
-	return "", nil
-}
-
-// creationFailures returns the topics that the client may not create, and the other failures with their reasons.
-func creationFailures(resp *kmsg.CreateTopicsResponse) (denied, failed []string) {
-	for i := range resp.Topics {
-		switch t := &resp.Topics[i]; t.ErrorCode {
-		case errcode.None, kerr.TopicAlreadyExists.Code: // another member was faster
-		case kerr.TopicAuthorizationFailed.Code:
-			denied = append(denied, t.Topic)
-		default:
-			reason := errcode.Text(t.ErrorCode)
-			if t.ErrorMessage != nil && *t.ErrorMessage != "" {
-				reason = *t.ErrorMessage
-			}
-			failed = append(failed, fmt.Sprintf("%s (%s)", t.Topic, reason))
-		}
-	}
-	slices.Sort(denied)
-	slices.Sort(failed)
-	return denied, failed
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/admin"
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
 	"github.com/coordinatord/coordinatord/gateway/internal/produce"
 	"github.com/coordinatord/coordinatord/wire"
@@ -89,13 +90,13 @@ func init() {
 		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).ListOffsets), refuse: stateless(partitions.RefuseListOffsets)},
 		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).OffsetForLeaderEpoch), refuse: stateless(partitions.RefuseOffsetForLeaderEpoch)},
 		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: inProduce((*produce.Conn).AddPartitionsToTxn), refuse: stateless(produce.RefuseAddPartitionsToTxn)},
-		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).createTopics},
-		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
-		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: always, inspect: (*upstream).describeConfigs, brokerLocal: true},
-		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
-		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: always, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
-		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectCreatePartitions},
-		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: always, inspect: (*upstream).inspectDeleteRecords},
+		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: inAdmin((*admin.Conn).CreateTopics)},
+		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: inAdmin((*admin.Conn).DeleteTopics)},
+		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: always, inspect: inAdmin((*admin.Conn).DescribeConfigs), brokerLocal: true},
+		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: inAdmin((*admin.Conn).AlterConfigs), editIf: always, edit: inAdmin((*admin.Conn).NoteAltered), brokerLocal: true},
+		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: always, inspect: inAdmin((*admin.Conn).AlterConfigs), editIf: always, edit: inAdmin((*admin.Conn).NoteAltered), brokerLocal: true},
+		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViewsOrLanes, inspect: inAdmin((*admin.Conn).CreatePartitions)},
+		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: always, inspect: inAdmin((*admin.Conn).DeleteRecords)},
 		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).DescribeTopicPartitions)},
 
 		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/admin"
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
@@ -85,3 +86,18 @@ type Lanes = catalog.Lanes
 
 // Scaling is the source of the Kafka Streams applications that are scaled in place.
 type Scaling = catalog.Scaling
+
+// Views changes the views of all daemons.
+type Views = admin.Views
+
+// LaneSwitch sets and reads the lane modes of groups at the leader.
+type LaneSwitch = admin.LaneSwitch
+
+// LaneAdmin is a [LaneSwitch] that also knows the options of lanes, and checks groups.
+type LaneAdmin = admin.LaneAdmin
+
+// KeyAdmin is a [LaneSwitch] that also parks keys.
+type KeyAdmin = admin.KeyAdmin
+
+// ScaleAdmin reads and changes the records of scaled Kafka Streams applications at the leader.
+type ScaleAdmin = admin.ScaleAdmin

@@ -3,6 +3,7 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway/internal/admin"
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/gateway/internal/clients"
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
@@ -19,6 +20,10 @@ func (s *Server) initFeatures() {
 	s.produce = produce.New(produce.Config{
 		Metadata: metadata, Catalog: s.catalog, Clients: s.clients, Rewrite: s.dir.Rewrite, MaxHeldBytes: s.wire.MaxHeldBytes,
 	})
+	s.admin = &admin.Config{
+		Context: s.ctx, Metadata: metadata, Catalog: s.catalog, Log: s.log, GroupACLs: cfg.Rights.Mode != RightsOff,
+		Views: cfg.Views, LaneSwitch: cfg.LaneSwitch, ScaleAdmin: cfg.ScaleAdmin,
+	}
 }
 
 // stateless adapts a refusal that needs nothing of the connection to the table of APIs.
@@ -34,4 +39,8 @@ func inPartitions[A, R any](method func(*partitions.Conn, A, []byte) (R, error))
 
 func inProduce[A, R any](method func(*produce.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
 	return func(u *upstream, a A, body []byte) (R, error) { return method(u.produce, a, body) }
+}
+
+func inAdmin[A, R any](method func(*admin.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
+	return func(u *upstream, a A, body []byte) (R, error) { return method(u.admin, a, body) }
 }

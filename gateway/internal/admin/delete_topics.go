@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"context"
@@ -10,15 +10,15 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDeleteTopics handles a DeleteTopics request that names a view. If Kafka has a topic of the same name, the name means the view;
+// DeleteTopics handles a DeleteTopics request that names a view. If Kafka has a topic of the same name, the name means the view;
 // that topic can be deleted by its id.
-func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) DeleteTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteTopicsRequest)
-	views := u.srv.dir.metadata.Views()
+	views := cn.cfg.Metadata.Views()
 	var own []*view.View
 	forwarded := *req
 	forwarded.Topics, forwarded.TopicNames = nil, nil
@@ -40,10 +40,10 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 			forwarded.Topics = append(forwarded.Topics, t)
 		}
 	}
-	if own == nil || u.srv.cfg.Views == nil {
+	if own == nil || cn.cfg.Views == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil || forwarded.TopicNames != nil)
+	brokerResp, err := cn.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil || forwarded.TopicNames != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -51,12 +51,12 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 	for _, v := range own {
 		t := kmsg.NewDeleteTopicsResponseTopic()
 		t.Topic, t.TopicID = &v.Name, v.ID
-		_, refused, err := u.checkTopicAccess(h.ClientID, v.Name, messages.OperationDelete)
+		_, refused, err := cn.checkTopicAccess(h.ClientID, v.Name, messages.OperationDelete)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
 		if refused == nil {
-			refused = u.change(req.TimeoutMillis, func(ctx context.Context) error { return u.srv.cfg.Views.Delete(ctx, v.Name) })
+			refused = cn.change(req.TimeoutMillis, func(ctx context.Context) error { return cn.cfg.Views.Delete(ctx, v.Name) })
 		}
 		if refused != nil {
 			t.ErrorCode, t.ErrorMessage = refused.code, &refused.text

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"errors"
@@ -12,12 +12,12 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// createTopics refuses the changelogs of a scaled application's release whose windows need consent. With the classic protocol nothing
-// else shows them before they drop records.
-func (u *upstream) createTopics(h wire.Header, body []byte) (wire.Verdict, error) {
-	app := u.srv.catalog.ScopeOf(h.ClientID).App
+// CreateTopics creates and updates views. It also refuses the changelogs of a scaled application's release whose windows need consent.
+// With the classic protocol nothing else shows them before they drop records.
+func (cn *Conn) CreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
+	app := cn.cfg.Catalog.ScopeOf(h.ClientID).App
 	if !app.Scaled() {
-		return u.viewCreateTopics(h, body)
+		return cn.viewCreateTopics(h, body)
 	}
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -25,17 +25,17 @@ func (u *upstream) createTopics(h wire.Header, body []byte) (wire.Verdict, error
 	}
 	req := msg.(*kmsg.CreateTopicsRequest)
 	for _, t := range uncheckedWindows(app, req.Topics) {
-		switch needed, err := u.needsConsent(h.ClientID, app, t); {
+		switch needed, err := cn.needsConsent(h.ClientID, app, t); {
 		case err != nil:
 			return wire.Verdict{}, err
 		case needed:
 			reason := app.LateRecords(t.Topic)
-			u.srv.log.Warn("a release of a scaled application cannot start", zap.String("group", app.Name), zap.String("reason", reason))
+			cn.cfg.Log.Warn("a release of a scaled application cannot start", zap.String("group", app.Name), zap.String("reason", reason))
 			return wire.Verdict{Resp: refusedByPolicy(req, reason)}, nil
 		}
 	}
-	u.warnOfWindows(h.ClientID, req.Topics)
-	return u.viewCreateTopics(h, body)
+	cn.warnOfWindows(h.ClientID, req.Topics)
+	return cn.viewCreateTopics(h, body)
 }
 
 func uncheckedWindows(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsRequestTopic {
@@ -49,18 +49,18 @@ func uncheckedWindows(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) []
 
 // needsConsent asks the controller for a repartition topic with the store's name. A broker may not know it yet, since the group leader
 // has only just created it.
-func (u *upstream) needsConsent(clientID string, app *scale.App, t kmsg.CreateTopicsRequestTopic) (bool, error) {
-	if !app.DividesOnlyPartition() || u.srv.cfg.ScaleAdmin == nil {
+func (cn *Conn) needsConsent(clientID string, app *scale.App, t kmsg.CreateTopicsRequestTopic) (bool, error) {
+	if !app.DividesOnlyPartition() || cn.cfg.ScaleAdmin == nil {
 		return false, nil
 	}
 	changelog := t.Topic
 	for _, name := range scale.NamedAfter(changelog) {
 		t.Topic = name
-		switch refused, err := u.validateName(clientID, &t); {
+		switch refused, err := cn.validateName(clientID, &t); {
 		case err != nil:
 			return false, err
 		case refused != nil && refused.code == kerr.TopicAlreadyExists.Code:
-			return u.leaderRefuses(clientID, app.Name, changelog)
+			return cn.leaderRefuses(clientID, app.Name, changelog)
 		}
 	}
 	return false, nil
@@ -68,10 +68,10 @@ func (u *upstream) needsConsent(clientID string, app *scale.App, t kmsg.CreateTo
 
 // leaderRefuses leaves the decision to the leader, which has the newest consent, and raises the alert. An error closes the connection, and
 // the client tries again.
-func (u *upstream) leaderRefuses(clientID, app, changelog string) (bool, error) {
-	ctx, cancel := u.WithTimeout(scaleTimeout)
+func (cn *Conn) leaderRefuses(clientID, app, changelog string) (bool, error) {
+	ctx, cancel := cn.upstream.WithTimeout(scaleTimeout)
 	defer cancel()
-	err := u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{App: scale.App{Name: app}, Renew: true, Windows: changelog}, u.ClientName(clientID))
+	err := cn.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{App: scale.App{Name: app}, Renew: true, Windows: changelog}, cn.upstream.ClientName(clientID))
 	if errors.Is(err, scale.ErrRefused) {
 		return true, nil
 	}
@@ -79,10 +79,10 @@ func (u *upstream) leaderRefuses(clientID, app, changelog string) (bool, error) 
 }
 
 // warnOfWindows logs the windows that a scaled application creates without consent.
-func (u *upstream) warnOfWindows(clientID string, topics []kmsg.CreateTopicsRequestTopic) {
-	app := u.srv.catalog.ScopeOf(clientID).App
+func (cn *Conn) warnOfWindows(clientID string, topics []kmsg.CreateTopicsRequestTopic) {
+	app := cn.cfg.Catalog.ScopeOf(clientID).App
 	for _, t := range uncheckedWindows(app, topics) {
-		u.srv.log.Warn("a scaled application has new windows; behind a repartition topic they drop records of a backlog as late: see docs/guides/streams-scale.md",
+		cn.cfg.Log.Warn("a scaled application has new windows; behind a repartition topic they drop records of a backlog as late: see docs/guides/streams-scale.md",
 			zap.String("group", app.Name), zap.String("changelog", t.Topic))
 	}
 }

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"context"
@@ -20,8 +20,8 @@ import (
 
 // viewCreateTopics handles a CreateTopics request that declares a view, or uses a view's name. Its other topics go to Kafka first, so
 // that a view can be declared together with its topic.
-func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
-	if u.srv.cfg.Views == nil {
+func (cn *Conn) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
+	if cn.cfg.Views == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
 	msg, err := wire.Decode(h.Key, h.Version, body)
@@ -33,7 +33,7 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 	forwarded := *req
 	forwarded.Topics = nil
 	for _, t := range req.Topics {
-		if declaresView(&t) || u.srv.dir.metadata.Views().Named(t.Topic) != nil {
+		if declaresView(&t) || cn.cfg.Metadata.Views().Named(t.Topic) != nil {
 			own = append(own, t)
 		} else {
 			forwarded.Topics = append(forwarded.Topics, t)
@@ -42,13 +42,13 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 	if own == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
+	brokerResp, err := cn.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	resp := brokerResp.(*kmsg.CreateTopicsResponse)
 	for i := range own {
-		t, err := u.createView(h.ClientID, req, &own[i])
+		t, err := cn.createView(h.ClientID, req, &own[i])
 		if err != nil {
 			return wire.Verdict{}, err
 		}
@@ -73,10 +73,10 @@ const (
 
 // sourceTopic returns the metadata of a view's source topic. If the controller has created the topic and the broker does not know it
 // yet, the call waits up to the client's timeout.
-func (u *upstream) sourceTopic(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
+func (cn *Conn) sourceTopic(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
 	end := time.Now().Add(min(time.Duration(timeoutMillis)*time.Millisecond, maxTopicWait))
 	for first := true; ; first = false {
-		found, refused, err := u.checkTopicAccess(clientID, name, messages.OperationRead)
+		found, refused, err := cn.checkTopicAccess(clientID, name, messages.OperationRead)
 		if refused != nil || err != nil || found.ErrorCode != errcode.UnknownTopic && len(found.Partitions) > 0 {
 			return found, refused, err
 		}
@@ -85,7 +85,7 @@ func (u *upstream) sourceTopic(clientID, name string, timeoutMillis int32) (*kms
 			requested.Topic = name
 			requested.NumPartitions = 1
 			requested.ReplicationFactor = 1
-			free, err := u.validateName(clientID, &requested)
+			free, err := cn.validateName(clientID, &requested)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -93,31 +93,31 @@ func (u *upstream) sourceTopic(clientID, name string, timeoutMillis int32) (*kms
 				return found, nil, nil
 			}
 		}
-		if !time.Now().Before(end) || !await.Sleep(u.srv.ctx, topicPollInterval) {
+		if !time.Now().Before(end) || !await.Sleep(cn.cfg.Context, topicPollInterval) {
 			return found, nil, nil
 		}
 	}
 }
 
 // createView creates or updates one view, and returns its entry of the response.
-func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
+func (cn *Conn) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic = t.Topic
 	out.NumPartitions = -1
 	out.ReplicationFactor = -1
-	change, refused, err := u.planView(clientID, t, req.TimeoutMillis)
+	change, refused, err := cn.planView(clientID, t, req.TimeoutMillis)
 	if err != nil {
 		return out, err
 	}
 	if refused == nil && !req.ValidateOnly {
-		refused = u.change(req.TimeoutMillis, func(ctx context.Context) error { return change.apply(ctx, u.srv.cfg.Views, u.srv.dir.metadata) })
+		refused = cn.change(req.TimeoutMillis, func(ctx context.Context) error { return change.apply(ctx, cn.cfg.Views, cn.cfg.Metadata) })
 	}
 	if refused != nil {
 		out.ErrorCode, out.ErrorMessage = refused.code, &refused.text
 		return out, nil
 	}
 	v := &change.View
-	if createdView := u.srv.dir.metadata.Views().Named(v.Name); createdView != nil {
+	if createdView := cn.cfg.Metadata.Views().Named(v.Name); createdView != nil {
 		out.TopicID = createdView.ID
 	}
 	out.NumPartitions, out.ReplicationFactor = v.Size(), change.replicas
@@ -134,20 +134,20 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 
 // planView returns the change that a topic of a CreateTopics request declares, after checking with Kafka that the client may create a
 // topic of this name and read the source topic.
-func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*viewChange, *refusal, error) {
-	views := u.srv.dir.metadata.Views()
+func (cn *Conn) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*viewChange, *refusal, error) {
+	views := cn.cfg.Metadata.Views()
 	c, refused := declaredView(t, views.Named(t.Topic))
 	if refused != nil {
 		return nil, refused, nil
 	}
 	// Kafka checks ACLs before it checks that the name is free, so a real topic with the view's name does not prevent an update.
-	if refused, err := u.validateName(clientID, t); err != nil || refused != nil && (c.existing == nil || refused.code != kerr.TopicAlreadyExists.Code) {
+	if refused, err := cn.validateName(clientID, t); err != nil || refused != nil && (c.existing == nil || refused.code != kerr.TopicAlreadyExists.Code) {
 		return nil, refused, err
 	}
 	if views.Named(c.Topic) != nil {
 		return nil, refusef(kerr.InvalidConfig, "%s: %s is a view itself", view.ConfigOf, c.Topic), nil
 	}
-	topic, refused, err := u.sourceTopic(clientID, c.Topic, timeoutMillis)
+	topic, refused, err := cn.sourceTopic(clientID, c.Topic, timeoutMillis)
 	switch {
 	case refused != nil || err != nil:
 		return nil, refused, err
@@ -236,13 +236,13 @@ func boolSetting(c kmsg.CreateTopicsRequestTopicConfig) (bool, *refusal) {
 }
 
 // validateName checks, with a validate-only CreateTopics, whether the client could create a topic of the view's name.
-func (u *upstream) validateName(clientID string, t *kmsg.CreateTopicsRequestTopic) (*refusal, error) {
+func (cn *Conn) validateName(clientID string, t *kmsg.CreateTopicsRequestTopic) (*refusal, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly = true
 	requested := *t
 	requested.Configs = nil
 	req.Topics = append(req.Topics, requested)
-	msg, err := u.roundTripNewest(clientID, req)
+	msg, err := cn.roundTripNewest(clientID, req)
 	if err != nil {
 		return refuseOnBrokerError(err)
 	}

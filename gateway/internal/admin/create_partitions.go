@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// inspectCreatePartitions forwards the topics of a request that growthRefusal permits.
-func (u *upstream) inspectCreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+// CreatePartitions forwards the topics of a request that growthRefusal permits.
+func (cn *Conn) CreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -19,7 +19,7 @@ func (u *upstream) inspectCreatePartitions(h wire.Header, body []byte) (wire.Ver
 	forwarded.Topics = nil
 	var refused []kmsg.CreatePartitionsResponseTopic
 	for _, requested := range req.Topics {
-		why := u.growthRefusal(h.ClientID, requested.Topic, requested.Count)
+		why := cn.growthRefusal(h.ClientID, requested.Topic, requested.Count)
 		if why == nil {
 			forwarded.Topics = append(forwarded.Topics, requested)
 			continue
@@ -31,7 +31,7 @@ func (u *upstream) inspectCreatePartitions(h wire.Header, body []byte) (wire.Ver
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
+	brokerResp, err := cn.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -42,11 +42,11 @@ func (u *upstream) inspectCreatePartitions(h wire.Header, body []byte) (wire.Ver
 
 // growthRefusal returns why a topic must not grow to count partitions, or nil. A view must not: records that have been consumed would
 // move to other partitions. Nor must a count that is derived from lanes become real, which could not be undone.
-func (u *upstream) growthRefusal(clientID, topic string, count int32) *refusal {
-	if v := u.srv.dir.metadata.Views().Named(topic); v != nil {
+func (cn *Conn) growthRefusal(clientID, topic string, count int32) *refusal {
+	if v := cn.cfg.Metadata.Views().Named(topic); v != nil {
 		return refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor, or add partitions to the topic", v.Name, v.Topic, v.Size())
 	}
-	if partitions, shown, ok := u.client.ShownCounts(clientID, topic); ok && count >= shown {
+	if partitions, shown, ok := cn.client.ShownCounts(clientID, topic); ok && count >= shown {
 		return refusef(kerr.InvalidPartitions, "the real partition count of %s is %d: this client is shown %d, lanes included, because it has the client.id of a consumer; %s",
 			topic, partitions, shown, clients.CollisionFix)
 	}

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"context"
@@ -22,12 +22,12 @@ func listsParked(r *kmsg.DescribeConfigsRequestResource) bool {
 }
 
 // groupsWithParks returns the names of the groups with parked keys that the client may describe. An error closes its connection.
-func (u *upstream) groupsWithParks(clientID string) ([]laneconfig.Group, *refusal, error) {
-	lister, ok := u.srv.cfg.LaneSwitch.(parkedLister)
+func (cn *Conn) groupsWithParks(clientID string) ([]laneconfig.Group, *refusal, error) {
+	lister, ok := cn.cfg.LaneSwitch.(parkedLister)
 	if !ok {
 		return nil, refusef(kerr.InvalidRequest, "this gateway cannot list parked keys"), nil
 	}
-	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
+	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
 	parked, err := lister.ParkedGroups(ctx)
 	if errors.Is(err, laneconfig.ErrBehind) {
@@ -40,7 +40,7 @@ func (u *upstream) groupsWithParks(clientID string) ([]laneconfig.Group, *refusa
 	for _, name := range slices.Sorted(maps.Keys(parked.Keys)) {
 		groups = append(groups, laneconfig.Group{Group: name})
 	}
-	return u.describableGroups(clientID, groups)
+	return cn.describableGroups(clientID, groups)
 }
 
 func parkedList(groups []laneconfig.Group) []kmsg.DescribeConfigsResponseResource {

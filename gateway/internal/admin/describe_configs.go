@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"slices"
@@ -10,23 +10,23 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// describeConfigs handles a DescribeConfigs request that names a view or a group. A view has the configs of its topic, and the view.*
+// DescribeConfigs handles a DescribeConfigs request that names a view or a group. A view has the configs of its topic, and the view.*
 // configs. A group has Kafka's configs, and those of lanes.
-func (u *upstream) describeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) DescribeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeConfigsRequest)
-	if resp, err := u.describeScale(h.ClientID, req); resp != nil || err != nil {
+	if resp, err := cn.describeScale(h.ClientID, req); resp != nil || err != nil {
 		return wire.Verdict{Resp: resp}, err
 	}
-	views := u.srv.dir.metadata.Views()
+	views := cn.cfg.Metadata.Views()
 	topics, forwarded := *req, *req // the views' source topics get a request of their own, without duplicates
 	topics.Resources, forwarded.Resources = nil, nil
 	var lanes []kmsg.DescribeConfigsRequestResource
 	for _, r := range req.Resources {
-		if u.describesLanes(&r) {
+		if cn.describesLanes(&r) {
 			lanes = append(lanes, r)
 			continue
 		}
@@ -40,24 +40,24 @@ func (u *upstream) describeConfigs(h wire.Header, body []byte) (wire.Verdict, er
 			topics.Resources = append(topics.Resources, r)
 		}
 	}
-	if topics.Resources == nil && lanes == nil && !slices.ContainsFunc(forwarded.Resources, u.includesLaneMode) {
+	if topics.Resources == nil && lanes == nil && !slices.ContainsFunc(forwarded.Resources, cn.includesLaneMode) {
 		return wire.Verdict{Pass: true}, nil
 	}
-	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Resources != nil)
+	brokerResp, err := cn.forwardRemaining(h.ClientID, &forwarded, forwarded.Resources != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	resp := brokerResp.(*kmsg.DescribeConfigsResponse)
-	u.addLaneModes(&forwarded, resp)
-	list := u.laneLister(laneSwitchTimeout)
+	cn.addLaneModes(&forwarded, resp)
+	list := cn.laneLister(laneSwitchTimeout)
 	for i := range lanes {
-		described, err := u.describeLanes(h.ClientID, &lanes[i], list)
+		described, err := cn.describeLanes(h.ClientID, &lanes[i], list)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
 		resp.Resources = append(resp.Resources, described...)
 	}
-	of, err := u.describeTopics(h.ClientID, &topics)
+	of, err := cn.describeTopics(h.ClientID, &topics)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -75,11 +75,11 @@ func (u *upstream) describeConfigs(h wire.Header, body []byte) (wire.Verdict, er
 }
 
 // describeTopics returns the configs of the views' source topics, or an error entry for each if the broker does not respond.
-func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
+func (cn *Conn) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
 	if req.Resources == nil {
 		return nil, nil
 	}
-	brokerResp, err := u.RoundTrip(clientID, req)
+	brokerResp, err := cn.upstream.RoundTrip(clientID, req)
 	if err == nil {
 		return brokerResp.(*kmsg.DescribeConfigsResponse).Resources, nil
 	}

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"cmp"
@@ -23,9 +23,9 @@ type deletion struct {
 	refused   int16 // Kafka's error code; 0: the deletion is forwarded
 }
 
-// inspectDeleteRecords keeps the reader of some keys from deleting the records of the other keys of its real partition. It refuses
+// DeleteRecords keeps the reader of some keys from deleting the records of the other keys of its real partition. It refuses
 // views and lanes, and caps the purges of scaled applications.
-func (u *upstream) inspectDeleteRecords(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) DeleteRecords(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -35,7 +35,7 @@ func (u *upstream) inspectDeleteRecords(h wire.Header, body []byte) (wire.Verdic
 	forwarded.Topics = nil
 	deletions, changed := make([][]deletion, len(req.Topics)), false
 	for i, t := range req.Topics {
-		deletions[i] = u.deletions(h.ClientID, &t)
+		deletions[i] = cn.deletions(h.ClientID, &t)
 		changed = changed || !slices.EqualFunc(deletions[i], t.Partitions, func(d deletion, p kmsg.DeleteRecordsRequestTopicPartition) bool {
 			return d == deletion{number: p.Partition, partition: p.Partition, offset: p.Offset}
 		})
@@ -46,7 +46,7 @@ func (u *upstream) inspectDeleteRecords(h wire.Header, body []byte) (wire.Verdic
 	if !changed {
 		return wire.Verdict{Pass: true}, nil
 	}
-	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
+	brokerResp, err := cn.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -65,17 +65,17 @@ func (u *upstream) inspectDeleteRecords(h wire.Header, body []byte) (wire.Verdic
 	return wire.Verdict{Resp: resp}, nil
 }
 
-func (u *upstream) deletions(clientID string, t *kmsg.DeleteRecordsRequestTopic) []deletion {
-	known := u.srv.catalog.Knowledge()
+func (cn *Conn) deletions(clientID string, t *kmsg.DeleteRecordsRequestTopic) []deletion {
+	known := cn.cfg.Catalog.Knowledge()
 	scope := known.Client(clientID)
 	input := scope.View(t.Topic, [16]byte{})
 	readers, mayPurge := known.Purge(scope, t.Topic)
 	var processed [][]int64
 	for _, app := range readers {
-		processed = append(processed, u.srv.cfg.Scaling.Processed(app, app.Input(t.Topic)))
+		processed = append(processed, cn.cfg.Catalog.Scaling.Processed(app, app.Input(t.Topic)))
 	}
-	isView := u.srv.dir.metadata.Views().Named(t.Topic) != nil
-	partitions, shown, viewed := u.client.ShownCounts(clientID, t.Topic)
+	isView := cn.cfg.Metadata.Views().Named(t.Topic) != nil
+	partitions, shown, viewed := cn.client.ShownCounts(clientID, t.Topic)
 	deletions := make([]deletion, len(t.Partitions))
 	for i, p := range t.Partitions {
 		d := deletion{number: p.Partition, partition: p.Partition, offset: p.Offset}

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"encoding/json"
@@ -22,41 +22,41 @@ const laneModeTimeout = 2 * time.Second
 // laneLister returns the same list, or error, for all resources of a request.
 type laneLister func() (laneconfig.Groups, error)
 
-func (u *upstream) laneLister(timeout time.Duration) laneLister {
+func (cn *Conn) laneLister(timeout time.Duration) laneLister {
 	return sync.OnceValues(func() (laneconfig.Groups, error) {
-		ctx, cancel := u.WithTimeout(timeout)
+		ctx, cancel := cn.upstream.WithTimeout(timeout)
 		defer cancel()
-		return u.srv.cfg.LaneSwitch.ListLanes(ctx)
+		return cn.cfg.LaneSwitch.ListLanes(ctx)
 	})
 }
 
 // describesLanes reports whether a resource requests only configs of lanes, so that the daemon serves it.
-func (u *upstream) describesLanes(r *kmsg.DescribeConfigsRequestResource) bool {
+func (cn *Conn) describesLanes(r *kmsg.DescribeConfigsRequestResource) bool {
 	other := func(name string) bool {
 		return !isLaneConfig(name) && name != laneconfig.Check && name != laneconfig.Status && name != laneconfig.List
 	}
-	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
+	return cn.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
 		len(r.ConfigNames) > 0 && (!slices.ContainsFunc(r.ConfigNames, other) || describesKeys(r) || listsParked(r))
 }
 
 // includesLaneMode reports whether the lane mode, or an option, belongs among Kafka's configs of a resource.
-func (u *upstream) includesLaneMode(r kmsg.DescribeConfigsRequestResource) bool {
-	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
+func (cn *Conn) includesLaneMode(r kmsg.DescribeConfigsRequestResource) bool {
+	return cn.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
 		(len(r.ConfigNames) == 0 || slices.ContainsFunc(r.ConfigNames, isLaneConfig))
 }
 
 // addLaneModes adds the modes and options that are set for groups to Kafka's response.
-func (u *upstream) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) {
+func (cn *Conn) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) {
 	wanted := map[string][]string{}
 	for _, r := range req.Resources {
-		if u.includesLaneMode(r) {
+		if cn.includesLaneMode(r) {
 			wanted[r.ResourceName] = r.ConfigNames
 			if len(r.ConfigNames) == 0 {
 				wanted[r.ResourceName] = laneconfig.Writable
 			}
 		}
 	}
-	list := u.laneLister(laneModeTimeout)
+	list := cn.laneLister(laneModeTimeout)
 	for i := range resp.Resources {
 		r := &resp.Resources[i]
 		if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || r.ErrorCode != errcode.None || wanted[r.ResourceName] == nil {
@@ -73,11 +73,11 @@ func (u *upstream) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.Des
 }
 
 // describeLanes serves a resource for which describesLanes holds. An error closes the client's connection.
-func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]kmsg.DescribeConfigsResponseResource, error) {
+func (cn *Conn) describeLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]kmsg.DescribeConfigsResponseResource, error) {
 	if describesKeys(r) {
-		return u.describeKeys(clientID, r)
+		return cn.describeKeys(clientID, r)
 	}
-	groups, refused, err := u.requestedLanes(clientID, r, list)
+	groups, refused, err := cn.requestedLanes(clientID, r, list)
 	switch {
 	case err != nil:
 		return nil, err
@@ -90,7 +90,7 @@ func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequest
 	case r.ResourceName != "":
 		described := laneConfigs(groups[0], r.ConfigNames...)
 		if slices.Contains(r.ConfigNames, laneconfig.Check) {
-			u.addLaneCheck(&described)
+			cn.addLaneCheck(&described)
 		}
 		return []kmsg.DescribeConfigsResponseResource{described}, nil
 	}
@@ -105,12 +105,12 @@ func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequest
 }
 
 // addLaneCheck adds [laneconfig.Check] to a group that the client may describe, unless the leader's release has no checks.
-func (u *upstream) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
-	admin, ok := u.srv.cfg.LaneSwitch.(LaneAdmin)
+func (cn *Conn) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
+	admin, ok := cn.cfg.LaneSwitch.(LaneAdmin)
 	if !ok {
 		return
 	}
-	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
+	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
 	switch report, err := admin.CheckLanes(ctx, r.ResourceName); {
 	case err == nil:
@@ -122,13 +122,13 @@ func (u *upstream) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
 }
 
 // requestedLanes returns the group that a resource names or, for [laneconfig.List], all that the client may describe.
-func (u *upstream) requestedLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]laneconfig.Group, *refusal, error) {
+func (cn *Conn) requestedLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]laneconfig.Group, *refusal, error) {
 	if listsParked(r) {
-		return u.groupsWithParks(clientID)
+		return cn.groupsWithParks(clientID)
 	}
 	listing := r.ResourceName == "" && slices.Contains(r.ConfigNames, laneconfig.List)
 	if !listing {
-		if refused, err := u.mayDescribeGroup(clientID, r.ResourceName); refused != nil || err != nil {
+		if refused, err := cn.mayDescribeGroup(clientID, r.ResourceName); refused != nil || err != nil {
 			return nil, refused, err
 		}
 	}
@@ -137,20 +137,20 @@ func (u *upstream) requestedLanes(clientID string, r *kmsg.DescribeConfigsReques
 	case err != nil:
 		return nil, refusef(kerr.RequestTimedOut, "%v", err), nil
 	case listing:
-		return u.describableGroups(clientID, all.Groups)
+		return cn.describableGroups(clientID, all.Groups)
 	}
 	return []laneconfig.Group{all.Find(r.ResourceName)}, nil, nil
 }
 
 // mayDescribeGroup has Kafka authorize DESCRIBE_CONFIGS on a group, by describing it on the client's own connection.
-func (u *upstream) mayDescribeGroup(clientID, group string) (*refusal, error) {
+func (cn *Conn) mayDescribeGroup(clientID, group string) (*refusal, error) {
 	switch {
 	case !validGroupResource(group):
 		return errGroupResource, nil
-	case u.lacksGroupConfigs():
-		return u.mayUseGroup(clientID, group, acl.Describe)
+	case cn.lacksGroupConfigs():
+		return cn.mayUseGroup(clientID, group, acl.Describe)
 	}
-	msg, err := u.roundTripNewest(clientID, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+	msg, err := cn.roundTripNewest(clientID, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{laneconfig.Mode}},
 	}})
 	if err != nil {
@@ -164,11 +164,11 @@ func (u *upstream) mayDescribeGroup(clientID, group string) (*refusal, error) {
 }
 
 // describableGroups keeps the groups that ListGroups would show to the client.
-func (u *upstream) describableGroups(clientID string, groups []laneconfig.Group) ([]laneconfig.Group, *refusal, error) {
-	if u.srv.cfg.Rights.Mode == RightsOff {
+func (cn *Conn) describableGroups(clientID string, groups []laneconfig.Group) ([]laneconfig.Group, *refusal, error) {
+	if !cn.cfg.GroupACLs {
 		return groups, nil, nil
 	}
-	d, err := acl.Decide(kmsg.NewPtrListGroupsRequest(), u.acls.Authorizer(clientID))
+	d, err := acl.Decide(kmsg.NewPtrListGroupsRequest(), cn.acls.Authorizer(clientID))
 	if err != nil || d.Finish == nil {
 		return groups, nil, err
 	}

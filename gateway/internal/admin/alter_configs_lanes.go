@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"context"
@@ -39,8 +39,8 @@ type LaneAdmin interface {
 const laneSwitchTimeout = 8 * time.Second
 
 // switchesLanes reports whether a resource names the lane mode of a group, an option, or a parked key.
-func (u *upstream) switchesLanes(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
-	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
+func (cn *Conn) switchesLanes(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
+	return cn.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
 		slices.ContainsFunc(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return isLaneConfig(c.Name) })
 }
 
@@ -49,23 +49,23 @@ func isLaneConfig(name string) bool {
 }
 
 // switchLanes serves a resource for which switchesLanes holds. An error closes the client's connection.
-func (u *upstream) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (*refusal, error) {
+func (cn *Conn) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (*refusal, error) {
 	if r.Configs[0].Name == laneconfig.ParkedKeys {
-		return u.changeKey(clientID, r, validateOnly)
+		return cn.changeKey(clientID, r, validateOnly)
 	}
 	update, refused := requestedUpdate(r)
 	if refused != nil {
 		return refused, nil
 	}
-	if refused, err := u.mayAlterGroup(clientID, r.ResourceName); refused != nil || err != nil {
+	if refused, err := cn.mayAlterGroup(clientID, r.ResourceName); refused != nil || err != nil {
 		return refused, err
 	}
-	if refused, err := u.mayAlterTopics(clientID, update.DeadLetterTopics); refused != nil || err != nil || validateOnly {
+	if refused, err := cn.mayAlterTopics(clientID, update.DeadLetterTopics); refused != nil || err != nil || validateOnly {
 		return refused, err
 	}
-	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
+	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
-	switch err := updateLanes(ctx, u.srv.cfg.LaneSwitch, r.ResourceName, update); {
+	switch err := updateLanes(ctx, cn.cfg.LaneSwitch, r.ResourceName, update); {
 	case errors.Is(err, laneconfig.ErrRefused):
 		return refusef(kerr.InvalidConfig, "%v", err), nil
 	case errors.Is(err, laneconfig.ErrBehind):
@@ -73,14 +73,14 @@ func (u *upstream) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsR
 	case err != nil:
 		return refusef(kerr.RequestTimedOut, "the mode may or may not be stored: %v", err), nil
 	}
-	fields := []zap.Field{zap.String("group", r.ResourceName), zap.String("by", u.ClientName(clientID))}
+	fields := []zap.Field{zap.String("group", r.ResourceName), zap.String("by", cn.upstream.ClientName(clientID))}
 	if update.Keep&lane.FieldMode == 0 {
-		u.srv.log.Info("a client has set the lane mode of a group", append(fields, zap.Stringer("mode", update.Mode))...)
+		cn.cfg.Log.Info("a client has set the lane mode of a group", append(fields, zap.Stringer("mode", update.Mode))...)
 	}
 	for _, c := range r.Configs {
 		if c.Name != laneconfig.Mode && c.Name != laneconfig.EndParks {
 			value, _ := (&laneconfig.Group{Options: update.Options}).Config(c.Name)
-			u.srv.log.Info("a client has set a lane option of a group", append(fields, zap.String(c.Name, value))...)
+			cn.cfg.Log.Info("a client has set a lane option of a group", append(fields, zap.String(c.Name, value))...)
 		}
 	}
 	return nil, nil
@@ -119,7 +119,7 @@ func requestedUpdate(r *kmsg.IncrementalAlterConfigsRequestResource) (lane.Updat
 
 // mayAlterTopics has Kafka authorize ALTER_CONFIGS on topics, which need not exist. A right on the group is not enough for a change
 // of the partition count that clients of these topics see.
-func (u *upstream) mayAlterTopics(clientID string, topics []string) (*refusal, error) {
+func (cn *Conn) mayAlterTopics(clientID string, topics []string) (*refusal, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
@@ -127,7 +127,7 @@ func (u *upstream) mayAlterTopics(clientID string, topics []string) (*refusal, e
 	for _, topic := range topics {
 		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic})
 	}
-	msg, err := u.roundTripNewest(clientID, req)
+	msg, err := cn.roundTripNewest(clientID, req)
 	if err != nil {
 		return refuseOnBrokerError(err)
 	}
@@ -155,11 +155,11 @@ func validGroupResource(name string) bool {
 }
 
 // mayAlterGroup has Kafka authorize ALTER_CONFIGS on a group, by validating an empty change on the client's own connection.
-func (u *upstream) mayAlterGroup(clientID, group string) (*refusal, error) {
-	if u.lacksGroupConfigs() {
-		return u.mayUseGroup(clientID, group, acl.Delete)
+func (cn *Conn) mayAlterGroup(clientID, group string) (*refusal, error) {
+	if cn.lacksGroupConfigs() {
+		return cn.mayUseGroup(clientID, group, acl.Delete)
 	}
-	msg, err := u.roundTripNewest(clientID, &kmsg.IncrementalAlterConfigsRequest{
+	msg, err := cn.roundTripNewest(clientID, &kmsg.IncrementalAlterConfigsRequest{
 		ValidateOnly: true,
 		Resources:    []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}},
 	})
@@ -175,17 +175,17 @@ func (u *upstream) mayAlterGroup(clientID, group string) (*refusal, error) {
 
 // lacksGroupConfigs reports whether the broker is known to be older than Kafka 4.0, which brought group configs together with version 1
 // of ConsumerGroupHeartbeat.
-func (u *upstream) lacksGroupConfigs() bool {
-	metadata := u.srv.dir.metadata
-	return metadata.Versions(u.broker) != nil && metadata.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), u.broker) < 1
+func (cn *Conn) lacksGroupConfigs() bool {
+	metadata := cn.cfg.Metadata
+	return metadata.Versions(cn.brokerID) != nil && metadata.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), cn.brokerID) < 1
 }
 
 // mayUseGroup checks an operation as the group APIs do. It stands in for the operations on configs, which older brokers cannot check.
-func (u *upstream) mayUseGroup(clientID, group string, op acl.Operation) (*refusal, error) {
-	if u.srv.cfg.Rights.Mode == RightsOff {
+func (cn *Conn) mayUseGroup(clientID, group string, op acl.Operation) (*refusal, error) {
+	if !cn.cfg.GroupACLs {
 		return nil, nil
 	}
-	verdicts, err := u.acls.Authorizer(clientID).Authorize(acl.Group, op, []string{group})
+	verdicts, err := cn.acls.Authorizer(clientID).Authorize(acl.Group, op, []string{group})
 	switch {
 	case err != nil:
 		return nil, err

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"cmp"
@@ -30,9 +30,9 @@ func describesKeys(r *kmsg.DescribeConfigsRequestResource) bool {
 }
 
 // describeKeys serves a resource for which describesKeys holds. An error closes the client's connection.
-func (u *upstream) describeKeys(clientID string, r *kmsg.DescribeConfigsRequestResource) ([]kmsg.DescribeConfigsResponseResource, error) {
+func (cn *Conn) describeKeys(clientID string, r *kmsg.DescribeConfigsRequestResource) ([]kmsg.DescribeConfigsResponseResource, error) {
 	described := kmsg.DescribeConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName}
-	value, refused, err := u.keyConfig(clientID, r.ResourceName, r.ConfigNames[0])
+	value, refused, err := cn.keyConfig(clientID, r.ResourceName, r.ConfigNames[0])
 	if refused != nil {
 		described.ErrorCode, described.ErrorMessage = refused.code, &refused.text
 	} else {
@@ -41,8 +41,8 @@ func (u *upstream) describeKeys(clientID string, r *kmsg.DescribeConfigsRequestR
 	return []kmsg.DescribeConfigsResponseResource{described}, err
 }
 
-func (u *upstream) keyConfig(clientID, group, name string) (value any, refused *refusal, err error) {
-	if refused, err := u.mayListKeys(clientID, group); refused != nil || err != nil {
+func (cn *Conn) keyConfig(clientID, group, name string) (value any, refused *refusal, err error) {
+	if refused, err := cn.mayListKeys(clientID, group); refused != nil || err != nil {
 		return nil, refused, err
 	}
 	var q laneconfig.KeyQuery
@@ -51,11 +51,11 @@ func (u *upstream) keyConfig(clientID, group, name string) (value any, refused *
 		return nil, refusef(kerr.InvalidConfig, "the query does not name a legal topic"), nil
 	}
 	if finds && q.Number == nil { // the daemon searches with its own login
-		if refused, err := u.mayReadTopic(q.Topic); refused != nil || err != nil {
+		if refused, err := cn.mayReadTopic(q.Topic); refused != nil || err != nil {
 			return nil, refused, err
 		}
 	}
-	refused = u.askKeyAdmin(func(ctx context.Context, admin KeyAdmin) (err error) {
+	refused = cn.askKeyAdmin(func(ctx context.Context, admin KeyAdmin) (err error) {
 		if finds {
 			value, err = admin.FindKey(ctx, group, q)
 		} else {
@@ -67,19 +67,19 @@ func (u *upstream) keyConfig(clientID, group, name string) (value any, refused *
 }
 
 // mayListKeys accepts DESCRIBE on the group, which groups export has, or DESCRIBE_CONFIGS, which lanes disable has.
-func (u *upstream) mayListKeys(clientID, group string) (*refusal, error) {
+func (cn *Conn) mayListKeys(clientID, group string) (*refusal, error) {
 	if !validGroupResource(group) {
 		return errGroupResource, nil
 	}
-	if refused, err := u.mayUseGroup(clientID, group, acl.Describe); refused == nil {
+	if refused, err := cn.mayUseGroup(clientID, group, acl.Describe); refused == nil {
 		return nil, err
 	}
-	return u.mayDescribeGroup(clientID, group)
+	return cn.mayDescribeGroup(clientID, group)
 }
 
 // mayReadTopic checks READ whatever --group-authorization says, as a fetch does.
-func (u *upstream) mayReadTopic(topic string) (*refusal, error) {
-	verdicts, err := u.acls.Verdicts(acl.Topic, acl.Read, []string{topic})
+func (cn *Conn) mayReadTopic(topic string) (*refusal, error) {
+	verdicts, err := cn.acls.Verdicts(acl.Topic, acl.Read, []string{topic})
 	switch {
 	case err != nil || verdicts[0] == acl.Allowed:
 		return nil, err
@@ -90,16 +90,16 @@ func (u *upstream) mayReadTopic(topic string) (*refusal, error) {
 }
 
 // changeKey serves a resource whose first config is [laneconfig.ParkedKeys]. An error closes the client's connection.
-func (u *upstream) changeKey(clientID string, r *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (*refusal, error) {
+func (cn *Conn) changeKey(clientID string, r *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (*refusal, error) {
 	change, refused := requestedKeyChange(r)
 	if refused != nil {
 		return refused, nil
 	}
-	if refused, err := u.mayChangeKey(clientID, r.ResourceName, &change); refused != nil || err != nil || validateOnly {
+	if refused, err := cn.mayChangeKey(clientID, r.ResourceName, &change); refused != nil || err != nil || validateOnly {
 		return refused, err
 	}
-	user := cmp.Or(u.User(), u.ClientName(clientID))
-	return u.askKeyAdmin(func(ctx context.Context, admin KeyAdmin) error {
+	user := cmp.Or(cn.upstream.User(), cn.upstream.ClientName(clientID))
+	return cn.askKeyAdmin(func(ctx context.Context, admin KeyAdmin) error {
 		return admin.ChangeKey(ctx, r.ResourceName, user, change)
 	}), nil
 }
@@ -120,22 +120,22 @@ func requestedKeyChange(r *kmsg.IncrementalAlterConfigsRequestResource) (lanecon
 }
 
 // mayChangeKey checks ALTER_CONFIGS on the group. A skip moves an offset, so it also needs the rights of a commit.
-func (u *upstream) mayChangeKey(clientID, group string, c *laneconfig.KeyChange) (*refusal, error) {
-	if refused, err := u.mayAlterGroup(clientID, group); refused != nil || err != nil || c.Op != laneconfig.Skip {
+func (cn *Conn) mayChangeKey(clientID, group string, c *laneconfig.KeyChange) (*refusal, error) {
+	if refused, err := cn.mayAlterGroup(clientID, group); refused != nil || err != nil || c.Op != laneconfig.Skip {
 		return refused, err
 	}
-	if refused, err := u.mayUseGroup(clientID, group, acl.Read); refused != nil || err != nil {
+	if refused, err := cn.mayUseGroup(clientID, group, acl.Read); refused != nil || err != nil {
 		return refused, err
 	}
-	return u.mayReadTopic(c.Topic)
+	return cn.mayReadTopic(c.Topic)
 }
 
-func (u *upstream) askKeyAdmin(ask func(context.Context, KeyAdmin) error) *refusal {
-	admin, ok := u.srv.cfg.LaneSwitch.(KeyAdmin)
+func (cn *Conn) askKeyAdmin(ask func(context.Context, KeyAdmin) error) *refusal {
+	admin, ok := cn.cfg.LaneSwitch.(KeyAdmin)
 	if !ok {
 		return refusef(kerr.UnsupportedVersion, "this gateway cannot park keys")
 	}
-	ctx, cancel := u.WithTimeout(laneSwitchTimeout)
+	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
 	err := ask(ctx, admin)
 	if refused, ok := errors.AsType[*laneconfig.KeyError](err); ok {

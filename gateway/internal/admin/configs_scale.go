@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"context"
@@ -25,23 +25,23 @@ type ScaleAdmin interface {
 const scaleTimeout = 9 * time.Second
 
 // describeScale serves a request that has nothing but [scale.Config] of one group, and returns nil for any other.
-func (u *upstream) describeScale(clientID string, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
-	if u.srv.cfg.ScaleAdmin == nil || len(req.Resources) != 1 {
+func (cn *Conn) describeScale(clientID string, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
+	if cn.cfg.ScaleAdmin == nil || len(req.Resources) != 1 {
 		return nil, nil
 	}
 	r := &req.Resources[0]
 	if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || len(r.ConfigNames) != 1 || !strings.HasPrefix(r.ConfigNames[0], scale.Config) {
 		return nil, nil
 	}
-	refused, err := u.mayDescribeGroup(clientID, r.ResourceName)
+	refused, err := cn.mayDescribeGroup(clientID, r.ResourceName)
 	if err != nil {
 		return nil, err
 	}
 	var status scale.Status
 	if refused == nil {
 		_, input, _ := strings.Cut(r.ConfigNames[0], scale.OffsetsConfig)
-		refused = u.askScaleAdmin(func(ctx context.Context) (err error) {
-			status, err = u.srv.cfg.ScaleAdmin.ScaleStatus(ctx, scale.Query{Name: strings.Clone(r.ResourceName), OffsetsOf: strings.Clone(input)})
+		refused = cn.askScaleAdmin(func(ctx context.Context) (err error) {
+			status, err = cn.cfg.ScaleAdmin.ScaleStatus(ctx, scale.Query{Name: strings.Clone(r.ResourceName), OffsetsOf: strings.Clone(input)})
 			return err
 		})
 	}
@@ -58,9 +58,9 @@ func (u *upstream) describeScale(clientID string, req *kmsg.DescribeConfigsReque
 }
 
 // changeScale serves a request that has nothing but [scale.Config] of one group, and returns nil for any other.
-func (u *upstream) changeScale(clientID string, msg kmsg.Request) (kmsg.Response, error) {
+func (cn *Conn) changeScale(clientID string, msg kmsg.Request) (kmsg.Response, error) {
 	req, ok := msg.(*kmsg.IncrementalAlterConfigsRequest)
-	if !ok || u.srv.cfg.ScaleAdmin == nil || len(req.Resources) != 1 {
+	if !ok || cn.cfg.ScaleAdmin == nil || len(req.Resources) != 1 {
 		return nil, nil
 	}
 	r := &req.Resources[0]
@@ -74,7 +74,7 @@ func (u *upstream) changeScale(clientID string, msg kmsg.Request) (kmsg.Response
 	if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || text == nil {
 		return nil, nil
 	}
-	refused, err := u.makeScaleChange(clientID, r.ResourceName, text, req.ValidateOnly)
+	refused, err := cn.makeScaleChange(clientID, r.ResourceName, text, req.ValidateOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (u *upstream) changeScale(clientID string, msg kmsg.Request) (kmsg.Response
 // maxScaleChange bounds a change in bytes, so that it fits into a message of the peer port.
 const maxScaleChange = 900 << 10
 
-func (u *upstream) makeScaleChange(clientID, group string, text []byte, validateOnly bool) (*refusal, error) {
+func (cn *Conn) makeScaleChange(clientID, group string, text []byte, validateOnly bool) (*refusal, error) {
 	var change scale.Change
 	parsed := len(text) <= maxScaleChange && json.Unmarshal(text, &change) == nil
 	switch {
@@ -99,20 +99,20 @@ func (u *upstream) makeScaleChange(clientID, group string, text []byte, validate
 		return refusef(kerr.InvalidConfig, "%s takes a change of coordinatord streams scale, of at most %d bytes", scale.Config, maxScaleChange), nil
 	}
 	change.Check = change.Check || validateOnly
-	if refused, err := u.mayAlterGroup(clientID, group); refused != nil || err != nil {
+	if refused, err := cn.mayAlterGroup(clientID, group); refused != nil || err != nil {
 		return refused, err
 	}
-	if refused, err := u.mayAlterTopics(clientID, change.InternalTopics()); refused != nil || err != nil {
+	if refused, err := cn.mayAlterTopics(clientID, change.InternalTopics()); refused != nil || err != nil {
 		return refused, err
 	}
-	return u.askScaleAdmin(func(ctx context.Context) error {
-		return u.srv.cfg.ScaleAdmin.ChangeScale(ctx, &change, u.ClientName(clientID))
+	return cn.askScaleAdmin(func(ctx context.Context) error {
+		return cn.cfg.ScaleAdmin.ChangeScale(ctx, &change, cn.upstream.ClientName(clientID))
 	}), nil
 }
 
 // askScaleAdmin runs a call with a timeout, and returns its error as the command reads it.
-func (u *upstream) askScaleAdmin(call func(context.Context) error) *refusal {
-	ctx, cancel := u.WithTimeout(scaleTimeout)
+func (cn *Conn) askScaleAdmin(call func(context.Context) error) *refusal {
+	ctx, cancel := cn.upstream.WithTimeout(scaleTimeout)
 	defer cancel()
 	err := call(ctx)
 	if err == nil {

@@ -1,4 +1,4 @@
-package gateway
+package admin
 
 import (
 	"slices"
@@ -10,17 +10,17 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// alterConfigs handles AlterConfigs and IncrementalAlterConfigs. It sets the lane modes of groups, refuses to change the configuration
+// AlterConfigs handles AlterConfigs and IncrementalAlterConfigs. It sets the lane modes of groups, refuses to change the configuration
 // of a view, which is that of its topic, and forwards the other resources.
-func (u *upstream) alterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) AlterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	req, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	if resp, err := u.changeScale(h.ClientID, req); resp != nil || err != nil {
+	if resp, err := cn.changeScale(h.ClientID, req); resp != nil || err != nil {
 		return wire.Verdict{Resp: resp}, err
 	}
-	views := u.srv.dir.metadata.Views()
+	views := cn.cfg.Metadata.Views()
 	var served []kmsg.AlterConfigsResponseResource
 	forward := false
 	refuse := func(kind kmsg.ConfigResourceType, name string) bool {
@@ -41,11 +41,11 @@ func (u *upstream) alterConfigs(h wire.Header, body []byte) (wire.Verdict, error
 	case *kmsg.IncrementalAlterConfigsRequest:
 		for i := range req.Resources {
 			r := &req.Resources[i]
-			if !u.switchesLanes(r) {
+			if !cn.switchesLanes(r) {
 				continue
 			}
 			result := kmsg.AlterConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName}
-			if why, err := u.switchLanes(h.ClientID, r, req.ValidateOnly); err != nil {
+			if why, err := cn.switchLanes(h.ClientID, r, req.ValidateOnly); err != nil {
 				return wire.Verdict{}, err
 			} else if why != nil {
 				result.ErrorCode, result.ErrorMessage = why.code, &why.text
@@ -53,13 +53,13 @@ func (u *upstream) alterConfigs(h wire.Header, body []byte) (wire.Verdict, error
 			served = append(served, result)
 		}
 		req.Resources = slices.DeleteFunc(req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
-			return u.switchesLanes(&r) || refuse(r.ResourceType, r.ResourceName)
+			return cn.switchesLanes(&r) || refuse(r.ResourceType, r.ResourceName)
 		})
 	}
 	if served == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	resp, err := u.forwardRemaining(h.ClientID, req, forward)
+	resp, err := cn.forwardRemaining(h.ClientID, req, forward)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -74,8 +74,8 @@ func (u *upstream) alterConfigs(h wire.Header, body []byte) (wire.Verdict, error
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// noteAltered has the group configs read again if the response shows that one was altered.
-func (u *upstream) noteAltered(s wire.Slot, body []byte) ([]byte, error) {
+// NoteAltered has the group configs read again if the response shows that one was altered.
+func (cn *Conn) NoteAltered(s wire.Slot, body []byte) ([]byte, error) {
 	// The responses of AlterConfigs and IncrementalAlterConfigs differ only in the first flexible version.
 	version := s.Version
 	if s.Key == int16(kmsg.IncrementalAlterConfigs) {
@@ -86,7 +86,7 @@ func (u *upstream) noteAltered(s wire.Slot, body []byte) ([]byte, error) {
 		return r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ErrorCode == 0
 	}
 	if messages.Decode(&resp, version, body) == nil && slices.ContainsFunc(resp.Resources, ofGroup) {
-		u.srv.dir.metadata.GroupConfigsAltered()
+		cn.cfg.Metadata.GroupConfigsAltered()
 	}
 	return body, nil
 }
