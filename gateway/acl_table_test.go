@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/gateway/internal/messages"
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/auth/aclcache"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -117,7 +116,12 @@ func TestCachedPermissionsAllocateNothing(t *testing.T) {
 	l := loggedInUpstream(t)
 	l.acls.Grant(acl.Group, acl.Read, "g").Record(acl.Allowed, l.srv.clock())
 	l.acls.Grant(acl.Topic, acl.Read, "t").Record(acl.Allowed, l.srv.clock())
-	l.subscribers = map[messages.Member]*subscriber{{Group: "g", ID: "m"}: {notedAt: l.srv.clock()}}
+	// The first heartbeat makes the member known to the connection.
+	join := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
+	first, err := l.Permit(&wire.Request{Msg: join})
+	require.NoError(t, err)
+	_, err = first.Finish(&kmsg.ConsumerGroupHeartbeatResponse{UnknownTags: join.UnknownTags})
+	require.NoError(t, err)
 	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
 	for _, msg := range []kmsg.Request{short, &kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {
 		req := &wire.Request{Msg: msg}

@@ -85,3 +85,11 @@ func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
 	u.addAliases(resp)
 	return resp.AppendTo(nil), nil
 }
+
+// Review implements wire.Upstream.
+func (u *upstream) Review(resp kmsg.Response) {
+	switch resp.(type) {
+	case *kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse:
+		u.addAliases(resp)
+	}
+}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -199,7 +200,7 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	if !local {
 		return wire.Verdict{Pass: true, Note: u.detouredKey(req)}, nil
 	}
-	if err := u.followRedirects(h.ClientID, req, resp); err != nil {
+	if err := u.groups.FollowRedirects(h.ClientID, req, resp); err != nil {
 		return wire.Verdict{}, err
 	}
 	if err := u.nameKafkaCoordinators(h.ClientID, req, resp); err != nil {
@@ -212,4 +213,41 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	}
 	permitted, err := u.permitLookup(h.ClientID, req, resp)
 	return wire.Verdict{Resp: permitted}, err
+}
+
+// nameKafkaCoordinators replaces the entries of a lookup whose groups have Kafka as their home by Kafka's own.
+func (u *upstream) nameKafkaCoordinators(clientID string, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {
+	needsNoLeader := func(group string) bool {
+		route := u.srv.groups.Route(group)
+		return route.Kafka || route.Expiring // a detour may lead to a dead daemon, which revokes nothing
+	}
+	part := *req
+	part.CoordinatorKeys = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return !needsNoLeader(key) })
+	single := req.Version < messages.FindBatched && needsNoLeader(req.CoordinatorKey)
+	if req.CoordinatorType != messages.CoordinatorGroup || !single && len(part.CoordinatorKeys) == 0 {
+		return nil
+	}
+	msg, err := u.TryRoundTrip(clientID, &part, messages.BrokerReadTimeout)
+	if err != nil {
+		return err
+	}
+	if msg == nil {
+		refusal, _ := refuseFindCoordinator(u, &part) // it never fails
+		msg = refusal.Resp
+	}
+	found := msg.(*kmsg.FindCoordinatorResponse)
+	u.srv.dir.advertiseCoordinators(found)
+	byKey := make(map[string]kmsg.FindCoordinatorResponseCoordinator, len(found.Coordinators))
+	for _, c := range found.Coordinators {
+		byKey[c.Key] = c
+	}
+	for i := range resp.Coordinators {
+		if c, ok := byKey[resp.Coordinators[i].Key]; ok {
+			resp.Coordinators[i] = c
+		}
+	}
+	if single {
+		*resp = *found
+	}
+	return nil
 }

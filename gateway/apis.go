@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/admin"
+	"github.com/coordinatord/coordinatord/gateway/internal/groups"
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
 	"github.com/coordinatord/coordinatord/gateway/internal/produce"
 	"github.com/coordinatord/coordinatord/wire"
@@ -20,7 +21,7 @@ const (
 	keySASLHandshake   = int16(kmsg.SASLHandshake)
 )
 
-// api describes the gateway's handling of one API key. The functions are in the key's file, api_<name>.go.
+// api describes the gateway's handling of one API key. The functions are in a feature's package, or in api_<name>.go.
 type api struct {
 	// maxVersion is the newest version that the functions were written for. A broker's newer versions are not offered: they could carry an
 	// address or a view's name in a field that the gateway does not know.
@@ -42,9 +43,6 @@ type api struct {
 	// refuse responds while no broker can be reached, mostly with NOT_LEADER_OR_FOLLOWER, after which every client keeps its records or
 	// positions and retries. The response may share memory with msg. nil: the connection is closed, as a dead broker's would be.
 	refuse func(u *upstream, msg kmsg.Request) (wire.Verdict, error)
-
-	// merge adds Kafka's share and streams groups to the daemon's own response, in place.
-	merge func(u *upstream, req *wire.Request, resp kmsg.Response) error
 
 	scoped      bool // also inspected for the clients of a scaled application
 	share       bool // offered only while share groups are passed through
@@ -99,18 +97,18 @@ func init() {
 		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: always, inspect: inAdmin((*admin.Conn).DeleteRecords)},
 		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, scoped: true, inspect: inPartitions((*partitions.Conn).DescribeTopicPartitions)},
 
-		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
-		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},
+		// The daemon serves these three, and package groups adds Kafka's groups to the responses.
+		kmsg.ListGroups:           {maxVersion: 5, brokerLocal: true},
+		kmsg.DeleteGroups:         {maxVersion: 3, brokerLocal: true},
+		kmsg.StreamsGroupDescribe: {maxVersion: 1, brokerLocal: true},
 
-		kmsg.StreamsGroupDescribe: {maxVersion: 1, merge: (*upstream).mergeStreamsDescribe, brokerLocal: true},
-
-		kmsg.ShareGroupHeartbeat:       {maxVersion: 1, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.AlterShareGroupOffsets:    {maxVersion: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.DeleteShareGroupOffsets:   {maxVersion: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.ShareGroupDescribe:        {maxVersion: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.DescribeShareGroupOffsets: {maxVersion: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.ShareGroupHeartbeat:       {maxVersion: 1, share: true, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.AlterShareGroupOffsets:    {maxVersion: 0, share: true, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.DeleteShareGroupOffsets:   {maxVersion: 0, share: true, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.ShareGroupDescribe:        {maxVersion: 1, share: true, editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.DescribeShareGroupOffsets: {maxVersion: 1, share: true, editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
 		// A member has one share session per broker. At a fallback broker, these two would disturb the session that it has there.
-		kmsg.ShareFetch:       {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: (*upstream).viewShareFetch},
+		kmsg.ShareFetch:       {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: inGroups((*groups.Conn).ShareFetch)},
 		kmsg.ShareAcknowledge: {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
 
 		kmsg.InitProducerID:      {maxVersion: 5, inspectIf: withGate, inspect: (*upstream).gateInitProducerID, refuse: refuseInitProducerID},

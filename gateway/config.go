@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway/internal/admin"
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
+	"github.com/coordinatord/coordinatord/gateway/internal/groups"
 	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -101,3 +102,6 @@ type KeyAdmin = admin.KeyAdmin
 
 // ScaleAdmin reads and changes the records of scaled Kafka Streams applications at the leader.
 type ScaleAdmin = admin.ScaleAdmin
+
+// Homes says whether Kafka or the daemon coordinates a group.
+type Homes = groups.Homes

@@ -2,8 +2,18 @@
 // opens one broker connection for each client connection, and rewrites every response that carries a broker's address.
 //
 // [Server] moves the bytes, driven by the loop of package wire. [Directory] builds responses from the cluster metadata that package
-// internal/kafka caches. The table in apis.go defines the handling of each API key, and each key's code is in api_<name>.go. The table
-// in clients.go has the differences between client libraries.
+// internal/kafka caches. The table in apis.go defines the handling of each API key.
+//
+// # Features
+//
+// This package has the listeners, logins, ACLs, broker connections and addresses. Each feature is a package under gateway/internal that
+// owns its state and declares the methods that it needs of a connection. None imports this package; features.go connects them.
+//
+//   - clients: the table of client libraries, and who is shown lanes.
+//   - partitions: the metadata, offsets and leader epochs of views, lanes and scaled inputs.
+//   - produce: records that are sent to a lane's number.
+//   - admin: configs, and the creation and deletion of topics and records.
+//   - groups: the routing of group requests to the daemon or to Kafka.
 //
 // # When brokers fail
 //

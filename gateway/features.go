@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway/internal/admin"
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/gateway/internal/clients"
+	"github.com/coordinatord/coordinatord/gateway/internal/groups"
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
 	"github.com/coordinatord/coordinatord/gateway/internal/produce"
 	"github.com/coordinatord/coordinatord/wire"
@@ -24,6 +25,10 @@ func (s *Server) initFeatures() {
 		Context: s.ctx, Metadata: metadata, Catalog: s.catalog, Log: s.log, GroupACLs: cfg.Rights.Mode != RightsOff,
 		Views: cfg.Views, LaneSwitch: cfg.LaneSwitch, ScaleAdmin: cfg.ScaleAdmin,
 	}
+	s.groups = groups.New(groups.Config{
+		Metadata: metadata, Catalog: s.catalog, Homes: cfg.Homes, Readers: cfg.Readers, JoinedGroups: s.dir.cfg.JoinedGroups,
+		ACLs: s.acls, GroupACLs: cfg.Rights.Mode != RightsOff, Clock: s.clock, Log: s.wire.Log,
+	})
 }
 
 // stateless adapts a refusal that needs nothing of the connection to the table of APIs.
@@ -43,4 +48,8 @@ func inProduce[A, R any](method func(*produce.Conn, A, []byte) (R, error)) func(
 
 func inAdmin[A, R any](method func(*admin.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
 	return func(u *upstream, a A, body []byte) (R, error) { return method(u.admin, a, body) }
+}
+
+func inGroups[A, R any](method func(*groups.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
+	return func(u *upstream, a A, body []byte) (R, error) { return method(u.groups, a, body) }
 }

@@ -73,7 +73,7 @@ func (u *upstream) noteNoCoordinator(resp *kmsg.FindCoordinatorResponse) {
 		return c.ErrorCode == errcode.CoordinatorNotAvailable
 	}
 	if resp.ErrorCode == errcode.CoordinatorNotAvailable || slices.ContainsFunc(resp.Coordinators, none) {
-		u.needsOtherDaemon.Store(true)
+		u.NeedOtherDaemon()
 	}
 }
 
@@ -82,7 +82,7 @@ func (u *upstream) noteNoCoordinator(resp *kmsg.FindCoordinatorResponse) {
 func (u *upstream) noteTxnRefused(id string) {
 	if table := u.srv.dir.metadata.Table(); table.Isolated() {
 		table.DetourProducer(id)
-		u.needsOtherDaemon.Store(true)
+		u.NeedOtherDaemon()
 	}
 }
 

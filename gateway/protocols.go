@@ -31,12 +31,14 @@ func (d *Directory) offersStreamsProtocol() bool {
 func (u *upstream) checkOffered(key int16) error {
 	var protocol string
 	switch {
-	case isConsumerKey(key) && len(u.subscribers) == 0 && !u.srv.dir.offersConsumerProtocol():
+	case isConsumerKey(key) && !u.groups.HasConsumerMember() && !u.srv.dir.offersConsumerProtocol():
 		protocol = "consumer"
-	case isStreamsKey(key) && !u.streams.hasMember && !u.srv.dir.offersStreamsProtocol():
+	case isStreamsKey(key) && !u.groups.HasStreamsMember() && !u.srv.dir.offersStreamsProtocol():
 		protocol = "streams"
 	default:
 		return nil
 	}
 	return fmt.Errorf("api key %d is not served until every daemon knows the %s protocol and Kafka has topic ids", key, protocol)
 }
+
+func (d *Directory) passesShareGroups() bool { return d.cfg.ShareGroups != nil && d.cfg.ShareGroups() }

@@ -3,7 +3,6 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/wire"
@@ -56,17 +55,3 @@ func (s *Server) ResetHeld(app string) {
 
 // TaskStarts returns where the levelling tasks of an input have begun to read at this daemon.
 func (s *Server) TaskStarts(app, input string) scale.Starts { return s.fetch.Starts.Of(app, input) }
-
-// joinsLost reports whether a request could give a task to a member of an application whose scaling the daemon lacks. Heartbeats pass:
-// they tell the members from before a restore to give up their tasks. So do clients other than Kafka Streams, which have no tasks.
-func (s *Server) joinsLost(group string, msg kmsg.Request) bool {
-	switch req := msg.(type) {
-	case *kmsg.JoinGroupRequest:
-		return len(req.Protocols) > 0 && req.Protocols[0].Name == consumerproto.StreamsAssignor && s.catalog.Knowledge().Lost(group)
-	case *kmsg.SyncGroupRequest:
-		return req.Protocol != nil && *req.Protocol == consumerproto.StreamsAssignor && s.catalog.Knowledge().Lost(group)
-	case *kmsg.StreamsGroupHeartbeatRequest:
-		return req.MemberEpoch == 0 && s.catalog.Knowledge().Lost(group)
-	}
-	return false
-}

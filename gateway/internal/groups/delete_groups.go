@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"maps"
@@ -16,7 +16,7 @@ import (
 type deletions map[string]*kmsg.DeleteGroupsResponseGroup
 
 // mergeDeleteGroups has Kafka delete the share and streams groups among the groups that the daemon has not found.
-func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
+func (cn *Conn) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 	resp := msg.(*kmsg.DeleteGroupsResponse)
 	missing := deletions{}
 	for i := range resp.Groups {
@@ -27,7 +27,7 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	listed, code, err := u.listKafkaGroups(r.ClientID, kafkaGroupTypes, nil)
+	listed, code, err := cn.listKafkaGroups(r.ClientID, kafkaGroupTypes, nil)
 	if code != errcode.None {
 		return err
 	}
@@ -38,30 +38,30 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 			delete(missing, g.Group)
 		}
 	}
-	if err := u.redirectDeletions(r.ClientID, missing); err != nil || len(here) == 0 {
+	if err := cn.redirectDeletions(r.ClientID, missing); err != nil || len(here) == 0 {
 		return err
 	}
-	return u.deleteOnKafka(r.ClientID, resp.Version, here)
+	return cn.deleteOnKafka(r.ClientID, resp.Version, here)
 }
 
 // redirectDeletions sets NOT_COORDINATOR for the groups that another broker coordinates, so that the client retries there.
-func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
-	if !u.client.Library().RetriesAdmin {
+func (cn *Conn) redirectDeletions(clientID string, groups deletions) error {
+	if !cn.client.Library().RetriesAdmin {
 		return nil
 	}
-	redirected, err := u.redirectElsewhere(clientID, slices.Sorted(maps.Keys(groups)))
+	redirected, err := cn.redirectElsewhere(clientID, slices.Sorted(maps.Keys(groups)))
 	for _, name := range redirected {
 		groups[name].ErrorCode = kerr.NotCoordinator.Code
 	}
 	return err
 }
 
-func (u *upstream) deleteOnKafka(clientID string, version int16, groups deletions) error {
+func (cn *Conn) deleteOnKafka(clientID string, version int16, groups deletions) error {
 	for _, g := range groups {
 		g.ErrorCode = errcode.CoordinatorNotAvailable // unless the broker responds
 	}
-	version = min(version, u.srv.dir.metadata.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
-	msg, err := u.TryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, messages.BrokerWriteTimeout)
+	version = min(version, cn.cfg.Metadata.MaxVersion(int16(kmsg.DeleteGroups), cn.brokerID))
+	msg, err := cn.upstream.TryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, messages.BrokerWriteTimeout)
 	if msg == nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"slices"
@@ -28,27 +28,27 @@ func isKafkaGroupType(name string) bool {
 }
 
 // permitOwn authorizes a request for the daemon. Kafka's groups are merged into a response last, since Kafka has authorized them itself.
-func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
+func (cn *Conn) permitOwn(req *wire.Request) (wire.Permission, error) {
 	if msg, ok := req.Msg.(*kmsg.StreamsGroupHeartbeatRequest); ok {
-		return u.permitStreamsHeartbeat(req, msg)
+		return cn.permitStreamsHeartbeat(req, msg)
 	}
-	p, err := u.Authorize(req)
+	p, err := cn.upstream.Authorize(req)
 	if err != nil || p.Resp != nil {
 		return p, err
 	}
-	if err := u.CheckMemberAccess(req.Msg); err != nil {
+	if err := cn.upstream.CheckMemberAccess(req.Msg); err != nil {
 		return p, err
 	}
-	u.client.NoteLibrary(req)
+	cn.client.NoteLibrary(req)
 	if msg, ok := req.Msg.(*kmsg.JoinGroupRequest); ok {
-		return u.client.LeadAlone(req.ClientID, msg, p), nil
+		return cn.client.LeadAlone(req.ClientID, msg, p), nil
 	}
 	if msg, ok := req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
-		p, err = u.resolveRegex(req, msg)
-		return u.client.AssignDecoys(req.ClientID, msg, p), err
+		p, err = cn.resolveRegex(req, msg)
+		return cn.client.AssignDecoys(req.ClientID, msg, p), err
 	}
-	merge := apiOf(req.Msg.Key()).merge
-	if merge == nil || req.Msg.Key() != int16(kmsg.ListGroups) && !u.hasShareGroups() {
+	merge := mergeOf(req.Msg)
+	if merge == nil || req.Msg.Key() != int16(kmsg.ListGroups) && !cn.hasShareGroups() {
 		return p, nil
 	}
 	finish := p.Finish
@@ -58,23 +58,36 @@ func (u *upstream) permitOwn(req *wire.Request) (wire.Permission, error) {
 				return nil, err
 			}
 		}
-		return resp, merge(u, req, resp)
+		return resp, merge(cn, req, resp)
 	}}, nil
 }
 
+// mergeOf returns the method that adds Kafka's groups to the daemon's response to a request, in place; nil if there is none.
+func mergeOf(msg kmsg.Request) func(*Conn, *wire.Request, kmsg.Response) error {
+	switch msg.(type) {
+	case *kmsg.ListGroupsRequest:
+		return (*Conn).mergeListGroups
+	case *kmsg.DeleteGroupsRequest:
+		return (*Conn).mergeDeleteGroups
+	case *kmsg.StreamsGroupDescribeRequest:
+		return (*Conn).mergeStreamsDescribe
+	}
+	return nil
+}
+
 // hasShareGroups reports whether the port offers share groups.
-func (u *upstream) hasShareGroups() bool {
-	_, err := u.ForwardedVersion(int16(kmsg.ShareGroupHeartbeat))
+func (cn *Conn) hasShareGroups() bool {
+	_, err := cn.upstream.ForwardedVersion(int16(kmsg.ShareGroupHeartbeat))
 	return err == nil
 }
 
 // listKafkaGroups returns the groups that the port's broker coordinates, or the error code that says why they are not known.
-func (u *upstream) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
-	version := min(listByType, u.srv.dir.metadata.MaxVersion(int16(kmsg.ListGroups), u.broker))
+func (cn *Conn) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
+	version := min(listByType, cn.cfg.Metadata.MaxVersion(int16(kmsg.ListGroups), cn.brokerID))
 	if version < 0 {
 		return nil, errcode.CoordinatorNotAvailable, nil
 	}
-	brokerResp, err := u.TryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: version, TypesFilter: types, StatesFilter: states}, messages.BrokerReadTimeout)
+	brokerResp, err := cn.upstream.TryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: version, TypesFilter: types, StatesFilter: states}, messages.BrokerReadTimeout)
 	if brokerResp == nil {
 		return nil, errcode.CoordinatorNotAvailable, err
 	}

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"slices"
@@ -37,17 +37,17 @@ type subscriber struct {
 
 // resolveRegex adds a note to an authorized heartbeat if the matching topics have changed or the regex may have. It waits for Kafka only
 // if the request has a regex that is new to the connection.
-func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartbeatRequest) (wire.Permission, error) {
+func (cn *Conn) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartbeatRequest) (wire.Permission, error) {
 	if msg.UnknownTags.Len() > 0 { // a client must not write its own note
 		msg.UnknownTags = kmsg.Tags{}
 		req.Body = msg.AppendTo(nil)
 	}
 	key := messages.Member{Group: msg.Group, ID: msg.MemberID}
 	if msg.MemberEpoch < 0 {
-		delete(u.subscribers, key)
+		delete(cn.subscribers, key)
 		return wire.Permission{}, nil
 	}
-	s, stated := u.subscribers[key], msg.SubscribedTopicRegex
+	s, stated := cn.subscribers[key], msg.SubscribedTopicRegex
 	first := s == nil || msg.MemberEpoch == 0 || stated != nil && *stated != s.regex
 	if first {
 		s = new(subscriber)
@@ -55,8 +55,8 @@ func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartb
 			s.regex = strings.Clone(*stated)
 		}
 	}
-	note, err := u.match(s, first)
-	now := u.srv.clock()
+	note, err := cn.match(s, first)
+	now := cn.cfg.Clock()
 	changed := note.Regex != "" && (note.Regex != s.noted.Regex || !slices.Equal(note.Topics, s.noted.Topics))
 	if err != nil || !first && !changed && time.Duration(now-s.notedAt) < noteInterval {
 		return wire.Permission{}, err
@@ -64,50 +64,50 @@ func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartb
 	note.Put(&msg.UnknownTags)
 	req.Body = msg.AppendTo(nil)
 	s.noted, s.notedAt = note, now
-	return wire.Permission{Finish: u.learnRegex(key, s)}, nil
+	return wire.Permission{Finish: cn.learnRegex(key, s)}, nil
 }
 
 // learnRegex removes the note from the response, and keeps its regex. After an error the member is forgotten, since the request may or
 // may not have taken effect.
-func (u *upstream) learnRegex(key messages.Member, s *subscriber) func(kmsg.Response) (kmsg.Response, error) {
+func (cn *Conn) learnRegex(key messages.Member, s *subscriber) func(kmsg.Response) (kmsg.Response, error) {
 	return func(msg kmsg.Response) (kmsg.Response, error) {
 		resp := msg.(*kmsg.ConsumerGroupHeartbeatResponse)
 		note, ok := topicregex.Get(&resp.UnknownTags)
 		resp.UnknownTags = kmsg.Tags{}
 		if !ok {
-			delete(u.subscribers, key)
+			delete(cn.subscribers, key)
 			return resp, nil
 		}
 		if note.Regex != s.regex {
 			*s = subscriber{regex: note.Regex, notedAt: s.notedAt}
 		}
-		if u.subscribers == nil || len(u.subscribers) > maxSubscribers {
-			u.subscribers = make(map[messages.Member]*subscriber)
+		if cn.subscribers == nil || len(cn.subscribers) > maxSubscribers {
+			cn.subscribers = make(map[messages.Member]*subscriber)
 		}
-		u.subscribers[messages.Member{Group: strings.Clone(key.Group), ID: strings.Clone(key.ID)}] = s
+		cn.subscribers[messages.Member{Group: strings.Clone(key.Group), ID: strings.Clone(key.ID)}] = s
 		return resp, nil
 	}
 }
 
 // match returns the topics of a member's regex. The note is empty while the topic list or a permission is unknown: an incomplete list
 // would revoke partitions from the member.
-func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
+func (cn *Conn) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if s.regex == "" {
 		return topicregex.Note{}, nil
 	}
-	list := u.srv.dir.metadata.TopicList(wait)
+	list := cn.cfg.Metadata.TopicList(wait)
 	if list == nil {
 		return topicregex.Note{}, nil
 	}
 	if list != s.list {
 		s.list, s.matches = list, nil
 		for _, name := range topicregex.Match(s.regex, list.Names) {
-			s.matches = append(s.matches, u.acls.Grant(acl.Topic, acl.Describe, name))
+			s.matches = append(s.matches, cn.acls.Grant(acl.Topic, acl.Describe, name))
 		}
 	}
-	enforced := u.srv.cfg.Rights.Mode != RightsOff && (u.login != nil || !u.srv.acls.NoAuthorizer())
+	enforced := cn.cfg.GroupACLs && (cn.upstream.HasLogin() || !cn.cfg.ACLs.NoAuthorizer())
 	if enforced {
-		if err := u.acls.Refresh(s.matches, wait); err != nil {
+		if err := cn.acls.Refresh(s.matches, wait); err != nil {
 			return topicregex.Note{}, err
 		}
 	}

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"slices"
@@ -10,32 +10,24 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// Review implements wire.Upstream.
-func (u *upstream) Review(resp kmsg.Response) {
-	switch resp.(type) {
-	case *kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse:
-		u.addAliases(resp)
-	}
-}
-
 // keepOwnGroups keeps only those of the daemon's groups whose coordinator is this port's broker, so that a client that merges the
 // responses of all brokers sees each group once. On the bootstrap port, and while no broker is known, all of them are kept.
-func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
-	table := u.srv.dir.metadata.Table()
+func (cn *Conn) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
+	table := cn.cfg.Metadata.Table()
 	resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
 		id, ok := table.Coordinator(g.Group)
-		return ok && u.broker >= 0 && id != u.broker || u.srv.route(g.Group).Kafka
+		return ok && cn.brokerID >= 0 && id != cn.brokerID || cn.service.Route(g.Group).Kafka
 	})
 }
 
 // mergeListGroups adds the groups of the port's broker, which lists them under the client's ACLs. An error of the broker fails the
 // request only if it filters for share groups alone. A group that both sides have is listed once, by its home.
-func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
+func (cn *Conn) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
-	u.keepOwnGroups(resp)
-	joint := u.srv.cfg.Homes != nil && u.srv.cfg.Homes.ListsBoth(r.ClientID)
+	cn.keepOwnGroups(resp)
+	joint := cn.cfg.Homes != nil && cn.cfg.Homes.ListsBoth(r.ClientID)
 	var types []string
-	if u.hasShareGroups() {
+	if cn.hasShareGroups() {
 		types = append(types, kafkaGroupTypes...)
 	}
 	if joint {
@@ -46,17 +38,17 @@ func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	if len(types) == 0 || resp.ErrorCode != errcode.None && !onlyShare {
 		return nil
 	}
-	groups, code, err := u.listKafkaGroups(r.ClientID, types, req.StatesFilter)
+	groups, code, err := cn.listKafkaGroups(r.ClientID, types, req.StatesFilter)
 	if onlyShare {
 		resp.ErrorCode = code
 	}
-	hidden := u.hiddenGroups(groups, joint)
+	hidden := cn.hiddenGroups(groups, joint)
 	for _, g := range groups {
 		if hidden[g.Group] {
 			continue
 		}
-		if !u.srv.route(g.Group).Kafka {
-			u.redirect(g.Group) // tools go on to describe or delete the group, and not all retry
+		if !cn.service.Route(g.Group).Kafka {
+			cn.redirect(g.Group) // tools go on to describe or delete the group, and not all retry
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
@@ -69,7 +61,7 @@ func passesFilter(filter []string, value string) bool {
 }
 
 // hiddenGroups returns those of Kafka's groups in whose place the daemon lists its own: mirrors, and groups that have moved.
-func (u *upstream) hiddenGroups(groups []kmsg.ListGroupsResponseGroup, joint bool) map[string]bool {
+func (cn *Conn) hiddenGroups(groups []kmsg.ListGroupsResponseGroup, joint bool) map[string]bool {
 	var names []string
 	for _, g := range groups {
 		if !strings.EqualFold(g.GroupType, typeShare) {
@@ -77,19 +69,19 @@ func (u *upstream) hiddenGroups(groups []kmsg.ListGroupsResponseGroup, joint boo
 		}
 	}
 	if !joint {
-		return u.movedGroups(names)
+		return cn.movedGroups(names)
 	}
 	hidden := make(map[string]bool)
 	for _, name := range names {
-		route := u.srv.route(name)
+		route := cn.service.Route(name)
 		hidden[name] = !route.Kafka && !route.New
 	}
 	return hidden
 }
 
 // movedGroups returns those of Kafka's streams groups whose application has since joined the daemon.
-func (u *upstream) movedGroups(names []string) map[string]bool {
-	if joined := u.srv.dir.cfg.JoinedGroups; joined != nil && len(names) > 0 {
+func (cn *Conn) movedGroups(names []string) map[string]bool {
+	if joined := cn.cfg.JoinedGroups; joined != nil && len(names) > 0 {
 		return joined(names)
 	}
 	return nil

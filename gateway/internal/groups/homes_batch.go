@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ type batch[E, R any] struct {
 }
 
 // permitBatch divides a request among the homes of its groups.
-func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
+func (cn *Conn) permitBatch(req *wire.Request) (wire.Permission, error) {
 	itself := func(group string) string { return group }
 	notFound := kerr.GroupIDNotFound.Code
 	switch msg := req.Msg.(type) {
@@ -37,7 +37,7 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			group:   func(g kmsg.OffsetFetchRequestGroup) string { return g.Group },
 			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.OffsetFetchResponse).Groups },
 			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
-		}.permit(u, req)
+		}.permit(cn, req)
 	case *kmsg.DescribeGroupsRequest:
 		type result = kmsg.DescribeGroupsResponseGroup
 		return batch[string, result]{
@@ -48,7 +48,7 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			missing: func(g *result) bool {
 				return g.ErrorCode == notFound || g.ErrorCode == errcode.None && g.State == "Dead"
 			},
-		}.permit(u, req)
+		}.permit(cn, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		type result = kmsg.ConsumerGroupDescribeResponseGroup
 		return batch[string, result]{
@@ -57,7 +57,7 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.ConsumerGroupDescribeResponse).Groups },
 			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
 			missing: func(g *result) bool { return g.ErrorCode == notFound },
-		}.permit(u, req)
+		}.permit(cn, req)
 	case *kmsg.StreamsGroupDescribeRequest:
 		type result = kmsg.StreamsGroupDescribeResponseGroup
 		return batch[string, result]{
@@ -65,7 +65,7 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			group:   itself,
 			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.StreamsGroupDescribeResponse).Groups },
 			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
-		}.permit(u, req)
+		}.permit(cn, req)
 	case *kmsg.DeleteGroupsRequest:
 		type result = kmsg.DeleteGroupsResponseGroup
 		return batch[string, result]{
@@ -74,18 +74,18 @@ func (u *upstream) permitBatch(req *wire.Request) (wire.Permission, error) {
 			results: func(r kmsg.Response) *[]result { return &r.(*kmsg.DeleteGroupsResponse).Groups },
 			fields:  func(g *result) (string, *int16) { return g.Group, &g.ErrorCode },
 			missing: func(g *result) bool { return g.ErrorCode == notFound },
-			own:     u.srv.cfg.Homes.DeletesCopy,
-		}.permit(u, req)
+			own:     cn.cfg.Homes.DeletesCopy,
+		}.permit(cn, req)
 	}
-	return u.permitOwn(req)
+	return cn.permitOwn(req)
 }
 
-func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, error) {
+func (b batch[E, R]) permit(cn *Conn, req *wire.Request) (wire.Permission, error) {
 	all := *b.entries
 	parts := map[transit.Route][]E{}
 	unstored := map[string]E{}
 	for _, e := range all {
-		route := u.srv.route(b.group(e))
+		route := cn.service.Route(b.group(e))
 		if (route.Kafka || route.New) && b.own != nil && b.own(b.group(e)) {
 			route = transit.Route{}
 		}
@@ -96,7 +96,7 @@ func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, er
 		}
 	}
 	if len(parts[transit.Route{}]) == len(all) && len(unstored) == 0 {
-		return u.permitOwn(req)
+		return cn.permitOwn(req)
 	}
 	var resp kmsg.Response
 	var results []R
@@ -106,7 +106,7 @@ func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, er
 		}
 		*b.entries = parts[home]
 		var err error
-		if resp, err = (&groupHomes{u: u, req: req}).Send(home, req.Msg); err != nil {
+		if resp, err = (&groupHomes{cn: cn, req: req}).Send(home, req.Msg); err != nil {
 			return wire.Permission{}, err
 		}
 		results = append(results, *b.results(resp)...)
@@ -115,7 +115,7 @@ func (b batch[E, R]) permit(u *upstream, req *wire.Request) (wire.Permission, er
 		b.sort(results, all)
 	}
 	*b.results(resp) = results
-	return wire.Permission{Resp: resp}, b.findOnKafka(u, req, results, unstored)
+	return wire.Permission{Resp: resp}, b.findOnKafka(cn, req, results, unstored)
 }
 
 // sort puts results into the order of the request's entries.
@@ -133,7 +133,7 @@ func (b batch[E, R]) sort(results []R, entries []E) {
 
 // findOnKafka repeats a request at Kafka for the groups that no member has brought to the daemon. The daemon's result stands unless
 // Kafka has the group, or another broker is its coordinator.
-func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, unstored map[string]E) error {
+func (b batch[E, R]) findOnKafka(cn *Conn, req *wire.Request, results []R, unstored map[string]E) error {
 	missing := map[string]*R{}
 	*b.entries = nil
 	for i := range results {
@@ -146,7 +146,7 @@ func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, un
 	if len(missing) == 0 {
 		return nil
 	}
-	resp, err := u.askKafka(req.ClientID, req.Msg, messages.BrokerReadTimeout)
+	resp, err := cn.askKafka(req.ClientID, req.Msg, messages.BrokerReadTimeout)
 	if err != nil {
 		return err
 	}
@@ -156,51 +156,14 @@ func (b batch[E, R]) findOnKafka(u *upstream, req *wire.Request, results []R, un
 		case missing[group] == nil || b.missing(&found):
 		case *code == errcode.None, *code == kerr.NonEmptyGroup.Code, *code == kerr.TopicAuthorizationFailed.Code:
 			*missing[group] = found
-		case *code == errcode.NotCoordinator && u.client.Library().RetriesAdmin:
+		case *code == errcode.NotCoordinator && cn.client.Library().RetriesAdmin:
 			elsewhere = append(elsewhere, group)
 		}
 	}
-	redirected, err := u.redirectElsewhere(req.ClientID, elsewhere)
+	redirected, err := cn.redirectElsewhere(req.ClientID, elsewhere)
 	for _, group := range redirected {
 		_, code := b.fields(missing[group])
 		*code = errcode.NotCoordinator
 	}
 	return err
-}
-
-// nameKafkaCoordinators replaces the entries of a lookup whose groups have Kafka as their home by Kafka's own.
-func (u *upstream) nameKafkaCoordinators(clientID string, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {
-	needsNoLeader := func(group string) bool {
-		route := u.srv.route(group)
-		return route.Kafka || route.Expiring // a detour may lead to a dead daemon, which revokes nothing
-	}
-	part := *req
-	part.CoordinatorKeys = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return !needsNoLeader(key) })
-	single := req.Version < messages.FindBatched && needsNoLeader(req.CoordinatorKey)
-	if req.CoordinatorType != messages.CoordinatorGroup || !single && len(part.CoordinatorKeys) == 0 {
-		return nil
-	}
-	msg, err := u.TryRoundTrip(clientID, &part, messages.BrokerReadTimeout)
-	if err != nil {
-		return err
-	}
-	if msg == nil {
-		refusal, _ := refuseFindCoordinator(u, &part) // it never fails
-		msg = refusal.Resp
-	}
-	found := msg.(*kmsg.FindCoordinatorResponse)
-	u.srv.dir.advertiseCoordinators(found)
-	byKey := make(map[string]kmsg.FindCoordinatorResponseCoordinator, len(found.Coordinators))
-	for _, c := range found.Coordinators {
-		byKey[c.Key] = c
-	}
-	for i := range resp.Coordinators {
-		if c, ok := byKey[resp.Coordinators[i].Key]; ok {
-			resp.Coordinators[i] = c
-		}
-	}
-	if single {
-		*resp = *found
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"errors"
@@ -30,73 +30,71 @@ type Homes interface {
 	Refuse(req kmsg.Request, code int16) (kmsg.Response, error)
 }
 
-// Transit returns the members of a group that pass through to Kafka, or are being handed over.
-func (s *Server) Transit(group string) []transit.Member { return s.members.Report(group) }
-
-func (s *Server) route(group string) transit.Route {
+// Route returns the route to the home of a group.
+func (s *Service) Route(group string) transit.Route {
 	if s.cfg.Homes == nil {
 		return transit.Route{}
 	}
 	return s.cfg.Homes.Route(group)
 }
 
-// Permit implements wire.AuthorizingUpstream. It sends the requests for Kafka's groups on the client's own broker connection, one at a
+// Permit routes and authorizes a group request. It sends the requests for Kafka's groups on the client's own broker connection, one at a
 // time, as Kafka would take them.
-func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
-	u.srv.noteOffsetUses(req)
-	if u.srv.cfg.Homes == nil {
-		return u.permitOwn(req)
+func (cn *Conn) Permit(req *wire.Request) (wire.Permission, error) {
+	cn.service.noteOffsetUses(req)
+	if cn.cfg.Homes == nil {
+		return cn.permitOwn(req)
 	}
 	member, ofMember, ok := messages.GroupOf(req.Msg)
 	if !ok {
-		return u.permitBatch(req)
+		return cn.permitBatch(req)
 	}
-	if u.srv.joinsLost(member.Group, req.Msg) {
-		resp, err := u.srv.cfg.Homes.Refuse(req.Msg, errcode.CoordinatorLoading)
+	if cn.service.joinsLost(member.Group, req.Msg) {
+		resp, err := cn.cfg.Homes.Refuse(req.Msg, errcode.CoordinatorLoading)
 		return wire.Permission{Resp: resp}, err
 	}
-	if route := u.srv.route(member.Group); !ofMember && !route.Kafka && !route.Unknown {
-		return u.permitOwn(req)
+	if route := cn.service.Route(member.Group); !ofMember && !route.Kafka && !route.Unknown {
+		return cn.permitOwn(req)
 	}
-	u.homes = groupHomes{u, req, member.Group}
-	resp, err := u.transit.Serve(u.accepting, &u.homes, req.Msg)
-	u.homes = groupHomes{}
+	cn.homes = groupHomes{cn, req, member.Group}
+	resp, err := cn.transit.Serve(cn.upstream.Accepting(), &cn.homes, req.Msg)
+	cn.homes = groupHomes{}
 	if resp == nil && err == nil {
-		return u.permitOwn(req)
+		return cn.permitOwn(req)
 	}
 	return wire.Permission{Resp: resp}, err
 }
 
 // groupHomes implements transit.Homes for one request of a client.
 type groupHomes struct {
-	u     *upstream
+	cn    *Conn
 	req   *wire.Request
 	group string
 }
 
 // Route implements transit.Homes.
-func (h *groupHomes) Route() transit.Route { return h.u.srv.route(h.group) }
+func (h *groupHomes) Route() transit.Route { return h.cn.service.Route(h.group) }
 
 // Send implements transit.Homes.
 func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
 	switch {
 	case route.Expiring: // a client that looks for its coordinator sends no heartbeats
-		return h.u.srv.cfg.Homes.Refuse(msg, errcode.CoordinatorLoading)
+		return h.cn.cfg.Homes.Refuse(msg, errcode.CoordinatorLoading)
 	case route.Unknown:
-		h.u.needsOtherDaemon.Store(true)
-		return h.u.srv.cfg.Homes.Refuse(msg, errcode.NotCoordinator)
-	case route.Kafka && h.u.srv.needsDaemon(msg):
+		h.cn.upstream.NeedOtherDaemon()
+		return h.cn.cfg.Homes.Refuse(msg, errcode.NotCoordinator)
+	case route.Kafka && h.cn.service.needsDaemon(msg):
 		return h.refuseOnKafka(route, msg)
 	case route.Kafka:
-		h.u.client.NoteLibrary(h.req)
-		return h.u.askKafka(h.req.ClientID, msg, passTimeout)
+		h.cn.client.NoteLibrary(h.req)
+		return h.cn.askKafka(h.req.ClientID, msg, passTimeout)
 	}
-	return h.u.askDaemon(h.req, msg)
+	return h.cn.askDaemon(h.req, msg)
 }
 
 // needsDaemon reports whether a request is the join of a worker or of a view's consumer. Kafka could not store their progress.
-func (s *Server) needsDaemon(msg kmsg.Request) bool {
-	isView := func(topic string) bool { return s.dir.metadata.Views().Named(topic) != nil }
+func (s *Service) needsDaemon(msg kmsg.Request) bool {
+	isView := func(topic string) bool { return s.cfg.Metadata.Views().Named(topic) != nil }
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
 		topics := make(map[string]struct{})
@@ -119,36 +117,36 @@ func (h *groupHomes) refuseOnKafka(route transit.Route, msg kmsg.Request) (kmsg.
 	if route.Epoch == 0 {
 		code, fix = kerr.InconsistentGroupProtocol.Code, "add the group to --coordinate-groups"
 	}
-	h.u.srv.wire.Log.Warn("a worker or a view's consumer cannot join a group whose home is Kafka; "+fix, zap.String("group", h.group))
-	return h.u.srv.cfg.Homes.Refuse(msg, code)
+	h.cn.cfg.Log.Warn("a worker or a view's consumer cannot join a group whose home is Kafka; "+fix, zap.String("group", h.group))
+	return h.cn.cfg.Homes.Refuse(msg, code)
 }
 
 // RealPartitions implements transit.Homes.
 func (h *groupHomes) RealPartitions(topic string) (count int32, hasLanes bool) {
-	t := h.u.srv.catalog.LaneTables().ByName(topic)
+	t := h.cn.cfg.Catalog.LaneTables().ByName(topic)
 	if t == nil {
 		return 0, false
 	}
-	state := h.u.srv.catalog.TopicOfTable(t)
+	state := h.cn.cfg.Catalog.TopicOfTable(t)
 	return t.Real(state.Partitions), !state.Recreated
 }
 
 var errUnanswered = errors.New("the coordinator has no response to the request")
 
 // askDaemon has the daemon authorize and serve msg in the place of a client's request.
-func (u *upstream) askDaemon(client *wire.Request, msg kmsg.Request) (kmsg.Response, error) {
+func (cn *Conn) askDaemon(client *wire.Request, msg kmsg.Request) (kmsg.Response, error) {
 	replies := make(chan kmsg.Response, 1)
 	req := wire.NewRequest(msg, client.ClientID, client.Host, client.Broker, func(resp kmsg.Response) { replies <- resp })
 	req.Body = msg.AppendTo(nil)
-	p, err := u.permitOwn(req)
+	p, err := cn.permitOwn(req)
 	if err != nil || p.Resp != nil {
 		return p.Resp, err
 	}
 	if err := client.AwaitTurn(); err != nil {
 		return nil, err
 	}
-	u.local.Serve(req)
-	ctx, cancel := u.UntilClosed()
+	cn.upstream.ServeLocal(req)
+	ctx, cancel := cn.upstream.UntilClosed()
 	defer cancel()
 	select {
 	case <-ctx.Done():
@@ -164,3 +162,20 @@ func (u *upstream) askDaemon(client *wire.Request, msg kmsg.Request) (kmsg.Respo
 		return p.Finish(resp)
 	}
 }
+
+// joinsLost reports whether a request could give a task to a member of an application whose scaling the daemon lacks. Heartbeats pass:
+// they tell the members from before a restore to give up their tasks. So do clients other than Kafka Streams, which have no tasks.
+func (s *Service) joinsLost(group string, msg kmsg.Request) bool {
+	switch req := msg.(type) {
+	case *kmsg.JoinGroupRequest:
+		return len(req.Protocols) > 0 && req.Protocols[0].Name == consumerproto.StreamsAssignor && s.cfg.Catalog.Knowledge().Lost(group)
+	case *kmsg.SyncGroupRequest:
+		return req.Protocol != nil && *req.Protocol == consumerproto.StreamsAssignor && s.cfg.Catalog.Knowledge().Lost(group)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return req.MemberEpoch == 0 && s.cfg.Catalog.Knowledge().Lost(group)
+	}
+	return false
+}
+
+// Transit returns the members of a group that pass through to Kafka, or are being handed over.
+func (s *Service) Transit(group string) []transit.Member { return s.members.Report(group) }

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"maps"
@@ -14,7 +14,7 @@ import (
 
 // mergeStreamsDescribe has Kafka describe the groups that the daemon does not have. The daemon's response stands unless Kafka describes a
 // group, or another broker is its coordinator.
-func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) error {
+func (cn *Conn) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) error {
 	resp := msg.(*kmsg.StreamsGroupDescribeResponse)
 	missing := map[string]*kmsg.StreamsGroupDescribeResponseGroup{}
 	for i := range resp.Groups {
@@ -22,17 +22,17 @@ func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) erro
 			missing[g.Group] = g
 		}
 	}
-	for name := range u.movedGroups(slices.Collect(maps.Keys(missing))) {
+	for name := range cn.movedGroups(slices.Collect(maps.Keys(missing))) {
 		delete(missing, name) // it has another type now
 	}
-	versions := u.srv.dir.metadata.Versions(u.broker)
-	served := versions != nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == keyStreamsDescribe })
+	versions := cn.cfg.Metadata.Versions(cn.brokerID)
+	served := versions != nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == int16(kmsg.StreamsGroupDescribe) })
 	if len(missing) == 0 || !served {
 		return nil
 	}
 	req := *r.Msg.(*kmsg.StreamsGroupDescribeRequest)
-	req.Version, req.Groups = min(req.Version, u.srv.dir.metadata.MaxVersion(keyStreamsDescribe, u.broker)), slices.Sorted(maps.Keys(missing))
-	brokerResp, err := u.TryRoundTrip(r.ClientID, &req, messages.BrokerReadTimeout)
+	req.Version, req.Groups = min(req.Version, cn.cfg.Metadata.MaxVersion(int16(kmsg.StreamsGroupDescribe), cn.brokerID)), slices.Sorted(maps.Keys(missing))
+	brokerResp, err := cn.upstream.TryRoundTrip(r.ClientID, &req, messages.BrokerReadTimeout)
 	if brokerResp == nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) erro
 			elsewhere = append(elsewhere, described.Group)
 		}
 	}
-	redirected, err := u.redirectElsewhere(r.ClientID, elsewhere)
+	redirected, err := cn.redirectElsewhere(r.ClientID, elsewhere)
 	for _, name := range redirected {
 		missing[name].ErrorCode, missing[name].ErrorMessage = kerr.NotCoordinator.Code, nil
 	}

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"context"
@@ -26,39 +26,39 @@ const (
 )
 
 // askKafka returns the broker's response to a group request, or NOT_COORDINATOR if there is none within timeout.
-func (u *upstream) askKafka(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
+func (cn *Conn) askKafka(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	switch req.(type) {
 	case *wire.OffsetCommit, *wire.FineCommit: // Kafka would take the offset of a key range for that of its partition
-		return u.srv.cfg.Homes.Refuse(req, kerr.UnknownMemberID.Code)
+		return cn.cfg.Homes.Refuse(req, kerr.UnknownMemberID.Code)
 	}
-	version, code := u.brokerVersion(req)
+	version, code := cn.brokerVersion(req)
 	if code != errcode.None {
-		return u.srv.cfg.Homes.Refuse(req, code)
+		return cn.cfg.Homes.Refuse(req, code)
 	}
 	offered := req.GetVersion()
-	ids, ok := u.nameTopics(clientID, req, version)
+	ids, ok := cn.nameTopics(clientID, req, version)
 	if !ok {
-		return u.srv.cfg.Homes.Refuse(req, errcode.CoordinatorLoading)
+		return cn.cfg.Homes.Refuse(req, errcode.CoordinatorLoading)
 	}
 	req.SetVersion(version)
-	resp, err := u.passGroupRequest(clientID, req, timeout)
+	resp, err := cn.passGroupRequest(clientID, req, timeout)
 	req.SetVersion(offered)
 	if err != nil {
 		return nil, err
 	}
 	if resp == nil {
-		return u.srv.cfg.Homes.Refuse(req, errcode.NotCoordinator)
+		return cn.cfg.Homes.Refuse(req, errcode.NotCoordinator)
 	}
 	resp.SetVersion(offered)
 	if ids != nil {
-		u.identifyTopics(resp, ids)
+		cn.identifyTopics(resp, ids)
 	}
 	return resp, nil
 }
 
 // brokerVersion returns the version in which the broker gets a request, or the error code for a request that it cannot serve.
-func (u *upstream) brokerVersion(req kmsg.Request) (version, code int16) {
-	versions := u.srv.dir.metadata.Versions(u.broker)
+func (cn *Conn) brokerVersion(req kmsg.Request) (version, code int16) {
+	versions := cn.cfg.Metadata.Versions(cn.brokerID)
 	if versions == nil {
 		return 0, errcode.NotCoordinator
 	}
@@ -66,31 +66,31 @@ func (u *upstream) brokerVersion(req kmsg.Request) (version, code int16) {
 	switch {
 	case i >= 0 && req.GetVersion() >= versions.ApiKeys[i].MinVersion:
 		return min(req.GetVersion(), versions.ApiKeys[i].MaxVersion), errcode.None
-	case req.Key() == keyConsumerDescribe, req.Key() == keyStreamsDescribe:
+	case req.Key() == int16(kmsg.ConsumerGroupDescribe), req.Key() == int16(kmsg.StreamsGroupDescribe):
 		return 0, kerr.GroupIDNotFound.Code // tools go on with DescribeGroups
 	}
 	return 0, errcode.UnsupportedVersion
 }
 
 // passGroupRequest is TryRoundTrip for a request whose fields may be those of a newer version.
-func (u *upstream) passGroupRequest(clientID string, msg kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
+func (cn *Conn) passGroupRequest(clientID string, msg kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
-		defer context.AfterFunc(u.accepting, u.Close)() // a daemon that stops does not wait for Kafka's rebalance
-		return u.TryRoundTrip(clientID, req, rebalanceTimeout)
+		defer context.AfterFunc(cn.upstream.Accepting(), cn.upstream.Close)() // a daemon that stops does not wait for Kafka's rebalance
+		return cn.upstream.TryRoundTrip(clientID, req, rebalanceTimeout)
 	case *kmsg.OffsetFetchRequest:
 		if req.Version < messages.FetchBatched && len(req.Groups) > 0 {
-			return u.fetchOffsetsSingly(clientID, req)
+			return cn.fetchOffsetsSingly(clientID, req)
 		}
 	case *kmsg.LeaveGroupRequest:
 		if req.Version < messages.LeaveBatched && len(req.Members) == 1 {
 			req.MemberID = req.Members[0].MemberID
 		}
 	}
-	return u.TryRoundTrip(clientID, msg, timeout)
+	return cn.upstream.TryRoundTrip(clientID, msg, timeout)
 }
 
-func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
+func (cn *Conn) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	all := kmsg.NewPtrOffsetFetchResponse()
 	for _, g := range req.Groups {
 		one := &kmsg.OffsetFetchRequest{Version: req.Version, Group: g.Group, RequireStable: req.RequireStable}
@@ -100,7 +100,7 @@ func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequ
 		for i, t := range g.Topics {
 			one.Topics[i] = kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions}
 		}
-		msg, err := u.TryRoundTrip(clientID, one, passTimeout)
+		msg, err := cn.upstream.TryRoundTrip(clientID, one, passTimeout)
 		if msg == nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (u *upstream) fetchOffsetsSingly(clientID string, req *kmsg.OffsetFetchRequ
 
 // nameTopics adds the names of a request's topics if the broker's version has no topic ids, and then returns the ids by name. It fails
 // if Kafka cannot be asked. An unknown id gets a name that no topic can have.
-func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) (ids map[string][16]byte, ok bool) {
+func (cn *Conn) nameTopics(clientID string, msg kmsg.Request, version int16) (ids map[string][16]byte, ok bool) {
 	ok = true
 	loses := func(first int16) bool {
 		if version < first && first <= msg.GetVersion() {
@@ -130,7 +130,7 @@ func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) 
 		return ids != nil
 	}
 	nameOf := func(id [16]byte) string {
-		name, verdict := u.acls.Authorizer(clientID).TopicName(id)
+		name, verdict := cn.acls.Authorizer(clientID).TopicName(id)
 		ok = ok && verdict != acl.Unknown
 		if name == "" {
 			name = fmt.Sprintf("(unknown) %x", id)
@@ -164,7 +164,7 @@ func (u *upstream) nameTopics(clientID string, msg kmsg.Request, version int16) 
 }
 
 // identifyTopics adds the ids to the topics of a response that has only their names.
-func (u *upstream) identifyTopics(msg kmsg.Response, ids map[string][16]byte) {
+func (cn *Conn) identifyTopics(msg kmsg.Response, ids map[string][16]byte) {
 	switch resp := msg.(type) {
 	case *kmsg.OffsetCommitResponse:
 		for i := range resp.Topics {
@@ -176,22 +176,22 @@ func (u *upstream) identifyTopics(msg kmsg.Response, ids map[string][16]byte) {
 		}
 	case *kmsg.OffsetFetchResponse:
 		for i := range resp.Groups {
-			u.identifyFetched(&resp.Groups[i], ids)
+			cn.identifyFetched(&resp.Groups[i], ids)
 		}
 	}
 }
 
 // identifyFetched also looks up the topics that the request has not named. Like Kafka, it leaves out those that no longer exist.
-func (u *upstream) identifyFetched(g *kmsg.OffsetFetchResponseGroup, ids map[string][16]byte) {
+func (cn *Conn) identifyFetched(g *kmsg.OffsetFetchResponseGroup, ids map[string][16]byte) {
 	var unnamed []string
 	for _, t := range g.Topics {
 		if _, named := ids[t.Topic]; !named {
 			unnamed = append(unnamed, t.Topic)
 		}
 	}
-	ctx, done := u.DialContext()
+	ctx, done := cn.upstream.DialContext()
 	defer done()
-	if unnamed != nil && u.srv.dir.metadata.RefreshTopics(ctx, unnamed, nil) != nil {
+	if unnamed != nil && cn.cfg.Metadata.RefreshTopics(ctx, unnamed, nil) != nil {
 		*g = kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: errcode.CoordinatorLoading}
 		return
 	}
@@ -199,7 +199,7 @@ func (u *upstream) identifyFetched(g *kmsg.OffsetFetchResponseGroup, ids map[str
 	for _, t := range g.Topics {
 		id, ok := ids[t.Topic]
 		if !ok {
-			id, _, ok = u.srv.dir.metadata.LookupName(t.Topic)
+			id, _, ok = cn.cfg.Metadata.LookupName(t.Topic)
 		}
 		if ok {
 			t.TopicID = id

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"time"
@@ -11,13 +11,13 @@ import (
 
 // noteOffsetUses notes for which groups a client reads, so that its fetches do not pass for those of another group's member. Commits
 // count only for Kafka's groups: the leader knows the lasting assignments of the others.
-func (s *Server) noteOffsetUses(req *wire.Request) {
+func (s *Service) noteOffsetUses(req *wire.Request) {
 	if s.cfg.Readers == nil {
 		return
 	}
 	note := func(group, topic string, id [16]byte, numbers ...int32) {
 		use := readers.Use{Client: readers.ClientOf(req.ClientID, req.Host), Group: readers.GroupKey(group), Topic: topic, ID: id}
-		use.OnKafka = s.route(group).Kafka
+		use.OnKafka = s.Route(group).Kafka
 		now := time.Now()
 		for _, number := range numbers {
 			use.Number = number
@@ -35,7 +35,7 @@ func (s *Server) noteOffsetUses(req *wire.Request) {
 			}
 		}
 	case *kmsg.OffsetCommitRequest:
-		if !s.route(msg.Group).Kafka {
+		if !s.Route(msg.Group).Kafka {
 			return
 		}
 		for _, t := range msg.Topics {

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"slices"
@@ -29,7 +29,7 @@ type streamsConn struct {
 }
 
 // permitStreamsHeartbeat checks the topic names of a join, and authorizes the request.
-func (u *upstream) permitStreamsHeartbeat(req *wire.Request, msg *kmsg.StreamsGroupHeartbeatRequest) (wire.Permission, error) {
+func (cn *Conn) permitStreamsHeartbeat(req *wire.Request, msg *kmsg.StreamsGroupHeartbeatRequest) (wire.Permission, error) {
 	var refusal *topology.Refusal
 	if msg.Topology != nil {
 		refusal = streamsproto.Topology(msg.Topology).CheckNames()
@@ -38,21 +38,21 @@ func (u *upstream) permitStreamsHeartbeat(req *wire.Request, msg *kmsg.StreamsGr
 	if refusal != nil { // Kafka reports it after it has authorized the group, and before it authorizes the topics
 		authorized = &wire.Request{Msg: &kmsg.StreamsGroupHeartbeatRequest{Version: msg.Version, Group: msg.Group}, ClientID: req.ClientID}
 	}
-	if p, err := u.Authorize(authorized); err != nil || p.Resp != nil {
+	if p, err := cn.upstream.Authorize(authorized); err != nil || p.Resp != nil {
 		return p, err
 	}
 	if refusal != nil {
 		return wire.Permission{Resp: streamsproto.Refusal(msg.Version, refusal.Code, refusal.Message)}, nil
 	}
 	return wire.Permission{Finish: func(resp kmsg.Response) (kmsg.Response, error) {
-		return resp, u.finishStreamsHeartbeat(req.ClientID, resp.(*kmsg.StreamsGroupHeartbeatResponse))
+		return resp, cn.finishStreamsHeartbeat(req.ClientID, resp.(*kmsg.StreamsGroupHeartbeatResponse))
 	}}, nil
 }
 
 // finishStreamsHeartbeat creates the topics of the coordinator's note, and adds the reason for a failure to the status. A failure is never
 // an error code, which would be fatal to the application.
-func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGroupHeartbeatResponse) (err error) {
-	c := &u.streams
+func (cn *Conn) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGroupHeartbeatResponse) (err error) {
+	c := &cn.streams
 	c.hasMember = c.hasMember || resp.ErrorCode == errcode.None
 	missing := streamsproto.TakeMissing(resp)
 	if missing == nil {
@@ -64,7 +64,7 @@ func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGro
 		names[i] = missing[i].Topic
 	}
 	if !slices.Equal(names, c.attempted) || !time.Now().Before(c.retryAt) {
-		c.failure, err = u.admin.CreateInternalTopics(clientID, missing)
+		c.failure, err = cn.creator.CreateInternalTopics(clientID, missing)
 		if err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package gateway
+package groups
 
 import (
 	"fmt"
@@ -15,11 +15,9 @@ import (
 
 // The APIs that go to a share group's coordinator in Kafka: ShareGroupHeartbeat, ShareGroupDescribe, and those for offsets.
 
-func (d *Directory) passesShareGroups() bool { return d.cfg.ShareGroups != nil && d.cfg.ShareGroups() }
-
-// inspectShareGroup notes the group of a request whose response does not name it. It refuses a subscription to a view, which Kafka
+// ShareGroup notes the group of a request whose response does not name it. It refuses a subscription to a view, which Kafka
 // would accept and never assign.
-func (u *upstream) inspectShareGroup(h wire.Header, body []byte) (wire.Verdict, error) {
+func (cn *Conn) ShareGroup(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -30,7 +28,7 @@ func (u *upstream) inspectShareGroup(h wire.Header, body []byte) (wire.Verdict, 
 		group = req.GroupID
 		leaves := req.MemberEpoch < 0
 		for _, topic := range req.SubscribedTopicNames {
-			if v := u.srv.dir.metadata.Views().Named(topic); v != nil && !leaves {
+			if v := cn.cfg.Metadata.Views().Named(topic); v != nil && !leaves {
 				resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 				resp.ErrorCode, resp.ErrorMessage = errcode.InvalidRequest, notForShareGroups(v)
 				return wire.Verdict{Resp: resp}, nil
@@ -48,16 +46,16 @@ func notForShareGroups(v *view.View) *string {
 	return new(fmt.Sprintf("%s is a view, which share groups cannot read: subscribe to its topic", v.Name))
 }
 
-// noteMisdirected redirects the groups that got NOT_COORDINATOR. Kafka checks ACLs first, so a client cannot redirect a group that it
+// NoteMisdirected redirects the groups that got NOT_COORDINATOR. Kafka checks ACLs first, so a client cannot redirect a group that it
 // may not describe.
-func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
+func (cn *Conn) NoteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
 	msg := kmsg.ResponseForKey(s.Key)
 	if err := messages.Decode(msg, s.Version, body); err != nil {
 		return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
 	note := func(group string, code int16) {
 		if code == kerr.NotCoordinator.Code {
-			u.redirect(group)
+			cn.redirect(group)
 		}
 	}
 	requested, _ := s.Note.(string)
@@ -78,4 +76,21 @@ func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
 		}
 	}
 	return body, nil
+}
+
+// ShareFetch refuses a ShareFetch that names a view. Kafka would respond with UNKNOWN_TOPIC_ID, which clients retry forever.
+func (cn *Conn) ShareFetch(h wire.Header, body []byte) (wire.Verdict, error) {
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	req := msg.(*kmsg.ShareFetchRequest)
+	for i := range req.Topics {
+		if v := cn.cfg.Metadata.Views().WithID(req.Topics[i].TopicID); v != nil {
+			resp := req.ResponseKind().(*kmsg.ShareFetchResponse)
+			resp.ErrorCode, resp.ErrorMessage = errcode.InvalidRequest, notForShareGroups(v)
+			return wire.Verdict{Resp: resp}, nil
+		}
+	}
+	return wire.Verdict{Pass: true}, nil
 }
