@@ -140,8 +140,7 @@ type condition uint8
 const (
 	always           condition = iota + 1
 	withViews                  // while a view exists
-	withLanes                  // while a topic has a lane table
-	withViewsOrLanes           // while either holds
+	withViewsOrLanes           // while a view exists, or a topic has a lane table
 	withLogin                  // if the brokers require a login
 	withGate                   // if there is a TransactionGate
 	ifPeeked                   // if PeekProduce selects the request
@@ -150,10 +149,10 @@ const (
 func (u *upstream) meets(c condition) bool {
 	return c == always || c == withLogin && u.login != nil || c == withGate && u.srv.cfg.Transactions != nil ||
 		(c == withViews || c == withViewsOrLanes) && len(u.srv.dir.metadata.Views().Views) > 0 ||
-		(c == withLanes || c == withViewsOrLanes) && u.srv.catalog.LaneTables() != nil
+		c == withViewsOrLanes && u.srv.catalog.LaneTables() != nil
 }
 
-// passed narrows a broker's versions of an API to the versions that clients are offered. False: none.
+// forwardedVersions narrows a broker's versions of an API to the versions that clients are offered. False: none.
 func (d *Directory) forwardedVersions(key, brokerMin, brokerMax int16) (minVersion, maxVersion int16, ok bool) {
 	if wire.ClassOf(key) != wire.Passed || apiOf(key).share && !d.passesShareGroups() {
 		return 0, 0, false

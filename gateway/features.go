@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/admin"
@@ -9,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway/internal/groups"
 	"github.com/coordinatord/coordinatord/gateway/internal/partitions"
 	"github.com/coordinatord/coordinatord/gateway/internal/produce"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -53,3 +56,18 @@ func inAdmin[A, R any](method func(*admin.Conn, A, []byte) (R, error)) func(*ups
 func inGroups[A, R any](method func(*groups.Conn, A, []byte) (R, error)) func(*upstream, A, []byte) (R, error) {
 	return func(u *upstream, a A, body []byte) (R, error) { return method(u.groups, a, body) }
 }
+
+// Transit returns the members of a group that pass through to Kafka, or are being handed over.
+func (s *Server) Transit(group string) []transit.Member { return s.groups.Transit(group) }
+
+// Permit implements wire.AuthorizingUpstream.
+func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) { return u.groups.Permit(req) }
+
+// ServeLocal implements groups.Upstream.
+func (u *upstream) ServeLocal(req *wire.Request) { u.local.Serve(req) }
+
+// Accepting implements groups.Upstream.
+func (u *upstream) Accepting() context.Context { return u.accepting }
+
+// NeedOtherDaemon implements groups.Upstream.
+func (u *upstream) NeedOtherDaemon() { u.needsOtherDaemon.Store(true) }

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -77,4 +80,90 @@ func (cn *Conn) checkTopicAccess(clientID, name string, operation int32) (*kmsg.
 		return nil, refusef(kerr.TopicAuthorizationFailed, "not authorized to %s the topic %s", operationWords[operation], name), nil
 	}
 	return found, nil, nil
+}
+
+// updatesView reports whether a topic of a CreateTopics request updates a view.
+func updatesView(t *kmsg.CreateTopicsRequestTopic) bool {
+	return slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool { return c.Name == view.ConfigUpdate })
+}
+
+// viewChange is the creation or update that a topic of a CreateTopics request declares.
+type viewChange struct {
+	view.View            // the target state; without an id if it gets a new one
+	existing  *view.View // the view that is updated; nil: one is created
+	renumber  bool
+	replicas  int16
+}
+
+// declaredUpdate reads the settings of an update; existing is the view that has the name.
+func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewChange, *refusal) {
+	if existing == nil {
+		return nil, refusef(kerr.UnknownTopicOrPartition, "there is no view %s", t.Topic)
+	}
+	c := &viewChange{View: *existing, existing: existing}
+	for _, setting := range t.Configs {
+		var refused *refusal
+		switch setting.Name {
+		case view.ConfigUpdate:
+		case view.ConfigRenumber:
+			c.renumber, refused = boolSetting(setting)
+		case view.ConfigFailOnDataLoss:
+			c.FailOnDataLoss, refused = boolSetting(setting)
+		case view.ConfigListed:
+			c.Listed, refused = boolSetting(setting)
+		default:
+			refused = refusef(kerr.InvalidConfig, "%s takes only %s, %s and %s: a view keeps its topic and its factor",
+				view.ConfigUpdate, view.ConfigRenumber, view.ConfigFailOnDataLoss, view.ConfigListed)
+		}
+		if refused != nil {
+			return nil, refused
+		}
+	}
+	return c, nil
+}
+
+// follow adapts an updated view to the current state of its topic. The view keeps its id and its partition numbers, unless the topic was
+// recreated or renumbering is requested.
+func (c *viewChange) follow(topicID [16]byte, partitions int32) *refusal {
+	same := !kafka.Recreated(c.existing, topicID, partitions)
+	if same {
+		partitions = max(partitions, c.existing.RealPartitions()) // the broker may lag
+	}
+	if same && (!c.renumber || partitions == c.existing.Partitions) {
+		grown, err := c.Grow(partitions)
+		c.View = grown
+		return changeRefusal(err)
+	}
+	c.renumber = same
+	c.ID, c.TopicID, c.Partitions, c.Growths = [16]byte{}, topicID, partitions, nil
+	return nil
+}
+
+// apply makes the change.
+func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory) error {
+	if c.existing == nil {
+		return views.Create(ctx, c.View)
+	}
+	if err := d.RefreshTopics(ctx, []string{c.Topic}, nil); err != nil {
+		return err
+	}
+	if c.ID == c.existing.ID {
+		return views.Update(ctx, c.View, d.NewLogStarts(ctx, c.existing, c.RealPartitions()))
+	}
+	if !c.renumber {
+		return views.Update(ctx, c.View, nil)
+	}
+	// Groups without a committed offset resume at the log start offsets.
+	queries := make([]kafka.OffsetRequest, c.Partitions)
+	for i := range queries {
+		queries[i] = kafka.OffsetRequest{Topic: c.Topic, ID: c.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+	}
+	starts := make([]int64, c.Partitions)
+	for i, a := range d.ListOffsets(ctx, queries) {
+		if a.Err != nil {
+			return fmt.Errorf("cannot get the log start offset of partition %d of %s: %w", i, c.Topic, a.Err)
+		}
+		starts[i] = a.Offset
+	}
+	return views.Update(ctx, c.View, starts)
 }

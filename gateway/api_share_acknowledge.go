@@ -1,8 +1,0 @@
-package gateway
-
-import "github.com/twmb/franz-go/pkg/kmsg"
-
-// rewriteShareAcknowledge replaces the endpoints, which a response has only after a change of leader.
-func (d *Directory) rewriteShareAcknowledge(version int16, body []byte) ([]byte, error) {
-	return d.rewriteLeaderHints(int16(kmsg.ShareAcknowledge), version, body)
-}
