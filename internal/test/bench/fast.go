@@ -42,7 +42,7 @@ func fastViews(ctx context.Context, e *env) error {
 func (d *viewDaemon) measureFastGroup(ctx context.Context, b workload) (_ usage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
-	if err := commitStart(d.Bootstrap, b.topic, b.topic, 1); err != nil {
+	if err := commitStart(d.Bootstrap, b.topic); err != nil {
 		return usage{}, err
 	}
 	var left atomic.Int64
@@ -89,15 +89,15 @@ func (d *viewDaemon) measureFastGroup(ctx context.Context, b workload) (_ usage,
 	})
 }
 
-// commitStart commits offset 0 of a topic's first partitions. A partition with records is not split before a commit.
-func commitStart(addr, group, topic string, partitions int) error {
+// commitStart commits offset 0 of partition 0 for the group of a topic's name. A partition with records is not split before a commit.
+func commitStart(addr, topic string) error {
 	conn, err := load.Dial(addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	conn.Retry = true
-	resp, err := conn.Request(load.CommitRequest(group, topic, partitions, 0))
+	resp, err := conn.Request(load.CommitRequest(topic, topic, 1, 0))
 	if err != nil {
 		return err
 	}

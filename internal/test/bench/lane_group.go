@@ -31,7 +31,7 @@ type plainGroup struct {
 	run     func(member int, client *kgo.Client) error // polls until life ends
 	calm    time.Duration                              // see settle
 	spare   int                                        // members that may stay without a partition
-	paused  bool                                       // members begin with their topics paused
+	paused  bool                                       // members begin with their topic paused
 
 	clients []*kgo.Client
 
@@ -79,7 +79,7 @@ func (g *plainGroup) add(n int) error {
 			return err
 		}
 		if g.paused {
-			client.PauseFetchTopics(client.GetConsumeTopics()...)
+			client.PauseFetchTopics(g.topic)
 		}
 		g.clients = append(g.clients, client)
 		g.running.Go(func() {
@@ -116,7 +116,7 @@ func pollAndCommit(ctx context.Context, client *kgo.Client, poll int, handle fun
 // resume lets paused members fetch.
 func (g *plainGroup) resume() {
 	for _, client := range g.clients {
-		client.ResumeFetchTopics(client.PauseFetchTopics()...)
+		client.ResumeFetchTopics(g.topic)
 	}
 }
 

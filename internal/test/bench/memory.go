@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coordinatord/coordinatord/internal/memory"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -81,13 +83,14 @@ func memoryConsumers(ctx context.Context, e *env) error {
 		ratio: ratio.String(), target: ">= 0.9 x", holds: verdictIf(ratio.median() >= 0.9),
 	})
 	e.table.addCondition(fmt.Sprintf("… peak memory, times the cache's limit (v0.4.0: %.2f)", before.peak/defaultCache), now.peak/defaultCache, 2.5)
-	e.table.addFormula("… the same", now.peak, defaultCache, 3*now.consumers)
+	e.table.addFormula("… the same", now.peak, defaultCache, 2*now.consumers)
 	return nil
 }
 
 const catchUpGroups = 4
 
-// catchUp is groups that each read a narrow topic on lanes, and a wide one whole.
+// catchUp is groups that each read a narrow topic on lanes, and a wide one whole. Their assignments are fixed, and the lanes are those of
+// a group at rest: a backlog of seconds would end before the balancer has split it.
 type catchUp struct {
 	bin       string
 	consumers int // of all groups
@@ -115,17 +118,26 @@ func (c *catchUp) run(ctx context.Context, e *env) (err error) {
 	defer d.close()
 	ctx, cancel := context.WithTimeout(ctx, 3*progressTimeout)
 	defer cancel()
-	groups := make([]*backlogGroup, catchUpGroups)
-	for i := range groups {
-		groups[i] = newBacklogGroup(ctx, d.Bootstrap, fmt.Sprintf("catch-up-%d-%d-%d", c.consumers, len(c.rates), i), narrow, wide)
-	}
-	defer func() {
-		err = errors.Join(err, atOnce(groups, func(_ int, g *backlogGroup) error { return g.close() }))
-	}()
-	if err := atOnce(groups, func(_ int, g *backlogGroup) error { return g.join(c.consumers / catchUpGroups) }); err != nil {
+	g := newPlainGroup(ctx, d.Bootstrap, narrow.name, func(context.Context, int, *kgo.Record) error { return nil })
+	defer func() { err = errors.Join(err, g.close()) }()
+	lanes, err := g.divide(fmt.Sprintf("catch-up-%d-%d", c.consumers, len(c.rates)), narrow, c.consumers/catchUpGroups)
+	if err != nil {
 		return err
 	}
-	used, err := d.measure(ctx, func() error { return atOnce(groups, func(_ int, g *backlogGroup) error { return g.drain() }) })
+	var left atomic.Int64
+	records := catchUpGroups * (narrow.records() + wide.records())
+	left.Store(int64(records))
+	used, err := d.measure(ctx, func() error {
+		readers, ctx := errgroup.WithContext(ctx)
+		for i := range c.consumers {
+			numbers := map[string][]int32{narrow.name: lanes[i%len(lanes)]}
+			for p := i % len(lanes); p < wide.partitions; p += len(lanes) {
+				numbers[wide.name] = append(numbers[wide.name], int32(p))
+			}
+			readers.Go(func() error { return fetchBacklog(ctx, d.Bootstrap, numbers, &left) })
+		}
+		return readers.Wait()
+	})
 	if err != nil {
 		return err
 	}
@@ -136,7 +148,7 @@ func (c *catchUp) run(ctx context.Context, e *env) (err error) {
 	if onLanes < 0.4 { // three members need only one of the two partitions split
 		return fmt.Errorf("lanes have served only %.2f of the narrow topic", onLanes)
 	}
-	c.rates = append(c.rates, float64(catchUpGroups*(narrow.records()+wide.records()))/used.took.Seconds())
+	c.rates = append(c.rates, float64(records)/used.took.Seconds())
 	c.peak = max(c.peak, peak)
 	return err
 }
