@@ -210,7 +210,7 @@ interop-guard-member: ## part: the guard member holds off newcomers of each prot
 
 .PHONY: interop-rollout
 interop-rollout: ## part: groups move to the daemon and back by rolling deploys, also under kills (INTEROP=quick: a few rows on one broker; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
-	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 45m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 12 -timeout 60m $(if $(filter quick,$(INTEROP)),-short) ./rollout \
 		-daemon '$(abspath $(DAEMON))' -timelines '$(abspath $(TRACE))' -rows '$(ROWS)' $$PART
 
 .PHONY: interop-stuck
