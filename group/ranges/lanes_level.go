@@ -60,7 +60,9 @@ func (l *laneState) serves() bool { return l.mode.Enabled() || l.levels }
 func (g *Group) beginLevelling(m *merge, caughtUp bool) {
 	m.level = &levelling{movedAt: g.Now}
 	m.holds = make(map[partKey]int64)
-	m.revoking = !g.holdsLanes(m.keys)
+	if !g.holdsLanes(m.keys) {
+		m.revoke()
+	}
 	g.setHolds(m, caughtUp)
 }
 
@@ -77,7 +79,7 @@ func (g *Group) setHolds(m *merge, caughtUp bool) {
 func (g *Group) followLevelling(m *merge, col *column) {
 	v := m.level
 	if v.attempts.ended {
-		m.revoking = true
+		m.revoke()
 		return
 	}
 	var laggards []laggard
@@ -87,7 +89,7 @@ func (g *Group) followLevelling(m *merge, col *column) {
 	}
 	if v.lift == nil {
 		m.holdUntil = renewedUntil(g.Wall)
-		g.raiseHolds(m)
+		g.raiseHoldsToCommits(m)
 		laggards = g.laggardsOf(m)
 	}
 	v.measure(laggards, m.holds, g.Now)
@@ -98,7 +100,8 @@ func (g *Group) followLevelling(m *merge, col *column) {
 		g.Notice(event.NoticeOf(new(g.stallFinding(m)), g.Name, g.Generation))
 	}
 	if g.lanesAreIgnored(m, laggards) {
-		m.revoking, v.inexact = true, true
+		m.revoke()
+		v.inexact = true
 		v.lift, v.movedAt = nil, g.Now
 	}
 	if v.lift == nil {
@@ -107,12 +110,12 @@ func (g *Group) followLevelling(m *merge, col *column) {
 	if v.lift == nil && len(laggards) > 0 && g.liftIsDue(m) {
 		g.liftHolds(m, laggards)
 	}
-	if v.lift != nil || m.revoking || !g.heldLongEnough(m) {
+	if v.lift != nil || m.revokes() || !g.heldLongEnough(m) {
 		return
 	}
 	v.inexact = len(laggards) > 0 && !slices.ContainsFunc(laggards, func(l laggard) bool { return !g.resumedAfterCommit(l) })
 	if g.mayBeLevel(m) {
-		m.revoking = true
+		m.revoke()
 		v.tried = v.behind
 		v.unserved = slices.ContainsFunc(laggards, g.isUnserved)
 	}
@@ -150,8 +153,8 @@ func (g *Group) isUnserved(l laggard) bool {
 	return r.GrantedAt != 0 && max(r.Served, r.Last) <= l.offset
 }
 
-// raiseHolds follows the commits of records that a member had fetched before the hold.
-func (g *Group) raiseHolds(m *merge) {
+// raiseHoldsToCommits follows the commits of records that a member had fetched before the hold.
+func (g *Group) raiseHoldsToCommits(m *merge) {
 	for _, key := range m.keys {
 		if !g.hasLanes(key) {
 			continue
@@ -198,7 +201,7 @@ func (g *Group) mayBeLevel(m *merge) bool {
 
 // resumeLevelling gives the members their lanes back, after a revocation that has not found them level.
 func (m *merge) resumeLevelling(now time.Duration) {
-	m.revoking, m.released = false, false
+	m.giveBack()
 	m.heldAt = 0
 	m.level.failures++
 	m.level.failedAt = now
@@ -208,7 +211,7 @@ func (m *merge) resumeLevelling(now time.Duration) {
 func (g *Group) levellingNote(m *merge) string {
 	prefix, s := partText(m.keys[0])+" is not merged: ", m.level.slowest
 	switch {
-	case m.revoking && g.holdsLanes(m.keys):
+	case m.revokes() && g.holdsLanes(m.keys):
 		return prefix + "not all members have released their lanes and ended their transactions"
 	case !g.hasLanes(s.key) && m.level.lift != nil && m.level.attempts.shared:
 		return prefix + "its lanes " + spareNeighbour

@@ -37,7 +37,7 @@ type lift struct {
 // liftHolds lets all lanes go on, and calls a revocation off.
 func (g *Group) liftHolds(m *merge, laggards []laggard) {
 	v := m.level
-	if m.decided || v.attempts.ended {
+	if m.phase == decided || v.attempts.ended {
 		return
 	}
 	g.Commits.Interrupt()
@@ -51,7 +51,7 @@ func (g *Group) liftHolds(m *merge, laggards []laggard) {
 	case v.lifts > quickLifts:
 		v.lift.restUntil = g.Now + restFactor*(g.Now-v.movedAt)
 	}
-	m.revoking, m.released = false, false
+	m.giveBack()
 	m.holdUntil, m.heldAt = 0, 0
 }
 

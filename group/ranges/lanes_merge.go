@@ -28,22 +28,40 @@ const (
 	notLevel = "some lanes are ahead of unprocessed records of others"
 )
 
+// phase is how far a [merge] has come. It only rises, except that a [levelling] may go back from revoking to holding.
+type phase uint8
+
+const (
+	estimating phase = iota // the holds are at an estimate of the log end; see [Group.raiseHoldsToLogEnd]
+	holding                 // the members keep their lanes, and process the records below the holds
+	revoking                // no lane is granted; once all are released, a lookup shows whether they are level
+	decided                 // the changes that make the partitions whole are queued until the image has them
+)
+
+// notReleased is the time of a release that has not happened.
+const notReleased time.Duration = -1
+
 // merge is an attempt to make the partitions of a column whole, or each range between their parked slots.
 type merge struct {
 	keys       []partKey
+	phase      phase
 	since      time.Duration
 	level      *levelling        // nil: the attempt has a time limit
 	slack      time.Duration     // a slow broker's addition to each timeout
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
 	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
-	tentative  bool              // the holds have yet to be raised to the log end; see [Group.settleHolds]
-	revoking   bool
-	revokedAt  time.Duration // when the revocation after a hold began
-	released   bool
-	releasedAt time.Duration
-	decided    bool
+	revokedAt  time.Duration     // when the revocation after a hold began
+	releasedAt time.Duration     // since when no member holds a lane, or notReleased
 }
+
+// revokes reports whether the members have to do without the lanes.
+func (m *merge) revokes() bool { return m.phase >= revoking }
+
+func (m *merge) revoke() { m.phase = max(m.phase, revoking) }
+
+// giveBack calls off a revocation that is not decided.
+func (m *merge) giveBack() { m.phase, m.releasedAt = holding, notReleased }
 
 // reconcileMerges begins, continues and ends merges. It runs before the partitions are reconciled, which it may withdraw.
 func (g *Group) reconcileMerges() {
@@ -58,9 +76,9 @@ func (g *Group) reconcileMerges() {
 			}
 			l.mergeDelay = 0
 			g.endMerge(m)
-		case col == nil || !slices.Equal(col.keys, m.keys) || (!col.wantsMerge || col.levels != (m.level != nil)) && !m.decided || g.returnsParked(col):
+		case col == nil || !slices.Equal(col.keys, m.keys) || (!col.wantsMerge || col.levels != (m.level != nil)) && m.phase != decided || g.returnsParked(col):
 			g.endMerge(m)
-		case doubts && col.levels && !m.revoking:
+		case doubts && col.levels && !m.revokes():
 			g.endMerge(m)
 		case key == m.keys[0]:
 			g.continueMerge(m, col)
@@ -84,24 +102,26 @@ func (g *Group) endMerge(m *merge) {
 
 func (g *Group) beginMerge(col *column) {
 	l := g.lanes
-	m := &merge{keys: col.keys, since: g.Now, slack: min(3*g.lookupTime(col.keys...), maxSlack)}
+	m := &merge{keys: col.keys, phase: holding, releasedAt: notReleased, since: g.Now, slack: min(3*g.lookupTime(col.keys...), maxSlack)}
 	switch caughtUp := g.caughtUp(col, nil); {
 	case col.mustMerge == "" && (g.Now < l.mergeAt || !caughtUp && g.hasRetried(col.keys...) || g.whyUnsecured() != ""):
 		return
 	case col.levels:
 		g.beginLevelling(m, caughtUp)
 	case !g.holdsLanes(col.keys):
-		m.revoking = true
+		m.revoke()
 	case caughtUp && (l.settled || col.mustMerge != ""):
 		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
-		m.tentative = col.mustMerge == "" && l.mergeDelay > 0 && l.notMerged == notLevel
+		if col.mustMerge == "" && l.mergeDelay > 0 && l.notMerged == notLevel {
+			m.phase = estimating
+		}
 		for _, key := range col.keys {
 			if g.hasLanes(key) {
 				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
 			}
 		}
 	case col.mustMerge != "":
-		m.revoking = true
+		m.revoke()
 	default:
 		return
 	}
@@ -137,26 +157,28 @@ func (g *Group) holdsLanes(keys []partKey) bool {
 }
 
 func (g *Group) continueMerge(m *merge, col *column) {
-	revoking := m.revoking
+	revoked := m.revokes()
 	if m.level != nil {
 		g.followLevelling(m, col)
-	} else if !revoking {
+	} else if !revoked {
 		g.awaitHolds(m, col)
 	}
-	if revoking && m.revoking {
+	if revoked && m.revokes() {
 		g.awaitRelease(m, col)
 	}
 }
 
 // awaitHolds begins the revocation once the lanes have reached their holds, or the time for that is over.
 func (g *Group) awaitHolds(m *merge, col *column) {
-	if m.tentative && m.heldAt > 0 {
-		g.settleHolds(m)
+	if m.phase == estimating && m.heldAt > 0 {
+		g.raiseHoldsToLogEnd(m)
 	}
 	late := g.Now >= m.since+holdPatience+m.slack
-	m.revoking = g.heldLongEnough(m) && !m.tentative && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != ""
+	if g.heldLongEnough(m) && m.phase == holding && g.caughtUp(col, m.holds) && g.mayRevoke(m) || late && col.mustMerge != "" {
+		m.revoke()
+	}
 	m.revokedAt = g.Now
-	if late && !m.revoking {
+	if late && !m.revokes() {
 		g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
 	}
 }
@@ -164,14 +186,14 @@ func (g *Group) awaitHolds(m *merge, col *column) {
 // awaitRelease decides a merge once the members have released their lanes.
 func (g *Group) awaitRelease(m *merge, col *column) {
 	if g.holdsLanes(m.keys) {
-		m.released = false
+		m.releasedAt = notReleased
 		if col.mustMerge == "" && g.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
 			g.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return
 	}
-	if !m.released {
-		m.released, m.releasedAt = true, g.Now
+	if m.releasedAt == notReleased {
+		m.releasedAt = g.Now
 	}
 	known, level := true, true
 	for _, key := range m.keys {
@@ -182,9 +204,9 @@ func (g *Group) awaitRelease(m *merge, col *column) {
 	}
 	switch {
 	case !known && g.Now < m.releasedAt+checkTimeout+m.slack:
-	case m.level != nil && !m.decided && !known:
+	case m.level != nil && m.phase != decided && !known:
 		m.resumeLevelling(g.Now)
-	case m.level != nil && !m.decided && !level && !m.level.inexact:
+	case m.level != nil && m.phase != decided && !level && !m.level.inexact:
 		g.endTrial(m, col)
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
@@ -253,11 +275,11 @@ func (g *Group) completeMerge(m *merge, col *column) {
 			repeated = max(repeated, parkedSpread(pi))
 			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 		}
-		if !m.decided {
+		if m.phase != decided {
 			g.noticeMerged(key, repeated, col.mustMerge)
 		}
 	}
-	m.decided = true
+	m.phase = decided
 	if col.mustMerge != "" || g.hasRetried(m.keys...) { // the lanes that the balancer knows are gone
 		*col.class.balance = classBalance{}
 	}
@@ -311,7 +333,7 @@ func (g *Group) whyNotMerged(col *column) string {
 		case m == nil:
 		case g.Image.Undecided(key.topic, key.partition, keyrange.Whole()):
 			return prefix + "an open transaction has offsets of its lanes"
-		case m.revoking && g.Image.Ranges.PlainHolds(pi):
+		case m.revokes() && g.Image.Ranges.PlainHolds(pi):
 			return prefix + "not all members have released their lanes"
 		default:
 			continue

@@ -17,16 +17,16 @@ func (w *watch) endSoon(now time.Duration) int64 {
 	return last.end + ((last.end-first.end)*ahead+span-1)/span
 }
 
-// settleHolds raises the holds to a log end from after they took effect, which no member can have passed. A burst can outrun the estimate
+// raiseHoldsToLogEnd raises the holds to a log end from after they took effect, which no member can have passed. A burst can outrun the estimate
 // of [watch.endSoon]. The wait begins anew, so only a repeated attempt pays for that.
-func (g *Group) settleHolds(m *merge) {
+func (g *Group) raiseHoldsToLogEnd(m *merge) {
 	keys := sortedKeys(m.holds)
 	if slices.ContainsFunc(keys, func(key partKey) bool {
 		return g.lanes.watchOf(key).backlogs[g.partitionOf(key).LaneAt(0)].askedAt <= m.heldAt
 	}) {
 		return
 	}
-	m.tentative = false
+	m.phase = holding
 	for _, key := range keys {
 		if end := g.logOf(key).end; end > m.holds[key] {
 			m.holds[key] = end

@@ -46,7 +46,7 @@ func (g *Group) limitAttempt(m *merge, laggards []laggard) {
 		a.shared, a.since = true, g.Now
 	}
 	limit := sharedHoldTime
-	if m.revoking {
+	if m.revokes() {
 		limit = sharedRevokeTime
 	}
 	if !a.shared || g.Now < a.since+limit+m.slack {
@@ -57,7 +57,8 @@ func (g *Group) limitAttempt(m *merge, laggards []laggard) {
 		a.nearest, a.fruitless = v.behind, 0
 	}
 	if a.fruitless >= maxFruitless && !g.mergesTransactions(m) {
-		m.revoking, v.inexact = true, true
+		m.revoke()
+		v.inexact = true
 		a.ended, m.holdUntil = true, 0
 		return
 	}

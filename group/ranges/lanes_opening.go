@@ -146,19 +146,19 @@ func (o *opening) holds(g *Group, key partKey, scoped []lane.Client) (holds []la
 	if o == nil || g.Now >= o.heldAt+openingHold {
 		return nil
 	}
-	lanes := lane.Hold{Group: g.Name, Partition: key.partition, Offset: o.end, Until: holdEnd(g.Wall), Clients: scoped}
+	ofLanes := lane.Hold{Group: g.Name, Partition: key.partition, Offset: o.end, Until: holdEnd(g.Wall), Clients: scoped}
 	for _, p := range g.target.of(key) {
 		mb := g.workers[p.Worker]
 		if mb != nil && mb.plain && !slices.Contains(o.fetched, p.Range) && !g.partitionOf(key).IsParked(p.Range) {
-			lanes.Ranges = append(lanes.Ranges, p.Range)
+			ofLanes.Ranges = append(ofLanes.Ranges, p.Range)
 		}
 	}
-	if lanes.Ranges != nil {
-		holds = append(holds, lanes)
+	if ofLanes.Ranges != nil {
+		holds = append(holds, ofLanes)
 	}
 	if o.resumer != nil && g.Config.AllKnowPositions() {
 		holds = append(holds, lane.Hold{
-			Group: g.Name, Partition: key.partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: lanes.Until,
+			Group: g.Name, Partition: key.partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: ofLanes.Until,
 			Clients: []lane.Client{g.LaneClient(o.resumer.Client)},
 		})
 	}
