@@ -55,7 +55,7 @@ unknown-part-of-%:
 
 # Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim ./internal/auth/acl ./internal/balance ./internal/home ./internal/lane ./internal/lane/probe ./internal/streams/fence ./internal/streams/scale ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/internal/layout ./group/internal/loads ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim ./internal/auth/acl ./internal/balance ./internal/home ./internal/lane ./internal/lane/probe ./internal/streams/fence ./internal/streams/scale ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 # These tests check a daemon that is built without the race detector, or read source files. The detector would only slow them down.
 BLACK_BOX = ./internal/test/abuse ./internal/test/arch ./internal/test/crash ./internal/test/linear
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m

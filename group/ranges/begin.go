@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -101,11 +102,11 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	if s := im.Ranges; s != nil {
 		c.r.Generation = max(c.r.Generation, s.Generation)
 	}
-	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !isReplaceable(im.Protocol)) {
+	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !layout.IsReplaceable(im.Protocol)) {
 		return "the group's assignor is " + im.Protocol, false
 	}
 	type taking struct {
-		key    partKey
+		key    layout.Key
 		number keyrange.Worker
 		drain  bool
 	}
@@ -117,18 +118,18 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 			c.count--
 			continue // the range member replaces it, and it has given up its partitions
 		}
-		sm, ok := plainMember(mi, im.Generation)
+		sm, ok := layout.PlainMember(mi, im.Generation)
 		consumer := im.Consumer(mi.MemberID)
 		if consumer != nil {
-			sm, ok = plainConsumer(consumer), true
+			sm, ok = layout.PlainConsumer(consumer), true
 		}
 		if !ok {
 			return "the subscription of member " + mi.MemberID + " cannot be read", false
 		}
-		if v := viewAmong(&g.Config, sm.Topics); v != "" {
+		if v := layout.ViewAmong(&g.Config, sm.Topics); v != "" {
 			return "member " + mi.MemberID + " reads the view " + v, false
 		}
-		if consumer != nil && consumer.Classic() && protocolOf(mi.Protocols, true) == "" {
+		if consumer != nil && consumer.Classic() && layout.ProtocolOf(mi.Protocols, true) == "" {
 			return "member " + mi.MemberID + " offers no standard assignor", false
 		}
 		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: defaultWeight}}
@@ -148,11 +149,11 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 			for _, p := range set.Partitions {
 				k := heldKey{set.Topic, p}
 				if _, twice := seen[k]; twice || p < 0 {
-					return "two members hold partition " + partText(partKey{set.Topic, id, p}), false
+					return "two members hold partition " + layout.NewKey(set.Topic, id, p).String(), false
 				}
 				seen[k] = struct{}{}
 				drain := consumer != nil && consumer.Revoking.Find(set.Topic, p) != nil
-				takes = append(takes, taking{partKey{set.Topic, id, p}, sm.Workers[0].Number, drain})
+				takes = append(takes, taking{layout.NewKey(set.Topic, id, p), sm.Workers[0].Number, drain})
 			}
 		}
 		c.r.Members = append(c.r.Members, sm)
@@ -172,44 +173,44 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 					continue
 				}
 				seen[k] = struct{}{}
-				takes = append(takes, taking{partKey{t.Name, t.ID, p}, sm.Workers[0].Number, false})
+				takes = append(takes, taking{layout.NewKey(t.Name, t.ID, p), sm.Workers[0].Number, false})
 			}
 		}
 	}
 	ready = true
 	forLanes := in == nil || in.Range == nil
 	for _, t := range takes {
-		of := g.Durable.Topic(t.key.topic)
-		current := of != nil && of.Known && of.ID == t.key.id
+		of := g.Durable.Topic(t.key.Topic)
+		current := of != nil && of.Known && of.ID == t.key.ID
 		if forLanes && !current {
-			return "topic " + t.key.topic + " is not known yet", false
+			return "topic " + t.key.Topic + " is not known yet", false
 		}
-		if forLanes && t.key.partition >= of.Partitions { // a new partition, or a lane of the topic before it was recreated
-			return "partition " + partText(t.key) + " is not known yet", false
+		if forLanes && t.key.Partition >= of.Partitions { // a new partition, or a lane of the topic before it was recreated
+			return "partition " + t.key.String() + " is not known yet", false
 		}
 		if current && !forLanes {
 			c.g.notePartitionCount(of, im)
 		}
-		kept := im.Ranges != nil && im.Ranges.Partition(t.key.topic, t.key.id, t.key.partition) != nil
+		kept := im.Ranges != nil && im.Ranges.Partition(t.key.Topic, t.key.ID, t.key.Partition) != nil
 		at, known := g.startOf(t.key)
 		if !known && !kept && !forLanes {
 			if current { // otherwise the start offset could be that of another topic with this name
 				// The plain member's client may have seen a new partition first. Like later new partitions, it starts at the earliest
 				// offset.
-				unseen := t.key.partition >= of.Partitions && im.HighestPartition(t.key.topic, t.key.id) >= 0
+				unseen := t.key.Partition >= of.Partitions && im.HighestPartition(t.key.Topic, t.key.ID) >= 0
 				g.requestConversionStart(t.key, in.Range, unseen)
 			}
 			ready = false
 			continue
 		}
-		open := changeOf(image.ChangeOpen, t.key, keyrange.Whole(), 0, 0)
+		open := layout.ChangeOf(image.ChangeOpen, t.key, keyrange.Whole(), 0, 0)
 		open.Position = at
 		if forLanes {
 			open.Kind = image.ChangeOpenUncommitted
 		}
-		c.r.Changes = append(c.r.Changes, open, changeOf(image.ChangeGrant, t.key, keyrange.Whole(), t.number, 0))
+		c.r.Changes = append(c.r.Changes, open, layout.ChangeOf(image.ChangeGrant, t.key, keyrange.Whole(), t.number, 0))
 		if t.drain {
-			c.r.Changes = append(c.r.Changes, changeOf(image.ChangeDrain, t.key, keyrange.Whole(), t.number, 0))
+			c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeDrain, t.key, keyrange.Whole(), t.number, 0))
 		}
 	}
 	if !ready {
@@ -227,7 +228,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 
 // requestConversionStart requests the start offset of a partition that a plain member consumes without having committed. The reset policy none
 // does not apply here, as that member has already started.
-func (g *Group) requestConversionStart(key partKey, r *event.RangeSubscription, unseen bool) {
+func (g *Group) requestConversionStart(key layout.Key, r *event.RangeSubscription, unseen bool) {
 	s := g.starts[key]
 	if s == nil {
 		s = &start{timestamp: event.AskEarliest}
@@ -237,36 +238,6 @@ func (g *Group) requestConversionStart(key partKey, r *event.RangeSubscription, 
 		g.starts[key] = s
 	}
 	g.requestStart(key, s)
-}
-
-// plainMember converts a classic member to a member of a range group: it keeps its generation and continues to consume.
-func plainMember(mi *image.MemberImage, generation int32) (image.RangeMember, bool) {
-	sm := image.RangeMember{Member: *mi, Plain: true, Generation: generation, Cooperative: len(mi.Protocols) > 0}
-	sm.Member.Assignment = nil
-	topics := make(map[string]struct{})
-	for i := range mi.Protocols {
-		if !consumerproto.IsCooperative(mi.Protocols[i].Name) {
-			sm.Cooperative = false
-		}
-		if i == 0 && !consumerproto.ReadTopics(mi.Protocols[i].Metadata, topics) {
-			return sm, false
-		}
-	}
-	for t := range topics { // the order is not seen
-		sm.Topics = append(sm.Topics, t)
-	}
-	slices.Sort(sm.Topics)
-	return sm, len(mi.Protocols) > 0
-}
-
-// plainConsumer converts a member of a consumer group to a member of a range group: its epoch becomes its generation.
-func plainConsumer(m *image.ConsumerMember) image.RangeMember {
-	sm, _ := plainMember(&m.Member, m.Epoch)
-	sm.Topics = m.Topics()
-	if !m.Classic() {
-		sm.Member.Protocols, sm.Cooperative = m.Protocols(), true
-	}
-	return sm
 }
 
 // existing leaves out the partitions of topics that were deleted since they were assigned.

@@ -3,6 +3,7 @@ package ranges
 import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -10,12 +11,12 @@ import (
 // update holds the requests and effects of the RangeUpdate in flight.
 type update struct {
 	joins          []*joining
-	gaveUp         map[string][]partKey // by member: the partitions that an eager member gave up
+	gaveUp         map[string][]layout.Key // by member: the partitions that an eager member gave up
 	leaves         []*leaving
 	timedOut       []*member // members whose session or rebalance timeout has expired
 	syncs          []syncing
-	lost           []string  // members that have lost a worker to another one
-	lowered        []partKey // partitions whose truncation it carries out
+	lost           []string     // members that have lost a worker to another one
+	lowered        []layout.Key // partitions whose truncation it carries out
 	begin          bool
 	changesMembers bool // the record adds, changes or removes members
 	counts         changeCounts
@@ -46,9 +47,9 @@ type composer struct {
 	claims    map[string]string // worker-id → the member that has it
 	rejoins   []rejoining
 	omittedBy map[string]int
-	gaveUp    map[string][]partKey
+	gaveUp    map[string][]layout.Key
 	lost      []string
-	opened    map[partKey]bool
+	opened    map[layout.Key]bool
 }
 
 func (g *Group) newComposer() *composer {
@@ -60,7 +61,7 @@ func (g *Group) newComposer() *composer {
 		},
 		fl: &update{}, next: 1, count: len(im.Members),
 		touched: make(map[string]bool), instances: make(map[string]bool), removed: make(map[string]bool),
-		omittedBy: make(map[string]int), gaveUp: make(map[string][]partKey), opened: make(map[partKey]bool),
+		omittedBy: make(map[string]int), gaveUp: make(map[string][]layout.Key), opened: make(map[layout.Key]bool),
 	}
 	if s := im.Ranges; s != nil {
 		c.next = max(1, s.NextWorker)
@@ -157,18 +158,18 @@ func (c *composer) claim(worker, id string) {
 
 // openPartitions creates a frontier for the partitions that have a target owner and a known start offset.
 func (c *composer) openPartitions() {
-	for i, key := range c.g.target.parts {
+	for i, key := range c.g.target.Parts {
 		pi := c.g.partitionOf(key)
-		if pi != nil && !c.g.awaitsStart(key, pi) || !hasTarget(c.g.target.pieces[i]) {
+		if pi != nil && !c.g.awaitsStart(key, pi) || !layout.HasTarget(c.g.target.Pieces[i]) {
 			continue
 		}
 		if p, ok := c.g.startOf(key); ok {
-			ch := changeOf(image.ChangeOpen, key, keyrange.Whole(), 0, 0)
+			ch := layout.ChangeOf(image.ChangeOpen, key, keyrange.Whole(), 0, 0)
 			ch.Position = p
 			c.r.Changes = append(c.r.Changes, ch)
 			c.opened[key] = true
 		} else if c.g.opensUncommitted(key) {
-			c.r.Changes = append(c.r.Changes, changeOf(image.ChangeOpenUncommitted, key, keyrange.Whole(), 0, 0))
+			c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeOpenUncommitted, key, keyrange.Whole(), 0, 0))
 			c.opened[key] = true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -81,7 +82,7 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 	if mb == nil && g.rejectsPlain() {
 		return kind.HeartbeatError(image.InvalidRequest, "Group %s has key-range members, and group.keyrange.plain.join is reject.", g.Name)
 	}
-	if v := viewAmong(&g.Config, h.Topics); v != "" {
+	if v := layout.ViewAmong(&g.Config, h.Topics); v != "" {
 		return kind.HeartbeatError(image.InvalidRequest, "%s is a view, and group %s has key-range members.", v, g.Name)
 	}
 	return kind.BadRegex(h)
@@ -106,10 +107,10 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
 		for r := range pi.Cut() {
-			if !sm.Has(pi.SoleOwner(r).Worker) || g.outdated(pi) {
+			if !sm.Has(pi.SoleOwner(r).Worker) || layout.Outdated(g.Group, pi) {
 				continue
 			}
-			number, ok := g.numberOf(keyOf(pi), r)
+			number, ok := g.numberOf(layout.KeyOf(pi), r)
 			switch p := (image.Grant{Topic: pi.Topic, ID: pi.ID, Partition: number}); {
 			case !ok:
 			case pi.DrainAt(r.Lo) != nil || pi.Lanes == nil && len(pi.Drains) > 0:
@@ -127,7 +128,7 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 }
 
 // holdsWhole reports whether a plain member holds a partition in the image.
-func (g *Group) holdsWhole(mb *member, key partKey) bool {
+func (g *Group) holdsWhole(mb *member, key layout.Key) bool {
 	pi := g.partitionOf(key)
 	return pi != nil && pi.Lanes == nil && holds(pi, mb.workers[0].Number)
 }

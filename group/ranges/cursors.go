@@ -7,6 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/loads"
 )
 
 // A range group does not poll Kafka. The leader's loop over all cursors takes the lookups that are due, and returns their results
@@ -17,21 +19,21 @@ func (g *Group) ListBacklogs() {
 	if !g.active || !g.Image.IsRange() {
 		return
 	}
-	maps.DeleteFunc(g.logs, func(key partKey, _ *logState) bool { return g.partitionOf(key) == nil && g.starts[key] == nil })
-	forgetLoads(g.Group)
+	maps.DeleteFunc(g.logs, func(key layout.Key, _ *logState) bool { return g.partitionOf(key) == nil && g.starts[key] == nil })
+	loads.ForgetDeleted(g.Group)
 	workers := g.balancesWorkers()
 	measures := workers || g.lanes != nil && g.lanes.mode.Enabled() && len(g.workers) > 1
 	overdue := false
 	for _, pi := range g.Image.Ranges.Partitions {
-		key := keyOf(pi)
+		key := layout.KeyOf(pi)
 		l, w := g.logOf(key), g.watchAt(key)
 		overdue = overdue || l.truncation != nil && g.Now >= l.foundAt+resetPatience
-		if g.outdated(pi) || !g.lookupDue(l, w != nil || pi.HasParks() || workers && g.loadOf(key).Hot() || measures && followsEnd(g.Group, key)) {
+		if layout.Outdated(g.Group, pi) || !g.lookupDue(l, w != nil || pi.HasParks() || workers && loads.Of(g.Group, key).Hot() || measures && loads.FollowsEnd(g.Group, key)) {
 			continue
 		}
 		b := event.Backlog{
-			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition},
-			AskedAt:        g.Now, CheckRead: w != nil, WantsIsolation: measures && g.loadOf(key).Deep(),
+			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition},
+			AskedAt:        g.Now, CheckRead: w != nil, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
 		}
 		l.offered = true
 		g.addEvidence(&b, pi, l)
@@ -60,14 +62,14 @@ func (g *Group) lookupDue(l *logState, watched bool) bool {
 	case l.wanted || !l.judged:
 		return true
 	case watched:
-		return g.Now-l.askedAt >= laneInterval/2 // not in each extra round that another group asks for
+		return g.Now-l.askedAt >= layout.LookupInterval/2 // not in each extra round that another group asks for
 	}
 	interval := max(g.Config.LogCheck, kind.RetryDelay)
 	return g.Now/interval > l.askedAt/interval
 }
 
 // wantLookup asks for a round now, unless a lookup of the partition is awaited already.
-func (g *Group) wantLookup(key partKey) {
+func (g *Group) wantLookup(key layout.Key) {
 	if l := g.logOf(key); !l.wanted {
 		l.wanted = true
 		g.Effects.Lanes.BacklogsDue = true
@@ -79,7 +81,7 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 	if !g.active || !g.Image.IsRange() {
 		return
 	}
-	news := NoteLoads(g.Group, results)
+	news := loads.Note(g.Group, results)
 	for i := range results {
 		news = g.takeResult(&results[i]) || news
 	}
@@ -94,7 +96,7 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 }
 
 func (g *Group) takeResult(b *event.Backlog) (news bool) {
-	key := partKey{b.Topic, b.ID, b.Partition}
+	key := layout.NewKey(b.Topic, b.ID, b.Partition)
 	pi := g.partitionOf(key)
 	l, w := g.logs[key], g.watchAt(key)
 	if b.EndOnly || pi == nil || l == nil || l.truncation != nil || b.AskedAt < max(l.validFrom, l.askedAt) {
@@ -138,7 +140,7 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 }
 
 // lookupTime returns how long the last lookup of the slowest of some partitions took. Timeouts grow by it.
-func (g *Group) lookupTime(keys ...partKey) (longest time.Duration) {
+func (g *Group) lookupTime(keys ...layout.Key) (longest time.Duration) {
 	for _, key := range keys {
 		if l := g.logs[key]; l != nil {
 			longest = max(longest, l.foundAt-l.askedAt)
@@ -156,3 +158,15 @@ func (g *Group) BacklogFound(b *event.Backlog) { g.BacklogsFound([]event.Backlog
 //
 // Deprecated: truncations come with [event.Backlog.Evidence].
 func (*Group) EpochEndFound(*event.EpochEnd) {}
+
+// askForProfile has a partition sampled while any piece of it is late.
+func (g *Group) askForProfile(b *event.Backlog, pi *image.PartitionImage) {
+	key := layout.KeyOf(pi)
+	b.WantsProfile = loads.Of(g.Group, key).Behind()
+	for _, r := range b.Ranges {
+		delay, known := g.lateness(key, r.Range)
+		b.WantsProfile = b.WantsProfile || known && delay > onTime && !pi.IsParked(r.Range)
+	}
+	b.WantsProfile = loads.FollowsEnd(g.Group, key) && b.WantsProfile
+	b.ProfileFrom = pi.UnparkedFrontier().LowWatermark().Offset
+}

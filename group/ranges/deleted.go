@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 )
 
 // deleted reports whether a partition's topic was deleted or recreated.
@@ -19,7 +20,7 @@ func (g *Group) freeDeleted(pi *image.PartitionImage) {
 		if owner.Free() {
 			continue
 		}
-		g.revokeByForce(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
+		g.revokeByForce(layout.ChangeOf(image.ChangeFree, layout.KeyOf(pi), r, owner.Worker, owner.Lease))
 		mb := g.workers[owner.Worker]
 		if mb == nil {
 			continue
@@ -54,9 +55,9 @@ func (g *Group) listedUnheld(mb *member, topic string) bool {
 	unheld := func(number int32) bool {
 		l, isLane := table.Lane(number)
 		if !isLane {
-			return !g.holdsWhole(mb, partKey{topic, id, number})
+			return !g.holdsWhole(mb, layout.NewKey(topic, id, number))
 		}
-		pi := g.partitionOf(partKey{topic, id, l.Partition})
+		pi := g.partitionOf(layout.NewKey(topic, id, l.Partition))
 		return pi == nil || g.workers[pi.SoleOwner(l.Range).Worker] != mb
 	}
 	return slices.ContainsFunc(mb.listedNumbers, func(set image.PartitionSet) bool {
@@ -77,7 +78,7 @@ func (g *Group) awaitsStaleReaders(topic string) bool {
 	why := g.Tables.Of(topic).WhyNoLanes()
 	if why != "" {
 		g.lanes.note(why)
-		g.lanes.replanBy(g.Now + laneInterval)
+		g.lanes.replanBy(g.Now + layout.LookupInterval)
 	}
 	return why != ""
 }

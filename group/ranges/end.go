@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
@@ -68,7 +69,7 @@ func (c *composer) composeEnd() {
 	for _, sm := range members {
 		var held image.Grants
 		for _, pi := range c.im.Ranges.Partitions {
-			if _, whole := pi.WholeOf(sm); !whole || pi.Lanes != nil || c.g.outdated(pi) {
+			if _, whole := pi.WholeOf(sm); !whole || pi.Lanes != nil || layout.Outdated(c.g.Group, pi) {
 				continue
 			}
 			held = append(held, image.Grant{Topic: pi.Topic, Partition: pi.Partition})

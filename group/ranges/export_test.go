@@ -3,6 +3,7 @@ package ranges
 import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -16,7 +17,7 @@ const (
 	SyncTimeout   = syncTimeout
 )
 
-var Moment = moment
+var Moment = layout.Moment
 
 type Member = member
 
@@ -29,13 +30,13 @@ func (g *Group) EndPause() { g.roundAt = 0 }
 func (g *Group) AssignmentFor(id string) *image.RangeAssignment { return g.assignmentFor(id) }
 
 func (g *Group) Carve(topic string, id image.TopicID, slot uint32) {
-	g.carves[partKey{topic, id, 0}] = []uint32{slot}
+	g.carves[layout.NewKey(topic, id, 0)] = []uint32{slot}
 }
 
 // HandedOver returns a partition that is on its way to a plain member, or -1.
 func (g *Group) HandedOver() int32 {
 	for key := range g.handovers {
-		return key.partition
+		return key.Partition
 	}
 	return -1
 }

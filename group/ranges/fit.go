@@ -2,29 +2,10 @@ package ranges
 
 import (
 	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
-
-// isReplaceable reports whether an assignor only divides partitions among consumers, so that the coordinator may replace it.
-func isReplaceable(name string) bool {
-	switch name {
-	case "range", "roundrobin", "sticky", "cooperative-sticky", "uniform", "RoundRobinAssigner":
-		return true
-	}
-	return false
-}
-
-// protocolOf is the protocol that a member of a range group is answered with.
-func protocolOf(list []image.Protocol, plain bool) string {
-	for i := range list {
-		if list[i].Name == image.RangeProtocol && !plain || isReplaceable(list[i].Name) && plain {
-			return list[i].Name
-		}
-	}
-	return ""
-}
 
 // joinError returns why a join cannot enter a range group or convert a group to one; "" if it can.
 func (g *Group) joinError(j *event.Join) string {
@@ -36,13 +17,13 @@ func (g *Group) joinError(j *event.Join) string {
 	case j.Subscription == nil:
 		return "unreadable subscription"
 	case j.Range == nil:
-		if protocolOf(j.Protocols, true) == "" {
+		if layout.ProtocolOf(j.Protocols, true) == "" {
 			return "no standard assignor"
 		}
 		return ""
 	case g.Config.Assign == nil:
 		return "key ranges are not enabled"
-	case protocolOf(j.Protocols, false) == "":
+	case layout.ProtocolOf(j.Protocols, false) == "":
 		return "does not offer the protocol keyrange"
 	case len(j.Range.Workers) == 0:
 		return "declares no worker"
@@ -57,21 +38,8 @@ func (g *Group) joinError(j *event.Join) string {
 		}
 		seen[w.ID] = struct{}{}
 	}
-	if v := viewAmong(&g.Config, j.Subscription.Topics); v != "" {
+	if v := layout.ViewAmong(&g.Config, j.Subscription.Topics); v != "" {
 		return v + " is a view, and workers share the topic itself"
-	}
-	return ""
-}
-
-// viewAmong returns the first view among topics, or "". Range groups cannot consume views: a key range ends at an offset that all
-// readers of the partition share, while the partitions of a view are committed separately.
-func viewAmong(cfg *kind.Config, topics []string) string {
-	if cfg.IsView != nil {
-		for _, t := range topics {
-			if cfg.IsView(t) {
-				return t
-			}
-		}
 	}
 	return ""
 }
@@ -84,7 +52,7 @@ func (g *Group) groupJoinError(j *event.Join) string {
 	if g.rejectsPlain() && g.ByID[j.MemberID] == nil {
 		return "plain members may not join a range group"
 	}
-	if v := viewAmong(&g.Config, j.Subscription.Topics); v != "" {
+	if v := layout.ViewAmong(&g.Config, j.Subscription.Topics); v != "" {
 		return v + " is a view, and the group has range members"
 	}
 	return ""
@@ -97,7 +65,7 @@ func (g *Group) rejectsPlain() bool {
 
 // IsPlainJoin reports whether a join is that of a consumer whose assignor the coordinator may replace.
 func IsPlainJoin(j *event.Join) bool {
-	return !j.OffersRanges() && j.ProtocolType == consumerproto.Type && protocolOf(j.Protocols, true) != ""
+	return !j.OffersRanges() && j.ProtocolType == consumerproto.Type && layout.ProtocolOf(j.Protocols, true) != ""
 }
 
 // belowMaxSize checks group.max.size for a new member.

@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -36,23 +37,23 @@ type Group struct {
 
 	heartbeats map[event.ReqID]*event.ConsumerHeartbeat // parked as a join, a sync or a leave
 
-	target       *plan
-	adopted      *plan         // the target under which ranges may be revoked from live workers
+	target       *layout.Plan
+	adopted      *layout.Plan  // the target under which ranges may be revoked from live workers
 	planned      uint64        // the structure of target, which is outdated while the two differ
 	topics       uint64        // the image's TopicChanges when targetTopics were last looked up
 	parks        uint64        // the image's ParkChanges as of the target
 	targetTopics []knownTopic  // the topics on which the target depends
 	roundAt      time.Duration // the earliest time at which adopted may become target again
 
-	starts    map[partKey]*start
-	sizes     map[partKey]int32     // the partition count of each topic when it was first planned; the key has partition 0
-	logs      map[partKey]*logState // log start and end offsets
-	sweepAt   time.Duration         // when the grant times of former leases are next dropped
-	handovers map[partKey]*handover
-	backoff   map[partKey]time.Duration // until when a hand-over that timed out is not tried again
+	starts    map[layout.Key]*start
+	sizes     map[layout.Key]int32     // the partition count of each topic when it was first planned; the key has partition 0
+	logs      map[layout.Key]*logState // log start and end offsets
+	sweepAt   time.Duration            // when the grant times of former leases are next dropped
+	handovers map[layout.Key]*handover
+	backoff   map[layout.Key]time.Duration // until when a hand-over that timed out is not tried again
 	hot       map[hotKey]*hotSlot
-	carves    map[partKey][]uint32     // slots that get a range of their own at their owner's next sync
-	late      map[partKey]bool         // partitions with a drain that was reported as late
+	carves    map[layout.Key][]uint32  // slots that get a range of their own at their owner's next sync
+	late      map[layout.Key]bool      // partitions with a drain that was reported as late
 	clock     keyrange.Lease           // as of the last entry of since
 	since     map[keyrange.Lease]int64 // Unix milliseconds when this leader granted each lease, for descriptions
 	policies  map[string]resetPolicy   // by topic
@@ -60,7 +61,7 @@ type Group struct {
 	// Changes that the next record makes without a request.
 	dueChanges  []image.RangeChange // follow from the image and the target
 	logChanges  []image.RangeChange // follow from Kafka's log start and end offsets
-	lowering    []partKey           // partitions whose truncation dueChanges carry out
+	lowering    []layout.Key        // partitions whose truncation dueChanges carry out
 	revokedFrom []string            // members from which dueChanges take a range
 	steals      int                 // how many of dueChanges take a range after its drain timeout
 	canOpen     bool                // a partition can get its frontier
@@ -110,15 +111,6 @@ const (
 	maxLogStartAge   = 5 * time.Second // maximum age of the cached log start offset when a partition is granted whole
 )
 
-// partKey names a partition.
-type partKey struct {
-	topic     string
-	id        image.TopicID
-	partition int32
-}
-
-func keyOf(p *image.PartitionImage) partKey { return partKey{p.Topic, p.ID, p.Partition} }
-
 // rearm sets the group's timer to its next deadline.
 func (g *Group) rearm() {
 	due := g.sweepAt
@@ -164,6 +156,6 @@ func (g *Group) timerDue() {
 }
 
 // partitionOf returns the image of a partition, or nil.
-func (g *Group) partitionOf(key partKey) *image.PartitionImage {
-	return g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+func (g *Group) partitionOf(key layout.Key) *image.PartitionImage {
+	return g.Image.Ranges.Partition(key.Topic, key.ID, key.Partition)
 }

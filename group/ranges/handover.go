@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -26,7 +27,7 @@ func (h *handover) outdates(d *image.DrainImage) bool {
 
 // advanceHandover begins, continues or ends the hand-over of a partition to the plain member whole, which may be nil. With free, the
 // whole partition is unassigned; with gives, an owner has yet to be told to release a range.
-func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *member, free, gives bool) {
+func (g *Group) advanceHandover(key layout.Key, pi *image.PartitionImage, whole *member, free, gives bool) {
 	if whole == nil {
 		return
 	}
@@ -44,7 +45,7 @@ func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *me
 	}
 	if holds(pi, to) {
 		delete(g.handovers, key)
-		g.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.subject(), Reason: partText(key)})
+		g.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.Subject(), Reason: key.String()})
 		return
 	}
 	h.to, h.reconciled = to, g.reconciled
@@ -56,7 +57,7 @@ func holds(pi *image.PartitionImage, w keyrange.Worker) bool {
 	return owner.Worker == w
 }
 
-func (g *Group) beginHandover(key partKey, pi *image.PartitionImage, whole *member) *handover {
+func (g *Group) beginHandover(key layout.Key, pi *image.PartitionImage, whole *member) *handover {
 	h := &handover{since: g.Now, until: -1, from: pi.Owners.Clone()}
 	if g.Config.PlainJoin != kind.PlainLW {
 		high, _ := pi.Frontier.High(keyrange.Whole())
@@ -67,7 +68,7 @@ func (g *Group) beginHandover(key partKey, pi *image.PartitionImage, whole *memb
 	}
 	g.handovers[key] = h
 	g.Notice(event.Notice{
-		Kind: event.HandOverBegun, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.subject(), Reason: partText(key),
+		Kind: event.HandOverBegun, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.Subject(), Reason: key.String(),
 	})
 	return h
 }
@@ -120,7 +121,7 @@ func (g *Group) forgetHandovers() {
 }
 
 // untilOf returns the offset up to which a range that is revoked now must drain; -1: it stops at once.
-func (g *Group) untilOf(key partKey, pi *image.PartitionImage) int64 {
+func (g *Group) untilOf(key layout.Key, pi *image.PartitionImage) int64 {
 	h := g.handovers[key]
 	if h == nil || h.until < 0 {
 		return -1
@@ -133,7 +134,7 @@ func (g *Group) untilOf(key partKey, pi *image.PartitionImage) int64 {
 
 // endHandovers aborts the hand-overs that have timed out: every range returns to its owner, and the hand-over is retried later.
 func (g *Group) endHandovers() {
-	for _, key := range sortedKeys(g.handovers) {
+	for _, key := range layout.SortedKeys(g.handovers) {
 		h := g.handovers[key]
 		pi := g.partitionOf(key)
 		if g.Now < h.since+g.Config.AlignTimeout {
@@ -151,8 +152,8 @@ func (g *Group) endHandovers() {
 			id = mb.ID
 		}
 		g.Notice(event.Notice{
-			Kind: event.HandOverTimedOut, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.subject(),
-			Reason: partText(key) + ": not all ranges were given back in time",
+			Kind: event.HandOverTimedOut, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.Subject(),
+			Reason: key.String() + ": not all ranges were given back in time",
 		})
 	}
 }
@@ -191,7 +192,7 @@ func (g *Group) findLateDrains() {
 	g.steals = 0
 	timeout := g.Config.DrainTimeout.Milliseconds()
 	for _, pi := range g.Image.Ranges.Partitions {
-		key := keyOf(pi)
+		key := layout.KeyOf(pi)
 		if len(pi.Drains) == 0 {
 			delete(g.late, key)
 			continue
@@ -205,7 +206,7 @@ func (g *Group) findLateDrains() {
 				continue
 			}
 			if g.Config.DrainPolicy == kind.DrainSteal {
-				g.revokeByForce(changeOf(image.ChangeFree, key, d.Range, d.Worker, d.Lease))
+				g.revokeByForce(layout.ChangeOf(image.ChangeFree, key, d.Range, d.Worker, d.Lease))
 				g.steals++
 				continue
 			}
@@ -216,8 +217,8 @@ func (g *Group) findLateDrains() {
 					id = mb.ID
 				}
 				g.Notice(event.Notice{
-					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.subject().InRange(d.Range),
-					Reason: partText(key) + ": range " + d.Range.String() + " is not given back; only this range is withheld",
+					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.Subject().InRange(d.Range),
+					Reason: key.String() + ": range " + d.Range.String() + " is not given back; only this range is withheld",
 				})
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,7 +18,7 @@ const evenLoad = 1 << 12
 
 // hotKey names a slot of a partition.
 type hotKey struct {
-	partKey
+	layout.Key
 	slot uint32
 }
 
@@ -40,7 +41,7 @@ const (
 
 // noteLoads records a member's load report for a partition, which may be empty. A slot that is hot in all reports for hotAfter, and in
 // at least two, gets a range of its own at its owner's next SyncGroup, so that its neighbours can move to other workers.
-func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
+func (g *Group) noteLoads(mb *member, key layout.Key, loads []keyrange.SlotLoad) {
 	pi := g.partitionOf(key)
 	if g.Config.HotSlotPerMille <= 0 || pi == nil || g.laned(key, pi) {
 		return
@@ -52,7 +53,7 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 	}
 	for hot, h := range g.hot { // the order is not seen
 		silent := len(loads) == 0 && g.Now-h.reportedAt < hotLasts // not every commit carries loads
-		if hot.partKey == key && h.member == mb.ID && !silent && cooled(hot.slot) {
+		if hot.Key == key && h.member == mb.ID && !silent && cooled(hot.slot) {
 			delete(g.hot, hot)
 			if h.isHot {
 				g.structure++
@@ -86,8 +87,8 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 			g.structure++
 			g.version++
 			g.Notice(event.Notice{
-				Kind: event.SlotIsHot, Group: g.Name, Generation: g.Generation, Member: mb.ID, Count: int(l.PerMille), Subject: key.subject().InSlot(l.Slot),
-				Reason: partText(key) + ": slot " + keyrange.Range{Lo: l.Slot, Hi: l.Slot}.String() + " gets a range of its own",
+				Kind: event.SlotIsHot, Group: g.Name, Generation: g.Generation, Member: mb.ID, Count: int(l.PerMille), Subject: key.Subject().InSlot(l.Slot),
+				Reason: key.String() + ": slot " + keyrange.Range{Lo: l.Slot, Hi: l.Slot}.String() + " gets a range of its own",
 			})
 		}
 	}
@@ -136,7 +137,7 @@ func (g *Group) hotLoads(im *image.Group) map[keyrange.Worker]uint64 {
 	}
 	out := make(map[keyrange.Worker]uint64)
 	for hot, h := range g.hot { // the order is not seen
-		if pi := im.Ranges.Partition(hot.topic, hot.id, hot.partition); pi != nil && h.isHot {
+		if pi := im.Ranges.Partition(hot.Topic, hot.ID, hot.Partition); pi != nil && h.isHot {
 			if _, owner := pi.Owners.At(hot.slot); !owner.Free() {
 				out[owner.Worker] += uint64(h.perMille)
 			}
@@ -152,7 +153,7 @@ func (g *Group) yielding(im *image.Group) map[hotKey]bool {
 	first := make(map[keyrange.Worker]hotKey)
 	out := make(map[hotKey]bool)
 	for hot, h := range g.hot { // the order is not seen: earlier is a total order
-		pi := im.Ranges.Partition(hot.topic, hot.id, hot.partition)
+		pi := im.Ranges.Partition(hot.Topic, hot.ID, hot.Partition)
 		if pi == nil || !h.isHot {
 			continue
 		}
@@ -177,20 +178,20 @@ func (g *Group) yielding(im *image.Group) map[hotKey]bool {
 // earlier orders hot slots by when they became hot.
 func (g *Group) earlier(a, b hotKey) bool {
 	return cmp.Or(
-		cmp.Compare(g.hot[a].since, g.hot[b].since), strings.Compare(a.topic, b.topic), slices.Compare(a.id[:], b.id[:]),
-		cmp.Compare(a.partition, b.partition), cmp.Compare(a.slot, b.slot),
+		cmp.Compare(g.hot[a].since, g.hot[b].since), strings.Compare(a.Topic, b.Topic), slices.Compare(a.ID[:], b.ID[:]),
+		cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.slot, b.slot),
 	) < 0
 }
 
 // pin keeps the hot slots of a partition with their owners, except those that yield, however the assignor has placed the ranges around
 // them.
-func (g *Group) pin(key partKey, pi *image.PartitionImage, pieces []assignment.Piece, yields map[hotKey]bool) []assignment.Piece {
+func (g *Group) pin(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, yields map[hotKey]bool) []assignment.Piece {
 	for hot, h := range g.hot { // the order is not seen
-		if hot.partKey != key || !h.isHot || yields[hot] {
+		if hot.Key != key || !h.isHot || yields[hot] {
 			continue
 		}
 		_, owner := pi.Owners.At(hot.slot)
-		if mb := g.workers[owner.Worker]; mb == nil || mb.plain || !slices.Contains(mb.topics, key.topic) {
+		if mb := g.workers[owner.Worker]; mb == nil || mb.plain || !slices.Contains(mb.topics, key.Topic) {
 			continue
 		}
 		pieces = withSlot(pieces, hot.slot, owner.Worker)
@@ -249,7 +250,7 @@ func (g *Group) scheduleCarves() {
 }
 
 // carve gives hot slots of the members that sync a range of their own.
-func (c *composer) carve(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
+func (c *composer) carve(by map[keyrange.Worker]*syncState, key layout.Key, pi *image.PartitionImage) {
 	spare := c.g.Config.MaxRanges - pi.Owners.Len()
 	for _, slot := range c.g.carves[key] {
 		r, owner := pi.Owners.At(slot)
@@ -258,7 +259,7 @@ func (c *composer) carve(by map[keyrange.Worker]*syncState, key partKey, pi *ima
 			continue
 		}
 		spare -= 2
-		c.r.Changes = append(c.r.Changes, changeOf(image.ChangeCarve, key, keyrange.Range{Lo: slot, Hi: slot}, owner.Worker, 0))
+		c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeCarve, key, keyrange.Range{Lo: slot, Hi: slot}, owner.Worker, 0))
 		st.changed, st.leased = true, true
 	}
 }

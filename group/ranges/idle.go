@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 )
 
 // idleReason explains why a member of a range group holds no range.
@@ -17,19 +18,19 @@ func (g *Group) idleReason(mb *member) string {
 		return mb.noLanes
 	}
 	can, waits := false, "" // whether any of its partitions is assignable; why one is withheld for now
-	for i, key := range g.target.parts {
-		if !slices.Contains(mb.topics, key.topic) {
+	for i, key := range g.target.Parts {
+		if !slices.Contains(mb.topics, key.Topic) {
 			continue
 		}
 		can = true
-		if slices.ContainsFunc(g.target.pieces[i], func(p assignment.Piece) bool { return g.workers[p.Worker] == mb }) {
+		if slices.ContainsFunc(g.target.Pieces[i], func(p assignment.Piece) bool { return g.workers[p.Worker] == mb }) {
 			if pi := g.partitionOf(key); pi != nil && pi.Owners.Len() > 0 {
-				return "waits until " + partText(key) + " is given back"
+				return "waits until " + key.String() + " is given back"
 			}
-			return "gets " + partText(key) + " when it has joined again"
+			return "gets " + key.String() + " when it has joined again"
 		}
 		if until, backingOff := g.backoff[key]; backingOff && waits == "" {
-			waits = partText(key) + " was not given back in time; it is tried again at " + moment(g.Wall+(until-g.Now).Milliseconds())
+			waits = key.String() + " was not given back in time; it is tried again at " + layout.Moment(g.Wall+(until-g.Now).Milliseconds())
 		}
 	}
 	switch known := func(topic string) bool { return g.Durable.Topic(topic).Exists() }; {

@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -29,7 +30,7 @@ func TestAFrameThatClaimsToHaveAppliedMoreThanItWasToldFreesNoMore(t *testing.T)
 }
 
 func TestHotSlotIsNotPinnedToAPlainMember(t *testing.T) {
-	key := partKey{topic: "t"}
+	key := layout.Key{Topic: "t"}
 	pi := &image.PartitionImage{Topic: "t"}
 	require.NoError(t, pi.Owners.Grant(keyrange.Whole(), keyrange.Owner{Worker: 7, Lease: 1}))
 	g := New(&kind.Group{})

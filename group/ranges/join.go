@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
@@ -252,7 +253,7 @@ func (g *Group) answerJoining(in *joining, r event.JoinResult) {
 }
 
 // answerJoined answers a join whose record is committed.
-func (g *Group) answerJoined(in *joining, had []partKey) {
+func (g *Group) answerJoined(in *joining, had []layout.Key) {
 	mb := g.ByID[in.id]
 	if mb == nil {
 		g.answerJoining(in, kind.RefusedJoin(g.Image.Refusal(in.InstanceID), in.id))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -43,7 +44,7 @@ func (g *Group) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlog) 
 		if pi.Owners.Len() == 0 || low.Offset > b.End.Offset || !w.backlogs[keyrange.Whole()].atEnd {
 			c.idleFrom = g.Now
 		}
-		if low != c.position || g.Now >= c.idleFrom+validationTime+2*g.lookupTime(keyOf(pi)) {
+		if low != c.position || g.Now >= c.idleFrom+validationTime+2*g.lookupTime(layout.KeyOf(pi)) {
 			*c = claim{state: claimValidated, position: b.End}
 		}
 	case b.Claim.Offset != low.Offset: // a commit has come since
@@ -67,13 +68,13 @@ func (c *claim) validatedIn(epoch int32) bool {
 }
 
 // awaitsClaims is awaitsClaim for all partitions of a column: if one has to stay whole, the joined ones stay with it.
-func (g *Group) awaitsClaims(key partKey, pi *image.PartitionImage) bool {
+func (g *Group) awaitsClaims(key layout.Key, pi *image.PartitionImage) bool {
 	return pi.Lanes == nil && slices.ContainsFunc(g.lanes.columns[key].keys, g.awaitsClaim)
 }
 
 // awaitsClaim reports whether the split of a released partition waits for a lookup, and asks for it. The verified log must include the
 // last commit, or nothing would show that a truncation has removed the records before it.
-func (g *Group) awaitsClaim(key partKey) bool {
+func (g *Group) awaitsClaim(key layout.Key) bool {
 	pi := g.partitionOf(key)
 	if pi == nil || pi.Lanes != nil || pi.Owners.Len() > 0 {
 		return false

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -13,7 +14,7 @@ import (
 // does the same. The assignor range promises that; under the others a partition is joined only while it costs no member its work.
 
 // newClass lays out the columns of a cohort, with their present pieces.
-func (g *Group) newClass(co *cohort, p *plan) *class {
+func (g *Group) newClass(co *cohort, p *layout.Plan) *class {
 	c := &class{cohort: co, wantsLanes: co.crowded && g.lanes.mode.Enabled()}
 	for _, i := range co.subscribers {
 		c.members, c.hasWorkers = append(c.members, g.Members[i]), c.hasWorkers || !g.Members[i].plain
@@ -21,11 +22,11 @@ func (g *Group) newClass(co *cohort, p *plan) *class {
 	c.unsure = g.awaitsFirstLookups(c)
 	type place struct{ size, partition int32 }
 	var places []place
-	joined := make(map[place][]partKey)
+	joined := make(map[place][]layout.Key)
 	for _, t := range co.topics {
 		for n := range t.Partitions {
-			key, at := partKey{t.Name, t.ID, n}, place{t.Partitions, n}
-			if _, planned := p.index[key]; !planned {
+			key, at := layout.NewKey(t.Name, t.ID, n), place{t.Partitions, n}
+			if _, planned := p.Index[key]; !planned {
 				continue
 			}
 			if joined[at] == nil {
@@ -60,7 +61,7 @@ func (g *Group) awaitsFirstLookups(c *class) bool {
 	for _, t := range c.topics {
 		denied, known := l.denied[topicKey{t.Name, t.ID}]
 		for n := int32(0); known && !denied && g.Config.Lanes.Inspects && n < t.Partitions; n++ {
-			key := partKey{t.Name, t.ID, n}
+			key := layout.NewKey(t.Name, t.ID, n)
 			known = g.hasLanes(key) || g.watchAt(key) != nil && g.watchAt(key).looked
 		}
 		if !known {
@@ -73,27 +74,27 @@ func (g *Group) awaitsFirstLookups(c *class) bool {
 
 // addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already,
 // or has to be.
-func (g *Group) addPromised(like column, keys []partKey) {
-	mayCut := func(key partKey) bool { // a partition with a doubted commit has to be granted whole first
-		return g.hasCommit(key) && (g.watchAt(key) == nil || g.watchAt(key).claim.state != claimDoubted) && !g.awaitsStaleReaders(key.topic)
+func (g *Group) addPromised(like column, keys []layout.Key) {
+	mayCut := func(key layout.Key) bool { // a partition with a doubted commit has to be granted whole first
+		return g.hasCommit(key) && (g.watchAt(key) == nil || g.watchAt(key).claim.state != claimDoubted) && !g.awaitsStaleReaders(key.Topic)
 	}
-	forced := slices.ContainsFunc(keys, func(key partKey) bool { return g.forcesLanes(key) && mayCut(key) })
+	forced := slices.ContainsFunc(keys, func(key layout.Key) bool { return g.forcesLanes(key) && mayCut(key) })
 	split := forced || slices.ContainsFunc(keys, g.hasLanes)
-	g.addJoined(like, keys, func(key partKey) bool {
+	g.addJoined(like, keys, func(key layout.Key) bool {
 		return !split || g.hasLanes(key) || forced && mayCut(key) || g.splittable(like.class, key)
 	})
 }
 
 // addUnpromised joins those of some partitions that can be split, if their lanes can suffice for all members.
-func (g *Group) addUnpromised(like column, keys []partKey) {
+func (g *Group) addUnpromised(like column, keys []layout.Key) {
 	c := like.class
 	lanes := min(g.Config.MaxOwners, g.maxLanes())
 	anyCommitted := slices.ContainsFunc(keys, g.hasCommit)
 	if !anyCommitted && g.awaitsCommit(keys) {
 		lanes = len(g.piecesOf(keys, true))
 	}
-	cutForPark := func(key partKey) bool { return g.partitionOf(key).HasParks() || g.hasRetried(key) }
-	follows := func(key partKey) bool {
+	cutForPark := func(key layout.Key) bool { return g.partitionOf(key).HasParks() || g.hasRetried(key) }
+	follows := func(key layout.Key) bool {
 		return g.splittable(c, key) && (!anyCommitted || !g.lacksCommit(key, true)) && !cutForPark(key)
 	}
 	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(g.piecesOf(keys, true)) <= g.maxLanes()) {
@@ -108,8 +109,8 @@ func (g *Group) addUnpromised(like column, keys []partKey) {
 }
 
 // addJoined adds one column for the partitions that follow, of which there must be one, and a detached one for each other.
-func (g *Group) addJoined(like column, keys []partKey, follows func(partKey) bool) {
-	var joined []partKey
+func (g *Group) addJoined(like column, keys []layout.Key, follows func(layout.Key) bool) {
+	var joined []layout.Key
 	detached := like
 	detached.detached = true
 	for _, key := range keys {
@@ -122,7 +123,7 @@ func (g *Group) addJoined(like column, keys []partKey, follows func(partKey) boo
 	g.addColumn(like, joined...)
 }
 
-func (g *Group) addColumn(col column, keys ...partKey) {
+func (g *Group) addColumn(col column, keys ...layout.Key) {
 	c := col.class
 	col.keys, col.awaitsCommit = keys, g.awaitsCommit(keys)
 	col.hot = !col.crowded && g.isHot(c, keys...)
@@ -136,26 +137,26 @@ func (g *Group) addColumn(col column, keys ...partKey) {
 	laned := col.splittable || col.forced || slices.ContainsFunc(keys, g.hasLanes)
 	col.pieces = g.piecesOf(keys, laned)
 	for i := 0; laned && i < len(keys); i++ {
-		c.laneTopics = append(c.laneTopics, keys[i].topic)
+		c.laneTopics = append(c.laneTopics, keys[i].Topic)
 	}
 	c.columns = append(c.columns, &col)
 }
 
-func (g *Group) hasCommit(key partKey) bool {
-	_, ok := g.Image.Committed(key.topic, key.id, key.partition)
+func (g *Group) hasCommit(key layout.Key) bool {
+	_, ok := g.Image.Committed(key.Topic, key.ID, key.Partition)
 	return ok
 }
 
 // awaitsCommit reports whether a column was split without a commit, and still has none. Its members would apply their reset policy to each
 // new number.
-func (g *Group) awaitsCommit(keys []partKey) bool {
+func (g *Group) awaitsCommit(keys []layout.Key) bool {
 	anyCommitted := slices.ContainsFunc(keys, g.hasCommit)
-	return slices.ContainsFunc(keys, func(key partKey) bool { return g.lacksCommit(key, anyCommitted) })
+	return slices.ContainsFunc(keys, func(key layout.Key) bool { return g.lacksCommit(key, anyCommitted) })
 }
 
 // lacksCommit is awaitsCommit for one partition. While it is empty, it follows a joined one that has a commit, which it would otherwise hold
 // back for good.
-func (g *Group) lacksCommit(key partKey, joinedCommitted bool) bool {
+func (g *Group) lacksCommit(key layout.Key, joinedCommitted bool) bool {
 	w := g.watchAt(key)
 	return g.hasLanes(key) && !g.hasCommit(key) && (!joinedCommitted || w == nil || !w.empty)
 }
@@ -191,17 +192,17 @@ func (g *Group) divisions(c *class, outsiders bool) [][]*column {
 		case c.hasWorkers, outsiders && (col.crowded && col.splittable || len(col.pieces) > 1):
 			return division{}
 		case col.detached:
-			return division{topic: col.keys[0].topic}
+			return division{topic: col.keys[0].Topic}
 		}
 		return division{size: col.size}
 	})
 }
 
 // groupBy returns the columns with equal keys, in the order of the first of each.
-func groupBy[K comparable](columns []*column, keyOf func(*column) K) (groups [][]*column) {
+func groupBy[K comparable](columns []*column, groupOf func(*column) K) (groups [][]*column) {
 	index := make(map[K]int)
 	for _, col := range columns {
-		key := keyOf(col)
+		key := groupOf(col)
 		if _, ok := index[key]; !ok {
 			index[key] = len(groups)
 			groups = append(groups, nil)
@@ -255,7 +256,7 @@ func (g *Group) spreadWholes() {
 		}
 	}
 	var committed, uncommitted [][]*column
-	for _, topic := range groupBy(columns, func(col *column) string { return col.keys[0].topic }) {
+	for _, topic := range groupBy(columns, func(col *column) string { return col.keys[0].Topic }) {
 		if slices.ContainsFunc(topic, func(col *column) bool { return slices.ContainsFunc(col.keys, g.hasCommit) }) {
 			committed = append(committed, topic)
 		} else {

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
@@ -120,10 +121,10 @@ func StoredFindings(g *kind.Group) (findings []lane.Finding) {
 }
 
 // restrained returns the text of a finding that puts a limit on any of some partitions; "" if none does.
-func (g *Group) restrained(limit lane.Restraint, keys ...partKey) string {
+func (g *Group) restrained(limit lane.Restraint, keys ...layout.Key) string {
 	for i := range g.lanes.findings {
 		f := &g.lanes.findings[i]
-		if f.Member == "" && f.Restraint.Has(limit) && slices.ContainsFunc(keys, func(key partKey) bool { return f.Topic == "" || f.Topic == key.topic }) {
+		if f.Member == "" && f.Restraint.Has(limit) && slices.ContainsFunc(keys, func(key layout.Key) bool { return f.Topic == "" || f.Topic == key.Topic }) {
 			return f.Text
 		}
 	}

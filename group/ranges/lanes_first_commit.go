@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -23,8 +24,8 @@ const (
 )
 
 // awaitFirstCommit notes that only a commit is missing for the split of a partition.
-func (g *Group) awaitFirstCommit(c *class, key partKey, w *watch) {
-	l, text := g.lanes, partText(key)+" stays whole until the group has committed an offset of it"
+func (g *Group) awaitFirstCommit(c *class, key layout.Key, w *watch) {
+	l, text := g.lanes, key.String()+" stays whole until the group has committed an offset of it"
 	c.uncommitted = append(c.uncommitted, key)
 	w.awaitedCommit = true
 	if g.Now >= w.since+commitPatience {
@@ -41,7 +42,7 @@ func (g *Group) awaitFirstCommit(c *class, key partKey, w *watch) {
 func (g *Group) prepareFirstSplit(c *class) {
 	c.prepares = len(c.laneTopics) == 0 && !c.hasWorkers
 	for i := 0; c.prepares && i < len(c.uncommitted); i++ {
-		c.laneTopics = append(c.laneTopics, c.uncommitted[i].topic)
+		c.laneTopics = append(c.laneTopics, c.uncommitted[i].Topic)
 	}
 }
 
@@ -50,15 +51,15 @@ func (g *Group) expectLanes(c *class) {
 	if !c.prepares || c.undecided || len(c.uncommitted) == 0 {
 		return
 	}
-	for _, columns := range groupBy(c.columns, func(col *column) string { return col.keys[0].topic }) {
-		t := g.Tables.Of(columns[0].keys[0].topic)
+	for _, columns := range groupBy(c.columns, func(col *column) string { return col.keys[0].Topic }) {
+		t := g.Tables.Of(columns[0].keys[0].Topic)
 		if !columns[0].crowded || t.Serial() {
 			continue
 		}
 		numbering := t.Numbering(g.Name)
 		in := lane.Input{Members: g.poolOf(c, columns), MaySplit: func(i int, r keyrange.Range) bool {
 			low, _ := lane.Halves(r)
-			return !numbering.Pooled(lane.Lane{Partition: columns[i].keys[0].partition, Range: low})
+			return !numbering.Pooled(lane.Lane{Partition: columns[i].keys[0].Partition, Range: low})
 		}}
 		for _, col := range columns {
 			in.Columns = append(in.Columns, lane.Column{Pieces: col.pieces, Partitions: 1, Splittable: true})
@@ -101,11 +102,11 @@ func (g *Group) promptCommits() {
 
 // mayBeLiveFeed reports whether an owner may have begun at the log end, in a group that never commits. A rejoin that Kafka would not have
 // had takes it back to its secured start. It has no backlog either, so its split can wait for an ordinary commit.
-func (g *Group) mayBeLiveFeed(mb *member, key partKey) bool {
-	if !g.Config.Lanes.Inspects || g.securing.excuses(mb, g.Now) || g.hasAnyCommit() {
+func (g *Group) mayBeLiveFeed(mb *member, key layout.Key) bool {
+	if !g.Config.Lanes.Inspects || g.securing.excuses(mb, g.Now) || layout.HasAnyCommit(g.Group) {
 		return false
 	}
-	p := g.PositionOf(key.topic, key.id, key.partition)
+	p := g.PositionOf(key.Topic, key.ID, key.Partition)
 	return !p.FromStart && (!p.Exact || p.Start > max(0, g.logOf(key).start))
 }
 
@@ -161,7 +162,7 @@ func (g *Group) nothingToRead(pi *image.PartitionImage, w *watch, end int64) boo
 	if pi.Lanes != nil {
 		return pi.Frontier.LowWatermark().Offset == end
 	}
-	col := g.lanes.columns[keyOf(pi)]
+	col := g.lanes.columns[layout.KeyOf(pi)]
 	if col == nil || !col.class.joins || !col.detached && !slices.ContainsFunc(col.keys, g.hasCommit) {
 		return false
 	}

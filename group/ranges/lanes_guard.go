@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -27,8 +28,8 @@ const regrantPatience = 5 * time.Second
 type guardState struct {
 	guard    guard.Memory // runs ahead of the image
 	unstored bool         // the image may never get the present memory
-	splits   map[partKey]*split
-	merged   map[partKey]*merged
+	splits   map[layout.Key]*split
+	merged   map[layout.Key]*merged
 	backlog  bool          // a watched partition had an unprocessed record when the group was last seen whole
 	movingAt time.Duration // when a lane last made progress, or no member was fetching beyond an unprocessed record
 	// The first and the last commit since the last progress that left a lane where it was, although its member had fetched beyond. 0: none.
@@ -76,13 +77,13 @@ type resumption struct {
 // loadGuard begins with the stored memory, whose findings are logged already.
 func (g *Group) loadGuard() {
 	l := g.lanes
-	l.guardState = guardState{guard: g.Durable.LaneGuard(g.Name), splits: make(map[partKey]*split), merged: make(map[partKey]*merged), movingAt: g.Now}
-	l.openings = make(map[partKey]*opening)
+	l.guardState = guardState{guard: g.Durable.LaneGuard(g.Name), splits: make(map[layout.Key]*split), merged: make(map[layout.Key]*merged), movingAt: g.Now}
+	l.openings = make(map[layout.Key]*opening)
 	for _, k := range l.guard.Kept {
 		l.findings = append(l.findings, g.effective(k.Finding))
 	}
 	for _, m := range l.guard.Merges {
-		l.merged[partKey{m.Topic, m.ID, m.Partition}] = &merged{offset: m.Offset}
+		l.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] = &merged{offset: m.Offset}
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
 		if pi.Lanes == nil {
@@ -130,11 +131,11 @@ func (g *Group) reconcileGuard() {
 // splitOf returns the state of a split partition, and creates it if needed.
 func (g *Group) splitOf(pi *image.PartitionImage) *split {
 	l := g.lanes
-	s := l.splits[keyOf(pi)]
+	s := l.splits[layout.KeyOf(pi)]
 	if s == nil {
 		bound, _ := pi.Frontier.High(keyrange.Whole())
 		s = &split{committed: bound.Offset, resumed: make(map[keyrange.Range]resumption), neglected: make(map[keyrange.Range]neglect)}
-		l.splits[keyOf(pi)] = s
+		l.splits[layout.KeyOf(pi)] = s
 	}
 	return s
 }
@@ -148,7 +149,7 @@ func (g *Group) noteCommit(mb *member, r *image.RangeCommit) {
 		id := g.Durable.PresentID(t.Name, t.ID)
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			key := partKey{t.Name, id, p.Partition}
+			key := layout.NewKey(t.Name, id, p.Partition)
 			if p.Form == image.CommitPlain {
 				g.noteWholeCommit(mb, key, p.Position.Offset)
 			} else if pi := g.partitionOf(key); pi != nil && pi.Lanes != nil && len(p.Entries) > 0 {
@@ -165,7 +166,7 @@ func (g *Group) noteLaneCommit(mb *member, pi *image.PartitionImage, e *keyrange
 	if pi.LaneAt(e.Range.Lo) != e.Range || g.workers[pi.SoleOwner(e.Range).Worker] != mb {
 		return
 	}
-	l, w := g.lanes, g.lanes.watchOf(keyOf(pi))
+	l, w := g.lanes, g.lanes.watchOf(layout.KeyOf(pi))
 	low, _ := pi.Frontier.Low(e.Range)
 	if e.Position.Offset <= low.Offset || e.Position == w.advanced[e.Range].to { // an old commit is raised to an advance in flight
 		if b := w.backlogs[e.Range]; (heldLane{RangeBacklog: &b.RangeBacklog}).isAhead() {
@@ -189,7 +190,7 @@ func (g *Group) LaneResumed(topic string, id image.TopicID, l lane.Lane) {
 	if g.lanes == nil || !g.active || !g.Image.IsRange() {
 		return
 	}
-	pi := g.partitionOf(partKey{topic, id, l.Partition})
+	pi := g.partitionOf(layout.NewKey(topic, id, l.Partition))
 	if pi == nil || pi.LaneAt(l.Range.Lo) != l.Range {
 		return
 	}
@@ -225,8 +226,8 @@ func (g *Group) guardFacts() guard.Facts {
 	var held []heldLane
 	backlog := false
 	for _, pi := range g.Image.Ranges.Partitions {
-		switch w := l.watches[keyOf(pi)]; {
-		case w == nil || g.outdated(pi):
+		switch w := l.watches[layout.KeyOf(pi)]; {
+		case w == nil || layout.Outdated(g.Group, pi):
 		case pi.Lanes == nil:
 			backlog = backlog || w.backlogs[keyrange.Whole()].Pending
 		default:
@@ -243,7 +244,7 @@ func (g *Group) guardFacts() guard.Facts {
 		f.Fetched = f.Fetched || h.owner.fetchedLanes
 		if h.isAhead() && g.isUnproven(h.pi) {
 			ahead = true
-			f.Uncommitted = max(f.Uncommitted, g.servedSince(keyOf(h.pi), l.movingAt))
+			f.Uncommitted = max(f.Uncommitted, g.servedSince(layout.KeyOf(h.pi), l.movingAt))
 		}
 	}
 	if g.isProbing() { // its trials fail by design
@@ -266,13 +267,13 @@ func (g *Group) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionI
 	maps.DeleteFunc(s.resumed, func(r keyrange.Range, _ resumption) bool { return pi.LaneAt(r.Lo) != r })
 	maps.DeleteFunc(s.neglected, func(r keyrange.Range, _ neglect) bool { return pi.LaneAt(r.Lo) != r })
 	f.Lanes = max(f.Lanes, len(pi.Lanes.Starts))
-	if col := g.lanes.columns[keyOf(pi)]; col == nil || col.class.hasWorkers {
+	if col := g.lanes.columns[layout.KeyOf(pi)]; col == nil || col.class.hasWorkers {
 		high, _ := pi.Frontier.High(keyrange.Whole())
 		s.committed = high.Offset
 	}
-	for r := range unparkedCut(pi) {
+	for r := range layout.UnparkedCut(pi) {
 		b, ok := w.backlogs[r]
-		if !ok || g.isOld(&b) || g.lanes.merges[keyOf(pi)] != nil {
+		if !ok || g.isOld(&b) || g.lanes.merges[layout.KeyOf(pi)] != nil {
 			f.Known = false
 			continue
 		}
@@ -307,10 +308,10 @@ func (g *Group) unfetched(held []heldLane) (out []guard.Unfetched) {
 			taker = taker || other.isFetched() && other.owner != h.owner && other.owner.noLanes == "" && other.pi.Topic == h.pi.Topic
 			fetchesOthers = fetchesOthers || other.isFetched() && other.owner == h.owner && other.pi == h.pi
 		}
-		number, _ := g.numberOf(keyOf(h.pi), h.Range)
+		number, _ := g.numberOf(layout.KeyOf(h.pi), h.Range)
 		out = append(out, guard.Unfetched{
 			Topic: h.pi.Topic, Member: h.owner.ID, For: idle,
-			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + partText(keyOf(h.pi)),
+			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + layout.KeyOf(h.pi).String(),
 			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
 			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*guard.MinPatience),
 		})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -48,7 +49,7 @@ type levelling struct {
 
 // laggard is a lane that has yet to reach its hold.
 type laggard struct {
-	key    partKey
+	key    layout.Key
 	lane   keyrange.Range
 	offset int64 // it has no unprocessed record below
 }
@@ -59,7 +60,7 @@ func (l *laneState) serves() bool { return l.mode.Enabled() || l.levels }
 // beginLevelling sets the holds of a new merge.
 func (g *Group) beginLevelling(m *merge, caughtUp bool) {
 	m.level = &levelling{movedAt: g.Now}
-	m.holds = make(map[partKey]int64)
+	m.holds = make(map[layout.Key]int64)
 	if !g.holdsLanes(m.keys) {
 		m.revoke()
 	}
@@ -121,7 +122,7 @@ func (g *Group) followLevelling(m *merge, col *column) {
 	}
 }
 
-func (v *levelling) measure(laggards []laggard, holds map[partKey]int64, now time.Duration) {
+func (v *levelling) measure(laggards []laggard, holds map[layout.Key]int64, now time.Duration) {
 	var slowest laggard
 	var most, sum int64
 	for _, l := range laggards {
@@ -172,7 +173,7 @@ func (g *Group) laggardsOf(m *merge) (laggards []laggard) {
 		if !g.hasLanes(key) || g.showsLoss(key, g.logOf(key).start) {
 			continue
 		}
-		for r := range unparkedCut(g.partitionOf(key)) {
+		for r := range layout.UnparkedCut(g.partitionOf(key)) {
 			if offset := g.reachedBy(key, r); !g.lanes.watchOf(key).backlogs[r].atEnd && offset < m.holds[key] {
 				laggards = append(laggards, laggard{key, r, offset})
 			}
@@ -209,7 +210,7 @@ func (m *merge) resumeLevelling(now time.Duration) {
 
 // levellingNote says what a merge waits for.
 func (g *Group) levellingNote(m *merge) string {
-	prefix, s := partText(m.keys[0])+" is not merged: ", m.level.slowest
+	prefix, s := m.keys[0].String()+" is not merged: ", m.level.slowest
 	switch {
 	case m.revokes() && g.holdsLanes(m.keys):
 		return prefix + "not all members have released their lanes and ended their transactions"
@@ -233,7 +234,7 @@ func (g *Group) levellingNote(m *merge) string {
 	} else if m.level.lift != nil {
 		faster = "go on until it advances"
 	}
-	return partText(s.key) + " is not merged: lane " + name + " (" + owner + ") is at offset " + strconv.FormatInt(s.offset, 10) +
+	return s.key.String() + " is not merged: lane " + name + " (" + owner + ") is at offset " + strconv.FormatInt(s.offset, 10) +
 		", and the faster lanes " + faster
 }
 
@@ -245,7 +246,7 @@ func (g *Group) stallFinding(m *merge) lane.Finding {
 		}
 	}
 	return lane.Finding{
-		Kind: lane.Warning, Cause: lane.CauseLaneStalled, Topic: m.keys[0].topic,
+		Kind: lane.Warning, Cause: lane.CauseLaneStalled, Topic: m.keys[0].Topic,
 		Text: g.levellingNote(m) + "; the wait has stalled, and coordinatord lanes disable --force ends it, which repeats up to " +
 			strconv.FormatInt(spread, 10) + " committed records",
 	}
@@ -256,7 +257,7 @@ func (g *Group) describeLevelling(d *event.LaneDescription) {
 	if why := g.whyNotLevelled(); why != "" {
 		d.WaitsFor = g.doubtNote(why)
 	}
-	for _, key := range sortedKeys(g.lanes.merges) {
+	for _, key := range layout.SortedKeys(g.lanes.merges) {
 		m := g.lanes.merges[key]
 		if m.level == nil || key != m.keys[0] || !g.Image.IsRange() {
 			continue

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -105,7 +106,7 @@ func (g *Group) measureStride(m *merge, laggards []laggard) {
 }
 
 // reachedBy returns the offset below which a lane is known to have no uncommitted record.
-func (g *Group) reachedBy(key partKey, r keyrange.Range) int64 {
+func (g *Group) reachedBy(key layout.Key, r keyrange.Range) int64 {
 	low, _ := g.partitionOf(key).Frontier.Low(r)
 	return max(low.Offset, g.lanes.watchOf(key).backlogs[r].Next.Offset)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/group/internal/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
@@ -23,7 +24,7 @@ type lookState struct {
 	observed    []lane.Finding
 	oldFetchers []*member
 
-	openings   map[partKey]*opening
+	openings   map[layout.Key]*opening
 	hurriedAt  time.Duration // when an opening last asked for a round
 	seeksToEnd bool          // a member has begun a whole partition at the log end, so it skips on Kafka too
 }
@@ -107,11 +108,11 @@ func (g *Group) endLooks() bool {
 		if w.wantedAt == 0 {
 			w.wantedAt = g.Now
 		}
-		if _, known := patience[key.topic]; !known {
-			patience[key.topic] = g.Observed.Patience(key.topic)
+		if _, known := patience[key.Topic]; !known {
+			patience[key.Topic] = g.Observed.Patience(key.Topic)
 		}
 		waiting = append(waiting, w)
-		until = max(until, w.wantedAt+patience[key.topic])
+		until = max(until, w.wantedAt+patience[key.Topic])
 	}
 	ended := g.Now >= until || g.LaneOptions(g.Name).Force
 	for _, w := range waiting {
@@ -133,7 +134,7 @@ func (g *Group) findObserved() {
 			g.find(f)
 		}
 	}
-	for _, key := range sortedKeys(l.watches) {
+	for _, key := range layout.SortedKeys(l.watches) {
 		if r := l.watches[key].refusal; r != nil {
 			g.find(r.Finding)
 		}
@@ -141,7 +142,7 @@ func (g *Group) findObserved() {
 }
 
 func (g *Group) rememberHabits() {
-	g.Observed.Remember(&g.lanes.guard, hasSplit(g.Image))
+	g.Observed.Remember(&g.lanes.guard, layout.HasSplit(g.Image))
 	g.storeGuard()
 }
 
@@ -184,7 +185,7 @@ func (g *Group) takeRefusal(w *watch, b *event.Backlog) (news bool) {
 }
 
 // refusalAt returns the refusal that limits a partition, or nil.
-func (g *Group) refusalAt(key partKey) *refusal {
+func (g *Group) refusalAt(key layout.Key) *refusal {
 	if w := g.watchAt(key); w != nil && !g.LaneOptions(g.Name).Force {
 		return w.refusal
 	}
@@ -192,7 +193,7 @@ func (g *Group) refusalAt(key partKey) *refusal {
 }
 
 // looksFit reports whether the facts allow a partition, or a lane of it, to be halved.
-func (g *Group) looksFit(c *class, key partKey) bool {
+func (g *Group) looksFit(c *class, key layout.Key) bool {
 	switch w := g.watchAt(key); {
 	case g.refusalAt(key) != nil:
 		return false
@@ -205,13 +206,13 @@ func (g *Group) looksFit(c *class, key partKey) bool {
 	}
 	readers, others := 0, 0
 	for _, mb := range c.members {
-		if allowed, _ := g.Observed.MayRead(mb.ID, key.topic); allowed {
+		if allowed, _ := g.Observed.MayRead(mb.ID, key.Topic); allowed {
 			readers += len(mb.workers)
 		} else {
 			others++
 		}
 	}
-	return others == 0 || readers > int(g.Durable.Topic(key.topic).Partitions) || readers > 1 && !c.crowded
+	return others == 0 || readers > int(g.Durable.Topic(key.Topic).Partitions) || readers > 1 && !c.crowded
 }
 
 // keptOut reports whether a plain member must stay out of the scope of its class's topics, and whether that is so only until its

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -43,16 +44,16 @@ const notReleased time.Duration = -1
 
 // merge is an attempt to make the partitions of a column whole, or each range between their parked slots.
 type merge struct {
-	keys       []partKey
+	keys       []layout.Key
 	phase      phase
 	since      time.Duration
-	level      *levelling        // nil: the attempt has a time limit
-	slack      time.Duration     // a slow broker's addition to each timeout
-	holds      map[partKey]int64 // the offset of each hold
-	holdUntil  int64             // Unix milliseconds
-	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
-	revokedAt  time.Duration     // when the revocation after a hold began
-	releasedAt time.Duration     // since when no member holds a lane, or notReleased
+	level      *levelling           // nil: the attempt has a time limit
+	slack      time.Duration        // a slow broker's addition to each timeout
+	holds      map[layout.Key]int64 // the offset of each hold
+	holdUntil  int64                // Unix milliseconds
+	heldAt     time.Duration        // when all daemons had the holds; 0: not yet
+	revokedAt  time.Duration        // when the revocation after a hold began
+	releasedAt time.Duration        // since when no member holds a lane, or notReleased
 }
 
 // revokes reports whether the members have to do without the lanes.
@@ -66,7 +67,7 @@ func (m *merge) giveBack() { m.phase, m.releasedAt = holding, notReleased }
 // reconcileMerges begins, continues and ends merges. It runs before the partitions are reconciled, which it may withdraw.
 func (g *Group) reconcileMerges() {
 	l, doubts := g.lanes, g.whyNotLevelled() != ""
-	for _, key := range sortedKeys(l.merges) {
+	for _, key := range layout.SortedKeys(l.merges) {
 		m, col := l.merges[key], l.columns[key]
 		switch {
 		case m == nil:
@@ -111,7 +112,7 @@ func (g *Group) beginMerge(col *column) {
 	case !g.holdsLanes(col.keys):
 		m.revoke()
 	case caughtUp && (l.settled || col.mustMerge != ""):
-		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
+		m.holds, m.holdUntil = make(map[layout.Key]int64), g.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
 		if col.mustMerge == "" && l.mergeDelay > 0 && l.notMerged == notLevel {
 			m.phase = estimating
 		}
@@ -132,12 +133,12 @@ func (g *Group) beginMerge(col *column) {
 }
 
 // caughtUp reports whether no lane of a column has a backlog. Records that a hold keeps from their member are none.
-func (g *Group) caughtUp(col *column, holds map[partKey]int64) bool {
+func (g *Group) caughtUp(col *column, holds map[layout.Key]int64) bool {
 	for _, key := range col.keys {
 		if !g.hasLanes(key) {
 			continue
 		}
-		for r := range unparkedCut(g.partitionOf(key)) {
+		for r := range layout.UnparkedCut(g.partitionOf(key)) {
 			if hold, held := holds[key]; held && g.lanes.watchOf(key).backlogs[r].Next.Offset >= hold {
 				continue // its delay may be unknown: a new owner has nothing to commit
 			}
@@ -150,8 +151,8 @@ func (g *Group) caughtUp(col *column, holds map[partKey]int64) bool {
 }
 
 // holdsLanes reports whether a plain member holds a lane of any of the partitions, or a transaction may still commit one.
-func (g *Group) holdsLanes(keys []partKey) bool {
-	return slices.ContainsFunc(keys, func(key partKey) bool {
+func (g *Group) holdsLanes(keys []layout.Key) bool {
+	return slices.ContainsFunc(keys, func(key layout.Key) bool {
 		return g.hasLanes(key) && (g.Image.Ranges.PlainHolds(g.partitionOf(key)) || g.awaitsVerdict(key, keyrange.Whole()))
 	})
 }
@@ -221,13 +222,13 @@ func (g *Group) awaitRelease(m *merge, col *column) {
 }
 
 // verifiedUpTo reports whether the log is known to have reached an offset in the verified leader epoch.
-func (g *Group) verifiedUpTo(key partKey, pi *image.PartitionImage, offset int64) bool {
+func (g *Group) verifiedUpTo(key layout.Key, pi *image.PartitionImage, offset int64) bool {
 	return g.logVerified(key, pi) && g.logs[key].end >= offset
 }
 
 // isLevel reports whether no lane of a released partition has a record below the highest offset of any lane. It asks for a lookup if that is
 // not known.
-func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level bool) {
+func (g *Group) isLevel(key layout.Key, releasedAt time.Duration) (known, level bool) {
 	pi, w := g.partitionOf(key), g.lanes.watchOf(key)
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if !g.verifiedUpTo(key, pi, high.Offset) {
@@ -237,7 +238,7 @@ func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level boo
 		return false, false
 	}
 	level = true
-	for r := range unparkedCut(pi) {
+	for r := range layout.UnparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		if low.Offset == high.Offset {
 			continue
@@ -265,15 +266,15 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		case !g.Image.Uncommitted(pi):
 			repeated = g.levelLanes(key, pi)
 		case fallsBack && g.Config.Lanes.AllUpgraded() && !g.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
-			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
+			g.dueChanges = append(g.dueChanges, layout.ChangeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
 		if pi := g.partitionOf(key); pi.HasParks() && col.mustMerge == "" {
 			for _, r := range pi.Unparked(keyrange.Whole()) {
-				g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMergeRange, key, r, 0, 0))
+				g.dueChanges = append(g.dueChanges, layout.ChangeOf(image.ChangeMergeRange, key, r, 0, 0))
 			}
 		} else {
 			repeated = max(repeated, parkedSpread(pi))
-			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
+			g.dueChanges = append(g.dueChanges, layout.ChangeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 		}
 		if m.phase != decided {
 			g.noticeMerged(key, repeated, col.mustMerge)
@@ -288,16 +289,16 @@ func (g *Group) completeMerge(m *merge, col *column) {
 // levelLanes brings each lane as near to the highest offset as its records allow, and returns the distance that remains. Unless all get
 // there, each stops short of its next record, as in [Group.advanceLanes]. If all do, a client that commits its last processed record has
 // committed that very offset.
-func (g *Group) levelLanes(key partKey, pi *image.PartitionImage) (spread int64) {
+func (g *Group) levelLanes(key layout.Key, pi *image.PartitionImage) (spread int64) {
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if g.verifiedUpTo(key, pi, high.Offset) {
 		high.LeaderEpoch = max(high.LeaderEpoch, pi.Lanes.Verified.LeaderEpoch) // from now on the member detects a truncation
 	}
 	if plant.MergePassesPark && pi.HasParks() {
-		g.dueChanges = append(g.dueChanges, advanceOf(key, &event.RangeBacklog{Range: pi.Parks[0].Range()}, high))
+		g.dueChanges = append(g.dueChanges, layout.AdvanceOf(key, &event.RangeBacklog{Range: pi.Parks[0].Range()}, high))
 	}
 	var lanes []event.RangeBacklog
-	for r := range unparkedCut(pi) {
+	for r := range layout.UnparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		b := event.RangeBacklog{Range: r, From: low.Offset, Next: low}
 		if found, ok := g.lanes.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && g.logVerified(key, pi) {
@@ -316,7 +317,7 @@ func (g *Group) levelLanes(key partKey, pi *image.PartitionImage) (spread int64)
 			to = high
 		}
 		spread = max(spread, high.Offset-to.Offset)
-		g.dueChanges = append(g.dueChanges, advanceOf(key, &b, to))
+		g.dueChanges = append(g.dueChanges, layout.AdvanceOf(key, &b, to))
 	}
 	return spread
 }
@@ -328,17 +329,17 @@ func (g *Group) whyNotMerged(col *column) string {
 		if !g.hasLanes(key) {
 			continue
 		}
-		pi, prefix := g.partitionOf(key), partText(key)+" is not merged: "
+		pi, prefix := g.partitionOf(key), key.String()+" is not merged: "
 		switch m := l.merges[key]; {
 		case m == nil:
-		case g.Image.Undecided(key.topic, key.partition, keyrange.Whole()):
+		case g.Image.Undecided(key.Topic, key.Partition, keyrange.Whole()):
 			return prefix + "an open transaction has offsets of its lanes"
 		case m.revokes() && g.Image.Ranges.PlainHolds(pi):
 			return prefix + "not all members have released their lanes"
 		default:
 			continue
 		}
-		for r := range unparkedCut(pi) {
+		for r := range layout.UnparkedCut(pi) {
 			var b backlog
 			if w := l.watches[key]; w != nil {
 				b = w.backlogs[r]
@@ -352,10 +353,10 @@ func (g *Group) whyNotMerged(col *column) string {
 			}
 		}
 	}
-	switch prefix := partText(col.keys[0]) + " is not merged: "; {
+	switch prefix := col.keys[0].String() + " is not merged: "; {
 	case l.merges[col.keys[0]] != nil || !slices.ContainsFunc(col.keys, g.hasLanes):
 	case g.Now < l.mergeAt:
-		return prefix + l.notMerged + "; it is tried again at " + moment(g.Wall+(l.mergeAt-g.Now).Milliseconds())
+		return prefix + l.notMerged + "; it is tried again at " + layout.Moment(g.Wall+(l.mergeAt-g.Now).Milliseconds())
 	case g.whyUnsecured() != "":
 		return prefix + "the merge " + g.whyUnsecured()
 	case !l.settled:
@@ -364,8 +365,8 @@ func (g *Group) whyNotMerged(col *column) string {
 	return ""
 }
 
-func (g *Group) noticeMerged(key partKey, repeated int64, why string) {
-	n := event.Notice{Kind: event.LanesMerged, Group: g.Name, Generation: g.Generation, Subject: key.subject(), Reason: partText(key)}
+func (g *Group) noticeMerged(key layout.Key, repeated int64, why string) {
+	n := event.Notice{Kind: event.LanesMerged, Group: g.Name, Generation: g.Generation, Subject: key.Subject(), Reason: key.String()}
 	if repeated > 0 {
 		g.Repeated[g.Name] += repeated
 		n.Kind, n.Count = event.LanesRepeat, int(min(repeated, 1<<31-1))
@@ -382,8 +383,8 @@ func (g *Group) giveUpMerge(m *merge, why string) {
 		l.mergeAt = g.Now + l.mergeDelay
 	}
 	g.Notice(event.Notice{
-		Kind: event.LanesNotMerged, Group: g.Name, Generation: g.Generation, Subject: m.keys[0].subject(),
-		Reason: partText(m.keys[0]) + ": " + why + "; the members keep their lanes for " + l.mergeDelay.String() + " or longer",
+		Kind: event.LanesNotMerged, Group: g.Name, Generation: g.Generation, Subject: m.keys[0].Subject(),
+		Reason: m.keys[0].String() + ": " + why + "; the members keep their lanes for " + l.mergeDelay.String() + " or longer",
 	})
 	g.endMerge(m)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -20,8 +21,8 @@ func (w *watch) endSoon(now time.Duration) int64 {
 // raiseHoldsToLogEnd raises the holds to a log end from after they took effect, which no member can have passed. A burst can outrun the estimate
 // of [watch.endSoon]. The wait begins anew, so only a repeated attempt pays for that.
 func (g *Group) raiseHoldsToLogEnd(m *merge) {
-	keys := sortedKeys(m.holds)
-	if slices.ContainsFunc(keys, func(key partKey) bool {
+	keys := layout.SortedKeys(m.holds)
+	if slices.ContainsFunc(keys, func(key layout.Key) bool {
 		return g.lanes.watchOf(key).backlogs[g.partitionOf(key).LaneAt(0)].askedAt <= m.heldAt
 	}) {
 		return
@@ -39,10 +40,10 @@ func (g *Group) raiseHoldsToLogEnd(m *merge) {
 // heldLongEnough reports whether the members have had the time to process all records below the holds.
 func (g *Group) heldLongEnough(m *merge) bool {
 	reached := true
-	for _, key := range sortedKeys(m.holds) {
-		spread := g.Tables.Of(key.topic).AppliedByAll
+	for _, key := range layout.SortedKeys(m.holds) {
+		spread := g.Tables.Of(key.Topic).AppliedByAll
 		if spread == nil || !slices.ContainsFunc(spread.Holds, func(h lane.Hold) bool {
-			return h.Group == g.Name && h.Partition == key.partition && h.Until == m.holdUntil
+			return h.Group == g.Name && h.Partition == key.Partition && h.Until == m.holdUntil
 		}) {
 			return false
 		}
@@ -60,8 +61,8 @@ func (g *Group) mayRevoke(m *merge) bool {
 	if !g.lanes.revocationRepeats {
 		return true
 	}
-	for _, key := range sortedKeys(m.holds) {
-		for r := range unparkedCut(g.partitionOf(key)) {
+	for _, key := range layout.SortedKeys(m.holds) {
+		for r := range layout.UnparkedCut(g.partitionOf(key)) {
 			if b := g.lanes.watchOf(key).backlogs[r]; !b.atEnd && b.Next.Offset < m.holds[key] {
 				return false
 			}

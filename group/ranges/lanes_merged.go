@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -28,37 +29,37 @@ type merged struct {
 }
 
 // noteMerged begins to follow a partition that has become whole.
-func (g *Group) noteMerged(key partKey) {
+func (g *Group) noteMerged(key layout.Key) {
 	l, pi := g.lanes, g.partitionOf(key)
 	if pi == nil || g.Image.Uncommitted(pi) || l.merged[key] != nil {
 		return
 	}
 	offset := pi.Frontier.LowWatermark().Offset
-	if granted, ok := g.Observed.OffsetAtGrant(key.topic, key.partition); ok { // its owner may have committed since
+	if granted, ok := g.Observed.OffsetAtGrant(key.Topic, key.Partition); ok { // its owner may have committed since
 		offset = min(offset, granted)
 	}
 	l.merged[key] = &merged{offset: offset, at: g.Now}
-	l.guard.Merged(guard.Merge{Topic: key.topic, ID: key.id, Partition: key.partition, Offset: offset})
+	l.guard.Merged(guard.Merge{Topic: key.Topic, ID: key.ID, Partition: key.Partition, Offset: offset})
 }
 
 func (g *Group) followMerges() {
 	l := g.lanes
-	for _, key := range sortedKeys(l.splits) {
+	for _, key := range layout.SortedKeys(l.splits) {
 		if !g.hasLanes(key) {
 			delete(l.splits, key)
 			g.noteMerged(key)
 		}
 	}
-	for _, key := range sortedKeys(l.merged) {
+	for _, key := range layout.SortedKeys(l.merged) {
 		if !g.followMerge(key, l.merged[key]) {
 			delete(l.merged, key)
 		}
 	}
-	l.guard.DropMerges(func(m guard.Merge) bool { return l.merged[partKey{m.Topic, m.ID, m.Partition}] == nil })
+	l.guard.DropMerges(func(m guard.Merge) bool { return l.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] == nil })
 }
 
 // followMerge judges the owner's fetches, and reports whether the partition has to stay watched.
-func (g *Group) followMerge(key partKey, m *merged) bool {
+func (g *Group) followMerge(key layout.Key, m *merged) bool {
 	pi := g.partitionOf(key)
 	if pi == nil || pi.Lanes != nil || g.lanes.columns[key] == nil || g.logOf(key).truncation != nil {
 		return false
@@ -83,8 +84,8 @@ func (g *Group) followMerge(key partKey, m *merged) bool {
 	case b.Pending && min(r.Idle, b.Age) >= mergedPatience:
 		m.stalled = true
 		g.keep(lane.Finding{
-			Kind: lane.Warning, Cause: lane.CauseMergedStall, Topic: key.topic,
-			Text: clientText(owner) + " did not fetch " + partText(key) + " in " + mergedPatience.String() + " after its merge, despite a backlog from offset " +
+			Kind: lane.Warning, Cause: lane.CauseMergedStall, Topic: key.Topic,
+			Text: clientText(owner) + " did not fetch " + key.String() + " in " + mergedPatience.String() + " after its merge, despite a backlog from offset " +
 				strconv.FormatInt(b.Next.Offset, 10) + "; it may have paused that partition before the split: resume it, or restart the member",
 		})
 	}
@@ -92,7 +93,7 @@ func (g *Group) followMerge(key partKey, m *merged) bool {
 }
 
 // noteWholeCommit looks for a replay. Its commits rise below the offset of the merge, while a stale one is always the same.
-func (g *Group) noteWholeCommit(mb *member, key partKey, offset int64) {
+func (g *Group) noteWholeCommit(mb *member, key layout.Key, offset int64) {
 	m := g.lanes.merged[key]
 	if m == nil || offset <= 0 || offset >= m.offset-1 || !g.holdsWhole(mb, key) {
 		return
@@ -104,10 +105,10 @@ func (g *Group) noteWholeCommit(mb *member, key partKey, offset int64) {
 }
 
 // keepRewind also stops splits: the numbers of the merged lanes would return, each with a stale offset.
-func (g *Group) keepRewind(key partKey, m *merged, evidence string) {
+func (g *Group) keepRewind(key layout.Key, m *merged, evidence string) {
 	g.lanes.guard.Keep(lane.Finding{
 		Kind: lane.Warning, Cause: lane.CauseRewind, Restraint: lane.KeepCut,
-		Text: "the group rewound after a merge: " + partText(key) + " was merged at offset " + strconv.FormatInt(m.offset, 10) + ", and its member " + evidence +
+		Text: "the group rewound after a merge: " + key.String() + " was merged at offset " + strconv.FormatInt(m.offset, 10) + ", and its member " + evidence +
 			"; it seems to store its own offsets, so nothing is merged or split any more; delete its stored offsets of merged lanes, " +
 			"then disable lanes and enable them with --no-merge",
 	}, guard.WhileEnabled)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -72,7 +73,7 @@ func (g *Group) mayNoteProgress(pi *image.PartitionImage, r keyrange.Range) bool
 
 // followMetadata compares the commit of a number with the one that it replaces.
 func (g *Group) followMetadata(mb *member, e *plainEntry) {
-	w := g.watchAt(e.partKey)
+	w := g.watchAt(e.Key)
 	if w == nil {
 		return
 	}
@@ -94,7 +95,7 @@ func (g *Group) followMetadata(mb *member, e *plainEntry) {
 			t.retryUntil = g.Now + retryLinger
 		}
 		t.retrying = g.Now < t.retryUntil
-		t.logEnd = g.logOf(e.partKey).end
+		t.logEnd = g.logOf(e.Key).end
 	}
 	if w.trails == nil {
 		w.trails = make(map[keyrange.Range]metadataTrail)
@@ -118,7 +119,7 @@ func (w *watch) leavesBehind(r keyrange.Range, offset int64) bool {
 func (g *Group) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
 	maps.DeleteFunc(w.trails, func(r keyrange.Range, _ metadataTrail) bool { return pi.LaneAt(r.Lo) != r })
 	retrying := false
-	for r := range unparkedCut(pi) {
+	for r := range layout.UnparkedCut(pi) {
 		b := w.backlogs[r]
 		if b.atEnd || w.endsAtCommit(r) && b.Age >= stuckAfter { // for that long there has been no later record to note
 			continue
@@ -140,10 +141,10 @@ func (g *Group) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
 // findRetries adds a finding for each topic whose cut is kept.
 func (g *Group) findRetries() {
 	for _, pi := range g.Image.Ranges.Partitions {
-		if w := g.watchAt(keyOf(pi)); w != nil && w.retrying {
+		if w := g.watchAt(layout.KeyOf(pi)); w != nil && w.retrying {
 			g.find(lane.Finding{
 				Kind: lane.Withheld, Cause: causeMetadata, Topic: pi.Topic, Restraint: lane.KeepCut,
-				Text: "splits and merges of topic " + pi.Topic + " are postponed: the commit metadata of " + partText(keyOf(pi)) +
+				Text: "splits and merges of topic " + pi.Topic + " are postponed: the commit metadata of " + layout.KeyOf(pi).String() +
 					" may note finished records behind an unfinished one, and these would come again; this ends when the commits catch up, " +
 					"or their metadata stays the same",
 			})

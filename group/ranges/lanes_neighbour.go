@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -31,9 +32,9 @@ type attempts struct {
 
 // stopsNeighbour reports whether the stored holds of a merge apply to a member of another group.
 func (g *Group) stopsNeighbour(m *merge) bool {
-	return slices.ContainsFunc(m.keys, func(key partKey) bool {
-		return slices.ContainsFunc(g.Durable.LaneTable(key.topic).HoldsOf(g.Name), func(h lane.Hold) bool {
-			return h.Partition == key.partition && g.Durable.StopsOthers(key.topic, key.id, &h)
+	return slices.ContainsFunc(m.keys, func(key layout.Key) bool {
+		return slices.ContainsFunc(g.Durable.LaneTable(key.Topic).HoldsOf(g.Name), func(h lane.Hold) bool {
+			return h.Partition == key.Partition && g.Durable.StopsOthers(key.Topic, key.ID, &h)
 		})
 	})
 }
@@ -66,5 +67,5 @@ func (g *Group) limitAttempt(m *merge, laggards []laggard) {
 }
 
 func (g *Group) mergesTransactions(m *merge) bool {
-	return g.lanes.transacts || slices.ContainsFunc(m.keys, func(key partKey) bool { return g.hasLanes(key) && g.partitionOf(key).Lanes.Transactional })
+	return g.lanes.transacts || slices.ContainsFunc(m.keys, func(key layout.Key) bool { return g.hasLanes(key) && g.partitionOf(key).Lanes.Transactional })
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -45,19 +46,19 @@ type opening struct {
 // reconcileOpenings begins, continues and ends openings, before the partitions are reconciled.
 func (g *Group) reconcileOpenings() {
 	l := g.lanes
-	splits := func(key partKey) bool {
-		return l.columns[key] != nil && len(g.target.of(key)) > 1 && g.partitionOf(key) != nil && l.mode.Enabled() && !g.isProbing()
+	splits := func(key layout.Key) bool {
+		return l.columns[key] != nil && len(g.target.Of(key)) > 1 && g.partitionOf(key) != nil && l.mode.Enabled() && !g.isProbing()
 	}
 	if !g.Config.Lanes.Inspects || g.LaneOptions(g.Name).Force {
 		clear(l.openings)
 		return
 	}
-	maps.DeleteFunc(l.openings, func(key partKey, o *opening) bool {
+	maps.DeleteFunc(l.openings, func(key layout.Key, o *opening) bool {
 		return !splits(key) || o.cut && (!g.hasLanes(key) || g.Now >= o.heldAt+openingHold)
 	})
-	resumes := !l.guard.Resumed && !hasSplit(g.Image)
+	resumes := !l.guard.Resumed && !layout.HasSplit(g.Image)
 	for _, pi := range g.Image.Ranges.Partitions {
-		key := keyOf(pi)
+		key := layout.KeyOf(pi)
 		if pi.Lanes == nil && pi.Owners.Len() == 0 && l.openings[key] == nil && splits(key) && !g.Image.Uncommitted(pi) &&
 			l.guard.State != guard.Trusted && g.Config.Lanes.AllUpgraded() {
 			l.openings[key] = &opening{since: g.Now, heldAt: g.Now, end: max(0, g.logOf(key).end), resuming: resumes && !sparesResumption(g, pi)}
@@ -75,7 +76,7 @@ func (g *Group) reconcileOpenings() {
 // sparesResumption reports whether the eager owner of a released partition could spend another poll on records that it has fetched already,
 // which no hold prevents, and shows no sign of committing ahead.
 func sparesResumption(g *Group, pi *image.PartitionImage) bool {
-	owner, w := g.ByID[g.Observed.LastOwner(pi)], g.lanes.watchOf(keyOf(pi))
+	owner, w := g.ByID[g.Observed.LastOwner(pi)], g.lanes.watchOf(layout.KeyOf(pi))
 	return owner != nil && !owner.cooperative && (w.awaitedCommit && g.Now >= w.since+longFirstPoll || g.Observed.WentOnUnfetched(pi))
 }
 
@@ -95,7 +96,7 @@ func resumerOf(g *Group, col *column) *member {
 }
 
 func (o *opening) step(g *Group, pi *image.PartitionImage) {
-	col := g.lanes.columns[keyOf(pi)]
+	col := g.lanes.columns[layout.KeyOf(pi)]
 	if o.resuming && !slices.Contains(col.class.members, o.resumer) {
 		o.resumer, o.since = resumerOf(g, col), g.Now
 	}
@@ -142,12 +143,12 @@ func holdEnd(wall int64) int64 {
 }
 
 // holds returns the holds of the partition. o may be nil.
-func (o *opening) holds(g *Group, key partKey, scoped []lane.Client) (holds []lane.Hold) {
+func (o *opening) holds(g *Group, key layout.Key, scoped []lane.Client) (holds []lane.Hold) {
 	if o == nil || g.Now >= o.heldAt+openingHold {
 		return nil
 	}
-	ofLanes := lane.Hold{Group: g.Name, Partition: key.partition, Offset: o.end, Until: holdEnd(g.Wall), Clients: scoped}
-	for _, p := range g.target.of(key) {
+	ofLanes := lane.Hold{Group: g.Name, Partition: key.Partition, Offset: o.end, Until: holdEnd(g.Wall), Clients: scoped}
+	for _, p := range g.target.Of(key) {
 		mb := g.workers[p.Worker]
 		if mb != nil && mb.plain && !slices.Contains(o.fetched, p.Range) && !g.partitionOf(key).IsParked(p.Range) {
 			ofLanes.Ranges = append(ofLanes.Ranges, p.Range)
@@ -158,7 +159,7 @@ func (o *opening) holds(g *Group, key partKey, scoped []lane.Client) (holds []la
 	}
 	if o.resumer != nil && g.Config.AllKnowPositions() {
 		holds = append(holds, lane.Hold{
-			Group: g.Name, Partition: key.partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: ofLanes.Until,
+			Group: g.Name, Partition: key.Partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: ofLanes.Until,
 			Clients: []lane.Client{g.LaneClient(o.resumer.Client)},
 		})
 	}
@@ -166,15 +167,15 @@ func (o *opening) holds(g *Group, key partKey, scoped []lane.Client) (holds []la
 }
 
 // awaitsHolds reports whether the first grant has to wait for the daemons. o may be nil.
-func (o *opening) awaitsHolds(g *Group, key partKey) bool {
+func (o *opening) awaitsHolds(g *Group, key layout.Key) bool {
 	return o != nil && !o.cut && g.Now < o.since+spreadPatience &&
-		!slices.ContainsFunc(g.Tables.Of(key.topic).AppliedByAll.HoldsOf(g.Name), func(h lane.Hold) bool { return h.Partition == key.partition })
+		!slices.ContainsFunc(g.Tables.Of(key.Topic).AppliedByAll.HoldsOf(g.Name), func(h lane.Hold) bool { return h.Partition == key.Partition })
 }
 
 // eachResumptionMove is [Group.eachLaneMove] while a partition of the column is resumed, which it reports.
-func (g *Group) eachResumptionMove(key partKey, pi *image.PartitionImage, pieces []assignment.Piece, m *laneMoves) (resuming bool) {
+func (g *Group) eachResumptionMove(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, m *laneMoves) (resuming bool) {
 	l := g.lanes
-	resumes := func(key partKey) bool { return l.openings[key] != nil && l.openings[key].resuming }
+	resumes := func(key layout.Key) bool { return l.openings[key] != nil && l.openings[key].resuming }
 	if pi.Lanes != nil || !slices.ContainsFunc(l.columns[key].keys, resumes) {
 		return false
 	}

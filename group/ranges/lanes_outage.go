@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
@@ -13,7 +14,7 @@ import (
 
 const (
 	// outageAfter is the pause between two successful lookups from which those between them have failed.
-	outageAfter = 5 * laneInterval
+	outageAfter = 5 * layout.LookupInterval
 	// memberRoundTrips is about the number of requests from a new connection to a first fetch, or to the end of a transaction.
 	memberRoundTrips = 8
 )
@@ -31,12 +32,12 @@ type service struct {
 // note takes a successful lookup.
 func (s *service) note(askedAt, now time.Duration) {
 	took := now - askedAt
-	recovered := s.crawls && took <= laneInterval
+	recovered := s.crawls && took <= layout.LookupInterval
 	s.crawls = s.crawls && !recovered || took > outageAfter
 	if !s.known || recovered || askedAt-s.foundAt > outageAfter {
 		s.since = now
 	}
-	s.slack = max(0, s.slack-(now-s.foundAt), memberRoundTrips*(took-laneInterval))
+	s.slack = max(0, s.slack-(now-s.foundAt), memberRoundTrips*(took-layout.LookupInterval))
 	s.known, s.foundAt = true, now
 }
 
@@ -46,8 +47,8 @@ func (s *service) servedSince(from time.Duration) time.Duration {
 }
 
 // servedSince is [service.servedSince] for a partition. All time counts if the daemon does not look it up, or may not.
-func (g *Group) servedSince(key partKey, from time.Duration) time.Duration {
-	if w := g.watchAt(key); w != nil && !g.lanes.denied[topicKey{key.topic, key.id}] {
+func (g *Group) servedSince(key layout.Key, from time.Duration) time.Duration {
+	if w := g.watchAt(key); w != nil && !g.lanes.denied[topicKey{key.Topic, key.ID}] {
 		return w.service.servedSince(from)
 	}
 	return g.Now - from
@@ -62,7 +63,7 @@ func (g *Group) endFetchWarnings() {
 		return !slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool {
 			concerned := pi.Lanes != nil
 			if k.Cause == lane.CauseMergedStall {
-				concerned = pi.Topic == k.Topic && g.lanes.merged[keyOf(pi)] != nil
+				concerned = pi.Topic == k.Topic && g.lanes.merged[layout.KeyOf(pi)] != nil
 			}
 			return concerned && g.mayLackFetch(pi)
 		})
@@ -71,11 +72,11 @@ func (g *Group) endFetchWarnings() {
 
 // mayLackFetch reports whether a lane of a partition, or all of it, may have a backlog that its owner has not fetched.
 func (g *Group) mayLackFetch(pi *image.PartitionImage) bool {
-	w := g.watchAt(keyOf(pi))
+	w := g.watchAt(layout.KeyOf(pi))
 	if w == nil {
-		return g.lanes.columns[keyOf(pi)] != nil
+		return g.lanes.columns[layout.KeyOf(pi)] != nil
 	}
-	for r := range unparkedCut(pi) {
+	for r := range layout.UnparkedCut(pi) {
 		mb, b := g.workers[pi.SoleOwner(r).Worker], w.backlogs[r]
 		if (mb == nil || mb.plain) && !b.atEnd && !b.Reading.Fetched {
 			return true

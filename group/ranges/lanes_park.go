@@ -2,11 +2,11 @@ package ranges
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -20,7 +20,7 @@ func expectsParks(g *kind.Group) bool {
 }
 
 // forcesLanes reports whether a partition needs lanes even for a single member.
-func (g *Group) forcesLanes(key partKey) bool {
+func (g *Group) forcesLanes(key layout.Key) bool {
 	return g.lanes.mode.Enabled() && (needsCut(g.Group, g.partitionOf(key)) || g.lanes.probed[key] != nil)
 }
 
@@ -57,20 +57,20 @@ func (g *Group) whyNotCut(col *column) string {
 	}
 	for _, key := range col.keys {
 		switch w := g.watchAt(key); {
-		case key.id == image.TopicID{}:
-			return "topic " + key.topic + " has no topic id; lanes need Kafka 2.8 or later"
+		case key.ID == image.TopicID{}:
+			return "topic " + key.Topic + " has no topic id; lanes need Kafka 2.8 or later"
 		case g.refusalAt(key) != nil:
 			return g.refusalAt(key).Text
 		case g.hasLanes(key):
 		case !g.hasCommit(key) && (w == nil || !w.empty):
-			return "the group has not committed an offset of " + partText(key)
+			return "the group has not committed an offset of " + key.String()
 		case w != nil && w.claim.state == claimDoubted:
 			return "the log does not have the committed offset under its leader epoch; if no member can commit again, set the offset " +
 				"(coordinatord groups reset-offsets)"
 		}
 	}
 	for _, f := range g.lanes.findings {
-		if slices.ContainsFunc(col.keys, func(key partKey) bool { return forbidsCut(&f, key.topic) }) {
+		if slices.ContainsFunc(col.keys, func(key layout.Key) bool { return forbidsCut(&f, key.Topic) }) {
 			return f.Text
 		}
 	}
@@ -83,8 +83,8 @@ func forbidsCut(f *lane.Finding, topic string) bool {
 }
 
 // whyNoLaneFor returns why a slot of a partition, whose frontier may be nil, cannot become a lane, in a group of any kind.
-func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uint32) string {
-	parts := around(pi.LaneAt(slot), []image.Park{{Slot: slot}})
+func whyNoLaneFor(g *kind.Group, key layout.Key, pi *image.PartitionImage, slot uint32) string {
+	parts := layout.Around(pi.LaneAt(slot), []image.Park{{Slot: slot}})
 	if len(parts) == 1 {
 		return ""
 	}
@@ -94,28 +94,28 @@ func whyNoLaneFor(g *kind.Group, key partKey, pi *image.PartitionImage, slot uin
 		if col == nil { // only workers read it, or nobody does
 			return ""
 		}
-		if why := r.whyNotCut(&column{class: col.class, keys: []partKey{key}}); why != "" {
-			return partText(key) + " cannot be split: " + why
+		if why := r.whyNotCut(&column{class: col.class, keys: []layout.Key{key}}); why != "" {
+			return key.String() + " cannot be split: " + why
 		}
-		limit = col.class.limitOf(key.topic)
+		limit = col.class.limitOf(key.Topic)
 	}
-	if why := cmp.Or(findingAgainstCut(g, key), g.Tables.Of(key.topic).WhyNoLanes()); why != "" {
+	if why := cmp.Or(findingAgainstCut(g, key), g.Tables.Of(key.Topic).WhyNoLanes()); why != "" {
 		return why
 	}
-	if !g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, parts, limit) {
-		return noNumbersText(key.topic, limit)
+	if !g.Tables.Of(key.Topic).Numbering(g.Name).FitsPark(key.Partition, parts, limit) {
+		return noNumbersText(key.Topic, limit)
 	}
 	return ""
 }
 
 // findingAgainstCut returns the habit of the members that keeps a partition whole, or "".
-func findingAgainstCut(g *kind.Group, key partKey) string {
+func findingAgainstCut(g *kind.Group, key layout.Key) string {
 	for _, f := range slices.Concat(StoredFindings(g), g.Observed.Findings()) {
 		if g.LaneOptions(g.Name).Force {
 			f = f.Forced()
 		}
-		if forbidsCut(&f, key.topic) {
-			return partText(key) + " cannot be split: " + f.Text
+		if forbidsCut(&f, key.Topic) {
+			return key.String() + " cannot be split: " + f.Text
 		}
 	}
 	return ""
@@ -153,16 +153,16 @@ func (b *budget) cutOutParks(col *column) {
 	var pieces []lane.Piece
 	for _, p := range col.pieces {
 		parks := g.parksOf(col, p.Range)
-		parts := around(p.Range, parks)
+		parts := layout.Around(p.Range, parks)
 		if len(parts) > 1 && why == "" {
 			why = b.cut(col, parts)
 		}
 		if len(parts) > 1 && why != "" {
-			g.lanes.note("a parked or skipped key of " + partText(col.keys[0]) + " is still delivered: " + why)
+			g.lanes.note("a parked or skipped key of " + col.keys[0].String() + " is still delivered: " + why)
 			parts, parks = []keyrange.Range{p.Range}, nil
 		}
 		for _, k := range parks {
-			if slices.ContainsFunc(col.keys, func(key partKey) bool { return g.partitionOf(key).IsParked(k.Range()) }) {
+			if slices.ContainsFunc(col.keys, func(key layout.Key) bool { return g.partitionOf(key).IsParked(k.Range()) }) {
 				col.parked = append(col.parked, k.Slot)
 			}
 		}
@@ -220,13 +220,13 @@ func (col *column) awaitsHolder() bool {
 func (g *Group) parkJoined() {
 	var changes []image.ParkChange
 	for _, pi := range g.Image.Ranges.Partitions {
-		col := g.lanes.columns[keyOf(pi)]
-		if col == nil || pi.Lanes == nil && !g.hasCommit(keyOf(pi)) { // its first record would call the split off
+		col := g.lanes.columns[layout.KeyOf(pi)]
+		if col == nil || pi.Lanes == nil && !g.hasCommit(layout.KeyOf(pi)) { // its first record would call the split off
 			continue
 		}
 		for _, slot := range col.parked {
 			if !pi.IsParked(keyrange.Range{Lo: slot, Hi: slot}) && g.Image.Ranges.ParkOrigin(pi.Partition, slot) != "" {
-				c := parkChangeOf(image.OpPark, keyOf(pi), slot)
+				c := parkChangeOf(image.OpPark, layout.KeyOf(pi), slot)
 				c.Cause = image.ParkedWithJoined
 				changes = append(changes, c)
 			}
@@ -235,20 +235,9 @@ func (g *Group) parkJoined() {
 	updateParks(g.Group, changes, func(c *image.ParkChange) { noticePark(g.Group, c, "with the same slot of a joined topic") })
 }
 
-// unparkedCut is [image.PartitionImage.Cut] without the lanes of parked slots.
-func unparkedCut(pi *image.PartitionImage) iter.Seq[keyrange.Range] {
-	return func(yield func(keyrange.Range) bool) {
-		for r := range pi.Cut() {
-			if !pi.IsParked(r) && !yield(r) {
-				return
-			}
-		}
-	}
-}
-
 // hasSeam reports whether two lanes of some partitions meet, neither of them parked, at a slot that a function accepts.
-func (g *Group) hasSeam(keys []partKey, accept func(slot uint32) bool) bool {
-	return slices.ContainsFunc(keys, func(key partKey) bool {
+func (g *Group) hasSeam(keys []layout.Key, accept func(slot uint32) bool) bool {
+	return slices.ContainsFunc(keys, func(key layout.Key) bool {
 		pi := g.partitionOf(key)
 		return g.hasLanes(key) && slices.ContainsFunc(pi.Lanes.Starts[1:], func(slot uint32) bool {
 			return accept(slot) && len(pi.ParksIn(keyrange.Range{Lo: slot - 1, Hi: slot})) == 0
@@ -257,12 +246,12 @@ func (g *Group) hasSeam(keys []partKey, accept func(slot uint32) bool) bool {
 }
 
 // hasRetried reports whether any of some partitions still has the cut of a slot that is no longer parked.
-func (g *Group) hasRetried(keys ...partKey) bool {
+func (g *Group) hasRetried(keys ...layout.Key) bool {
 	return g.hasSeam(keys, func(slot uint32) bool { return !lane.StartsHalf(slot) })
 }
 
 // isMerged reports whether partitions have no more lanes than their parks need. A column that must merge, if not nil, keeps none.
-func (g *Group) isMerged(keys []partKey, col *column) bool {
+func (g *Group) isMerged(keys []layout.Key, col *column) bool {
 	if col != nil && col.mustMerge != "" {
 		return !slices.ContainsFunc(keys, g.hasLanes)
 	}
@@ -271,10 +260,10 @@ func (g *Group) isMerged(keys []partKey, col *column) bool {
 
 // mergesBesideParks reports whether the lanes between the parked slots of a column can get numbers.
 func (g *Group) mergesBesideParks(col *column) bool {
-	return !slices.ContainsFunc(col.keys, func(key partKey) bool {
+	return !slices.ContainsFunc(col.keys, func(key layout.Key) bool {
 		pi := g.partitionOf(key)
 		return pi.HasParks() &&
-			!g.Tables.Of(key.topic).Numbering(g.Name).FitsPark(key.partition, around(keyrange.Whole(), pi.Parks), col.class.limitOf(key.topic))
+			!g.Tables.Of(key.Topic).Numbering(g.Name).FitsPark(key.Partition, layout.Around(keyrange.Whole(), pi.Parks), col.class.limitOf(key.Topic))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -35,7 +36,7 @@ func (l *laneState) replanBy(at time.Duration) {
 func (g *Group) awaitsRefresh(col *column) bool {
 	var last time.Duration
 	for i := 0; len(col.pieces) > 1 && i < len(col.keys); i++ {
-		t := g.Tables.Of(col.keys[i].topic)
+		t := g.Tables.Of(col.keys[i].Topic)
 		for _, p := range col.pieces {
 			mb := g.workers[p.Owner]
 			if mb == nil || !mb.plain {
@@ -62,7 +63,7 @@ func (g *Group) defers(c *class, mb *member) bool {
 	for _, name := range c.laneTopics {
 		count, at := g.Tables.Of(name).Usable(lane.Client(mb.Client), mb.addedAt)
 		if count == 0 && at == 0 { // not all daemons show it the lanes yet
-			at = g.Now + laneInterval
+			at = g.Now + layout.LookupInterval
 		}
 		until = max(until, at)
 	}
@@ -74,7 +75,7 @@ func (g *Group) defers(c *class, mb *member) bool {
 }
 
 // interimPieces returns the present cut of a partition with an owner for each piece, if possible the present one; nil if a piece has none.
-func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Piece) {
+func (g *Group) interimPieces(col *column, key layout.Key) (pieces []assignment.Piece) {
 	pi := g.partitionOf(key)
 	if pi == nil || col.class.hasWorkers { // ranges of workers are no pieces of the cut
 		return nil
@@ -88,7 +89,7 @@ func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Pie
 			continue
 		}
 		candidates := []keyrange.Worker{pi.SoleOwner(r).Worker}
-		eachTarget(g.target.of(key), r, func(_ keyrange.Range, w keyrange.Worker) { candidates = append(candidates, w) })
+		layout.EachTarget(g.target.Of(key), r, func(_ keyrange.Range, w keyrange.Worker) { candidates = append(candidates, w) })
 		for _, p := range col.pieces {
 			if p.Range.Has(r.Lo) {
 				candidates = append(candidates, p.Owner)
@@ -107,12 +108,12 @@ func (g *Group) interimPieces(col *column, key partKey) (pieces []assignment.Pie
 }
 
 // canHold reports whether a member of a class can be given a piece without a wait.
-func (g *Group) canHold(c *class, w keyrange.Worker, key partKey, r keyrange.Range) bool {
+func (g *Group) canHold(c *class, w keyrange.Worker, key layout.Key, r keyrange.Range) bool {
 	i := slices.IndexFunc(c.pool, func(m lane.Member) bool { return m.Worker == w })
 	if i < 0 || r == keyrange.Whole() {
 		return i >= 0
 	}
-	t, mb := g.Tables.Of(key.topic), g.workers[w]
+	t, mb := g.Tables.Of(key.Topic), g.workers[w]
 	number, spread := g.spreadNumber(t, mb, key, r)
 	return !c.pool[i].WholeOnly && spread && mb.staleUntil(t, number) == 0
 }
@@ -152,7 +153,7 @@ func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
 				if !held.Covers(r) {
 					continue
 				}
-				if number, ok := g.numberOf(keyOf(pi), r); ok {
+				if number, ok := g.numberOf(layout.KeyOf(pi), r); ok {
 					mb.see(pi.ID, min(number+1, g.Durable.LaneTable(pi.Topic).CountOf(lane.Client(mb.Client))))
 				}
 			}
@@ -166,7 +167,7 @@ func (c *composer) freeLanes(sm *image.RangeMember) {
 	for _, pi := range c.im.SplitPartitions() {
 		for r := range pi.Cut() {
 			if w := pi.SoleOwner(r).Worker; sm.Has(w) {
-				c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, keyOf(pi), r, w, 0))
+				c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeFree, layout.KeyOf(pi), r, w, 0))
 			}
 		}
 	}

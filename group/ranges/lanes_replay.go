@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -14,7 +15,7 @@ import (
 // predatesRewind reports whether an entry is an old one of a map of offsets, which the group had reached. A new leader knows no previous
 // offsets, so for a map's first commit it asks the image.
 func (pc *plainCommit) predatesRewind(e *plainEntry) bool {
-	_, hasFormer := pc.former[e.partKey]
+	_, hasFormer := pc.former[e.Key]
 	if pc.mb.sent == nil {
 		return hasFormer && e.pi != nil && e.low < e.Offset && e.pi.WasRewound(e.slots, e.Offset) &&
 			(!pc.inTxn || slices.ContainsFunc(pc.entries, func(o plainEntry) bool { return o.held })) // else the output is a former number's
@@ -45,15 +46,15 @@ func (e plainEntry) advances() bool { return e.held && e.Offset > e.low }
 // noteRewind marks the offsets that an entry takes back, for this leader and for the next, if its topic has lanes.
 func (pc *plainCommit) noteRewind(e *plainEntry) {
 	g := pc.g
-	if e.dropped || e.Offset >= e.low || g.Durable.LaneTable(e.topic) == nil {
+	if e.dropped || e.Offset >= e.low || g.Durable.LaneTable(e.Topic) == nil {
 		return
 	}
-	if _, advanced := g.advancedFrom(e.partKey, e.slots, e.Offset); advanced {
+	if _, advanced := g.advancedFrom(e.Key, e.slots, e.Offset); advanced {
 		return
 	}
 	for _, r := range pc.takeBack(e) {
 		if g.Config.AllKnowPositions() && !slices.Contains(e.pi.Rewound, r) {
-			change := changeOf(image.ChangeReplay, e.partKey, r.Range, 0, 0)
+			change := layout.ChangeOf(image.ChangeReplay, e.Key, r.Range, 0, 0)
 			change.Until, change.Position = r.From, keyrange.Position{Offset: r.To, LeaderEpoch: keyrange.NoLeaderEpoch}
 			g.logChanges = append(g.logChanges, change)
 			pc.beginsReplay = true
@@ -67,7 +68,7 @@ func (pc *plainCommit) takeBack(e *plainEntry) (all []image.Rewound) {
 	high, _ := e.pi.Frontier.High(e.slots)
 	take := func(mb *member, key laneKey, offset int64) bool {
 		slots := key.slots.Overlap(e.slots)
-		if key.partKey != e.partKey || slots.Empty() || offset <= max(e.Offset, 0) || offset > high.Offset || mb == pc.mb && key == e.laneKey {
+		if key.Key != e.Key || slots.Empty() || offset <= max(e.Offset, 0) || offset > high.Offset || mb == pc.mb && key == e.laneKey {
 			return false
 		}
 		all = append(all, image.Rewound{Range: slots, From: offset, To: offset})

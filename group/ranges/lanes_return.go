@@ -2,20 +2,19 @@ package ranges
 
 import (
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
-
-func (g *Group) returns() bool { return g.Releases[g.Name] != nil }
 
 // returnsParked reports whether a return leaves a column split. Kafka gets the offset of its parked key anyway, and a merge would give the
 // bad record to a member whose revocation the return waits for.
 func (g *Group) returnsParked(col *column) bool {
-	return g.returns() && len(g.parksOf(col, keyrange.Whole())) > 0
+	return layout.ReturnsToKafka(g.Group) && len(g.parksOf(col, keyrange.Whole())) > 0
 }
 
 // markTransactional stores with a split partition that the group commits in transactions. A return needs that after the last member has left.
-func (g *Group) markTransactional(key partKey, pi *image.PartitionImage) {
+func (g *Group) markTransactional(key layout.Key, pi *image.PartitionImage) {
 	if g.lanes.transacts && pi.Lanes != nil && !pi.Lanes.Transactional && g.Config.AllKnowPositions() {
-		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeTransactional, key, keyrange.Whole(), 0, 0))
+		g.dueChanges = append(g.dueChanges, layout.ChangeOf(image.ChangeTransactional, key, keyrange.Whole(), 0, 0))
 	}
 }

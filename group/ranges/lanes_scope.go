@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -46,7 +47,7 @@ func (g *Group) idleMembers(c *class, topic string) map[*member]idleness {
 	for _, col := range c.columns {
 		for _, key := range col.keys {
 			w := g.watchAt(key)
-			if key.topic != topic || w == nil || !g.hasLanes(key) {
+			if key.Topic != topic || w == nil || !g.hasLanes(key) {
 				continue
 			}
 			pi := g.partitionOf(key)
@@ -87,7 +88,7 @@ func (g *Group) tendScope(c *class, topic string) (unshown []*member) {
 		rejoins := mb.isDue() || mb.rejoinDemanded
 		widened := t.NoteMember(client, !g.lanes.settled || rejoins, missed)
 		if signs.Has(lane.AsksBeforeJoin) && (rejoins || missed) {
-			g.lanes.tickAt = min(g.lanes.tickAt, g.Now+laneInterval) // the reach lapses unless it is renewed, and slow lookups cause no event
+			g.lanes.tickAt = min(g.lanes.tickAt, g.Now+layout.LookupInterval) // the reach lapses unless it is renewed, and slow lookups cause no event
 			if rejoins && !widened {
 				unshown = append(unshown, mb)
 			}

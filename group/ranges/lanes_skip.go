@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -17,7 +18,7 @@ import (
 func (g *Group) takeSkips() {
 	l := g.lanes
 	if s := g.Observed.TakeWholeSkip(); s != nil {
-		l.seeksToEnd = l.wasAtEnd(partKey{s.Topic, g.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition}, s.Offset)
+		l.seeksToEnd = l.wasAtEnd(layout.NewKey(s.Topic, g.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition), s.Offset)
 	}
 	evidence, from := g.Observed.TakeSkips()
 	if evidence == "" || l.seeksToEnd || g.LaneOptions(g.Name).Force {
@@ -39,7 +40,7 @@ func (g *Group) takeSkips() {
 }
 
 // wasAtEnd reports whether a first fetch had reached the log end from about the time of its grant. The verdict comes seconds later.
-func (l *laneState) wasAtEnd(key partKey, offset int64) bool {
+func (l *laneState) wasAtEnd(key layout.Key, offset int64) bool {
 	if o := l.openings[key]; o != nil && o.end > 0 {
 		return offset >= o.end
 	}
@@ -51,17 +52,17 @@ func (l *laneState) wasAtEnd(key partKey, offset int64) bool {
 func (g *Group) undoSkips() {
 	l := g.lanes
 	l.guard.DropUndos(func(u guard.Undo) bool {
-		pi := g.partitionOf(partKey{u.Topic, u.ID, u.Partition})
+		pi := g.partitionOf(layout.NewKey(u.Topic, u.ID, u.Partition))
 		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || g.LaneOptions(g.Name).Force
 	})
 	if !l.mode.Enabled() { // the guard takes no step that would store it
 		g.storeGuard()
 	}
 	for _, u := range l.guard.Undos {
-		key := partKey{u.Topic, u.ID, u.Partition}
+		key := layout.NewKey(u.Topic, u.ID, u.Partition)
 		pi, offset := g.partitionOf(key), max(u.Offset, g.logOf(key).start)
 		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset > offset {
-			lower := changeOf(image.ChangeLower, key, keyrange.Whole(), 0, 0)
+			lower := layout.ChangeOf(image.ChangeLower, key, keyrange.Whole(), 0, 0)
 			lower.Position = keyrange.Position{Offset: offset, LeaderEpoch: keyrange.NoLeaderEpoch}
 			g.dueChanges = append(g.dueChanges, lower)
 		}
@@ -69,27 +70,27 @@ func (g *Group) undoSkips() {
 }
 
 // undoOf returns nil unless the split of a partition is being undone. l may be nil.
-func (l *laneState) undoOf(key partKey) *guard.Undo {
+func (l *laneState) undoOf(key layout.Key) *guard.Undo {
 	if l == nil {
 		return nil
 	}
-	return l.guard.UndoOf(key.id, key.partition)
+	return l.guard.UndoOf(key.ID, key.Partition)
 }
 
 // undoHolds keeps the records that would come again from the lanes of a partition, until their members have released them.
-func (g *Group) undoHolds(key partKey, scoped []lane.Client) []lane.Hold {
+func (g *Group) undoHolds(key layout.Key, scoped []lane.Client) []lane.Hold {
 	u := g.lanes.undoOf(key)
 	if u == nil || u.Offset == guard.NoLimit || !g.hasLanes(key) {
 		return nil
 	}
 	return []lane.Hold{{
-		Group: g.Name, Partition: key.partition, Ranges: slices.Collect(g.partitionOf(key).Cut()), Offset: u.Offset, Until: holdEnd(g.Wall), Clients: scoped,
+		Group: g.Name, Partition: key.Partition, Ranges: slices.Collect(g.partitionOf(key).Cut()), Offset: u.Offset, Until: holdEnd(g.Wall), Clients: scoped,
 	}}
 }
 
 // passesSkipped reports whether the commit of a lane would pass records that a member has skipped.
 func (pc *plainCommit) passesSkipped(e *plainEntry) bool {
-	u := pc.g.lanes.undoOf(e.partKey)
+	u := pc.g.lanes.undoOf(e.Key)
 	return u != nil && e.Offset > u.Offset
 }
 

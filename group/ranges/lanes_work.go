@@ -2,10 +2,10 @@ package ranges
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/loads"
 	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -66,7 +66,7 @@ func (g *Group) balance() {
 	if !l.mode.Enabled() || g.planned != g.structure || g.Now < l.balanceAt || g.probeImminent() {
 		return
 	}
-	l.balanceAt = g.Now + laneInterval/4
+	l.balanceAt = g.Now + layout.LookupInterval/4
 	for _, c := range l.classes {
 		state := c.balance.State()
 		if !c.undecided && !c.unsure && g.holdsTarget(c) {
@@ -113,22 +113,7 @@ func (g *Group) balanceClass(c *class) {
 		}
 	}
 	g.structure++
-	g.noticeDivision(d)
-}
-
-func (g *Group) noticeDivision(d *balance.Decision) {
-	n := event.Notice{Kind: event.WorkDivided, Group: g.Name, Generation: g.Generation, Member: g.workers[d.Worker].ID}
-	switch d.Cause {
-	case balance.Backlog:
-		n.Reason = "it is behind, and is spared about " + strconv.Itoa(int(d.Gain.Seconds())) + " s of work"
-	case balance.SlowKey:
-		n.Kind, n.Reason = event.LanesHalved, "it has a slow key, and keeps a part of the lanes that may have it"
-	case balance.Isolated:
-		n.Kind, n.Reason = event.LanesHalved, "it keeps only the lane of a slow key, which cannot be halved further"
-	case balance.Idle, balance.Changed:
-		n.Reason = "it has hardly any records, and gets a share again"
-	}
-	g.Notice(n)
+	loads.NoticeDivision(g.Group, d, g.workers[d.Worker].ID)
 }
 
 // workOf returns the balancer's input for the pieces of a class.
@@ -149,7 +134,7 @@ func (g *Group) workOf(c *class, budget func() *budget) *balance.Input {
 	for _, col := range c.columns {
 		out := balance.Column{Splittable: c.splits && col.splittable, Limited: col.limited || (col.crowded || col.hot) && !col.splittable}
 		for _, key := range col.keys {
-			out.Logs = append(out.Logs, g.loadOf(key))
+			out.Logs = append(out.Logs, loads.Of(g.Group, key))
 		}
 		for _, p := range col.unparked() {
 			piece, owner := balance.Piece{Range: p.Range, Owner: p.Owner}, members[p.Owner]
@@ -157,7 +142,9 @@ func (g *Group) workOf(c *class, budget func() *budget) *balance.Input {
 				owner = new(balance.Member)
 			}
 			for _, key := range col.keys {
-				g.addProgress(&piece, key, owner)
+				if !g.addProgress(&piece, key, owner) {
+					loads.AddProgress(g.Group, &piece, key, owner.CommittedAt)
+				}
 			}
 			out.Pieces = append(out.Pieces, piece)
 		}
@@ -174,24 +161,16 @@ func (g *Group) commitTimeOf(w keyrange.Worker) time.Duration {
 	return g.Now
 }
 
-// addProgress adds one partition to a piece: by the last search for its next record, or else by its committed offset.
-func (g *Group) addProgress(p *balance.Piece, key partKey, owner *balance.Member) {
-	log, pi := g.loadOf(key), g.partitionOf(key)
-	if pi == nil || !g.hasCommit(key) {
-		p.Next = append(p.Next, log.End())
-		return
+// addProgress adds one partition to a piece by the last search for its next record, and reports whether there was one.
+func (g *Group) addProgress(p *balance.Piece, key layout.Key, owner *balance.Member) (searched bool) {
+	w := g.watchAt(key)
+	if w == nil {
+		return false
 	}
-	var b backlog
-	searched := false
-	if w := g.watchAt(key); w != nil {
-		b, searched = w.backlogs[p.Range]
-	}
-	if !searched {
-		low, _ := pi.Frontier.Low(p.Range)
-		p.Next = append(p.Next, log.Next(low.Offset))
-		p.Delay = max(p.Delay, log.Delay(owner.CommittedAt, low.Offset))
-		p.ManyKeys = true
-		return
+	log, pi := loads.Of(g.Group, key), g.partitionOf(key)
+	b, searched := w.backlogs[p.Range]
+	if !searched || pi == nil || !g.hasCommit(key) {
+		return false
 	}
 	next := b.Next.Offset
 	if b.atEnd || b.WantsAgeAfter && b.AgeAfter == 0 && next == b.From { // some clients have processed the record at their offset
@@ -206,4 +185,13 @@ func (g *Group) addProgress(p *balance.Piece, key partKey, owner *balance.Member
 	if mb := g.workers[p.Owner]; mb != nil && mb.plain {
 		owner.CommittedAt = min(owner.CommittedAt, b.CommittedAt)
 	}
+	return true
+}
+
+// isHot reports whether any of some partitions is divided by its work, or has a backlog for which it may be.
+func (g *Group) isHot(c *class, keys ...layout.Key) bool {
+	return c.owners > 1 && !g.Config.SplitByCounts && g.lanes.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
+		l := loads.Of(g.Group, key)
+		return l.Hot() || l.Behind() && g.Now < g.Loads.UnevenUntil
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,14 +18,14 @@ func New(base *kind.Group) *Group {
 		Group:     base,
 		Roster:    kind.NewRoster[member](),
 		fenced:    make(map[string]struct{}),
-		starts:    make(map[partKey]*start),
-		sizes:     make(map[partKey]int32),
-		logs:      make(map[partKey]*logState),
-		handovers: make(map[partKey]*handover),
-		backoff:   make(map[partKey]time.Duration),
+		starts:    make(map[layout.Key]*start),
+		sizes:     make(map[layout.Key]int32),
+		logs:      make(map[layout.Key]*logState),
+		handovers: make(map[layout.Key]*handover),
+		backoff:   make(map[layout.Key]time.Duration),
 		hot:       make(map[hotKey]*hotSlot),
-		carves:    make(map[partKey][]uint32),
-		late:      make(map[partKey]bool),
+		carves:    make(map[layout.Key][]uint32),
+		late:      make(map[layout.Key]bool),
 		since:     make(map[keyrange.Lease]int64),
 	}
 	g.heartbeats = make(map[event.ReqID]*event.ConsumerHeartbeat)

@@ -2,11 +2,11 @@ package ranges
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -39,7 +39,7 @@ func (l *logState) endPosition() keyrange.Position {
 }
 
 // logOf returns the cached offsets of a log, and creates the entry if needed.
-func (g *Group) logOf(key partKey) *logState {
+func (g *Group) logOf(key layout.Key) *logState {
 	l := g.logs[key]
 	if l == nil {
 		l = &logState{start: -1, end: -1, epoch: -1, validFrom: g.Now}
@@ -48,14 +48,8 @@ func (g *Group) logOf(key partKey) *logState {
 	return l
 }
 
-// outdated reports whether a partition's log cannot be queried: its topic is unknown at present, or was recreated.
-func (g *Group) outdated(pi *image.PartitionImage) bool {
-	t := g.Durable.Topic(pi.Topic)
-	return !t.Exists() || t.ID != pi.ID
-}
-
 // logListed handles a ListOffsets result for a partition that has a frontier, and queues the resulting changes.
-func (g *Group) logListed(key partKey, a *event.ListedOffset) {
+func (g *Group) logListed(key layout.Key, a *event.ListedOffset) {
 	pi := g.partitionOf(key)
 	if pi == nil && g.starts[key] == nil {
 		return
@@ -80,11 +74,6 @@ func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 	}
 }
 
-// partText formats a partition as topic-number.
-func partText(key partKey) string { return key.topic + "-" + strconv.Itoa(int(key.partition)) }
-
-func (k partKey) subject() event.Subject { return event.AboutPartition(k.topic, k.partition) }
-
 // awaitsLogStart requests the log start offsets of the partitions that a plain member is about to get, and reports whether to wait for
 // one. A plain member starts at the low watermark, and a gap there must be detected and logged first.
 func (g *Group) awaitsLogStart(mb *member) bool {
@@ -92,8 +81,8 @@ func (g *Group) awaitsLogStart(mb *member) bool {
 		return false // do not block the group if Kafka does not respond
 	}
 	waits := false
-	for i, key := range g.target.parts {
-		if g.wholeFor(g.target.pieces[i]) != mb {
+	for i, key := range g.target.Parts {
+		if g.wholeFor(g.target.Pieces[i]) != mb {
 			continue
 		}
 		if pi := g.partitionOf(key); pi != nil && pi.Owners.Len() == 0 {
@@ -104,7 +93,7 @@ func (g *Group) awaitsLogStart(mb *member) bool {
 }
 
 // wantLogStart requests a log start offset unless the cached one is fresh, and reports whether it is awaited.
-func (g *Group) wantLogStart(key partKey) bool {
+func (g *Group) wantLogStart(key layout.Key) bool {
 	l := g.logOf(key)
 	if l.start >= 0 && g.Now-l.startAt <= maxLogStartAge {
 		return false

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -36,9 +37,9 @@ type member struct {
 	workers     []image.WorkerImage
 	topics      []string
 	reset       keyrange.Reset
-	resetAge    int64     // milliseconds
-	declared    []string  // worker-ids of its last join, even if another member has claimed them since
-	gaveUp      []partKey // partitions that an eager member gave up with its join and may get back with its sync
+	resetAge    int64        // milliseconds
+	declared    []string     // worker-ids of its last join, even if another member has claimed them since
+	gaveUp      []layout.Key // partitions that an eager member gave up with its join and may get back with its sync
 
 	profile  *image.Profile // set only for a member of the consumer protocol
 	resend   bool           // such a member may not know its assignment
@@ -97,7 +98,7 @@ func (g *Group) mirror() {
 	}
 	g.structure++
 	g.policies = nil
-	maps.DeleteFunc(g.starts, func(_ partKey, s *start) bool { return s.none })
+	maps.DeleteFunc(g.starts, func(_ layout.Key, s *start) bool { return s.none })
 	g.workers = make(map[keyrange.Worker]*member, len(g.Members))
 	for _, mb := range g.Members {
 		for _, w := range mb.workers {
@@ -135,7 +136,7 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 	mb.topics = sm.Topics
 	mb.reset, mb.resetAge = sm.Reset, sm.ResetAge
 	mb.profile, mb.resend = image.ProfileOf(mb.Protocols), true
-	mb.protocol = protocolOf(mb.Protocols, sm.Plain)
+	mb.protocol = layout.ProtocolOf(mb.Protocols, sm.Plain)
 	return changed
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -42,14 +43,14 @@ func (c *composer) omissions() {
 
 // omitted frees the parts of a range that its holder does not list.
 func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.Range, owner keyrange.Owner) {
-	in, key := re.in, keyOf(pi)
+	in, key := re.in, layout.KeyOf(pi)
 	free := func(r keyrange.Range) {
-		c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, key, r, owner.Worker, owner.Lease))
+		c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeFree, key, r, owner.Worker, owner.Lease))
 		c.omittedBy[in.id]++
 	}
 	switch {
 	case re.before.Plain && in.consumer:
-		if len(pi.Drains) > 0 && in.released.Find(key.topic, key.partition) != nil {
+		if len(pi.Drains) > 0 && in.released.Find(key.Topic, key.Partition) != nil {
 			free(r)
 		}
 	case re.before.Plain && in.Range == nil && !in.Subscription.Cooperative:
@@ -68,8 +69,8 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 				in.held[k] = append(in.held[k], h)
 			}
 		}
-		unlisted(in.held[heldKey{key.topic, key.partition}], r, owner.Lease, free)
-	case c.im.Undecided(key.topic, key.partition, r) && !listsAny(in.Range.Held, key, r):
+		unlisted(in.held[heldKey{key.Topic, key.Partition}], r, owner.Lease, free)
+	case c.im.Undecided(key.Topic, key.Partition, r) && !listsAny(in.Range.Held, key, r):
 		// The member has missed the new lease and dropped the range. Its sync would start it below the position that its transaction
 		// may commit. If the frame was only delayed, the loss of the lease fences the member's next transaction.
 		free(r)
@@ -101,9 +102,9 @@ func (g *Group) noteListed(in *joining) {
 }
 
 // listsAny reports whether any slot of r is held, under whichever lease.
-func listsAny(held []event.HeldRange, key partKey, r keyrange.Range) bool {
+func listsAny(held []event.HeldRange, key layout.Key, r keyrange.Range) bool {
 	return slices.ContainsFunc(held, func(h event.HeldRange) bool {
-		return h.Partition == key.partition && h.Topic == key.topic && !h.Range.Overlap(r).Empty()
+		return h.Partition == key.Partition && h.Topic == key.Topic && !h.Range.Overlap(r).Empty()
 	})
 }
 
@@ -125,8 +126,8 @@ func unlisted(held []event.HeldRange, r keyrange.Range, lease keyrange.Lease, f 
 	}
 }
 
-func owns(owned []image.PartitionSet, key partKey) bool {
+func owns(owned []image.PartitionSet, key layout.Key) bool {
 	return slices.ContainsFunc(owned, func(s image.PartitionSet) bool {
-		return s.Topic == key.topic && slices.Contains(s.Partitions, key.partition)
+		return s.Topic == key.Topic && slices.Contains(s.Partitions, key.Partition)
 	})
 }

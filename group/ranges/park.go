@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -27,14 +28,14 @@ func (g *Group) fillParks(part *assignment.Partition, pi *image.PartitionImage) 
 }
 
 // withholdParks takes the parked slots out of the workers' pieces. They need no lanes for that, so it holds where a cut is forbidden.
-func (g *Group) withholdParks(p *plan) {
+func (g *Group) withholdParks(p *layout.Plan) {
 	for _, pi := range g.Image.Ranges.Partitions {
-		i, planned := p.index[keyOf(pi)]
+		i, planned := p.Index[layout.KeyOf(pi)]
 		if !planned || !pi.HasParks() {
 			continue
 		}
 		var pieces []assignment.Piece
-		for _, piece := range p.pieces[i] {
+		for _, piece := range p.Pieces[i] {
 			parts := []assignment.Piece{piece}
 			if mb := g.workers[piece.Worker]; mb != nil && !mb.plain {
 				for _, k := range pi.ParksIn(piece.Range) {
@@ -43,13 +44,13 @@ func (g *Group) withholdParks(p *plan) {
 			}
 			pieces = append(pieces, parts...)
 		}
-		p.pieces[i] = pieces
+		p.Pieces[i] = pieces
 	}
 }
 
 // reconcileParks makes the changes of parks that follow from the target.
 func (g *Group) reconcileParks() {
-	if !g.Image.HasParks() || g.returns() {
+	if !g.Image.HasParks() || layout.ReturnsToKafka(g.Group) {
 		return
 	}
 	EndParks(g.Group, "the joined topic is no longer read", func(s image.ParkedSlot) bool {
@@ -60,7 +61,7 @@ func (g *Group) reconcileParks() {
 		return
 	}
 	EndParks(g.Group, "the group has no lanes", func(s image.ParkedSlot) bool {
-		return g.wholeFor(g.target.of(partKey{s.Topic, s.ID, s.Partition})) != nil
+		return g.wholeFor(g.target.Of(layout.NewKey(s.Topic, s.ID, s.Partition))) != nil
 	})
 }
 
@@ -107,7 +108,7 @@ func parkCursors(pi *image.PartitionImage) (cursors []event.RangeBacklog) {
 
 // followParks takes a lookup for the released parks of a partition. One that has lost records goes on after them, and stays parked.
 // Among workers the others move up to their first records, as [Group.advanceLanes] moves lanes.
-func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Backlog) {
+func (g *Group) followParks(key layout.Key, pi *image.PartitionImage, b *event.Backlog) {
 	l := g.logOf(key)
 	if !pi.HasParks() {
 		l.waiting = nil
@@ -144,7 +145,7 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 		case k.Cause == image.ParkedWithJoined && !k.FirstKnown && k.Lost == 0 && found.Pending && next >= at+gap:
 			firsts = append(firsts, joinedParkAt(key, k.Slot, next))
 		case next > at && pi.Lanes == nil && !g.onlyConsumers() && g.logVerified(key, pi):
-			g.logChanges = append(g.logChanges, advanceOf(key, &found, found.Next))
+			g.logChanges = append(g.logChanges, layout.AdvanceOf(key, &found, found.Next))
 		}
 	}
 	l.waiting = waiting
@@ -159,7 +160,7 @@ func (g *Group) followParks(key partKey, pi *image.PartitionImage, b *event.Back
 }
 
 // joinedParkAt returns the change that stores the first waiting offset of a joined park. Its record may come long after the park.
-func joinedParkAt(key partKey, slot uint32, first int64) image.ParkChange {
+func joinedParkAt(key layout.Key, slot uint32, first int64) image.ParkChange {
 	c := parkChangeOf(image.OpPark, key, slot)
 	c.Cause = image.ParkedWithJoined
 	c.First, c.FirstKnown = first, true
@@ -175,15 +176,4 @@ func (g *Group) running(pi *image.PartitionImage) []keyrange.Range {
 		}
 	}
 	return parts
-}
-
-// progressOf returns the committed offset of a partition of a group of any kind, without its parked slots.
-func progressOf(im *image.Group, key partKey) (keyrange.Position, bool) {
-	at, ok := im.Committed(key.topic, key.id, key.partition)
-	if ok && im.IsRange() {
-		if pi := im.Ranges.Partition(key.topic, key.id, key.partition); pi.HasParks() {
-			at = pi.UnparkedFrontier().LowWatermark()
-		}
-	}
-	return at, ok
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -36,18 +37,18 @@ func checkDelivery(g *kind.Group, pi *image.PartitionImage, park image.Park) eve
 }
 
 // planDeliveries gives each slot that is being delivered to a consumer that is to have another lane of its partition.
-func (g *Group) planDeliveries(p *plan) {
+func (g *Group) planDeliveries(p *layout.Plan) {
 	for _, pi := range g.Image.Ranges.Partitions {
 		for _, k := range pi.Parks {
-			key := keyOf(pi)
+			key := layout.KeyOf(pi)
 			if k.DeliverUntil <= g.Wall || g.lanes.columns[key] == nil || g.isProbing() {
 				continue
 			}
-			pieces := slices.Clone(p.pieces[p.index[key]]) // joined partitions share theirs
+			pieces := slices.Clone(p.Pieces[p.Index[key]]) // joined partitions share theirs
 			if i := slices.Index(pieces, assignment.Piece{Range: k.Range()}); i >= 0 {
 				pieces[i].Worker = g.recipient(pieces, pi.SoleOwner(k.Range()).Worker)
 			}
-			p.pieces[p.index[key]] = pieces
+			p.Pieces[p.Index[key]] = pieces
 			g.lanes.replanBy(g.Now + time.Duration(k.DeliverUntil-g.Wall)*time.Millisecond)
 		}
 	}
@@ -64,12 +65,12 @@ func (g *Group) recipient(pieces []assignment.Piece, preferred keyrange.Worker) 
 }
 
 // deliveryHolds returns the holds of a partition. One outlasts its delivery until the lane is released, and no grant can be in flight.
-func (g *Group) deliveryHolds(key partKey, scope []lane.Client) (holds []lane.Hold) {
+func (g *Group) deliveryHolds(key layout.Key, scope []lane.Client) (holds []lane.Hold) {
 	pi := g.partitionOf(key)
 	for _, k := range pi.ParksIn(keyrange.Whole()) {
 		if k.DeliverBelow > 0 && (g.Wall < k.DeliverUntil+holdRenewal.Milliseconds() || !pi.FreeIn(k.Range())) {
 			holds = append(holds, lane.Hold{
-				Group: g.Name, Partition: key.partition, Ranges: []keyrange.Range{k.Range()},
+				Group: g.Name, Partition: key.Partition, Ranges: []keyrange.Range{k.Range()},
 				Offset: k.DeliverBelow, Until: renewedUntil(g.Wall), Clients: scope,
 			})
 		}

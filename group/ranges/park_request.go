@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // ChangePark answers an operator's request for a group of any kind, which need not be loaded.
@@ -73,7 +73,7 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 	case c.Partition < 0 || c.Partition >= t.Partitions:
 		return nil, refusePark("topic %s has no partition %d", t.Name, c.Partition)
 	}
-	change := parkChangeOf(c.Op, partKey{t.Name, t.ID, c.Partition}, c.Slot)
+	change := parkChangeOf(c.Op, layout.NewKey(t.Name, t.ID, c.Partition), c.Slot)
 	pi, park := g.Image.ParkAt(&change)
 	follows := park != nil && park.Cause == image.ParkedWithJoined && g.Image.Ranges.ParkOrigin(c.Partition, c.Slot) != ""
 	switch slot := slotText(&change); {
@@ -82,7 +82,7 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 	case c.Op == image.OpPark:
 		if why := whyNotParked(g, &change); why != "" {
 			refusal := refusePark("%s", why)
-			refusal.NeedsCommit = why == noCommitText(partKey{t.Name, t.ID, c.Partition})
+			refusal.NeedsCommit = why == noCommitText(layout.NewKey(t.Name, t.ID, c.Partition))
 			return nil, refusal
 		}
 		change.Cause, change.Offset = cause, max(c.Offset, -1)
@@ -110,7 +110,7 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 		}
 		change.From, change.To = c.From, c.To
 		if !c.Stay && !follows {
-			return []image.ParkChange{change, parkChangeOf(image.OpRetry, keyOf(pi), c.Slot)}, event.ChangeParkResult{}
+			return []image.ParkChange{change, parkChangeOf(image.OpRetry, layout.KeyOf(pi), c.Slot)}, event.ChangeParkResult{}
 		}
 	}
 	return []image.ParkChange{change}, event.ChangeParkResult{}
@@ -132,23 +132,23 @@ func checkSkip(im *image.Group, pi *image.PartitionImage, park image.Park, c *ev
 
 // whyNotParked returns why a new park could not take effect, as far as that is known; "" if it could.
 func whyNotParked(g *kind.Group, c *image.ParkChange) string {
-	key := partKey{c.Topic, c.ID, c.Partition}
+	key := layout.NewKey(c.Topic, c.ID, c.Partition)
 	pi, _ := g.Image.ParkAt(c)
-	_, committed := g.Image.Committed(key.topic, key.id, key.partition)
+	_, committed := g.Image.Committed(key.Topic, key.ID, key.Partition)
 	lanes := g.LaneMode(g.Name).Enabled()
 	switch unfit := Unfit(g); {
 	case g.Image.IsStreams():
 		return "a streams group cannot park keys: its tasks own whole partitions"
-	case viewAmong(&g.Config, []string{key.topic}) != "":
-		return key.topic + " is a view, whose keys cannot be parked"
+	case layout.ViewAmong(&g.Config, []string{key.Topic}) != "":
+		return key.Topic + " is a view, whose keys cannot be parked"
 	case unfit != "":
 		return "the group cannot have lanes: " + unfit
-	case !lanes && !readByWorkers(g, key.topic, pi):
+	case !lanes && !readByWorkers(g, key.Topic, pi):
 		return "the group has no lanes; switch them on first (coordinatord lanes enable)"
 	case g.Image.CountParks() >= image.MaxParks:
 		return "the group has reached the limit of " + strconv.Itoa(image.MaxParks) + " parked keys; retry or skip some"
 	case rangesOf(pi)+2 > maxLanes(&g.Config):
-		return partText(key) + " has reached the limit of " + strconv.Itoa(maxLanes(&g.Config)) +
+		return key.String() + " has reached the limit of " + strconv.Itoa(maxLanes(&g.Config)) +
 			" key ranges (group.keyrange.max.ranges, group.keyrange.max.steps); retry or skip some keys"
 	case !committed:
 		return cmp.Or(findingAgainstCut(g, key), noCommitText(key))
@@ -158,8 +158,8 @@ func whyNotParked(g *kind.Group, c *image.ParkChange) string {
 	return whyNoLaneFor(g, key, pi, c.Slot)
 }
 
-func noCommitText(key partKey) string {
-	return "the group has not committed an offset of " + partText(key) + ", so it cannot be split; stop the members, and set one " +
+func noCommitText(key layout.Key) string {
+	return "the group has not committed an offset of " + key.String() + ", so it cannot be split; stop the members, and set one " +
 		"(coordinatord groups reset-offsets)"
 }
 
@@ -179,28 +179,18 @@ func readByWorkers(g *kind.Group, topic string, pi *image.PartitionImage) bool {
 // rangesOf returns the number of ranges that a partition, which may be nil, has once its parks have taken effect.
 func rangesOf(pi *image.PartitionImage) (n int) {
 	for r := range pi.Cut() {
-		n += len(around(r, pi.ParksIn(r)))
+		n += len(layout.Around(r, pi.ParksIn(r)))
 	}
 	return n
 }
 
-// around cuts a range into some ascending slots of it and the parts between them.
-func around(r keyrange.Range, parks []image.Park) []keyrange.Range {
-	parts := (&image.PartitionImage{Parks: parks}).Unparked(r)
-	for _, k := range parks {
-		parts = append(parts, k.Range())
-	}
-	slices.SortFunc(parts, func(a, b keyrange.Range) int { return cmp.Compare(a.Lo, b.Lo) })
-	return parts
-}
-
-func parkChangeOf(op image.ParkOp, key partKey, slot uint32) image.ParkChange {
-	return image.ParkChange{Op: op, Topic: key.topic, ID: key.id, Partition: key.partition, Slot: slot, Offset: -1}
+func parkChangeOf(op image.ParkOp, key layout.Key, slot uint32) image.ParkChange {
+	return image.ParkChange{Op: op, Topic: key.Topic, ID: key.ID, Partition: key.Partition, Slot: slot, Offset: -1}
 }
 
 func retriesOf(slots []image.ParkedSlot) (changes []image.ParkChange) {
 	for _, s := range slots {
-		changes = append(changes, parkChangeOf(image.OpRetry, partKey{s.Topic, s.ID, s.Partition}, s.Slot))
+		changes = append(changes, parkChangeOf(image.OpRetry, layout.NewKey(s.Topic, s.ID, s.Partition), s.Slot))
 	}
 	return changes
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/probe"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -18,10 +19,6 @@ import (
 var probeNotices = [...]event.NoticeKind{
 	probe.Begun: event.ProbeBegun, probe.TrialFailed: event.ProbeTrialFailed, probe.Ended: event.ProbeEnded, probe.Impossible: event.ProbeImpossible,
 }
-
-func (k partKey) log() probe.Log { return probe.Log{Topic: k.topic, ID: k.id, Partition: k.partition} }
-
-func keyOfLog(l probe.Log) partKey { return partKey{l.Topic, l.ID, l.Partition} }
 
 // StepProbe takes the probe of a group a step further. The group must have an image, and may be busy.
 func StepProbe(g *kind.Group, p *kind.Probing) {
@@ -56,7 +53,7 @@ func showParks(g *kind.Group, p *kind.Probing) {
 		// Without a named record, only its distance shows that any waits.
 		waits := s.Offset >= s.Committed || s.Offset < 0 && s.Ahead > s.Committed+1
 		if waits && s.Cause != image.ParkedWithJoined && !slices.ContainsFunc(p.Parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
-			p.Retried(probe.Culprit{Log: partKey{s.Topic, s.ID, s.Partition}.log(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}}, s.Committed)
+			p.Retried(probe.Culprit{Log: layout.NewKey(s.Topic, s.ID, s.Partition).ProbeLog(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}}, s.Committed)
 		}
 	}
 	p.Cancel("an operator has parked or retried a key")
@@ -84,13 +81,13 @@ func positionsOf(g *kind.Group) (positions []probe.Position) {
 	}
 	for _, offsets := range im.Topics {
 		t := g.Durable.Topic(offsets.Topic.Name)
-		if !t.Exists() || t.ID != offsets.ID || viewAmong(&g.Config, []string{t.Name}) != "" {
+		if !t.Exists() || t.ID != offsets.ID || layout.ViewAmong(&g.Config, []string{t.Name}) != "" {
 			continue
 		}
 		offsets.Each(func(partition int32, o image.Offset) {
 			if o.Offset >= 0 && partition < t.Partitions {
 				whole := probe.Position{Committed: o.Offset, Owner: owners[heldKey{t.Name, partition}]}
-				whole.Log = partKey{t.Name, t.ID, partition}.log()
+				whole.Log = layout.NewKey(t.Name, t.ID, partition).ProbeLog()
 				positions = appendCut(positions, g, whole)
 			}
 		})
@@ -179,7 +176,7 @@ func whyNoProbe(g *kind.Group, p *kind.Probing) string {
 		return "the group has workers; park the key by hand (coordinatord keys park)"
 	}
 	for _, h := range probeHolds(g, p) {
-		if g.Durable.StopsOthers(h.key.topic, h.key.id, &h.Hold) {
+		if g.Durable.StopsOthers(h.key.Topic, h.key.ID, &h.Hold) {
 			return "its holds would stop another group with the same client id and host; give each group a client.id of its own"
 		}
 	}
@@ -205,7 +202,7 @@ func renewedUntil(now int64) int64 {
 
 // partHold is a hold and its partition.
 type partHold struct {
-	key partKey
+	key layout.Key
 	lane.Hold
 }
 
@@ -222,7 +219,7 @@ func probeHolds(g *kind.Group, p *kind.Probing) (holds []partHold) {
 	clients, offsets := []lane.Client{g.LaneClient(g.Image.Members[holder].Client)}, p.Holds()
 	until := renewedUntil(g.Wall)
 	for i, l := range p.Lanes() {
-		key := keyOfLog(l.Log)
+		key := layout.KeyOfProbe(l.Log)
 		if n := len(holds); n == 0 || holds[n-1].key != key || holds[n-1].Offset != offsets[i] {
 			holds = append(holds, partHold{key, lane.Hold{Group: g.Name, Partition: l.Partition, Offset: offsets[i], Until: until, Clients: clients}})
 		}
@@ -235,7 +232,7 @@ func probeHolds(g *kind.Group, p *kind.Probing) (holds []partHold) {
 // holdsApply reports whether all daemons have the holds of a probe, and no table without them is on its way.
 func holdsApply(g *kind.Group, p *kind.Probing) bool {
 	for _, h := range probeHolds(g, p) {
-		t := g.Tables.Of(h.key.topic)
+		t := g.Tables.Of(h.key.Topic)
 		for _, table := range []*lane.Table{t.Table(), t.AppliedByAll} {
 			if !slices.ContainsFunc(table.HoldsOf(g.Name), func(have lane.Hold) bool {
 				h.Until = max(have.Until, g.Wall+1)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/probe"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -16,7 +17,7 @@ import (
 // probeState is the part of a probe that the target was computed from.
 type probeState struct {
 	probeVersion uint64
-	probed       map[partKey][]keyrange.Range // its lanes; empty: none is running
+	probed       map[layout.Key][]keyrange.Range // its lanes; empty: none is running
 }
 
 func (g *Group) probeVersion() uint64 {
@@ -31,9 +32,9 @@ func (g *Group) readProbe() {
 	l := g.lanes
 	l.probeState = probeState{probeVersion: g.probeVersion()}
 	if p := g.RunningProbe(); p != nil {
-		l.probed = make(map[partKey][]keyrange.Range)
+		l.probed = make(map[layout.Key][]keyrange.Range)
 		for _, part := range p.Lanes() {
-			key := keyOfLog(part.Log)
+			key := layout.KeyOfProbe(part.Log)
 			l.probed[key] = append(l.probed[key], part.Range)
 		}
 	}
@@ -49,7 +50,7 @@ func (g *Group) probeImminent() bool {
 
 // isProbed reports whether the probe has a slot of a range in any partition of a column.
 func (g *Group) isProbed(col *column, r keyrange.Range) bool {
-	return !col.isParked(r) && slices.ContainsFunc(col.keys, func(key partKey) bool {
+	return !col.isParked(r) && slices.ContainsFunc(col.keys, func(key layout.Key) bool {
 		return slices.ContainsFunc(g.lanes.probed[key], func(o keyrange.Range) bool { return !o.Overlap(r).Empty() })
 	})
 }
@@ -92,7 +93,7 @@ func (g *Group) cutForProbe(c *class, cuts map[*column][]keyrange.Range) (why st
 			why = b.cut(col, cuts[col])
 		}
 		if why != "" {
-			return partText(col.keys[0]) + " cannot be split: " + why
+			return col.keys[0].String() + " cannot be split: " + why
 		}
 	}
 	return ""
@@ -132,7 +133,7 @@ func (g *Group) dealForProbe(c *class, cuts map[*column][]keyrange.Range, holder
 			if g.isProbed(col, r) {
 				col.pieces[i].Owner = holder
 				for _, key := range col.keys {
-					lanes = append(lanes, probe.Part{Log: key.log(), Range: r})
+					lanes = append(lanes, probe.Part{Log: key.ProbeLog(), Range: r})
 				}
 			} else if !col.isParked(r) {
 				col.pieces[i].Owner = g.bystander(col, r, holder, turn)
@@ -150,7 +151,7 @@ func (g *Group) bystander(col *column, r keyrange.Range, holder keyrange.Worker,
 	if pi := g.partitionOf(col.keys[0]); pi != nil {
 		former = append(former, pi.SoleOwner(r).Worker)
 	}
-	eachTarget(g.target.of(col.keys[0]), r, func(_ keyrange.Range, w keyrange.Worker) { former = append(former, w) })
+	layout.EachTarget(g.target.Of(col.keys[0]), r, func(_ keyrange.Range, w keyrange.Worker) { former = append(former, w) })
 	for _, m := range col.class.pool {
 		if m.Worker != holder && (!m.WholeOnly || r == keyrange.Whole()) {
 			fit = append(fit, m.Worker)
@@ -182,7 +183,7 @@ func (g *Group) withholdProbed(col *column, target []assignment.Piece) {
 // addProbeHolds adds the holds of the probe to the needs of some topics.
 func (g *Group) addProbeHolds(needs map[string]*kind.LaneNeeds) {
 	for _, h := range probeHolds(g.Group, g.RunningProbe()) {
-		if n := needs[h.key.topic]; n != nil {
+		if n := needs[h.key.Topic]; n != nil {
 			n.Holds = append(n.Holds, h.Hold)
 		}
 	}

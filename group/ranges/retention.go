@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -25,7 +26,7 @@ type deletedOffset struct {
 }
 
 // passLogStart handles the part of a frontier that is below the log start offset. Parked slots are left to [Group.followParks].
-func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int64) {
+func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart int64) {
 	l, low := g.logOf(key), logStart
 	running := g.running(pi)
 	for _, r := range running {
@@ -59,7 +60,7 @@ func (g *Group) resumeGap() int64 {
 }
 
 // showsLoss reports whether the log start has passed all slots of a partition whose consumers are to learn that.
-func (g *Group) showsLoss(key partKey, logStart int64) bool {
+func (g *Group) showsLoss(key layout.Key, logStart int64) bool {
 	pi := g.partitionOf(key)
 	if pi == nil || !g.onlyConsumers() {
 		return false
@@ -73,7 +74,7 @@ func (g *Group) onlyConsumers() bool { return g.lanes != nil && !g.hasRangeMembe
 
 // passLanes takes the lanes below the log start a step further, by the last lookup. Like an advance, it stops short of a lane's next
 // record; see [Group.advanceLanes].
-func (g *Group) passLanes(key partKey, pi *image.PartitionImage, l *logState) {
+func (g *Group) passLanes(key layout.Key, pi *image.PartitionImage, l *logState) {
 	w := g.watchAt(key)
 	if w == nil {
 		return
@@ -83,7 +84,7 @@ func (g *Group) passLanes(key partKey, pi *image.PartitionImage, l *logState) {
 	}
 	maps.DeleteFunc(l.deleted, func(r keyrange.Range, _ deletedOffset) bool { return pi.LaneAt(r.Lo) != r })
 	lowest := l.start
-	for r := range unparkedCut(pi) {
+	for r := range layout.UnparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		b, lookedUp := w.backlogs[r]
 		switch d, known := l.deleted[r]; {
@@ -121,7 +122,7 @@ func (g *Group) passesDeleted(l *logState, r keyrange.Range, offset int64) bool 
 
 // resetOffset returns the offset that a consumer's negative commit stands for. Kafka stores it, and the client then applies its reset
 // policy. A frontier has no such value, and -1 does not tell the policy, so it moves an offset no further than into the log.
-func (g *Group) resetOffset(key partKey, r keyrange.Range, committed int64) int64 {
+func (g *Group) resetOffset(key layout.Key, r keyrange.Range, committed int64) int64 {
 	pi := g.partitionOf(key)
 	if pi == nil || committed != event.AskEarliest && g.Image.Uncommitted(pi) {
 		return committed
@@ -135,16 +136,16 @@ func (g *Group) resetOffset(key partKey, r keyrange.Range, committed int64) int6
 	return max(l.start, low.Offset)
 }
 
-func (g *Group) raise(key partKey, r keyrange.Range, to int64) {
-	ch := changeOf(image.ChangeRaise, key, r, 0, 0)
+func (g *Group) raise(key layout.Key, r keyrange.Range, to int64) {
+	ch := layout.ChangeOf(image.ChangeRaise, key, r, 0, 0)
 	ch.Position = keyrange.Position{Offset: to, LeaderEpoch: keyrange.NoLeaderEpoch}
 	g.logChanges = append(g.logChanges, ch)
 }
 
-func (g *Group) noticeDeleted(key partKey, from, logStart int64) {
+func (g *Group) noticeDeleted(key layout.Key, from, logStart int64) {
 	g.Notice(event.Notice{
-		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Subject: key.subject().Between(from, logStart), Count: int(min(logStart-from, 1<<31-1)),
-		Reason: partText(key) + ": offsets " + strconv.FormatInt(from, 10) + " to " + strconv.FormatInt(logStart, 10) +
+		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Subject: key.Subject().Between(from, logStart), Count: int(min(logStart-from, 1<<31-1)),
+		Reason: key.String() + ": offsets " + strconv.FormatInt(from, 10) + " to " + strconv.FormatInt(logStart, 10) +
 			" were removed from the log before all of them were processed",
 	})
 }

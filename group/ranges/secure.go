@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 	"github.com/coordinatord/coordinatord/internal/position"
@@ -130,7 +131,7 @@ func (g *Group) securePositions() clearance {
 
 // secure proposes the positions that are certain, and those in doubt whose revocation cannot wait.
 func (g *Group) secure(exposed []exposure) (result clearance, reason string) {
-	s, commits := &g.securing, g.hasAnyCommit()
+	s, commits := &g.securing, layout.HasAnyCommit(g.Group)
 	urgent := g.revokesUrgently()
 	likeKafka, mayWait := !urgent && g.rebalancesLikeKafka(), !urgent && !g.mergesOrParks()
 	waived := !urgent && g.waivesDoubts()
@@ -184,7 +185,7 @@ func (g *Group) waivesDoubts() bool {
 // whyNotLevelled returns why a group whose lanes were switched off without force goes on in them, unheld; "" if it does not. The merge
 // would either skip records or deliver old ones.
 func (g *Group) whyNotLevelled() string {
-	if g.lanes == nil || !g.lanes.levels || !g.Image.IsRange() || !hasSplit(g.Image) || g.revokesUrgently() {
+	if g.lanes == nil || !g.lanes.levels || !g.Image.IsRange() || !layout.HasSplit(g.Image) || g.revokesUrgently() {
 		return ""
 	}
 	for _, e := range g.exposures() {
@@ -202,7 +203,7 @@ func (g *Group) reportUnsecured(e *exposure) {
 	g.securing.waived = true
 	g.Notice(event.Notice{
 		Kind: event.LanesWarning, Group: g.Name, Generation: g.Generation, Subject: event.AboutPartition(e.Topic, e.Partition),
-		Reason: partText(partKey{e.Topic, e.ID, e.Partition}) + " has no commit, and starts by auto.offset.reset in this rebalance: " + string(e.doubt),
+		Reason: layout.NewKey(e.Topic, e.ID, e.Partition).String() + " has no commit, and starts by auto.offset.reset in this rebalance: " + string(e.doubt),
 	})
 }
 
@@ -250,7 +251,7 @@ func (g *Group) doubtNote(reason string) string {
 
 // revokesUrgently reports whether the group returns, falls back, is probed, or takes a parked key from its member.
 func (g *Group) revokesUrgently() bool {
-	return g.returns() || g.lanes != nil && (g.lanes.guard.State == guard.FallingBack || len(g.lanes.probed) > 0) ||
+	return layout.ReturnsToKafka(g.Group) || g.lanes != nil && (g.lanes.guard.State == guard.FallingBack || len(g.lanes.probed) > 0) ||
 		g.Image.HasParks() && slices.ContainsFunc(g.Image.Parked(), func(s image.ParkedSlot) bool { return s.Revoking })
 }
 
@@ -271,9 +272,9 @@ func (g *Group) cannotWait(mb *member) bool {
 	if mb.reminder.due || mb.hasReturning || mb.owes || mb.mustRevoke && mb.noLanes != "" {
 		return true
 	}
-	for i := 0; mb.canAcquire && i < len(g.target.parts); i++ {
-		pi := g.partitionOf(g.target.parts[i])
-		if pi != nil && slices.ContainsFunc(g.target.pieces[i], func(p assignment.Piece) bool { return g.workers[p.Worker] == mb && pi.FreeIn(p.Range) }) {
+	for i := 0; mb.canAcquire && i < len(g.target.Parts); i++ {
+		pi := g.partitionOf(g.target.Parts[i])
+		if pi != nil && slices.ContainsFunc(g.target.Pieces[i], func(p assignment.Piece) bool { return g.workers[p.Worker] == mb && pi.FreeIn(p.Range) }) {
 			return true
 		}
 	}
@@ -283,14 +284,10 @@ func (g *Group) cannotWait(mb *member) bool {
 // rebalancesLikeKafka reports whether Kafka would move partitions too. A new leader has not seen the cause, but sees an idle member
 // that is to get a whole partition.
 func (g *Group) rebalancesLikeKafka() bool {
-	return g.securing.owed || g.securing.inherited && slices.ContainsFunc(g.target.pieces, func(pieces []assignment.Piece) bool {
+	return g.securing.owed || g.securing.inherited && slices.ContainsFunc(g.target.Pieces, func(pieces []assignment.Piece) bool {
 		mb := g.wholeFor(pieces)
 		return mb != nil && !mb.holds && !mb.canAcquire && !mb.joined && !mb.parked()
 	})
-}
-
-func (g *Group) hasAnyCommit() bool {
-	return slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return !g.Image.Uncommitted(pi) })
 }
 
 // exposures lists the positions that a revocation could lose, as they would be secured.
@@ -302,19 +299,19 @@ func (g *Group) exposures() (all []exposure) {
 	for _, pi := range g.Image.Ranges.Partitions {
 		if at, ok := g.Image.Committed(pi.Topic, pi.ID, pi.Partition); ok {
 			committed[pi.Topic] = true
-			mayResumeAfter = mayResumeAfter && (at.Offset == 0 || at.Offset != g.logOf(keyOf(pi)).end) // no record has that offset
+			mayResumeAfter = mayResumeAfter && (at.Offset == 0 || at.Offset != g.logOf(layout.KeyOf(pi)).end) // no record has that offset
 		}
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
 		if !g.isExposed(pi) {
 			continue
 		}
-		e, l := g.exposureOf(pi), g.logOf(keyOf(pi))
+		e, l := g.exposureOf(pi), g.logOf(layout.KeyOf(pi))
 		if e.Start < 0 && g.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
 			continue
 		}
 		if l.start < 0 || l.end < l.start {
-			g.wantLookup(keyOf(pi))
+			g.wantLookup(layout.KeyOf(pi))
 		}
 		evidence := position.Evidence{
 			Start: e.Start, Exact: e.Exact, Age: time.Duration(g.Wall-e.Since) * time.Millisecond,
@@ -330,7 +327,7 @@ func (g *Group) exposures() (all []exposure) {
 }
 
 func (g *Group) isExposed(pi *image.PartitionImage) bool {
-	return g.Image.Uncommitted(pi) && g.Image.Ranges.PlainHolds(pi) && !g.outdated(pi) && !g.Positions().Find(pi.Topic, pi.ID, pi.Partition).Secured()
+	return g.Image.Uncommitted(pi) && g.Image.Ranges.PlainHolds(pi) && !layout.Outdated(g.Group, pi) && !g.Positions().Find(pi.Topic, pi.ID, pi.Partition).Secured()
 }
 
 func (g *Group) exposureOf(pi *image.PartitionImage) exposure {
@@ -343,6 +340,6 @@ func (g *Group) exposureOf(pi *image.PartitionImage) exposure {
 	owner := g.workers[pi.SoleOwner(keyrange.Whole()).Worker]
 	return exposure{
 		Position: g.PositionOf(pi.Topic, pi.ID, pi.Partition), owner: owner,
-		atRisk: owner == nil || !owner.cooperative || g.wholeFor(g.target.of(keyOf(pi))) != owner,
+		atRisk: owner == nil || !owner.cooperative || g.wholeFor(g.target.Of(layout.KeyOf(pi))) != owner,
 	}
 }

@@ -1,13 +1,12 @@
 package ranges
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -44,14 +43,14 @@ func (g *Group) timestampFor(p resetPolicy) int64 {
 }
 
 // startOf returns where a partition without a frontier begins, if the start offset is known.
-func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
-	if p, ok := g.Image.Committed(key.topic, key.id, key.partition); ok {
+func (g *Group) startOf(key layout.Key) (keyrange.Position, bool) {
+	if p, ok := g.Image.Committed(key.Topic, key.ID, key.Partition); ok {
 		return p, true
 	}
 	if g.active && g.hasLanes(key) { // it was empty, so every reset policy gave this offset
 		return g.partitionOf(key).Frontier.LowWatermark(), true
 	}
-	if p := g.Image.Positions.Find(key.topic, key.id, key.partition); p.Secured() {
+	if p := g.Image.Positions.Find(key.Topic, key.ID, key.Partition); p.Secured() {
 		return keyrange.Position{Offset: p.Resume, LeaderEpoch: keyrange.NoLeaderEpoch}, true
 	}
 	if s := g.starts[key]; s != nil && s.resolved {
@@ -61,18 +60,18 @@ func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 }
 
 // startPending reports whether the lookup of a partition's start offset is in progress.
-func (g *Group) startPending(key partKey) bool {
+func (g *Group) startPending(key layout.Key) bool {
 	s := g.starts[key]
 	return s != nil && !s.resolved && !s.none
 }
 
 // resolveStart determines the start offset of a partition that has a target owner.
-func (g *Group) resolveStart(key partKey) {
+func (g *Group) resolveStart(key layout.Key) {
 	if _, ok := g.startOf(key); ok || g.opensUncommitted(key) {
 		g.canOpen = true
 		return
 	}
-	policy := g.policyOf(key.topic)
+	policy := g.policyOf(key.Topic)
 	s := g.starts[key]
 	if s == nil || !s.resolved && s.policy != policy {
 		s = &start{policy: policy, timestamp: g.timestampFor(policy), none: policy.reset == keyrange.ResetNone}
@@ -86,7 +85,7 @@ func (g *Group) resolveStart(key partKey) {
 }
 
 // requestStart requests a start offset if a lookup is due.
-func (g *Group) requestStart(key partKey, s *start) {
+func (g *Group) requestStart(key layout.Key, s *start) {
 	if s.resolved || s.none || g.Now < s.retryAt {
 		return
 	}
@@ -94,8 +93,8 @@ func (g *Group) requestStart(key partKey, s *start) {
 	g.listOffset(key, s.timestamp)
 }
 
-func (g *Group) listOffset(key partKey, at int64) {
-	g.Effects.Asks = append(g.Effects.Asks, event.Ask{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition, At: at})
+func (g *Group) listOffset(key layout.Key, at int64) {
+	g.Effects.Asks = append(g.Effects.Asks, event.Ask{Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition, At: at})
 }
 
 // policyOf is the reset policy of the range members that subscribe to a topic, or of all if none does. Where they differ the
@@ -144,7 +143,7 @@ func (g *Group) policyOf(topic string) resetPolicy {
 // notePartitionCount records how many partitions a topic has. Partitions added later start at offset 0 if the group has consumed the
 // topic before: records produced to them before the group notices must not be lost to the reset policy latest.
 func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
-	key := partKey{topic: t.Name, id: t.ID}
+	key := layout.Key{Topic: t.Name, ID: t.ID}
 	before, seen := g.sizes[key]
 	if seen && before >= t.Partitions {
 		return
@@ -159,7 +158,7 @@ func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 		return
 	}
 	for n := first; n < t.Partitions; n++ {
-		key.partition = n
+		key.Partition = n
 		if s := g.starts[key]; s == nil || !s.resolved {
 			g.starts[key] = &start{resolved: true, position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}
 		}
@@ -167,7 +166,7 @@ func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 }
 
 // startListed handles a ListOffsets result for a partition without a frontier.
-func (g *Group) startListed(key partKey, a *event.ListedOffset) {
+func (g *Group) startListed(key layout.Key, a *event.ListedOffset) {
 	s := g.starts[key]
 	if s == nil || s.resolved || !s.requestInFlight || s.timestamp != a.At {
 		return
@@ -195,23 +194,11 @@ func (g *Group) nextStart() time.Duration {
 // never is later than any instant on the machine's clock.
 const never = time.Duration(1<<63 - 1)
 
-// sortedKeys lists the partitions of a map in their order.
-func sortedKeys[V any](of map[partKey]V) []partKey {
-	keys := make([]partKey, 0, len(of))
-	for k := range of { // the order is not seen
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b partKey) int {
-		return cmp.Or(strings.Compare(a.topic, b.topic), slices.Compare(a.id[:], b.id[:]), cmp.Compare(a.partition, b.partition))
-	})
-	return keys
-}
-
 // OffsetsListed handles Kafka's ListOffsets results: start offsets of partitions, and log start and end offsets.
 func (g *Group) OffsetsListed(answers []event.ListedOffset) {
 	for i := range answers {
 		a := &answers[i]
-		key := partKey{a.Topic, a.ID, a.Partition}
+		key := layout.NewKey(a.Topic, a.ID, a.Partition)
 		g.startListed(key, a)
 		if g.active {
 			g.logListed(key, a)

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -49,7 +50,7 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 	if l.judged {
 		b.EvidenceAt = l.judgedAt
 	}
-	key, low := keyOf(pi), pi.Frontier.LowWatermark()
+	key, low := layout.KeyOf(pi), pi.Frontier.LowWatermark()
 	floor := int64(0) // positions up to it may have a plain member's epoch
 	switch {
 	case pi.Lanes != nil:
@@ -90,8 +91,8 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 
 // forWorkers reports whether a partition goes to workers only. Their protocol requires valid leader epochs, and an inherited
 // one is validated for them, as a consumer would do by itself (KIP-320).
-func (g *Group) forWorkers(key partKey, pi *image.PartitionImage) bool {
-	pieces := g.target.of(key)
+func (g *Group) forWorkers(key layout.Key, pi *image.PartitionImage) bool {
+	pieces := g.target.Of(key)
 	toWorker := func(p assignment.Piece) bool { // the target may name a plain member that the image has lost
 		return g.workers[p.Worker] != nil && !g.workers[p.Worker].plain
 	}
@@ -100,7 +101,7 @@ func (g *Group) forWorkers(key partKey, pi *image.PartitionImage) bool {
 }
 
 // takeVerdicts reports whether the log was truncated.
-func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
+func (g *Group) takeVerdicts(key layout.Key, l *logState, b *event.Backlog) bool {
 	if len(b.Evidence) > 0 {
 		l.judged, l.judgedAt = true, g.Wall+1
 	}
@@ -134,16 +135,16 @@ func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
 
 // takeOvershoot takes back a lane's commit that was accepted while the log end was unknown, and has turned out to lie beyond it. The lane
 // goes on at the end that was known before.
-func (g *Group) takeOvershoot(key partKey, pi *image.PartitionImage, b *event.Backlog, formerEnd int64) {
+func (g *Group) takeOvershoot(key layout.Key, pi *image.PartitionImage, b *event.Backlog, formerEnd int64) {
 	if !b.Split || b.Claim == nil || !b.Claim.Truncated || b.Claim.Offset <= b.End.Offset {
 		return
 	}
-	if g.Image.Undecided(key.topic, key.partition, keyrange.Whole()) {
+	if g.Image.Undecided(key.Topic, key.Partition, keyrange.Whole()) {
 		return // the change would lower the transactions of all lanes
 	}
 	for r, p := range pi.Frontier.All() {
 		if p == b.Claim.Position {
-			lower := changeOf(image.ChangeLower, key, r, 0, 0)
+			lower := layout.ChangeOf(image.ChangeLower, key, r, 0, 0)
 			lower.Position = keyrange.Position{Offset: max(formerEnd, pi.Lanes.Verified.Offset), LeaderEpoch: keyrange.NoLeaderEpoch}
 			g.logChanges = append(g.logChanges, lower)
 		}
@@ -151,7 +152,7 @@ func (g *Group) takeOvershoot(key partKey, pi *image.PartitionImage, b *event.Ba
 }
 
 // reconcileLog adds the changes that follow from the last verdict on a partition's log.
-func (g *Group) reconcileLog(key partKey, pi *image.PartitionImage) {
+func (g *Group) reconcileLog(key layout.Key, pi *image.PartitionImage) {
 	l := g.logs[key]
 	if l == nil || !l.judged {
 		return
@@ -172,14 +173,14 @@ func (g *Group) reconcileLog(key partKey, pi *image.PartitionImage) {
 	}
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if verified := pi.Lanes.Verified; l.truncation != nil || verified.LeaderEpoch < l.epoch || verified.Offset < min(high.Offset, l.end) {
-		verify := changeOf(image.ChangeVerify, key, keyrange.Whole(), 0, 0)
+		verify := layout.ChangeOf(image.ChangeVerify, key, keyrange.Whole(), 0, 0)
 		verify.Position = l.endPosition() // the evidence for another Raft leader, or for the time after the last member
 		g.dueChanges = append(g.dueChanges, verify)
 	}
 }
 
 // lowerFrontier lowers the positions that a truncation has removed, and revokes their lanes and ranges so that they are read again.
-func (g *Group) lowerFrontier(key partKey, pi *image.PartitionImage, l *logState) {
+func (g *Group) lowerFrontier(key layout.Key, pi *image.PartitionImage, l *logState) {
 	t := l.truncation
 	var lowered []keyrange.Range
 	if pi.Lanes != nil || t.epoch == anyEpoch && !g.Image.Ranges.PlainHolds(pi) {
@@ -207,19 +208,19 @@ func (g *Group) lowerFrontier(key partKey, pi *image.PartitionImage, l *logState
 		}
 	}
 	for _, r := range lowered {
-		lower := changeOf(image.ChangeLower, key, r, 0, 0)
+		lower := layout.ChangeOf(image.ChangeLower, key, r, 0, 0)
 		lower.Position = keyrange.Position{Offset: t.at, LeaderEpoch: l.epoch}
 		g.dueChanges = append(g.dueChanges, lower)
 	}
 	for r, owner := range pi.Owners.All() {
 		overlaps := func(o keyrange.Range) bool { return !o.Overlap(r).Empty() }
 		if !owner.Free() && !g.Image.Ranges.IsPlain(owner.Worker) && slices.ContainsFunc(lowered, overlaps) {
-			g.revokeByForce(changeOf(image.ChangeFree, key, r, owner.Worker, owner.Lease)) // a release would raise the frontier again
+			g.revokeByForce(layout.ChangeOf(image.ChangeFree, key, r, owner.Worker, owner.Lease)) // a release would raise the frontier again
 		}
 	}
 	for r := range pi.Cut() {
 		if w := pi.SoleOwner(r).Worker; pi.Lanes != nil && g.Image.Ranges.IsPlain(w) {
-			drain := changeOf(image.ChangeDrain, key, r, w, 0)
+			drain := layout.ChangeOf(image.ChangeDrain, key, r, w, 0)
 			drain.Until = t.at // the image drops the lane's commits above it
 			if d := pi.DrainAt(r.Lo); d != nil && d.Until >= 0 {
 				drain.Until = min(t.at, d.Until)
@@ -230,14 +231,14 @@ func (g *Group) lowerFrontier(key partKey, pi *image.PartitionImage, l *logState
 }
 
 // lowered ends a truncation whose record is committed.
-func (g *Group) lowered(key partKey) {
+func (g *Group) lowered(key layout.Key) {
 	l := g.logs[key]
 	if l == nil || l.truncation == nil {
 		return
 	}
 	g.Notice(event.Notice{
-		Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation, Subject: key.subject().At(l.truncation.at),
-		Reason: partText(key) + ": the log was truncated to " + strconv.FormatInt(l.truncation.at, 10) + " in leader epoch " +
+		Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation, Subject: key.Subject().At(l.truncation.at),
+		Reason: key.String() + ": the log was truncated to " + strconv.FormatInt(l.truncation.at, 10) + " in leader epoch " +
 			strconv.Itoa(int(l.epoch)) + "; its records are read again from there",
 	})
 	l.truncation, l.validFrom = nil, g.Now+cacheLag
@@ -245,7 +246,7 @@ func (g *Group) lowered(key partKey) {
 }
 
 // logVerified reports whether the frontier of a partition describes the present log, so that its lanes may be granted and advanced.
-func (g *Group) logVerified(key partKey, pi *image.PartitionImage) bool {
+func (g *Group) logVerified(key layout.Key, pi *image.PartitionImage) bool {
 	l := g.logs[key]
 	return l != nil && l.judged && l.truncation == nil && g.Now >= l.validFrom && (pi.Lanes == nil || l.epoch <= pi.Lanes.Verified.LeaderEpoch)
 }
@@ -253,7 +254,7 @@ func (g *Group) logVerified(key partKey, pi *image.PartitionImage) bool {
 // awaitsJudgement reports whether a worker's SyncGroup waits for a verdict on a log, and asks for it. A worker skips the records below
 // the frontier, and its first commit would hide that the frontier was of a lost log.
 func (g *Group) awaitsJudgement(mb *member) (waits bool) {
-	for i, key := range g.target.parts {
+	for i, key := range g.target.Parts {
 		pi := g.partitionOf(key)
 		if pi == nil || g.Now >= mb.syncAt+syncTimeout {
 			continue
@@ -265,7 +266,7 @@ func (g *Group) awaitsJudgement(mb *member) (waits bool) {
 		if l := g.logs[key]; l != nil && (l.judged && g.Now-max(l.foundAt, l.validFrom) <= maxLogStartAge || l.failedAt > mb.syncAt) {
 			continue
 		}
-		overlay(pi, g.target.pieces[i], func(_ keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
+		layout.Overlay(pi, g.target.Pieces[i], func(_ keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
 			if owner.Free() && g.workers[target] == mb {
 				g.wantLookup(key)
 				waits = true

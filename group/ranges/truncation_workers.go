@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -51,7 +52,7 @@ func (g *Group) noteResets(r *image.RangeCommit) func(image.Outcome) {
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		for _, p := range t.Expanded() {
-			l := g.logs[partKey{t.Name, g.Durable.PresentID(t.Name, t.ID), p.Partition}]
+			l := g.logs[layout.NewKey(t.Name, g.Durable.PresentID(t.Name, t.ID), p.Partition)]
 			for _, e := range p.Entries {
 				if e.Reset && l != nil {
 					notes = append(notes, note{l, e.Range})

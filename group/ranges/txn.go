@@ -4,6 +4,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -50,8 +51,8 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 }
 
 // awaitsVerdict reports whether a free range has to wait for the end of a transaction, and notes that the group waits.
-func (g *Group) awaitsVerdict(key partKey, r keyrange.Range) bool {
-	if g.Image.Staged == nil || !g.Image.Undecided(key.topic, key.partition, r) {
+func (g *Group) awaitsVerdict(key layout.Key, r keyrange.Range) bool {
+	if g.Image.Staged == nil || !g.Image.Undecided(key.Topic, key.Partition, r) {
 		return false
 	}
 	g.withheldAt = g.Durable.StagedChanges()
@@ -62,19 +63,19 @@ func (g *Group) awaitsVerdict(key partKey, r keyrange.Range) bool {
 const maxDecidedParts = 16
 
 // decidedParts returns the parts of a free range that a worker may get while the range awaits a transaction's outcome. A plain member takes no parts.
-func (g *Group) decidedParts(key partKey, r keyrange.Range, target keyrange.Worker) []keyrange.Range {
+func (g *Group) decidedParts(key layout.Key, r keyrange.Range, target keyrange.Worker) []keyrange.Range {
 	if mb := g.workers[target]; mb == nil || mb.plain {
 		return nil
 	}
-	if parts := g.Image.Decided(key.topic, key.partition, r); len(parts) <= maxDecidedParts {
+	if parts := g.Image.Decided(key.Topic, key.Partition, r); len(parts) <= maxDecidedParts {
 		return parts
 	}
 	return nil
 }
 
 // eachStaged calls f for the positions that verdicts may yet bring into the frontier of a partition.
-func (g *Group) eachStaged(key partKey, f func(keyrange.Range, keyrange.Position)) {
-	for p := range g.Image.UndecidedOf(key.topic, key.partition) {
+func (g *Group) eachStaged(key layout.Key, f func(keyrange.Range, keyrange.Position)) {
+	for p := range g.Image.UndecidedOf(key.Topic, key.Partition) {
 		if len(p.Ranges) == 0 {
 			f(keyrange.Whole(), keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch})
 		}

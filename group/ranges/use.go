@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/balance"
 )
 
@@ -56,7 +57,7 @@ func (g *Group) describeMeasuredUse(d *event.LaneDescription) {
 	where := ""
 	for key, l := range g.Loads.Logs { // the order is not seen: at most one matches
 		if l == use.Log {
-			where = partText(partKey{key.Topic, key.ID, key.Partition})
+			where = layout.NewKey(key.Topic, key.ID, key.Partition).String()
 		}
 	}
 	switch use.Limit {

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -101,7 +102,7 @@ func (c *composer) endDrains(sm *image.RangeMember) {
 	for _, pi := range c.im.Ranges.Partitions {
 		for i := range pi.Drains {
 			if d := &pi.Drains[i]; sm.Has(d.Worker) && !d.Returning {
-				c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, keyOf(pi), d.Range, d.Worker, d.Lease))
+				c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeFree, layout.KeyOf(pi), d.Range, d.Worker, d.Lease))
 			}
 		}
 	}

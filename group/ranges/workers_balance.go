@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/loads"
 	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -25,7 +27,7 @@ const (
 // workerBalance has the measurements of the last decision. They stay as they are until the next, so that the target does too.
 type workerBalance struct {
 	balance.Balancer
-	loads  map[partKey][]uint64        // nil: even
+	loads  map[layout.Key][]uint64     // nil: even
 	speeds map[keyrange.Worker]float64 // see balance.Decision.Speeds
 	nextAt time.Duration
 	use    balance.Use // as of the last measurement
@@ -43,7 +45,7 @@ func (g *Group) balanceWorkers() bool {
 	if g.Now < b.nextAt {
 		return false
 	}
-	b.nextAt = g.Now + laneInterval/2
+	b.nextAt = g.Now + layout.LookupInterval/2
 	if !g.balancesWorkers() {
 		weighed := b.loads != nil
 		*b = workerBalance{}
@@ -62,7 +64,7 @@ func (g *Group) balanceWorkers() bool {
 		}
 		return cooled
 	}
-	b.loads, b.speeds = make(map[partKey][]uint64, len(keys)), make(map[keyrange.Worker]float64, len(in.Members))
+	b.loads, b.speeds = make(map[layout.Key][]uint64, len(keys)), make(map[keyrange.Worker]float64, len(in.Members))
 	for i, key := range keys {
 		b.loads[key] = in.Columns[i].Loads(g.Now, loadBins)
 	}
@@ -70,12 +72,12 @@ func (g *Group) balanceWorkers() bool {
 		b.speeds[m.Worker] = d.Speeds[i]
 	}
 	b.nextAt = g.Now + reweighPause
-	g.noticeDivision(d)
+	loads.NoticeDivision(g.Group, d, g.workers[d.Worker].ID)
 	return true
 }
 
 // workOfWorkers returns the balancer's input, and the partition of each column; nil while ranges move.
-func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
+func (g *Group) workOfWorkers() (in *balance.Input, keys []layout.Key) {
 	in = &balance.Input{Now: g.Now, MaxOwners: max(1, g.Config.MaxOwners), NoSearch: true}
 	for _, mb := range g.Members {
 		for _, w := range mb.workers {
@@ -83,11 +85,11 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
 		}
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
-		key := keyOf(pi)
-		if !hasTarget(g.target.of(key)) {
+		key := layout.KeyOf(pi)
+		if !layout.HasTarget(g.target.Of(key)) {
 			continue
 		}
-		c := balance.Column{Logs: []*balance.Log{g.loadOf(key)}, Splittable: true}
+		c := balance.Column{Logs: []*balance.Log{loads.Of(g.Group, key)}, Splittable: true}
 		for r, owner := range pi.Owners.All() {
 			if owner.Free() && len(pi.Unparked(r)) == 0 {
 				continue
@@ -96,7 +98,9 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
 				return nil, nil
 			}
 			p := balance.Piece{Range: r, Owner: owner.Worker}
-			g.addProgress(&p, key, &balance.Member{CommittedAt: g.Now})
+			if !g.addProgress(&p, key, &balance.Member{CommittedAt: g.Now}) {
+				loads.AddProgress(g.Group, &p, key, g.Now)
+			}
 			if g.isHotSlot(key, r) { // its worker's weight allows for it
 				p.Next[0], p.Delay = c.Logs[0].End(), 0
 			}
@@ -107,12 +111,12 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []partKey) {
 	return in, keys
 }
 
-func (g *Group) isHotSlot(key partKey, r keyrange.Range) bool {
+func (g *Group) isHotSlot(key layout.Key, r keyrange.Range) bool {
 	return r.Size() == 1 && g.hot[hotKey{key, r.Lo}] != nil
 }
 
 // useOfHotSlots says that no further worker is of use if only hot slots, which the balancer does not see, have a backlog. Else it is zero.
-func (g *Group) useOfHotSlots(in *balance.Input, keys []partKey) (use balance.Use) {
+func (g *Group) useOfHotSlots(in *balance.Input, keys []layout.Key) (use balance.Use) {
 	for i, c := range in.Columns {
 		for _, p := range c.Pieces {
 			if p.Delay > lateAfter+onTime { // onTime allows for the commit interval
@@ -127,11 +131,11 @@ func (g *Group) useOfHotSlots(in *balance.Input, keys []partKey) (use balance.Us
 }
 
 // weigh replaces the even loads and declared weights of the assignor's input by the measured ones.
-func (g *Group) weigh(in *assignment.Input, p *plan) {
+func (g *Group) weigh(in *assignment.Input, p *layout.Plan) {
 	if g.work.loads == nil || !g.balancesWorkers() {
 		return
 	}
-	for i, key := range p.parts {
+	for i, key := range p.Parts {
 		part := &in.Partitions[i]
 		part.Load, part.Loads = 0, g.work.loads[key]
 		for _, load := range part.Loads {

@@ -15,6 +15,9 @@ import (
 // kinds are the packages that each decide for one kind of group.
 var kinds = []string{"group/classic", "group/consumer", "group/ranges", "group/streams"}
 
+// rangeParts are the features of range groups. They belong to that kind, so nothing else imports them.
+var rangeParts = []string{"group/internal/lanes", "group/internal/layout", "group/internal/loads", "group/internal/secure", "group/internal/stuck"}
+
 // judges are test harnesses that check each kind by its own rules. The daemon does not link them.
 var judges = []string{"group/internal/grouptest", "internal/test/groupsim", "internal/test/sim"}
 
@@ -35,6 +38,8 @@ func TestOnlyTheDoorKnowsTheKinds(t *testing.T) {
 func TestKnowledgeOfKindsIsSeen(t *testing.T) {
 	require.NotEmpty(t, knowsKinds("group/classic", "join.go", `import "`+module+`/group/ranges"`))
 	require.NotEmpty(t, knowsKinds("group/ranges", "join.go", `import "`+module+`/group/classic"`))
+	require.NotEmpty(t, knowsKinds("group/internal/lanes", "plan.go", `import "`+module+`/group/ranges"`))
+	require.NotEmpty(t, knowsKinds("group/classic", "join.go", `import "`+module+`/group/internal/lanes"`))
 	require.NotEmpty(t, knowsKinds("group", "fetch.go", `if im.IsRange() {}`))
 	require.NotEmpty(t, knowsKinds("internal/coordinator", "loop.go", `if im.IsConsumer() {}`))
 }
@@ -47,6 +52,14 @@ func knowsKinds(name, file, source string) string {
 	for _, k := range kinds {
 		if strings.Contains(source, strconv.Quote(module+"/"+k)) {
 			return "imports " + k
+		}
+	}
+	if name == "group/ranges" || slices.Contains(rangeParts, name) {
+		return ""
+	}
+	for _, part := range rangeParts {
+		if strings.Contains(source, strconv.Quote(module+"/"+part)) {
+			return "imports " + part
 		}
 	}
 	asks := strings.Contains(source, ".IsRange()") || strings.Contains(source, ".IsConsumer()") || strings.Contains(source, ".IsStreams()")

@@ -17,7 +17,7 @@ const positionsPage = "docs/internals/positions.md"
 // movesPosition matches code that makes a record or a request by which a position can go forward or be removed.
 var movesPosition = regexp.MustCompile(
 	`image\.(OffsetCommit|RangeCommit|TxnStage|TxnEnd|OffsetAdopt|OffsetRest|OffsetDelete|GroupDelete|TopicDrop|PositionUpdate|ScaledApp)\{` +
-		`|(hangeOf\(|[^=!]= )image\.(Change(Open|Raise|Advance|Close|CommitStart|SplitEmpty)|Op(Skip|Lose))\b|\badvanceOf\(|\.(Fold|LevelRecord)\(` +
+		`|(hangeOf\(|[^=!]= )image\.(Change(Open|Raise|Advance|Close|CommitStart|SplitEmpty)|Op(Skip|Lose))\b|\bAdvanceOf\(|\.(Fold|LevelRecord)\(` +
 		`|NewPtr(OffsetCommit|OffsetDelete|DeleteGroups)Request|\.(Commit|CommitOffsets|CommitAllOffsets|DeleteOffsets|DeleteGroups?)\(ctx, `)
 
 // movesNone has the paths of clients, tests and aliases, and of code that builds such a request only to check a client's rights.
