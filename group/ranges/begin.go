@@ -132,7 +132,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		if consumer != nil && consumer.Classic() && layout.ProtocolOf(mi.Protocols, true) == "" {
 			return "member " + mi.MemberID + " offers no standard assignor", false
 		}
-		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: defaultWeight}}
+		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: layout.DefaultWeight}}
 		c.next++
 		held, ok := consumerproto.ReadAssignment(mi.Assignment)
 		if !ok {

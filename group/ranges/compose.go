@@ -168,7 +168,7 @@ func (c *composer) openPartitions() {
 			ch.Position = p
 			c.r.Changes = append(c.r.Changes, ch)
 			c.opened[key] = true
-		} else if c.g.opensUncommitted(key) {
+		} else if c.g.lanes.OpensUncommitted(key) {
 			c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeOpenUncommitted, key, keyrange.Whole(), 0, 0))
 			c.opened[key] = true
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -22,7 +23,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.Proceed()
 	}
 	mb := g.ByID[h.MemberID]
-	if g.Busy && (mb == nil || h.Epoch <= 0 || mb.joining > 0) { // the checks need the members as they are after the record in flight
+	if g.Busy && (mb == nil || h.Epoch <= 0 || mb.Joining > 0) { // the checks need the members as they are after the record in flight
 		g.EnqueueHeartbeat(h)
 		return true
 	}
@@ -30,7 +31,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.RefuseHeartbeat(h, refusal)
 		return true
 	}
-	if mb != nil && mb.profile != nil {
+	if mb != nil && mb.Profile != nil {
 		mb.reported.Note(h.Owned)
 		g.acknowledgeForfeits(mb)
 		g.acknowledgeGrants(mb, h)
@@ -64,14 +65,14 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 	if most := g.Config.Consumer.MaxSize; h.Epoch >= 0 && mb == nil && len(g.Members) >= most && g.Static(h.InstanceID) == nil {
 		return kind.GroupFull(most)
 	}
-	sender := kind.Sender{Known: mb != nil && mb.profile != nil}
+	sender := kind.Sender{Known: mb != nil && mb.Profile != nil}
 	if owner := g.Static(h.InstanceID); owner != nil {
-		sender.Owner, sender.Replaceable = owner.ID, owner.profile == nil || owner.profile.Away
+		sender.Owner, sender.Replaceable = owner.ID, owner.Profile == nil || owner.Profile.Away
 	}
 	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
 		return refusal
 	}
-	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.profile.Away) {
+	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.Profile.Away) {
 		m := mb.consumer()
 		m.Assigned, m.Revoking = g.grantsOf(mb.ID)
 		m.Assigned = m.Held() // a response from before the conversion may have been lost, and one after it
@@ -90,7 +91,7 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 
 // consumer returns a consumer-protocol member as a consumer group would hold it, without partitions.
 func (mb *member) consumer() image.ConsumerMember {
-	return image.ConsumerMember{Profile: *mb.profile, Epoch: mb.generation, Previous: image.AnyEpoch, Member: image.MemberImage{
+	return image.ConsumerMember{Profile: *mb.Profile, Epoch: mb.generation, Previous: image.AnyEpoch, Member: image.MemberImage{
 		MemberID: mb.ID, InstanceID: mb.Instance, Client: mb.Client,
 		SessionTimeout: kind.Milliseconds(mb.Session), RebalanceTimeout: kind.Milliseconds(mb.Rebalance),
 	}}
@@ -110,7 +111,7 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 			if !sm.Has(pi.SoleOwner(r).Worker) || layout.Outdated(g.Group, pi) {
 				continue
 			}
-			number, ok := g.numberOf(layout.KeyOf(pi), r)
+			number, ok := lanes.NumberOf(g.Group, layout.KeyOf(pi), r)
 			switch p := (image.Grant{Topic: pi.Topic, ID: pi.ID, Partition: number}); {
 			case !ok:
 			case pi.DrainAt(r.Lo) != nil || pi.Lanes == nil && len(pi.Drains) > 0:
@@ -128,15 +129,15 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 }
 
 // holdsWhole reports whether a plain member holds a partition in the image.
-func (g *Group) holdsWhole(mb *member, key layout.Key) bool {
+func (g *Group) holdsWhole(mb *sharedMember, key layout.Key) bool {
 	pi := g.partitionOf(key)
-	return pi != nil && pi.Lanes == nil && holds(pi, mb.workers[0].Number)
+	return pi != nil && pi.Lanes == nil && holds(pi, mb.Workers[0].Number)
 }
 
 // mayKeep reports whether the revocation of a lease can be called off. A member of the consumer protocol with a later grant must complete
 // it, as on Kafka: otherwise its assignment could equal an older one, and its report of that one would release the later grant.
 func (g *Group) mayKeep(mb *member, lease keyrange.Lease) bool {
-	if mb.profile == nil {
+	if mb.Profile == nil {
 		return true
 	}
 	sm := g.Image.Ranges.Member(mb.ID)
@@ -146,7 +147,7 @@ func (g *Group) mayKeep(mb *member, lease keyrange.Lease) bool {
 // joinFor returns the join that a heartbeat acts as; nil if the member, which may be nil, is unchanged and releases nothing.
 func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	var before image.ConsumerMember
-	if mb != nil && mb.profile != nil {
+	if mb != nil && mb.Profile != nil {
 		before = mb.consumer()
 	}
 	m, owned := before, kind.OwnedByID(h.Owned)
@@ -182,7 +183,7 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 
 func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssignment bool) *event.ConsumerHeartbeatResult {
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.profile.Regex, Interval: g.HeartbeatInterval(h, mb.mustRevoke || mb.owes),
+		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.Profile.Regex, Interval: g.HeartbeatInterval(h, mb.MustRevoke || mb.Owes),
 	}
 	if withAssignment {
 		assigned, revoking := g.grantsOf(mb.ID)
@@ -220,11 +221,11 @@ func (g *Group) awaitRevocation(mb *member, revoking image.Grants) {
 
 // revocationLimit removes a member that has not revoked in time.
 func (g *Group) revocationLimit(mb *member) {
-	if _, revoking := g.grantsOf(mb.ID); mb.profile == nil || !slices.Contains(revoking, mb.revoking) {
+	if _, revoking := g.grantsOf(mb.ID); mb.Profile == nil || !slices.Contains(revoking, mb.revoking) {
 		return
 	}
 	g.Timers.Arm(&mb.revocationEnd, g.Now+kind.RetryDelay) // the record of its release or its removal may fail
-	if mb.joining == 0 {
+	if mb.Joining == 0 {
 		g.expel(mb, "did not revoke its partitions within the rebalance timeout")
 	}
 }
@@ -240,7 +241,7 @@ func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
 	switch mb := g.ByID[h.MemberID]; {
 	case code == image.None && h.Epoch < 0:
 		result = &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch}
-	case code == image.RebalanceInProgress, code == image.None && mb.profile == nil:
+	case code == image.RebalanceInProgress, code == image.None && mb.Profile == nil:
 		result = &event.ConsumerHeartbeatResult{Code: image.CoordinatorNotAvailable} // clients come back with a full request
 	case code != image.None:
 		result = &event.ConsumerHeartbeatResult{Code: code}
@@ -274,22 +275,20 @@ func (g *Group) original(req event.ReqID, as event.Event) event.Event {
 // becomeConsumerGroup proposes the conversion if the last range member has left and a consumer-protocol member stays.
 func (g *Group) becomeConsumerGroup() bool {
 	if g.hasRangeMember() ||
-		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.profile != nil }) ||
+		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Profile != nil }) ||
 		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.timedOut) > 0 || g.Now < g.retryAt {
 		return false
 	}
 	// The answer only changes with the inputs of the target.
-	if g.lanes != nil && g.planned == g.structure && g.topics == g.Durable.TopicChanges() && g.lanes.stays {
+	if g.lanes != nil && g.planned == g.structure && g.topics == g.Durable.TopicChanges() && g.keepsKind {
 		return false
 	}
-	stays, _ := needsLanes(g.Group, g.subscribers(), g.LaneMode(g.Name).Enabled())
+	stays := lanes.NeededBy(g.Group, g.sharedMembers)
 	if stays || slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil && g.Image.Ranges.PlainHolds(pi) }) {
-		if g.lanes != nil {
-			g.lanes.stays = stays
-		}
+		g.keepsKind = stays
 		return false
 	}
-	if !g.securesAll() { // the assignor of the consumer group may move any partition
+	if !g.securing.SecuresAll() { // the assignor of the consumer group may move any partition
 		return false
 	}
 	im := g.Image
@@ -299,8 +298,8 @@ func (g *Group) becomeConsumerGroup() bool {
 	}
 	for _, mi := range im.Members {
 		mb := g.ByID[mi.MemberID]
-		m := image.ConsumerMember{Member: mi, Profile: image.Profile{Names: mb.topics}, Epoch: mb.generation}
-		if mb.profile != nil {
+		m := image.ConsumerMember{Member: mi, Profile: image.Profile{Names: mb.Topics}, Epoch: mb.generation}
+		if mb.Profile != nil {
 			m = mb.consumer()
 		}
 		m.Assigned, m.Revoking = g.grantsOf(mb.ID)

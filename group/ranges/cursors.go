@@ -2,13 +2,13 @@ package ranges
 
 import (
 	"maps"
-	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/group/internal/loads"
+	"github.com/coordinatord/coordinatord/internal/balance"
 )
 
 // A range group does not poll Kafka. The leader's loop over all cursors takes the lookups that are due, and returns their results
@@ -22,28 +22,28 @@ func (g *Group) ListBacklogs() {
 	maps.DeleteFunc(g.logs, func(key layout.Key, _ *logState) bool { return g.partitionOf(key) == nil && g.starts[key] == nil })
 	loads.ForgetDeleted(g.Group)
 	workers := g.balancesWorkers()
-	measures := workers || g.lanes != nil && g.lanes.mode.Enabled() && len(g.workers) > 1
+	measures := workers || g.lanes.Enabled() && len(g.workers) > 1
 	overdue := false
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
-		l, w := g.logOf(key), g.watchAt(key)
+		l, watched := g.logOf(key), g.lanes.Watcher().Watches(key)
 		overdue = overdue || l.truncation != nil && g.Now >= l.foundAt+resetPatience
-		if layout.Outdated(g.Group, pi) || !g.lookupDue(l, w != nil || pi.HasParks() || workers && loads.Of(g.Group, key).Hot() || measures && loads.FollowsEnd(g.Group, key)) {
+		if layout.Outdated(g.Group, pi) || !g.lookupDue(l, watched || pi.HasParks() || workers && loads.Of(g.Group, key).Hot() || measures && loads.FollowsEnd(g.Group, key)) {
 			continue
 		}
 		b := event.Backlog{
 			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition},
-			AskedAt:        g.Now, CheckRead: w != nil, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
+			AskedAt:        g.Now, CheckRead: watched, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
 		}
 		l.offered = true
 		g.addEvidence(&b, pi, l)
-		if w != nil && (b.Split || !g.Image.Uncommitted(pi)) {
-			b.Ranges = g.cursorsOf(pi)
+		if watched && (b.Split || !g.Image.Uncommitted(pi)) {
+			b.Ranges = g.lanes.Watcher().CursorsOf(pi)
 		}
 		if workers || b.Ranges != nil {
 			g.askForProfile(&b, pi)
 		}
-		if w == nil && !l.unreadable {
+		if !watched && !l.unreadable {
 			b.Ranges = parkCursors(pi)
 		}
 		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
@@ -89,7 +89,7 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 		g.structure++
 		news = true
 	}
-	if g.reviewFacts() || news {
+	if g.lanes.ReviewFacts() || news {
 		g.version++
 		g.Proceed()
 	}
@@ -98,15 +98,12 @@ func (g *Group) BacklogsFound(results []event.Backlog) {
 func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	key := layout.NewKey(b.Topic, b.ID, b.Partition)
 	pi := g.partitionOf(key)
-	l, w := g.logs[key], g.watchAt(key)
+	l, watched := g.logs[key], b.CheckRead && g.lanes.Watcher().Watches(key)
 	if b.EndOnly || pi == nil || l == nil || l.truncation != nil || b.AskedAt < max(l.validFrom, l.askedAt) {
 		return false
 	}
-	if !b.CheckRead {
-		w = nil
-	}
-	if w != nil {
-		news = g.takeAccess(b)
+	if watched {
+		news = g.lanes.Watcher().TakeAccess(b)
 	}
 	if b.Code != image.None {
 		l.failedAt = g.Now
@@ -126,27 +123,14 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 		return true
 	}
 	g.takeOvershoot(key, pi, b, formerEnd)
-	if w != nil {
-		news = g.takeBacklogs(pi, w, b) || news
-		news = g.takeRefusal(w, b) || news
-		news = g.takeClaim(pi, w, b) || news
-		news = g.takeRetries(pi, w) || news
+	if watched {
+		news = g.lanes.Watcher().Take(pi, b) || news
 	}
 	if !g.Image.Uncommitted(pi) {
 		g.followParks(key, pi, b)
 		g.passLogStart(key, pi, b.Start)
 	}
 	return news || len(g.logChanges) > 0
-}
-
-// lookupTime returns how long the last lookup of the slowest of some partitions took. Timeouts grow by it.
-func (g *Group) lookupTime(keys ...layout.Key) (longest time.Duration) {
-	for _, key := range keys {
-		if l := g.logs[key]; l != nil {
-			longest = max(longest, l.foundAt-l.askedAt)
-		}
-	}
-	return longest
 }
 
 // BacklogFound takes one result.
@@ -164,8 +148,8 @@ func (g *Group) askForProfile(b *event.Backlog, pi *image.PartitionImage) {
 	key := layout.KeyOf(pi)
 	b.WantsProfile = loads.Of(g.Group, key).Behind()
 	for _, r := range b.Ranges {
-		delay, known := g.lateness(key, r.Range)
-		b.WantsProfile = b.WantsProfile || known && delay > onTime && !pi.IsParked(r.Range)
+		delay, known := g.lanes.Watcher().Lateness(key, r.Range)
+		b.WantsProfile = b.WantsProfile || known && delay > balance.OnTime && !pi.IsParked(r.Range)
 	}
 	b.WantsProfile = loads.FollowsEnd(g.Group, key) && b.WantsProfile
 	b.ProfileFrom = pi.UnparkedFrontier().LowWatermark().Offset

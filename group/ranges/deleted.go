@@ -31,7 +31,7 @@ func (g *Group) freeDeleted(pi *image.PartitionImage) {
 }
 
 func (mb *member) forfeit(pi *image.PartitionImage) {
-	if !mb.plain || !mb.cooperative {
+	if !mb.Plain || !mb.Cooperative {
 		return
 	}
 	if mb.forfeited == nil {
@@ -43,7 +43,7 @@ func (mb *member) forfeit(pi *image.PartitionImage) {
 // acknowledgeForfeits makes a member eligible for recreated topics once it has given up their deleted predecessors. A classic member
 // gives them up when it receives its assignment; a member of the consumer protocol reports it.
 func (g *Group) acknowledgeForfeits(mb *member) {
-	gaveUp := func(_ string, id image.TopicID) bool { return mb.profile == nil || mb.reported.Lacks(id) }
+	gaveUp := func(_ string, id image.TopicID) bool { return mb.Profile == nil || mb.reported.Lacks(id) }
 	maps.DeleteFunc(mb.forfeited, gaveUp)
 	g.Tables.DropStaleReader(g.Name, mb.ID, func(r kind.StaleReader) bool { return gaveUp(r.Topic, r.ID) && !g.listedUnheld(mb, r.Topic) })
 }
@@ -55,7 +55,7 @@ func (g *Group) listedUnheld(mb *member, topic string) bool {
 	unheld := func(number int32) bool {
 		l, isLane := table.Lane(number)
 		if !isLane {
-			return !g.holdsWhole(mb, layout.NewKey(topic, id, number))
+			return !g.holdsWhole(mb.shared(), layout.NewKey(topic, id, number))
 		}
 		pi := g.partitionOf(layout.NewKey(topic, id, l.Partition))
 		return pi == nil || g.workers[pi.SoleOwner(l.Range).Worker] != mb
@@ -67,20 +67,10 @@ func (g *Group) listedUnheld(mb *member, topic string) bool {
 
 // noteStaleReader notes that a member may still fetch lanes of a deleted partition, if that was split.
 func (g *Group) noteStaleReader(mb *member, pi *image.PartitionImage) {
-	if mb.plain && pi.Lanes != nil {
+	if mb.Plain && pi.Lanes != nil {
 		until := g.Now + 2*mb.Rebalance // a cooperative member joins twice
 		g.Tables.AddStaleReader(kind.StaleReader{Group: g.Name, Member: mb.ID, Topic: pi.Topic, ID: pi.ID, Until: until})
 	}
-}
-
-// awaitsStaleReaders reports whether a recreated topic has to stay whole for now, and notes why.
-func (g *Group) awaitsStaleReaders(topic string) bool {
-	why := g.Tables.Of(topic).WhyNoLanes()
-	if why != "" {
-		g.lanes.note(why)
-		g.lanes.replanBy(g.Now + layout.LookupInterval)
-	}
-	return why != ""
 }
 
 // recallDeleted makes the subscribers of a deleted topic rejoin. The previous Raft leader may have freed their ranges and failed
@@ -93,12 +83,12 @@ func (g *Group) recallDeleted() {
 		}
 		done = pi.Topic
 		for _, mb := range g.Members {
-			if !slices.Contains(mb.topics, pi.Topic) {
+			if !slices.Contains(mb.Topics, pi.Topic) {
 				continue
 			}
 			g.demandRejoin(mb)
 			g.noteStaleReader(mb, pi)
-			if mb.profile == nil { // a member of the consumer protocol that has given the topic up does not report that again
+			if mb.Profile == nil { // a member of the consumer protocol that has given the topic up does not report that again
 				mb.forfeit(pi)
 			}
 		}

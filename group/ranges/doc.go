@@ -4,6 +4,9 @@
 // To read the package, start with group.go, whose Proceed drives everything. Requests wait in join.go, sync.go and leave.go until
 // compose.go builds one record from them, and outcome.go answers them once it is committed. plan.go computes the target assignment,
 // reconcile.go each member's next step towards it, and handover.go how a partition passes to a plain member. begin.go and end.go build
-// the records that convert a group. The files lanes*.go let plain members hold parts of partitions (ADR 33).
+// the records that convert a group. The files lanes*.go grant lanes and take their commits.
+//
+// The features have packages of their own under group/internal: lanes, stuck (parked keys and probes), secure (positions without a commit)
+// and loads, with their common terms in layout. None imports this package; host.go has all that they may ask of a group.
 // Package group is the only caller.
 package ranges

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
@@ -22,7 +23,7 @@ func (c *composer) endsRangeGroup(withJoins bool) bool {
 	if slices.ContainsFunc(members, func(sm *image.RangeMember) bool { return !sm.Plain || image.ProfileOf(sm.Member.Protocols) != nil }) {
 		return false
 	}
-	return len(members) == 0 || commonProtocol(members) != "" && !c.g.staysForLanes(members)
+	return len(members) == 0 || commonProtocol(members) != "" && !lanes.NeededByRemaining(c.g.Group, members)
 }
 
 // members lists the members after the record.

@@ -23,7 +23,7 @@ type Member = member
 
 func (mb *member) Generation() int32 { return mb.generation }
 
-func (mb *member) FirstWorker() keyrange.Worker { return mb.workers[0].Number }
+func (mb *member) FirstWorker() keyrange.Worker { return mb.Workers[0].Number }
 
 func (g *Group) EndPause() { g.roundAt = 0 }
 

@@ -3,7 +3,9 @@ package ranges
 import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/loads"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // Package group reaches the features of range groups through these functions, also for groups of other kinds.
@@ -13,3 +15,29 @@ func ListLogEnds(g *kind.Group) { loads.ListLogEnds(g) }
 
 // NoteLoads takes the results of lookups for a group of any kind, and reports whether any of them shows a backlog.
 func NoteLoads(g *kind.Group, results []event.Backlog) (behind bool) { return loads.Note(g, results) }
+
+// Unfit returns why the present members of a group cannot hold lanes; "" if they can.
+func Unfit(g *kind.Group) string { return lanes.Unfit(g) }
+
+// WantsLanes reports whether a classic or consumer group with lanes switched on has to be converted by [Group.ConvertForLanes]. If complete
+// is false, the answer may change when the image learns of a topic.
+func WantsLanes(g *kind.Group) (wants, complete bool) { return lanes.Wanted(g) }
+
+// ResumesLanes reports whether the first member of an empty group has to convert it: the group has left a partition split, and whole it would
+// start at its lowest lane; or it parks keys.
+func ResumesLanes(g *kind.Group, topics []string) bool { return lanes.Resumed(g, topics) }
+
+// StoredFindings returns the findings that follow from the image alone, for a group of any kind. It does not apply --force.
+func StoredFindings(g *kind.Group) (findings []lane.Finding) { return lanes.StoredFindings(g) }
+
+// RememberHabits stores the habits that an inspection has found or disproved in a group that is no range group. It may need lanes only
+// later, for a park, when none of these members is left.
+func RememberHabits(g *kind.Group) { lanes.RememberHabits(g) }
+
+// plannerOf returns the lanes of a group of any kind, or nil.
+func plannerOf(g *kind.Group) *lanes.Planner {
+	if r, ok := g.Kind.(*Group); ok {
+		return r.lanes
+	}
+	return nil
+}

@@ -6,7 +6,9 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/secure"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -19,6 +21,8 @@ import (
 type Group struct {
 	*kind.Group
 	kind.Roster[member]
+	sharedMembers []*sharedMember // parallel to Members
+
 	active     bool // between Begin and Retire
 	converting bool // the record that makes the group a range group is in flight
 
@@ -67,10 +71,12 @@ type Group struct {
 	canOpen     bool                // a partition can get its frontier
 	retryAt     time.Duration       // the earliest time for such a record after one has failed
 
-	lanes       *laneState    // nil: plain members hold whole partitions only
-	promptUntil time.Duration // see [Group.promptCommits]
+	lanes       *lanes.Planner // nil: plain members hold whole partitions only
+	promptUntil time.Duration  // until then owners may be told to rejoin for a first commit
+	planAt      time.Duration  // the earliest time at which [Group.LanesChanged] plans again
+	keepsKind   bool           // the group must not become a consumer group, because of its lanes; false: not known
 
-	securing securing
+	securing secure.Keeper
 
 	timer kind.Deadline
 
@@ -97,7 +103,7 @@ func (g *Group) Proceed() {
 		g.plan()
 		g.reconcile()
 	}
-	g.anticipateRevocations()
+	g.securing.AnticipateRevocations()
 	g.compose()
 	g.rearm()
 }
@@ -121,10 +127,7 @@ func (g *Group) rearm() {
 		due = min(due, max(g.roundAt, g.Now))
 	}
 	if g.lanes != nil {
-		due = min(due, g.lanes.tickAt)
-		if g.lanes.replanAt > g.Now {
-			due = min(due, g.lanes.replanAt)
-		}
+		due = min(due, g.lanes.NextDeadline())
 	}
 	due = min(due, g.nextStart(), g.nextBackoffEnd(), g.nextHandover(), g.nextDrain())
 	for _, mb := range g.Members {

@@ -31,13 +31,13 @@ func (g *Group) advanceHandover(key layout.Key, pi *image.PartitionImage, whole 
 	if whole == nil {
 		return
 	}
-	to := whole.workers[0].Number
+	to := whole.Workers[0].Number
 	h := g.handovers[key]
 	if h == nil && (gives || len(pi.Drains) > 0) && !holds(pi, to) {
 		h = g.beginHandover(key, pi, whole)
 	}
 	if free && !g.catchUp(h, pi) {
-		whole.canAcquire = true
+		whole.CanAcquire = true
 		g.wantLogStart(key)
 	}
 	if h == nil {
@@ -83,7 +83,7 @@ func (g *Group) catchUp(h *handover, pi *image.PartitionImage) bool {
 	}
 	found := false
 	h.behind(g, pi, keyrange.Whole(), func(_ keyrange.Range, w keyrange.Worker) {
-		g.workers[w].canAcquire = true
+		g.workers[w].CanAcquire = true
 		found = true
 	})
 	return found
@@ -103,7 +103,7 @@ func (h *handover) behind(g *Group, pi *image.PartitionImage, r keyrange.Range, 
 				continue
 			}
 			for part, was := range h.from.In(step) {
-				if mb := g.workers[was.Worker]; mb != nil && !mb.plain {
+				if mb := g.workers[was.Worker]; mb != nil && !mb.Plain {
 					f(part, was.Worker)
 				}
 			}

@@ -27,8 +27,8 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return image.RebalanceInProgress // it rejoined but missed the response, and would never sync
 	}
 	if g.mustRejoin(mb) {
-		if !mb.rejoinDemanded {
-			g.noteRefresh(mb)
+		if !mb.RejoinDemanded {
+			g.lanes.NoteRefresh(mb.shared())
 		}
 		g.demandRejoin(mb)
 		return image.RebalanceInProgress
@@ -45,45 +45,47 @@ func (g *Group) behind() bool {
 // requests of the previous generation in flight. A member of the consumer protocol may have any epoch from before the conversion.
 func (mb *member) inGeneration(generation int32) bool {
 	return generation == mb.generation || generation > 0 &&
-		(mb.joined && generation == mb.oldGeneration || mb.profile != nil && generation < mb.generation)
+		(mb.Joined && generation == mb.oldGeneration || mb.Profile != nil && generation < mb.generation)
 }
 
 // mustRejoin reports whether a member must be told to rejoin now.
-func (g *Group) mustRejoin(mb *member) bool { return g.needsRejoin(mb) && g.mayRejoin(mb) }
+func (g *Group) mustRejoin(mb *member) bool {
+	return g.needsRejoin(mb) && g.securing.MayRejoin(mb.shared())
+}
 
 // needsRejoin reports whether the target needs a member to rejoin. It is false for a member that is already rejoining.
 func (g *Group) needsRejoin(mb *member) bool {
 	switch {
-	case mb.joined || mb.joining > 0 || mb.Sync != 0:
+	case mb.Joined || mb.Joining > 0 || mb.Sync != 0:
 		return false
-	case !mb.rejoinDemanded && g.Now < mb.reminder.notBefore:
+	case !mb.RejoinDemanded && mb.AwaitsLanesInMetadata(g.Now):
 		return false
-	case mb.rejoinDemanded || mb.mustRevoke || mb.hasReturning || mb.reminder.due:
+	case mb.RejoinDemanded || mb.MustRevoke || mb.HasReturning || mb.MissesLanes():
 		return true
-	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:
+	case mb.Owes && g.Now >= mb.SyncedAt+g.Config.RebalancePause:
 		return true // it may have missed the revocation; its next JoinGroup shows that
-	case mb.plain && !mb.cooperative && mb.holds && g.lanes == nil: // each grant stops an eager member, so grants of whole partitions are batched
-		return mb.canAcquire && g.Now >= mb.syncedAt+g.Config.RebalancePause
+	case mb.Plain && !mb.Cooperative && mb.Holds && g.lanes == nil: // each grant stops an eager member, so grants of whole partitions are batched
+		return mb.CanAcquire && g.Now >= mb.SyncedAt+g.Config.RebalancePause
 	}
-	return mb.canAcquire
+	return mb.CanAcquire
 }
 
 // demandRejoin makes sure that a member is told to join again until it does, or its rebalance timeout has passed.
 func (g *Group) demandRejoin(mb *member) {
-	if !mb.rejoinDemanded {
-		mb.rejoinDemanded = true
-		mb.reminder.due, mb.reminder.at = false, g.Now
+	if !mb.RejoinDemanded {
+		mb.RejoinDemanded = true
+		mb.ToldToRejoin(g.Now)
 		g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
 	}
 }
 
 // memberLimit removes a member that did not join again, or did not sync, in time.
 func (g *Group) memberLimit(mb *member) {
-	if mb.joining > 0 || mb.Sync != 0 || !mb.joined && !mb.rejoinDemanded {
+	if mb.Joining > 0 || mb.Sync != 0 || !mb.Joined && !mb.RejoinDemanded {
 		return
 	}
 	why := "did not join again within the rebalance timeout"
-	if mb.joined {
+	if mb.Joined {
 		why = "did not sync within the rebalance timeout"
 	}
 	g.expel(mb, why)
@@ -102,15 +104,18 @@ func (g *Group) expel(mb *member, why string) {
 
 // revive renews a session that expired while the member's request was parked.
 func (g *Group) revive(mb *member) {
-	if !mb.Expiry.Armed() && !mb.parked() && !mb.expelled {
+	if !mb.Expiry.Armed() && !mb.AwaitsResponse() && !mb.expelled {
 		g.Renew(&mb.Member)
 	}
 }
 
 // expireMember removes a member whose session has expired, unless its request is parked.
 func (g *Group) expireMember(mb *member) {
-	if mb.parked() {
+	if mb.AwaitsResponse() {
 		return // the response renews its session
 	}
 	g.expel(mb, "session timed out")
 }
+
+// Revokes reports whether a revocation from plain members is due or under way.
+func (g *Group) Revokes() bool { return g.securing.Revokes() }

@@ -43,7 +43,7 @@ const (
 // at least two, gets a range of its own at its owner's next SyncGroup, so that its neighbours can move to other workers.
 func (g *Group) noteLoads(mb *member, key layout.Key, loads []keyrange.SlotLoad) {
 	pi := g.partitionOf(key)
-	if g.Config.HotSlotPerMille <= 0 || pi == nil || g.laned(key, pi) {
+	if g.Config.HotSlotPerMille <= 0 || pi == nil || g.lanes.Splits(key, pi) {
 		return
 	}
 	cooled := func(slot uint32) bool { // well below the threshold, or the next report would make it hot again
@@ -119,7 +119,7 @@ const saturated = 950
 // eligibleTopics returns the topics that the assignor may give the worker: none if its hot slots saturate it, unless a topic has no
 // other worker.
 func (g *Group) eligibleTopics(mb *member, busy map[keyrange.Worker]uint64, w keyrange.Worker, topics, free []int) []int {
-	if busy[w] < saturated || mb.plain {
+	if busy[w] < saturated || mb.Plain {
 		return topics
 	}
 	for _, t := range topics {
@@ -191,7 +191,7 @@ func (g *Group) pin(key layout.Key, pi *image.PartitionImage, pieces []assignmen
 			continue
 		}
 		_, owner := pi.Owners.At(hot.slot)
-		if mb := g.workers[owner.Worker]; mb == nil || mb.plain || !slices.Contains(mb.topics, key.Topic) {
+		if mb := g.workers[owner.Worker]; mb == nil || mb.Plain || !slices.Contains(mb.Topics, key.Topic) {
 			continue
 		}
 		pieces = withSlot(pieces, hot.slot, owner.Worker)
@@ -235,10 +235,10 @@ func (g *Group) scheduleCarves() {
 			}
 			r, owner := pi.Owners.At(slot)
 			mb := g.workers[owner.Worker]
-			if mb == nil || r.Size() == 1 || mb.plain {
+			if mb == nil || r.Size() == 1 || mb.Plain {
 				return true // it has its own range already, or is unassigned
 			}
-			mb.canAcquire = true
+			mb.CanAcquire = true
 			return false
 		})
 		if len(slots) == 0 {

@@ -14,12 +14,12 @@ func (g *Group) idleReason(mb *member) string {
 	if g.target == nil {
 		return "" // a new Raft leader has not computed the target yet
 	}
-	if mb.noLanes != "" {
-		return mb.noLanes
+	if mb.WhyNoLanes() != "" {
+		return mb.WhyNoLanes()
 	}
 	can, waits := false, "" // whether any of its partitions is assignable; why one is withheld for now
 	for i, key := range g.target.Parts {
-		if !slices.Contains(mb.topics, key.Topic) {
+		if !slices.Contains(mb.Topics, key.Topic) {
 			continue
 		}
 		can = true
@@ -34,19 +34,19 @@ func (g *Group) idleReason(mb *member) string {
 		}
 	}
 	switch known := func(topic string) bool { return g.Durable.Topic(topic).Exists() }; {
-	case !slices.ContainsFunc(mb.topics, known):
+	case !slices.ContainsFunc(mb.Topics, known):
 		return "none of its topics is known"
 	case !can:
 		return "nobody has committed an offset of its topics, and the reset policy is none"
-	case !mb.plain:
+	case !mb.Plain:
 		return "there is no place for it: " + strconv.Itoa(g.Config.MaxOwners) + " workers at most share a partition (group.keyrange.max.owners.per.partition)"
 	case waits != "":
 		return waits
-	case g.lanes != nil && len(g.lanes.notes) > 0:
-		return "it has no lane: " + g.lanes.notes[0]
-	case g.lanes != nil && g.lanes.mode.Enabled():
+	case g.lanes != nil && g.lanes.FirstNote() != "":
+		return "it has no lane: " + g.lanes.FirstNote()
+	case g.lanes.Enabled():
 		return "waits for a lane"
-	case g.Config.PlainJoin != kind.PlainTake && slices.ContainsFunc(g.Members, func(o *member) bool { return !o.plain }):
+	case g.Config.PlainJoin != kind.PlainTake && slices.ContainsFunc(g.Members, func(o *member) bool { return !o.Plain }):
 		return "plain members have all but one partition of each topic, which stays with the range members (group.keyrange.plain.join)"
 	}
 	return "there are more members than partitions"

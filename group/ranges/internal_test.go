@@ -35,10 +35,11 @@ func TestHotSlotIsNotPinnedToAPlainMember(t *testing.T) {
 	require.NoError(t, pi.Owners.Grant(keyrange.Whole(), keyrange.Owner{Worker: 7, Lease: 1}))
 	g := New(&kind.Group{})
 	g.hot[hotKey{key, 4711}] = &hotSlot{isHot: true} // from when range members had it
-	mb := &member{plain: true, topics: []string{"t"}}
+	mb := new(member)
+	mb.Plain, mb.Topics = true, []string{"t"}
 	g.workers = map[keyrange.Worker]*member{7: mb}
 	target := []assignment.Piece{{Range: keyrange.Whole(), Worker: 3}}
 	assert.Equal(t, target, g.pin(key, pi, target, nil), "it holds whole partitions, and would never get the slot alone")
-	mb.plain = false
+	mb.Plain = false
 	assert.Len(t, g.pin(key, pi, target, nil), 3)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -76,7 +77,7 @@ func (g *Group) await(in *joining, mb *member) {
 	if mb != nil {
 		in.wasMember = true
 		g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress}) // supersedes the member's earlier SyncGroup
-		mb.joining++
+		mb.Joining++
 		g.Renew(&mb.Member)
 	}
 	g.joins = append(g.joins, in)
@@ -245,7 +246,7 @@ func (c *composer) composeJoin(in *joining) bool {
 // answerJoining answers a join that waited for a record.
 func (g *Group) answerJoining(in *joining, r event.JoinResult) {
 	if mb := g.ByID[in.id]; mb != nil && in.wasMember {
-		mb.joining--
+		mb.Joining--
 		g.revive(mb)
 	}
 	g.Parked--
@@ -261,13 +262,13 @@ func (g *Group) answerJoined(in *joining, had []layout.Key) {
 	}
 	if !in.wasMember {
 		if in.InstanceID == nil { // Kafka does not rebalance for a static member that restarts
-			g.promptUntil = g.Now + promptWithin
-			g.securing.noteRebalance(g.Now)
+			g.promptUntil = g.Now + lanes.PromptWithin
+			g.securing.NoteRebalance(g.Now)
 		}
 		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
-	mb.joined = !in.consumer
-	mb.rejoinDemanded = false
+	mb.Joined = !in.consumer
+	mb.RejoinDemanded = false
 	mb.gaveUp = had
 	mb.declared = mb.declared[:0]
 	if in.Range != nil {

@@ -49,7 +49,7 @@ func (pc *plainCommit) noteRewind(e *plainEntry) {
 	if e.dropped || e.Offset >= e.low || g.Durable.LaneTable(e.Topic) == nil {
 		return
 	}
-	if _, advanced := g.advancedFrom(e.Key, e.slots, e.Offset); advanced {
+	if _, advanced := g.lanes.Watcher().AdvancedFrom(e.Key, e.slots, e.Offset); advanced {
 		return
 	}
 	for _, r := range pc.takeBack(e) {
@@ -78,7 +78,7 @@ func (pc *plainCommit) takeBack(e *plainEntry) (all []image.Rewound) {
 		take(pc.mb, o.laneKey, o.Offset)
 	}
 	for _, mb := range pc.g.Members {
-		if mb.plain && mb.sent == nil {
+		if mb.Plain && mb.sent == nil {
 			all = append(all, image.Rewound{Range: e.slots, From: max(e.Offset+1, 0), To: high.Offset})
 		}
 		for key, sent := range mb.sent { // the order is not seen: the result is sorted

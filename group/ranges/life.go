@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/secure"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -29,13 +30,16 @@ func New(base *kind.Group) *Group {
 		since:     make(map[keyrange.Lease]int64),
 	}
 	g.heartbeats = make(map[event.ReqID]*event.ConsumerHeartbeat)
+	g.securing = secure.NewKeeper(base, host{g})
 	g.timer = g.NewDeadline(g.timerDue)
 	return g
 }
 
 // Begin loads the members of the image, each with a full session.
 func (g *Group) Begin(from *kind.Legacy) {
-	g.securing.inherited = from == nil
+	if from == nil {
+		g.securing.Inherit()
+	}
 	g.active = true
 	g.sweepAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 	g.mirror()
@@ -55,7 +59,7 @@ func (g *Group) Retire() kind.Legacy {
 			was.SessionEnd = mb.Expiry.Due()
 		}
 		legacy.Members[mb.ID] = was
-		if mb.profile != nil && g.heartbeats[mb.Sync] != nil {
+		if mb.Profile != nil && g.heartbeats[mb.Sync] != nil {
 			legacy.Requests, mb.Sync = append(legacy.Requests, g.original(mb.Sync, nil)), 0
 		}
 		g.dropMember(mb, image.RebalanceInProgress)
@@ -68,7 +72,7 @@ func (g *Group) Retire() kind.Legacy {
 		legacy.Requests = append(legacy.Requests, g.original(l.req, l.Leave))
 	}
 	g.Parked -= len(legacy.Requests)
-	g.Members = nil
+	g.Members, g.sharedMembers = nil, nil
 	g.joins = nil
 	g.leaves = nil
 	return legacy
@@ -85,7 +89,7 @@ func (g *Group) Resign() {
 // Unpark makes the classic members whose syncs are parked join again.
 func (g *Group) Unpark() {
 	for _, mb := range g.Members {
-		if mb.Sync != 0 && mb.plain && mb.profile == nil {
+		if mb.Sync != 0 && mb.Plain && mb.Profile == nil {
 			g.Renew(&mb.Member)
 			g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress})
 		}
@@ -101,7 +105,7 @@ func (*Group) TicketGone(bool) {}
 // Check verifies the invariants I6 (member index) and I11 (timers) of package group.
 func (g *Group) Check() error {
 	for _, mb := range g.Members {
-		if !mb.Expiry.Armed() && !mb.parked() && !mb.expelled {
+		if !mb.Expiry.Armed() && !mb.AwaitsResponse() && !mb.expelled {
 			return fmt.Errorf("invariant I11 (timers): member %s has no session timer", mb.ID)
 		}
 	}

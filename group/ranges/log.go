@@ -109,7 +109,7 @@ func (g *Group) wantLogStart(key layout.Key) bool {
 func (g *Group) TopicLost(topic string) {
 	for _, mb := range g.Members {
 		delete(mb.forfeited, topic)
-		if slices.Contains(mb.topics, topic) {
+		if slices.Contains(mb.Topics, topic) {
 			g.demandRejoin(mb)
 		}
 	}

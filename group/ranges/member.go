@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -15,34 +16,19 @@ import (
 
 // member is a member of a range group: a range member, or a plain one that holds whole partitions or lanes.
 type member struct {
-	kind.Member
+	sharedMember
 	generation    int32 // its own: each member has one
 	oldGeneration int32 // before its last join
 
-	joining        int  // its joins that wait or are in flight
-	joined         bool // its join was answered, its sync not yet
-	rejoinDemanded bool
-	expelled       bool // the next record removes it, or the one in flight
+	expelled bool // the next record removes it, or the one in flight
 
-	// The results of reconcile.
-	mustRevoke   bool // it holds a range that the target gives to another worker
-	canAcquire   bool // a range that the target gives to it is free
-	hasReturning bool // it holds a range that is returning
-	holds        bool // it holds any range
-	owes         bool // it is a plain member with a partition that was left out of its last assignment
+	protocol string // as it was answered
+	reset    keyrange.Reset
+	resetAge int64        // milliseconds
+	declared []string     // worker-ids of its last join, even if another member has claimed them since
+	gaveUp   []layout.Key // partitions that an eager member gave up with its join and may get back with its sync
 
-	plain       bool
-	cooperative bool
-	protocol    string // as it was answered
-	workers     []image.WorkerImage
-	topics      []string
-	reset       keyrange.Reset
-	resetAge    int64        // milliseconds
-	declared    []string     // worker-ids of its last join, even if another member has claimed them since
-	gaveUp      []layout.Key // partitions that an eager member gave up with its join and may get back with its sync
-
-	profile  *image.Profile // set only for a member of the consumer protocol
-	resend   bool           // such a member may not know its assignment
+	resend   bool // a member of the consumer protocol may not know its assignment
 	reported kind.Reported
 
 	revoking      image.Grant // one partition of the revocation that such a member has to finish by revocationEnd
@@ -61,19 +47,20 @@ type member struct {
 	listed        map[heldKey][]event.HeldRange // in its last join
 	listedNumbers []image.PartitionSet          // likewise, of a cooperative classic member
 
-	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
-	reminder     reminder
-	noLanes      string        // why a plain member gets no lanes
-	fetchedLanes bool          // this leader has seen it fetch a lane
-	committedAt  time.Duration // when its last commit was applied, or staged in a transaction
-
-	addedAt      time.Duration // when this leader first had it in the range group
 	syncAt       time.Duration // when its last sync came
-	syncedAt     time.Duration // when its last sync was answered
 	rebalanceEnd kind.Deadline // the deadline for its JoinGroup or SyncGroup
 }
 
-func (mb *member) parked() bool { return mb.Sync != 0 || mb.joining > 0 }
+// sharedMember is the part of a member that the features see.
+type sharedMember = lanes.Member
+
+// shared returns nil for a nil member.
+func (mb *member) shared() *sharedMember {
+	if mb == nil {
+		return nil
+	}
+	return &mb.sharedMember
+}
 
 // mirror updates the members from the image: a record that was reported as failed may have been committed.
 func (g *Group) mirror() {
@@ -94,14 +81,14 @@ func (g *Group) mirror() {
 		return
 	}
 	if g.workers != nil {
-		g.securing.noteRebalance(g.Now)
+		g.securing.NoteRebalance(g.Now)
 	}
 	g.structure++
 	g.policies = nil
 	maps.DeleteFunc(g.starts, func(_ layout.Key, s *start) bool { return s.none })
 	g.workers = make(map[keyrange.Worker]*member, len(g.Members))
 	for _, mb := range g.Members {
-		for _, w := range mb.workers {
+		for _, w := range mb.Workers {
 			g.workers[w.Number] = mb
 		}
 	}
@@ -110,7 +97,7 @@ func (g *Group) mirror() {
 // mirrorMember updates one member from the image, and reports whether the change affects the target.
 func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool {
 	mb := g.ByID[mi.MemberID]
-	changed := mb == nil || mb.plain != sm.Plain || !slices.Equal(mb.workers, sm.Workers) || !slices.Equal(mb.topics, sm.Topics) ||
+	changed := mb == nil || mb.Plain != sm.Plain || !slices.Equal(mb.Workers, sm.Workers) || !slices.Equal(mb.Topics, sm.Topics) ||
 		mb.reset != sm.Reset || mb.resetAge != sm.ResetAge
 	if mb == nil {
 		mb = g.addMember(mi, sm)
@@ -118,7 +105,7 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 	mb.Refresh(mi)
 	if mb.Client != mi.Client {
 		mb.Client = mi.Client
-		mb.sees = nil
+		mb.ForgetMetadata()
 		changed = true
 	}
 	if mb.Instance != mi.InstanceID { // a member may join again under another instance id
@@ -130,19 +117,20 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 		mb.oldGeneration = mb.generation
 	}
 	mb.generation = sm.Generation
-	mb.plain = sm.Plain
-	mb.cooperative = sm.Cooperative
-	mb.workers = sm.Workers
-	mb.topics = sm.Topics
+	mb.Plain = sm.Plain
+	mb.Cooperative = sm.Cooperative
+	mb.Workers = sm.Workers
+	mb.Topics = sm.Topics
 	mb.reset, mb.resetAge = sm.Reset, sm.ResetAge
-	mb.profile, mb.resend = image.ProfileOf(mb.Protocols), true
+	mb.Profile, mb.resend = image.ProfileOf(mb.Protocols), true
 	mb.protocol = layout.ProtocolOf(mb.Protocols, sm.Plain)
 	return changed
 }
 
 // addMember adds a member of the image, with a full session.
 func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member {
-	mb := &member{addedAt: g.Now}
+	mb := new(member)
+	mb.AddedAt = g.Now
 	mb.Load(mi)
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
 	mb.rebalanceEnd = g.NewDeadline(func() { g.memberLimit(mb) })
@@ -150,8 +138,9 @@ func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member 
 	for _, w := range sm.Workers { // a new Raft leader knows no other declared workers
 		mb.declared = append(mb.declared, w.ID)
 	}
-	g.assumeRefreshed(mb, sm)
+	mb.AssumeRefreshed(g.Group, sm)
 	g.Enrol(mb, &mb.Member)
+	g.sharedMembers = append(g.sharedMembers, mb.shared())
 	g.Renew(&mb.Member)
 	if t := g.Tickets[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
 		g.UseTicket(t)
@@ -169,7 +158,11 @@ func (g *Group) dropRemovedMembers() bool {
 		}
 		return removed
 	})
-	return len(g.Members) < before
+	if len(g.Members) == before {
+		return false
+	}
+	g.sharedMembers = slices.DeleteFunc(g.sharedMembers, func(mb *sharedMember) bool { return !g.Has(mb.ID) })
+	return true
 }
 
 // dropMember stops the timers of a member that the caller removes from Members, and answers its parked sync with the code.
@@ -188,4 +181,8 @@ func (g *Group) Vouch(memberID string, instance *string) image.Code {
 		g.Renew(&mb.Member)
 	}
 	return code
+}
+
+func (g *Group) hasRangeMember() bool {
+	return slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.Plain })
 }

@@ -93,8 +93,8 @@ func (g *Group) noteListed(in *joining) {
 	}
 	mb.listed = make(map[heldKey][]event.HeldRange)
 	for _, h := range in.Range.Held {
-		if i, subscribes := slices.BinarySearch(mb.topics, h.Topic); subscribes {
-			h.Topic = mb.topics[i] // not the request's memory
+		if i, subscribes := slices.BinarySearch(mb.Topics, h.Topic); subscribes {
+			h.Topic = mb.Topics[i] // not the request's memory
 			key := heldKey{h.Topic, h.Partition}
 			mb.listed[key] = append(mb.listed[key], h)
 		}

@@ -37,7 +37,7 @@ func (g *Group) withholdParks(p *layout.Plan) {
 		var pieces []assignment.Piece
 		for _, piece := range p.Pieces[i] {
 			parts := []assignment.Piece{piece}
-			if mb := g.workers[piece.Worker]; mb != nil && !mb.plain {
+			if mb := g.workers[piece.Worker]; mb != nil && !mb.Plain {
 				for _, k := range pi.ParksIn(piece.Range) {
 					parts = withSlot(parts, k.Slot, 0)
 				}
@@ -56,7 +56,7 @@ func (g *Group) reconcileParks() {
 	EndParks(g.Group, "the joined topic is no longer read", func(s image.ParkedSlot) bool {
 		return s.Cause == image.ParkedWithJoined && g.Image.Ranges.ParkOrigin(s.Partition, s.Slot) == ""
 	})
-	if g.lanes != nil && g.lanes.mode.Enabled() {
+	if g.lanes.Enabled() {
 		g.parkJoined()
 		return
 	}
@@ -107,7 +107,7 @@ func parkCursors(pi *image.PartitionImage) (cursors []event.RangeBacklog) {
 }
 
 // followParks takes a lookup for the released parks of a partition. One that has lost records goes on after them, and stays parked.
-// Among workers the others move up to their first records, as [Group.advanceLanes] moves lanes.
+// Among workers the others move up to their first records, as quiet lanes do.
 func (g *Group) followParks(key layout.Key, pi *image.PartitionImage, b *event.Backlog) {
 	l := g.logOf(key)
 	if !pi.HasParks() {
@@ -135,7 +135,7 @@ func (g *Group) followParks(key layout.Key, pi *image.PartitionImage, b *event.B
 		case !g.Image.Released(pi, k), i >= 0 && (found.From > at || found.Next.Offset < at): // the slot has moved since the question
 		case next+gap < b.Start && !plant.ParkedLossUnseen:
 			loss.From, loss.To = at, b.Start-gap
-			loss.Lost = int64(btoi(found.Lost || next <= k.Offset && k.Offset < b.Start))
+			loss.Lost = int64(layout.OneIf(found.Lost || next <= k.Offset && k.Offset < b.Start))
 			losses = append(losses, loss)
 		case known && at+gap <= first && first < next: // compaction has removed it
 			loss.From, loss.To = at, max(next-1, at+1)
@@ -176,4 +176,19 @@ func (g *Group) running(pi *image.PartitionImage) []keyrange.Range {
 		}
 	}
 	return parts
+}
+
+// parkJoined stores the parks that partitions have because of joined ones, so that their records are reported and kept like the others.
+func (g *Group) parkJoined() {
+	var changes []image.ParkChange
+	for _, pi := range g.Image.Ranges.Partitions {
+		for _, slot := range g.lanes.ParkedSlots(pi) {
+			if !pi.IsParked(keyrange.Range{Lo: slot, Hi: slot}) && g.Image.Ranges.ParkOrigin(pi.Partition, slot) != "" {
+				c := parkChangeOf(image.OpPark, layout.KeyOf(pi), slot)
+				c.Cause = image.ParkedWithJoined
+				changes = append(changes, c)
+			}
+		}
+	}
+	updateParks(g.Group, changes, func(c *image.ParkChange) { noticePark(g.Group, c, "with the same slot of a joined topic") })
 }

@@ -6,12 +6,15 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // ChangePark answers an operator's request for a group of any kind, which need not be loaded.
@@ -135,27 +138,27 @@ func whyNotParked(g *kind.Group, c *image.ParkChange) string {
 	key := layout.NewKey(c.Topic, c.ID, c.Partition)
 	pi, _ := g.Image.ParkAt(c)
 	_, committed := g.Image.Committed(key.Topic, key.ID, key.Partition)
-	lanes := g.LaneMode(g.Name).Enabled()
-	switch unfit := Unfit(g); {
+	enabled := g.LaneMode(g.Name).Enabled()
+	switch unfit := lanes.Unfit(g); {
 	case g.Image.IsStreams():
 		return "a streams group cannot park keys: its tasks own whole partitions"
 	case layout.ViewAmong(&g.Config, []string{key.Topic}) != "":
 		return key.Topic + " is a view, whose keys cannot be parked"
 	case unfit != "":
 		return "the group cannot have lanes: " + unfit
-	case !lanes && !readByWorkers(g, key.Topic, pi):
+	case !enabled && !readByWorkers(g, key.Topic, pi):
 		return "the group has no lanes; switch them on first (coordinatord lanes enable)"
 	case g.Image.CountParks() >= image.MaxParks:
 		return "the group has reached the limit of " + strconv.Itoa(image.MaxParks) + " parked keys; retry or skip some"
-	case rangesOf(pi)+2 > maxLanes(&g.Config):
-		return key.String() + " has reached the limit of " + strconv.Itoa(maxLanes(&g.Config)) +
+	case rangesOf(pi)+2 > lanes.MaxPerPartition(&g.Config):
+		return key.String() + " has reached the limit of " + strconv.Itoa(lanes.MaxPerPartition(&g.Config)) +
 			" key ranges (group.keyrange.max.ranges, group.keyrange.max.steps); retry or skip some keys"
 	case !committed:
-		return cmp.Or(findingAgainstCut(g, key), noCommitText(key))
-	case !lanes:
+		return cmp.Or(lanes.FindingAgainstCut(g, key), noCommitText(key))
+	case !enabled:
 		return ""
 	}
-	return whyNoLaneFor(g, key, pi, c.Slot)
+	return lanes.WhyNoLaneFor(g, plannerOf(g), key, pi, c.Slot)
 }
 
 func noCommitText(key layout.Key) string {
@@ -233,4 +236,24 @@ func noticePark(g *kind.Group, c *image.ParkChange, why string) {
 	}
 	n.Reason += ": " + why
 	g.Notice(n)
+}
+
+// maxDelivery bounds a delivery whose operator is gone.
+const maxDelivery = time.Hour
+
+// checkDelivery returns the refusal of a delivery that cannot work, or the zero result.
+func checkDelivery(g *kind.Group, pi *image.PartitionImage, park image.Park) event.ChangeParkResult {
+	hold := lane.Hold{Group: g.Name, Partition: pi.Partition, Ranges: []keyrange.Range{park.Range()}}
+	for i := range g.Image.Members {
+		hold.Clients = append(hold.Clients, g.LaneClient(g.Image.Members[i].Client))
+	}
+	switch subscribed := g.Image.Subscribed(); {
+	case len(g.Image.Members) == 0 || !subscribed.Unknown && !subscribed.Has(pi.Topic):
+		return refusePark("no member reads %s; start the consumers, which do not get a parked key", pi.Topic)
+	case readByWorkers(g, pi.Topic, pi):
+		return refusePark("workers fetch the whole partition, so the daemon cannot stop them before a record")
+	case g.Durable.StopsOthers(pi.Topic, pi.ID, &hold):
+		return refusePark("another group with the same client id and host reads the key's lane, and would be stopped too")
+	}
+	return event.ChangeParkResult{}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/probe"
@@ -154,8 +155,8 @@ func probeMembers(g *kind.Group, lanes []probe.Part) []probe.Member {
 		m.Fit = !slices.ContainsFunc(lanes, func(l probe.Part) bool { return !slices.Contains(topics, l.Topic) })
 		if r != nil && r.ByID[m.ID] != nil {
 			mb := r.ByID[m.ID]
-			m.Fit = m.Fit && mb.noLanes == ""
-			m.Rebalancing = mb.joined || mb.parked()
+			m.Fit = m.Fit && mb.WhyNoLanes() == ""
+			m.Rebalancing = mb.Joined || mb.AwaitsResponse()
 		}
 	}
 	return members
@@ -165,7 +166,7 @@ func probeMembers(g *kind.Group, lanes []probe.Part) []probe.Member {
 func whyNoProbe(g *kind.Group, p *kind.Probing) string {
 	parks := 0
 	for _, s := range p.Parks {
-		parks += btoi(s.Cause == image.ParkedByProbe)
+		parks += layout.OneIf(s.Cause == image.ParkedByProbe)
 	}
 	switch {
 	case parks >= probe.MaxParks:
@@ -175,12 +176,12 @@ func whyNoProbe(g *kind.Group, p *kind.Probing) string {
 	case g.Image.IsRange() && slices.ContainsFunc(g.Image.Ranges.Members, func(m image.RangeMember) bool { return !m.Plain }):
 		return "the group has workers; park the key by hand (coordinatord keys park)"
 	}
-	for _, h := range probeHolds(g, p) {
-		if g.Durable.StopsOthers(h.key.Topic, h.key.ID, &h.Hold) {
+	for _, h := range lanes.ProbeHolds(g, p) {
+		if g.Durable.StopsOthers(h.Key.Topic, h.Key.ID, &h.Hold) {
 			return "its holds would stop another group with the same client id and host; give each group a client.id of its own"
 		}
 	}
-	return Unfit(g)
+	return lanes.Unfit(g)
 }
 
 // isShared reports whether another group has a lane, or is about to for its own probe.
@@ -192,47 +193,10 @@ func isShared(g *kind.Group, part probe.Part) bool {
 	})
 }
 
-// A hold is renewed once in holdRenewal, and lasts up to three times as long: it ends even if no leader is left to end it.
-const holdRenewal = 20 * time.Second
-
-// renewedUntil returns the end of such a hold. Both times are Unix milliseconds.
-func renewedUntil(now int64) int64 {
-	return (now/holdRenewal.Milliseconds() + 3) * holdRenewal.Milliseconds()
-}
-
-// partHold is a hold and its partition.
-type partHold struct {
-	key layout.Key
-	lane.Hold
-}
-
-// probeHolds returns the holds for the holder of a probe, which may be nil: one for the lanes of a partition that stop at the same offset.
-func probeHolds(g *kind.Group, p *kind.Probing) (holds []partHold) {
-	if p == nil {
-		return nil
-	}
-	id, _ := p.Holder()
-	holder := g.Image.MemberIndex(id)
-	if holder < 0 {
-		return nil
-	}
-	clients, offsets := []lane.Client{g.LaneClient(g.Image.Members[holder].Client)}, p.Holds()
-	until := renewedUntil(g.Wall)
-	for i, l := range p.Lanes() {
-		key := layout.KeyOfProbe(l.Log)
-		if n := len(holds); n == 0 || holds[n-1].key != key || holds[n-1].Offset != offsets[i] {
-			holds = append(holds, partHold{key, lane.Hold{Group: g.Name, Partition: l.Partition, Offset: offsets[i], Until: until, Clients: clients}})
-		}
-		last := &holds[len(holds)-1]
-		last.Ranges = append(last.Ranges, l.Range)
-	}
-	return holds
-}
-
 // holdsApply reports whether all daemons have the holds of a probe, and no table without them is on its way.
 func holdsApply(g *kind.Group, p *kind.Probing) bool {
-	for _, h := range probeHolds(g, p) {
-		t := g.Tables.Of(h.key.Topic)
+	for _, h := range lanes.ProbeHolds(g, p) {
+		t := g.Tables.Of(h.Key.Topic)
 		for _, table := range []*lane.Table{t.Table(), t.AppliedByAll} {
 			if !slices.ContainsFunc(table.HoldsOf(g.Name), func(have lane.Hold) bool {
 				h.Until = max(have.Until, g.Wall+1)
@@ -243,4 +207,13 @@ func holdsApply(g *kind.Group, p *kind.Probing) bool {
 		}
 	}
 	return true
+}
+
+// hurryProbe has the commit of a trial judged at once. The sooner a suspect follows its witness, the less can change in between.
+func (g *Group) hurryProbe(mb *member) {
+	if p := g.RunningProbe(); p != nil {
+		if id, _ := p.Holder(); id == mb.ID {
+			g.Timers.Arm(&p.Timer, g.Now)
+		}
+	}
 }

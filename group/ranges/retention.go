@@ -44,7 +44,7 @@ func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart 
 			l.deleted = map[keyrange.Range]deletedOffset{keyrange.Whole(): {offset: low}}
 			g.noticeDeleted(key, low, logStart)
 		}
-	case g.onlyConsumers() && pi.Lanes != nil && g.LaneMode(g.Name).Enabled() && g.lanes.merges[key] == nil:
+	case g.onlyConsumers() && pi.Lanes != nil && g.LaneMode(g.Name).Enabled() && !g.lanes.Merges(key):
 		g.passLanes(key, pi, l)
 	default:
 		for _, r := range running {
@@ -56,7 +56,7 @@ func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart 
 
 // resumeGap returns the distance from a committed offset to the one at which the group's consumers are known to resume: 0 or 1.
 func (g *Group) resumeGap() int64 {
-	return int64(btoi(g.onlyConsumers() && g.Durable.LaneGuard(g.Name).ResumesAfter))
+	return int64(layout.OneIf(g.onlyConsumers() && g.Durable.LaneGuard(g.Name).ResumesAfter))
 }
 
 // showsLoss reports whether the log start has passed all slots of a partition whose consumers are to learn that.
@@ -73,10 +73,9 @@ func (g *Group) showsLoss(key layout.Key, logStart int64) bool {
 func (g *Group) onlyConsumers() bool { return g.lanes != nil && !g.hasRangeMember() }
 
 // passLanes takes the lanes below the log start a step further, by the last lookup. Like an advance, it stops short of a lane's next
-// record; see [Group.advanceLanes].
+// record; some clients resume after their committed offset.
 func (g *Group) passLanes(key layout.Key, pi *image.PartitionImage, l *logState) {
-	w := g.watchAt(key)
-	if w == nil {
+	if !g.lanes.Watcher().Watches(key) {
 		return
 	}
 	if l.deleted == nil {
@@ -86,12 +85,12 @@ func (g *Group) passLanes(key layout.Key, pi *image.PartitionImage, l *logState)
 	lowest := l.start
 	for r := range layout.UnparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
-		b, lookedUp := w.backlogs[r]
+		b, atEnd, lookedUp := g.lanes.Watcher().BacklogOf(key, r)
 		switch d, known := l.deleted[r]; {
 		case low.Offset >= l.start || !lookedUp:
 		case g.passesDeleted(l, r, low.Offset) && b.From > low.Offset && !b.Lost: // searched from the log start
 			to := l.start
-			if b.Next.Offset <= l.start && !b.atEnd {
+			if b.Next.Offset <= l.start && !atEnd {
 				to--
 			}
 			if to > low.Offset {

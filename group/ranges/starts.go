@@ -67,7 +67,7 @@ func (g *Group) startPending(key layout.Key) bool {
 
 // resolveStart determines the start offset of a partition that has a target owner.
 func (g *Group) resolveStart(key layout.Key) {
-	if _, ok := g.startOf(key); ok || g.opensUncommitted(key) {
+	if _, ok := g.startOf(key); ok || g.lanes.OpensUncommitted(key) {
 		g.canOpen = true
 		return
 	}
@@ -108,10 +108,10 @@ func (g *Group) policyOf(topic string) resetPolicy {
 	differ := false
 	look := func(all bool) {
 		for _, mb := range g.Members {
-			if mb.plain {
+			if mb.Plain {
 				continue
 			}
-			if _, subscribes := slices.BinarySearch(mb.topics, topic); !all && !subscribes {
+			if _, subscribes := slices.BinarySearch(mb.Topics, topic); !all && !subscribes {
 				continue
 			}
 			its := resetPolicy{reset: mb.reset}

@@ -10,7 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -94,7 +93,7 @@ func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logSt
 func (g *Group) forWorkers(key layout.Key, pi *image.PartitionImage) bool {
 	pieces := g.target.Of(key)
 	toWorker := func(p assignment.Piece) bool { // the target may name a plain member that the image has lost
-		return g.workers[p.Worker] != nil && !g.workers[p.Worker].plain
+		return g.workers[p.Worker] != nil && !g.workers[p.Worker].Plain
 	}
 	return slices.ContainsFunc(pieces, toWorker) && !g.Image.Ranges.PlainHolds(pi) &&
 		!slices.ContainsFunc(pieces, func(p assignment.Piece) bool { return g.Image.Ranges.IsPlain(p.Worker) })
@@ -119,13 +118,8 @@ func (g *Group) takeVerdicts(key layout.Key, l *logState, b *event.Backlog) bool
 			l.truncation.epoch = anyEpoch
 		}
 	}
-	if w := g.watchAt(key); w != nil && l.truncation != nil {
-		w.ends = nil
-		clear(w.backlogs)
-		clear(w.advanced)
-		if b.Split { // a lane that moves would get no records until then
-			g.lanes.balanceAt = g.Now + lane.WithholdFor
-		}
+	if l.truncation != nil && g.lanes.Watcher().Watches(key) {
+		g.lanes.Truncated(key, b.Split)
 	}
 	if l.truncation == nil {
 		l.forgetResets()

@@ -24,7 +24,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	pc := g.readPlainCommit(mb, &c.Commit)
 	if pc != nil {
 		pc.inTxn = true
-		pc.fenced = !anonymous && mb.profile == nil && c.Generation == mb.generation
+		pc.fenced = !anonymous && mb.Profile == nil && c.Generation == mb.generation
 	}
 	r, codes, _ := g.rangeCommit(mb, &c.Commit, pc)
 	for _, code := range codes {
@@ -37,11 +37,10 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 		pc.remember(nil)()
 	}
 	if pc != nil && g.lanes != nil {
-		mb.committedAt = g.Now
-		if !g.lanes.transacts {
-			g.lanes.transacts = true
+		mb.CommittedAt = g.Now
+		if g.lanes.NoteTransaction() {
 			g.version++
-			defer g.Proceed() // see [Group.markTransactional]
+			defer g.Proceed() // which stores that with the split partitions
 		}
 	}
 	g.Stage(c, r, nil)
@@ -64,7 +63,7 @@ const maxDecidedParts = 16
 
 // decidedParts returns the parts of a free range that a worker may get while the range awaits a transaction's outcome. A plain member takes no parts.
 func (g *Group) decidedParts(key layout.Key, r keyrange.Range, target keyrange.Worker) []keyrange.Range {
-	if mb := g.workers[target]; mb == nil || mb.plain {
+	if mb := g.workers[target]; mb == nil || mb.Plain {
 		return nil
 	}
 	if parts := g.Image.Decided(key.Topic, key.Partition, r); len(parts) <= maxDecidedParts {
@@ -88,4 +87,22 @@ func (g *Group) eachStaged(key layout.Key, f func(keyrange.Range, keyrange.Posit
 // verdictMayHaveCome reports whether a withheld range is worth another look.
 func (g *Group) verdictMayHaveCome() bool {
 	return g.withheldAt != 0 && g.withheldAt != g.Durable.StagedChanges()
+}
+
+// holderOf returns the plain member that holds the first partition of a transactional commit without a member id, or nil. Kafka accepts
+// such a commit unfenced, and some clients send no other.
+func (g *Group) holderOf(c *event.Commit) *member {
+	if len(c.Topics) == 0 || len(c.Topics[0].Partitions) == 0 {
+		return nil
+	}
+	r := keyrange.Whole()
+	if len(c.Ranges) > 0 && c.Ranges[0].Lane {
+		r = c.Ranges[0].Entries[0].Range
+	}
+	if pi := g.partitionOf(g.commitKey(&c.Topics[0], c.Topics[0].Partitions[0].Partition)); pi != nil {
+		if mb := g.workers[pi.SoleOwner(r).Worker]; mb != nil && mb.Plain {
+			return mb
+		}
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/balance"
 )
@@ -31,7 +32,7 @@ func DescribeUse(g *kind.Group, d *event.LaneDescription) {
 	hasWorkers := isRange && r.hasRangeMember() || len(g.Image.Members) == 0 && g.Image.Ranges != nil
 	switch {
 	case partitions == 0:
-	case hasWorkers || d.Mode.Enabled() && Unfit(g) == "":
+	case hasWorkers || d.Mode.Enabled() && lanes.Unfit(g) == "":
 		d.Useful, d.UsefulWhy = partitions*max(1, g.Config.MaxOwners), ownersText(g)
 	default:
 		d.Useful, d.UsefulWhy = partitions, "without lanes each partition has one consumer"
@@ -47,13 +48,7 @@ func ownersText(g *kind.Group) string {
 
 // describeMeasuredUse replaces the figure by that of the present backlog, if there is one.
 func (g *Group) describeMeasuredUse(d *event.LaneDescription) {
-	use, others := g.work.use, 0
-	for i := 0; g.lanes != nil && i < len(g.lanes.classes); i++ {
-		c := g.lanes.classes[i]
-		if u := c.balance.Use(); u.Members > 0 && u.Members-c.owners+len(g.workers) > use.Members+others {
-			use, others = u, len(g.workers)-c.owners
-		}
-	}
+	use, others := g.lanes.HighestUse(g.work.use, len(g.workers))
 	where := ""
 	for key, l := range g.Loads.Logs { // the order is not seen: at most one matches
 		if l == use.Log {

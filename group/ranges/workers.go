@@ -14,7 +14,7 @@ import (
 // takeWorkers numbers the workers of a join: the member's existing workers keep their numbers, and a worker-id that another member has
 // is taken from that member. If that is not possible now, ok is false, and done reports whether the join was answered.
 func (c *composer) takeWorkers(in *joining, sm, before *image.RangeMember, replaces string) (done, ok bool) {
-	declared := []keyrange.DeclaredWorker{{Weight: defaultWeight}}
+	declared := []keyrange.DeclaredWorker{{Weight: layout.DefaultWeight}}
 	if in.Range != nil {
 		declared = in.Range.Workers
 	}
@@ -93,9 +93,6 @@ func (c *composer) takeWorkerFrom(id, worker, to string) {
 		c.remove(id)
 	}
 }
-
-// defaultWeight is the weight of a plain member, and of a worker that does not say otherwise.
-const defaultWeight = 100
 
 // endDrains frees the draining ranges of a static member that another process replaces: the new process runs none of their records.
 func (c *composer) endDrains(sm *image.RangeMember) {

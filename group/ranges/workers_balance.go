@@ -36,7 +36,7 @@ type workerBalance struct {
 // balancesWorkers reports whether a group has only workers, all with the same topics, and is to be divided by work.
 func (g *Group) balancesWorkers() bool {
 	return g.Config.Lanes.Ready != nil && len(g.workers) > 1 && !g.Config.SplitByCounts &&
-		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.plain || !slices.Equal(mb.topics, g.Members[0].topics) })
+		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Plain || !slices.Equal(mb.Topics, g.Members[0].Topics) })
 }
 
 // balanceWorkers measures the workers after a round of lookups, and reports whether the target has to change.
@@ -80,7 +80,7 @@ func (g *Group) balanceWorkers() bool {
 func (g *Group) workOfWorkers() (in *balance.Input, keys []layout.Key) {
 	in = &balance.Input{Now: g.Now, MaxOwners: max(1, g.Config.MaxOwners), NoSearch: true}
 	for _, mb := range g.Members {
-		for _, w := range mb.workers {
+		for _, w := range mb.Workers {
 			in.Members = append(in.Members, balance.Member{Worker: w.Number, CommittedAt: g.Now})
 		}
 	}
@@ -98,7 +98,7 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []layout.Key) {
 				return nil, nil
 			}
 			p := balance.Piece{Range: r, Owner: owner.Worker}
-			if !g.addProgress(&p, key, &balance.Member{CommittedAt: g.Now}) {
+			if !g.lanes.Watcher().AddProgress(&p, key, &balance.Member{CommittedAt: g.Now}) {
 				loads.AddProgress(g.Group, &p, key, g.Now)
 			}
 			if g.isHotSlot(key, r) { // its worker's weight allows for it
@@ -119,7 +119,7 @@ func (g *Group) isHotSlot(key layout.Key, r keyrange.Range) bool {
 func (g *Group) useOfHotSlots(in *balance.Input, keys []layout.Key) (use balance.Use) {
 	for i, c := range in.Columns {
 		for _, p := range c.Pieces {
-			if p.Delay > lateAfter+onTime { // onTime allows for the commit interval
+			if p.Delay > balance.LateAfter+balance.OnTime { // balance.OnTime allows for the commit interval
 				return balance.Use{}
 			}
 			if c.Logs[0].Behind() && g.isHotSlot(keys[i], p.Range) {

@@ -68,3 +68,11 @@ func ReturnsToKafka(g *kind.Group) bool { return g.Releases[g.Name] != nil }
 
 // Moment formats a time for a description.
 func Moment(unixMilli int64) string { return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339) }
+
+// OneIf returns 1 for true, and 0 for false.
+func OneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,148 @@
+package lanes
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+)
+
+// Findings are the one way in which the daemon's knowledge of an application limits its lanes. Each target collects them anew, so a source
+// whose facts have changed must call [Host.Replan].
+
+// collectFindings asks all sources, before the target is computed.
+func (pl *Planner) collectFindings() {
+	pl.watchdog.former, pl.watchdog.findings = pl.watchdog.findings, nil
+	pl.findObserved() // it may add to the kept findings
+	pl.watchdog.findKept()
+	pl.watchdog.findRetries()
+	if pl.serves() && hasControlGroup(pl.Group) {
+		pl.watchdog.find(electionFinding(pl.Name))
+	}
+}
+
+// find adds a finding to those of the target that is being computed, and logs it unless the last target had it too.
+func (wd *Watchdog) find(f lane.Finding) {
+	f = wd.effective(f)
+	same := func(have lane.Finding) bool { return have.Same(&f) }
+	if i := slices.IndexFunc(wd.findings, same); i >= 0 {
+		wd.findings[i].Restraint |= f.Restraint
+		return
+	}
+	wd.findings = append(wd.findings, f)
+	if !slices.ContainsFunc(wd.former, same) {
+		wd.Notice(event.NoticeOf(&f, wd.Name, wd.Generation))
+	}
+}
+
+// effective applies --force.
+func (wd *Watchdog) effective(f lane.Finding) lane.Finding {
+	if wd.LaneOptions(wd.Name).Force {
+		return f.Forced()
+	}
+	return f
+}
+
+// keep makes a finding stand for as long as the group has members, also under another leader.
+func (wd *Watchdog) keep(f lane.Finding) {
+	if wd.mode.Enabled() {
+		wd.guard.Keep(f, guard.WhileMembers)
+		wd.storeGuard()
+	}
+}
+
+// findKept finds the kept findings again. A member whose lanes went to others gets them back when the last of those has left: without a
+// holder they would be merged at any cost.
+func (wd *Watchdog) findKept() {
+	if !wd.serves() && len(wd.guard.Undos) == 0 {
+		wd.guard = guard.Memory{}
+		clear(wd.splits)
+		clear(wd.merged)
+	}
+	wd.guard.Drop(func(k *guard.Kept) bool {
+		return k.Member != "" && k.Cause == lane.CauseUnfetched && (wd.host.Member(k.Member) == nil || !wd.hasHolder(k.Topic))
+	})
+	for _, k := range wd.guard.Kept {
+		wd.find(k.Finding)
+	}
+}
+
+// hasHolder reports whether a subscriber of a topic may hold its lanes.
+func (wd *Watchdog) hasHolder(topic string) bool {
+	return slices.ContainsFunc(wd.host.Members(), func(mb *Member) bool {
+		return mb.noLanes == "" && slices.Contains(mb.Topics, topic) && !slices.ContainsFunc(wd.guard.Kept, func(k guard.Kept) bool {
+			return k.Member == mb.ID && k.Restraint.Has(lane.NoSplit)
+		})
+	})
+}
+
+// controlSuffix makes the name of the group in which the elected task of an Iceberg sink reads its control topic.
+const controlSuffix = "-coord"
+
+func isConnectSink(group string) bool { return !lane.MergesByDefault(group) }
+
+func hasControlGroup(g *kind.Group) bool {
+	return isConnectSink(g.Name) && g.Durable.Group(g.Name+controlSuffix) != nil
+}
+
+// mayElect reports whether a group could be a sink whose control group appears only once a task holds partition 0.
+func (g *common) mayElect() bool {
+	return isConnectSink(g.Name) && !g.LaneOptions(g.Name).Force &&
+		!slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return !g.Image.Uncommitted(pi) })
+}
+
+func electionFinding(group string) lane.Finding {
+	return lane.Finding{
+		Kind: lane.Withheld, Cause: lane.CauseElection, Restraint: lane.KeepWhole,
+		Text: "the group " + strconv.Quote(group+controlSuffix) + " shows a sink, such as Iceberg's, whose tasks elect the holder of the lowest partition; " +
+			"with lanes no task would commit; give it a view (coordinatord views create)",
+	}
+}
+
+// StoredFindings returns the findings that follow from the image alone, for a group of any kind. It does not apply --force.
+func StoredFindings(g *kind.Group) (findings []lane.Finding) {
+	if hasControlGroup(g) {
+		findings = append(findings, electionFinding(g.Name))
+	}
+	for _, k := range g.Durable.LaneGuard(g.Name).Kept {
+		if !k.Ended(g.Wall) && !g.Observed.Clears(&k.Finding) && len(findings) < maxNotes {
+			findings = append(findings, k.Finding)
+		}
+	}
+	return findings
+}
+
+// restrained returns the text of a finding that puts a limit on any of some partitions; "" if none does.
+func (wd *Watchdog) restrained(limit lane.Restraint, keys ...layout.Key) string {
+	for i := range wd.findings {
+		f := &wd.findings[i]
+		if f.Member == "" && f.Restraint.Has(limit) && slices.ContainsFunc(keys, func(key layout.Key) bool { return f.Topic == "" || f.Topic == key.Topic }) {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// barred returns the text of a finding by which a member holds no lanes of a class; "" if there is none.
+func (wd *Watchdog) barred(c *class, mb *Member) string {
+	for i := range wd.findings {
+		f := &wd.findings[i]
+		if f.Member == mb.ID && f.Restraint.Has(lane.NoSplit) && (f.Topic == "" || slices.Contains(c.laneTopics, f.Topic)) {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// mergeDue reports whether a split column is to be merged once that repeats nothing. useful is the planner's own opinion.
+func (wd *Watchdog) mergeDue(col *column, useful bool) bool {
+	if wd.mode != lane.On || wd.restrained(lane.StaySplit, col.keys...) != "" {
+		return false
+	}
+	return useful || wd.restrained(lane.Merge, col.keys...) != ""
+}

@@ -1,0 +1,349 @@
+package lanes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/balance"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A whole partition has one offset, so lanes merge without a repeat only if no processed record lies after the first unprocessed one. The
+// daemons hold all lanes at one offset, the members release them, and a lookup decides. If it fails they get the lanes back.
+
+const (
+	holdLeast      = time.Second     // for members to process the records below the hold
+	holdMost       = 3 * time.Second // for the log to reach it
+	holdPatience   = 2 * holdMost    // for the lanes to get level
+	releaseTimeout = 9 * time.Second // after the patience; also ends the hold
+	checkTimeout   = 5 * time.Second // for the lookup, once all lanes are released
+	maxSlack       = time.Minute
+	minMergeDelay  = 5 * time.Second
+	maxMergeDelay  = 5 * time.Minute
+
+	notLevel = "some lanes are ahead of unprocessed records of others"
+)
+
+// merger makes split partitions whole.
+type merger struct {
+	*common
+	watcher  *Watcher
+	watchdog *Watchdog
+
+	merges     map[layout.Key]*merge // by each of their partitions
+	mergeAt    time.Duration         // the earliest time for a merge that is not forced
+	mergeDelay time.Duration
+	notMerged  string // why the last merge was given up
+	// revocationRepeats says that a merge has failed after a member had released its lanes without a commit.
+	revocationRepeats bool
+}
+
+// phase is how far a [merge] has come. It only rises, except that a [levelling] may go back from revoking to holding.
+type phase uint8
+
+const (
+	estimating phase = iota // the holds are at an estimate of the log end; see [merger.raiseHoldsToLogEnd]
+	holding                 // the members keep their lanes, and process the records below the holds
+	revoking                // no lane is granted; once all are released, a lookup shows whether they are level
+	decided                 // the changes that make the partitions whole are queued until the image has them
+)
+
+// notReleased is the time of a release that has not happened.
+const notReleased time.Duration = -1
+
+// merge is an attempt to make the partitions of a column whole, or each range between their parked slots.
+type merge struct {
+	keys       []layout.Key
+	phase      phase
+	since      time.Duration
+	level      *levelling           // nil: the attempt has a time limit
+	slack      time.Duration        // a slow broker's addition to each timeout
+	holds      map[layout.Key]int64 // the offset of each hold
+	holdUntil  int64                // Unix milliseconds
+	heldAt     time.Duration        // when all daemons had the holds; 0: not yet
+	revokedAt  time.Duration        // when the revocation after a hold began
+	releasedAt time.Duration        // since when no member holds a lane, or notReleased
+}
+
+// revokes reports whether the members have to do without the lanes.
+func (m *merge) revokes() bool { return m.phase >= revoking }
+
+func (m *merge) revoke() { m.phase = max(m.phase, revoking) }
+
+// giveBack calls off a revocation that is not decided.
+func (m *merge) giveBack() { m.phase, m.releasedAt = holding, notReleased }
+
+// reconcileMerges begins, continues and ends merges. It runs before the partitions are reconciled, which it may withdraw.
+func (mg *merger) reconcileMerges() {
+	doubts := mg.doubts.WhyNotLevelled() != ""
+	for _, key := range layout.SortedKeys(mg.merges) {
+		m, col := mg.merges[key], mg.columns[key]
+		switch {
+		case m == nil:
+		case mg.isMerged(m.keys, col):
+			for _, key := range m.keys {
+				delete(mg.remembered, key)
+			}
+			mg.mergeDelay = 0
+			mg.endMerge(m)
+		case col == nil || !slices.Equal(col.keys, m.keys) || (!col.wantsMerge || col.levels != (m.level != nil)) && m.phase != decided || mg.returnsParked(col):
+			mg.endMerge(m)
+		case doubts && col.levels && !m.revokes():
+			mg.endMerge(m)
+		case key == m.keys[0]:
+			mg.continueMerge(m, col)
+		}
+	}
+	for _, c := range mg.classes {
+		for _, col := range c.columns {
+			if col.wantsMerge && mg.merges[col.keys[0]] == nil && !mg.isMerged(col.keys, col) && !mg.returnsParked(col) && (!doubts || !col.levels) {
+				mg.beginMerge(col)
+			}
+		}
+	}
+}
+
+func (mg *merger) endMerge(m *merge) {
+	for _, key := range m.keys {
+		delete(mg.merges, key)
+	}
+	mg.host.Replan()
+}
+
+func (mg *merger) beginMerge(col *column) {
+	m := &merge{keys: col.keys, phase: holding, releasedAt: notReleased, since: mg.Now, slack: min(3*mg.lookupTime(col.keys...), maxSlack)}
+	switch caughtUp := mg.caughtUp(col, nil); {
+	case col.mustMerge == "" && (mg.Now < mg.mergeAt || !caughtUp && mg.hasRetried(col.keys...) || mg.doubts.WhyUnsecured() != ""):
+		return
+	case col.levels:
+		mg.beginLevelling(m, caughtUp)
+	case !mg.holdsLanes(col.keys):
+		m.revoke()
+	case caughtUp && (mg.settled || col.mustMerge != ""):
+		m.holds, m.holdUntil = make(map[layout.Key]int64), mg.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
+		if col.mustMerge == "" && mg.mergeDelay > 0 && mg.notMerged == notLevel {
+			m.phase = estimating
+		}
+		for _, key := range col.keys {
+			if mg.hasLanes(key) {
+				m.holds[key] = mg.watcher.watches[key].endSoon(mg.Now + mg.lookupTime(key))
+			}
+		}
+	case col.mustMerge != "":
+		m.revoke()
+	default:
+		return
+	}
+	for _, key := range col.keys {
+		mg.merges[key] = m
+	}
+	mg.continueMerge(m, col)
+}
+
+// caughtUp reports whether no lane of a column has a backlog. Records that a hold keeps from their member are none.
+func (mg *merger) caughtUp(col *column, holds map[layout.Key]int64) bool {
+	for _, key := range col.keys {
+		if !mg.hasLanes(key) {
+			continue
+		}
+		for r := range layout.UnparkedCut(mg.partitionOf(key)) {
+			if hold, held := holds[key]; held && mg.watcher.watchOf(key).backlogs[r].Next.Offset >= hold {
+				continue // its delay may be unknown: a new owner has nothing to commit
+			}
+			if delay, known := mg.watcher.DelayOf(key, r); !known || delay > balance.LateAfter {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// holdsLanes reports whether a plain member holds a lane of any of the partitions, or a transaction may still commit one.
+func (mg *merger) holdsLanes(keys []layout.Key) bool {
+	return slices.ContainsFunc(keys, func(key layout.Key) bool {
+		return mg.hasLanes(key) && (mg.Image.Ranges.PlainHolds(mg.partitionOf(key)) || mg.host.AwaitsVerdict(key, keyrange.Whole()))
+	})
+}
+
+func (mg *merger) continueMerge(m *merge, col *column) {
+	revoked := m.revokes()
+	if m.level != nil {
+		mg.followLevelling(m, col)
+	} else if !revoked {
+		mg.awaitHolds(m, col)
+	}
+	if revoked && m.revokes() {
+		mg.awaitRelease(m, col)
+	}
+}
+
+// awaitHolds begins the revocation once the lanes have reached their holds, or the time for that is over.
+func (mg *merger) awaitHolds(m *merge, col *column) {
+	if m.phase == estimating && m.heldAt > 0 {
+		mg.raiseHoldsToLogEnd(m)
+	}
+	late := mg.Now >= m.since+holdPatience+m.slack
+	if mg.heldLongEnough(m) && m.phase == holding && mg.caughtUp(col, m.holds) && mg.mayRevoke(m) || late && col.mustMerge != "" {
+		m.revoke()
+	}
+	m.revokedAt = mg.Now
+	if late && !m.revokes() {
+		mg.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
+	}
+}
+
+// awaitRelease decides a merge once the members have released their lanes.
+func (mg *merger) awaitRelease(m *merge, col *column) {
+	if mg.holdsLanes(m.keys) {
+		m.releasedAt = notReleased
+		if col.mustMerge == "" && mg.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
+			mg.giveUpMerge(m, "not all lanes were released in time")
+		}
+		return
+	}
+	if m.releasedAt == notReleased {
+		m.releasedAt = mg.Now
+	}
+	known, level := true, true
+	for _, key := range m.keys {
+		if mg.hasLanes(key) && (m.level == nil || !mg.host.ShowsLoss(key)) { // deleted records cannot repeat
+			k, l := mg.isLevel(key, m.releasedAt)
+			known, level = known && k, level && l
+		}
+	}
+	switch {
+	case !known && mg.Now < m.releasedAt+checkTimeout+m.slack:
+	case m.level != nil && m.phase != decided && !known:
+		m.resumeLevelling(mg.Now)
+	case m.level != nil && m.phase != decided && !level && !m.level.inexact:
+		mg.endTrial(m, col)
+	case known && level || col.mustMerge != "":
+		mg.completeMerge(m, col)
+	case known:
+		if m.holds != nil && slices.ContainsFunc(col.class.members, func(mb *Member) bool { return mb.CommittedAt < m.revokedAt }) {
+			mg.revocationRepeats = true
+		}
+		mg.giveUpMerge(m, notLevel)
+	default:
+		mg.giveUpMerge(m, "the backlog of the lanes could not be looked up")
+	}
+}
+
+// verifiedUpTo reports whether the log is known to have reached an offset in the verified leader epoch.
+func (mg *merger) verifiedUpTo(key layout.Key, pi *image.PartitionImage, offset int64) bool {
+	return mg.host.LogVerified(key, pi) && mg.host.Log(key).End >= offset
+}
+
+// isLevel reports whether no lane of a released partition has a record below the highest offset of any lane. It asks for a lookup if that is
+// not known.
+func (mg *merger) isLevel(key layout.Key, releasedAt time.Duration) (known, level bool) {
+	pi, w := mg.partitionOf(key), mg.watcher.watchOf(key)
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	if !mg.verifiedUpTo(key, pi, high.Offset) {
+		if mg.host.Log(key).AskedAt < releasedAt {
+			mg.host.WantLookup(key)
+		}
+		return false, false
+	}
+	level = true
+	for r := range layout.UnparkedCut(pi) {
+		low, _ := pi.Frontier.Low(r)
+		if low.Offset == high.Offset {
+			continue
+		}
+		b, ok := w.backlogs[r]
+		if !ok || b.From > low.Offset || b.Next.Offset < high.Offset && (b.From != low.Offset || b.askedAt < releasedAt) {
+			mg.host.WantLookup(key)
+			return false, false
+		}
+		level = level && b.Next.Offset >= high.Offset
+	}
+	return true, level
+}
+
+// completeMerge makes the partitions whole.
+func (mg *merger) completeMerge(m *merge, col *column) {
+	for _, key := range m.keys {
+		if !mg.hasLanes(key) {
+			continue
+		}
+		repeated := int64(0)
+		switch pi, fallsBack := mg.partitionOf(key), mg.watchdog.guard.State == guard.FallingBack; {
+		case !mg.Image.Uncommitted(pi) && fallsBack: // only the daemon has moved the lanes apart
+			mg.levelLanes(key, pi)
+		case !mg.Image.Uncommitted(pi):
+			repeated = mg.levelLanes(key, pi)
+		case fallsBack && mg.Config.Lanes.AllUpgraded() && !mg.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
+			mg.host.QueueChange(layout.ChangeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
+		}
+		if pi := mg.partitionOf(key); pi.HasParks() && col.mustMerge == "" {
+			for _, r := range pi.Unparked(keyrange.Whole()) {
+				mg.host.QueueChange(layout.ChangeOf(image.ChangeMergeRange, key, r, 0, 0))
+			}
+		} else {
+			repeated = max(repeated, parkedSpread(pi))
+			mg.host.QueueChange(layout.ChangeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
+		}
+		if m.phase != decided {
+			mg.noticeMerged(key, repeated, col.mustMerge)
+		}
+	}
+	m.phase = decided
+	if col.mustMerge != "" || mg.hasRetried(m.keys...) { // the lanes that the balancer knows are gone
+		*col.class.balance = classBalance{}
+	}
+}
+
+// levelLanes brings each lane as near to the highest offset as its records allow, and returns the distance that remains. Unless all get
+// there, each stops short of its next record, as in [Watcher.advanceLanes]. If all do, a client that commits its last processed record has
+// committed that very offset.
+func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread int64) {
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	if mg.verifiedUpTo(key, pi, high.Offset) {
+		high.LeaderEpoch = max(high.LeaderEpoch, pi.Lanes.Verified.LeaderEpoch) // from now on the member detects a truncation
+	}
+	if plant.MergePassesPark && pi.HasParks() {
+		mg.host.QueueChange(layout.AdvanceOf(key, &event.RangeBacklog{Range: pi.Parks[0].Range()}, high))
+	}
+	var lanes []event.RangeBacklog
+	for r := range layout.UnparkedCut(pi) {
+		low, _ := pi.Frontier.Low(r)
+		b := event.RangeBacklog{Range: r, From: low.Offset, Next: low}
+		if found, ok := mg.watcher.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && mg.host.LogVerified(key, pi) {
+			b.Next = found.Next
+		}
+		lanes = append(lanes, b)
+	}
+	level := !slices.ContainsFunc(lanes, func(b event.RangeBacklog) bool { return b.Next.Offset < high.Offset })
+	for _, b := range lanes {
+		to := b.Next
+		to.Offset = max(b.From, to.Offset-1)
+		if mg.watchdog.guard.State == guard.FallingBack { // the offset before its next record may be a committed record of another lane
+			to.Offset = max(to.Offset, min(b.Next.Offset, mg.watchdog.splitOf(pi).committed))
+		}
+		if level || to.Offset >= high.Offset || plant.MergeAboveLowest {
+			to = high
+		}
+		spread = max(spread, high.Offset-to.Offset)
+		mg.host.QueueChange(layout.AdvanceOf(key, &b, to))
+	}
+	return spread
+}
+
+func (mg *merger) giveUpMerge(m *merge, why string) {
+	mg.notMerged = why
+	if mg.Now >= mg.mergeAt {
+		mg.mergeDelay = min(max(2*mg.mergeDelay, minMergeDelay), maxMergeDelay)
+		mg.mergeAt = mg.Now + mg.mergeDelay
+	}
+	mg.Notice(event.Notice{
+		Kind: event.LanesNotMerged, Group: mg.Name, Generation: mg.Generation, Subject: m.keys[0].Subject(),
+		Reason: m.keys[0].String() + ": " + why + "; the members keep their lanes for " + mg.mergeDelay.String() + " or longer",
+	})
+	mg.endMerge(m)
+}

@@ -1,0 +1,94 @@
+package lanes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// provideLanes asks for the numbers, scoped clients and holds that the target needs.
+func (pl *Planner) provideLanes() {
+	var unshown []*Member
+	for _, c := range pl.classes {
+		needs := make(map[string]*kind.LaneNeeds, len(c.topics))
+		var members, scoped []lane.Client
+		for _, mb := range c.members {
+			members = append(members, pl.LaneClient(mb.Client))
+		}
+		for _, mb := range c.admitted {
+			scoped = append(scoped, pl.LaneClient(mb.Client))
+		}
+		slices.SortFunc(scoped, lane.Compare)
+		scoped = slices.Compact(scoped)
+		for _, t := range c.topics {
+			needs[t.Name] = &kind.LaneNeeds{Members: members}
+			if pl.serves() && slices.Contains(c.laneTopics, t.Name) {
+				needs[t.Name].Scope = scoped
+			}
+		}
+		for _, col := range c.columns {
+			for _, key := range col.keys {
+				pl.addNeeds(needs[key.Topic], col, key, scoped)
+			}
+		}
+		pl.addProbeHolds(needs)
+		for _, t := range c.topics {
+			if n := needs[t.Name]; len(n.Scope) > 0 || pl.Durable.LaneTable(t.Name) != nil {
+				unshown = append(unshown, pl.tendScope(c, t.Name)...)
+				pl.Tables.Of(t.Name).Provide(pl.Name, n)
+				pl.provideDeadLetters(t.Name, n.Scope)
+			}
+		}
+	}
+	pl.delayRejoins(unshown)
+}
+
+func (pl *Planner) addNeeds(n *kind.LaneNeeds, col *column, key layout.Key, scoped []lane.Client) {
+	for _, p := range col.expected {
+		n.Lanes = append(n.Lanes, lane.Lane{Partition: key.Partition, Range: p.Range})
+	}
+	for _, p := range col.pieces {
+		if mb := pl.host.Owner(p.Owner); mb != nil && mb.Plain && len(col.pieces) > 1 || col.isParked(p.Range) { // a retry must not lack a number
+			n.Lanes = append(n.Lanes, lane.Lane{Partition: key.Partition, Range: p.Range})
+		}
+	}
+	n.Holds = append(n.Holds, pl.deliveryHolds(key, scoped)...)
+	n.Holds = append(n.Holds, pl.openings[key].holds(pl, key, scoped)...)
+	n.Holds = append(n.Holds, pl.watchdog.undoHolds(key, scoped)...)
+	if m := pl.merger.merges[key]; m != nil && m.holdUntil > pl.Wall {
+		if offset, held := m.holds[key]; held && pl.hasLanes(key) {
+			hold := lane.Hold{
+				Group: pl.Name, Partition: key.Partition, Ranges: slices.Collect(pl.partitionOf(key).Cut()),
+				Offset: offset, Until: m.holdUntil, Clients: scoped,
+			}
+			if m.level != nil {
+				n.SharedHolds = append(n.SharedHolds, hold)
+			} else {
+				n.Holds = append(n.Holds, hold)
+			}
+		}
+	}
+}
+
+// NumberOf returns the partition number under which a plain member knows a range of the cut.
+func NumberOf(g *kind.Group, key layout.Key, r keyrange.Range) (int32, bool) {
+	if r == keyrange.Whole() {
+		return key.Partition, true
+	}
+	if table := g.Durable.LaneTable(key.Topic); table == nil || table.ID != key.ID {
+		return 0, false
+	}
+	return g.Tables.Of(key.Topic).Numbering(g.Name).Known(lane.Lane{Partition: key.Partition, Range: r})
+}
+
+// A hold is renewed once in holdRenewal, and lasts up to three times as long: it ends even if no leader is left to end it.
+const holdRenewal = 20 * time.Second
+
+// renewedUntil returns the end of such a hold. Both times are Unix milliseconds.
+func renewedUntil(now int64) int64 {
+	return (now/holdRenewal.Milliseconds() + 3) * holdRenewal.Milliseconds()
+}

@@ -1,0 +1,267 @@
+package lanes
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// The lane of a parked slot is cut in one step into the part below, the slot, and the part above. The slot's piece bypasses every division.
+
+// expectsParks reports whether a group with lanes has to be a range group whatever its members.
+func expectsParks(g *kind.Group) bool {
+	return g.Image != nil && g.Image.Ranges != nil &&
+		slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return needsCut(g, pi) }) || g.RunningProbe() != nil
+}
+
+// forcesLanes reports whether a partition needs lanes even for a single member.
+func (pl *Planner) forcesLanes(key layout.Key) bool {
+	return pl.mode.Enabled() && (needsCut(pl.Group, pl.partitionOf(key)) || pl.probed[key] != nil)
+}
+
+func needsCut(g *kind.Group, pi *image.PartitionImage) bool {
+	return pi.HasParks() || skippedIn(g, pi, keyrange.Whole()) != nil
+}
+
+// skippedIn returns the slots within r that a skip has moved before they were lanes, of a partition that may be nil. A member would begin
+// at the offset of their neighbours, and get the skipped records after all.
+func skippedIn(g *kind.Group, pi *image.PartitionImage, r keyrange.Range) (slots []image.Park) {
+	if pi == nil {
+		return nil
+	}
+	for step, at := range pi.Frontier.In(r) {
+		if step.Size() > 1 || at.LeaderEpoch != keyrange.NoLeaderEpoch || !pi.FreeIn(step) {
+			continue
+		}
+		if low, _ := pi.Frontier.Low(pi.LaneAt(step.Lo)); low.Offset < at.Offset && g.Config.Lanes.AllPark() {
+			slots = append(slots, image.Park{Slot: step.Lo})
+		}
+	}
+	return slots
+}
+
+// whyNotCut returns why a column cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not wait for
+// facts about the members, which may never live long enough to show them.
+func (pl *Planner) whyNotCut(col *column) string {
+	c := col.class
+	if why := pl.mustMerge(col, c.laneHolders()); why != "" {
+		if i := slices.IndexFunc(c.members, func(mb *Member) bool { return mb.noLanes != "" }); i >= 0 && c.laneHolders() == 0 {
+			why += ": " + c.members[i].noLanes
+		}
+		return why
+	}
+	for _, key := range col.keys {
+		switch w := pl.watcher.watchAt(key); {
+		case key.ID == image.TopicID{}:
+			return "topic " + key.Topic + " has no topic id; lanes need Kafka 2.8 or later"
+		case pl.watcher.refusalAt(key) != nil:
+			return pl.watcher.refusalAt(key).Text
+		case pl.hasLanes(key):
+		case !pl.hasCommit(key) && (w == nil || !w.empty):
+			return "the group has not committed an offset of " + key.String()
+		case w != nil && w.claim.state == claimDoubted:
+			return "the log does not have the committed offset under its leader epoch; if no member can commit again, set the offset " +
+				"(coordinatord groups reset-offsets)"
+		}
+	}
+	for _, f := range pl.watchdog.findings {
+		if slices.ContainsFunc(col.keys, func(key layout.Key) bool { return forbidsCut(&f, key.Topic) }) {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// forbidsCut leaves out the finding that postpones a split until the commits catch up: beside a stuck key they never do.
+func forbidsCut(f *lane.Finding, topic string) bool {
+	return f.Member == "" && f.Restraint.Has(lane.NoSplit) && f.Cause != causeMetadata && (f.Topic == "" || f.Topic == topic)
+}
+
+// WhyNoLaneFor returns why a slot of a partition, whose frontier may be nil, cannot become a lane, in a group of any kind. pl may be nil.
+func WhyNoLaneFor(g *kind.Group, pl *Planner, key layout.Key, pi *image.PartitionImage, slot uint32) string {
+	parts := layout.Around(pi.LaneAt(slot), []image.Park{{Slot: slot}})
+	if len(parts) == 1 {
+		return ""
+	}
+	limit := int32(lane.MaxNumbers)
+	if pl != nil && g.Image.IsRange() {
+		col := pl.columns[key]
+		if col == nil { // only workers read it, or nobody does
+			return ""
+		}
+		if why := pl.whyNotCut(&column{class: col.class, keys: []layout.Key{key}}); why != "" {
+			return key.String() + " cannot be split: " + why
+		}
+		limit = col.class.limitOf(key.Topic)
+	}
+	if why := cmp.Or(FindingAgainstCut(g, key), g.Tables.Of(key.Topic).WhyNoLanes()); why != "" {
+		return why
+	}
+	if !g.Tables.Of(key.Topic).Numbering(g.Name).FitsPark(key.Partition, parts, limit) {
+		return noNumbersText(key.Topic, limit)
+	}
+	return ""
+}
+
+// FindingAgainstCut returns the habit of the members that keeps a partition whole, or "".
+func FindingAgainstCut(g *kind.Group, key layout.Key) string {
+	for _, f := range slices.Concat(StoredFindings(g), g.Observed.Findings()) {
+		if g.LaneOptions(g.Name).Force {
+			f = f.Forced()
+		}
+		if forbidsCut(&f, key.Topic) {
+			return key.String() + " cannot be split: " + f.Text
+		}
+	}
+	return ""
+}
+
+func noNumbersText(topic string, limit int32) string {
+	if limit < lane.MaxNumbers {
+		return "a member's client also produces to topic " + topic + ", and must keep its partition count; give the consumers a client.id of their own"
+	}
+	return "topic " + topic + " has no partition numbers left for parked keys"
+}
+
+// parksOf returns the parked and the skipped slots of any partition of a column within a range, each once, ascending.
+func (g *common) parksOf(col *column, r keyrange.Range) (parks []image.Park) {
+	for _, key := range col.keys {
+		parks = append(parks, g.partitionOf(key).ParksIn(r)...)
+		if col.forced {
+			parks = append(parks, skippedIn(g.Group, g.partitionOf(key), r)...)
+		}
+	}
+	slices.SortFunc(parks, func(a, b image.Park) int { return cmp.Compare(a.Slot, b.Slot) })
+	return slices.CompactFunc(parks, func(a, b image.Park) bool { return a.Slot == b.Slot })
+}
+
+// cutOutParks gives each parked slot of a column a piece without an owner, or notes why it cannot.
+func (b *budget) cutOutParks(col *column) {
+	pl := b.pl
+	if len(pl.parksOf(col, keyrange.Whole())) == 0 {
+		return
+	}
+	why := pl.whyNotCut(col)
+	if why != "" && !slices.ContainsFunc(col.keys, pl.hasLanes) {
+		col.pieces = pl.piecesOf(col.keys, false)
+	}
+	var pieces []lane.Piece
+	for _, p := range col.pieces {
+		parks := pl.parksOf(col, p.Range)
+		parts := layout.Around(p.Range, parks)
+		if len(parts) > 1 && why == "" {
+			why = b.cut(col, parts)
+		}
+		if len(parts) > 1 && why != "" {
+			pl.note("a parked or skipped key of " + col.keys[0].String() + " is still delivered: " + why)
+			parts, parks = []keyrange.Range{p.Range}, nil
+		}
+		for _, k := range parks {
+			if slices.ContainsFunc(col.keys, func(key layout.Key) bool { return pl.partitionOf(key).IsParked(k.Range()) }) {
+				col.parked = append(col.parked, k.Slot)
+			}
+		}
+		for _, r := range parts {
+			if !col.isParked(r) {
+				pieces = append(pieces, lane.Piece{Range: r, Owner: p.Owner})
+			}
+		}
+	}
+	col.pieces = col.withParked(pieces)
+}
+
+// cut reserves the parts of a piece, or returns why it cannot.
+func (b *budget) cut(col *column, parts []keyrange.Range) (why string) {
+	if b.lanes[col]+len(parts)-1 > MaxPerPartition(&b.pl.Config) {
+		return "the partition has too many lanes (group.keyrange.max.ranges, group.keyrange.max.steps)"
+	}
+	if topic := b.reserve(col, parts...); topic != "" {
+		return noNumbersText(topic, b.class.limitOf(topic))
+	}
+	b.lanes[col] += len(parts) - 1
+	return ""
+}
+
+func (col *column) isForced() bool { return col.forced }
+
+func (col *column) isParked(r keyrange.Range) bool {
+	_, found := slices.BinarySearch(col.parked, r.Lo)
+	return found && r.Lo == r.Hi
+}
+
+// unparked returns the pieces that are to have owners.
+func (col *column) unparked() []lane.Piece {
+	if col.parked == nil {
+		return col.pieces
+	}
+	return slices.DeleteFunc(slices.Clone(col.pieces), func(p lane.Piece) bool { return col.isParked(p.Range) })
+}
+
+// withParked is the inverse of [column.unparked].
+func (col *column) withParked(pieces []lane.Piece) []lane.Piece {
+	for _, slot := range col.parked {
+		pieces = append(pieces, lane.Piece{Range: keyrange.Range{Lo: slot, Hi: slot}})
+	}
+	slices.SortFunc(pieces, func(a, b lane.Piece) int { return cmp.Compare(a.Range.Lo, b.Range.Lo) })
+	return pieces
+}
+
+// awaitsHolder reports whether a column, which may be nil, has lanes whose members are still being surveyed.
+func (col *column) awaitsHolder() bool {
+	return col != nil && col.forced && col.class.undecided && slices.ContainsFunc(col.unparked(), func(p lane.Piece) bool { return p.Owner == 0 })
+}
+
+// hasSeam reports whether two lanes of some partitions meet, neither of them parked, at a slot that a function accepts.
+func (g *common) hasSeam(keys []layout.Key, accept func(slot uint32) bool) bool {
+	return slices.ContainsFunc(keys, func(key layout.Key) bool {
+		pi := g.partitionOf(key)
+		return g.hasLanes(key) && slices.ContainsFunc(pi.Lanes.Starts[1:], func(slot uint32) bool {
+			return accept(slot) && len(pi.ParksIn(keyrange.Range{Lo: slot - 1, Hi: slot})) == 0
+		})
+	})
+}
+
+// hasRetried reports whether any of some partitions still has the cut of a slot that is no longer parked.
+func (g *common) hasRetried(keys ...layout.Key) bool {
+	return g.hasSeam(keys, func(slot uint32) bool { return !lane.StartsHalf(slot) })
+}
+
+// isMerged reports whether partitions have no more lanes than their parks need. A column that must merge, if not nil, keeps none.
+func (g *common) isMerged(keys []layout.Key, col *column) bool {
+	if col != nil && col.mustMerge != "" {
+		return !slices.ContainsFunc(keys, g.hasLanes)
+	}
+	return !g.hasSeam(keys, func(uint32) bool { return true })
+}
+
+// mergesBesideParks reports whether the lanes between the parked slots of a column can get numbers.
+func (pl *Planner) mergesBesideParks(col *column) bool {
+	return !slices.ContainsFunc(col.keys, func(key layout.Key) bool {
+		pi := pl.partitionOf(key)
+		return pi.HasParks() &&
+			!pl.Tables.Of(key.Topic).Numbering(pl.Name).FitsPark(key.Partition, layout.Around(keyrange.Whole(), pi.Parks), col.class.limitOf(key.Topic))
+	})
+}
+
+// parkedSpread returns by how many offsets the lowest parked slot of a partition is behind.
+func parkedSpread(pi *image.PartitionImage) (spread int64) {
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	for _, k := range pi.Parks {
+		spread = max(spread, high.Offset-pi.Frontier.At(k.Slot).Offset)
+	}
+	return spread
+}
+
+// ParkedSlots returns the slots of a partition that the target gives to nobody, including those that are parked in a joined partition.
+func (pl *Planner) ParkedSlots(pi *image.PartitionImage) []uint32 {
+	col := pl.columns[layout.KeyOf(pi)]
+	if col == nil || pi.Lanes == nil && !pl.hasCommit(layout.KeyOf(pi)) { // its first record would call the split off
+		return nil
+	}
+	return col.parked
+}

@@ -1,0 +1,339 @@
+package lanes
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// class is a cohort whose target package lane decides.
+type class struct {
+	*cohort
+	members     []*Member
+	columns     []*column
+	balance     *classBalance
+	splits      bool // pieces may be halved now
+	hasWorkers  bool
+	wantsLanes  bool         // its partitions are to be split, as far as they can be
+	laneTopics  []string     // the topics that are split, or can be now
+	admitted    []*Member    // the plain members that are to be shown lanes
+	deferred    []*Member    // those of them that get a share only in a later target
+	undecided   bool         // one of them is not surveyed yet
+	uncommitted []layout.Key // only a commit is missing for their split; may have duplicates
+	prepares    bool         // no other partition can be split
+	unsure      bool         // the first lookups are due, on which its columns depend; no piece moves
+	limits      map[string]int32
+	pool        []lane.Member
+}
+
+// column is the partitions that have the same cut and the same owners.
+type column struct {
+	class        *class
+	keys         []layout.Key
+	pieces       []lane.Piece
+	expected     []lane.Piece // the lanes that it is likely to get after its first commit
+	parked       []uint32     // the slots of the pieces that get no owner, ascending
+	forced       bool         // see [Planner.forcesLanes]
+	size         int          // the partition count of its topics
+	hot          bool         // it is not crowded, but may be split for its work
+	limited      bool         // the balancer was refused a split
+	crowded      bool         // lanes are on, and its cohort is crowded
+	divided      bool         // package lane has weighed it against lanes
+	splittable   bool
+	detached     bool // it cannot follow its joined partitions into lanes yet
+	awaitsCommit bool // it was split without a commit, and keeps its lanes as they are
+	wantsMerge   bool
+	mustMerge    string // why it is merged in spite of a backlog; "": it is not
+	levels       bool   // that merge waits for the slowest lane; otherwise it may repeat records
+}
+
+// Plan replaces the target of the topics that plain members may split. pl may be nil.
+func (pl *Planner) Plan(p *layout.Plan) {
+	if pl == nil {
+		return
+	}
+	before, former := pl.notes, pl.classes
+	pl.classes = nil
+	pl.columns = make(map[layout.Key]*column)
+	pl.notes = nil
+	pl.postponed, pl.replanAt = false, 0
+	pl.waits = nil
+	for _, mb := range pl.host.Members() {
+		mb.noLanes = ""
+	}
+	cohorts, _ := cohortsOf(pl.Durable, subscribersOf(pl.Group, pl.host.Members()))
+	for _, co := range cohorts {
+		c := pl.newClass(co, p)
+		if !pl.admitToLanes(c) {
+			continue
+		}
+		c.balance = pl.balanceOf(c, former)
+		pl.divideClass(c)
+		pl.expectLanes(c)
+		pl.noteGrowth(c)
+		pl.classes = append(pl.classes, c)
+	}
+	pl.spreadWholes()
+	pl.planProbe()
+	for _, c := range pl.classes {
+		for _, col := range c.columns {
+			pl.watchdog.restoreOwner(col)
+			pl.setTarget(p, col)
+		}
+	}
+	pl.planDeliveries(p)
+	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.columns[key] == nil })
+	for _, note := range pl.notes {
+		if !slices.Contains(before, note) {
+			pl.Notice(event.Notice{Kind: event.LanesWithheld, Group: pl.Name, Generation: pl.Generation, Reason: note})
+		}
+	}
+}
+
+// setTarget enters the partitions of a column into the target.
+func (pl *Planner) setTarget(p *layout.Plan, col *column) {
+	pieces := make([]assignment.Piece, len(col.pieces))
+	for i, piece := range col.pieces {
+		pieces[i] = assignment.Piece{Range: piece.Range, Worker: piece.Owner}
+	}
+	pl.withholdProbed(col, pieces)
+	postponed := pl.awaitsRefresh(col) && !pl.isProbing()
+	pl.postponed = pl.postponed || postponed
+	for _, key := range col.keys {
+		pl.remember(key, col.pieces)
+		pl.columns[key] = col
+		p.Pieces[p.Index[key]] = pieces
+		if !postponed {
+			continue
+		}
+		if interim := pl.interimPieces(col, key); interim != nil {
+			p.Pieces[p.Index[key]] = interim
+		}
+	}
+}
+
+// remember sets the pieces from which the next target of a partition starts.
+func (pl *Planner) remember(key layout.Key, pieces []lane.Piece) {
+	if len(pieces) > 1 && len(pl.remembered[key]) <= 1 && !pl.hasLanes(key) {
+		pl.Notice(event.Notice{Kind: event.LanesSplit, Group: pl.Name, Generation: pl.Generation, Subject: key.Subject(), Reason: key.String(), Count: len(pieces)})
+	}
+	pl.remembered[key] = pieces
+}
+
+// maxNotes bounds the reasons that a description lists.
+const maxNotes = 20
+
+func (pl *Planner) note(text string) {
+	if len(pl.notes) < maxNotes && !slices.Contains(pl.notes, text) {
+		pl.notes = append(pl.notes, text)
+	}
+}
+
+// splittable reports whether a partition may be split now, and notes why not.
+func (pl *Planner) splittable(c *class, key layout.Key) bool {
+	pi, w := pl.partitionOf(key), pl.watcher.watchAt(key)
+	denied, known := pl.watcher.denied[topicKey{key.Topic, key.ID}]
+	switch {
+	case key.ID == image.TopicID{}:
+		pl.note("topic " + key.Topic + " has no topic id; lanes need Kafka 2.8 or later")
+	case denied:
+		pl.note("the daemon's user may not read topic " + key.Topic + "; grant it READ on the topic")
+	case !known || pl.awaitsStaleReaders(key.Topic):
+	case pi == nil || pl.watchdog.restrained(lane.NoSplit, key) != "" || !pl.watcher.looksFit(c, key):
+	case pi.Lanes != nil:
+		return true
+	case pl.Image.Uncommitted(pi) && (w == nil || !w.empty || c.hasWorkers):
+		if c.wantsLanes && w != nil && w.uncommitted {
+			pl.awaitFirstCommit(c, key, w)
+		}
+	case w != nil && w.claim.state == claimDoubted:
+		pl.note(key.String() + " stays whole until its member has committed again: the log does not have the committed offset under its leader epoch")
+	default:
+		return true
+	}
+	return false
+}
+
+// piecesOf returns the coarsest pieces that lie within those of the image and, if split, those of the last target.
+func (pl *Planner) piecesOf(keys []layout.Key, split bool) []lane.Piece {
+	var starts []uint32
+	var last []lane.Piece
+	for _, key := range keys {
+		for r := range pl.partitionOf(key).Cut() {
+			starts = append(starts, r.Lo)
+		}
+		remembered := pl.remembered[key]
+		if !split && len(remembered) > 1 {
+			continue // the split was called off before it began
+		}
+		for _, p := range remembered {
+			starts = append(starts, p.Range.Lo)
+		}
+		if last == nil {
+			last = remembered
+		}
+	}
+	slices.Sort(starts)
+	starts = slices.Compact(starts)
+	pieces := make([]lane.Piece, len(starts))
+	for i, lo := range starts {
+		p := &pieces[i]
+		p.Range = (keyrange.Range{Lo: lo, Hi: keyrange.Whole().Hi})
+		if i+1 < len(starts) {
+			p.Range.Hi = starts[i+1] - 1
+		}
+		for len(last) > 0 && last[0].Range.Hi < lo {
+			last = last[1:]
+		}
+		if len(last) > 0 {
+			p.Owner = last[0].Owner
+		}
+		for _, key := range keys {
+			if pi := pl.partitionOf(key); pi != nil && pl.host.Owner(p.Owner) == nil {
+				p.Owner = pi.SoleOwner(p.Range).Worker
+			}
+		}
+	}
+	return pieces
+}
+
+// admitToLanes decides which members of a class may hold lanes. It returns false if the class is left to the assignor of range groups.
+func (pl *Planner) admitToLanes(c *class) bool {
+	holds, holdsLane := make(map[keyrange.Worker]bool), make(map[keyrange.Worker]bool)
+	split := false
+	for _, col := range c.columns {
+		split = split || col.forced || slices.ContainsFunc(col.keys, pl.hasLanes)
+		for _, p := range col.pieces {
+			holds[p.Owner], holdsLane[p.Owner] = true, holdsLane[p.Owner] || len(col.pieces) > 1
+		}
+	}
+	members := slices.Clone(c.members)
+	slices.SortStableFunc(members, func(a, b *Member) int { // owners keep their places
+		return cmp.Compare(layout.OneIf(holds[b.Workers[0].Number]), layout.OneIf(holds[a.Workers[0].Number]))
+	})
+	c.limits = make(map[string]int32)
+	places := len(c.columns) * max(1, pl.Config.MaxOwners)
+	for _, mb := range members {
+		w := mb.Workers[0].Number
+		switch {
+		case places <= 0:
+			mb.noLanes = "there is no place for it: " + strconv.Itoa(pl.Config.MaxOwners) +
+				" members at most share a partition (group.keyrange.max.owners.per.partition)"
+			pl.note("some members are idle: " + strconv.Itoa(pl.Config.MaxOwners) +
+				" members at most share a partition; raise group.keyrange.max.owners.per.partition")
+			continue
+		case !mb.Plain:
+			for _, worker := range mb.Workers {
+				c.pool, places = append(c.pool, lane.Member{Worker: worker.Number, Weight: worker.Weight}), places-1
+			}
+			continue
+		}
+		m := lane.Member{Worker: w, Weight: layout.DefaultWeight}
+		out, unchecked := pl.keptOut(c, mb)
+		c.undecided = c.undecided || unchecked
+		if out {
+			m.WholeOnly = true
+			if !unchecked || holds[w] || !c.wantsLanes {
+				c.pool = append(c.pool, m)
+			}
+			continue
+		}
+		switch pl.scopeOf(c, mb) {
+		case outOfScope:
+			m.WholeOnly = true
+		case unsurveyed:
+			c.undecided, m.WholeOnly = true, !holdsLane[w]
+			if !holds[w] && c.wantsLanes {
+				c.admitted, places = append(c.admitted, mb), places-1
+				continue
+			}
+		case inScope:
+			if !holds[w] && pl.defers(c, mb) {
+				c.admitted, c.deferred = append(c.admitted, mb), append(c.deferred, mb)
+				places--
+				continue
+			}
+		}
+		c.pool, c.admitted = append(c.pool, m), append(c.admitted, mb)
+		places -= layout.OneIf(!m.WholeOnly)
+	}
+	hasPlain := len(c.admitted) > 0 || c.undecided
+	return !c.hasWorkers || hasPlain && (split || c.wantsLanes)
+}
+
+// scope says whether a plain member is shown the lanes of its class.
+type scope uint8
+
+const (
+	inScope scope = iota
+	unsurveyed
+	outOfScope
+)
+
+// scopeOf returns the scope of a plain member. If its client produces and keeps its partition count, that limits the numbers of the class.
+func (pl *Planner) scopeOf(c *class, mb *Member) scope {
+	if why := pl.watchdog.barred(c, mb); why != "" {
+		mb.noLanes = why
+		return outOfScope
+	}
+	client, result := pl.LaneClient(mb.Client), inScope
+	for _, name := range c.laneTopics {
+		t := pl.Tables.Of(name)
+		switch count := t.Table().CountOf(client); {
+		case t.Produces(client) && (count == 0 || pl.highestNumber(c, name) >= count):
+			mb.noLanes = clientText(mb) + " also produces to topic " + name +
+				", so its members hold whole partitions only; give the consumers a client.id of their own"
+			pl.note(mb.noLanes)
+			return outOfScope
+		case count == 0 && !pl.serves():
+			return outOfScope
+		case count == 0:
+			result = unsurveyed
+		}
+	}
+	for _, name := range c.laneTopics {
+		if t := pl.Tables.Of(name); t.Produces(client) {
+			c.limits[name] = min(c.limitOf(name), t.Table().CountOf(client))
+		}
+	}
+	return result
+}
+
+func (c *class) limitOf(topic string) int32 { return cmp.Or(c.limits[topic], lane.MaxNumbers) }
+
+// highestNumber returns the highest number that the image's lanes of a topic have, or would get; 0 if it has none.
+func (pl *Planner) highestNumber(c *class, topic string) (highest int32) {
+	numbering := pl.Tables.Of(topic).Numbering(pl.Name)
+	for _, col := range c.columns {
+		for _, key := range col.keys {
+			if key.Topic != topic || !slices.ContainsFunc(col.keys, pl.hasLanes) {
+				continue
+			}
+			for _, p := range pl.piecesOf(col.keys, false) { // a joined partition may be cut more finely
+				highest = max(highest, numbering.Take(lane.Lane{Partition: key.Partition, Range: p.Range}))
+			}
+		}
+	}
+	return highest
+}
+
+// noteGrowth notes the topics of a class whose new partitions are hidden, or that have become too large for lanes.
+func (pl *Planner) noteGrowth(c *class) {
+	for _, topic := range c.topics {
+		switch table := pl.Durable.LaneTable(topic.Name); {
+		case table != nil && pl.Tables.Of(topic.Name).Retiring():
+			pl.note("topic " + topic.Name + " has grown into the numbers of its lanes; its new partitions are hidden until the members of " +
+				"all groups have released those lanes, which takes their rebalance timeout at most")
+		case c.wantsLanes && topic.Partitions > lane.MaxPartitions && (table == nil || table.First >= lane.MaxNumbers):
+			pl.note("topic " + topic.Name + " is not split: it has more than " + strconv.Itoa(lane.MaxPartitions) + " partitions")
+		}
+	}
+}

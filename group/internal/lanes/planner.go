@@ -1,0 +1,189 @@
+package lanes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+)
+
+// Planner is the leader's state of a group whose plain members may hold lanes. It decides the target, and drives the other parts.
+type Planner struct {
+	*common
+	watcher  *Watcher
+	watchdog *Watchdog
+	merger   *merger
+
+	since time.Duration
+	notes []string
+	waits []string // notes of the ordinary course, which are not logged
+
+	// The facts that the last target was computed from.
+	observed     []lane.Finding
+	oldFetchers  []*Member
+	plannedProbe uint64 // the version of the probe
+
+	openings   map[layout.Key]*opening
+	hurriedAt  time.Duration // when an opening last asked for a round
+	seeksToEnd bool          // a member has begun a whole partition at the log end, so it skips on Kafka too
+
+	postponed bool          // the target of a column is not its pieces yet
+	replanAt  time.Duration // when the target expires; 0: never
+	balanceAt time.Duration // the earliest time for the next measurement
+	tickAt    time.Duration
+	idleTicks int // since the last reconciliation for an event
+}
+
+// NewPlanner begins with the stored findings of a range group.
+func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
+	c := &common{Group: g, host: host, doubts: doubts, remembered: make(map[layout.Key][]lane.Piece)}
+	pl := &Planner{common: c, openings: make(map[layout.Key]*opening), tickAt: g.Now, since: g.Now}
+	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool)}
+	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
+	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
+	pl.watchdog.loadGuard()
+	return pl
+}
+
+// Watcher returns the part that takes lookups. pl may be nil.
+func (pl *Planner) Watcher() *Watcher {
+	if pl == nil {
+		return nil
+	}
+	return pl.watcher
+}
+
+// Watchdog returns the part that takes commits. pl may be nil.
+func (pl *Planner) Watchdog() *Watchdog {
+	if pl == nil {
+		return nil
+	}
+	return pl.watchdog
+}
+
+// Prepare reads the switch, the findings and the probe, before a target is computed.
+func (pl *Planner) Prepare() {
+	pl.mode, pl.levels = pl.LaneMode(pl.Name), pl.Levels(pl.Name)
+	pl.collectFindings()
+	pl.readProbe()
+}
+
+// BeginReconcile takes the steps that may withdraw the lanes of a partition, before the partitions are reconciled.
+func (pl *Planner) BeginReconcile() {
+	pl.watchLanes()
+	pl.watchdog.undoSkips()
+	pl.reconcileOpenings()
+	pl.merger.reconcileMerges()
+	pl.settled = !pl.postponed
+}
+
+// FinishReconcile adds the changes that follow from the lookups, and takes merges and the balance by load a step further. Until
+// promptUntil, owners may be told to rejoin for a first commit.
+func (pl *Planner) FinishReconcile(promptUntil time.Duration) {
+	pl.scheduleTick(pl.Now)
+	for _, pi := range pl.Image.Ranges.Partitions {
+		key := layout.KeyOf(pi)
+		w := pl.watcher.watches[key]
+		if w == nil || pi.Lanes == nil || pl.Image.Uncommitted(pi) {
+			continue
+		}
+		if pl.host.LogVerified(key, pi) && pl.merger.merges[key] == nil && pl.watchdog.UndoOf(key) == nil {
+			pl.watcher.advanceLanes(key, pi, w)
+		}
+	}
+	pl.watchdog.endFetchWarnings()
+	pl.watchdog.reconcileGuard()
+	pl.promptCommits(promptUntil)
+	pl.balance()
+	pl.provideLanes()
+}
+
+// scheduleTick sets the time of the next reconciliation that no event causes. Retries and the steps of merges depend on it.
+func (pl *Planner) scheduleTick(now time.Duration) {
+	switch {
+	case now < pl.tickAt:
+		pl.idleTicks, pl.tickAt = 0, min(pl.tickAt, now+layout.LookupInterval)
+	case pl.idleTicks < ticksUntilIdle || !pl.settled || len(pl.merger.merges) > 0 || now < pl.merger.mergeAt:
+		pl.idleTicks++
+		pl.tickAt = now + layout.LookupInterval
+	default:
+		pl.tickAt = now + idleInterval
+	}
+}
+
+// Describe adds the reasons why lanes are withheld, or not merged. pl may be nil.
+func (pl *Planner) Describe(d *event.LaneDescription) {
+	if pl == nil {
+		return
+	}
+	for _, f := range pl.watchdog.findings[:min(len(pl.watchdog.findings), maxNotes)] {
+		d.Add(f)
+	}
+	d.Limits = slices.Concat(pl.notes, pl.doubts.DoubtNotes())
+	d.Notes = slices.Concat(d.Notes, pl.notes, pl.waits, pl.doubts.DoubtNotes())
+	pl.merger.describeLevelling(d)
+	for _, c := range pl.classes {
+		for _, col := range c.columns {
+			if col.wantsMerge && !col.levels && len(d.Notes) < maxNotes && pl.Image.IsRange() && !pl.isMerged(col.keys, col) {
+				if why := pl.merger.whyNotMerged(col); why != "" {
+					d.Notes = append(d.Notes, why)
+				}
+			}
+		}
+	}
+}
+
+// NextDeadline returns when the group has to be reconciled at the latest.
+func (pl *Planner) NextDeadline() time.Duration {
+	if pl.replanAt > pl.Now {
+		return min(pl.tickAt, pl.replanAt)
+	}
+	return pl.tickAt
+}
+
+// Truncated forgets the lookups of a watched partition whose log was truncated.
+func (pl *Planner) Truncated(key layout.Key, split bool) {
+	w := pl.watcher.watchAt(key)
+	w.ends = nil
+	clear(w.backlogs)
+	clear(w.advanced)
+	if split { // a lane that moves would get no records until then
+		pl.balanceAt = pl.Now + lane.WithholdFor
+	}
+}
+
+// NoteTransaction notes that a plain member has committed in a transaction, and reports whether it is the first.
+func (pl *Planner) NoteTransaction() (first bool) {
+	first = !pl.transacts
+	pl.transacts = true
+	return first
+}
+
+// FirstNote returns a reason why lanes are withheld, or "".
+func (pl *Planner) FirstNote() string {
+	if len(pl.notes) == 0 {
+		return ""
+	}
+	return pl.notes[0]
+}
+
+// Enabled reports whether lanes were switched on at the last target. pl may be nil.
+func (pl *Planner) Enabled() bool { return pl != nil && pl.mode.Enabled() }
+
+// Levelling reports whether the group goes back to whole partitions, and waits for its slowest lanes. pl may be nil.
+func (pl *Planner) Levelling() bool { return pl != nil && pl.levels }
+
+// Merges reports whether a partition is being merged.
+func (pl *Planner) Merges(key layout.Key) bool { return pl.merger.merges[key] != nil }
+
+// MergesAny reports whether any partition is being merged. pl may be nil.
+func (pl *Planner) MergesAny() bool { return pl != nil && len(pl.merger.merges) > 0 }
+
+// RevokesUrgently reports whether the group falls back, or is probed. pl may be nil.
+func (pl *Planner) RevokesUrgently() bool {
+	return pl != nil && (pl.watchdog.guard.State == guard.FallingBack || pl.isProbing())
+}

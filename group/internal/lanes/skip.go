@@ -1,0 +1,98 @@
+package lanes
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Each lane is a new partition to the application, which may begin those at the log end. On Kafka it would have kept the whole partition and
+// skipped nothing. So the split is undone: the frontier returns to where the lanes were granted, whatever has been committed since, and the
+// partition to its former owner, the one process that is known to go on with it.
+
+// takeSkips begins that for the skips that an inspection has found.
+func (pl *Planner) takeSkips() {
+	if s := pl.Observed.TakeWholeSkip(); s != nil {
+		pl.seeksToEnd = pl.wasAtEnd(layout.NewKey(s.Topic, pl.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition), s.Offset)
+	}
+	evidence, from := pl.Observed.TakeSkips()
+	if evidence == "" || pl.seeksToEnd || pl.LaneOptions(pl.Name).Force {
+		return
+	}
+	pl.watchdog.guard.Skipped(evidence)
+	for _, pi := range pl.Image.Ranges.Partitions {
+		if pi.Lanes == nil {
+			continue
+		}
+		u := guard.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: guard.NoLimit, Owner: pl.Observed.LastOwner(pi)}
+		for _, s := range from {
+			if s.Topic == pi.Topic && s.Partition == pi.Partition {
+				u.Offset = min(u.Offset, s.Offset)
+			}
+		}
+		pl.watchdog.guard.AddUndo(u)
+	}
+}
+
+// wasAtEnd reports whether a first fetch had reached the log end from about the time of its grant. The verdict comes seconds later.
+func (pl *Planner) wasAtEnd(key layout.Key, offset int64) bool {
+	if o := pl.openings[key]; o != nil && o.end > 0 {
+		return offset >= o.end
+	}
+	w := pl.watcher.watches[key]
+	return w != nil && len(w.ends) > 0 && offset >= w.ends[0].end
+}
+
+// undoSkips takes back the commits that came before the verdict, and forgets the partitions that are whole again and have an owner.
+func (wd *Watchdog) undoSkips() {
+	wd.guard.DropUndos(func(u guard.Undo) bool {
+		pi := wd.partitionOf(layout.NewKey(u.Topic, u.ID, u.Partition))
+		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || wd.LaneOptions(wd.Name).Force
+	})
+	if !wd.mode.Enabled() { // the guard takes no step that would store it
+		wd.storeGuard()
+	}
+	for _, u := range wd.guard.Undos {
+		key := layout.NewKey(u.Topic, u.ID, u.Partition)
+		pi, offset := wd.partitionOf(key), max(u.Offset, wd.host.Log(key).Start)
+		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset > offset {
+			lower := layout.ChangeOf(image.ChangeLower, key, keyrange.Whole(), 0, 0)
+			lower.Position = keyrange.Position{Offset: offset, LeaderEpoch: keyrange.NoLeaderEpoch}
+			wd.host.QueueChange(lower)
+		}
+	}
+}
+
+// UndoOf returns nil unless the split of a partition is being undone. wd may be nil.
+func (wd *Watchdog) UndoOf(key layout.Key) *guard.Undo {
+	if wd == nil {
+		return nil
+	}
+	return wd.guard.UndoOf(key.ID, key.Partition)
+}
+
+// undoHolds keeps the records that would come again from the lanes of a partition, until their members have released them.
+func (wd *Watchdog) undoHolds(key layout.Key, scoped []lane.Client) []lane.Hold {
+	u := wd.UndoOf(key)
+	if u == nil || u.Offset == guard.NoLimit || !wd.hasLanes(key) {
+		return nil
+	}
+	return []lane.Hold{{
+		Group: wd.Name, Partition: key.Partition, Ranges: slices.Collect(wd.partitionOf(key).Cut()), Offset: u.Offset, Until: holdEnd(wd.Wall), Clients: scoped,
+	}}
+}
+
+// restoreOwner gives a column whose split was undone to its former owner.
+func (wd *Watchdog) restoreOwner(col *column) {
+	u, c := wd.UndoOf(col.keys[0]), col.class
+	if u == nil || len(col.pieces) > 1 {
+		return
+	}
+	if i := slices.IndexFunc(c.members, func(mb *Member) bool { return mb.ID == u.Owner }); i >= 0 {
+		col.pieces[0].Owner = c.members[i].Workers[0].Number
+	}
+}

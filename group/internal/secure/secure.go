@@ -1,0 +1,347 @@
+package secure
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/position"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// factPatience is how long missing facts may be on their way. Then an urgent revocation goes on without them, and another is reported.
+const factPatience = 5 * time.Second
+
+// Keeper is the leader's state of the rule for one range group.
+type Keeper struct {
+	*kind.Group
+	host Host
+
+	// owed says that members, subscriptions or topics have changed, last at changedAt, and that the group has not come to rest since.
+	owed      bool
+	changedAt time.Duration
+	inherited bool // this leader has loaded it as a range group, and has not seen it at rest
+
+	reason   string // why revocations wait; empty: they do not
+	since    time.Duration
+	reported bool
+	waived   bool // a position was given up, and that was reported, since the group was last at rest
+}
+
+// NewKeeper returns the state of a group that is at rest.
+func NewKeeper(group *kind.Group, host Host) Keeper { return Keeper{Group: group, host: host} }
+
+// Inherit notes that a former leader may have begun a rebalance.
+func (k *Keeper) Inherit() { k.inherited = true }
+
+// NoteRebalance takes a change for which Kafka would rebalance.
+func (k *Keeper) NoteRebalance(now time.Duration) { k.owed, k.changedAt = true, now }
+
+// outwaited reports whether missing facts have had their time.
+func (k *Keeper) outwaited(now time.Duration) bool {
+	return k.waived || k.reason != "" && now >= k.since+factPatience
+}
+
+// Excuses reports whether Kafka would make an eager member give up its partitions now. mb may be nil.
+func (k *Keeper) Excuses(mb *lanes.Member, now time.Duration) bool {
+	return mb != nil && !mb.Cooperative && k.changedAt > 0 && mb.SyncedAt <= k.changedAt && now < k.changedAt+lanes.PromptWithin
+}
+
+// clearance is the result of securePositions.
+type clearance uint8
+
+const (
+	cleared clearance = iota
+	inDoubt           // only members that would otherwise leave records unread may rejoin
+	storing           // a record or a fact is about to come
+)
+
+// exposure is a partition that plain members read without a commit or a secured position.
+type exposure struct {
+	image.Position
+	owner  *lanes.Member // nil: it is split
+	atRisk bool          // its owner loses it when it rejoins
+	quiet  bool          // no record has followed its start
+	doubt  position.Doubt
+}
+
+// MayRejoin reports whether a member that is due to rejoin may be told so now.
+func (k *Keeper) MayRejoin(mb *lanes.Member) bool {
+	if !mb.Plain || mb.RejoinDemanded {
+		return true
+	}
+	switch c := k.securePositions(); {
+	case c == cleared, !mb.Holds, mb.Cooperative && !mb.MustRevoke:
+		return true
+	case c == inDoubt:
+		return k.Excuses(mb, k.Now) || k.cannotWait(mb)
+	}
+	return false
+}
+
+// MayDrain reports whether the sync of a member may take partitions from it.
+func (k *Keeper) MayDrain(mb *lanes.Member) bool {
+	if !mb.Plain {
+		return true
+	}
+	c := k.securePositions()
+	return c == cleared || c == inDoubt && k.cannotWait(mb)
+}
+
+// SecuresAll is securePositions for a conversion, after which any partition may move. Records apply in order, so it awaits none.
+func (k *Keeper) SecuresAll() bool {
+	k.securePositions()
+	return k.owed || len(k.exposures()) == 0
+}
+
+// Revokes reports whether a revocation from plain members is due or under way.
+func (k *Keeper) Revokes() bool {
+	return k.host.Adopted() != k.host.Target() || k.host.Lanes().MergesAny() || slices.ContainsFunc(k.host.Members(), func(mb *lanes.Member) bool {
+		return mb.Plain && (mb.IsDue() || mb.RejoinDemanded || mb.Joined || mb.AwaitsResponse())
+	})
+}
+
+// AnticipateRevocations secures positions ahead of the members' heartbeats. It also covers a member that rejoins unasked, as some do
+// when they are shown more lanes.
+func (k *Keeper) AnticipateRevocations() {
+	if k.Revokes() {
+		k.securePositions()
+		return
+	}
+	k.owed, k.inherited = false, false
+	k.waived = false
+	k.noteDoubt(k.WhyNotLevelled())
+}
+
+// securePositions stores the positions that revocations could lose, and reports whether they may begin.
+func (k *Keeper) securePositions() clearance {
+	result, reason := cleared, ""
+	if exposed := k.exposures(); len(exposed) > 0 {
+		result, reason = k.secure(exposed)
+	}
+	k.noteDoubt(reason)
+	if !k.PositionsStored() && k.Positions().AnySecured() {
+		return storing
+	}
+	return result
+}
+
+// secure proposes the positions that are certain, and those in doubt whose revocation cannot wait.
+func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
+	commits := layout.HasAnyCommit(k.Group)
+	urgent := k.revokesUrgently()
+	likeKafka, mayWait := !urgent && k.rebalancesLikeKafka(), !urgent && !k.mergesOrParks()
+	waived := !urgent && k.waivesDoubts()
+	var secured []image.Position
+	for _, e := range exposed {
+		rejoins := e.owner != nil && e.owner.Joining > 0
+		// Kafka would lose the position too. A group that never commits would replay records from it.
+		lost := !urgent && (k.Excuses(e.owner, k.Now) || k.owed && !e.quiet && (e.owner == nil || e.owner.Cooperative))
+		switch {
+		case lost && (e.doubt != "" || !commits):
+		case e.doubt == "":
+			secured = append(secured, e.Position)
+		case likeKafka || !e.atRisk || rejoins && !urgent:
+		case waived && (e.doubt == position.LongReplay || e.doubt == position.UnknownStart && k.outwaited(k.Now)):
+			k.reportUnsecured(&e)
+		case mayWait && !k.cannotWait(e.owner):
+			result, reason = max(result, inDoubt), e.doubt.Reason(e.Topic, e.Partition)
+		case e.lacksFacts() && !rejoins && (k.reason == "" || k.Now < k.since+factPatience):
+			result, reason = storing, e.doubt.Reason(e.Topic, e.Partition)
+		default:
+			secured = append(secured, e.Position)
+		}
+	}
+	switch {
+	case len(secured) == 0:
+	case k.KeepsPositions():
+		next := k.Positions().Clone()
+		for _, p := range secured {
+			next.Put(p)
+		}
+		k.StorePositions(next)
+	case !likeKafka && mayWait && slices.ContainsFunc(exposed, func(e exposure) bool { return e.atRisk }):
+		result, reason = inDoubt, "waits until all daemons are upgraded, since a partition has no commit"
+	}
+	return result, reason
+}
+
+// waivesDoubts reports whether an operator has switched lanes on or off by force. That neither waits for a commit that may never come,
+// nor delivers the history of a topic.
+func (k *Keeper) waivesDoubts() bool {
+	switch {
+	case k.Image.HasParks():
+		return false
+	case k.LaneMode(k.Name).Enabled():
+		return k.LaneOptions(k.Name).Force
+	}
+	s := k.Durable.LaneSwitch(k.Name)
+	return s.Mode == lane.Off && !s.Level && k.mergesOrParks()
+}
+
+// WhyNotLevelled returns why a group whose lanes were switched off without force goes on in them, unheld; "" if it does not. The merge
+// would either skip records or deliver old ones.
+func (k *Keeper) WhyNotLevelled() string {
+	if !k.host.Lanes().Levelling() || !k.Image.IsRange() || !layout.HasSplit(k.Image) || k.revokesUrgently() {
+		return ""
+	}
+	for _, e := range k.exposures() {
+		if e.atRisk && e.doubt != "" && e.doubt != position.UnknownLibrary { // that one costs a single repeat
+			return e.doubt.Reason(e.Topic, e.Partition)
+		}
+	}
+	return ""
+}
+
+func (k *Keeper) reportUnsecured(e *exposure) {
+	if k.waived {
+		return
+	}
+	k.waived = true
+	k.Notice(event.Notice{
+		Kind: event.LanesWarning, Group: k.Name, Generation: k.Generation, Subject: event.AboutPartition(e.Topic, e.Partition),
+		Reason: layout.NewKey(e.Topic, e.ID, e.Partition).String() + " has no commit, and starts by auto.offset.reset in this rebalance: " + string(e.doubt),
+	})
+}
+
+func (e *exposure) lacksFacts() bool {
+	return e.doubt == position.UnknownLog || e.doubt == position.UnknownStart
+}
+
+// WhyUnsecured returns why a revocation that is not due yet should not be begun; "" if it may.
+func (k *Keeper) WhyUnsecured() string {
+	for _, e := range k.exposures() {
+		if e.atRisk && e.doubt != "" {
+			return e.doubt.Reason(e.Topic, e.Partition)
+		}
+	}
+	return ""
+}
+
+func (k *Keeper) noteDoubt(reason string) {
+	if k.reason == "" {
+		k.since, k.reported = k.Now, false
+	}
+	k.reason = reason
+	if reason != "" && !k.reported && k.Now >= k.since+factPatience {
+		k.reported = true
+		k.Notice(event.Notice{Kind: event.LanesWithheld, Group: k.Name, Generation: k.Generation, Reason: k.DoubtNote(reason)})
+	}
+}
+
+// DoubtNotes returns the note of the revocations that wait now, if any do.
+func (k *Keeper) DoubtNotes() []string {
+	if k.reason == "" {
+		return nil
+	}
+	return []string{k.DoubtNote(k.reason)}
+}
+
+// DoubtNote turns a reason into a note for operators.
+func (k *Keeper) DoubtNote(reason string) string {
+	subject, command := "the new assignment ", "enable"
+	if k.Levels(k.Name) {
+		subject, command = "the merge ", "disable"
+	}
+	return subject + reason + "; restart the members, or end a wait for an unknown or old start with lanes " + command +
+		" --force, after which auto.offset.reset=latest can skip records of that partition"
+}
+
+// revokesUrgently reports whether the group returns, falls back, is probed, or takes a parked key from its member.
+func (k *Keeper) revokesUrgently() bool {
+	return layout.ReturnsToKafka(k.Group) || k.host.Lanes().RevokesUrgently() ||
+		k.Image.HasParks() && slices.ContainsFunc(k.Image.Parked(), func(s image.ParkedSlot) bool { return s.Revoking })
+}
+
+// mergesOrParks reports whether records wait for the next revocation: behind the holds of a merge, at a parked key, or in the hidden
+// partitions of a topic that has grown.
+func (k *Keeper) mergesOrParks() bool {
+	return k.Image.HasParks() || k.host.Lanes().MergesAny() || k.host.MustReleaseLanes()
+}
+
+// cannotWait reports whether records stay unread until a member rejoins. nil stands for any member.
+func (k *Keeper) cannotWait(mb *lanes.Member) bool {
+	if mb == nil {
+		return slices.ContainsFunc(k.host.Members(), func(mb *lanes.Member) bool { return mb.Plain && k.cannotWait(mb) })
+	}
+	if mb.MissesLanes() || mb.HasReturning || mb.Owes || mb.MustRevoke && mb.WhyNoLanes() != "" {
+		return true
+	}
+	for i := 0; mb.CanAcquire && i < len(k.host.Target().Parts); i++ {
+		key := k.host.Target().Parts[i]
+		pi := k.Image.Ranges.Partition(key.Topic, key.ID, key.Partition)
+		if pi != nil && slices.ContainsFunc(k.host.Target().Pieces[i], func(p assignment.Piece) bool { return k.host.Owner(p.Worker) == mb && pi.FreeIn(p.Range) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// rebalancesLikeKafka reports whether Kafka would move partitions too. A new leader has not seen the cause, but sees an idle member
+// that is to get a whole partition.
+func (k *Keeper) rebalancesLikeKafka() bool {
+	return k.owed || k.inherited && slices.ContainsFunc(k.host.Target().Pieces, func(pieces []assignment.Piece) bool {
+		mb := k.host.WholeFor(pieces)
+		return mb != nil && !mb.Holds && !mb.CanAcquire && !mb.Joined && !mb.AwaitsResponse()
+	})
+}
+
+// exposures lists the positions that a revocation could lose, as they would be secured.
+func (k *Keeper) exposures() (all []exposure) {
+	if !k.Config.Lanes.Inspects || k.host.Target() == nil || !slices.ContainsFunc(k.Image.Ranges.Partitions, k.isExposed) {
+		return nil
+	}
+	committed, mayResumeAfter := make(map[string]bool), k.Observed.MayResumeAfter()
+	for _, pi := range k.Image.Ranges.Partitions {
+		if at, ok := k.Image.Committed(pi.Topic, pi.ID, pi.Partition); ok {
+			committed[pi.Topic] = true
+			mayResumeAfter = mayResumeAfter && (at.Offset == 0 || at.Offset != k.host.Log(layout.KeyOf(pi)).End) // no record has that offset
+		}
+	}
+	for _, pi := range k.Image.Ranges.Partitions {
+		if !k.isExposed(pi) {
+			continue
+		}
+		e, l := k.exposureOf(pi), k.host.Log(layout.KeyOf(pi))
+		if e.Start < 0 && k.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
+			continue
+		}
+		if l.Start < 0 || l.End < l.Start {
+			k.host.WantLookup(layout.KeyOf(pi))
+		}
+		evidence := position.Evidence{
+			Start: e.Start, Exact: e.Exact, Age: time.Duration(k.Wall-e.Since) * time.Millisecond,
+			FromStart: e.FromStart, MayResumeAfter: mayResumeAfter, TopicCommitted: committed[pi.Topic], LogStart: l.Start, LogEnd: l.End,
+		}
+		e.Resume, e.doubt = evidence.Earliest()
+		e.Start = max(e.Start, e.Resume)
+		e.Exact = e.Exact || e.doubt == ""
+		e.quiet = e.Start >= l.End
+		all = append(all, e)
+	}
+	return all
+}
+
+func (k *Keeper) isExposed(pi *image.PartitionImage) bool {
+	return k.Image.Uncommitted(pi) && k.Image.Ranges.PlainHolds(pi) && !layout.Outdated(k.Group, pi) && !k.Positions().Find(pi.Topic, pi.ID, pi.Partition).Secured()
+}
+
+func (k *Keeper) exposureOf(pi *image.PartitionImage) exposure {
+	if pi.Lanes != nil { // it had no record for the group when it was split
+		return exposure{atRisk: true, Position: image.Position{
+			Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Start: pi.Frontier.LowWatermark().Offset, Exact: true, Since: pi.LowSince,
+			FromStart: k.BeginsAtStart(pi.Topic, pi.ID, pi.Partition),
+		}}
+	}
+	owner := k.host.Owner(pi.SoleOwner(keyrange.Whole()).Worker)
+	return exposure{
+		Position: k.PositionOf(pi.Topic, pi.ID, pi.Partition), owner: owner,
+		atRisk: owner == nil || !owner.Cooperative || k.host.WholeFor(k.host.Target().Of(layout.KeyOf(pi))) != owner,
+	}
+}

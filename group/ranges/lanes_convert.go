@@ -1,0 +1,44 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/internal/lanes"
+)
+
+// ConvertForLanes proposes to convert the group with its present members, or returns why that is impossible.
+func (g *Group) ConvertForLanes() (why string) {
+	c := g.newComposer()
+	if why, _ = g.composeBegin(c, nil); why == "" {
+		if lanes.PromptsAtConversion(g.Group) {
+			g.promptUntil = g.Now + lanes.PromptWithin
+		}
+		c.fl.begin = true
+		g.propose(c)
+	}
+	return why
+}
+
+// AwaitConversion parks the first heartbeat of a member for which [ResumesLanes] holds.
+func (g *Group) AwaitConversion(h *event.ConsumerHeartbeat) {
+	if refusal := g.checkConsumer(h, nil); refusal != nil {
+		g.RefuseHeartbeat(h, refusal)
+		return
+	}
+	g.heartbeats[h.Req] = h
+	g.waiting = append(g.waiting, g.joinFor(h, nil))
+	g.Parked++
+	g.convert()
+}
+
+// SplitsAtJoin reports whether a stable classic group is to be converted for a new member that makes it need lanes. A classic
+// rebalance would wait for the owners' polls, and then give them another. An eager group with commits has that rebalance all the same:
+// it shows whether the members resume from them.
+func SplitsAtJoin(g *kind.Group, j *event.Join) bool {
+	if !lanes.NeededAtJoin(g, j) {
+		return false
+	}
+	trial := New(g) // a conversion that fails would refuse the join
+	why, _ := trial.composeBegin(trial.newComposer(), nil)
+	return why == ""
+}
