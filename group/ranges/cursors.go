@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/group/internal/loads"
+	"github.com/coordinatord/coordinatord/group/internal/stuck"
 	"github.com/coordinatord/coordinatord/internal/balance"
 )
 
@@ -44,7 +45,7 @@ func (g *Group) ListBacklogs() {
 			g.askForProfile(&b, pi)
 		}
 		if !watched && !l.unreadable {
-			b.Ranges = parkCursors(pi)
+			b.Ranges = stuck.ParkCursors(pi)
 		}
 		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
 	}

@@ -2,9 +2,11 @@ package ranges
 
 import (
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/loads"
+	"github.com/coordinatord/coordinatord/group/internal/stuck"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -33,6 +35,24 @@ func StoredFindings(g *kind.Group) (findings []lane.Finding) { return lanes.Stor
 // RememberHabits stores the habits that an inspection has found or disproved in a group that is no range group. It may need lanes only
 // later, for a park, when none of these members is left.
 func RememberHabits(g *kind.Group) { lanes.RememberHabits(g) }
+
+// ChangePark answers an operator's request for a group of any kind, which need not be loaded.
+func ChangePark(g *kind.Group, c *event.ChangePark) { stuck.ChangePark(g, plannerOf(g), c) }
+
+// EndParks retries the parked slots that a function selects, in a group of any kind, with a warning. It does nothing while another
+// change of the leader's own is in flight.
+func EndParks(g *kind.Group, why string, ends func(image.ParkedSlot) bool) {
+	stuck.EndParks(g, why, ends)
+}
+
+// StepProbe takes the probe of a group a step further. The group must have an image, and may be busy.
+func StepProbe(g *kind.Group, p *kind.Probing) {
+	memberOf := func(string) *lanes.Member { return nil }
+	if r, ok := g.Kind.(*Group); ok {
+		memberOf = host{r}.Member
+	}
+	stuck.StepProbe(g, plannerOf(g), memberOf, p)
+}
 
 // plannerOf returns the lanes of a group of any kind, or nil.
 func plannerOf(g *kind.Group) *lanes.Planner {

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/stuck"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -30,7 +31,7 @@ type logState struct {
 	truncation *truncation  // no result is taken while it is not nil
 	resets     []resetRange // since the log was last found intact
 
-	waiting map[uint32]int64                 // the first record of each parked slot, as of the last lookup that found one
+	waiting stuck.FirstRecords
 	deleted map[keyrange.Range]deletedOffset // by lane; under the whole range if the log start has passed all
 }
 

@@ -1,4 +1,4 @@
-package ranges
+package stuck
 
 import (
 	"cmp"
@@ -17,18 +17,18 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// ChangePark answers an operator's request for a group of any kind, which need not be loaded.
-func ChangePark(g *kind.Group, c *event.ChangePark) {
+// ChangePark answers an operator's request for a group of any kind, which need not be loaded. pl is nil unless it has lanes.
+func ChangePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark) {
 	g.Parked++
-	changePark(g, c, image.ParkedByOperator, func(result event.ChangeParkResult) {
+	changePark(g, pl, c, image.ParkedByOperator, func(result event.ChangeParkResult) {
 		g.Parked--
 		g.Reply(c.Req, result)
 	})
 }
 
 // changePark checks a request, and proposes it. It calls done once, for a refusal before it returns.
-func changePark(g *kind.Group, c *event.ChangePark, cause image.ParkCause, done func(event.ChangeParkResult)) {
-	changes, refusal := parkChanges(g, c, cause)
+func changePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause image.ParkCause, done func(event.ChangeParkResult)) {
+	changes, refusal := parkChanges(g, pl, c, cause)
 	if changes == nil {
 		done(refusal)
 		return
@@ -56,7 +56,7 @@ func refusePark(format string, args ...any) event.ChangeParkResult {
 }
 
 // parkChanges returns the changes that a request asks for, or nil and the refusal.
-func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]image.ParkChange, event.ChangeParkResult) {
+func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause image.ParkCause) ([]image.ParkChange, event.ChangeParkResult) {
 	t := g.Durable.Topic(c.Topic)
 	switch {
 	case !g.Config.Lanes.AllPark() && !g.Image.HasParks(): // a stored park shows that all daemons know them
@@ -83,7 +83,7 @@ func parkChanges(g *kind.Group, c *event.ChangePark, cause image.ParkCause) ([]i
 	case c.Op == image.OpPark && park != nil && park.Cause != image.ParkedWithJoined:
 		return nil, refusePark("%s is parked already", slot)
 	case c.Op == image.OpPark:
-		if why := whyNotParked(g, &change); why != "" {
+		if why := whyNotParked(g, pl, &change); why != "" {
 			refusal := refusePark("%s", why)
 			refusal.NeedsCommit = why == noCommitText(layout.NewKey(t.Name, t.ID, c.Partition))
 			return nil, refusal
@@ -134,7 +134,7 @@ func checkSkip(im *image.Group, pi *image.PartitionImage, park image.Park, c *ev
 }
 
 // whyNotParked returns why a new park could not take effect, as far as that is known; "" if it could.
-func whyNotParked(g *kind.Group, c *image.ParkChange) string {
+func whyNotParked(g *kind.Group, pl *lanes.Planner, c *image.ParkChange) string {
 	key := layout.NewKey(c.Topic, c.ID, c.Partition)
 	pi, _ := g.Image.ParkAt(c)
 	_, committed := g.Image.Committed(key.Topic, key.ID, key.Partition)
@@ -146,7 +146,7 @@ func whyNotParked(g *kind.Group, c *image.ParkChange) string {
 		return key.Topic + " is a view, whose keys cannot be parked"
 	case unfit != "":
 		return "the group cannot have lanes: " + unfit
-	case !enabled && !readByWorkers(g, key.Topic, pi):
+	case !enabled && !ReadByWorkers(g, key.Topic, pi):
 		return "the group has no lanes; switch them on first (coordinatord lanes enable)"
 	case g.Image.CountParks() >= image.MaxParks:
 		return "the group has reached the limit of " + strconv.Itoa(image.MaxParks) + " parked keys; retry or skip some"
@@ -158,7 +158,7 @@ func whyNotParked(g *kind.Group, c *image.ParkChange) string {
 	case !enabled:
 		return ""
 	}
-	return lanes.WhyNoLaneFor(g, plannerOf(g), key, pi, c.Slot)
+	return lanes.WhyNoLaneFor(g, pl, key, pi, c.Slot)
 }
 
 func noCommitText(key layout.Key) string {
@@ -166,8 +166,8 @@ func noCommitText(key layout.Key) string {
 		"(coordinatord groups reset-offsets)"
 }
 
-// readByWorkers reports whether a partition, whose frontier may be nil, goes to workers. An empty group counts by its last members.
-func readByWorkers(g *kind.Group, topic string, pi *image.PartitionImage) bool {
+// ReadByWorkers reports whether a partition, whose frontier may be nil, goes to workers. An empty group counts by its last members.
+func ReadByWorkers(g *kind.Group, topic string, pi *image.PartitionImage) bool {
 	s := g.Image.Ranges
 	switch {
 	case s == nil:
@@ -250,7 +250,7 @@ func checkDelivery(g *kind.Group, pi *image.PartitionImage, park image.Park) eve
 	switch subscribed := g.Image.Subscribed(); {
 	case len(g.Image.Members) == 0 || !subscribed.Unknown && !subscribed.Has(pi.Topic):
 		return refusePark("no member reads %s; start the consumers, which do not get a parked key", pi.Topic)
-	case readByWorkers(g, pi.Topic, pi):
+	case ReadByWorkers(g, pi.Topic, pi):
 		return refusePark("workers fetch the whole partition, so the daemon cannot stop them before a record")
 	case g.Durable.StopsOthers(pi.Topic, pi.ID, &hold):
 		return refusePark("another group with the same client id and host reads the key's lane, and would be stopped too")

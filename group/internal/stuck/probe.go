@@ -1,4 +1,4 @@
-package ranges
+package stuck
 
 import (
 	"slices"
@@ -21,15 +21,16 @@ var probeNotices = [...]event.NoticeKind{
 	probe.Begun: event.ProbeBegun, probe.TrialFailed: event.ProbeTrialFailed, probe.Ended: event.ProbeEnded, probe.Impossible: event.ProbeImpossible,
 }
 
-// StepProbe takes the probe of a group a step further. The group must have an image, and may be busy.
-func StepProbe(g *kind.Group, p *kind.Probing) {
+// StepProbe takes the probe of a group a step further. The group must have an image, and may be busy. pl is nil unless it has lanes,
+// and memberOf returns nil unless it is loaded as a range group.
+func StepProbe(g *kind.Group, pl *lanes.Planner, memberOf func(id string) *lanes.Member, p *kind.Probing) {
 	showParks(g, p)
 	p.Step(&probe.Facts{
-		Now: g.Now, After: g.LaneOptions(g.Name).ParkAfter, Positions: positionsOf(g), Members: probeMembers(g, p.Lanes()),
+		Now: g.Now, After: g.LaneOptions(g.Name).ParkAfter, Positions: positionsOf(g), Members: probeMembers(g, memberOf, p.Lanes()),
 		Held: holdsApply(g, p), Obstacle: whyNoProbe(g, p), Shared: func(part probe.Part) bool { return isShared(g, part) },
 	})
 	if p.State() == probe.Parking && !p.Parking {
-		parkCulprit(g, p)
+		parkCulprit(g, pl, p)
 	}
 	for _, e := range p.TakeEvents() {
 		n := event.Notice{Kind: probeNotices[e.Kind], Group: g.Name, Generation: g.Generation, Member: e.Member, Reason: e.Text}
@@ -60,11 +61,11 @@ func showParks(g *kind.Group, p *kind.Probing) {
 	p.Cancel("an operator has parked or retried a key")
 }
 
-func parkCulprit(g *kind.Group, p *kind.Probing) {
+func parkCulprit(g *kind.Group, pl *lanes.Planner, p *kind.Probing) {
 	c := p.Culprit()
 	request := event.ChangePark{Op: image.OpPark, Group: g.Name, Topic: c.Topic, ID: c.ID, Partition: c.Partition, Slot: c.Slot, Offset: c.Offset}
 	p.Parking = true
-	changePark(g, &request, image.ParkedByProbe, func(result event.ChangeParkResult) {
+	changePark(g, pl, &request, image.ParkedByProbe, func(result event.ChangeParkResult) {
 		p.Parking = false
 		if result.Message != "" && p.State() == probe.Parking { // a failed proposal is repeated
 			p.GiveUp(result.Message)
@@ -74,6 +75,10 @@ func parkCulprit(g *kind.Group, p *kind.Probing) {
 
 // positionsOf returns the parts of the partitions that have a commit. It leaves out those with a parked slot.
 func positionsOf(g *kind.Group) (positions []probe.Position) {
+	type heldKey struct {
+		topic     string
+		partition int32
+	}
 	im, owners := g.Image, make(map[heldKey]string)
 	if !im.IsRange() {
 		g.Durable.EachHeld(im, func(i int, topic string, partition, _ int32) {
@@ -139,22 +144,20 @@ func addReading(g *kind.Group, at *probe.Position) {
 	at.ReadsAborted = r.Uncommitted
 }
 
-func probeMembers(g *kind.Group, lanes []probe.Part) []probe.Member {
-	r, _ := g.Kind.(*Group)
+func probeMembers(g *kind.Group, memberOf func(id string) *lanes.Member, parts []probe.Part) []probe.Member {
 	members := make([]probe.Member, len(g.Image.Members))
 	for i := range members {
 		mi, m := &g.Image.Members[i], &members[i]
 		*m = probe.Member{ID: mi.MemberID, Timeout: time.Duration(mi.RebalanceTimeout)*time.Millisecond + time.Duration(mi.SessionTimeout)*time.Millisecond}
-		if len(lanes) == 0 {
+		if len(parts) == 0 {
 			continue
 		}
 		if profile := image.ProfileOf(mi.Protocols); profile != nil {
 			m.Away = profile.Away
 		}
 		topics := g.Image.TopicsOf(i)
-		m.Fit = !slices.ContainsFunc(lanes, func(l probe.Part) bool { return !slices.Contains(topics, l.Topic) })
-		if r != nil && r.ByID[m.ID] != nil {
-			mb := r.ByID[m.ID]
+		m.Fit = !slices.ContainsFunc(parts, func(l probe.Part) bool { return !slices.Contains(topics, l.Topic) })
+		if mb := memberOf(m.ID); mb != nil {
 			m.Fit = m.Fit && mb.WhyNoLanes() == ""
 			m.Rebalancing = mb.Joined || mb.AwaitsResponse()
 		}
@@ -209,10 +212,10 @@ func holdsApply(g *kind.Group, p *kind.Probing) bool {
 	return true
 }
 
-// hurryProbe has the commit of a trial judged at once. The sooner a suspect follows its witness, the less can change in between.
-func (g *Group) hurryProbe(mb *member) {
+// HurryProbe has the commit of a trial judged at once. The sooner a suspect follows its witness, the less can change in between.
+func HurryProbe(g *kind.Group, memberID string) {
 	if p := g.RunningProbe(); p != nil {
-		if id, _ := p.Holder(); id == mb.ID {
+		if id, _ := p.Holder(); id == memberID {
 			g.Timers.Arm(&p.Timer, g.Now)
 		}
 	}
