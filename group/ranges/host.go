@@ -36,7 +36,9 @@ func (h host) QueueChange(ch image.RangeChange) { h.g.dueChanges = append(h.g.du
 
 func (h host) RevokeByForce(ch image.RangeChange) { h.g.revokeByForce(ch) }
 
-func (h host) AwaitsVerdict(key layout.Key, r keyrange.Range) bool { return h.g.awaitsVerdict(key, r) }
+func (h host) AwaitsTransaction(key layout.Key, r keyrange.Range) bool {
+	return h.g.awaitsTransaction(key, r)
+}
 
 func (h host) LogVerified(key layout.Key, pi *image.PartitionImage) bool {
 	return h.g.logVerified(key, pi)

@@ -49,8 +49,8 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	}
 }
 
-// awaitsVerdict reports whether a free range has to wait for the end of a transaction, and notes that the group waits.
-func (g *Group) awaitsVerdict(key layout.Key, r keyrange.Range) bool {
+// awaitsTransaction reports whether a free range has to wait for the end of a transaction, and notes that the group waits.
+func (g *Group) awaitsTransaction(key layout.Key, r keyrange.Range) bool {
 	if g.Image.Staged == nil || !g.Image.Undecided(key.Topic, key.Partition, r) {
 		return false
 	}

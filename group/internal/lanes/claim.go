@@ -67,9 +67,9 @@ func (c *claim) validatedIn(epoch int32) bool {
 	return c.state == claimValidated && c.position.LeaderEpoch == epoch
 }
 
-// awaitsClaims is awaitsClaim for all partitions of a column: if one has to stay whole, the joined ones stay with it.
+// awaitsClaims is awaitsClaim for all partitions of a co-partitioned set: if one has to stay whole, the joined ones stay with it.
 func (ws *Watcher) awaitsClaims(key layout.Key, pi *image.PartitionImage) bool {
-	return pi.Lanes == nil && slices.ContainsFunc(ws.columns[key].keys, ws.awaitsClaim)
+	return pi.Lanes == nil && slices.ContainsFunc(ws.copartitions[key].keys, ws.awaitsClaim)
 }
 
 // awaitsClaim reports whether the split of a released partition waits for a lookup, and asks for it. The verified log must include the

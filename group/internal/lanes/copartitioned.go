@@ -13,13 +13,13 @@ import (
 // Any topic of a subscription may be the only busy one, so each is divided among all members by itself. Topics of one size are joined, which
 // does the same. The assignor range promises that; under the others a partition is joined only while it costs no member its work.
 
-// newClass lays out the columns of a cohort, with their present pieces.
-func (pl *Planner) newClass(co *cohort, p *layout.Plan) *class {
-	c := &class{cohort: co, wantsLanes: co.crowded && pl.mode.Enabled()}
+// newTopicSet lays out the co-partitioned sets of a cohort, with their present pieces.
+func (pl *Planner) newTopicSet(co *cohort, p *layout.Plan) *topicSet {
+	ts := &topicSet{cohort: co, wantsLanes: co.crowded && pl.mode.Enabled()}
 	for _, i := range co.subscribers {
-		c.members, c.hasWorkers = append(c.members, pl.host.Members()[i]), c.hasWorkers || !pl.host.Members()[i].Plain
+		ts.members, ts.hasWorkers = append(ts.members, pl.host.Members()[i]), ts.hasWorkers || !pl.host.Members()[i].Plain
 	}
-	c.unsure = pl.awaitsFirstLookups(c)
+	ts.unsure = pl.awaitsFirstLookups(ts)
 	type place struct{ size, partition int32 }
 	var places []place
 	joined := make(map[place][]layout.Key)
@@ -36,32 +36,32 @@ func (pl *Planner) newClass(co *cohort, p *layout.Plan) *class {
 		}
 	}
 	for _, at := range places {
-		col := column{class: c, size: int(at.size), crowded: co.crowded && c.wantsLanes}
+		cp := copartitioned{topicSet: ts, size: int(at.size), crowded: co.crowded && ts.wantsLanes}
 		if co.joins {
-			pl.addPromised(col, joined[at])
+			pl.addPromised(cp, joined[at])
 		} else {
-			pl.addUnpromised(col, joined[at])
+			pl.addUnpromised(cp, joined[at])
 		}
 	}
-	pl.prepareFirstSplit(c)
-	slices.Sort(c.laneTopics)
-	c.laneTopics = slices.Compact(c.laneTopics)
-	return c
+	pl.prepareFirstSplit(ts)
+	slices.Sort(ts.laneTopics)
+	ts.laneTopics = slices.Compact(ts.laneTopics)
+	return ts
 }
 
 // firstLookupsWithin bounds the time for which a topic without a result holds the others back.
 const firstLookupsWithin = 5 * time.Second
 
-// awaitsFirstLookups reports whether a new leader has yet to learn which of the topics of a class can be split.
-func (pl *Planner) awaitsFirstLookups(c *class) bool {
-	if !c.wantsLanes || !c.crowded || len(c.topics) < 2 || pl.Now >= pl.since+firstLookupsWithin {
+// awaitsFirstLookups reports whether a new leader has yet to learn which of the topics of a topic set can be split.
+func (pl *Planner) awaitsFirstLookups(ts *topicSet) bool {
+	if !ts.wantsLanes || !ts.crowded || len(ts.topics) < 2 || pl.Now >= pl.since+firstLookupsWithin {
 		return false
 	}
-	for _, t := range c.topics {
+	for _, t := range ts.topics {
 		denied, known := pl.watcher.denied[topicKey{t.Name, t.ID}]
 		for n := int32(0); known && !denied && pl.Config.Lanes.Inspects && n < t.Partitions; n++ {
 			key := layout.NewKey(t.Name, t.ID, n)
-			known = pl.hasLanes(key) || pl.watcher.watchAt(key) != nil && pl.watcher.watchAt(key).looked
+			known = pl.hasLanes(key) || pl.watcher.watchAt(key) != nil && pl.watcher.watchAt(key).checked
 		}
 		if !known {
 			pl.replanBy(pl.since + firstLookupsWithin)
@@ -73,20 +73,20 @@ func (pl *Planner) awaitsFirstLookups(c *class) bool {
 
 // addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already,
 // or has to be.
-func (pl *Planner) addPromised(like column, keys []layout.Key) {
+func (pl *Planner) addPromised(like copartitioned, keys []layout.Key) {
 	mayCut := func(key layout.Key) bool { // a partition with a doubted commit has to be granted whole first
 		return pl.hasCommit(key) && (pl.watcher.watchAt(key) == nil || pl.watcher.watchAt(key).claim.state != claimDoubted) && !pl.awaitsStaleReaders(key.Topic)
 	}
 	forced := slices.ContainsFunc(keys, func(key layout.Key) bool { return pl.forcesLanes(key) && mayCut(key) })
 	split := forced || slices.ContainsFunc(keys, pl.hasLanes)
 	pl.addJoined(like, keys, func(key layout.Key) bool {
-		return !split || pl.hasLanes(key) || forced && mayCut(key) || pl.splittable(like.class, key)
+		return !split || pl.hasLanes(key) || forced && mayCut(key) || pl.splittable(like.topicSet, key)
 	})
 }
 
 // addUnpromised joins those of some partitions that can be split, if their lanes can suffice for all members.
-func (pl *Planner) addUnpromised(like column, keys []layout.Key) {
-	c := like.class
+func (pl *Planner) addUnpromised(like copartitioned, keys []layout.Key) {
+	ts := like.topicSet
 	lanes := min(pl.Config.MaxOwners, MaxPerPartition(&pl.Config))
 	anyCommitted := slices.ContainsFunc(keys, pl.hasCommit)
 	if !anyCommitted && pl.awaitsCommit(keys) {
@@ -94,21 +94,21 @@ func (pl *Planner) addUnpromised(like column, keys []layout.Key) {
 	}
 	cutForPark := func(key layout.Key) bool { return pl.partitionOf(key).HasParks() || pl.hasRetried(key) }
 	follows := func(key layout.Key) bool {
-		return pl.splittable(c, key) && (!anyCommitted || !pl.lacksCommit(key, true)) && !cutForPark(key)
+		return pl.splittable(ts, key) && (!anyCommitted || !pl.lacksCommit(key, true)) && !cutForPark(key)
 	}
-	if like.crowded && c.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(pl.piecesOf(keys, true)) <= MaxPerPartition(&pl.Config)) {
+	if like.crowded && ts.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(pl.piecesOf(keys, true)) <= MaxPerPartition(&pl.Config)) {
 		pl.addJoined(like, keys, follows)
 		return
 	}
 	anyFollows := like.crowded && slices.ContainsFunc(keys, follows)
 	for _, key := range keys {
 		like.detached = anyFollows && !follows(key) || like.crowded && len(keys) > 1 && cutForPark(key)
-		pl.addColumn(like, key)
+		pl.addCopartitioned(like, key)
 	}
 }
 
-// addJoined adds one column for the partitions that follow, of which there must be one, and a detached one for each other.
-func (pl *Planner) addJoined(like column, keys []layout.Key, follows func(layout.Key) bool) {
+// addJoined adds one co-partitioned set for the partitions that follow, of which there must be one, and a detached one for each other.
+func (pl *Planner) addJoined(like copartitioned, keys []layout.Key, follows func(layout.Key) bool) {
 	var joined []layout.Key
 	detached := like
 	detached.detached = true
@@ -116,33 +116,33 @@ func (pl *Planner) addJoined(like column, keys []layout.Key, follows func(layout
 		if follows(key) {
 			joined = append(joined, key)
 		} else {
-			pl.addColumn(detached, key)
+			pl.addCopartitioned(detached, key)
 		}
 	}
-	pl.addColumn(like, joined...)
+	pl.addCopartitioned(like, joined...)
 }
 
-func (pl *Planner) addColumn(col column, keys ...layout.Key) {
-	c := col.class
-	col.keys, col.awaitsCommit = keys, pl.awaitsCommit(keys)
-	col.hot = !col.crowded && pl.isHot(c, keys...)
-	c.wantsLanes = c.wantsLanes || col.hot
-	wanted := col.crowded || col.hot
-	col.splittable = wanted && !col.awaitsCommit
+func (pl *Planner) addCopartitioned(cp copartitioned, keys ...layout.Key) {
+	ts := cp.topicSet
+	cp.keys, cp.awaitsCommit = keys, pl.awaitsCommit(keys)
+	cp.hot = !cp.crowded && pl.isHot(ts, keys...)
+	ts.wantsLanes = ts.wantsLanes || cp.hot
+	wanted := cp.crowded || cp.hot
+	cp.splittable = wanted && !cp.awaitsCommit
 	for _, key := range keys {
-		col.splittable = wanted && pl.splittable(c, key) && col.splittable // each notes its reason
+		cp.splittable = wanted && pl.splittable(ts, key) && cp.splittable // each notes its reason
 	}
-	col.forced = slices.ContainsFunc(keys, pl.forcesLanes)
-	laned := col.splittable || col.forced || slices.ContainsFunc(keys, pl.hasLanes)
-	col.pieces = pl.piecesOf(keys, laned)
+	cp.forced = slices.ContainsFunc(keys, pl.forcesLanes)
+	laned := cp.splittable || cp.forced || slices.ContainsFunc(keys, pl.hasLanes)
+	cp.pieces = pl.piecesOf(keys, laned)
 	for i := 0; laned && i < len(keys); i++ {
-		c.laneTopics = append(c.laneTopics, keys[i].Topic)
+		ts.laneTopics = append(ts.laneTopics, keys[i].Topic)
 	}
-	c.columns = append(c.columns, &col)
+	ts.copartitions = append(ts.copartitions, &cp)
 }
 
-// awaitsCommit reports whether a column was split without a commit, and still has none. Its members would apply their reset policy to each
-// new number.
+// awaitsCommit reports whether a co-partitioned set was split without a commit, and still has none. Its members would apply their reset
+// policy to each new number.
 func (pl *Planner) awaitsCommit(keys []layout.Key) bool {
 	anyCommitted := slices.ContainsFunc(keys, pl.hasCommit)
 	return slices.ContainsFunc(keys, func(key layout.Key) bool { return pl.lacksCommit(key, anyCommitted) })
@@ -155,67 +155,67 @@ func (pl *Planner) lacksCommit(key layout.Key, joinedCommitted bool) bool {
 	return pl.hasLanes(key) && !pl.hasCommit(key) && (!joinedCommitted || w == nil || !w.empty)
 }
 
-// separate replaces joined columns by one for each partition, unless they are promised: all of them, or those that are whole.
-func (pl *Planner) separate(c *class, all bool) {
-	if c.joins {
+// separate replaces joined co-partitioned sets by one for each partition, unless they are promised: all of them, or those that are whole.
+func (pl *Planner) separate(ts *topicSet, all bool) {
+	if ts.joins {
 		return
 	}
-	columns, laneTopics := c.columns, c.laneTopics
-	c.columns = nil
-	for _, col := range columns {
-		if len(col.keys) == 1 || !all && len(col.pieces) > 1 {
-			c.columns = append(c.columns, col)
+	copartitions, laneTopics := ts.copartitions, ts.laneTopics
+	ts.copartitions = nil
+	for _, cp := range copartitions {
+		if len(cp.keys) == 1 || !all && len(cp.pieces) > 1 {
+			ts.copartitions = append(ts.copartitions, cp)
 			continue
 		}
-		for _, key := range col.keys {
-			pl.addColumn(*col, key)
+		for _, key := range cp.keys {
+			pl.addCopartitioned(*cp, key)
 		}
 	}
-	c.laneTopics = laneTopics
+	ts.laneTopics = laneTopics
 }
 
-// divisions groups the columns whose pieces are weighed against one another. Workers have shares of all topics together. So have the members
-// if some are outside the scope, since each of those needs a whole partition of any topic.
-func (pl *Planner) divisions(c *class, outsiders bool) [][]*column {
+// divisions groups the co-partitioned sets whose pieces are weighed against one another. Workers have shares of all topics together. So have
+// the members if some are outside the scope, since each of those needs a whole partition of any topic.
+func (pl *Planner) divisions(ts *topicSet, outsiders bool) [][]*copartitioned {
 	type division struct {
 		size  int
 		topic string
 	}
-	return groupBy(c.columns, func(col *column) division {
+	return groupBy(ts.copartitions, func(cp *copartitioned) division {
 		switch {
-		case c.hasWorkers, outsiders && (col.crowded && col.splittable || len(col.pieces) > 1):
+		case ts.hasWorkers, outsiders && (cp.crowded && cp.splittable || len(cp.pieces) > 1):
 			return division{}
-		case col.detached:
-			return division{topic: col.keys[0].Topic}
+		case cp.detached:
+			return division{topic: cp.keys[0].Topic}
 		}
-		return division{size: col.size}
+		return division{size: cp.size}
 	})
 }
 
-// groupBy returns the columns with equal keys, in the order of the first of each.
-func groupBy[K comparable](columns []*column, groupOf func(*column) K) (groups [][]*column) {
+// groupBy returns the co-partitioned sets with equal keys, in the order of the first of each.
+func groupBy[K comparable](copartitions []*copartitioned, groupOf func(*copartitioned) K) (groups [][]*copartitioned) {
 	index := make(map[K]int)
-	for _, col := range columns {
-		key := groupOf(col)
+	for _, cp := range copartitions {
+		key := groupOf(cp)
 		if _, ok := index[key]; !ok {
 			index[key] = len(groups)
 			groups = append(groups, nil)
 		}
-		groups[index[key]] = append(groups[index[key]], col)
+		groups[index[key]] = append(groups[index[key]], cp)
 	}
 	return groups
 }
 
-// poolOf returns the members that share some columns. If there are too few places, they go to the owners, and then to idle members.
-func (pl *Planner) poolOf(c *class, columns []*column) []lane.Member {
-	places := len(columns) * max(1, pl.Config.MaxOwners)
-	if len(c.pool) <= places || len(columns) == len(c.columns) {
-		return c.pool
+// poolOf returns the members that share some co-partitioned sets. If there are too few places, they go to the owners, and then to idle members.
+func (pl *Planner) poolOf(ts *topicSet, copartitions []*copartitioned) []lane.Member {
+	places := len(copartitions) * max(1, pl.Config.MaxOwners)
+	if len(ts.pool) <= places || len(copartitions) == len(ts.copartitions) {
+		return ts.pool
 	}
 	rank := make(map[keyrange.Worker]int)
-	eachOwner(c.columns, func(w keyrange.Worker) { rank[w] = 1 })
-	eachOwner(columns, func(w keyrange.Worker) { rank[w] = -1 })
-	pool := slices.Clone(c.pool)
+	eachOwner(ts.copartitions, func(w keyrange.Worker) { rank[w] = 1 })
+	eachOwner(copartitions, func(w keyrange.Worker) { rank[w] = -1 })
+	pool := slices.Clone(ts.pool)
 	slices.SortStableFunc(pool, func(a, b lane.Member) int { return cmp.Compare(rank[a.Worker], rank[b.Worker]) })
 	var placed []lane.Member
 	for _, m := range pool {
@@ -227,31 +227,31 @@ func (pl *Planner) poolOf(c *class, columns []*column) []lane.Member {
 	return placed
 }
 
-func eachOwner(columns []*column, f func(keyrange.Worker)) {
-	for _, col := range columns {
-		for _, p := range col.pieces {
+func eachOwner(copartitions []*copartitioned, f func(keyrange.Worker)) {
+	for _, cp := range copartitions {
+		for _, p := range cp.pieces {
 			f(p.Owner)
 		}
 	}
 }
 
-// spreadWholes gives owners to the columns of all classes that no division has. Topics without any commit are likely to be quiet, and come
-// last.
+// spreadWholes gives owners to the co-partitioned sets of all topic sets that no division has. Topics without any commit are likely to be
+// quiet, and come last.
 func (pl *Planner) spreadWholes() {
 	loads := make(map[keyrange.Worker]int)
-	var columns []*column
-	for _, c := range pl.classes {
-		for _, col := range c.columns {
-			if mb := pl.host.Owner(col.pieces[0].Owner); col.divided || mb != nil && c.unsure && slices.Contains(c.members, mb) {
-				eachOwner([]*column{col}, func(w keyrange.Worker) { loads[w] = 1 })
+	var copartitions []*copartitioned
+	for _, ts := range pl.topicSets {
+		for _, cp := range ts.copartitions {
+			if mb := pl.host.Owner(cp.pieces[0].Owner); cp.divided || mb != nil && ts.unsure && slices.Contains(ts.members, mb) {
+				eachOwner([]*copartitioned{cp}, func(w keyrange.Worker) { loads[w] = 1 })
 			} else {
-				columns = append(columns, col)
+				copartitions = append(copartitions, cp)
 			}
 		}
 	}
-	var committed, uncommitted [][]*column
-	for _, topic := range groupBy(columns, func(col *column) string { return col.keys[0].Topic }) {
-		if slices.ContainsFunc(topic, func(col *column) bool { return slices.ContainsFunc(col.keys, pl.hasCommit) }) {
+	var committed, uncommitted [][]*copartitioned
+	for _, topic := range groupBy(copartitions, func(cp *copartitioned) string { return cp.keys[0].Topic }) {
+		if slices.ContainsFunc(topic, func(cp *copartitioned) bool { return slices.ContainsFunc(cp.keys, pl.hasCommit) }) {
 			committed = append(committed, topic)
 		} else {
 			uncommitted = append(uncommitted, topic)
@@ -261,20 +261,20 @@ func (pl *Planner) spreadWholes() {
 	spreadTopics(uncommitted, loads)
 }
 
-func spreadTopics(topics [][]*column, loads map[keyrange.Worker]int) {
+func spreadTopics(topics [][]*copartitioned, loads map[keyrange.Worker]int) {
 	wholes := make([]lane.Wholes, len(topics))
-	for i, columns := range topics {
-		t, c := &wholes[i], columns[0].class
-		t.Load = len(columns[0].keys)
-		eachOwner(columns, func(w keyrange.Worker) { t.Owners = append(t.Owners, w) })
-		for _, mb := range c.members {
+	for i, copartitions := range topics {
+		t, ts := &wholes[i], copartitions[0].topicSet
+		t.Load = len(copartitions[0].keys)
+		eachOwner(copartitions, func(w keyrange.Worker) { t.Owners = append(t.Owners, w) })
+		for _, mb := range ts.members {
 			t.Members = append(t.Members, mb.Workers[0].Number)
 		}
 	}
 	lane.AssignWholes(wholes, loads)
-	for i, columns := range topics {
-		for k, col := range columns {
-			col.pieces[0].Owner = wholes[i].Owners[k]
+	for i, copartitions := range topics {
+		for k, cp := range copartitions {
+			cp.pieces[0].Owner = wholes[i].Owners[k]
 		}
 	}
 }

@@ -15,17 +15,6 @@ import (
 // Findings are the one way in which the daemon's knowledge of an application limits its lanes. Each target collects them anew, so a source
 // whose facts have changed must call [Host.Replan].
 
-// collectFindings asks all sources, before the target is computed.
-func (pl *Planner) collectFindings() {
-	pl.watchdog.former, pl.watchdog.findings = pl.watchdog.findings, nil
-	pl.findObserved() // it may add to the kept findings
-	pl.watchdog.findKept()
-	pl.watchdog.findRetries()
-	if pl.serves() && hasControlGroup(pl.Group) {
-		pl.watchdog.find(electionFinding(pl.Name))
-	}
-}
-
 // find adds a finding to those of the target that is being computed, and logs it unless the last target had it too.
 func (wd *Watchdog) find(f lane.Finding) {
 	f = wd.effective(f)
@@ -51,23 +40,23 @@ func (wd *Watchdog) effective(f lane.Finding) lane.Finding {
 // keep makes a finding stand for as long as the group has members, also under another leader.
 func (wd *Watchdog) keep(f lane.Finding) {
 	if wd.mode.Enabled() {
-		wd.guard.Keep(f, guard.WhileMembers)
-		wd.storeGuard()
+		wd.memory.Keep(f, guard.WhileMembers)
+		wd.storeMemory()
 	}
 }
 
 // findKept finds the kept findings again. A member whose lanes went to others gets them back when the last of those has left: without a
 // holder they would be merged at any cost.
 func (wd *Watchdog) findKept() {
-	if !wd.serves() && len(wd.guard.Undos) == 0 {
-		wd.guard = guard.Memory{}
+	if !wd.serves() && len(wd.memory.Undos) == 0 {
+		wd.memory = guard.Memory{}
 		clear(wd.splits)
 		clear(wd.merged)
 	}
-	wd.guard.Drop(func(k *guard.Kept) bool {
+	wd.memory.Drop(func(k *guard.Kept) bool {
 		return k.Member != "" && k.Cause == lane.CauseUnfetched && (wd.host.Member(k.Member) == nil || !wd.hasHolder(k.Topic))
 	})
-	for _, k := range wd.guard.Kept {
+	for _, k := range wd.memory.Kept {
 		wd.find(k.Finding)
 	}
 }
@@ -75,7 +64,7 @@ func (wd *Watchdog) findKept() {
 // hasHolder reports whether a subscriber of a topic may hold its lanes.
 func (wd *Watchdog) hasHolder(topic string) bool {
 	return slices.ContainsFunc(wd.host.Members(), func(mb *Member) bool {
-		return mb.noLanes == "" && slices.Contains(mb.Topics, topic) && !slices.ContainsFunc(wd.guard.Kept, func(k guard.Kept) bool {
+		return mb.noLanes == "" && slices.Contains(mb.Topics, topic) && !slices.ContainsFunc(wd.memory.Kept, func(k guard.Kept) bool {
 			return k.Member == mb.ID && k.Restraint.Has(lane.NoSplit)
 		})
 	})
@@ -128,21 +117,56 @@ func (wd *Watchdog) restrained(limit lane.Restraint, keys ...layout.Key) string 
 	return ""
 }
 
-// barred returns the text of a finding by which a member holds no lanes of a class; "" if there is none.
-func (wd *Watchdog) barred(c *class, mb *Member) string {
+// barred returns the text of a finding by which a member holds no lanes of a topic set; "" if there is none.
+func (wd *Watchdog) barred(ts *topicSet, mb *Member) string {
 	for i := range wd.findings {
 		f := &wd.findings[i]
-		if f.Member == mb.ID && f.Restraint.Has(lane.NoSplit) && (f.Topic == "" || slices.Contains(c.laneTopics, f.Topic)) {
+		if f.Member == mb.ID && f.Restraint.Has(lane.NoSplit) && (f.Topic == "" || slices.Contains(ts.laneTopics, f.Topic)) {
 			return f.Text
 		}
 	}
 	return ""
 }
 
-// mergeDue reports whether a split column is to be merged once that repeats nothing. useful is the planner's own opinion.
-func (wd *Watchdog) mergeDue(col *column, useful bool) bool {
-	if wd.mode != lane.On || wd.restrained(lane.StaySplit, col.keys...) != "" {
+// mergeDue reports whether a split co-partitioned set is to be merged once that repeats nothing. useful is the planner's own opinion.
+func (wd *Watchdog) mergeDue(cp *copartitioned, useful bool) bool {
+	if wd.mode != lane.On || wd.restrained(lane.StaySplit, cp.keys...) != "" {
 		return false
 	}
-	return useful || wd.restrained(lane.Merge, col.keys...) != ""
+	return useful || wd.restrained(lane.Merge, cp.keys...) != ""
+}
+
+// findRetries adds a finding for each topic whose cut is kept.
+func (wd *Watchdog) findRetries() {
+	for _, pi := range wd.Image.Ranges.Partitions {
+		if w := wd.watcher.watchAt(layout.KeyOf(pi)); w != nil && w.retrying {
+			wd.find(lane.Finding{
+				Kind: lane.Withheld, Cause: causeMetadata, Topic: pi.Topic, Restraint: lane.KeepCut,
+				Text: "splits and merges of topic " + pi.Topic + " are postponed: the commit metadata of " + layout.KeyOf(pi).String() +
+					" may note finished records behind an unfinished one, and these would come again; this ends when the commits catch up, " +
+					"or their metadata stays the same",
+			})
+		}
+	}
+}
+
+func (wd *Watchdog) rememberHabits() {
+	wd.Observed.Remember(&wd.memory, layout.HasSplit(wd.Image))
+	wd.storeMemory()
+}
+
+// endFetchWarnings drops the warnings about missing fetches that have come since.
+func (wd *Watchdog) endFetchWarnings() {
+	wd.memory.Drop(func(k *guard.Kept) bool {
+		if k.Kind != lane.Warning || k.Cause != lane.CauseUnfetched && k.Cause != lane.CauseMergedStall {
+			return false
+		}
+		return !slices.ContainsFunc(wd.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool {
+			concerned := pi.Lanes != nil
+			if k.Cause == lane.CauseMergedStall {
+				concerned = pi.Topic == k.Topic && wd.merged[layout.KeyOf(pi)] != nil
+			}
+			return concerned && wd.watcher.mayLackFetch(pi)
+		})
+	})
 }

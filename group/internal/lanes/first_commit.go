@@ -23,9 +23,9 @@ const (
 )
 
 // awaitFirstCommit notes that only a commit is missing for the split of a partition.
-func (pl *Planner) awaitFirstCommit(c *class, key layout.Key, w *watch) {
+func (pl *Planner) awaitFirstCommit(ts *topicSet, key layout.Key, w *watch) {
 	text := key.String() + " stays whole until the group has committed an offset of it"
-	c.uncommitted = append(c.uncommitted, key)
+	ts.uncommitted = append(ts.uncommitted, key)
 	w.awaitedCommit = true
 	if pl.Now >= w.since+commitPatience {
 		pl.note(text)
@@ -37,36 +37,36 @@ func (pl *Planner) awaitFirstCommit(c *class, key layout.Key, w *watch) {
 	}
 }
 
-// prepareFirstSplit has the members of a class shown the lanes while no partition can be split for want of a commit.
-func (pl *Planner) prepareFirstSplit(c *class) {
-	c.prepares = len(c.laneTopics) == 0 && !c.hasWorkers
-	for i := 0; c.prepares && i < len(c.uncommitted); i++ {
-		c.laneTopics = append(c.laneTopics, c.uncommitted[i].Topic)
+// prepareFirstSplit has the members of a topic set shown the lanes while no partition can be split for want of a commit.
+func (pl *Planner) prepareFirstSplit(ts *topicSet) {
+	ts.prepares = len(ts.laneTopics) == 0 && !ts.hasWorkers
+	for i := 0; ts.prepares && i < len(ts.uncommitted); i++ {
+		ts.laneTopics = append(ts.laneTopics, ts.uncommitted[i].Topic)
 	}
 }
 
-// expectLanes divides such a class on trial, so that the counts rise far enough. It uses no number of the pool.
-func (pl *Planner) expectLanes(c *class) {
-	if !c.prepares || c.undecided || len(c.uncommitted) == 0 {
+// expectLanes divides such a topic set on trial, so that the counts rise far enough. It uses no number of the pool.
+func (pl *Planner) expectLanes(ts *topicSet) {
+	if !ts.prepares || ts.undecided || len(ts.uncommitted) == 0 {
 		return
 	}
-	for _, columns := range groupBy(c.columns, func(col *column) string { return col.keys[0].Topic }) {
-		t := pl.Tables.Of(columns[0].keys[0].Topic)
-		if !columns[0].crowded || t.Serial() {
+	for _, copartitions := range groupBy(ts.copartitions, func(cp *copartitioned) string { return cp.keys[0].Topic }) {
+		t := pl.Tables.Of(copartitions[0].keys[0].Topic)
+		if !copartitions[0].crowded || t.Serial() {
 			continue
 		}
 		numbering := t.Numbering(pl.Name)
-		in := lane.Input{Members: pl.poolOf(c, columns), MaySplit: func(i int, r keyrange.Range) bool {
+		in := lane.Input{Members: pl.poolOf(ts, copartitions), MaySplit: func(i int, r keyrange.Range) bool {
 			low, _ := lane.Halves(r)
-			return !numbering.Pooled(lane.Lane{Partition: columns[i].keys[0].Partition, Range: low})
+			return !numbering.Pooled(lane.Lane{Partition: copartitions[i].keys[0].Partition, Range: low})
 		}}
-		for _, col := range columns {
-			in.Columns = append(in.Columns, lane.Column{Pieces: col.pieces, Partitions: 1, Splittable: true})
+		for _, cp := range copartitions {
+			in.Columns = append(in.Columns, lane.Column{Pieces: cp.pieces, Partitions: 1, Splittable: true})
 		}
 		lane.Divide(&in)
-		for i, col := range columns {
+		for i, cp := range copartitions {
 			if pieces := in.Columns[i].Pieces; len(pieces) > 1 {
-				col.expected = pieces
+				cp.expected = pieces
 			}
 		}
 	}
@@ -76,16 +76,16 @@ func (pl *Planner) expectLanes(c *class) {
 // would get the partition back whole. pl may be nil.
 func (pl *Planner) TargetExpired() bool {
 	return pl != nil && (pl.replanAt > 0 && pl.Now >= pl.replanAt || pl.plannedProbe != pl.probeVersion() ||
-		slices.ContainsFunc(pl.classes, func(c *class) bool { return slices.ContainsFunc(c.uncommitted, pl.hasCommit) }))
+		slices.ContainsFunc(pl.topicSets, func(ts *topicSet) bool { return slices.ContainsFunc(ts.uncommitted, pl.hasCommit) }))
 }
 
 // promptCommits tells the classic owners of partitions without a commit to rejoin, once the lanes could be granted.
 func (pl *Planner) promptCommits(promptUntil time.Duration) {
-	for _, c := range pl.classes {
-		if pl.Now >= promptUntil || !c.prepares || c.undecided || c.laneHolders() < 2 || !pl.allKnowLanes(c) {
+	for _, ts := range pl.topicSets {
+		if pl.Now >= promptUntil || !ts.prepares || ts.undecided || ts.laneHolders() < 2 || !pl.allKnowLanes(ts) {
 			continue
 		}
-		for _, key := range c.uncommitted {
+		for _, key := range ts.uncommitted {
 			pi := pl.partitionOf(key)
 			if pi == nil {
 				continue
@@ -119,11 +119,11 @@ func (c *cohort) hasOffsets(im *image.Group) bool {
 	return slices.ContainsFunc(c.topics, func(t *image.Topic) bool { return im.HighestPartition(t.Name, t.ID) >= 0 })
 }
 
-func (pl *Planner) allKnowLanes(c *class) bool {
-	for _, name := range c.laneTopics {
+func (pl *Planner) allKnowLanes(ts *topicSet) bool {
+	for _, name := range ts.laneTopics {
 		t := pl.Tables.Of(name)
-		for _, mb := range c.admitted {
-			if count, until := t.Usable(lane.Client(mb.Client), mb.AddedAt); (count == 0 || until > 0) && mb.noLanes == "" && !slices.Contains(c.deferred, mb) {
+		for _, mb := range ts.admitted {
+			if count, until := t.Usable(lane.Client(mb.Client), mb.AddedAt); (count == 0 || until > 0) && mb.noLanes == "" && !slices.Contains(ts.deferred, mb) {
 				return false
 			}
 		}
@@ -137,8 +137,8 @@ func (ws *Watcher) nothingToRead(pi *image.PartitionImage, w *watch, end int64) 
 	if pi.Lanes != nil {
 		return pi.Frontier.LowWatermark().Offset == end
 	}
-	col := ws.columns[layout.KeyOf(pi)]
-	if col == nil || !col.class.joins || !col.detached && !slices.ContainsFunc(col.keys, ws.hasCommit) {
+	cp := ws.copartitions[layout.KeyOf(pi)]
+	if cp == nil || !cp.topicSet.joins || !cp.detached && !slices.ContainsFunc(cp.keys, ws.hasCommit) {
 		return false
 	}
 	if r := ws.Observed.Reading(pi, keyrange.Whole()); r.FirstKnown {

@@ -16,12 +16,12 @@ func RememberHabits(g *kind.Group) {
 	m := g.Durable.LaneGuard(g.Name)
 	g.Observed.Remember(&m, false)
 	if m.TakeChanged() {
-		g.Propose(guardRecord(g, &m), nil)
+		g.Propose(memoryRecord(g, &m), nil)
 	}
 }
 
-// guardRecord returns the part of a memory that all daemons can read. The rest then lasts only as long as this leader.
-func guardRecord(g *kind.Group, m *guard.Memory) *image.LaneGuard {
+// memoryRecord returns the part of a memory that all daemons can read. The rest then lasts only as long as this leader.
+func memoryRecord(g *kind.Group, m *guard.Memory) *image.LaneGuard {
 	r := &image.LaneGuard{Group: g.Name, Memory: m.Clone()}
 	if !g.Config.AllKnowPositions() {
 		r.Memory.Resumed, r.Memory.ResumesAfter = false, false

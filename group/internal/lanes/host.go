@@ -34,8 +34,8 @@ type Host interface {
 	QueueChange(ch image.RangeChange)
 	// RevokeByForce is QueueChange for a range whose owner is told afterwards.
 	RevokeByForce(ch image.RangeChange)
-	// AwaitsVerdict reports whether an open transaction has offsets of a range. If so, the group is reconciled when it ends.
-	AwaitsVerdict(key layout.Key, r keyrange.Range) bool
+	// AwaitsTransaction reports whether an open transaction has offsets of a range. If so, the group is reconciled when it ends.
+	AwaitsTransaction(key layout.Key, r keyrange.Range) bool
 	// Log returns the bounds of a partition's log.
 	Log(key layout.Key) layout.Log
 	// LogVerified reports whether the frontier of a partition describes the present log.
@@ -74,11 +74,11 @@ type common struct {
 	levels    bool // see [kind.Reign.Levels]
 	transacts bool // a plain member has committed in a transaction
 
-	classes    []*class
-	columns    map[layout.Key]*column
-	remembered map[layout.Key][]lane.Piece     // the pieces from which the next target starts
-	probed     map[layout.Key][]keyrange.Range // the lanes of the probe; empty: none is running
-	settled    bool                            // every partition with lanes is held as the target says
+	topicSets    []*topicSet
+	copartitions map[layout.Key]*copartitioned
+	remembered   map[layout.Key][]lane.Piece     // the pieces from which the next target starts
+	probed       map[layout.Key][]keyrange.Range // the lanes of the probe; empty: none is running
+	settled      bool                            // every partition with lanes is held as the target says
 }
 
 func (g *common) partitionOf(key layout.Key) *image.PartitionImage {

@@ -56,7 +56,7 @@ const (
 // notReleased is the time of a release that has not happened.
 const notReleased time.Duration = -1
 
-// merge is an attempt to make the partitions of a column whole, or each range between their parked slots.
+// merge is an attempt to make the partitions of a co-partitioned set whole, or each range between their parked slots.
 type merge struct {
 	keys       []layout.Key
 	phase      phase
@@ -82,27 +82,27 @@ func (m *merge) giveBack() { m.phase, m.releasedAt = holding, notReleased }
 func (mg *merger) reconcileMerges() {
 	doubts := mg.doubts.WhyNotLevelled() != ""
 	for _, key := range layout.SortedKeys(mg.merges) {
-		m, col := mg.merges[key], mg.columns[key]
+		m, cp := mg.merges[key], mg.copartitions[key]
 		switch {
 		case m == nil:
-		case mg.isMerged(m.keys, col):
+		case mg.isMerged(m.keys, cp):
 			for _, key := range m.keys {
 				delete(mg.remembered, key)
 			}
 			mg.mergeDelay = 0
 			mg.endMerge(m)
-		case col == nil || !slices.Equal(col.keys, m.keys) || (!col.wantsMerge || col.levels != (m.level != nil)) && m.phase != decided || mg.returnsParked(col):
+		case cp == nil || !slices.Equal(cp.keys, m.keys) || (!cp.wantsMerge || cp.levels != (m.level != nil)) && m.phase != decided || mg.returnsParked(cp):
 			mg.endMerge(m)
-		case doubts && col.levels && !m.revokes():
+		case doubts && cp.levels && !m.revokes():
 			mg.endMerge(m)
 		case key == m.keys[0]:
-			mg.continueMerge(m, col)
+			mg.continueMerge(m, cp)
 		}
 	}
-	for _, c := range mg.classes {
-		for _, col := range c.columns {
-			if col.wantsMerge && mg.merges[col.keys[0]] == nil && !mg.isMerged(col.keys, col) && !mg.returnsParked(col) && (!doubts || !col.levels) {
-				mg.beginMerge(col)
+	for _, ts := range mg.topicSets {
+		for _, cp := range ts.copartitions {
+			if cp.wantsMerge && mg.merges[cp.keys[0]] == nil && !mg.isMerged(cp.keys, cp) && !mg.returnsParked(cp) && (!doubts || !cp.levels) {
+				mg.beginMerge(cp)
 			}
 		}
 	}
@@ -115,39 +115,39 @@ func (mg *merger) endMerge(m *merge) {
 	mg.host.Replan()
 }
 
-func (mg *merger) beginMerge(col *column) {
-	m := &merge{keys: col.keys, phase: holding, releasedAt: notReleased, since: mg.Now, slack: min(3*mg.lookupTime(col.keys...), maxSlack)}
-	switch caughtUp := mg.caughtUp(col, nil); {
-	case col.mustMerge == "" && (mg.Now < mg.mergeAt || !caughtUp && mg.hasRetried(col.keys...) || mg.doubts.WhyUnsecured() != ""):
+func (mg *merger) beginMerge(cp *copartitioned) {
+	m := &merge{keys: cp.keys, phase: holding, releasedAt: notReleased, since: mg.Now, slack: min(3*mg.lookupTime(cp.keys...), maxSlack)}
+	switch caughtUp := mg.caughtUp(cp, nil); {
+	case cp.mustMerge == "" && (mg.Now < mg.mergeAt || !caughtUp && mg.hasRetried(cp.keys...) || mg.doubts.WhyUnsecured() != ""):
 		return
-	case col.levels:
+	case cp.levels:
 		mg.beginLevelling(m, caughtUp)
-	case !mg.holdsLanes(col.keys):
+	case !mg.holdsLanes(cp.keys):
 		m.revoke()
-	case caughtUp && (mg.settled || col.mustMerge != ""):
+	case caughtUp && (mg.settled || cp.mustMerge != ""):
 		m.holds, m.holdUntil = make(map[layout.Key]int64), mg.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
-		if col.mustMerge == "" && mg.mergeDelay > 0 && mg.notMerged == notLevel {
+		if cp.mustMerge == "" && mg.mergeDelay > 0 && mg.notMerged == notLevel {
 			m.phase = estimating
 		}
-		for _, key := range col.keys {
+		for _, key := range cp.keys {
 			if mg.hasLanes(key) {
 				m.holds[key] = mg.watcher.watches[key].endSoon(mg.Now + mg.lookupTime(key))
 			}
 		}
-	case col.mustMerge != "":
+	case cp.mustMerge != "":
 		m.revoke()
 	default:
 		return
 	}
-	for _, key := range col.keys {
+	for _, key := range cp.keys {
 		mg.merges[key] = m
 	}
-	mg.continueMerge(m, col)
+	mg.continueMerge(m, cp)
 }
 
-// caughtUp reports whether no lane of a column has a backlog. Records that a hold keeps from their member are none.
-func (mg *merger) caughtUp(col *column, holds map[layout.Key]int64) bool {
-	for _, key := range col.keys {
+// caughtUp reports whether no lane of a co-partitioned set has a backlog. Records that a hold keeps from their member are none.
+func (mg *merger) caughtUp(cp *copartitioned, holds map[layout.Key]int64) bool {
+	for _, key := range cp.keys {
 		if !mg.hasLanes(key) {
 			continue
 		}
@@ -166,29 +166,29 @@ func (mg *merger) caughtUp(col *column, holds map[layout.Key]int64) bool {
 // holdsLanes reports whether a plain member holds a lane of any of the partitions, or a transaction may still commit one.
 func (mg *merger) holdsLanes(keys []layout.Key) bool {
 	return slices.ContainsFunc(keys, func(key layout.Key) bool {
-		return mg.hasLanes(key) && (mg.Image.Ranges.PlainHolds(mg.partitionOf(key)) || mg.host.AwaitsVerdict(key, keyrange.Whole()))
+		return mg.hasLanes(key) && (mg.Image.Ranges.PlainHolds(mg.partitionOf(key)) || mg.host.AwaitsTransaction(key, keyrange.Whole()))
 	})
 }
 
-func (mg *merger) continueMerge(m *merge, col *column) {
+func (mg *merger) continueMerge(m *merge, cp *copartitioned) {
 	revoked := m.revokes()
 	if m.level != nil {
-		mg.followLevelling(m, col)
+		mg.followLevelling(m, cp)
 	} else if !revoked {
-		mg.awaitHolds(m, col)
+		mg.awaitHolds(m, cp)
 	}
 	if revoked && m.revokes() {
-		mg.awaitRelease(m, col)
+		mg.awaitRelease(m, cp)
 	}
 }
 
 // awaitHolds begins the revocation once the lanes have reached their holds, or the time for that is over.
-func (mg *merger) awaitHolds(m *merge, col *column) {
+func (mg *merger) awaitHolds(m *merge, cp *copartitioned) {
 	if m.phase == estimating && m.heldAt > 0 {
 		mg.raiseHoldsToLogEnd(m)
 	}
 	late := mg.Now >= m.since+holdPatience+m.slack
-	if mg.heldLongEnough(m) && m.phase == holding && mg.caughtUp(col, m.holds) && mg.mayRevoke(m) || late && col.mustMerge != "" {
+	if mg.heldLongEnough(m) && m.phase == holding && mg.caughtUp(cp, m.holds) && mg.mayRevoke(m) || late && cp.mustMerge != "" {
 		m.revoke()
 	}
 	m.revokedAt = mg.Now
@@ -198,10 +198,10 @@ func (mg *merger) awaitHolds(m *merge, col *column) {
 }
 
 // awaitRelease decides a merge once the members have released their lanes.
-func (mg *merger) awaitRelease(m *merge, col *column) {
+func (mg *merger) awaitRelease(m *merge, cp *copartitioned) {
 	if mg.holdsLanes(m.keys) {
 		m.releasedAt = notReleased
-		if col.mustMerge == "" && mg.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
+		if cp.mustMerge == "" && mg.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
 			mg.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return
@@ -221,11 +221,11 @@ func (mg *merger) awaitRelease(m *merge, col *column) {
 	case m.level != nil && m.phase != decided && !known:
 		m.resumeLevelling(mg.Now)
 	case m.level != nil && m.phase != decided && !level && !m.level.inexact:
-		mg.endTrial(m, col)
-	case known && level || col.mustMerge != "":
-		mg.completeMerge(m, col)
+		mg.endTrial(m, cp)
+	case known && level || cp.mustMerge != "":
+		mg.completeMerge(m, cp)
 	case known:
-		if m.holds != nil && slices.ContainsFunc(col.class.members, func(mb *Member) bool { return mb.CommittedAt < m.revokedAt }) {
+		if m.holds != nil && slices.ContainsFunc(cp.topicSet.members, func(mb *Member) bool { return mb.CommittedAt < m.revokedAt }) {
 			mg.revocationRepeats = true
 		}
 		mg.giveUpMerge(m, notLevel)
@@ -267,13 +267,13 @@ func (mg *merger) isLevel(key layout.Key, releasedAt time.Duration) (known, leve
 }
 
 // completeMerge makes the partitions whole.
-func (mg *merger) completeMerge(m *merge, col *column) {
+func (mg *merger) completeMerge(m *merge, cp *copartitioned) {
 	for _, key := range m.keys {
 		if !mg.hasLanes(key) {
 			continue
 		}
 		repeated := int64(0)
-		switch pi, fallsBack := mg.partitionOf(key), mg.watchdog.guard.State == guard.FallingBack; {
+		switch pi, fallsBack := mg.partitionOf(key), mg.watchdog.memory.State == guard.FallingBack; {
 		case !mg.Image.Uncommitted(pi) && fallsBack: // only the daemon has moved the lanes apart
 			mg.levelLanes(key, pi)
 		case !mg.Image.Uncommitted(pi):
@@ -281,7 +281,7 @@ func (mg *merger) completeMerge(m *merge, col *column) {
 		case fallsBack && mg.Config.Lanes.AllUpgraded() && !mg.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
 			mg.host.QueueChange(layout.ChangeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
-		if pi := mg.partitionOf(key); pi.HasParks() && col.mustMerge == "" {
+		if pi := mg.partitionOf(key); pi.HasParks() && cp.mustMerge == "" {
 			for _, r := range pi.Unparked(keyrange.Whole()) {
 				mg.host.QueueChange(layout.ChangeOf(image.ChangeMergeRange, key, r, 0, 0))
 			}
@@ -290,12 +290,12 @@ func (mg *merger) completeMerge(m *merge, col *column) {
 			mg.host.QueueChange(layout.ChangeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 		}
 		if m.phase != decided {
-			mg.noticeMerged(key, repeated, col.mustMerge)
+			mg.noticeMerged(key, repeated, cp.mustMerge)
 		}
 	}
 	m.phase = decided
-	if col.mustMerge != "" || mg.hasRetried(m.keys...) { // the lanes that the balancer knows are gone
-		*col.class.balance = classBalance{}
+	if cp.mustMerge != "" || mg.hasRetried(m.keys...) { // the lanes that the balancer knows are gone
+		*cp.topicSet.balance = topicSetBalance{}
 	}
 }
 
@@ -323,7 +323,7 @@ func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread i
 	for _, b := range lanes {
 		to := b.Next
 		to.Offset = max(b.From, to.Offset-1)
-		if mg.watchdog.guard.State == guard.FallingBack { // the offset before its next record may be a committed record of another lane
+		if mg.watchdog.memory.State == guard.FallingBack { // the offset before its next record may be a committed record of another lane
 			to.Offset = max(to.Offset, min(b.Next.Offset, mg.watchdog.splitOf(pi).committed))
 		}
 		if level || to.Offset >= high.Offset || plant.MergeAboveLowest {

@@ -70,3 +70,9 @@ func (mg *merger) mayRevoke(m *merge) bool {
 	}
 	return true
 }
+
+// withdrawn reports whether all lanes of a partition must be released, and none granted.
+func (mg *merger) withdrawn(key layout.Key) bool {
+	m := mg.merges[key]
+	return m != nil && m.revokes() || mg.Tables.Of(key.Topic).MustRelease(mg.Name)
+}

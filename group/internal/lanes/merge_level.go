@@ -72,7 +72,7 @@ func (mg *merger) setHolds(m *merge, caughtUp bool) {
 }
 
 // followLevelling renews the holds, follows the slowest lane, and begins the revocation when it is due.
-func (mg *merger) followLevelling(m *merge, col *column) {
+func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 	v := m.level
 	if v.attempts.ended {
 		m.revoke()
@@ -81,7 +81,7 @@ func (mg *merger) followLevelling(m *merge, col *column) {
 	var laggards []laggard
 	if v.lift != nil {
 		laggards = mg.laggardsOf(m)
-		mg.followLift(m, col, laggards)
+		mg.followLift(m, cp, laggards)
 	}
 	if v.lift == nil {
 		m.holdUntil = renewedUntil(mg.Wall)

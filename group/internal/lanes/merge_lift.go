@@ -3,9 +3,6 @@ package lanes
 import (
 	"slices"
 	"time"
-
-	"github.com/coordinatord/coordinatord/group/internal/layout"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // A lane that stands still below its hold has a stuck key, or a member whose next commit needs the records that the hold withholds. Fetches
@@ -67,7 +64,7 @@ func (mg *merger) liftIsDue(m *merge) bool {
 }
 
 // followLift holds the lanes anew, at the foremost one, when that may level them.
-func (mg *merger) followLift(m *merge, col *column, laggards []laggard) {
+func (mg *merger) followLift(m *merge, cp *copartitioned, laggards []laggard) {
 	v, l := m.level, m.level.lift
 	mg.measureStride(m, laggards)
 	if len(l.unmoved) > 0 {
@@ -85,7 +82,7 @@ func (mg *merger) followLift(m *merge, col *column, laggards []laggard) {
 	v.lift, v.attempts.shared = nil, false
 	v.failures, v.tried = 0, 0
 	v.movedAt, v.behindAt = mg.Now, mg.Now
-	mg.setHolds(m, mg.caughtUp(col, nil))
+	mg.setHolds(m, mg.caughtUp(cp, nil))
 }
 
 // measureStride notes by how many offsets lanes have advanced when they pass the lifted hold.
@@ -105,20 +102,14 @@ func (mg *merger) measureStride(m *merge, laggards []laggard) {
 	}
 }
 
-// reachedBy returns the offset below which a lane is known to have no uncommitted record.
-func (ws *Watcher) reachedBy(key layout.Key, r keyrange.Range) int64 {
-	low, _ := ws.partitionOf(key).Frontier.Low(r)
-	return max(low.Offset, ws.watchOf(key).backlogs[r].Next.Offset)
-}
-
 // endTrial follows a revocation that has found the lanes apart.
-func (mg *merger) endTrial(m *merge, col *column) {
+func (mg *merger) endTrial(m *merge, cp *copartitioned) {
 	v := m.level
 	switch fruitless := v.behind > 0 && v.behind == v.tried; {
 	case !fruitless:
 		m.resumeLevelling(mg.Now)
 	case mg.commitsFallShort(m):
-		mg.completeMerge(m, col)
+		mg.completeMerge(m, cp)
 	default:
 		m.resumeLevelling(mg.Now)
 		mg.liftHolds(m, mg.laggardsOf(m))

@@ -11,9 +11,9 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// whyNotMerged returns the note of a column that is to be merged; "" while nothing keeps it from that.
-func (mg *merger) whyNotMerged(col *column) string {
-	for _, key := range col.keys {
+// whyNotMerged returns the note of a co-partitioned set that is to be merged; "" while nothing keeps it from that.
+func (mg *merger) whyNotMerged(cp *copartitioned) string {
+	for _, key := range cp.keys {
 		if !mg.hasLanes(key) {
 			continue
 		}
@@ -41,8 +41,8 @@ func (mg *merger) whyNotMerged(col *column) string {
 			}
 		}
 	}
-	switch prefix := col.keys[0].String() + " is not merged: "; {
-	case mg.merges[col.keys[0]] != nil || !slices.ContainsFunc(col.keys, mg.hasLanes):
+	switch prefix := cp.keys[0].String() + " is not merged: "; {
+	case mg.merges[cp.keys[0]] != nil || !slices.ContainsFunc(cp.keys, mg.hasLanes):
 	case mg.Now < mg.mergeAt:
 		return prefix + mg.notMerged + "; it is tried again at " + layout.Moment(mg.Wall+(mg.mergeAt-mg.Now).Milliseconds())
 	case mg.doubts.WhyUnsecured() != "":

@@ -137,17 +137,3 @@ func (ws *Watcher) takeRetries(pi *image.PartitionImage, w *watch) (news bool) {
 	ws.host.Replan()
 	return true
 }
-
-// findRetries adds a finding for each topic whose cut is kept.
-func (wd *Watchdog) findRetries() {
-	for _, pi := range wd.Image.Ranges.Partitions {
-		if w := wd.watcher.watchAt(layout.KeyOf(pi)); w != nil && w.retrying {
-			wd.find(lane.Finding{
-				Kind: lane.Withheld, Cause: causeMetadata, Topic: pi.Topic, Restraint: lane.KeepCut,
-				Text: "splits and merges of topic " + pi.Topic + " are postponed: the commit metadata of " + layout.KeyOf(pi).String() +
-					" may note finished records behind an unfinished one, and these would come again; this ends when the commits catch up, " +
-					"or their metadata stays the same",
-			})
-		}
-	}
-}

@@ -17,12 +17,12 @@ func (pl *Planner) Splits(key layout.Key, pi *image.PartitionImage) bool {
 	if pl == nil {
 		return false
 	}
-	return pi.Lanes != nil || pl.columns[key] != nil && len(pl.host.Target().Of(key)) > 1
+	return pi.Lanes != nil || pl.copartitions[key] != nil && len(pl.host.Target().Of(key)) > 1
 }
 
 // OpensUncommitted reports whether only plain members read a partition, who need no start offset from the coordinator. pl may be nil.
 func (pl *Planner) OpensUncommitted(key layout.Key) bool {
-	return pl != nil && pl.columns[key] != nil && !pl.columns[key].class.hasWorkers
+	return pl != nil && pl.copartitions[key] != nil && !pl.copartitions[key].topicSet.hasWorkers
 }
 
 // Moves receives the steps that lead from the image of a laned partition to its target.
@@ -46,9 +46,9 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 	ready := grantable // no lane is revoked before its successors can be granted
 	grantable = grantable && !pl.watcher.awaitsClaims(key, pi) && !pl.openings[key].awaitsHolds(pl, key)
 	settled = len(pi.Drains) == 0
-	if col := pl.columns[key]; col.awaitsHolder() {
+	if cp := pl.copartitions[key]; cp.awaitsHolder() {
 		ready, settled = false, false
-		for _, mb := range col.class.admitted {
+		for _, mb := range cp.topicSet.admitted {
 			m.Awaits(mb)
 		}
 	}
@@ -71,7 +71,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 		case mb.Profile == nil && number >= mb.sees[key.ID]:
 			m.Refresh(mb)
 		case held, pl.lacksHold(mb, pi, p.Range):
-		case grantable && pi.FreeIn(p.Range) && !pl.host.AwaitsVerdict(key, p.Range):
+		case grantable && pi.FreeIn(p.Range) && !pl.host.AwaitsTransaction(key, p.Range):
 			m.Grant(mb, p.Worker, p.Range)
 		default:
 			m.Awaits(mb)
@@ -108,18 +108,12 @@ func (pl *Planner) spreadNumber(t *kind.TopicLanes, mb *Member, key layout.Key, 
 	return n, ok && known && spread == l && t.AppliedByAll.CountOf(lane.Client(mb.Client)) > n
 }
 
-// withdrawn reports whether all lanes of a partition must be released, and none granted.
-func (mg *merger) withdrawn(key layout.Key) bool {
-	m := mg.merges[key]
-	return m != nil && m.revokes() || mg.Tables.Of(key.Topic).MustRelease(mg.Name)
-}
-
 // ReconcilePartition is [Planner.EachMove] within a reconciliation. It also queues the changes that need no member.
 func (pl *Planner) ReconcilePartition(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, m *Moves) {
 	settled := pl.EachMove(key, pi, pieces, m)
 	pl.settled = pl.settled && settled
 	pl.markTransactional(key, pi)
-	if pl.columns[key] == nil && layout.HasTarget(pieces) && !pl.Image.Ranges.PlainHolds(pi) { // only workers are left
+	if pl.copartitions[key] == nil && layout.HasTarget(pieces) && !pl.Image.Ranges.PlainHolds(pi) { // only workers are left
 		pl.host.QueueChange(layout.ChangeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 	}
 }

@@ -13,32 +13,32 @@ import (
 // provideLanes asks for the numbers, scoped clients and holds that the target needs.
 func (pl *Planner) provideLanes() {
 	var unshown []*Member
-	for _, c := range pl.classes {
-		needs := make(map[string]*kind.LaneNeeds, len(c.topics))
+	for _, ts := range pl.topicSets {
+		needs := make(map[string]*kind.LaneNeeds, len(ts.topics))
 		var members, scoped []lane.Client
-		for _, mb := range c.members {
+		for _, mb := range ts.members {
 			members = append(members, pl.LaneClient(mb.Client))
 		}
-		for _, mb := range c.admitted {
+		for _, mb := range ts.admitted {
 			scoped = append(scoped, pl.LaneClient(mb.Client))
 		}
 		slices.SortFunc(scoped, lane.Compare)
 		scoped = slices.Compact(scoped)
-		for _, t := range c.topics {
+		for _, t := range ts.topics {
 			needs[t.Name] = &kind.LaneNeeds{Members: members}
-			if pl.serves() && slices.Contains(c.laneTopics, t.Name) {
+			if pl.serves() && slices.Contains(ts.laneTopics, t.Name) {
 				needs[t.Name].Scope = scoped
 			}
 		}
-		for _, col := range c.columns {
-			for _, key := range col.keys {
-				pl.addNeeds(needs[key.Topic], col, key, scoped)
+		for _, cp := range ts.copartitions {
+			for _, key := range cp.keys {
+				pl.addNeeds(needs[key.Topic], cp, key, scoped)
 			}
 		}
 		pl.addProbeHolds(needs)
-		for _, t := range c.topics {
+		for _, t := range ts.topics {
 			if n := needs[t.Name]; len(n.Scope) > 0 || pl.Durable.LaneTable(t.Name) != nil {
-				unshown = append(unshown, pl.tendScope(c, t.Name)...)
+				unshown = append(unshown, pl.tendScope(ts, t.Name)...)
 				pl.Tables.Of(t.Name).Provide(pl.Name, n)
 				pl.provideDeadLetters(t.Name, n.Scope)
 			}
@@ -47,12 +47,12 @@ func (pl *Planner) provideLanes() {
 	pl.delayRejoins(unshown)
 }
 
-func (pl *Planner) addNeeds(n *kind.LaneNeeds, col *column, key layout.Key, scoped []lane.Client) {
-	for _, p := range col.expected {
+func (pl *Planner) addNeeds(n *kind.LaneNeeds, cp *copartitioned, key layout.Key, scoped []lane.Client) {
+	for _, p := range cp.expected {
 		n.Lanes = append(n.Lanes, lane.Lane{Partition: key.Partition, Range: p.Range})
 	}
-	for _, p := range col.pieces {
-		if mb := pl.host.Owner(p.Owner); mb != nil && mb.Plain && len(col.pieces) > 1 || col.isParked(p.Range) { // a retry must not lack a number
+	for _, p := range cp.pieces {
+		if mb := pl.host.Owner(p.Owner); mb != nil && mb.Plain && len(cp.pieces) > 1 || cp.isParked(p.Range) { // a retry must not lack a number
 			n.Lanes = append(n.Lanes, lane.Lane{Partition: key.Partition, Range: p.Range})
 		}
 	}

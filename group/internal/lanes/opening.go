@@ -46,7 +46,7 @@ type opening struct {
 // reconcileOpenings begins, continues and ends openings, before the partitions are reconciled.
 func (pl *Planner) reconcileOpenings() {
 	splits := func(key layout.Key) bool {
-		return pl.columns[key] != nil && len(pl.host.Target().Of(key)) > 1 && pl.partitionOf(key) != nil && pl.mode.Enabled() && !pl.isProbing()
+		return pl.copartitions[key] != nil && len(pl.host.Target().Of(key)) > 1 && pl.partitionOf(key) != nil && pl.mode.Enabled() && !pl.isProbing()
 	}
 	if !pl.Config.Lanes.Inspects || pl.LaneOptions(pl.Name).Force {
 		clear(pl.openings)
@@ -55,11 +55,11 @@ func (pl *Planner) reconcileOpenings() {
 	maps.DeleteFunc(pl.openings, func(key layout.Key, o *opening) bool {
 		return !splits(key) || o.cut && (!pl.hasLanes(key) || pl.Now >= o.heldAt+openingHold)
 	})
-	resumes := !pl.watchdog.guard.Resumed && !layout.HasSplit(pl.Image)
+	resumes := !pl.watchdog.memory.Resumed && !layout.HasSplit(pl.Image)
 	for _, pi := range pl.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		if pi.Lanes == nil && pi.Owners.Len() == 0 && pl.openings[key] == nil && splits(key) && !pl.Image.Uncommitted(pi) &&
-			pl.watchdog.guard.State != guard.Trusted && pl.Config.Lanes.AllUpgraded() {
+			pl.watchdog.memory.State != guard.Trusted && pl.Config.Lanes.AllUpgraded() {
 			pl.openings[key] = &opening{since: pl.Now, heldAt: pl.Now, end: max(0, pl.host.Log(key).End), resuming: resumes && !sparesResumption(pl, pi)}
 		}
 		if o := pl.openings[key]; o != nil {
@@ -79,31 +79,31 @@ func sparesResumption(pl *Planner, pi *image.PartitionImage) bool {
 	return owner != nil && !owner.Cooperative && (w.awaitedCommit && pl.Now >= w.since+longFirstPoll || pl.Observed.WentOnUnfetched(pi))
 }
 
-// resumerOf returns the last owner of a column, or else one of its next owners; nil if no plain member is either.
-func resumerOf(pl *Planner, col *column) *Member {
+// resumerOf returns the last owner of a co-partitioned set, or else one of its next owners; nil if no plain member is either.
+func resumerOf(pl *Planner, cp *copartitioned) *Member {
 	var candidates []*Member
-	if pi := pl.partitionOf(col.keys[0]); pi != nil {
+	if pi := pl.partitionOf(cp.keys[0]); pi != nil {
 		candidates = append(candidates, pl.host.Member(pl.Observed.LastOwner(pi)))
 	}
-	for _, p := range col.pieces {
+	for _, p := range cp.pieces {
 		candidates = append(candidates, pl.host.Owner(p.Owner))
 	}
-	if i := slices.IndexFunc(candidates, func(mb *Member) bool { return slices.Contains(col.class.members, mb) && mb.Plain }); i >= 0 {
+	if i := slices.IndexFunc(candidates, func(mb *Member) bool { return slices.Contains(cp.topicSet.members, mb) && mb.Plain }); i >= 0 {
 		return candidates[i]
 	}
 	return nil
 }
 
 func (o *opening) step(pl *Planner, pi *image.PartitionImage) {
-	col := pl.columns[layout.KeyOf(pi)]
-	if o.resuming && !slices.Contains(col.class.members, o.resumer) {
-		o.resumer, o.since = resumerOf(pl, col), pl.Now
+	cp := pl.copartitions[layout.KeyOf(pi)]
+	if o.resuming && !slices.Contains(cp.topicSet.members, o.resumer) {
+		o.resumer, o.since = resumerOf(pl, cp), pl.Now
 	}
 	switch {
 	case pi.Lanes != nil && !o.cut:
 		o.cut, o.heldAt = true, pl.Now
 		o.resumer, o.resuming = nil, false
-	case o.resuming && (col.forced || o.resumer == nil): // a park cannot wait
+	case o.resuming && (cp.forced || o.resumer == nil): // a park cannot wait
 		o.resumer, o.resuming = nil, false
 	case o.resuming:
 		o.heldAt = pl.Now
@@ -171,10 +171,10 @@ func (o *opening) awaitsHolds(pl *Planner, key layout.Key) bool {
 		!slices.ContainsFunc(pl.Tables.Of(key.Topic).AppliedByAll.HoldsOf(pl.Name), func(h lane.Hold) bool { return h.Partition == key.Partition })
 }
 
-// eachResumptionMove is [Planner.EachMove] while a partition of the column is resumed, which it reports.
+// eachResumptionMove is [Planner.EachMove] while a partition of the co-partitioned set is resumed, which it reports.
 func (pl *Planner) eachResumptionMove(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, m *Moves) (resuming bool) {
 	resumes := func(key layout.Key) bool { return pl.openings[key] != nil && pl.openings[key].resuming }
-	if pi.Lanes != nil || !slices.ContainsFunc(pl.columns[key].keys, resumes) {
+	if pi.Lanes != nil || !slices.ContainsFunc(pl.copartitions[key].keys, resumes) {
 		return false
 	}
 	for _, p := range pieces {
@@ -186,7 +186,7 @@ func (pl *Planner) eachResumptionMove(key layout.Key, pi *image.PartitionImage, 
 	case owner != nil:
 		m.Holds(owner)
 	case !resumes(key):
-	case o.awaitsHolds(pl, key) || pl.host.AwaitsVerdict(key, keyrange.Whole()):
+	case o.awaitsHolds(pl, key) || pl.host.AwaitsTransaction(key, keyrange.Whole()):
 		m.Awaits(o.resumer)
 	default:
 		m.Grant(o.resumer, o.resumer.Workers[0].Number, keyrange.Whole())

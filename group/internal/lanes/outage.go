@@ -1,13 +1,10 @@
 package lanes
 
 import (
-	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
-	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
 
 // Time in which Kafka does not serve a partition counts against no member. The leader's own lookups show that time.
@@ -54,27 +51,11 @@ func (ws *Watcher) servedSince(key layout.Key, from time.Duration) time.Duration
 	return ws.Now - from
 }
 
-// endFetchWarnings drops the warnings about missing fetches that have come since.
-func (wd *Watchdog) endFetchWarnings() {
-	wd.guard.Drop(func(k *guard.Kept) bool {
-		if k.Kind != lane.Warning || k.Cause != lane.CauseUnfetched && k.Cause != lane.CauseMergedStall {
-			return false
-		}
-		return !slices.ContainsFunc(wd.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool {
-			concerned := pi.Lanes != nil
-			if k.Cause == lane.CauseMergedStall {
-				concerned = pi.Topic == k.Topic && wd.merged[layout.KeyOf(pi)] != nil
-			}
-			return concerned && wd.watcher.mayLackFetch(pi)
-		})
-	})
-}
-
 // mayLackFetch reports whether a lane of a partition, or all of it, may have a backlog that its owner has not fetched.
 func (ws *Watcher) mayLackFetch(pi *image.PartitionImage) bool {
 	w := ws.watchAt(layout.KeyOf(pi))
 	if w == nil {
-		return ws.columns[layout.KeyOf(pi)] != nil
+		return ws.copartitions[layout.KeyOf(pi)] != nil
 	}
 	for r := range layout.UnparkedCut(pi) {
 		mb, b := ws.host.Owner(pi.SoleOwner(r).Worker), w.backlogs[r]

@@ -45,17 +45,17 @@ func skippedIn(g *kind.Group, pi *image.PartitionImage, r keyrange.Range) (slots
 	return slots
 }
 
-// whyNotCut returns why a column cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not wait for
-// facts about the members, which may never live long enough to show them.
-func (pl *Planner) whyNotCut(col *column) string {
-	c := col.class
-	if why := pl.mustMerge(col, c.laneHolders()); why != "" {
-		if i := slices.IndexFunc(c.members, func(mb *Member) bool { return mb.noLanes != "" }); i >= 0 && c.laneHolders() == 0 {
-			why += ": " + c.members[i].noLanes
+// whyNotCut returns why a co-partitioned set cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not
+// wait for facts about the members, which may never live long enough to show them.
+func (pl *Planner) whyNotCut(cp *copartitioned) string {
+	ts := cp.topicSet
+	if why := pl.mustMerge(cp, ts.laneHolders()); why != "" {
+		if i := slices.IndexFunc(ts.members, func(mb *Member) bool { return mb.noLanes != "" }); i >= 0 && ts.laneHolders() == 0 {
+			why += ": " + ts.members[i].noLanes
 		}
 		return why
 	}
-	for _, key := range col.keys {
+	for _, key := range cp.keys {
 		switch w := pl.watcher.watchAt(key); {
 		case key.ID == image.TopicID{}:
 			return "topic " + key.Topic + " has no topic id; lanes need Kafka 2.8 or later"
@@ -70,7 +70,7 @@ func (pl *Planner) whyNotCut(col *column) string {
 		}
 	}
 	for _, f := range pl.watchdog.findings {
-		if slices.ContainsFunc(col.keys, func(key layout.Key) bool { return forbidsCut(&f, key.Topic) }) {
+		if slices.ContainsFunc(cp.keys, func(key layout.Key) bool { return forbidsCut(&f, key.Topic) }) {
 			return f.Text
 		}
 	}
@@ -90,14 +90,14 @@ func WhyNoLaneFor(g *kind.Group, pl *Planner, key layout.Key, pi *image.Partitio
 	}
 	limit := int32(lane.MaxNumbers)
 	if pl != nil && g.Image.IsRange() {
-		col := pl.columns[key]
-		if col == nil { // only workers read it, or nobody does
+		cp := pl.copartitions[key]
+		if cp == nil { // only workers read it, or nobody does
 			return ""
 		}
-		if why := pl.whyNotCut(&column{class: col.class, keys: []layout.Key{key}}); why != "" {
+		if why := pl.whyNotCut(&copartitioned{topicSet: cp.topicSet, keys: []layout.Key{key}}); why != "" {
 			return key.String() + " cannot be split: " + why
 		}
-		limit = col.class.limitOf(key.Topic)
+		limit = cp.topicSet.limitOf(key.Topic)
 	}
 	if why := cmp.Or(FindingAgainstCut(g, key), g.Tables.Of(key.Topic).WhyNoLanes()); why != "" {
 		return why
@@ -128,11 +128,11 @@ func noNumbersText(topic string, limit int32) string {
 	return "topic " + topic + " has no partition numbers left for parked keys"
 }
 
-// parksOf returns the parked and the skipped slots of any partition of a column within a range, each once, ascending.
-func (g *common) parksOf(col *column, r keyrange.Range) (parks []image.Park) {
-	for _, key := range col.keys {
+// parksOf returns the parked and the skipped slots of any partition of a co-partitioned set within a range, each once, ascending.
+func (g *common) parksOf(cp *copartitioned, r keyrange.Range) (parks []image.Park) {
+	for _, key := range cp.keys {
 		parks = append(parks, g.partitionOf(key).ParksIn(r)...)
-		if col.forced {
+		if cp.forced {
 			parks = append(parks, skippedIn(g.Group, g.partitionOf(key), r)...)
 		}
 	}
@@ -140,80 +140,80 @@ func (g *common) parksOf(col *column, r keyrange.Range) (parks []image.Park) {
 	return slices.CompactFunc(parks, func(a, b image.Park) bool { return a.Slot == b.Slot })
 }
 
-// cutOutParks gives each parked slot of a column a piece without an owner, or notes why it cannot.
-func (b *budget) cutOutParks(col *column) {
+// cutOutParks gives each parked slot of a co-partitioned set a piece without an owner, or notes why it cannot.
+func (b *budget) cutOutParks(cp *copartitioned) {
 	pl := b.pl
-	if len(pl.parksOf(col, keyrange.Whole())) == 0 {
+	if len(pl.parksOf(cp, keyrange.Whole())) == 0 {
 		return
 	}
-	why := pl.whyNotCut(col)
-	if why != "" && !slices.ContainsFunc(col.keys, pl.hasLanes) {
-		col.pieces = pl.piecesOf(col.keys, false)
+	why := pl.whyNotCut(cp)
+	if why != "" && !slices.ContainsFunc(cp.keys, pl.hasLanes) {
+		cp.pieces = pl.piecesOf(cp.keys, false)
 	}
 	var pieces []lane.Piece
-	for _, p := range col.pieces {
-		parks := pl.parksOf(col, p.Range)
+	for _, p := range cp.pieces {
+		parks := pl.parksOf(cp, p.Range)
 		parts := layout.Around(p.Range, parks)
 		if len(parts) > 1 && why == "" {
-			why = b.cut(col, parts)
+			why = b.cut(cp, parts)
 		}
 		if len(parts) > 1 && why != "" {
-			pl.note("a parked or skipped key of " + col.keys[0].String() + " is still delivered: " + why)
+			pl.note("a parked or skipped key of " + cp.keys[0].String() + " is still delivered: " + why)
 			parts, parks = []keyrange.Range{p.Range}, nil
 		}
 		for _, k := range parks {
-			if slices.ContainsFunc(col.keys, func(key layout.Key) bool { return pl.partitionOf(key).IsParked(k.Range()) }) {
-				col.parked = append(col.parked, k.Slot)
+			if slices.ContainsFunc(cp.keys, func(key layout.Key) bool { return pl.partitionOf(key).IsParked(k.Range()) }) {
+				cp.parked = append(cp.parked, k.Slot)
 			}
 		}
 		for _, r := range parts {
-			if !col.isParked(r) {
+			if !cp.isParked(r) {
 				pieces = append(pieces, lane.Piece{Range: r, Owner: p.Owner})
 			}
 		}
 	}
-	col.pieces = col.withParked(pieces)
+	cp.pieces = cp.withParked(pieces)
 }
 
 // cut reserves the parts of a piece, or returns why it cannot.
-func (b *budget) cut(col *column, parts []keyrange.Range) (why string) {
-	if b.lanes[col]+len(parts)-1 > MaxPerPartition(&b.pl.Config) {
+func (b *budget) cut(cp *copartitioned, parts []keyrange.Range) (why string) {
+	if b.lanes[cp]+len(parts)-1 > MaxPerPartition(&b.pl.Config) {
 		return "the partition has too many lanes (group.keyrange.max.ranges, group.keyrange.max.steps)"
 	}
-	if topic := b.reserve(col, parts...); topic != "" {
-		return noNumbersText(topic, b.class.limitOf(topic))
+	if topic := b.reserve(cp, parts...); topic != "" {
+		return noNumbersText(topic, b.topicSet.limitOf(topic))
 	}
-	b.lanes[col] += len(parts) - 1
+	b.lanes[cp] += len(parts) - 1
 	return ""
 }
 
-func (col *column) isForced() bool { return col.forced }
+func (cp *copartitioned) isForced() bool { return cp.forced }
 
-func (col *column) isParked(r keyrange.Range) bool {
-	_, found := slices.BinarySearch(col.parked, r.Lo)
+func (cp *copartitioned) isParked(r keyrange.Range) bool {
+	_, found := slices.BinarySearch(cp.parked, r.Lo)
 	return found && r.Lo == r.Hi
 }
 
 // unparked returns the pieces that are to have owners.
-func (col *column) unparked() []lane.Piece {
-	if col.parked == nil {
-		return col.pieces
+func (cp *copartitioned) unparked() []lane.Piece {
+	if cp.parked == nil {
+		return cp.pieces
 	}
-	return slices.DeleteFunc(slices.Clone(col.pieces), func(p lane.Piece) bool { return col.isParked(p.Range) })
+	return slices.DeleteFunc(slices.Clone(cp.pieces), func(p lane.Piece) bool { return cp.isParked(p.Range) })
 }
 
-// withParked is the inverse of [column.unparked].
-func (col *column) withParked(pieces []lane.Piece) []lane.Piece {
-	for _, slot := range col.parked {
+// withParked is the inverse of [copartitioned.unparked].
+func (cp *copartitioned) withParked(pieces []lane.Piece) []lane.Piece {
+	for _, slot := range cp.parked {
 		pieces = append(pieces, lane.Piece{Range: keyrange.Range{Lo: slot, Hi: slot}})
 	}
 	slices.SortFunc(pieces, func(a, b lane.Piece) int { return cmp.Compare(a.Range.Lo, b.Range.Lo) })
 	return pieces
 }
 
-// awaitsHolder reports whether a column, which may be nil, has lanes whose members are still being surveyed.
-func (col *column) awaitsHolder() bool {
-	return col != nil && col.forced && col.class.undecided && slices.ContainsFunc(col.unparked(), func(p lane.Piece) bool { return p.Owner == 0 })
+// awaitsHolder reports whether a co-partitioned set, which may be nil, has lanes whose members are still being surveyed.
+func (cp *copartitioned) awaitsHolder() bool {
+	return cp != nil && cp.forced && cp.topicSet.undecided && slices.ContainsFunc(cp.unparked(), func(p lane.Piece) bool { return p.Owner == 0 })
 }
 
 // hasSeam reports whether two lanes of some partitions meet, neither of them parked, at a slot that a function accepts.
@@ -231,20 +231,20 @@ func (g *common) hasRetried(keys ...layout.Key) bool {
 	return g.hasSeam(keys, func(slot uint32) bool { return !lane.StartsHalf(slot) })
 }
 
-// isMerged reports whether partitions have no more lanes than their parks need. A column that must merge, if not nil, keeps none.
-func (g *common) isMerged(keys []layout.Key, col *column) bool {
-	if col != nil && col.mustMerge != "" {
+// isMerged reports whether partitions have no more lanes than their parks need. A co-partitioned set that must merge, if not nil, keeps none.
+func (g *common) isMerged(keys []layout.Key, cp *copartitioned) bool {
+	if cp != nil && cp.mustMerge != "" {
 		return !slices.ContainsFunc(keys, g.hasLanes)
 	}
 	return !g.hasSeam(keys, func(uint32) bool { return true })
 }
 
-// mergesBesideParks reports whether the lanes between the parked slots of a column can get numbers.
-func (pl *Planner) mergesBesideParks(col *column) bool {
-	return !slices.ContainsFunc(col.keys, func(key layout.Key) bool {
+// mergesBesideParks reports whether the lanes between the parked slots of a co-partitioned set can get numbers.
+func (pl *Planner) mergesBesideParks(cp *copartitioned) bool {
+	return !slices.ContainsFunc(cp.keys, func(key layout.Key) bool {
 		pi := pl.partitionOf(key)
 		return pi.HasParks() &&
-			!pl.Tables.Of(key.Topic).Numbering(pl.Name).FitsPark(key.Partition, layout.Around(keyrange.Whole(), pi.Parks), col.class.limitOf(key.Topic))
+			!pl.Tables.Of(key.Topic).Numbering(pl.Name).FitsPark(key.Partition, layout.Around(keyrange.Whole(), pi.Parks), cp.topicSet.limitOf(key.Topic))
 	})
 }
 
@@ -259,9 +259,9 @@ func parkedSpread(pi *image.PartitionImage) (spread int64) {
 
 // ParkedSlots returns the slots of a partition that the target gives to nobody, including those that are parked in a joined partition.
 func (pl *Planner) ParkedSlots(pi *image.PartitionImage) []uint32 {
-	col := pl.columns[layout.KeyOf(pi)]
-	if col == nil || pi.Lanes == nil && !pl.hasCommit(layout.KeyOf(pi)) { // its first record would call the split off
+	cp := pl.copartitions[layout.KeyOf(pi)]
+	if cp == nil || pi.Lanes == nil && !pl.hasCommit(layout.KeyOf(pi)) { // its first record would call the split off
 		return nil
 	}
-	return col.parked
+	return cp.parked
 }

@@ -19,7 +19,7 @@ func (pl *Planner) planDeliveries(p *layout.Plan) {
 	for _, pi := range pl.Image.Ranges.Partitions {
 		for _, k := range pi.Parks {
 			key := layout.KeyOf(pi)
-			if k.DeliverUntil <= pl.Wall || pl.columns[key] == nil || pl.isProbing() {
+			if k.DeliverUntil <= pl.Wall || pl.copartitions[key] == nil || pl.isProbing() {
 				continue
 			}
 			pieces := slices.Clone(p.Pieces[p.Index[key]]) // joined partitions share theirs

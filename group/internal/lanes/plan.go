@@ -14,29 +14,29 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// class is a cohort whose target package lane decides.
-type class struct {
+// topicSet is a cohort whose target package lane decides.
+type topicSet struct {
 	*cohort
-	members     []*Member
-	columns     []*column
-	balance     *classBalance
-	splits      bool // pieces may be halved now
-	hasWorkers  bool
-	wantsLanes  bool         // its partitions are to be split, as far as they can be
-	laneTopics  []string     // the topics that are split, or can be now
-	admitted    []*Member    // the plain members that are to be shown lanes
-	deferred    []*Member    // those of them that get a share only in a later target
-	undecided   bool         // one of them is not surveyed yet
-	uncommitted []layout.Key // only a commit is missing for their split; may have duplicates
-	prepares    bool         // no other partition can be split
-	unsure      bool         // the first lookups are due, on which its columns depend; no piece moves
-	limits      map[string]int32
-	pool        []lane.Member
+	members      []*Member
+	copartitions []*copartitioned
+	balance      *topicSetBalance
+	splits       bool // pieces may be halved now
+	hasWorkers   bool
+	wantsLanes   bool         // its partitions are to be split, as far as they can be
+	laneTopics   []string     // the topics that are split, or can be now
+	admitted     []*Member    // the plain members that are to be shown lanes
+	deferred     []*Member    // those of them that get a share only in a later target
+	undecided    bool         // one of them is not surveyed yet
+	uncommitted  []layout.Key // only a commit is missing for their split; may have duplicates
+	prepares     bool         // no other partition can be split
+	unsure       bool         // the first lookups are due, on which its co-partitioned sets depend; no piece moves
+	limits       map[string]int32
+	pool         []lane.Member
 }
 
-// column is the partitions that have the same cut and the same owners.
-type column struct {
-	class        *class
+// copartitioned is the partitions that have the same cut and the same owners.
+type copartitioned struct {
+	topicSet     *topicSet
 	keys         []layout.Key
 	pieces       []lane.Piece
 	expected     []lane.Piece // the lanes that it is likely to get after its first commit
@@ -60,9 +60,9 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	if pl == nil {
 		return
 	}
-	before, former := pl.notes, pl.classes
-	pl.classes = nil
-	pl.columns = make(map[layout.Key]*column)
+	before, former := pl.notes, pl.topicSets
+	pl.topicSets = nil
+	pl.copartitions = make(map[layout.Key]*copartitioned)
 	pl.notes = nil
 	pl.postponed, pl.replanAt = false, 0
 	pl.waits = nil
@@ -71,26 +71,26 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	}
 	cohorts, _ := cohortsOf(pl.Durable, subscribersOf(pl.Group, pl.host.Members()))
 	for _, co := range cohorts {
-		c := pl.newClass(co, p)
-		if !pl.admitToLanes(c) {
+		ts := pl.newTopicSet(co, p)
+		if !pl.admitToLanes(ts) {
 			continue
 		}
-		c.balance = pl.balanceOf(c, former)
-		pl.divideClass(c)
-		pl.expectLanes(c)
-		pl.noteGrowth(c)
-		pl.classes = append(pl.classes, c)
+		ts.balance = pl.balanceOf(ts, former)
+		pl.divideTopicSet(ts)
+		pl.expectLanes(ts)
+		pl.noteGrowth(ts)
+		pl.topicSets = append(pl.topicSets, ts)
 	}
 	pl.spreadWholes()
 	pl.planProbe()
-	for _, c := range pl.classes {
-		for _, col := range c.columns {
-			pl.watchdog.restoreOwner(col)
-			pl.setTarget(p, col)
+	for _, ts := range pl.topicSets {
+		for _, cp := range ts.copartitions {
+			pl.watchdog.restoreOwner(cp)
+			pl.setTarget(p, cp)
 		}
 	}
 	pl.planDeliveries(p)
-	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.columns[key] == nil })
+	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.copartitions[key] == nil })
 	for _, note := range pl.notes {
 		if !slices.Contains(before, note) {
 			pl.Notice(event.Notice{Kind: event.LanesWithheld, Group: pl.Name, Generation: pl.Generation, Reason: note})
@@ -98,23 +98,23 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	}
 }
 
-// setTarget enters the partitions of a column into the target.
-func (pl *Planner) setTarget(p *layout.Plan, col *column) {
-	pieces := make([]assignment.Piece, len(col.pieces))
-	for i, piece := range col.pieces {
+// setTarget enters the partitions of a co-partitioned set into the target.
+func (pl *Planner) setTarget(p *layout.Plan, cp *copartitioned) {
+	pieces := make([]assignment.Piece, len(cp.pieces))
+	for i, piece := range cp.pieces {
 		pieces[i] = assignment.Piece{Range: piece.Range, Worker: piece.Owner}
 	}
-	pl.withholdProbed(col, pieces)
-	postponed := pl.awaitsRefresh(col) && !pl.isProbing()
+	pl.withholdProbed(cp, pieces)
+	postponed := pl.awaitsRefresh(cp) && !pl.isProbing()
 	pl.postponed = pl.postponed || postponed
-	for _, key := range col.keys {
-		pl.remember(key, col.pieces)
-		pl.columns[key] = col
+	for _, key := range cp.keys {
+		pl.remember(key, cp.pieces)
+		pl.copartitions[key] = cp
 		p.Pieces[p.Index[key]] = pieces
 		if !postponed {
 			continue
 		}
-		if interim := pl.interimPieces(col, key); interim != nil {
+		if interim := pl.interimPieces(cp, key); interim != nil {
 			p.Pieces[p.Index[key]] = interim
 		}
 	}
@@ -138,7 +138,7 @@ func (pl *Planner) note(text string) {
 }
 
 // splittable reports whether a partition may be split now, and notes why not.
-func (pl *Planner) splittable(c *class, key layout.Key) bool {
+func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 	pi, w := pl.partitionOf(key), pl.watcher.watchAt(key)
 	denied, known := pl.watcher.denied[topicKey{key.Topic, key.ID}]
 	switch {
@@ -147,12 +147,12 @@ func (pl *Planner) splittable(c *class, key layout.Key) bool {
 	case denied:
 		pl.note("the daemon's user may not read topic " + key.Topic + "; grant it READ on the topic")
 	case !known || pl.awaitsStaleReaders(key.Topic):
-	case pi == nil || pl.watchdog.restrained(lane.NoSplit, key) != "" || !pl.watcher.looksFit(c, key):
+	case pi == nil || pl.watchdog.restrained(lane.NoSplit, key) != "" || !pl.watcher.isSafeToSplit(ts, key):
 	case pi.Lanes != nil:
 		return true
-	case pl.Image.Uncommitted(pi) && (w == nil || !w.empty || c.hasWorkers):
-		if c.wantsLanes && w != nil && w.uncommitted {
-			pl.awaitFirstCommit(c, key, w)
+	case pl.Image.Uncommitted(pi) && (w == nil || !w.empty || ts.hasWorkers):
+		if ts.wantsLanes && w != nil && w.uncommitted {
+			pl.awaitFirstCommit(ts, key, w)
 		}
 	case w != nil && w.claim.state == claimDoubted:
 		pl.note(key.String() + " stays whole until its member has committed again: the log does not have the committed offset under its leader epoch")
@@ -205,22 +205,22 @@ func (pl *Planner) piecesOf(keys []layout.Key, split bool) []lane.Piece {
 	return pieces
 }
 
-// admitToLanes decides which members of a class may hold lanes. It returns false if the class is left to the assignor of range groups.
-func (pl *Planner) admitToLanes(c *class) bool {
+// admitToLanes decides which members of a topic set may hold lanes. It returns false if the topic set is left to the assignor of range groups.
+func (pl *Planner) admitToLanes(ts *topicSet) bool {
 	holds, holdsLane := make(map[keyrange.Worker]bool), make(map[keyrange.Worker]bool)
 	split := false
-	for _, col := range c.columns {
-		split = split || col.forced || slices.ContainsFunc(col.keys, pl.hasLanes)
-		for _, p := range col.pieces {
-			holds[p.Owner], holdsLane[p.Owner] = true, holdsLane[p.Owner] || len(col.pieces) > 1
+	for _, cp := range ts.copartitions {
+		split = split || cp.forced || slices.ContainsFunc(cp.keys, pl.hasLanes)
+		for _, p := range cp.pieces {
+			holds[p.Owner], holdsLane[p.Owner] = true, holdsLane[p.Owner] || len(cp.pieces) > 1
 		}
 	}
-	members := slices.Clone(c.members)
+	members := slices.Clone(ts.members)
 	slices.SortStableFunc(members, func(a, b *Member) int { // owners keep their places
 		return cmp.Compare(layout.OneIf(holds[b.Workers[0].Number]), layout.OneIf(holds[a.Workers[0].Number]))
 	})
-	c.limits = make(map[string]int32)
-	places := len(c.columns) * max(1, pl.Config.MaxOwners)
+	ts.limits = make(map[string]int32)
+	places := len(ts.copartitions) * max(1, pl.Config.MaxOwners)
 	for _, mb := range members {
 		w := mb.Workers[0].Number
 		switch {
@@ -232,44 +232,44 @@ func (pl *Planner) admitToLanes(c *class) bool {
 			continue
 		case !mb.Plain:
 			for _, worker := range mb.Workers {
-				c.pool, places = append(c.pool, lane.Member{Worker: worker.Number, Weight: worker.Weight}), places-1
+				ts.pool, places = append(ts.pool, lane.Member{Worker: worker.Number, Weight: worker.Weight}), places-1
 			}
 			continue
 		}
 		m := lane.Member{Worker: w, Weight: layout.DefaultWeight}
-		out, unchecked := pl.keptOut(c, mb)
-		c.undecided = c.undecided || unchecked
+		out, unchecked := pl.keptOut(ts, mb)
+		ts.undecided = ts.undecided || unchecked
 		if out {
 			m.WholeOnly = true
-			if !unchecked || holds[w] || !c.wantsLanes {
-				c.pool = append(c.pool, m)
+			if !unchecked || holds[w] || !ts.wantsLanes {
+				ts.pool = append(ts.pool, m)
 			}
 			continue
 		}
-		switch pl.scopeOf(c, mb) {
+		switch pl.scopeOf(ts, mb) {
 		case outOfScope:
 			m.WholeOnly = true
 		case unsurveyed:
-			c.undecided, m.WholeOnly = true, !holdsLane[w]
-			if !holds[w] && c.wantsLanes {
-				c.admitted, places = append(c.admitted, mb), places-1
+			ts.undecided, m.WholeOnly = true, !holdsLane[w]
+			if !holds[w] && ts.wantsLanes {
+				ts.admitted, places = append(ts.admitted, mb), places-1
 				continue
 			}
 		case inScope:
-			if !holds[w] && pl.defers(c, mb) {
-				c.admitted, c.deferred = append(c.admitted, mb), append(c.deferred, mb)
+			if !holds[w] && pl.defers(ts, mb) {
+				ts.admitted, ts.deferred = append(ts.admitted, mb), append(ts.deferred, mb)
 				places--
 				continue
 			}
 		}
-		c.pool, c.admitted = append(c.pool, m), append(c.admitted, mb)
+		ts.pool, ts.admitted = append(ts.pool, m), append(ts.admitted, mb)
 		places -= layout.OneIf(!m.WholeOnly)
 	}
-	hasPlain := len(c.admitted) > 0 || c.undecided
-	return !c.hasWorkers || hasPlain && (split || c.wantsLanes)
+	hasPlain := len(ts.admitted) > 0 || ts.undecided
+	return !ts.hasWorkers || hasPlain && (split || ts.wantsLanes)
 }
 
-// scope says whether a plain member is shown the lanes of its class.
+// scope says whether a plain member is shown the lanes of its topic set.
 type scope uint8
 
 const (
@@ -278,17 +278,17 @@ const (
 	outOfScope
 )
 
-// scopeOf returns the scope of a plain member. If its client produces and keeps its partition count, that limits the numbers of the class.
-func (pl *Planner) scopeOf(c *class, mb *Member) scope {
-	if why := pl.watchdog.barred(c, mb); why != "" {
+// scopeOf returns the scope of a plain member. If its client produces and keeps its partition count, that limits the numbers of the topic set.
+func (pl *Planner) scopeOf(ts *topicSet, mb *Member) scope {
+	if why := pl.watchdog.barred(ts, mb); why != "" {
 		mb.noLanes = why
 		return outOfScope
 	}
 	client, result := pl.LaneClient(mb.Client), inScope
-	for _, name := range c.laneTopics {
+	for _, name := range ts.laneTopics {
 		t := pl.Tables.Of(name)
 		switch count := t.Table().CountOf(client); {
-		case t.Produces(client) && (count == 0 || pl.highestNumber(c, name) >= count):
+		case t.Produces(client) && (count == 0 || pl.highestNumber(ts, name) >= count):
 			mb.noLanes = clientText(mb) + " also produces to topic " + name +
 				", so its members hold whole partitions only; give the consumers a client.id of their own"
 			pl.note(mb.noLanes)
@@ -299,25 +299,25 @@ func (pl *Planner) scopeOf(c *class, mb *Member) scope {
 			result = unsurveyed
 		}
 	}
-	for _, name := range c.laneTopics {
+	for _, name := range ts.laneTopics {
 		if t := pl.Tables.Of(name); t.Produces(client) {
-			c.limits[name] = min(c.limitOf(name), t.Table().CountOf(client))
+			ts.limits[name] = min(ts.limitOf(name), t.Table().CountOf(client))
 		}
 	}
 	return result
 }
 
-func (c *class) limitOf(topic string) int32 { return cmp.Or(c.limits[topic], lane.MaxNumbers) }
+func (ts *topicSet) limitOf(topic string) int32 { return cmp.Or(ts.limits[topic], lane.MaxNumbers) }
 
 // highestNumber returns the highest number that the image's lanes of a topic have, or would get; 0 if it has none.
-func (pl *Planner) highestNumber(c *class, topic string) (highest int32) {
+func (pl *Planner) highestNumber(ts *topicSet, topic string) (highest int32) {
 	numbering := pl.Tables.Of(topic).Numbering(pl.Name)
-	for _, col := range c.columns {
-		for _, key := range col.keys {
-			if key.Topic != topic || !slices.ContainsFunc(col.keys, pl.hasLanes) {
+	for _, cp := range ts.copartitions {
+		for _, key := range cp.keys {
+			if key.Topic != topic || !slices.ContainsFunc(cp.keys, pl.hasLanes) {
 				continue
 			}
-			for _, p := range pl.piecesOf(col.keys, false) { // a joined partition may be cut more finely
+			for _, p := range pl.piecesOf(cp.keys, false) { // a joined partition may be cut more finely
 				highest = max(highest, numbering.Take(lane.Lane{Partition: key.Partition, Range: p.Range}))
 			}
 		}
@@ -325,14 +325,14 @@ func (pl *Planner) highestNumber(c *class, topic string) (highest int32) {
 	return highest
 }
 
-// noteGrowth notes the topics of a class whose new partitions are hidden, or that have become too large for lanes.
-func (pl *Planner) noteGrowth(c *class) {
-	for _, topic := range c.topics {
+// noteGrowth notes the topics of a topic set whose new partitions are hidden, or that have become too large for lanes.
+func (pl *Planner) noteGrowth(ts *topicSet) {
+	for _, topic := range ts.topics {
 		switch table := pl.Durable.LaneTable(topic.Name); {
 		case table != nil && pl.Tables.Of(topic.Name).Retiring():
 			pl.note("topic " + topic.Name + " has grown into the numbers of its lanes; its new partitions are hidden until the members of " +
 				"all groups have released those lanes, which takes their rebalance timeout at most")
-		case c.wantsLanes && topic.Partitions > lane.MaxPartitions && (table == nil || table.First >= lane.MaxNumbers):
+		case ts.wantsLanes && topic.Partitions > lane.MaxPartitions && (table == nil || table.First >= lane.MaxNumbers):
 			pl.note("topic " + topic.Name + " is not split: it has more than " + strconv.Itoa(lane.MaxPartitions) + " partitions")
 		}
 	}

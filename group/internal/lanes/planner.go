@@ -1,6 +1,7 @@
 package lanes
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -31,7 +32,7 @@ type Planner struct {
 	hurriedAt  time.Duration // when an opening last asked for a round
 	seeksToEnd bool          // a member has begun a whole partition at the log end, so it skips on Kafka too
 
-	postponed bool          // the target of a column is not its pieces yet
+	postponed bool          // the target of a co-partitioned set is not its pieces yet
 	replanAt  time.Duration // when the target expires; 0: never
 	balanceAt time.Duration // the earliest time for the next measurement
 	tickAt    time.Duration
@@ -45,7 +46,7 @@ func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
 	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool)}
 	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
 	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
-	pl.watchdog.loadGuard()
+	pl.watchdog.loadMemory()
 	return pl
 }
 
@@ -96,7 +97,7 @@ func (pl *Planner) FinishReconcile(promptUntil time.Duration) {
 		}
 	}
 	pl.watchdog.endFetchWarnings()
-	pl.watchdog.reconcileGuard()
+	pl.watchdog.step()
 	pl.promptCommits(promptUntil)
 	pl.balance()
 	pl.provideLanes()
@@ -126,10 +127,10 @@ func (pl *Planner) Describe(d *event.LaneDescription) {
 	d.Limits = slices.Concat(pl.notes, pl.doubts.DoubtNotes())
 	d.Notes = slices.Concat(d.Notes, pl.notes, pl.waits, pl.doubts.DoubtNotes())
 	pl.merger.describeLevelling(d)
-	for _, c := range pl.classes {
-		for _, col := range c.columns {
-			if col.wantsMerge && !col.levels && len(d.Notes) < maxNotes && pl.Image.IsRange() && !pl.isMerged(col.keys, col) {
-				if why := pl.merger.whyNotMerged(col); why != "" {
+	for _, ts := range pl.topicSets {
+		for _, cp := range ts.copartitions {
+			if cp.wantsMerge && !cp.levels && len(d.Notes) < maxNotes && pl.Image.IsRange() && !pl.isMerged(cp.keys, cp) {
+				if why := pl.merger.whyNotMerged(cp); why != "" {
 					d.Notes = append(d.Notes, why)
 				}
 			}
@@ -185,5 +186,35 @@ func (pl *Planner) MergesAny() bool { return pl != nil && len(pl.merger.merges) 
 
 // RevokesUrgently reports whether the group falls back, or is probed. pl may be nil.
 func (pl *Planner) RevokesUrgently() bool {
-	return pl != nil && (pl.watchdog.guard.State == guard.FallingBack || pl.isProbing())
+	return pl != nil && (pl.watchdog.memory.State == guard.FallingBack || pl.isProbing())
+}
+
+// collectFindings asks all sources, before the target is computed.
+func (pl *Planner) collectFindings() {
+	pl.watchdog.former, pl.watchdog.findings = pl.watchdog.findings, nil
+	pl.findObserved() // it may add to the kept findings
+	pl.watchdog.findKept()
+	pl.watchdog.findRetries()
+	if pl.serves() && hasControlGroup(pl.Group) {
+		pl.watchdog.find(electionFinding(pl.Name))
+	}
+}
+
+// watchLanes keeps a watch for each partition that has a subscriber, and is split, is to be, or was until lately.
+func (pl *Planner) watchLanes() {
+	maps.DeleteFunc(pl.watcher.watches, func(key layout.Key, _ *watch) bool { return pl.partitionOf(key) == nil })
+	for _, pi := range pl.Image.Ranges.Partitions {
+		key := layout.KeyOf(pi)
+		switch cp := pl.copartitions[key]; {
+		case pi.Lanes == nil && (cp == nil || !pl.watched(cp) && pl.watchdog.splits[key] == nil && pl.watchdog.merged[key] == nil), cp == nil && pi.Owners.Len() == 0 && !layout.HasTarget(pl.host.Target().Of(key)):
+			delete(pl.watcher.watches, key)
+		case len(pl.watcher.watchOf(key).ends) == 0 || !pl.host.Log(key).Judged:
+			pl.host.WantLookup(key)
+		}
+	}
+}
+
+// watched reports whether a co-partitioned set is split, or is to be.
+func (g *common) watched(cp *copartitioned) bool {
+	return cp.crowded || cp.hot || cp.detached || cp.forced || slices.ContainsFunc(cp.keys, g.hasLanes)
 }

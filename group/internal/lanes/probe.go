@@ -41,21 +41,21 @@ func (g *common) probeImminent() bool {
 	return p != nil && p.Imminent()
 }
 
-// isProbed reports whether the probe has a slot of a range in any partition of a column.
-func (pl *Planner) isProbed(col *column, r keyrange.Range) bool {
-	return !col.isParked(r) && slices.ContainsFunc(col.keys, func(key layout.Key) bool {
+// isProbed reports whether the probe has a slot of a range in any partition of a co-partitioned set.
+func (pl *Planner) isProbed(cp *copartitioned, r keyrange.Range) bool {
+	return !cp.isParked(r) && slices.ContainsFunc(cp.keys, func(key layout.Key) bool {
 		return slices.ContainsFunc(pl.probed[key], func(o keyrange.Range) bool { return !o.Overlap(r).Empty() })
 	})
 }
 
-// planProbe replaces the pieces of all columns, or ends a probe whose lanes cannot be cut.
+// planProbe replaces the pieces of all co-partitioned sets, or ends a probe whose lanes cannot be cut.
 func (pl *Planner) planProbe() {
 	if !pl.isProbing() {
 		return
 	}
-	p, cuts := pl.RunningProbe(), make(map[*column][]keyrange.Range)
-	for _, c := range pl.classes {
-		if why := pl.cutForProbe(c, cuts); why != "" {
+	p, cuts := pl.RunningProbe(), make(map[*copartitioned][]keyrange.Range)
+	for _, ts := range pl.topicSets {
+		if why := pl.cutForProbe(ts, cuts); why != "" {
 			p.GiveUp(why)
 			pl.readProbe()
 			pl.host.Replan()
@@ -67,40 +67,40 @@ func (pl *Planner) planProbe() {
 	if mb := pl.host.Member(id); mb != nil && mb.Plain {
 		holder = mb.Workers[0].Number
 	}
-	for _, c := range pl.classes {
-		p.Include(pl.dealForProbe(c, cuts, holder))
+	for _, ts := range pl.topicSets {
+		p.Include(pl.dealForProbe(ts, cuts, holder))
 	}
 	pl.readProbe()
 }
 
-// cutForProbe adds the cut of each column of a class, or returns why the probe cannot have its lanes.
-func (pl *Planner) cutForProbe(c *class, cuts map[*column][]keyrange.Range) (why string) {
-	b := pl.newBudget(c)
-	for _, col := range c.columns {
-		cuts[col] = pl.cutWithProbe(col)
-		if !pl.isProbed(col, keyrange.Whole()) {
+// cutForProbe adds the cut of each co-partitioned set of a topic set, or returns why the probe cannot have its lanes.
+func (pl *Planner) cutForProbe(ts *topicSet, cuts map[*copartitioned][]keyrange.Range) (why string) {
+	b := pl.newBudget(ts)
+	for _, cp := range ts.copartitions {
+		cuts[cp] = pl.cutWithProbe(cp)
+		if !pl.isProbed(cp, keyrange.Whole()) {
 			continue
 		}
-		b.lanes[col] = 1
-		if why = pl.whyNotCut(col); why == "" {
-			why = b.cut(col, cuts[col])
+		b.lanes[cp] = 1
+		if why = pl.whyNotCut(cp); why == "" {
+			why = b.cut(cp, cuts[cp])
 		}
 		if why != "" {
-			return col.keys[0].String() + " cannot be split: " + why
+			return cp.keys[0].String() + " cannot be split: " + why
 		}
 	}
 	return ""
 }
 
-// cutWithProbe returns the image's cut of a column, with the lanes of the probe and of the parked slots cut out.
-func (pl *Planner) cutWithProbe(col *column) []keyrange.Range {
+// cutWithProbe returns the image's cut of a co-partitioned set, with the lanes of the probe and of the parked slots cut out.
+func (pl *Planner) cutWithProbe(cp *copartitioned) []keyrange.Range {
 	var starts []uint32
-	for _, key := range col.keys {
+	for _, key := range cp.keys {
 		for _, r := range slices.AppendSeq(slices.Clone(pl.probed[key]), pl.partitionOf(key).Cut()) {
 			starts = append(starts, r.Lo, r.Hi+1) // after the last slot that is 0
 		}
 	}
-	for _, slot := range col.parked {
+	for _, slot := range cp.parked {
 		starts = append(starts, slot, slot+1)
 	}
 	slices.Sort(starts)
@@ -113,23 +113,23 @@ func (pl *Planner) cutWithProbe(col *column) []keyrange.Range {
 }
 
 // dealForProbe gives the ranges of the cuts their owners, and returns those of the holder, which may be 0.
-func (pl *Planner) dealForProbe(c *class, cuts map[*column][]keyrange.Range, holder keyrange.Worker) (lanes []probe.Part) {
+func (pl *Planner) dealForProbe(ts *topicSet, cuts map[*copartitioned][]keyrange.Range, holder keyrange.Worker) (lanes []probe.Part) {
 	turn := 0
-	for _, col := range c.columns {
-		if !slices.ContainsFunc(col.keys, pl.hasCommit) { // it must keep an owner: the next might begin at the log end
+	for _, cp := range ts.copartitions {
+		if !slices.ContainsFunc(cp.keys, pl.hasCommit) { // it must keep an owner: the next might begin at the log end
 			continue
 		}
-		col.wantsMerge = col.mustMerge != ""
-		col.pieces = make([]lane.Piece, len(cuts[col]))
-		for i, r := range cuts[col] {
-			col.pieces[i].Range = r
-			if pl.isProbed(col, r) {
-				col.pieces[i].Owner = holder
-				for _, key := range col.keys {
+		cp.wantsMerge = cp.mustMerge != ""
+		cp.pieces = make([]lane.Piece, len(cuts[cp]))
+		for i, r := range cuts[cp] {
+			cp.pieces[i].Range = r
+			if pl.isProbed(cp, r) {
+				cp.pieces[i].Owner = holder
+				for _, key := range cp.keys {
 					lanes = append(lanes, probe.Part{Log: key.ProbeLog(), Range: r})
 				}
-			} else if !col.isParked(r) {
-				col.pieces[i].Owner = pl.bystander(col, r, holder, turn)
+			} else if !cp.isParked(r) {
+				cp.pieces[i].Owner = pl.bystander(cp, r, holder, turn)
 				turn++
 			}
 		}
@@ -139,13 +139,13 @@ func (pl *Planner) dealForProbe(c *class, cuts map[*column][]keyrange.Range, hol
 
 // bystander returns the owner of a piece outside the probe: the present one, the planned one, or else one in turn; 0 if only the holder
 // could have it.
-func (pl *Planner) bystander(col *column, r keyrange.Range, holder keyrange.Worker, turn int) keyrange.Worker {
+func (pl *Planner) bystander(cp *copartitioned, r keyrange.Range, holder keyrange.Worker, turn int) keyrange.Worker {
 	var former, fit []keyrange.Worker
-	if pi := pl.partitionOf(col.keys[0]); pi != nil {
+	if pi := pl.partitionOf(cp.keys[0]); pi != nil {
 		former = append(former, pi.SoleOwner(r).Worker)
 	}
-	layout.EachTarget(pl.host.Target().Of(col.keys[0]), r, func(_ keyrange.Range, w keyrange.Worker) { former = append(former, w) })
-	for _, m := range col.class.pool {
+	layout.EachTarget(pl.host.Target().Of(cp.keys[0]), r, func(_ keyrange.Range, w keyrange.Worker) { former = append(former, w) })
+	for _, m := range cp.topicSet.pool {
 		if m.Worker != holder && (!m.WholeOnly || r == keyrange.Whole()) {
 			fit = append(fit, m.Worker)
 		}
@@ -159,15 +159,15 @@ func (pl *Planner) bystander(col *column, r keyrange.Range, holder keyrange.Work
 	return fit[turn%len(fit)]
 }
 
-// withholdProbed takes the lanes of the probe out of a column's target while they are revoked. The pieces keep their owner, so that the
+// withholdProbed takes the lanes of the probe out of a co-partitioned set's target while they are revoked. The pieces keep their owner, so that the
 // lanes get numbers meanwhile.
-func (pl *Planner) withholdProbed(col *column, target []assignment.Piece) {
+func (pl *Planner) withholdProbed(cp *copartitioned, target []assignment.Piece) {
 	if !pl.isProbing() {
 		return
 	}
 	_, granted := pl.RunningProbe().Holder()
 	for i := range target {
-		if !granted && pl.isProbed(col, target[i].Range) {
+		if !granted && pl.isProbed(cp, target[i].Range) {
 			target[i].Worker = 0
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // A member gets a number only once its client can have it in its Metadata. For some libraries that takes seconds after the count has risen.
-// The column's pieces raise the count meanwhile, and the target keeps the present cut, so that the records go on.
+// The co-partitioned set's pieces raise the count meanwhile, and the target keeps the present cut, so that the records go on.
 
 // replanBy makes the group compute its target again at a time, at the latest.
 func (pl *Planner) replanBy(at time.Duration) {
@@ -21,17 +21,17 @@ func (pl *Planner) replanBy(at time.Duration) {
 	}
 }
 
-// awaitsRefresh reports whether a piece of a column has a number that its owner cannot use yet.
-func (pl *Planner) awaitsRefresh(col *column) bool {
+// awaitsRefresh reports whether a piece of a co-partitioned set has a number that its owner cannot use yet.
+func (pl *Planner) awaitsRefresh(cp *copartitioned) bool {
 	var last time.Duration
-	for i := 0; len(col.pieces) > 1 && i < len(col.keys); i++ {
-		t := pl.Tables.Of(col.keys[i].Topic)
-		for _, p := range col.pieces {
+	for i := 0; len(cp.pieces) > 1 && i < len(cp.keys); i++ {
+		t := pl.Tables.Of(cp.keys[i].Topic)
+		for _, p := range cp.pieces {
 			mb := pl.host.Owner(p.Owner)
 			if mb == nil || !mb.Plain {
 				continue
 			}
-			if number, spread := pl.spreadNumber(t, mb, col.keys[i], p.Range); spread {
+			if number, spread := pl.spreadNumber(t, mb, cp.keys[i], p.Range); spread {
 				last = max(last, mb.staleUntil(t, number))
 			}
 		}
@@ -47,16 +47,16 @@ const joinedTogether = time.Second
 
 // defers reports whether a new member is left out until its client can know the lanes, because an earlier one still waits for its own.
 // Members that come one by one would otherwise postpone the split until the last of them.
-func (pl *Planner) defers(c *class, mb *Member) bool {
+func (pl *Planner) defers(ts *topicSet, mb *Member) bool {
 	var until time.Duration
-	for _, name := range c.laneTopics {
+	for _, name := range ts.laneTopics {
 		count, at := pl.Tables.Of(name).Usable(lane.Client(mb.Client), mb.AddedAt)
 		if count == 0 && at == 0 { // not all daemons show it the lanes yet
 			at = pl.Now + layout.LookupInterval
 		}
 		until = max(until, at)
 	}
-	if until == 0 || !slices.ContainsFunc(c.members, func(o *Member) bool { return !o.Holds && o.AddedAt+joinedTogether < mb.AddedAt }) {
+	if until == 0 || !slices.ContainsFunc(ts.members, func(o *Member) bool { return !o.Holds && o.AddedAt+joinedTogether < mb.AddedAt }) {
 		return false
 	}
 	pl.replanBy(until)
@@ -64,14 +64,14 @@ func (pl *Planner) defers(c *class, mb *Member) bool {
 }
 
 // interimPieces returns the present cut of a partition with an owner for each piece, if possible the present one; nil if a piece has none.
-func (pl *Planner) interimPieces(col *column, key layout.Key) (pieces []assignment.Piece) {
+func (pl *Planner) interimPieces(cp *copartitioned, key layout.Key) (pieces []assignment.Piece) {
 	pi := pl.partitionOf(key)
-	if pi == nil || col.class.hasWorkers { // ranges of workers are no pieces of the cut
+	if pi == nil || cp.topicSet.hasWorkers { // ranges of workers are no pieces of the cut
 		return nil
 	}
 	for r := range pi.Cut() {
-		if !plant.ParkedInInterim && len(pl.parksOf(col, r)) > 0 { // it must not be granted again
-			if !col.isParked(r) {
+		if !plant.ParkedInInterim && len(pl.parksOf(cp, r)) > 0 { // it must not be granted again
+			if !cp.isParked(r) {
 				return nil
 			}
 			pieces = append(pieces, assignment.Piece{Range: r})
@@ -79,15 +79,15 @@ func (pl *Planner) interimPieces(col *column, key layout.Key) (pieces []assignme
 		}
 		candidates := []keyrange.Worker{pi.SoleOwner(r).Worker}
 		layout.EachTarget(pl.host.Target().Of(key), r, func(_ keyrange.Range, w keyrange.Worker) { candidates = append(candidates, w) })
-		for _, p := range col.pieces {
+		for _, p := range cp.pieces {
 			if p.Range.Has(r.Lo) {
 				candidates = append(candidates, p.Owner)
 			}
 		}
-		for _, m := range col.class.pool {
+		for _, m := range cp.topicSet.pool {
 			candidates = append(candidates, m.Worker)
 		}
-		i := slices.IndexFunc(candidates, func(w keyrange.Worker) bool { return pl.canHold(col.class, w, key, r) })
+		i := slices.IndexFunc(candidates, func(w keyrange.Worker) bool { return pl.canHold(cp.topicSet, w, key, r) })
 		if i < 0 {
 			return nil
 		}
@@ -96,15 +96,15 @@ func (pl *Planner) interimPieces(col *column, key layout.Key) (pieces []assignme
 	return pieces
 }
 
-// canHold reports whether a member of a class can be given a piece without a wait.
-func (pl *Planner) canHold(c *class, w keyrange.Worker, key layout.Key, r keyrange.Range) bool {
-	i := slices.IndexFunc(c.pool, func(m lane.Member) bool { return m.Worker == w })
+// canHold reports whether a member of a topic set can be given a piece without a wait.
+func (pl *Planner) canHold(ts *topicSet, w keyrange.Worker, key layout.Key, r keyrange.Range) bool {
+	i := slices.IndexFunc(ts.pool, func(m lane.Member) bool { return m.Worker == w })
 	if i < 0 || r == keyrange.Whole() {
 		return i >= 0
 	}
 	t, mb := pl.Tables.Of(key.Topic), pl.host.Owner(w)
 	number, spread := pl.spreadNumber(t, mb, key, r)
-	return !c.pool[i].WholeOnly && spread && mb.staleUntil(t, number) == 0
+	return !ts.pool[i].WholeOnly && spread && mb.staleUntil(t, number) == 0
 }
 
 // NoteRefresh records the numbers that a classic member knows once it has obeyed the demand to rejoin that it is being sent. Some clients read

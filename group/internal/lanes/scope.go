@@ -42,10 +42,10 @@ type idleness struct {
 }
 
 // idleMembers returns the members that seem not to know a lane of a topic.
-func (pl *Planner) idleMembers(c *class, topic string) map[*Member]idleness {
+func (pl *Planner) idleMembers(ts *topicSet, topic string) map[*Member]idleness {
 	idle := make(map[*Member]idleness)
-	for _, col := range c.columns {
-		for _, key := range col.keys {
+	for _, cp := range ts.copartitions {
+		for _, key := range cp.keys {
 			w := pl.watcher.watchAt(key)
 			if key.Topic != topic || w == nil || !pl.hasLanes(key) {
 				continue
@@ -70,11 +70,11 @@ func (pl *Planner) idleMembers(c *class, topic string) map[*Member]idleness {
 	return idle
 }
 
-// tendScope sees to it that the members of a class find their lanes of a topic in Metadata. It returns those that are to rejoin, and
+// tendScope sees to it that the members of a topic set find their lanes of a topic in Metadata. It returns those that are to rejoin, and
 // would not find them yet.
-func (pl *Planner) tendScope(c *class, topic string) (unshown []*Member) {
-	t, idle := pl.Tables.Of(topic), pl.idleMembers(c, topic)
-	for _, mb := range c.admitted {
+func (pl *Planner) tendScope(ts *topicSet, topic string) (unshown []*Member) {
+	t, idle := pl.Tables.Of(topic), pl.idleMembers(ts, topic)
+	for _, mb := range ts.admitted {
 		client := pl.LaneClient(mb.Client)
 		signs, hiddenAt := t.Activity(client)
 		unfetched, missed := idle[mb]

@@ -23,7 +23,7 @@ func (pl *Planner) takeSkips() {
 	if evidence == "" || pl.seeksToEnd || pl.LaneOptions(pl.Name).Force {
 		return
 	}
-	pl.watchdog.guard.Skipped(evidence)
+	pl.watchdog.memory.Skipped(evidence)
 	for _, pi := range pl.Image.Ranges.Partitions {
 		if pi.Lanes == nil {
 			continue
@@ -34,7 +34,7 @@ func (pl *Planner) takeSkips() {
 				u.Offset = min(u.Offset, s.Offset)
 			}
 		}
-		pl.watchdog.guard.AddUndo(u)
+		pl.watchdog.memory.AddUndo(u)
 	}
 }
 
@@ -49,14 +49,14 @@ func (pl *Planner) wasAtEnd(key layout.Key, offset int64) bool {
 
 // undoSkips takes back the commits that came before the verdict, and forgets the partitions that are whole again and have an owner.
 func (wd *Watchdog) undoSkips() {
-	wd.guard.DropUndos(func(u guard.Undo) bool {
+	wd.memory.DropUndos(func(u guard.Undo) bool {
 		pi := wd.partitionOf(layout.NewKey(u.Topic, u.ID, u.Partition))
 		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || wd.LaneOptions(wd.Name).Force
 	})
-	if !wd.mode.Enabled() { // the guard takes no step that would store it
-		wd.storeGuard()
+	if !wd.mode.Enabled() { // the watchdog takes no step that would store it
+		wd.storeMemory()
 	}
-	for _, u := range wd.guard.Undos {
+	for _, u := range wd.memory.Undos {
 		key := layout.NewKey(u.Topic, u.ID, u.Partition)
 		pi, offset := wd.partitionOf(key), max(u.Offset, wd.host.Log(key).Start)
 		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset > offset {
@@ -72,7 +72,7 @@ func (wd *Watchdog) UndoOf(key layout.Key) *guard.Undo {
 	if wd == nil {
 		return nil
 	}
-	return wd.guard.UndoOf(key.ID, key.Partition)
+	return wd.memory.UndoOf(key.ID, key.Partition)
 }
 
 // undoHolds keeps the records that would come again from the lanes of a partition, until their members have released them.
@@ -86,13 +86,13 @@ func (wd *Watchdog) undoHolds(key layout.Key, scoped []lane.Client) []lane.Hold 
 	}}
 }
 
-// restoreOwner gives a column whose split was undone to its former owner.
-func (wd *Watchdog) restoreOwner(col *column) {
-	u, c := wd.UndoOf(col.keys[0]), col.class
-	if u == nil || len(col.pieces) > 1 {
+// restoreOwner gives a co-partitioned set whose split was undone to its former owner.
+func (wd *Watchdog) restoreOwner(cp *copartitioned) {
+	u, ts := wd.UndoOf(cp.keys[0]), cp.topicSet
+	if u == nil || len(cp.pieces) > 1 {
 		return
 	}
-	if i := slices.IndexFunc(c.members, func(mb *Member) bool { return mb.ID == u.Owner }); i >= 0 {
-		col.pieces[0].Owner = c.members[i].Workers[0].Number
+	if i := slices.IndexFunc(ts.members, func(mb *Member) bool { return mb.ID == u.Owner }); i >= 0 {
+		cp.pieces[0].Owner = ts.members[i].Workers[0].Number
 	}
 }

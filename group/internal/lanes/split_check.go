@@ -22,7 +22,7 @@ const (
 // splitCheck is the part of a [watch] that can keep its partition whole.
 type splitCheck struct {
 	wantedAt      time.Duration // when the split began to await facts; 0: not yet
-	looked        bool          // it awaits none; this stays, since members rejoin for the split itself
+	checked       bool          // it awaits none; this stays, since members rejoin for the split itself
 	refusal       *refusal
 	awaitedCommit bool // the split had to wait for the first commit
 }
@@ -54,7 +54,7 @@ func (ws *Watcher) Interest() observe.Interest {
 func (pl *Planner) Inspected() (news bool) {
 	news = pl.ReviewFacts()
 	for _, w := range pl.watcher.watches { // the order is not seen
-		if !w.looked && w.wantedAt > 0 && pl.Now < w.wantedAt+hurryFor {
+		if !w.checked && w.wantedAt > 0 && pl.Now < w.wantedAt+hurryFor {
 			pl.Effects.Lanes.BacklogsDue = true
 		}
 	}
@@ -72,7 +72,7 @@ func (pl *Planner) ReviewFacts() (news bool) {
 	before := pl.host.Replans()
 	pl.takeSkips()
 	pl.watchdog.rememberHabits()
-	news = pl.watcher.endLooks() || !slices.Equal(pl.observed, pl.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
+	news = pl.watcher.endSplitChecks() || !slices.Equal(pl.observed, pl.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
 		pl.host.Replans() != before
 	if news {
 		pl.host.Replan()
@@ -80,13 +80,13 @@ func (pl *Planner) ReviewFacts() (news bool) {
 	return news
 }
 
-// endLooks ends the wait of all partitions at once, so that joined ones are split together. It reports whether it has.
-func (ws *Watcher) endLooks() bool {
+// endSplitChecks ends the wait of all partitions at once, so that joined ones are split together. It reports whether it has.
+func (ws *Watcher) endSplitChecks() bool {
 	var waiting []*watch
 	var until time.Duration
 	patience := make(map[string]time.Duration)
 	for key, w := range ws.watches { // the order is not seen
-		if w.looked || ws.hasLanes(key) {
+		if w.checked || ws.hasLanes(key) {
 			continue
 		}
 		if w.wantedAt == 0 {
@@ -100,7 +100,7 @@ func (ws *Watcher) endLooks() bool {
 	}
 	ended := ws.Now >= until || ws.LaneOptions(ws.Name).Force
 	for _, w := range waiting {
-		w.looked = ended
+		w.checked = ended
 	}
 	return ended && len(waiting) > 0
 }
@@ -122,11 +122,6 @@ func (pl *Planner) findObserved() {
 			pl.watchdog.find(r.Finding)
 		}
 	}
-}
-
-func (wd *Watchdog) rememberHabits() {
-	wd.Observed.Remember(&wd.guard, layout.HasSplit(wd.Image))
-	wd.storeGuard()
 }
 
 // findOldFetchers returns the members that hold whole partitions only, because of their Fetch version.
@@ -175,36 +170,36 @@ func (ws *Watcher) refusalAt(key layout.Key) *refusal {
 	return nil
 }
 
-// looksFit reports whether the facts allow a partition, or a lane of it, to be halved.
-func (ws *Watcher) looksFit(c *class, key layout.Key) bool {
+// isSafeToSplit reports whether the facts allow a partition, or a lane of it, to be halved.
+func (ws *Watcher) isSafeToSplit(ts *topicSet, key layout.Key) bool {
 	switch w := ws.watchAt(key); {
 	case ws.refusalAt(key) != nil:
 		return false
 	case !ws.Config.Lanes.Inspects || ws.hasLanes(key):
 		return true
-	case w == nil || !w.looked || len(w.ends) == 0:
+	case w == nil || !w.checked || len(w.ends) == 0:
 		return false
 	case ws.Observed.Unguarded():
 		return true
 	}
 	readers, others := 0, 0
-	for _, mb := range c.members {
+	for _, mb := range ts.members {
 		if allowed, _ := ws.Observed.MayRead(mb.ID, key.Topic); allowed {
 			readers += len(mb.Workers)
 		} else {
 			others++
 		}
 	}
-	return others == 0 || readers > int(ws.Durable.Topic(key.Topic).Partitions) || readers > 1 && !c.crowded
+	return others == 0 || readers > int(ws.Durable.Topic(key.Topic).Partitions) || readers > 1 && !ts.crowded
 }
 
-// keptOut reports whether a plain member must stay out of the scope of its class's topics, and whether that is so only until its
+// keptOut reports whether a plain member must stay out of the scope of its topic set's topics, and whether that is so only until its
 // permissions are known. Until then a client that is in the scope already goes on, and nothing is split further.
-func (pl *Planner) keptOut(c *class, mb *Member) (out, unchecked bool) {
+func (pl *Planner) keptOut(ts *topicSet, mb *Member) (out, unchecked bool) {
 	if !pl.Config.Lanes.Inspects || !pl.serves() {
 		return false, false
 	}
-	for _, topic := range c.laneTopics {
+	for _, topic := range ts.laneTopics {
 		switch allowed, known := pl.Observed.MayRead(mb.ID, topic); {
 		case slices.Contains(pl.oldFetchers, mb):
 			mb.noLanes = "its Fetch version is too old for lanes"

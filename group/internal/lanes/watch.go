@@ -80,31 +80,12 @@ func (ws *Watcher) watchOf(key layout.Key) *watch {
 	return w
 }
 
-// watched reports whether a column is split, or is to be.
-func (g *common) watched(col *column) bool {
-	return col.crowded || col.hot || col.detached || col.forced || slices.ContainsFunc(col.keys, g.hasLanes)
-}
-
 // watchAt returns the watch of a partition, or nil. ws may be nil.
 func (ws *Watcher) watchAt(key layout.Key) *watch {
 	if ws == nil {
 		return nil
 	}
 	return ws.watches[key]
-}
-
-// watchLanes keeps a watch for each partition that has a subscriber, and is split, is to be, or was until lately.
-func (pl *Planner) watchLanes() {
-	maps.DeleteFunc(pl.watcher.watches, func(key layout.Key, _ *watch) bool { return pl.partitionOf(key) == nil })
-	for _, pi := range pl.Image.Ranges.Partitions {
-		key := layout.KeyOf(pi)
-		switch col := pl.columns[key]; {
-		case pi.Lanes == nil && (col == nil || !pl.watched(col) && pl.watchdog.splits[key] == nil && pl.watchdog.merged[key] == nil), col == nil && pi.Owners.Len() == 0 && !layout.HasTarget(pl.host.Target().Of(key)):
-			delete(pl.watcher.watches, key)
-		case len(pl.watcher.watchOf(key).ends) == 0 || !pl.host.Log(key).Judged:
-			pl.host.WantLookup(key)
-		}
-	}
 }
 
 // CursorsOf returns the committed offset of each lane.
@@ -302,4 +283,10 @@ func (ws *Watcher) Take(pi *image.PartitionImage, b *event.Backlog) (news bool) 
 func (ws *Watcher) BacklogOf(key layout.Key, r keyrange.Range) (_ event.RangeBacklog, atEnd, ok bool) {
 	b, ok := ws.watchAt(key).backlogs[r]
 	return b.RangeBacklog, b.atEnd, ok
+}
+
+// reachedBy returns the offset below which a lane is known to have no uncommitted record.
+func (ws *Watcher) reachedBy(key layout.Key, r keyrange.Range) int64 {
+	low, _ := ws.partitionOf(key).Frontier.Low(r)
+	return max(low.Offset, ws.watchOf(key).backlogs[r].Next.Offset)
 }

@@ -32,7 +32,7 @@ type Watchdog struct {
 
 	findings, former []lane.Finding // of the target, and of the one before
 
-	guard    guard.Memory // runs ahead of the image
+	memory   guard.Memory // runs ahead of the image
 	unstored bool         // the image may never get the present memory
 	splits   map[layout.Key]*split
 	merged   map[layout.Key]*merged
@@ -80,14 +80,14 @@ type resumption struct {
 	at    time.Duration
 }
 
-// loadGuard begins with the stored memory, whose findings are logged already.
-func (wd *Watchdog) loadGuard() {
-	wd.guard, wd.movingAt = wd.Durable.LaneGuard(wd.Name), wd.Now
+// loadMemory begins with the stored memory, whose findings are logged already.
+func (wd *Watchdog) loadMemory() {
+	wd.memory, wd.movingAt = wd.Durable.LaneGuard(wd.Name), wd.Now
 	wd.splits, wd.merged = make(map[layout.Key]*split), make(map[layout.Key]*merged)
-	for _, k := range wd.guard.Kept {
+	for _, k := range wd.memory.Kept {
 		wd.findings = append(wd.findings, wd.effective(k.Finding))
 	}
-	for _, m := range wd.guard.Merges {
+	for _, m := range wd.memory.Merges {
 		wd.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] = &merged{offset: m.Offset}
 	}
 	for _, pi := range wd.Image.Ranges.Partitions {
@@ -96,26 +96,26 @@ func (wd *Watchdog) loadGuard() {
 		}
 		s := wd.splitOf(pi)
 		s.inherited = true
-		if wd.guard.State == guard.OnTrial || wd.guard.State == guard.FallingBack {
+		if wd.memory.State == guard.OnTrial || wd.memory.State == guard.FallingBack {
 			s.committed = pi.Frontier.LowWatermark().Offset
 		}
 	}
 }
 
-// storeGuard makes the group plan again if the memory has changed, and proposes it.
-func (wd *Watchdog) storeGuard() {
-	if wd.guard.TakeChanged() {
+// storeMemory makes the group plan again if the memory has changed, and proposes it.
+func (wd *Watchdog) storeMemory() {
+	if wd.memory.TakeChanged() {
 		wd.unstored = true
 		wd.host.Replan()
 	}
 	if wd.unstored && wd.Config.Lanes.AllUpgraded() {
 		wd.unstored = false
-		wd.Propose(guardRecord(wd.Group, &wd.guard), &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
+		wd.Propose(memoryRecord(wd.Group, &wd.memory), &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
 	}
 }
 
-// reconcileGuard takes the watchdog a step further.
-func (wd *Watchdog) reconcileGuard() {
+// step takes the watchdog a step further.
+func (wd *Watchdog) step() {
 	if !wd.mode.Enabled() {
 		return
 	}
@@ -123,12 +123,12 @@ func (wd *Watchdog) reconcileGuard() {
 		wd.host.Replan()
 	}
 	wd.followMerges()
-	facts := wd.guardFacts()
-	if state := wd.guard.State; facts.Lanes > 0 && (state == guard.Whole || state == guard.BackedOff) {
-		wd.guard.Begin(wd.Commits.Pace(wd.Now, wd.backlog))
+	facts := wd.facts()
+	if state := wd.memory.State; facts.Lanes > 0 && (state == guard.Whole || state == guard.BackedOff) {
+		wd.memory.Begin(wd.Commits.Pace(wd.Now, wd.backlog))
 	}
-	wd.guard.Step(&facts)
-	wd.storeGuard()
+	wd.memory.Step(&facts)
+	wd.storeMemory()
 }
 
 // splitOf returns the state of a split partition, and creates it if needed.
@@ -159,7 +159,7 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 			}
 		}
 	}
-	wd.storeGuard()
+	wd.storeMemory()
 }
 
 // noteLaneCommit counts a commit that moves a held lane forward. A tracker of contiguous offsets moves one lane at most: the one that has
@@ -184,7 +184,7 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 	}
 	s.committed = max(s.committed, e.Position.Offset)
 	wd.movingAt = wd.Now
-	wd.guard.Progressed(s.first.Overlap(e.Range).Empty())
+	wd.memory.Progressed(s.first.Overlap(e.Range).Empty())
 }
 
 // LaneResumed notes that the offset of a lane was fetched. Clients do that after the application's handler of the assignment has returned.
@@ -216,10 +216,10 @@ func (h heldLane) isAhead() bool {
 // isUnproven reports whether the split of a partition may have stopped the group. An election may depend on the one that was split last.
 func (wd *Watchdog) isUnproven(pi *image.PartitionImage) bool {
 	s := wd.splitOf(pi)
-	return wd.guard.State == guard.OnTrial || s.first == nil && !s.inherited
+	return wd.memory.State == guard.OnTrial || s.first == nil && !s.inherited
 }
 
-func (wd *Watchdog) guardFacts() guard.Facts {
+func (wd *Watchdog) facts() guard.Facts {
 	f := guard.Facts{Wall: wd.Wall, Known: true}
 	var held []heldLane
 	backlog := false
@@ -265,7 +265,7 @@ func (wd *Watchdog) appendHeld(held []heldLane, f *guard.Facts, pi *image.Partit
 	maps.DeleteFunc(s.resumed, func(r keyrange.Range, _ resumption) bool { return pi.LaneAt(r.Lo) != r })
 	maps.DeleteFunc(s.neglected, func(r keyrange.Range, _ neglect) bool { return pi.LaneAt(r.Lo) != r })
 	f.Lanes = max(f.Lanes, len(pi.Lanes.Starts))
-	if col := wd.columns[layout.KeyOf(pi)]; col == nil || col.class.hasWorkers {
+	if cp := wd.copartitions[layout.KeyOf(pi)]; cp == nil || cp.topicSet.hasWorkers {
 		high, _ := pi.Frontier.High(keyrange.Whole())
 		s.committed = high.Offset
 	}
@@ -276,7 +276,7 @@ func (wd *Watchdog) appendHeld(held []heldLane, f *guard.Facts, pi *image.Partit
 			continue
 		}
 		if low, _ := pi.Frontier.Low(r); max(low.Offset, b.Next.Offset) < s.committed {
-			if b.Pending || wd.guard.State == guard.Trusted {
+			if b.Pending || wd.memory.State == guard.Trusted {
 				f.Repeats = true
 			} else {
 				f.Known = false // the search has yet to get that far
@@ -292,7 +292,7 @@ func (wd *Watchdog) appendHeld(held []heldLane, f *guard.Facts, pi *image.Partit
 // unfetched returns one lane for each member that has left any unfetched for guard.MinPatience. One that is losing its lanes has been
 // judged.
 func (wd *Watchdog) unfetched(held []heldLane) (out []guard.Unfetched) {
-	moved := slices.ContainsFunc(wd.guard.Kept, func(k guard.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
+	moved := slices.ContainsFunc(wd.memory.Kept, func(k guard.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
 	for _, h := range held {
 		idle := wd.unfetchedFor(h)
 		if sum := wd.splitOf(h.pi).addNeglect(h, idle); moved && idle >= regrantPatience {
@@ -344,9 +344,9 @@ func (wd *Watchdog) whyNoFallBack(fetched bool) string {
 		return "a key is parked"
 	case wd.mode == lane.NoMerge && !byName:
 		return "the group has --no-merge"
-	case byName && wd.guard.State == guard.Trusted:
+	case byName && wd.memory.State == guard.Trusted:
 		return "the group merges only with --merge"
-	case !fetched && wd.guard.State != guard.Trusted: // the application has no state of its lanes that a finding could protect
+	case !fetched && wd.memory.State != guard.Trusted: // the application has no state of its lanes that a finding could protect
 	case slices.ContainsFunc(wd.findings, func(f lane.Finding) bool { return f.Restraint.Has(lane.StaySplit) }):
 		return "another finding forbids a merge"
 	}

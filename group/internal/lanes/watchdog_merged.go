@@ -39,7 +39,7 @@ func (wd *Watchdog) noteMerged(key layout.Key) {
 		offset = min(offset, granted)
 	}
 	wd.merged[key] = &merged{offset: offset, at: wd.Now}
-	wd.guard.Merged(guard.Merge{Topic: key.Topic, ID: key.ID, Partition: key.Partition, Offset: offset})
+	wd.memory.Merged(guard.Merge{Topic: key.Topic, ID: key.ID, Partition: key.Partition, Offset: offset})
 }
 
 func (wd *Watchdog) followMerges() {
@@ -54,13 +54,13 @@ func (wd *Watchdog) followMerges() {
 			delete(wd.merged, key)
 		}
 	}
-	wd.guard.DropMerges(func(m guard.Merge) bool { return wd.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] == nil })
+	wd.memory.DropMerges(func(m guard.Merge) bool { return wd.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] == nil })
 }
 
 // followMerge judges the owner's fetches, and reports whether the partition has to stay watched.
 func (wd *Watchdog) followMerge(key layout.Key, m *merged) bool {
 	pi := wd.partitionOf(key)
-	if pi == nil || pi.Lanes != nil || wd.columns[key] == nil || wd.host.Log(key).Truncated {
+	if pi == nil || pi.Lanes != nil || wd.copartitions[key] == nil || wd.host.Log(key).Truncated {
 		return false
 	}
 	owner := wd.host.Owner(pi.SoleOwner(keyrange.Whole()).Worker)
@@ -70,7 +70,7 @@ func (wd *Watchdog) followMerge(key layout.Key, m *merged) bool {
 	}
 	r := b.Reading
 	if m.stalled && r.Fetched {
-		wd.guard.Pardon()
+		wd.memory.Pardon()
 	}
 	switch {
 	case r.FirstKnown && r.First < m.offset-1: // a client may fetch its last processed record again
@@ -105,7 +105,7 @@ func (wd *Watchdog) noteWholeCommit(mb *Member, key layout.Key, offset int64) {
 
 // keepRewind also stops splits: the numbers of the merged lanes would return, each with a stale offset.
 func (wd *Watchdog) keepRewind(key layout.Key, m *merged, evidence string) {
-	wd.guard.Keep(lane.Finding{
+	wd.memory.Keep(lane.Finding{
 		Kind: lane.Warning, Cause: lane.CauseRewind, Restraint: lane.KeepCut,
 		Text: "the group rewound after a merge: " + key.String() + " was merged at offset " + strconv.FormatInt(m.offset, 10) + ", and its member " + evidence +
 			"; it seems to store its own offsets, so nothing is merged or split any more; delete its stored offsets of merged lanes, " +

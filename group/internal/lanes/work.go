@@ -11,32 +11,32 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// classBalance is the part of a class that outlives a target.
-type classBalance struct {
+// topicSetBalance is the part of a topic set that outlives a target.
+type topicSetBalance struct {
 	balance.Balancer
 	// As of the last target:
 	pool      []lane.Member // by worker
-	divisible int           // columns that may be split to give each member a share
+	divisible int           // co-partitioned sets that may be split to give each member a share
 }
 
-// balanceOf returns the balancer of the former class with the same first topic, or a new one.
-func (pl *Planner) balanceOf(c *class, former []*class) *classBalance {
+// balanceOf returns the balancer of the former topic set with the same first topic, or a new one.
+func (pl *Planner) balanceOf(ts *topicSet, former []*topicSet) *topicSetBalance {
 	for _, f := range former {
-		if f.topics[0].Name == c.topics[0].Name && pl.mode.Enabled() {
+		if f.topics[0].Name == ts.topics[0].Name && pl.mode.Enabled() {
 			return f.balance
 		}
 	}
-	return new(classBalance)
+	return new(topicSetBalance)
 }
 
-// divideByWork keeps a division by work, and renews it for other members or pieces. It returns false if the class is divided by slots.
-func (pl *Planner) divideByWork(c *class, b *budget) bool {
-	pool := slices.SortedFunc(slices.Values(c.pool), func(a, b lane.Member) int { return int(a.Worker) - int(b.Worker) })
+// divideByWork keeps a division by work, and renews it for other members or pieces. It returns false if the topic set is divided by slots.
+func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
+	pool := slices.SortedFunc(slices.Values(ts.pool), func(a, b lane.Member) int { return int(a.Worker) - int(b.Worker) })
 	divisible, orphans := 0, false
 	employed := make([]bool, len(pool))
-	for _, col := range c.columns {
-		divisible += layout.OneIf(c.splits && col.crowded && col.splittable)
-		for _, p := range col.unparked() {
+	for _, cp := range ts.copartitions {
+		divisible += layout.OneIf(ts.splits && cp.crowded && cp.splittable)
+		for _, p := range cp.unparked() {
 			i, owned := slices.BinarySearchFunc(pool, p.Owner, func(m lane.Member, w keyrange.Worker) int { return int(m.Worker) - int(w) })
 			orphans = orphans || !owned
 			if owned {
@@ -44,18 +44,18 @@ func (pl *Planner) divideByWork(c *class, b *budget) bool {
 			}
 		}
 	}
-	sameMembers := c.balance.pool == nil || slices.EqualFunc(pool, c.balance.pool, func(a, b lane.Member) bool { return a.Worker == b.Worker })
+	sameMembers := ts.balance.pool == nil || slices.EqualFunc(pool, ts.balance.pool, func(a, b lane.Member) bool { return a.Worker == b.Worker })
 	// Each first commit of a quiet partition makes it divisible, which is no reason to give up a division by work.
-	awaited := c.balance.State() == balance.BySlots || slices.Contains(employed, false)
-	rebalances := !sameMembers || awaited && divisible > c.balance.divisible
-	changed := rebalances || orphans || !slices.Equal(pool, c.balance.pool)
-	c.balance.pool, c.balance.divisible = pool, divisible
-	if !changed || c.balance.State() == balance.BySlots && (!rebalances || pl.Now >= pl.Loads.UnevenUntil) {
-		return c.balance.State() != balance.BySlots
+	awaited := ts.balance.State() == balance.BySlots || slices.Contains(employed, false)
+	rebalances := !sameMembers || awaited && divisible > ts.balance.divisible
+	changed := rebalances || orphans || !slices.Equal(pool, ts.balance.pool)
+	ts.balance.pool, ts.balance.divisible = pool, divisible
+	if !changed || ts.balance.State() == balance.BySlots && (!rebalances || pl.Now >= pl.Loads.UnevenUntil) {
+		return ts.balance.State() != balance.BySlots
 	}
-	d := c.balance.Redivide(pl.workOf(c, func() *budget { return b }))
-	for i := 0; d != nil && i < len(c.columns); i++ {
-		c.columns[i].pieces = b.substitute(c.columns[i], d.Pieces[i])
+	d := ts.balance.Redivide(pl.workOf(ts, func() *budget { return b }))
+	for i := 0; d != nil && i < len(ts.copartitions); i++ {
+		ts.copartitions[i].pieces = b.substitute(ts.copartitions[i], d.Pieces[i])
 	}
 	return d != nil
 }
@@ -66,27 +66,27 @@ func (pl *Planner) balance() {
 		return
 	}
 	pl.balanceAt = pl.Now + layout.LookupInterval/4
-	for _, c := range pl.classes {
-		state := c.balance.State()
-		if !c.undecided && !c.unsure && pl.holdsTarget(c) {
-			pl.balanceClass(c)
+	for _, ts := range pl.topicSets {
+		state := ts.balance.State()
+		if !ts.undecided && !ts.unsure && pl.holdsTarget(ts) {
+			pl.balanceTopicSet(ts)
 		}
-		returns := state != balance.BySlots && c.balance.State() == balance.BySlots
-		if returns || slices.ContainsFunc(c.columns, func(col *column) bool { return !col.crowded && col.hot != pl.isHot(c, col.keys...) }) {
+		returns := state != balance.BySlots && ts.balance.State() == balance.BySlots
+		if returns || slices.ContainsFunc(ts.copartitions, func(cp *copartitioned) bool { return !cp.crowded && cp.hot != pl.isHot(ts, cp.keys...) }) {
 			pl.host.Replan()
 		}
 	}
 }
 
-// holdsTarget reports whether each piece of a class is with its owner, and none is being merged.
-func (pl *Planner) holdsTarget(c *class) bool {
-	for _, col := range c.columns {
-		for _, key := range col.keys {
+// holdsTarget reports whether each piece of a topic set is with its owner, and none is being merged.
+func (pl *Planner) holdsTarget(ts *topicSet) bool {
+	for _, cp := range ts.copartitions {
+		for _, key := range cp.keys {
 			pi := pl.partitionOf(key)
 			if pi == nil || pl.merger.merges[key] != nil || len(pi.Drains) > 0 {
 				return false
 			}
-			if slices.ContainsFunc(col.pieces, func(p lane.Piece) bool { return pi.SoleOwner(p.Range).Worker != p.Owner }) {
+			if slices.ContainsFunc(cp.pieces, func(p lane.Piece) bool { return pi.SoleOwner(p.Range).Worker != p.Owner }) {
 				return false
 			}
 		}
@@ -94,53 +94,53 @@ func (pl *Planner) holdsTarget(c *class) bool {
 	return true
 }
 
-func (pl *Planner) balanceClass(c *class) {
+func (pl *Planner) balanceTopicSet(ts *topicSet) {
 	var b *budget
 	budget := func() *budget { // most steps need none
 		if b == nil {
-			b = pl.newBudget(c)
+			b = pl.newBudget(ts)
 		}
 		return b
 	}
-	d := c.balance.Step(pl.workOf(c, budget))
+	d := ts.balance.Step(pl.workOf(ts, budget))
 	if d == nil {
 		return
 	}
-	for i, col := range c.columns {
-		for _, key := range col.keys {
-			pl.remember(key, budget().substitute(col, d.Pieces[i]))
+	for i, cp := range ts.copartitions {
+		for _, key := range cp.keys {
+			pl.remember(key, budget().substitute(cp, d.Pieces[i]))
 		}
 	}
 	pl.host.Replan()
 	loads.NoticeDivision(pl.Group, d, pl.host.Owner(d.Worker).ID)
 }
 
-// workOf returns the balancer's input for the pieces of a class.
-func (pl *Planner) workOf(c *class, budget func() *budget) *balance.Input {
-	in := &balance.Input{Now: pl.Now, MaxOwners: max(1, pl.Config.MaxOwners), Members: make([]balance.Member, len(c.pool))}
+// workOf returns the balancer's input for the pieces of a topic set.
+func (pl *Planner) workOf(ts *topicSet, budget func() *budget) *balance.Input {
+	in := &balance.Input{Now: pl.Now, MaxOwners: max(1, pl.Config.MaxOwners), Members: make([]balance.Member, len(ts.pool))}
 	in.MaySplit = func(i int, r keyrange.Range) bool {
-		may := budget().split(c.columns[i], r)
-		c.columns[i].limited = c.columns[i].limited || !may
+		may := budget().split(ts.copartitions[i], r)
+		ts.copartitions[i].limited = ts.copartitions[i].limited || !may
 		return may
 	}
-	in.Scarce = func(i int, r keyrange.Range) bool { return budget().pooled(c.columns[i], r) }
-	members := make(map[keyrange.Worker]*balance.Member, len(c.pool))
-	for i, m := range c.pool {
+	in.Scarce = func(i int, r keyrange.Range) bool { return budget().pooled(ts.copartitions[i], r) }
+	members := make(map[keyrange.Worker]*balance.Member, len(ts.pool))
+	for i, m := range ts.pool {
 		in.Members[i] = balance.Member{Worker: m.Worker, WholeOnly: m.WholeOnly, CommittedAt: pl.commitTimeOf(m.Worker)}
 		in.Members[i].Patience = pl.host.Owner(m.Worker).Rebalance
 		members[m.Worker] = &in.Members[i]
 	}
-	for _, col := range c.columns {
-		out := balance.Column{Splittable: c.splits && col.splittable, Limited: col.limited || (col.crowded || col.hot) && !col.splittable}
-		for _, key := range col.keys {
+	for _, cp := range ts.copartitions {
+		out := balance.Column{Splittable: ts.splits && cp.splittable, Limited: cp.limited || (cp.crowded || cp.hot) && !cp.splittable}
+		for _, key := range cp.keys {
 			out.Logs = append(out.Logs, loads.Of(pl.Group, key))
 		}
-		for _, p := range col.unparked() {
+		for _, p := range cp.unparked() {
 			piece, owner := balance.Piece{Range: p.Range, Owner: p.Owner}, members[p.Owner]
 			if owner == nil {
 				owner = new(balance.Member)
 			}
-			for _, key := range col.keys {
+			for _, key := range cp.keys {
 				if !pl.watcher.AddProgress(&piece, key, owner) {
 					loads.AddProgress(pl.Group, &piece, key, owner.CommittedAt)
 				}
@@ -188,8 +188,8 @@ func (ws *Watcher) AddProgress(p *balance.Piece, key layout.Key, owner *balance.
 }
 
 // isHot reports whether any of some partitions is divided by its work, or has a backlog for which it may be.
-func (pl *Planner) isHot(c *class, keys ...layout.Key) bool {
-	return c.owners > 1 && !pl.Config.SplitByCounts && pl.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
+func (pl *Planner) isHot(ts *topicSet, keys ...layout.Key) bool {
+	return ts.owners > 1 && !pl.Config.SplitByCounts && pl.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
 		l := loads.Of(pl.Group, key)
 		return l.Hot() || l.Behind() && pl.Now < pl.Loads.UnevenUntil
 	})
@@ -198,10 +198,10 @@ func (pl *Planner) isHot(c *class, keys ...layout.Key) bool {
 // HighestUse returns the measurement by which a group of so many owners can use most members, or else the given one. others is the number
 // of owners that the measurement leaves out. pl may be nil.
 func (pl *Planner) HighestUse(use balance.Use, owners int) (_ balance.Use, others int) {
-	for i := 0; pl != nil && i < len(pl.classes); i++ {
-		c := pl.classes[i]
-		if u := c.balance.Use(); u.Members > 0 && u.Members-c.owners+owners > use.Members+others {
-			use, others = u, owners-c.owners
+	for i := 0; pl != nil && i < len(pl.topicSets); i++ {
+		ts := pl.topicSets[i]
+		if u := ts.balance.Use(); u.Members > 0 && u.Members-ts.owners+owners > use.Members+others {
+			use, others = u, owners-ts.owners
 		}
 	}
 	return use, others
