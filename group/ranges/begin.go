@@ -102,7 +102,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	if s := im.Ranges; s != nil {
 		c.r.Generation = max(c.r.Generation, s.Generation)
 	}
-	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !layout.IsReplaceable(im.Protocol)) {
+	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !consumerproto.IsReplaceable(im.Protocol)) {
 		return "the group's assignor is " + im.Protocol, false
 	}
 	type taking struct {

@@ -114,7 +114,7 @@ func Unfit(g *kind.Group) string {
 	if im == nil || len(im.Members) == 0 || im.IsRange() {
 		return ""
 	}
-	if !im.IsConsumer() && (im.ProtocolType != consumerproto.Type || !layout.IsReplaceable(im.Protocol)) {
+	if !im.IsConsumer() && (im.ProtocolType != consumerproto.Type || !consumerproto.IsReplaceable(im.Protocol)) {
 		return "its members assign partitions by their own protocol " + strconv.Quote(im.Protocol) +
 			", as Kafka Streams does; give such an application a view (coordinatord views create)"
 	}

@@ -8,19 +8,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// IsReplaceable reports whether an assignor only divides partitions among consumers, so that the coordinator may replace it.
-func IsReplaceable(name string) bool {
-	switch name {
-	case "range", "roundrobin", "sticky", "cooperative-sticky", "uniform", "RoundRobinAssigner":
-		return true
-	}
-	return false
-}
-
 // ProtocolOf is the protocol that a member of a range group is answered with.
 func ProtocolOf(list []image.Protocol, plain bool) string {
 	for i := range list {
-		if list[i].Name == image.RangeProtocol && !plain || IsReplaceable(list[i].Name) && plain {
+		if list[i].Name == image.RangeProtocol && !plain || consumerproto.IsReplaceable(list[i].Name) && plain {
 			return list[i].Name
 		}
 	}

@@ -9,9 +9,6 @@ import (
 // Type is the protocol type of consumers. The metadata of other types is opaque.
 const Type = "consumer"
 
-// IsCooperative reports whether a member keeps its partitions while it joins under this assignor (KIP-429).
-func IsCooperative(assignor string) bool { return assignor == "cooperative-sticky" }
-
 // Subscription is the metadata of a consumer's protocol.
 //
 //	v0  topics, user data

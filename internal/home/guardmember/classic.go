@@ -17,7 +17,7 @@ import (
 
 // withStandardAssignors completes a list: Kafka refuses a newcomer that shares no assignor with the guard member, which ends most clients.
 func withStandardAssignors(preferred []string) (all []string) {
-	for _, name := range slices.Concat(preferred, []string{"range", "roundrobin", "sticky", "cooperative-sticky"}) {
+	for _, name := range slices.Concat(preferred, consumerproto.StandardAssignors()) {
 		if !slices.Contains(all, name) {
 			all = append(all, name)
 		}

@@ -41,9 +41,6 @@ type Member struct {
 // IsGuard reports whether m is a guard member of this installation. That of another one counts as any member.
 func (m Member) IsGuard() bool { return m.guard }
 
-// IsStandard reports whether an assignor is one of those that the clients ship.
-func IsStandard(assignor string) bool { return slices.Contains(withStandardAssignors(nil), assignor) }
-
 const stateDead = "Dead"
 
 var errGroupOmitted = errors.New("the coordinator's response omits the group")

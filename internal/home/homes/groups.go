@@ -24,7 +24,7 @@ func (d *Driver) classify(g home.Group, protocolType string, userData bool) home
 		*names = distinct(*names)
 	}
 	isView := func(topic string) bool { return d.cfg.Directory.Views().Named(topic) != nil }
-	isCustom := func(assignor string) bool { return !guardmember.IsStandard(assignor) }
+	isCustom := func(assignor string) bool { return !consumerproto.IsStandard(assignor) }
 	switch {
 	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, consumerproto.StreamsAssignor):
 		g.Bound, g.Foreign = "it is a Kafka Streams application", true

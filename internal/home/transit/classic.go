@@ -25,12 +25,8 @@ const (
 	gatewayLeader = "coordinatord-hand-over"
 )
 
-var (
-	// opaqueProtocols have assignments whose user data the member depends on: Kafka Streams, and workers.
-	opaqueProtocols = []string{consumerproto.StreamsAssignor, krframe.ProtocolName}
-	// eagerProtocols are never cooperative. Some clients list their former partitions under them.
-	eagerProtocols = []string{"range", "roundrobin", "sticky"}
-)
+// opaqueProtocols have assignments whose user data the member depends on: Kafka Streams, and workers.
+var opaqueProtocols = []string{consumerproto.StreamsAssignor, krframe.ProtocolName}
 
 // isCurrent reports whether the error code of a heartbeat confirms its member and generation.
 func isCurrent(code int16) bool { return code == 0 || code == kerr.RebalanceInProgress.Code }
@@ -216,7 +212,7 @@ func isOpaque(req *kmsg.JoinGroupRequest) bool {
 func ownedUnder(req *kmsg.JoinGroupRequest) (protocol string, owns bool) {
 	hasPartitions := func(s consumerproto.PartitionSet) bool { return len(s.Partitions) > 0 }
 	for _, p := range req.Protocols {
-		if req.MemberID != "" && !slices.Contains(eagerProtocols, p.Name) && slices.ContainsFunc(consumerproto.ReadOwned(p.Metadata), hasPartitions) {
+		if req.MemberID != "" && !consumerproto.IsEager(p.Name) && slices.ContainsFunc(consumerproto.ReadOwned(p.Metadata), hasPartitions) {
 			return p.Name, true
 		}
 	}

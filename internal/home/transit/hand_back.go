@@ -79,7 +79,7 @@ func newRound(req *kmsg.JoinGroupRequest, resp kmsg.JoinGroupResponse) *openRoun
 	resp.Version = joinVersion
 	r := &openRound{round: round{response: resp.AppendTo(nil), subscription: subscriptionSum(req)}, member: resp.MemberID}
 	for _, p := range req.Protocols {
-		if resp.Protocol != nil && p.Name == *resp.Protocol && !slices.Contains(eagerProtocols, p.Name) {
+		if resp.Protocol != nil && p.Name == *resp.Protocol && !consumerproto.IsEager(p.Name) {
 			r.owned = partitionHashes(consumerproto.ReadOwned(p.Metadata))
 		}
 	}

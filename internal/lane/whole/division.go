@@ -71,11 +71,6 @@ func newDivision(protocol string, members []Member, assigned [][]consumerproto.P
 	return d
 }
 
-// spreads reports whether an assignor is known to balance the partitions of all topics together.
-func spreads(protocol string) bool {
-	return protocol == "roundrobin" || protocol == "RoundRobinAssigner" || protocol == "sticky" || consumerproto.IsCooperative(protocol)
-}
-
 // balance divides the real partitions about as the assignor would have, and returns the partitions of each member. It returns nil if an
 // assignor of the application's own leaves no safe way to.
 func (d *division) balance(hasUserData bool) [][]consumerproto.PartitionSet {
@@ -85,7 +80,7 @@ func (d *division) balance(hasUserData bool) [][]consumerproto.PartitionSet {
 		return nil
 	case d.protocol == "range":
 		d.divideByRange()
-	case spreads(d.protocol):
+	case consumerproto.Spreads(d.protocol):
 		d.level()
 	case hasUserData: // which may name the partitions
 		return nil
@@ -162,7 +157,7 @@ func (d *division) units() (units []*unit) {
 	for _, t := range d.topics {
 		for _, p := range slices.Sorted(maps.Keys(t.owners)) {
 			at := place{int(p), len(t.owners), t.owners[p]}
-			if joined[at] == nil || spreads(d.protocol) {
+			if joined[at] == nil || consumerproto.Spreads(d.protocol) {
 				joined[at] = &unit{partition: p, owner: at.owner}
 				units = append(units, joined[at])
 			}
@@ -194,7 +189,7 @@ func (d *division) level() {
 		return moved
 	}
 	for moved := true; moved; { // each move lowers the sum of the squares of the loads
-		moved = pass(false) || spreads(d.protocol) && pass(true) // another assignor may or may not be cooperative
+		moved = pass(false) || consumerproto.Spreads(d.protocol) && pass(true) // another assignor may or may not be cooperative
 	}
 	for _, u := range units {
 		for _, t := range u.topics {
@@ -214,7 +209,7 @@ func (d *division) level() {
 func (d *division) lightest(u *unit, loads []int) int {
 	best := u.owner
 	for _, i := range u.topics[0].subscribers {
-		if loads[i] < loads[best] && (spreads(d.protocol) || u.offeredTo(i)) {
+		if loads[i] < loads[best] && (consumerproto.Spreads(d.protocol) || u.offeredTo(i)) {
 			best = i
 		}
 	}
