@@ -22,3 +22,34 @@ const (
 	KindHome      KeyKind = 10
 	KindScaledApp KeyKind = 11
 )
+
+// Stored is a record that is also the whole value of a [Key] in a snapshot.
+type Stored interface {
+	Record
+	// StoredKey returns that key.
+	StoredKey() Key
+}
+
+// StoredKey implements [Stored].
+func (g *GroupImage) StoredKey() Key { return Key{KindGroup, g.Meta.Group} }
+
+// StoredKey implements [Stored].
+func (r *TopicUpsert) StoredKey() Key { return Key{KindTopic, r.Name} }
+
+// StoredKey implements [Stored].
+func (r *Link) StoredKey() Key { return Key{KindLink, r.Group} }
+
+// StoredKey implements [Stored].
+func (r *LaneTable) StoredKey() Key { return Key{KindLaneTable, r.Topic} }
+
+// StoredKey implements [Stored].
+func (r *LaneSwitch) StoredKey() Key { return Key{KindLaneSwitch, r.Group} }
+
+// StoredKey implements [Stored].
+func (r *LaneGuard) StoredKey() Key { return Key{KindLaneGuard, r.Group} }
+
+// StoredKey implements [Stored].
+func (r *Home) StoredKey() Key { return Key{KindHome, r.Group} }
+
+// StoredKey implements [Stored].
+func (r *ScaledApp) StoredKey() Key { return Key{KindScaledApp, r.Name} }

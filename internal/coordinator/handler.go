@@ -117,41 +117,12 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 	if err != nil {
 		return fmt.Errorf("value of %q: %w", key.Name, err)
 	}
-	switch r := rec.(type) {
-	case *image.GroupImage:
-		if key != (image.Key{Kind: image.KindGroup, Name: r.Meta.Group}) {
-			return fmt.Errorf("coordinator: the key %q holds the group %q", key.Name, r.Meta.Group)
-		}
-	case *image.Home:
-		if key != (image.Key{Kind: image.KindHome, Name: r.Group}) {
-			return fmt.Errorf("coordinator: the key %q holds the home of %q", key.Name, r.Group)
-		}
-	case *image.ScaledApp:
-		if key != (image.Key{Kind: image.KindScaledApp, Name: r.Name}) {
-			return fmt.Errorf("coordinator: the key %q holds the scaled application %q", key.Name, r.Name)
-		}
-	case *image.Link:
-		if key != (image.Key{Kind: image.KindLink, Name: r.Group}) {
-			return fmt.Errorf("coordinator: the key %q holds the link of %q", key.Name, r.Group)
-		}
-	case *image.LaneTable:
-		if key != (image.Key{Kind: image.KindLaneTable, Name: r.Topic}) {
-			return fmt.Errorf("coordinator: the key %q holds the lane table of %q", key.Name, r.Topic)
-		}
-	case *image.LaneGuard:
-		if key != (image.Key{Kind: image.KindLaneGuard, Name: r.Group}) {
-			return fmt.Errorf("coordinator: the key %q holds the lane guard of %q", key.Name, r.Group)
-		}
-	case *image.LaneSwitch:
-		if key != (image.Key{Kind: image.KindLaneSwitch, Name: r.Group}) {
-			return fmt.Errorf("coordinator: the key %q holds the lane mode of %q", key.Name, r.Group)
-		}
-	case *image.TopicUpsert:
-		if key != (image.Key{Kind: image.KindTopic, Name: r.Name}) {
-			return fmt.Errorf("coordinator: the key %q holds the topic %q", key.Name, r.Name)
-		}
-	default:
+	stored, ok := rec.(image.Stored)
+	if !ok {
 		return fmt.Errorf("coordinator: the key %q holds a record of type %T", key.Name, rec)
+	}
+	if own := stored.StoredKey(); own != key {
+		return fmt.Errorf("coordinator: the key %q of kind %d holds the %T of %q", key.Name, key.Kind, rec, own.Name)
 	}
 	if out := m.Apply(rec); out.Code != image.None || out.Stale {
 		return fmt.Errorf("coordinator: cannot restore the value of %q (code %d, stale %t)", key.Name, out.Code, out.Stale)
