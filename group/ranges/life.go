@@ -109,5 +109,8 @@ func (g *Group) Check() error {
 			return fmt.Errorf("invariant I11 (timers): member %s has no session timer", mb.ID)
 		}
 	}
+	if !slices.EqualFunc(g.Members, g.sharedMembers, func(mb *member, s *sharedMember) bool { return mb.shared() == s }) {
+		return fmt.Errorf("invariant I6 (member index): the features do not see the %d members of the group", len(g.Members))
+	}
 	return g.CheckIndex(func(mb *member) *kind.Member { return &mb.Member })
 }

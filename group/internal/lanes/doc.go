@@ -3,7 +3,7 @@
 //
 // # Parts
 //
-// Each part owns its state, and uses those that are listed before it:
+// Each part has its own state, and uses those that are listed before it. Besides, the watchdog is told which partitions are merging.
 //
 //   - The [Watcher] keeps the results of the lookups that find the next record of each lane once a second, and advances quiet lanes.
 //   - The [Watchdog] keeps the findings that limit splits and merges (ADR 35). It puts a group on trial at its split, and trusts it once its

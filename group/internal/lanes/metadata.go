@@ -72,6 +72,7 @@ func (ws *Watcher) mayNoteProgress(pi *image.PartitionImage, r keyrange.Range) b
 }
 
 // FollowMetadata compares the commit of a number with the one that it replaces. previous is the metadata of the member's last commit.
+// ws may be nil.
 func (ws *Watcher) FollowMetadata(mb *Member, pi *image.PartitionImage, slots keyrange.Range, e *image.OffsetPartition, previous string) {
 	w := ws.watchAt(layout.KeyOf(pi))
 	if w == nil {

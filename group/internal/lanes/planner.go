@@ -206,7 +206,8 @@ func (pl *Planner) watchLanes() {
 	for _, pi := range pl.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		switch cp := pl.copartitions[key]; {
-		case pi.Lanes == nil && (cp == nil || !pl.watched(cp) && pl.watchdog.splits[key] == nil && pl.watchdog.merged[key] == nil), cp == nil && pi.Owners.Len() == 0 && !layout.HasTarget(pl.host.Target().Of(key)):
+		case pi.Lanes == nil && (cp == nil || !pl.watched(cp) && pl.watchdog.splits[key] == nil && pl.watchdog.merged[key] == nil),
+			cp == nil && pi.Owners.Len() == 0 && !layout.HasTarget(pl.host.Target().Of(key)):
 			delete(pl.watcher.watches, key)
 		case len(pl.watcher.watchOf(key).ends) == 0 || !pl.host.Log(key).Judged:
 			pl.host.WantLookup(key)

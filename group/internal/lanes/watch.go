@@ -251,7 +251,7 @@ func (w *watch) mayHaveParkedCommit(pi *image.PartitionImage) bool {
 	})
 }
 
-// AdvancedFrom returns the position to which a lane has been advanced from an offset, if it has.
+// AdvancedFrom returns the position to which a lane has been advanced from an offset, if it has. ws may be nil.
 func (ws *Watcher) AdvancedFrom(key layout.Key, r keyrange.Range, offset int64) (keyrange.Position, bool) {
 	w := ws.watchAt(key)
 	if w == nil {
@@ -266,7 +266,7 @@ type topicKey struct {
 	id   image.TopicID
 }
 
-// Watches reports whether the lanes of a partition are looked up.
+// Watches reports whether the lanes of a partition are looked up. ws may be nil.
 func (ws *Watcher) Watches(key layout.Key) bool { return ws.watchAt(key) != nil }
 
 // Take takes a successful lookup of a watched partition, and reports whether the group has to be reconciled.

@@ -160,7 +160,7 @@ func (pl *Planner) commitTimeOf(w keyrange.Worker) time.Duration {
 	return pl.Now
 }
 
-// AddProgress adds one partition to a piece by the last search for its next record, and reports whether there was one.
+// AddProgress adds one partition to a piece by the last search for its next record, and reports whether there was one. ws may be nil.
 func (ws *Watcher) AddProgress(p *balance.Piece, key layout.Key, owner *balance.Member) (searched bool) {
 	w := ws.watchAt(key)
 	if w == nil {
