@@ -3,7 +3,6 @@ package wire
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -55,8 +54,8 @@ func decode(key, version int16, body []byte, fine bool) (kmsg.Request, error) {
 	if err == nil {
 		err = checkNulls(msg, body)
 	}
-	// Kafka refuses a string of more than 32,767 bytes. Once stored, it would spoil each response that names it.
-	if err == nil && own && len(body) > math.MaxInt16 && msg.AppendTo(make([]byte, 0, len(body))) == nil {
+	// Kafka refuses a string of more than 32,767 bytes. It cannot be sent on, and once stored it would spoil each response that names it.
+	if err == nil && hasOverlongString(msg, len(body)) {
 		err = errFieldTooLong
 	}
 	if err != nil {

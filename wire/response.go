@@ -127,7 +127,7 @@ func (c *Conn) encode(s Slot, resp kmsg.Response) error {
 		start := len(dst)
 		dst = append(dst, 0, 0, 0, 0)
 		dst = appendResponseHeader(dst, s.Key, s.Version, s.Corr)
-		whole := resp.AppendTo(dst)
+		whole := appendResponse(dst, resp)
 		if whole == nil {
 			tooLong = true
 			return dst[:start]
