@@ -42,14 +42,15 @@ type Budget struct {
 	spilled             atomic.Int64 // bytes in files
 	spills, spillErrors atomic.Uint64
 
-	mu       sync.Mutex // also guards the leases
-	leased   int64
-	active   int64 // the part of leased that will return soon: its holders neither wait nor are stalled
-	charged  int64
-	queue    []*Lease // by ticket
-	tickets  uint64
-	waited   time.Duration
-	warnedAt time.Time
+	mu        sync.Mutex // also guards the leases
+	leased    int64
+	active    int64 // the part of leased that will return soon: its holders neither wait nor are stalled
+	unspilled int64 // the part of leased that no file could take
+	charged   int64
+	queue     []*Lease // by ticket
+	tickets   uint64
+	waited    time.Duration
+	warnedAt  time.Time
 }
 
 // NewBudget returns a budget of which nothing is taken.
@@ -59,10 +60,14 @@ func NewBudget(cfg Config) *Budget {
 	return &Budget{cfg: cfg}
 }
 
-// Share returns the bytes to which a response should keep if it has the choice: from a quarter of an unused budget down to 1/32.
+// Share returns the bytes to which a response should keep if it has the choice: from a quarter of an unused budget down to 1/32. While
+// failed spills take half of the budget, two shares are [Small]: larger responses for slow peers would pass only one at a time.
 func (b *Budget) Share() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.unspilled > b.cfg.Bytes/2 {
+		return Small * 3 / 8
+	}
 	free := b.room() - b.spilled.Load()
 	if len(b.queue) > 0 {
 		free = 0

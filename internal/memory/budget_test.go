@@ -166,3 +166,25 @@ func TestSlowPeersKeepTheLimitAndTheirBytes(t *testing.T) {
 		require.Positive(t, b.Stats().Spills)
 	})
 }
+
+// Each consumer takes its share, and leaves it unread for a long poll. They arrive faster than patience lets them pass one by one.
+func TestAFullDiskNeitherQueuesSlowConsumersNorBreaksTheLimit(t *testing.T) {
+	withBudget(t, func(t *testing.T, b *Budget) {
+		b.cfg.DiskReserve = 1 << 60
+		share := b.Share()
+		var all sync.WaitGroup
+		for range 200 {
+			all.Go(func() {
+				l, size, began := b.Lease(), 2*b.Share(), time.Now() // the cache's part and the broker's
+				assert.NoError(t, l.Hold(t.Context(), size))
+				defer l.Send([][]byte{make([]byte, size)}, nil).Close()
+				assert.Less(t, time.Since(began), 10*patience)
+				assert.Less(t, b.Stats().Held, 2*b.cfg.Bytes)
+				time.Sleep(100 * patience)
+			})
+			time.Sleep(patience / 4)
+		}
+		all.Wait()
+		require.Equal(t, share, b.Share())
+	})
+}

@@ -10,9 +10,10 @@ import (
 type state uint8
 
 const (
-	active  state = iota
-	waiting       // for more bytes
-	stalled       // it has outlasted its patience, and could not spill
+	active    state = iota
+	waiting         // for more bytes
+	stalled         // it has outlasted its patience, and its bytes are in use
+	unspilled       // it has outlasted its patience, and its spill has failed
 )
 
 // Lease is the part of a budget that one response holds. It has one user at a time, and can be used again after [Lease.Release].
@@ -131,13 +132,18 @@ func (l *Lease) expire() {
 		l.restartTimer()
 		return
 	}
+	next := stalled
 	if spill := l.spill; spill != nil {
+		size := l.size
 		b.mu.Unlock()
 		spill()
 		b.mu.Lock()
+		if l.size == size {
+			next = unspilled
+		}
 	}
 	if l.overdue() {
-		l.set(l.size, stalled)
+		l.set(l.size, next)
 		b.admit()
 	}
 }
@@ -146,8 +152,10 @@ func (l *Lease) expire() {
 
 func (l *Lease) overdue() bool { return l.activeBytes() > 0 && !time.Now().Before(l.due) }
 
-func (l *Lease) activeBytes() int64 {
-	if l.state != active {
+func (l *Lease) activeBytes() int64 { return l.bytesIf(active) }
+
+func (l *Lease) bytesIf(s state) int64 {
+	if l.state != s {
 		return 0
 	}
 	return l.size
@@ -156,7 +164,9 @@ func (l *Lease) activeBytes() int64 {
 func (l *Lease) set(size int64, s state) {
 	l.budget.leased += size - l.size
 	l.budget.active -= l.activeBytes()
+	l.budget.unspilled -= l.bytesIf(unspilled)
 	l.size, l.state = size, s
+	l.budget.unspilled += l.bytesIf(unspilled)
 	l.budget.active += l.activeBytes()
 }
 
