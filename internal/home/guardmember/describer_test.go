@@ -39,7 +39,7 @@ func TestDescriptionsThatWaitShareTheNextRequest(t *testing.T) {
 	}
 	close(release)
 	require.NotSame(t, sent, next, "the response to an earlier request may be outdated")
-	<-next.done
-	require.NoError(t, next.err)
-	require.Len(t, next.resp.(*kmsg.DescribeGroupsResponse).Groups, maxDescribed)
+	resp, err := next.Wait(t.Context())
+	require.NoError(t, err)
+	require.Len(t, resp.(*kmsg.DescribeGroupsResponse).Groups, maxDescribed)
 }

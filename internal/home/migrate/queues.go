@@ -3,9 +3,9 @@ package migrate
 import (
 	"context"
 	"maps"
-	"slices"
-	"sync"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/coalesce"
 )
 
 const (
@@ -24,23 +24,9 @@ type queueKey struct {
 	stable bool
 }
 
-// queues merges the stages of concurrent reads. A broker serves a connection's requests one by one, so groups that start together
-// would time out behind each other. The zero value is ready.
+// queues merges the stages of concurrent reads. The zero value is ready.
 type queues struct {
-	mu    sync.Mutex
-	byKey map[queueKey]*queue
-}
-
-type queue struct {
-	inFlight int
-	next     *merged // nil: no read waits
-}
-
-// merged is one run of a stage, which begins after all of its readers have arrived.
-type merged struct {
-	run    stage
-	groups map[string]*Group // readable after done
-	done   chan struct{}
+	merged coalesce.Queues[queueKey, map[string]*Group]
 }
 
 // run runs a stage, together with others of its key. A nil receiver runs it alone.
@@ -49,58 +35,25 @@ func (qs *queues) run(ctx context.Context, key queueKey, run stage, names []stri
 		run(ctx, names, groups)
 		return
 	}
-	m := qs.join(key, run, names)
-	select {
-	case <-m.done:
-		for _, name := range names {
-			*groups[name] = *m.groups[name]
-			groups[name].Offsets = maps.Clone(groups[name].Offsets)
-		}
-	case <-ctx.Done():
-		failAll(names, groups, ctx.Err())
-	}
-}
-
-func (qs *queues) join(key queueKey, run stage, names []string) *merged {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	if qs.byKey == nil {
-		qs.byKey = make(map[queueKey]*queue)
-	}
-	q := qs.byKey[key]
-	if q == nil {
-		q = new(queue)
-		qs.byKey[key] = q
-	}
-	if q.next == nil {
-		q.next = &merged{run: run, groups: make(map[string]*Group), done: make(chan struct{})}
+	read, err := qs.merged.Join(key, coalesce.Limits{InFlight: batchesInFlight}, run.detached, names...).Wait(ctx)
+	if err != nil {
+		failAll(names, groups, err)
+		return
 	}
 	for _, name := range names {
-		q.next.groups[name] = unread()
-	}
-	if q.inFlight < batchesInFlight {
-		q.inFlight++
-		go qs.drain(q)
-	}
-	return q.next
-}
-
-func (qs *queues) drain(q *queue) {
-	for m := qs.take(q); m != nil; m = qs.take(q) {
-		ctx, cancel := context.WithTimeout(context.Background(), batchTimeout)
-		m.run(ctx, slices.Sorted(maps.Keys(m.groups)), m.groups)
-		cancel()
-		close(m.done)
+		*groups[name] = *read[name]
+		groups[name].Offsets = maps.Clone(groups[name].Offsets)
 	}
 }
 
-func (qs *queues) take(q *queue) *merged {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	m := q.next
-	q.next = nil
-	if m == nil {
-		q.inFlight--
+// detached runs the stage with a context and entries of its own. The entries hold the errors.
+func (run stage) detached(names []string) (map[string]*Group, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), batchTimeout)
+	defer cancel()
+	groups := make(map[string]*Group, len(names))
+	for _, name := range names {
+		groups[name] = unread()
 	}
-	return m
+	run(ctx, names, groups)
+	return groups, nil
 }
