@@ -12,7 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
@@ -69,7 +69,7 @@ func runRows(t *testing.T, e engine, rows []scenario) {
 	for i, s := range rows {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			r, began := &row{t: t, program: p, job: e.name + "-" + s.name, ledger: oracle.NewLedger()}, time.Now()
+			r, began := &row{t: t, program: p, job: e.name + "-" + s.name, ledger: numbered.NewLedger()}, time.Now()
 			t.Cleanup(func() {
 				results.set(lines[i], r.ledger.Tally(), time.Since(began), !t.Failed())
 			})
@@ -89,7 +89,7 @@ type table struct {
 
 type result struct {
 	name, verdict string
-	oracle.Tally
+	numbered.Tally
 	took time.Duration
 }
 
@@ -98,7 +98,7 @@ func (t *table) add(name string) *result {
 	return t.lines[len(t.lines)-1]
 }
 
-func (t *table) set(line *result, counts oracle.Tally, took time.Duration, passed bool) {
+func (t *table) set(line *result, counts numbered.Tally, took time.Duration, passed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	line.Tally, line.took, line.verdict = counts, took, "FAIL"

@@ -3,7 +3,7 @@ package engines
 import (
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
@@ -43,7 +43,7 @@ func icebergOnLanes(r *row) {
 		s.scale(tasks)
 		r.awaitWithheld(group, tasks, "-coord")
 		written := r.ledger.Tally().Records / keys
-		r.awaitDelivery("the table gets new records", func(d oracle.Delivery) bool { return d.Number > written })
+		r.awaitDelivery("the table gets new records", func(d numbered.Delivery) bool { return d.Number > written })
 		r.awaitProgress()
 	}
 	stop()

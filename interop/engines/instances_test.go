@@ -6,9 +6,9 @@ import (
 	"os/exec"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -45,7 +45,7 @@ func (r *row) startAfresh() {
 	n := r.ledger.Len()
 	last := r.Produce(r.Direct, r.rounds(1, keys))
 	r.await("the last round is delivered", func() bool {
-		others := func(d oracle.Delivery) bool { return fmt.Sprint(d.Number) != string(last[0].Value) }
+		others := func(d numbered.Delivery) bool { return fmt.Sprint(d.Number) != string(last[0].Value) }
 		return len(slices.DeleteFunc(r.ledger.Since(n), others)) >= keys
 	})
 	r.awaitNoLag(r.job)
@@ -75,7 +75,7 @@ func (f *fleet) scale(n int) {
 func (f *fleet) awaitWork() {
 	f.t.Helper()
 	working := map[string]bool{}
-	f.awaitDelivery(fmt.Sprint(len(f.stops), " instances have work"), func(d oracle.Delivery) bool {
+	f.awaitDelivery(fmt.Sprint(len(f.stops), " instances have work"), func(d numbered.Delivery) bool {
 		if d.Partition >= firstLane {
 			working[d.Instance] = true
 		}
@@ -120,5 +120,5 @@ func (r *row) awaitWithheld(group string, members int, pattern string) {
 
 func (r *row) assertNeverSplit() {
 	r.t.Helper()
-	assert.False(r.t, slices.ContainsFunc(r.ledger.Since(0), func(d oracle.Delivery) bool { return d.Partition != 0 }), "a record came by a lane")
+	assert.False(r.t, slices.ContainsFunc(r.ledger.Since(0), func(d numbered.Delivery) bool { return d.Partition != 0 }), "a record came by a lane")
 }

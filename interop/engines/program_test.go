@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
@@ -35,8 +35,8 @@ type program struct {
 	stdin   io.Writer
 
 	mu      sync.Mutex
-	ledgers map[string]*oracle.Ledger // by job
-	calls   []*call                   // by id
+	ledgers map[string]*numbered.Ledger // by job
+	calls   []*call                     // by id
 }
 
 // A call is a command of a driver.
@@ -106,7 +106,7 @@ func (p *program) register(r *row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ledgers == nil {
-		p.ledgers = map[string]*oracle.Ledger{}
+		p.ledgers = map[string]*numbered.Ledger{}
 	}
 	p.ledgers[r.job] = r.ledger
 }

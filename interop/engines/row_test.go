@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,7 +31,7 @@ type row struct {
 	job     string // the name of the job, and of its group
 	input   string // the topic or view that the job reads
 	dir     string // for the job's checkpoints and state
-	ledger  *oracle.Ledger
+	ledger  *numbered.Ledger
 	encode  func(key string, number int) string // gives a record's value; nil: the number
 	watches []func() error
 	judged  bool
@@ -166,15 +166,15 @@ func (r *row) crashDaemon() {
 }
 
 // parseDelivery parses "PARTITION KEY NUMBER [COUNT]". Other text gives a delivery that counts as wrong.
-func parseDelivery(text string) (d oracle.Delivery) {
+func parseDelivery(text string) (d numbered.Delivery) {
 	if n, _ := fmt.Sscan(text, &d.Partition, &d.Key, &d.Number, &d.Count); n < 3 {
-		return oracle.Delivery{Key: text}
+		return numbered.Delivery{Key: text}
 	}
 	return d
 }
 
 // collect hands the committed records of a topic at Kafka to the ledger, until the row ends.
-func (r *row) collect(topic string, parse func(*kgo.Record) oracle.Delivery) {
+func (r *row) collect(topic string, parse func(*kgo.Record) numbered.Delivery) {
 	client := testbed.NewClient(r.t, r.Kafka.Bootstrap(), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	var polling sync.WaitGroup
 	polling.Go(func() {
@@ -190,7 +190,7 @@ func (r *row) output() string {
 	r.t.Helper()
 	topic := r.Topic + "-output"
 	r.CreateTopic(topic, testbed.Topic{})
-	r.collect(topic, func(record *kgo.Record) oracle.Delivery { return parseDelivery(string(record.Value)) })
+	r.collect(topic, func(record *kgo.Record) numbered.Delivery { return parseDelivery(string(record.Value)) })
 	return topic
 }
 
@@ -204,7 +204,7 @@ func (r *row) deadLetters() string {
 }
 
 func (r *row) collectDeadLetters(topic string) {
-	r.collect(topic, func(record *kgo.Record) oracle.Delivery {
+	r.collect(topic, func(record *kgo.Record) numbered.Delivery {
 		d := parseDelivery(fmt.Sprintf("0 %s %s", record.Key, record.Value))
 		d.Diverted = true
 		return d
@@ -240,7 +240,7 @@ func (r *row) awaitAll() {
 }
 
 // awaitDelivery waits for a further delivery that has a property.
-func (r *row) awaitDelivery(event string, has func(oracle.Delivery) bool) {
+func (r *row) awaitDelivery(event string, has func(numbered.Delivery) bool) {
 	r.t.Helper()
 	n := r.ledger.Len()
 	r.await(event, func() bool { return slices.ContainsFunc(r.ledger.Since(n), has) })
@@ -257,7 +257,7 @@ func (r *row) awaitProgress() {
 func (r *row) awaitLanes(n int) {
 	r.t.Helper()
 	lanes := map[int32]bool{}
-	r.awaitDelivery(fmt.Sprint(n, " lanes are read"), func(d oracle.Delivery) bool {
+	r.awaitDelivery(fmt.Sprint(n, " lanes are read"), func(d numbered.Delivery) bool {
 		if d.Partition >= firstLane {
 			lanes[d.Partition] = true
 		}
@@ -268,7 +268,7 @@ func (r *row) awaitLanes(n int) {
 // awaitMerge waits until the records come by the whole partition again.
 func (r *row) awaitMerge() {
 	r.t.Helper()
-	r.awaitDelivery("the lanes are merged", func(d oracle.Delivery) bool { return d.Partition == 0 && !d.Diverted })
+	r.awaitDelivery("the lanes are merged", func(d numbered.Delivery) bool { return d.Partition == 0 && !d.Diverted })
 }
 
 func (r *row) awaitNoLag(group string) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/stretchr/testify/assert"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
@@ -40,7 +40,7 @@ func springOnLanes(r *row, g guarantee, properties ...string) {
 	if g == atLeastOnce {
 		r.crashDaemon()
 	}
-	r.awaitDelivery("a record of a lane is retried", func(d oracle.Delivery) bool { return d.Key == "k1" })
+	r.awaitDelivery("a record of a lane is retried", func(d numbered.Delivery) bool { return d.Key == "k1" })
 	r.awaitProgress()
 	r.call("stop", "instance=second")
 	r.awaitMerge()
@@ -70,5 +70,5 @@ func (r *row) finishSpring(g guarantee, partitions int) {
 	r.awaitNoLag(r.job)
 	r.call("stop", "instance=first")
 	r.judge(g, partitions)
-	assert.False(r.t, slices.ContainsFunc(r.ledger.Since(0), func(d oracle.Delivery) bool { return d.Diverted != (d.Key == "k0") }), "the dead letters are the records of k0")
+	assert.False(r.t, slices.ContainsFunc(r.ledger.Since(0), func(d numbered.Delivery) bool { return d.Diverted != (d.Key == "k0") }), "the dead letters are the records of k0")
 }

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,7 +29,7 @@ type row struct {
 	input    string
 	program  []string
 	counts   bool // each output value begins with the key's count
-	ledger   *oracle.Ledger
+	ledger   *numbered.Ledger
 	members  [2]*member
 	failures atomic.Int64  // errors after which a driver started over
 	drained  chan struct{} // closed when the output is read to its end
@@ -143,7 +143,7 @@ func (r *row) add(key, value string) error {
 	if value != want {
 		return fmt.Errorf("key %s: got %s, want %s", key, value, want)
 	}
-	return r.ledger.Add(oracle.Delivery{Key: key, Number: n})
+	return r.ledger.Add(numbered.Delivery{Key: key, Number: n})
 }
 
 // finish requires that the output becomes complete, that no offset stays staged, and that no further output follows.
@@ -180,7 +180,7 @@ func (r *row) finish(ctx context.Context) error {
 
 func TestOutputValues(t *testing.T) {
 	for value, right := range map[string]bool{"1#1": true, "2#1": false, "#1": false, "2#2": false, "1#x": false} {
-		r := row{counts: true, ledger: oracle.NewLedger()}
+		r := row{counts: true, ledger: numbered.NewLedger()}
 		r.ledger.Next("a")
 		require.Equal(t, right, r.add("a", value) == nil, value)
 	}

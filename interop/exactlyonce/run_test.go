@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
@@ -74,7 +74,7 @@ func (g *rig) rows(libraries []library, selected *regexp.Regexp) (rows []*row) {
 		for _, input := range inputs {
 			r := &row{
 				rig: g, tally: tally{planned: l.shortKills}, name: l.name + "-on-" + input, input: input, program: l.program,
-				counts: l.name == "streams", ledger: oracle.NewLedger(), drained: make(chan struct{}),
+				counts: l.name == "streams", ledger: numbered.NewLedger(), drained: make(chan struct{}),
 			}
 			if selected.MatchString(r.name) {
 				g.CreateTopic(r.name, testbed.Topic{Partitions: partitions})

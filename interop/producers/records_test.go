@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -32,7 +32,7 @@ func checkStored(stored, control []*kgo.Record, acknowledged int) error {
 	for _, r := range control {
 		partitionOf[string(r.Key)] = r.Partition
 	}
-	ledger := oracle.NewLedger()
+	ledger := numbered.NewLedger()
 	for n := range acknowledged {
 		key, _ := recordOf("", n)
 		ledger.Next(key)
@@ -42,7 +42,7 @@ func checkStored(stored, control []*kgo.Record, acknowledged int) error {
 			return fmt.Errorf("%s is in partition %d, which is not that of %s", r.Value, r.Partition, r.Key)
 		}
 		_, n := parseValue(r.Value)
-		if err := ledger.Add(oracle.Delivery{Key: string(r.Key), Number: n/keys + 1}); err != nil {
+		if err := ledger.Add(numbered.Delivery{Key: string(r.Key), Number: n/keys + 1}); err != nil {
 			return fmt.Errorf("%s at offset %d: %w", r.Value, r.Offset, err)
 		}
 	}

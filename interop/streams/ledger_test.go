@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/numbered"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,7 +23,7 @@ type ledger struct {
 	tasks     int // of each of the two sub-topologies
 	customers []string
 	reader    *kgo.Client
-	outcomes  *oracle.Ledger
+	outcomes  *numbered.Ledger
 	complete  int     // all orders below have their result
 	digits    [10]int // results by the last digit of the order
 	// stopWriting returns when the last order is written.
@@ -61,7 +61,7 @@ func newLedgerOf(t *testing.T, l *Lab, name string, tasks int, onViews bool, set
 	}
 	g := &ledger{tasks: tasks, customers: Customers(tasks, 40/tasks)}
 	g.application = l.application(t, name, "ledger", read, append([]string{"table=" + table, "num.stream.threads=2", "commit.interval.ms=500"}, settings...)...)
-	g.outcomes = oracle.NewLedger()
+	g.outcomes = numbered.NewLedger()
 	produceNames(t, names, g.customers)
 	g.reader = testbed.NewClient(t, l.cluster.Bootstrap(), kgo.ConsumeTopics(name+"-results"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	writer := testbed.NewClient(t, l.cluster.Bootstrap(), kgo.DefaultProduceTopic(topic))
@@ -209,7 +209,7 @@ func (g *ledger) add(result string) error {
 	if want := fmt.Sprintf("order %d name of %s %d %d", n, customer, number, g.digits[n%10]); result != want {
 		return fmt.Errorf("%q should be %q", result, want)
 	}
-	err := g.outcomes.Add(oracle.Delivery{Key: customer, Number: number})
+	err := g.outcomes.Add(numbered.Delivery{Key: customer, Number: number})
 	for g.outcomes.Has(g.recordOf(g.complete)) {
 		g.complete++
 	}
@@ -225,7 +225,7 @@ func TestResultsOfTheLedger(t *testing.T) {
 		"order 10 name of b 2 2": "should be",
 		"nonsense":               "no result",
 	} {
-		g := ledger{customers: strings.Split("abcdefghij", ""), outcomes: oracle.NewLedger()}
+		g := ledger{customers: strings.Split("abcdefghij", ""), outcomes: numbered.NewLedger()}
 		g.outcomes.Next("a")
 		g.outcomes.Next("a")
 		require.NoError(t, g.add("order 0 name of a 1 1"))

@@ -6,7 +6,7 @@
 //   - A record begins under the newest lease of its key, or a later one.
 //   - Each record is processed, and again only for a known cause.
 //
-// [Positions] adds the rules of whole partitions. A [Ledger] judges the output of an application that shows no offsets.
+// [Positions] adds the rules of whole partitions.
 //
 // The demo is part of the daemon's binary, so this package must not depend on the test harness.
 package oracle

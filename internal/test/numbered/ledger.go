@@ -1,4 +1,5 @@
-package oracle
+// Package numbered judges the output of an application that shows no offsets, by the numbers that the records of each key carry.
+package numbered
 
 import (
 	"fmt"
@@ -34,13 +35,13 @@ type Ledger struct {
 	written    map[string]int // the last number of each key
 	skipped    map[string]int // the last number that is not due
 	highest    map[string]int // delivered and not diverted; skipped <= highest <= written
-	seen       map[numbered]bool
+	seen       map[record]bool
 	partitions map[int32]bool
 	deliveries []Delivery
 	tally      Tally // without Lost and Partitions, which follow from the maps
 }
 
-type numbered struct {
+type record struct {
 	key    string
 	number int
 }
@@ -67,7 +68,7 @@ func (l *Ledger) Skip() {
 	defer l.mu.Unlock()
 	l.skipped = maps.Clone(l.written)
 	l.highest = maps.Clone(l.written)
-	l.seen = map[numbered]bool{}
+	l.seen = map[record]bool{}
 	l.partitions = map[int32]bool{}
 	l.deliveries = nil
 	l.tally = Tally{}
@@ -91,7 +92,7 @@ func (l *Ledger) Add(d Delivery) (err error) {
 		err = fmt.Errorf("key %s: got record %d, want %d", d.Key, d.Number, want)
 	}
 	switch {
-	case l.seen[numbered{d.Key, d.Number}]:
+	case l.seen[record{d.Key, d.Number}]:
 		l.tally.Repeated++
 	case d.Diverted:
 	case d.Number < l.highest[d.Key]:
@@ -102,7 +103,7 @@ func (l *Ledger) Add(d Delivery) (err error) {
 			l.partitions[d.Partition] = true
 		}
 	}
-	l.seen[numbered{d.Key, d.Number}] = true
+	l.seen[record{d.Key, d.Number}] = true
 	return err
 }
 
@@ -110,7 +111,7 @@ func (l *Ledger) Add(d Delivery) (err error) {
 func (l *Ledger) Has(key string, number int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.seen[numbered{key, number}]
+	return l.seen[record{key, number}]
 }
 
 // Len returns the number of deliveries.
