@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/report"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -286,7 +286,7 @@ func inspectedGroup(g *image.GroupImage) inspectGroup {
 	out := inspectGroup{
 		Group: g.Meta.Group, State: inspectedState(g), Sequence: g.Meta.Sequence, Generation: g.Meta.Generation,
 		ProtocolType: g.Meta.ProtocolType, Protocol: g.Meta.Protocol, Leader: g.Meta.Leader, Since: millisText(g.Meta.StateTime),
-		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g), Staged: daemon.StagedJSON(g.Staged),
+		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g), Staged: report.StagedJSON(g.Staged),
 	}
 	for i, m := range g.Meta.Members {
 		member := inspectMember{

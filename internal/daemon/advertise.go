@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -114,7 +115,7 @@ func (a *advertiser) publish() {
 	im, silent := a.image, a.silent
 	racks := brokerRacks(im, a.directory.Table())
 	var next kafka.Advertised
-	if featureFailover.announcedByAll(im) {
+	if feature.Failover.AnnouncedByAll(im) {
 		im = im.Anticipate(a.ended, a.directory.Table().IDs(), racks)
 		next.Stale = im.Stale
 		next.Serving = im.Serving
@@ -197,7 +198,7 @@ func (p *process) silent() map[uint64]bool {
 			continue
 		}
 		wg.Go(func() {
-			if p.clientOf(id).Reachable(ctx) {
+			if p.ClientOf(id).Reachable(ctx) {
 				return
 			}
 			mu.Lock()

@@ -20,7 +20,6 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
-	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -47,14 +46,6 @@ func (c *Config) groupBeside(brokers kafka.BrokerSettings) *group.Config {
 	g := c.Group
 	setting.Follow(&g, c.Group, c.GivenSettings, brokers)
 	return &g
-}
-
-func (f settingsFollower) limits() home.Limits {
-	g := f.p.cfg.groupBeside(f.p.directory.GroupSettings())
-	return home.Limits{
-		MinSession: g.MinSessionTimeout, MaxSession: g.MaxSessionTimeout, MaxSize: g.MaxSize, ConsumerMaxSize: g.Consumer.MaxSize,
-		MaxMetadata: g.OffsetMetadataMaxBytes,
-	}
 }
 
 // settingsFollower keeps the group settings at least as generous as the brokers'.

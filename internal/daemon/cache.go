@@ -1,13 +1,19 @@
 package daemon
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
+	"github.com/coordinatord/coordinatord/internal/report"
 )
 
 // The values of --view-compression.
@@ -17,7 +23,7 @@ const (
 )
 
 // openCache makes the cache of the fetch path. It reads nothing before the first fetch.
-func (p *process) openCache(reg prometheus.Registerer) (err error) {
+func (p *process) openCache(reg prometheus.Registerer, summaries func() *summary.Image) (err error) {
 	if dir := p.cfg.ViewSpillDir; dir != "" {
 		p.spill, err = cache.OpenSpill(dir, p.cfg.ViewSpillBytes)
 		if err != nil {
@@ -25,13 +31,17 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 		}
 	}
 	p.cache = cache.New(cache.Config{
-		Source: p.source, Watch: p.watch, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
-		LaneLost: p.laneLost, Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
+		Source: p.source, Watch: p.watch, Replicated: summaries, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
+		LaneLost: func(ctx context.Context, d *cache.Deletion) bool { return p.lanes.LaneLost(ctx, d) },
+		Spill:    p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
-	p.truncations = truncation.New(truncation.Config{Watch: p.watch, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})
+	served := func(ctx context.Context, log fetch.Log, epoch int32) int64 {
+		return p.lanes.ServedAnywhere(ctx, log, epoch)
+	}
+	p.truncations = truncation.New(truncation.Config{Watch: p.watch, ServedAnywhere: served, Log: p.log.Named("gateway")})
 	p.openCursors()
-	registerCache(reg, p.cache)
-	registerSource(reg, p.source)
+	report.RegisterCache(reg, p.cache)
+	report.RegisterSource(reg, p.source)
 	return nil
 }
 
@@ -50,26 +60,13 @@ func (p *process) closeCache() {
 	}
 }
 
-// registerCache adds the metrics of the cache.
-func registerCache(reg prometheus.Registerer, c *cache.Cache) {
-	counter := func(name, help string, value func() uint64) prometheus.Collector {
-		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "coordinatord_view_" + name, Help: help}, func() float64 { return float64(value()) })
+// openCursors makes the loop over the groups' progress, after the cache.
+func (p *process) openCursors() {
+	cfg := cursor.Config{Watch: p.watch, Next: p.cache.Next, List: p.cache.List, MayCompact: p.source.MayCompact}
+	if p.cfg.clustered() {
+		cfg.Peers = func(ctx context.Context, searches []fetch.Search) [][]fetch.NextRecord {
+			return fetches.Search(ctx, p.Peers(), searches)
+		}
 	}
-	reg.MustRegister(
-		counter("read_bytes_total", "Bytes of records read from Kafka for views.", func() uint64 { return c.Stats().Read }),
-		counter("served_bytes_total", "Bytes of records served to readers of views.", func() uint64 { return c.Stats().Served }),
-		counter("broken_reads_total", "Reads that met a record batch which cannot be divided among the partitions of a view.", func() uint64 { return c.Stats().Broken }),
-		counter("unverified_gaps_total", "Positions below the log start from which a reader of a view went on although the deleted offsets may have had records for it.", func() uint64 { return c.Stats().Unverified }),
-		counter("spill_written_bytes_total", "Bytes of records written to --view-spill-dir.", func() uint64 { return c.Stats().SpillWritten }),
-		counter("spill_errors_total", "Failed reads and writes in --view-spill-dir.", func() uint64 { return c.Stats().SpillErrors }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "coordinatord_lane_losses_total", Help: "Positions at which a consumer got OFFSET_OUT_OF_RANGE, because records of its lane were deleted unread.",
-		}, func() float64 { return float64(c.Stats().LaneLosses) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "coordinatord_view_spill_bytes", Help: "Bytes of --view-spill-dir that hold records now.",
-		}, func() float64 { return float64(c.Stats().SpillHeld) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "coordinatord_view_cache_bytes", Help: "Memory of the records that readers of views share.",
-		}, func() float64 { return float64(c.Stats().Held) }),
-	)
+	p.cursors = cursor.New(cfg)
 }

@@ -14,22 +14,23 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
-	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
-	"github.com/coordinatord/coordinatord/internal/home/homes"
+	homeservice "github.com/coordinatord/coordinatord/internal/home/service"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
-	"github.com/coordinatord/coordinatord/internal/lag"
-	"github.com/coordinatord/coordinatord/internal/streams/scaling"
-	views "github.com/coordinatord/coordinatord/internal/view/registry"
+	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
+	"github.com/coordinatord/coordinatord/internal/report"
+	streamsservice "github.com/coordinatord/coordinatord/internal/streams/service"
+	viewservice "github.com/coordinatord/coordinatord/internal/view/service"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -74,34 +75,31 @@ type process struct {
 	loop             atomic.Pointer[coordinator.Loop]
 	store            atomic.Pointer[raftstore.Store]
 	peers            atomic.Pointer[peer.Port] // nil: a single node
-	admin            *admin.Server             // likewise
 	relay            atomic.Pointer[relays]    // likewise
 	joinAddrs        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
 	server           atomic.Pointer[gateway.Server]
 	httpAddr         atomic.Pointer[string]
-	doubter          atomic.Pointer[gateway.LaneDoubter] // nil: a single node, or one that does not serve yet
-	keys             source.KeyFinder
 	serves           bool // start has succeeded
 	nodes            *cluster.Registry
-	views            *views.Registry
 	source           *source.Source
 	watch            *watch.Watch
 	cache            *cache.Cache
-	fetches          readers.Registry // of this daemon's clients
-	readers          *readers.Tracker
-	lag              *lag.Monitor
 	truncations      *truncation.Guard
 	cursors          *cursor.Loop
 	spill            *cache.Spill // nil: none
-	summaries        summaries
-	fence            scaleFence
 	migration        migration
-	homes            *homes.Driver   // ready once loop is set
-	scaling          *scaling.Driver // likewise
 	laneGroups       groupPatterns
 	advertiser       advertiser // which daemon for which broker
 	reach            reach
 	run              uint64 // distinguishes this process from earlier ones of the node
+
+	admin    *admin.Server // a single node's has no port
+	reporter *report.Reporter
+	fetches  *fetches.Service
+	homes    *homeservice.Service
+	lanes    *laneservice.Service
+	scaling  *streamsservice.Service
+	views    *viewservice.Service
 
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
@@ -137,8 +135,9 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 	p.advertiser.self, p.reach.announce = cfg.NodeID, make(chan struct{}, 1)
 	p.followPatterns(&nodes.Image{})
 	p.nodes = p.newNodes()
-	p.views = p.newViews()
-	p.summaries.value = newSummaries(p.die)
+	p.migration.cfg = &p.cfg
+	p.admin = admin.NewServer(cfg.NodeID, nil, log.Named("cluster"))
+	p.reporter = p.newReporter()
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -174,14 +173,13 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.startDirectory(); err != nil {
 		return err
 	}
-	registerKafka(registry, p.directory)
-	if err := p.openCache(registry); err != nil {
+	report.RegisterKafka(registry, p.directory)
+	summaries := viewservice.NewSummaries(p.die)
+	if err := p.openCache(registry, summaries.Now); err != nil {
 		return err
 	}
 	p.workers.Go(func() { keepMemoryLimit(p.ctx, &p.cfg, p.cache.Stats, p.log) })
-	p.openReaders()
-	p.openLag()
-	registry.MustRegister(lagCollector{p.lastLag, p.cfg.LagMaxGauges}, parkedCollector{p.lastLag, p.retentionOf})
+	p.openServices(registry, summaries)
 	p.registerReachability(registry)
 	p.enter(waitingForKafka)
 	clusterID, reachable, err := p.findKafka(ctx)
@@ -201,19 +199,7 @@ func (p *process) start(ctx context.Context) error {
 	if p.cfg.clustered() {
 		p.workers.Go(p.watchSilent)
 	}
-	p.workers.Go(func() { p.lag.Run(p.ctx) })
-	p.workers.Go(p.followReaders)
-	p.workers.Go(func() { tickReaders(p.ctx, &p.fetches) })
-	p.followRangeGroups()
-	p.workers.Go(p.keepSummaries)
-	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
-	p.workers.Go(func() { p.migration.mirror.Patrol(p.ctx) })
-	p.workers.Go(func() { p.homes.Run(p.ctx) })
-	p.workers.Go(func() { p.scaling.Run(p.ctx) })
-	p.workers.Go(p.growViews)
-	p.fence.newReplica.Store(p.store.Load().CatchingUp())
-	p.workers.Go(p.settleNewReplica)
-	p.workers.Go(p.watchInputs)
+	p.runServices()
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.saveCachesLoop)
 	p.workers.Go(p.watchKafka)
@@ -227,9 +213,9 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	if reachable {
-		p.readWitnesses()
+		p.scaling.ReadWitnesses(p.ctx)
 	}
-	p.workers.Go(p.watchWitnesses)
+	p.workers.Go(func() { p.scaling.WatchWitnesses(p.ctx) })
 	if err := p.startServer(ctx, registry); err != nil {
 		return err
 	}

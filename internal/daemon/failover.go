@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 )
 
@@ -36,7 +37,7 @@ func (p *process) probe(id uint64) *peer.Probe {
 // checkPeers pings the other daemons, and stops advertising those whose process has ended.
 func (p *process) checkPeers() {
 	im, _ := p.nodes.Image()
-	if p.store.Load() == nil || !featureFailover.announcedByAll(im) {
+	if p.store.Load() == nil || !feature.Failover.AnnouncedByAll(im) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, pingTimeout)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -22,7 +23,7 @@ func TestAJoiningNodeWithdrawsNoAPI(t *testing.T) {
 		"a voter that joins":   {raftstore.Member{ID: unannounced, Voter: true}, true, true},
 		"a silent founder":     {raftstore.Member{ID: unannounced, Voter: true}, false, false},
 	} {
-		require.Equal(t, c.want, featureConsumer.supportBy(im, raftstore.Member{ID: upgraded, Voter: true}, c.other).offers(c.last), name)
+		require.Equal(t, c.want, feature.Consumer.SupportBy(im, raftstore.Member{ID: upgraded, Voter: true}, c.other).Offers(c.last), name)
 	}
 }
 
@@ -30,14 +31,14 @@ func TestSupportIsThatOfTheLowestMember(t *testing.T) {
 	older, current := raftstore.Member{ID: 1}, raftstore.Member{ID: 2, Voter: true}
 	newLearner, newVoter := raftstore.Member{ID: 3}, raftstore.Member{ID: 4, Voter: true}
 	im := &nodes.Image{Nodes: []nodes.Node{{ID: older.ID}, {ID: current.ID, Settings: new(Config).features()}}}
-	require.Equal(t, supported, featureGate.supportBy(im, current), "a node that was removed does not count")
-	require.Equal(t, learnerPending, featureGate.supportBy(im, newLearner, current))
-	require.Equal(t, voterPending, featureGate.supportBy(im, newVoter, newLearner, current))
-	require.Equal(t, voterPending, featureGate.supportBy(im), "the members are not known")
-	require.Equal(t, unsupported, featureGate.supportBy(im, newVoter, older, current))
+	require.Equal(t, feature.Supported, feature.Gate.SupportBy(im, current), "a node that was removed does not count")
+	require.Equal(t, feature.LearnerPending, feature.Gate.SupportBy(im, newLearner, current))
+	require.Equal(t, feature.VoterPending, feature.Gate.SupportBy(im, newVoter, newLearner, current))
+	require.Equal(t, feature.VoterPending, feature.Gate.SupportBy(im), "the members are not known")
+	require.Equal(t, feature.Unsupported, feature.Gate.SupportBy(im, newVoter, older, current))
 
-	require.False(t, featureFailover.announcedByAll(im))
-	require.True(t, featureFailover.announcedByAll(&nodes.Image{Nodes: im.Nodes[1:]}))
+	require.False(t, feature.Failover.AnnouncedByAll(im))
+	require.True(t, feature.Failover.AnnouncedByAll(&nodes.Image{Nodes: im.Nodes[1:]}))
 }
 
 // Older releases look for these keys, and for this value.

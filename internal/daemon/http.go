@@ -102,10 +102,10 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 		return portError("http", err)
 	}
 	p.httpAddr.Store(new(ln.Addr().String()))
-	opts.Metrics, opts.Pprof = p.metricsHandler(registry), p.cfg.Pprof
+	opts.Metrics, opts.Pprof = p.reporter.MetricsHandler(registry), p.cfg.Pprof
 	opts.Forward, opts.Addresses = p.forwardHTTP, p.addresses
 	opts.Proxies = p.cfg.LoadBalancer.Proxies
-	p.http = httpapi.Serve(ln, p, opts, log)
+	p.http = httpapi.Serve(ln, p.reporter, opts, log)
 	p.log.Info("serving HTTP", zap.Stringer("address", ln.Addr()), zap.Bool("tls", opts.TLS != nil), zap.Bool("token", opts.Token != nil))
 	return nil
 }

@@ -58,6 +58,15 @@ func (p *process) saveCaches(last bool) {
 	}
 }
 
+// saveFile is saveCache for a service's own file.
+func (p *process) saveFile(name string, data []byte) {
+	p.saveMu.Lock()
+	defer p.saveMu.Unlock()
+	if !p.savedLast {
+		p.saveCache(name, data)
+	}
+}
+
 // saveCache replaces a file if its contents have changed. The caller holds saveMu.
 func (p *process) saveCache(name string, data []byte) {
 	if data == nil || bytes.Equal(data, p.saved[name]) {

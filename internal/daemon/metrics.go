@@ -1,41 +1,19 @@
 package daemon
 
 import (
-	"context"
-	"net/http"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 type registry = prometheus.Registry
-
-// refreshTimeout is how long a scrape waits for the loop, which may be blocked by a stalled disk.
-const refreshTimeout = 2 * time.Second
-
-// metricsHandler serves the metrics, after refreshing the gauges.
-func (p *process) metricsHandler(reg *registry) http.Handler {
-	serve := promhttp.HandlerFor(reg, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 30 * time.Second})
-	refreshLanes := laneGauges(reg, p.Lanes)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if loop := p.loop.Load(); loop != nil {
-			ctx, cancel := context.WithTimeout(r.Context(), refreshTimeout)
-			loop.RefreshMetrics(ctx)
-			refreshLanes(ctx)
-			cancel()
-		}
-		serve.ServeHTTP(w, r)
-	})
-}
 
 func newRegistry(dropped func() uint64) *registry {
 	reg := prometheus.NewRegistry()
@@ -46,20 +24,6 @@ func newRegistry(dropped func() uint64) *registry {
 		}, func() float64 { return float64(dropped()) }))
 	}
 	return reg
-}
-
-// registerKafka adds the gauges of the Kafka cluster.
-func registerKafka(reg prometheus.Registerer, d *kafka.Directory) {
-	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "coordinatord_kafka_reachable", Help: "1 if the latest metadata refresh succeeded.",
-	}, func() float64 {
-		if d.Err() != nil {
-			return 0
-		}
-		return 1
-	}), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "coordinatord_kafka_brokers", Help: "Live brokers that have a port on this daemon.",
-	}, func() float64 { return float64(len(d.Table().IDs())) }))
 }
 
 // Bounds of the table of request counters: above every key and version that Kafka has.

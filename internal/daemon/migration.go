@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
@@ -59,7 +58,7 @@ const (
 	settingAuto   = "adopt-offsets.auto"
 	settingMirror = "mirror-offsets"
 	// settingMirrorAuto counts only once all daemons announce it.
-	settingMirrorAuto feature = "mirror-offsets.auto"
+	settingMirrorAuto feature.Feature = "mirror-offsets.auto"
 )
 
 func (c *Config) migrationSettings() (s []nodes.Setting) {
@@ -79,51 +78,45 @@ func (c *Config) migrationSettings() (s []nodes.Setting) {
 	return s
 }
 
-// migration is the state of adoption and the mirror. Either is on if any daemon has it on: an election must not switch it off.
+// migration combines the switches of adoption and the mirror. Either is on if any daemon has it on: an election must not switch it off.
 type migration struct {
+	cfg                                   *Config
 	othersAdopt, othersAuto, othersMirror atomic.Bool
 	allMirrorAuto                         atomic.Bool
 	groups                                groupPatterns // of --coordinate-groups
-	mirror                                *migrate.Mirror
-	list                                  kafkaList
 }
 
-// followMigration takes the switches of the other daemons from their announcements.
-func (p *process) followMigration(im *nodes.Image) {
+// follow takes the switches of the other daemons from their announcements.
+func (m *migration) follow(im *nodes.Image) {
 	announced := func(key string) bool {
-		return p.cfg.clustered() && slices.ContainsFunc(im.Nodes, func(n nodes.Node) bool {
-			return n.ID != p.cfg.NodeID && slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == key })
+		return m.cfg.clustered() && slices.ContainsFunc(im.Nodes, func(n nodes.Node) bool {
+			return n.ID != m.cfg.NodeID && slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == key })
 		})
 	}
-	p.migration.othersAdopt.Store(announced(settingAdopt))
-	p.migration.othersMirror.Store(announced(settingMirror))
-	p.migration.othersAuto.Store(announced(settingAuto))
-	p.migration.allMirrorAuto.Store(len(im.Nodes) > 0 && settingMirrorAuto.announcedByAll(im))
+	m.othersAdopt.Store(announced(settingAdopt))
+	m.othersMirror.Store(announced(settingMirror))
+	m.othersAuto.Store(announced(settingAuto))
+	m.allMirrorAuto.Store(len(im.Nodes) > 0 && settingMirrorAuto.AnnouncedByAll(im))
 }
 
-// mustAdopt reports whether a daemon has an explicit --adopt-offsets.
-func (p *process) mustAdopt() bool {
-	return p.cfg.Migration.Adopt == AdoptAlways || p.migration.othersAdopt.Load()
+// MustAdopt reports whether a daemon has an explicit --adopt-offsets.
+func (m *migration) MustAdopt() bool {
+	return m.cfg.Migration.Adopt == AdoptAlways || m.othersAdopt.Load()
 }
 
-// adopts reports whether the look, homes and the joint listing are on.
-func (p *process) adopts() bool {
-	return p.cfg.Migration.Adopt == AdoptAuto || p.migration.othersAuto.Load() || p.mustAdopt()
+// Adopts reports whether the check of Kafka's groups, homes and the joint listing are on.
+func (m *migration) Adopts() bool {
+	return m.cfg.Migration.Adopt == AdoptAuto || m.othersAuto.Load() || m.MustAdopt()
 }
 
-// ListsBoth implements gateway.Homes. It is false for groups export, whose --all-groups means those of the daemon.
-func (r routes) ListsBoth(clientID string) bool {
-	return r.p.adopts() && !strings.HasPrefix(clientID, coordinator.CopierClientID)
+// Mirrors reports whether a daemon has an explicit --mirror-offsets.
+func (m *migration) Mirrors() bool {
+	return m.cfg.Migration.Mirror == MirrorAlways || m.othersMirror.Load()
 }
 
-// mirrors reports whether a daemon has an explicit --mirror-offsets.
-func (p *process) mirrors() bool {
-	return p.cfg.Migration.Mirror == MirrorAlways || p.migration.othersMirror.Load()
-}
-
-// mirrorsAll reports whether the groups that began on the daemon are mirrored too, by that flag or by default.
-func (p *process) mirrorsAll() bool {
-	return p.mirrors() || p.cfg.mirrorsByDefault() && (!p.cfg.clustered() || p.migration.allMirrorAuto.Load())
+// MirrorsAll reports whether the groups that began on the daemon are mirrored too, by that flag or by default.
+func (m *migration) MirrorsAll() bool {
+	return m.Mirrors() || m.cfg.mirrorsByDefault() && (!m.cfg.clustered() || m.allMirrorAuto.Load())
 }
 
 // selected reports whether --coordinate-groups or --lanes-groups names a group.
@@ -131,47 +124,13 @@ func (p *process) selected(group string) bool {
 	return p.migration.groups.match(group) || p.laneGroups.match(group)
 }
 
-func (p *process) newBridge(registry *registry) *migrate.Bridge {
-	return migrate.New(migrate.Config{
-		Directory:  p.directory,
-		Watch:      p.watch,
-		Clock:      coordinator.SystemClock{},
-		Adopts:     p.adopts,
-		MustAdopt:  p.mustAdopt,
-		Mirrors:    p.mirrors,
-		FollowsAll: p.mirrorsAll,
-		Guard:      p.homes.Guard,
-		Owns:       p.homes.Owns,
-		Follows:    p.homes.Follows,
-		OnKafka:    p.homes.OnKafka,
-		Adopted:    p.homes.Adopted,
-		AtKafka:    func(group string) bool { return p.loop.Load().Home(group).Phase.AtKafka() },
-		Retention:  func() time.Duration { return p.cfg.groupBeside(p.directory.GroupSettings()).OffsetsRetention },
-		Upgraded: func() error {
-			if !p.cfg.clustered() {
-				return nil
-			}
-			if p.store.Load() == nil {
-				return errors.New("the daemon is starting")
-			}
-			if outdated := p.membersWithout(featureLinks); len(outdated) > 0 {
-				return fmt.Errorf("%s must run this release first", strings.Join(outdated, " and "))
-			}
-			return nil
-		},
-		Interval: p.cfg.Migration.Interval,
-		Metrics:  registry,
-		Logger:   p.log.Named("migration"),
-	})
-}
-
 // flushMirror copies the last commits to Kafka when a leader shuts down.
 func (p *process) flushMirror(ctx context.Context) {
 	if p.serves && p.leads.Load() {
 		ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 		defer cancel()
-		p.migration.mirror.Flush(ctx)
-		p.homes.Flush(ctx)
+		p.homes.Mirror().Flush(ctx)
+		p.homes.Driver().Flush(ctx)
 	}
 }
 
@@ -227,3 +186,6 @@ func missingACLs(ctx context.Context, cfg *Config, mirror bool) ([]string, error
 	defer cancel()
 	return migrate.Client{Client: client}.MissingACLs(ctx, mirror)
 }
+
+// leavesGroups reports whether the operator leaves some groups to Kafka.
+func (m *migration) leavesGroups() bool { return m.Adopts() && m.cfg.Migration.Groups != allGroups }

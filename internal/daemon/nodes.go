@@ -52,7 +52,7 @@ func (p *process) newNodes() *cluster.Registry {
 // followNodes is called with each new image of the nodes.
 func (p *process) followNodes(im *nodes.Image) {
 	p.advertiser.follow(im)
-	p.followMigration(im)
+	p.migration.follow(im)
 	p.followPatterns(im)
 }
 
@@ -83,7 +83,7 @@ func (p *process) fetchAnnouncement(ctx context.Context, m raftstore.Member) (no
 	if m.ID == p.cfg.NodeID {
 		return p.self(), nil
 	}
-	report, err := p.clientOf(m.ID).Node(ctx)
+	report, err := p.ClientOf(m.ID).Node(ctx)
 	return report.Node, err
 }
 

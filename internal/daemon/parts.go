@@ -14,10 +14,11 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
-	"github.com/coordinatord/coordinatord/internal/streams/scaling"
+	"github.com/coordinatord/coordinatord/internal/report"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -29,28 +30,28 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups := p.cfg.Group
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
-	groups.Positions = func() bool { return p.allSupport(featurePositions) }
-	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
+	groups.Positions = func() bool { return p.AllSupport(feature.Positions) }
+	groups.Lanes.Ready = func() bool { return p.AllSupport(feature.Lanes) }
 	groups.Lanes.Inspects = true
-	groups.Lanes.Upgraded = func() bool { return p.allSupport(featureLanes2) }
-	groups.Lanes.Parks = func() bool { return p.allSupport(featureParks) }
+	groups.Lanes.Upgraded = func() bool { return p.AllSupport(feature.Lanes2) }
+	groups.Lanes.Parks = func() bool { return p.AllSupport(feature.Parks) }
 	groups.Lanes.Groups = p.laneGroups.match
-	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
-	groups.Streams.Layout = p.viewLayout
-	if err := p.openHomes(registry); err != nil {
+	groups.Streams.Ready = func() bool { return p.AllSupport(feature.Streams) }
+	groups.Streams.Layout = p.views.Layout
+	bridge, err := p.homes.Open(registry)
+	if err != nil {
 		return err
 	}
-	bridge := p.newBridge(registry)
-	advancer := p.newAdvancer()
+	advancer := p.views.NewAdvancer()
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
 		Adopter: bridge,
-		Admit:   p.homes.Admit,
+		Admit:   p.homes.Driver().Admit,
 		Topics:  resolver.Source{Directory: p.directory},
 		Offsets: resolver.Source{Directory: p.directory, Watch: p.watch},
-		Lanes:   laneSource{p},
+		Lanes:   p.lanes,
 
-		Inspector: laneSource{p},
+		Inspector: p.lanes,
 		Logger:    p.log.Named("groups"),
 		Metrics:   coordinator.NewMetrics(registry),
 		Owner:     func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
@@ -59,17 +60,16 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Advancer:           advancer,
 		Transactions:       p.txns,
 		TransactionVersion: p.transactionVersion,
-		Gated:              func() bool { return p.allSupport(featureGate) },
+		Gated:              func() bool { return p.AllSupport(feature.Gate) },
 		GroupConfig:        p.directory.GroupConfig,
 		StreamsConfig:      p.directory.StreamsConfig,
 	})
 	p.cursors.Add(advancer.Round, coordinator.AdvanceRounds)
-	p.migration.mirror = bridge.Mirror(loop)
-	p.homes.Attach(loop, p.migration.mirror)
-	p.scaling = &scaling.Driver{Loop: loop, Cluster: scaler{p}, Logger: p.log.Named("scaling")}
+	p.homes.Attach(loop, bridge)
+	p.scaling.Attach(loop, registry)
 	p.loop.Store(loop)
 	settingsFollower{p}.load()
-	registry.MustRegister(scalingCollector{p}, parksLeftGauge(loop))
+	registry.MustRegister(report.ParksLeftGauge(loop))
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {
 		peers[i] = raftstore.Peer{ID: peer.ID, Addr: peer.Addr}
@@ -92,7 +92,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	}
 	p.openRelay(registry)
 	p.clusterStore(ctx, &cfg)
-	store, err := raftstore.Open(cfg, p.nodes.Handler(p.views.Handler(p.summaries.value.Handler(handler{loop, p.relay.Load(), p.lead}))))
+	store, err := raftstore.Open(cfg, p.nodes.Handler(p.views.Handler(handler{loop, p.relay.Load(), p.lead})))
 	if err != nil {
 		return raftstore.Sentence(err)
 	}
@@ -102,8 +102,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	loop.Attach(store)
 	p.nodes.Start(store)
 	p.views.Start(store)
-	p.summaries.value.Start(store)
-	if p.admin != nil {
+	if p.cfg.clustered() {
 		p.admin.Open(store)
 		p.relay.Load().server.MembersChanged()
 	}
@@ -112,7 +111,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 
 func (p *process) lead(leads bool) {
 	p.leads.Store(leads)
-	p.homes.Lead(leads)
+	p.homes.Driver().Lead(leads)
 	if leads {
 		p.once.Do(func() { close(p.led) })
 	}
@@ -138,9 +137,10 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	if pairs != nil {
 		registry.MustRegister(keyPairsExpiry(p.cfg.TLS.KeyPairs, pairs))
 	}
-	doubter := startDoubter(p)
-	if doubter != nil {
-		p.doubter.Store(&doubter)
+	var doubter gateway.LaneDoubter
+	if p.cfg.clustered() {
+		p.lanes.StartDoubting(p.ctx, &p.workers)
+		doubter = p.lanes
 	}
 	server, err := gateway.NewServer(gateway.Config{
 		Listen: p.cfg.Listen,
@@ -161,17 +161,17 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 			LeaderHints:     p.cfg.LeaderHints,
 		},
 		Cache:        p.cache,
-		Readers:      &p.fetches,
+		Readers:      &p.fetches.Notes,
 		Truncations:  p.truncations,
-		Views:        p.views,
-		Scaling:      scopes{p},
+		Views:        p.views.Registry,
+		Scaling:      p.scaling,
 		Lanes:        p.loop.Load(),
 		LaneDoubt:    doubter,
 		UnpacedLanes: !p.cfg.LanePacing,
-		ScaleAdmin:   scaleAdmin{p},
-		LaneSwitch:   laneSwitch{p},
+		ScaleAdmin:   p.scaling,
+		LaneSwitch:   p.lanes,
 		Transactions: p.newGate(),
-		Homes:        routes{p},
+		Homes:        p.homes,
 		Limiter:      connlimit.New(p.cfg.Connections, registry, p.log.Named("gateway")),
 		Metrics:      newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))
@@ -184,7 +184,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	p.loadACLs(server)
 	p.server.Store(server)
 	registerFetches(registry, server)
-	p.registerViewStates(registry)
+	p.views.RegisterMetrics(registry)
 	if err := p.announce(ctx); err != nil {
 		return err
 	}

@@ -7,8 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
+	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +22,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 var update = flag.Bool("update", false, "write the responses of testdata/peer-responses.txt")
@@ -41,6 +48,43 @@ func TestPeerResponsesDoNotChange(t *testing.T) {
 		return
 	}
 	require.Equal(t, string(golden), got.String())
+}
+
+// The file has a request and a response of each operation, with all fields set. Daemons of other releases send and expect these.
+func TestPeerMessagesDoNotChange(t *testing.T) {
+	const path = "testdata/peer-messages.jsonl"
+	golden, err := os.ReadFile(path)
+	require.NoError(t, err)
+	p := startFounder(t, 3)
+	require.Eventually(t, func() bool { return p.peers.Load() != nil }, time.Minute, 10*time.Millisecond)
+	schemas := p.admin.Schemas()
+	codes := map[string]map[string]error{
+		"lane-switch": {"invalid": laneconfig.ErrRefused, "behind": laneconfig.ErrBehind},
+		"scale":       {"invalid": scale.ErrRefused, "stale": scale.ErrStale, "waiting": scale.ErrWaiting},
+		"views": {
+			"exists": view.ErrExists, "unknown": view.ErrUnknown, "invalid": view.ErrInvalid, "full": view.ErrFull, "read": view.ErrRead,
+			"behind": view.ErrBehind, "noleader": view.ErrNoLeader,
+		},
+	}
+	opField := regexp.MustCompile(`^\{"op":"([^"]+)",?`)
+	for pair := range slices.Chunk(slices.Collect(strings.Lines(string(golden))), 2) {
+		op := opField.FindStringSubmatch(pair[0])[1]
+		require.Contains(t, schemas, op)
+		requireKeepsFields(t, schemas[op].Request, opField.ReplaceAllString(pair[0], "{"))
+		requireKeepsFields(t, schemas[op].Response, pair[1])
+		require.Equal(t, codes[op], schemas[op].Codes, op)
+		delete(schemas, op)
+	}
+	require.Empty(t, slices.Sorted(maps.Keys(schemas)), "add a request and a response of each to %s", path)
+}
+
+func requireKeepsFields(t *testing.T, message reflect.Type, text string) {
+	t.Helper()
+	decoded := reflect.New(message).Interface()
+	require.NoError(t, json.Unmarshal([]byte(text), decoded))
+	encoded, err := json.Marshal(decoded)
+	require.NoError(t, err)
+	require.JSONEq(t, text, string(encoded))
 }
 
 // startFounder starts the first daemon of a new cluster. The other voters never respond, so only a lone voter opens its log.

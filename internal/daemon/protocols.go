@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 )
 
 // metadataTopicIDs is the first version of Metadata with topic ids (Kafka 2.8). The consumer protocol assigns partitions by topic id, and
@@ -13,16 +15,16 @@ const metadataTopicIDs = 10
 
 // consumerProtocol reports whether Kafka and every daemon are ready for the consumer protocol.
 func (p *process) consumerProtocol() bool {
-	return p.offersProtocol("consumer", featureConsumer, &p.consumers)
+	return p.offersProtocol("consumer", feature.Consumer, &p.consumers)
 }
 
 // streamsProtocol reports whether Kafka and every daemon are ready for streams groups.
 func (p *process) streamsProtocol() bool {
-	return p.offersProtocol("streams", featureStreams, &p.streams)
+	return p.offersProtocol("streams", feature.Streams, &p.streams)
 }
 
 // offersProtocol keeps its result in offered, and logs a change.
-func (p *process) offersProtocol(name string, f feature, offered *atomic.Bool) bool {
+func (p *process) offersProtocol(name string, f feature.Feature, offered *atomic.Bool) bool {
 	if v := p.directory.MaxVersion(int16(kmsg.Metadata), -1); v > 0 && v < metadataTopicIDs {
 		return false
 	}
@@ -30,7 +32,7 @@ func (p *process) offersProtocol(name string, f feature, offered *atomic.Bool) b
 		return true
 	}
 	p.awaitAnnouncements()
-	all := p.support(f).offers(offered.Load())
+	all := p.support(f).Offers(offered.Load())
 	if offered.Swap(all) != all {
 		p.log.Info("the availability of the "+name+" protocol has changed", zap.Bool("offered", all))
 	}
@@ -43,12 +45,4 @@ func (p *process) joinedGroups(names []string) map[string]bool {
 		return loop.JoinedGroups(names)
 	}
 	return nil
-}
-
-// viewLayout returns the layout of a view, and "" for any other topic.
-func (p *process) viewLayout(topic string) string {
-	if v := p.directory.Views().Named(topic); v != nil {
-		return v.Layout()
-	}
-	return ""
 }

@@ -123,7 +123,7 @@ func (p *process) otherReports() []nodes.Report {
 	var wg sync.WaitGroup
 	for i := range im.Nodes {
 		if n := &im.Nodes[i]; n.ID != p.cfg.NodeID && !n.Gone {
-			wg.Go(func() { reports[i], _ = p.clientOf(n.ID).Node(ctx) })
+			wg.Go(func() { reports[i], _ = p.ClientOf(n.ID).Node(ctx) })
 		}
 	}
 	wg.Wait()

@@ -106,7 +106,7 @@ func (p *process) forwardHTTP(ctx context.Context, target string) (status int, b
 // serveForwardedHTTP returns the handler of HTTP requests that other nodes have forwarded. It does not forward them again, which could
 // form a loop.
 func (p *process) serveForwardedHTTP() func(ctx context.Context, target string) (status int, body []byte) {
-	handler := httpapi.Handler(p, httpapi.Options{}, p.log.Named("http"))
+	handler := httpapi.Handler(p.reporter, httpapi.Options{}, p.log.Named("http"))
 	return func(ctx context.Context, target string) (int, []byte) {
 		a := &responseBuffer{header: make(http.Header), status: http.StatusOK}
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)

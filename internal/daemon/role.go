@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -48,7 +49,7 @@ func (c *Config) roleSettings() (settings []nodes.Setting) {
 
 // brokerRacks returns the racks that the placement follows. There are none while a daemon would anticipate a placement without them.
 func brokerRacks(im *nodes.Image, brokers *kafka.Table) nodes.Racks {
-	if !anyRack(im) || !featureRacks.announcedByAll(im) {
+	if !anyRack(im) || !feature.Racks.AnnouncedByAll(im) {
 		return nil
 	}
 	return brokers.Racks()

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	streamsservice "github.com/coordinatord/coordinatord/internal/streams/service"
 )
 
 func TestAScalingNeedsTheDaemonsOwnRights(t *testing.T) {
@@ -27,9 +28,10 @@ func TestAScalingNeedsTheDaemonsOwnRights(t *testing.T) {
 	require.NoError(t, p.startDirectory())
 	_, err = p.directory.Cluster(t.Context())
 	require.NoError(t, err)
+	service := streamsservice.New(p, streamsservice.Config{Admin: p.admin, Directory: p.directory, Watch: p.watch})
 	check := func(app, topic string) error {
 		inputs := []scale.Input{{Topic: topic, ID: cluster.TopicInfo(topic).TopicID, Partitions: 1}}
-		return scaler{p}.CheckAccess(t.Context(), &scale.App{Name: app, Target: 2, Inputs: inputs})
+		return service.CheckAccess(t.Context(), &scale.App{Name: app, Target: 2, Inputs: inputs})
 	}
 	require.NoError(t, check("app", "orders"))
 	require.ErrorContains(t, check("app", "app-secrets"), "refused: the daemon's user needs READ on app-secrets")

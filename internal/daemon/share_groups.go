@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/cluster/relay"
 )
@@ -27,7 +28,7 @@ func (p *process) passesShareGroups() bool {
 		return true
 	}
 	im, _ := p.nodes.Image()
-	return featureShareGroups.announcedByAll(im)
+	return feature.ShareGroups.AnnouncedByAll(im)
 }
 
 // spreadRedirects sends this daemon's redirects to the others, since a client's next lookup may reach any daemon.

@@ -1,59 +1,8 @@
 package daemon
 
-import (
-	"fmt"
-	"net"
-	"strconv"
+import "fmt"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
-)
-
-// Cluster implements httpapi.Source.
-func (p *process) Cluster() httpapi.Cluster {
-	c := httpapi.Cluster{NodeID: p.cfg.NodeID}
-	store := p.store.Load()
-	if store != nil {
-		s := store.Status()
-		c.LeaderID, c.Term = s.LeaderID, s.Term
-	}
-	if store == nil || !p.cfg.clustered() {
-		// A single node binds no Raft listener; the address is the one it would have.
-		c.Nodes = []httpapi.Node{{ID: p.cfg.NodeID, Raft: p.cfg.RaftListen, Bootstrap: p.bootstrap(), Voter: true, Rack: p.cfg.Rack}}
-		return c
-	}
-	im, _ := p.nodes.Image()
-	for _, m := range store.Members() {
-		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter}
-		if report, ok := im.Node(m.ID); ok {
-			n.Bootstrap = net.JoinHostPort(report.Host, strconv.Itoa(int(report.Bootstrap)))
-			n.Brokers, n.Draining = im.Brokers(m.ID), report.Draining
-			n.Data, n.Rack = report.Data(), report.Rack()
-		}
-		if m.ID == p.cfg.NodeID {
-			n.Bootstrap = p.bootstrap()
-		}
-		c.Nodes = append(c.Nodes, n)
-	}
-	return c
-}
-
-// Kafka implements httpapi.Source.
-func (p *process) Kafka() httpapi.Kafka {
-	directory := p.sharedDirectory.Load()
-	if directory == nil {
-		return httpapi.Kafka{}
-	}
-	table, err := directory.Table(), directory.Err()
-	k := httpapi.Kafka{ClusterID: table.ClusterID(), Reachable: err == nil && (len(table.IDs()) > 0 || table.Lacking() != ""), Brokers: table.IDs(), Problem: table.Lacking()}
-	if err != nil {
-		k.Error = err.Error()
-	} else if unusable := directory.Unusable(); unusable != nil {
-		k.Problem = unusable.Error()
-	}
-	return k
-}
-
-// Reasons implements httpapi.Source.
+// Reasons returns why the daemon is not ready; none if it is ready.
 func (p *process) Reasons() []string {
 	p.mu.Lock()
 	phase := p.phase
@@ -75,7 +24,7 @@ func (p *process) Reasons() []string {
 	}
 	if reason := p.leaderless(); reason != "" {
 		reasons = append(reasons, reason)
-	} else if done, _ := p.caughtUp(); !done {
+	} else if done, _ := p.CaughtUp(); !done {
 		reasons = append(reasons, "the replica has not caught up with the leader since the start")
 	}
 	return reasons

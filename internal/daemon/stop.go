@@ -30,7 +30,9 @@ func (p *process) stop() {
 		unpark.Stop()
 	}
 	p.closeCache()
-	p.flushSummaries(ctx)
+	if p.views != nil {
+		p.views.Flush(ctx)
+	}
 	p.flushMirror(ctx)
 	p.nodes.Close()
 	if store := p.store.Load(); store != nil {
@@ -58,8 +60,8 @@ func (p *process) stop() {
 	}
 	p.cancel()
 	p.workers.Wait()
-	if p.homes != nil {
-		p.homes.Close()
+	if p.homes != nil && p.homes.Driver() != nil {
+		p.homes.Driver().Close()
 	}
 	if p.http != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

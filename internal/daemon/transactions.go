@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -21,7 +22,7 @@ func (p *process) transactionVersion() int16 {
 		return level
 	}
 	p.awaitAnnouncements()
-	im, members := p.membership()
+	im, members := p.Membership()
 	common := commonTransactionVersion(im, members, int16(p.txnLevel.Load()))
 	if p.txnLevel.Swap(int32(common)) != int32(common) {
 		p.log.Info("the transaction.version that all daemons serve has changed", zap.Int16("to", common))
@@ -31,7 +32,7 @@ func (p *process) transactionVersion() int16 {
 
 // commonTransactionVersion returns the highest level that the members allow to be offered; last is the previous result.
 func commonTransactionVersion(im *nodes.Image, members []raftstore.Member, last int16) (level int16) {
-	for level < maxTransactionVersion && featureTransactions(level+1).supportBy(im, members...).offers(last > level) {
+	for level < maxTransactionVersion && feature.Transactions(level+1).SupportBy(im, members...).Offers(last > level) {
 		level++
 	}
 	return level

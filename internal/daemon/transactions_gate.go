@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/wire"
@@ -33,14 +34,14 @@ func (p *process) newGate() gateway.TransactionGate {
 	}
 	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
 		Kafka: p.txns, Clock: coordinator.SystemClock{}, Alone: !p.cfg.clustered(),
-		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.awaitOutcome, LeavesGroups: p.leavesGroups,
+		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.awaitOutcome, LeavesGroups: p.migration.leavesGroups,
 		Offered: func() bool { return p.transactionVersion() > 0 }, Isolated: func() bool { return p.directory.Table().Isolated() },
 	})}
 }
 
 // off reports whether a member has announced itself without a gate. A joining member does not count: it cannot lead, and the
 // offsets that are staged without a floor depend on the gates.
-func (g gate) off() bool { return g.p.support(featureGate) == unsupported }
+func (g gate) off() bool { return g.p.support(feature.Gate) == feature.Unsupported }
 
 // EndTxn implements gateway.TransactionGate.
 func (g gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {

@@ -337,3 +337,15 @@ func (c *Config) validateLimits() error {
 	}
 	return c.validateLag()
 }
+
+const minLagInterval = 100 * time.Millisecond
+
+func (c *Config) validateLag() error {
+	switch {
+	case c.LagInterval != 0 && c.LagInterval < minLagInterval:
+		return bad(fmt.Sprintf("it must be at least %v, or 0 for no measurements in the background", minLagInterval), "lag-interval")
+	case c.LagMaxGauges < 0:
+		return bad("it must not be negative", "lag-max-gauges")
+	}
+	return nil
+}

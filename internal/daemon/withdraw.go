@@ -88,7 +88,7 @@ func (p *process) awaitPropagated(ctx context.Context, self *nodes.Node) {
 		if n, ok := im.Node(m.ID); !ok || n.Gone || m.ID == p.cfg.NodeID {
 			continue
 		}
-		client := p.clientOf(m.ID)
+		client := p.ClientOf(m.ID)
 		wg.Go(func() {
 			for {
 				if report, err := client.Node(ctx); err != nil || report.Sequence >= im.Sequence {
@@ -108,5 +108,5 @@ func (p *process) awaitPropagated(ctx context.Context, self *nodes.Node) {
 // report returns this daemon's status for other daemons.
 func (p *process) report() nodes.Report {
 	im, _ := p.nodes.Image()
-	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence, Answered: p.reach.responsive()}
+	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Registry.Image().Sequence, Answered: p.reach.responsive()}
 }

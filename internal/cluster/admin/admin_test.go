@@ -27,7 +27,7 @@ func node(t *testing.T, network peer.Network, id uint64) (*Server, *peer.Port) {
 	p, err := peer.Listen(context.Background(), peer.Config{NodeID: id, Listen: "127.0.0.1:0", Network: network})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
-	s := &Server{NodeID: id, Dial: p, Logger: zap.NewNop()}
+	s := NewServer(id, p, zap.NewNop())
 	p.Handle(peer.Admin, s.Serve)
 	return s, p
 }
@@ -53,7 +53,7 @@ func TestBeforeTheLogIsOpen(t *testing.T) {
 // TestFrames: a message that claims to be larger than it may, or that is none, ends the connection; nothing is allocated for it.
 func TestFrames(t *testing.T) {
 	for name, b := range map[string][]byte{
-		"too large":   binary.BigEndian.AppendUint32(nil, maxFrame+1),
+		"too large":   binary.BigEndian.AppendUint32(nil, MaxFrame+1),
 		"the largest": binary.BigEndian.AppendUint32(nil, 1<<32-1),
 		"no JSON":     append(binary.BigEndian.AppendUint32(nil, 3), "abc"...),
 	} {
@@ -76,7 +76,7 @@ func TestFrames(t *testing.T) {
 	}
 	var v request
 	require.ErrorContains(t, readFrame(bytes.NewReader([]byte{0, 0, 0, 9, '{'}), &v), "EOF")
-	require.ErrorContains(t, writeFrame(&bytes.Buffer{}, strings.Repeat("x", maxFrame)), "more than a message may have")
+	require.ErrorContains(t, writeFrame(&bytes.Buffer{}, strings.Repeat("x", MaxFrame)), "more than a message may have")
 }
 
 // TestBootstrap: three empty nodes find one another, whoever comes last, and count the same directories.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -70,102 +69,85 @@ func (c *Client) connect(ctx context.Context) (*peer.Conn, error) {
 
 // Standing returns the node's bootstrap status.
 func (c *Client) Standing(ctx context.Context) (raftstore.Standing, error) {
-	r, err := c.call(ctx, &request{Op: opStanding})
+	r, err := opStanding.At(ctx, c, None{})
 	if err != nil {
 		return raftstore.Standing{}, err
 	}
 	if r.Standing == nil {
-		return raftstore.Standing{}, errFrame
+		return raftstore.Standing{}, ErrMalformed
 	}
 	return *r.Standing, nil
 }
 
 // Members returns the members of the cluster, as the leader sees them.
 func (c *Client) Members(ctx context.Context) (*Members, error) {
-	r, err := c.call(ctx, &request{Op: opMembers})
+	r, err := opMembers.At(ctx, c, None{})
 	if err != nil {
 		return nil, err
 	}
 	if r.Members == nil {
-		return nil, errFrame
+		return nil, ErrMalformed
 	}
 	return r.Members, nil
 }
 
 // Node returns the node's report about itself.
 func (c *Client) Node(ctx context.Context) (nodes.Report, error) {
-	r, err := c.call(ctx, &request{Op: opNode})
+	r, err := opNode.At(ctx, c, None{})
 	if err != nil {
 		return nodes.Report{}, err
 	}
 	if r.Report == nil {
-		return nodes.Report{}, errFrame
+		return nodes.Report{}, ErrMalformed
 	}
 	return *r.Report, nil
 }
 
 // Addresses returns the node's ports, as [Server.Addresses] does.
 func (c *Client) Addresses(ctx context.Context) ([]byte, error) {
-	r, err := c.call(ctx, &request{Op: opAddresses})
-	if err != nil {
-		return nil, err
-	}
-	return r.Addresses, nil
-}
-
-// Refusals returns the batches that the node's fetch cache has refused.
-func (c *Client) Refusals(ctx context.Context) ([]cache.Refusal, error) {
-	r, err := c.call(ctx, &request{Op: opRefusals})
-	if err != nil {
-		return nil, err
-	}
-	return r.Refusals, nil
+	r, err := opAddresses.At(ctx, c, None{})
+	return r.Addresses, err
 }
 
 // Add adds a node without a vote.
 func (c *Client) Add(ctx context.Context, id uint64, addr string) error {
-	return c.command(ctx, &request{Op: opAdd, ID: id, Addr: addr})
+	return c.command(ctx, opAdd, target{ID: id, Addr: addr})
 }
 
 // Promote gives a learner that has caught up a vote.
 func (c *Client) Promote(ctx context.Context, id uint64) error {
-	return c.command(ctx, &request{Op: opPromote, ID: id})
+	return c.command(ctx, opPromote, target{ID: id})
 }
 
 // Remove removes a node; of the leader, leadership is transferred first.
 func (c *Client) Remove(ctx context.Context, id uint64) error {
-	return c.command(ctx, &request{Op: opRemove, ID: id})
+	return c.command(ctx, opRemove, target{ID: id})
 }
 
 // Transfer transfers leadership to a voter; 0 selects the one with the longest log.
 func (c *Client) Transfer(ctx context.Context, id uint64) error {
-	return c.command(ctx, &request{Op: opTransfer, ID: id})
+	return c.command(ctx, opTransfer, target{ID: id})
 }
 
 // Snapshot makes the node take a snapshot.
-func (c *Client) Snapshot(ctx context.Context) error { return c.command(ctx, &request{Op: opSnapshot}) }
+func (c *Client) Snapshot(ctx context.Context) error { return c.command(ctx, opSnapshot, target{}) }
 
-func (c *Client) command(ctx context.Context, r *request) error {
-	_, err := c.call(ctx, r)
+func (c *Client) command(ctx context.Context, op Op[target, None], t target) error {
+	_, err := op.At(ctx, c, t)
 	return err
 }
 
-func (c *Client) call(ctx context.Context, req *request) (*response, error) {
-	r, err := c.roundTrip(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return r, r.err()
-}
-
 // err returns the error in a response.
-func (r *response) err() error {
+func (r response) err(codes map[string]error) error {
+	if is, ok := codes[r.Code]; ok {
+		return &responseError{r.Error, is}
+	}
 	switch r.Code {
 	case codeOK:
 		return nil
 	case codeRefused:
 		return &responseError{r.Error, ErrRefused}
-	case codeNoLeader:
+	case CodeNoLeader:
 		return &responseError{r.Error, ErrNoLeader}
 	case codeStarting:
 		return &responseError{r.Error, ErrStarting}
@@ -174,24 +156,23 @@ func (r *response) err() error {
 }
 
 // roundTrip sends one request and reads its response, which may hold an error of the other node.
-func (c *Client) roundTrip(ctx context.Context, req *request) (*response, error) {
+func (c *Client) roundTrip(ctx context.Context, head request, req, resp any) (r response, err error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
-		return nil, err
+		return r, err
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	if deadline, ok := ctx.Deadline(); ok {
-		req.WaitMs = max(1, time.Until(deadline).Milliseconds()*2/3)
+		head.WaitMs = max(1, time.Until(deadline).Milliseconds()*2/3)
 	}
-	if err := writeFrame(conn, req); err != nil {
-		return nil, c.noResponse(ctx, err)
+	if err := writeFrame(conn, head, req); err != nil {
+		return r, c.noResponse(ctx, err)
 	}
-	var r response
-	if err := readFrame(conn, &r); err != nil {
-		return nil, c.noResponse(ctx, err)
+	if err := readFrame(conn, &r, resp); err != nil {
+		return r, c.noResponse(ctx, err)
 	}
-	return &r, nil
+	return r, nil
 }
 
 func (c *Client) noResponse(ctx context.Context, err error) error {

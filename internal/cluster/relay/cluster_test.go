@@ -130,7 +130,7 @@ func newCluster(t testing.TB) *cluster {
 			return all
 		}, Dial: port.Dial, Logger: log})
 		port.Handle(peer.Relay, m.router.Serve)
-		ask := &admin.Server{NodeID: m.id, Dial: port, Logger: log}
+		ask := admin.NewServer(m.id, port, log)
 		port.Handle(peer.Admin, ask.Serve)
 		opening.Go(func() {
 			store, err := raftstore.Open(raftstore.Config{

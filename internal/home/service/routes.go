@@ -1,0 +1,151 @@
+package service
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/transit"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// transitTimeout is how long a frozen daemon holds up a query of members.
+const transitTimeout = time.Second
+
+// Route implements gateway.Homes. An old route to the daemon is harmless, since the leader checks it. But a join that is passed to Kafka
+// would roll a guarded group back.
+func (svc *Service) Route(group string) transit.Route {
+	stale := svc.cfg.MayBeStale() // before the record is read
+	switch route := svc.byReplica(group); {
+	case !stale || !route.Kafka && !route.Revoke:
+		return route
+	case svc.node.HasLeader(): // it is about to catch up
+		return transit.Route{Unknown: true}
+	case svc.Takes(group):
+		return route.WhenIsolated(svc.ownMembers(group))
+	default:
+		return route
+	}
+}
+
+func (svc *Service) byReplica(group string) transit.Route {
+	if record := svc.node.Loop().Home(group); record.Epoch != 0 {
+		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Native: !record.FromKafka, Epoch: record.Epoch}
+		isolated, guarded := svc.cfg.Directory.Table().Isolated(), record.Phase.HasGuard()
+		if isolated && guarded && transit.Expires(svc.cfg.Leaderless(), guardmember.DefaultSession) {
+			return transit.Route{Unknown: true, Expiring: true, Epoch: record.Epoch}
+		}
+		if isolated && (route.Revoke || svc.Takes(group)) {
+			return route.WhenIsolated(svc.ownMembers(group))
+		}
+		return route
+	}
+	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
+	if !svc.cfg.Settings.Adopts() || svc.node.Loop().Stores(group) || svc.node.Loop().HasApp(group) {
+		return transit.Route{}
+	}
+	if svc.Takes(group) {
+		// The group without a name adopts nothing, and the mirror of a deleted group is not shown in its place.
+		return transit.Route{New: group != "" && !svc.node.Loop().AwaitsDeletion(group)}
+	}
+	if !svc.node.Clustered() {
+		return transit.Route{Kafka: true}
+	}
+	im := svc.node.Announcements()
+	if _, announced := im.Node(svc.node.ID()); !announced { // the replica of a new node may still lack the group
+		return transit.Route{Unknown: true}
+	}
+	return transit.Route{Kafka: feature.Homes.AnnouncedByAll(im)} // an older daemon takes every group
+}
+
+// DeletesCopy implements gateway.Homes. Operators delete the copy that a move back leaves, and Kafka's group must survive that. The link
+// outlives the copy, so a repeated request is harmless too.
+func (svc *Service) DeletesCopy(group string) (known bool) {
+	takes := svc.Takes(group)
+	svc.node.Loop().ReadImage(func(st *image.State) { known = st.Group(group) != nil || takes && st.Link(group) != nil })
+	return known
+}
+
+// Refuse implements gateway.Homes.
+func (svc *Service) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {
+	return protocol.Refuse(req, image.Code(code))
+}
+
+// Takes reports whether the operator wants the daemon to coordinate a group.
+func (svc *Service) Takes(group string) bool {
+	return svc.node.Loop().LanesSwitchedOn(group) || svc.cfg.Selected(group)
+}
+
+// queryMembers returns the members of groups that the gateways have noted. Those of a daemon that does not respond are missing.
+func (svc *Service) queryMembers(ctx context.Context, groups []string) map[string][]transit.Member {
+	ctx, cancel := context.WithTimeout(ctx, transitTimeout)
+	defer cancel()
+	responses := admin.AtAll(svc.node.Peers(), func(c *admin.Client) [][]transit.Member { return transitAt(ctx, c, groups) })()
+	members := make(map[string][]transit.Member, len(groups))
+	for i, group := range groups {
+		reports := [][]transit.Member{svc.ownMembers(group)}
+		for _, response := range responses {
+			if i < len(response) {
+				reports = append(reports, response[i])
+			}
+		}
+		members[group] = transit.Merge(reports...)
+	}
+	return members
+}
+
+func (svc *Service) ownMembers(group string) []transit.Member {
+	if server, ok := svc.cfg.Gateway(); ok {
+		return server.Transit(group)
+	}
+	return nil
+}
+
+// ListsBoth implements gateway.Homes. It is false for groups export, whose --all-groups means those of the daemon.
+func (svc *Service) ListsBoth(clientID string) bool {
+	return svc.cfg.Settings.Adopts() && !strings.HasPrefix(clientID, coordinator.CopierClientID)
+}
+
+// Describe says where a group runs, and why. It does not block. Only the leader knows all reasons.
+func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
+	h := httpapi.GroupHome{Home: httpapi.HomeDaemon}
+	if onKafka {
+		h.Home = httpapi.HomeKafka
+	}
+	status := svc.driver.Status(group)
+	h.Reason = status.Reason
+	if status.Phase != home.None && status.Phase != home.OnKafka {
+		h.Phase = status.Phase.String()
+	}
+	mirror := svc.mirror
+	switch waits := mirror.WaitsFor(group); {
+	case mirror.OnBothSides(group):
+		h.Phase, h.Reason = httpapi.PhaseBothSides, "it also has members on Kafka, which consume the same records: stop one side"
+	case waits != nil:
+		h.Phase, h.Reason = httpapi.PhaseWaiting, waits.Error()
+	case status.Exposed && status.Phase == home.Returning:
+	case status.Exposed:
+		h.Phase = home.Unguarded.String()
+	case !onKafka && mirror.Stopped(group):
+		h.Phase, h.Reason = httpapi.PhaseMirrorStopped, "another client has used its group on Kafka, whose offsets are no longer the daemon's"
+	case svc.node.Loop().HasApp(group):
+		h.Reason = "it is scaled in place, and returns to Kafka only by streams export"
+	case h.Reason != "" || !svc.cfg.Settings.Adopts():
+	case onKafka && !svc.Takes(group):
+		h.Reason = "--coordinate-groups does not name it; lanes enable would add it"
+	case onKafka && status.Phase == home.None:
+		h.Reason = "none of its members comes through the daemon"
+	case !onKafka && !svc.cfg.Settings.MirrorsAll() && !status.FromKafka:
+		h.Reason = "it began on the daemon, and needs --mirror-offsets to roll to Kafka"
+	}
+	return h
+}

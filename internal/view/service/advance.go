@@ -1,0 +1,33 @@
+package service
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/cluster/feature"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+)
+
+// NewAdvancer returns the advancer of the offsets of views. It is used only once the daemon has its loop.
+func (svc *Service) NewAdvancer() *coordinator.Advancer {
+	return &coordinator.Advancer{
+		Views:          svc.cfg.Directory.Views,
+		Read:           func(read func(*image.State)) { svc.node.Loop().ReadImage(read) },
+		Ready:          func() bool { return svc.node.Leads() && svc.node.AllSupport(feature.Origins) },
+		Propose:        func(records []*image.OffsetRest) { svc.node.Loop().Advance(records) },
+		ReadsCommitted: svc.cfg.Fetches.ReadsCommitted,
+		MayCompact:     svc.cfg.Source.MayCompact,
+		LeaderEpoch: func(log fetch.Log) int32 {
+			_, epoch := svc.cfg.Source.Leader(log)
+			return epoch
+		},
+		Apps: func() scale.Apps {
+			apps, _ := svc.node.Loop().Apps()
+			return apps
+		},
+		Now:    time.Now,
+		LookUp: svc.cfg.Cursors.LookUp,
+	}
+}
