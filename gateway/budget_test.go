@@ -122,6 +122,7 @@ func TestCapsStarveNoPartition(t *testing.T) {
 					f.epoch = -1
 				}
 				resp := f.do(f.request(all...))
+				synctest.Wait() // a partition has its turn only once the cache has read it
 				require.Equal(t, sessions, resp.SessionID != 0)
 				require.True(t, sessions || len(resp.Topics) == 3, "one entry for each topic")
 				names := withRecords(t, resp)

@@ -1,9 +1,10 @@
 package wire
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"math"
 
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
