@@ -157,3 +157,13 @@ func rebased(own *coordinator.LinkedGroup, onKafka Offsets, claim bool) *image.L
 	next.Looked, next.Topics = true, linked.link(own.Name).Topics
 	return next
 }
+
+// rebasedFor is [rebased] after a look. The deletion of a group that has moved back must not reach Kafka. So before a deletion, an offset
+// that equals the daemon's is still a client's commit: an earlier attempt of the look may have copied it.
+func rebasedFor(use coordinator.Use, own *coordinator.LinkedGroup, onKafka Offsets, claim bool) *image.Link {
+	compared := *own
+	if use == coordinator.ToDelete {
+		compared.Offsets = nil
+	}
+	return rebased(&compared, onKafka, claim)
+}

@@ -109,3 +109,18 @@ func TestKafkasRetentionBeginsAnew(t *testing.T) {
 		require.Equal(t, c.renews, cmp.Or(j.after, j.before).Terms.RetainedSince != 0, name)
 	}
 }
+
+func TestARepeatedLookBeforeADeletionSparesAClientsCommit(t *testing.T) {
+	reachesKafka := func(stored, onKafka Offsets) bool {
+		own := &coordinator.LinkedGroup{
+			Name: "g", Exists: true, LastCommit: 1, Offsets: coordinator.MergeOffsets(nil, stored.ByTopic()),
+			Link: linkedPartitions{{"t", 0}: {Seen: 7, Sent: 7}}.link("g"),
+		}
+		link := rebasedFor(coordinator.ToDelete, own, onKafka, false)
+		link.Deleted = link.Mirrored
+		return plan(&coordinator.LinkedGroup{Name: "g", Link: link}, nil, &Group{Exists: true, Offsets: onKafka}, unguarded).removeGroup
+	}
+	require.True(t, reachesKafka(at("t", 7), at("t", 7)), "the mirror's own offset")
+	require.False(t, reachesKafka(at("t", 7), at("t", 8)), "the first attempt")
+	require.False(t, reachesKafka(at("t", 8), at("t", 8)), "the second attempt")
+}

@@ -285,8 +285,7 @@ func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka *Group)
 	if l.use.Starts() {
 		l.warnOfKept(own, covered, onKafka.Offsets)
 	}
-	// The deletion of a group that has moved back must not reach Kafka.
-	next := rebased(own, onKafka.Offsets, topics != nil && (l.use.Starts() || !g.Known()))
+	next := rebasedFor(l.use, own, onKafka.Offsets, topics != nil && (l.use.Starts() || !g.Known()))
 	maps.Copy(covered, taken)
 	carryOver(own, covered, next)
 	next.Terms = termsAfter(own, l.use)
