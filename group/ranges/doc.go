@@ -9,4 +9,18 @@
 // The features have packages of their own under group/internal: lanes, stuck (parked keys and probes), secure (positions without a commit)
 // and loads, with their common terms in layout. None imports this package; host.go has all that they may ask of a group.
 // Package group is the only caller.
+//
+// # Records
+//
+// Package assignment computes the target from the image, and each member learns at its own SyncGroup which ranges to take and to release.
+// A change of structure is an [image.RangeUpdate], of which a group has one in flight. A commit is an [image.RangeCommit]. Any number of
+// those may be in flight, so they are checked range by range when they are applied.
+//
+// # Facts from Kafka
+//
+//   - A commit must not exceed the log end offset. The resolver looks that up on the connection's goroutine, and asks Kafka only if the
+//     commit is beyond the end that it knows. If the lookup fails, the group is told that the end is unknown.
+//   - When the group needs an offset, such as the start of a partition without a commit, its step returns a lookup. The result comes back
+//     as an event. Truncations and retention are reported by the cursor loop.
+//   - There is no group leader to watch the subscribed topics, so the daemon watches them.
 package ranges

@@ -28,4 +28,9 @@
 //
 // A first split waits for facts about the members (split_check.go), and its lanes are held until their first fetches are judged
 // (opening.go). A parked slot is a lane without an owner (park.go), and a running probe overrides the division (probe.go).
+//
+// Each topic is divided among all members by itself, since any topic may be the only busy one. Topics with the same partition count get
+// the same cut: always with the range assignor, and otherwise where that leaves no member without work.
+//
+// A commit during a fall-back cancels it. The stored switch says whether an operator has waived the levelling of lanes that are off.
 package lanes

@@ -3,16 +3,6 @@
 //
 // The old home sees no rebalance, so a hand-over can be abandoned at any time: the members then get their assignments back.
 //
-// # Routing
-//
-// Each gateway routes a group by its own replica of the group's home, without asking the leader (ADR 37). Requests for Kafka's groups use
-// the client's own broker connection and login, in a version that the broker has. A request that names groups of both homes is divided.
-// The gateway notes the members that Kafka accepts, and the leader asks for these notes.
-//
-// The replica may be stale after a start, a freeze, or 3 s without a leader. If such a daemon has a leader, it forwards nothing to Kafka
-// until it has caught up. If it has none, it forwards a group that the daemons would take only while it sees its members running on
-// Kafka.
-//
 // # How members revoke
 //
 //   - An eager member gets REBALANCE_IN_PROGRESS. It then waits in a delayed JoinGroup, while the gateway sends its heartbeats.
