@@ -15,7 +15,7 @@ import (
 const module = "github.com/coordinatord/coordinatord"
 
 // allowed says which of our packages a package imports, and so may import. A package that is not listed here fails the test: a
-// new one takes a deliberate line, in docs/internals/architecture.md too.
+// new one takes a deliberate line. A new feature also gets a row in docs/internals/architecture.md.
 var allowed = map[string][]string{
 	"keyrange":                           {},
 	"assignment":                         {"keyrange"},

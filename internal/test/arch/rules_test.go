@@ -37,19 +37,26 @@ func TestTheFetchPathKnowsNoViewAndNoGroup(t *testing.T) {
 
 func TestForbiddenImportsAreFound(t *testing.T) {
 	pkgs := packages(t)
-	with := func(importer, imported string) []pkg {
-		changed := slices.Clone(pkgs)
-		p := &changed[slices.IndexFunc(changed, func(p pkg) bool { return p.ImportPath == module+"/"+importer })]
-		p.Imports = append(slices.Clone(p.Imports), module+"/"+imported)
-		return changed
-	}
-	require.Equal(t, []string{binary, "internal/test/leak"}, importChain(t, with(binary, "internal/test/leak"), binary, testsOnly))
-	require.Equal(t, []string{binary, "internal/daemon", "internal/test/lab"}, importChain(t, with("internal/daemon", "internal/test/lab"), binary, testsOnly))
-	require.Equal(t, []string{"internal/kafka", "protocol"}, importChain(t, with("internal/kafka", "protocol"), "internal/kafka", "protocol"))
+	require.Equal(t, []string{binary, "internal/test/leak"}, importChain(t, withImport(pkgs, binary, "internal/test/leak"), binary, testsOnly))
+	require.Equal(t, []string{binary, "internal/daemon", "internal/test/lab"}, importChain(t, withImport(pkgs, "internal/daemon", "internal/test/lab"), binary, testsOnly))
+	require.Equal(t, []string{"internal/kafka", "protocol"}, importChain(t, withImport(pkgs, "internal/kafka", "protocol"), "internal/kafka", "protocol"))
+}
+
+// withImport returns a copy of pkgs with one more import.
+func withImport(pkgs []pkg, importer, imported string) []pkg {
+	changed := slices.Clone(pkgs)
+	p := &changed[slices.IndexFunc(changed, func(p pkg) bool { return p.ImportPath == module+"/"+importer })]
+	p.Imports = append(slices.Clone(p.Imports), module+"/"+imported)
+	return changed
 }
 
 // importChain returns the shortest chain of imports from a package to one in or below the directory forbidden; nil if there is none.
 func importChain(t *testing.T, pkgs []pkg, from, forbidden string) []string {
+	t.Helper()
+	return importChainTo(t, pkgs, from, func(name string) bool { return within(name, forbidden) })
+}
+
+func importChainTo(t *testing.T, pkgs []pkg, from string, forbidden func(name string) bool) []string {
 	t.Helper()
 	imports := make(map[string][]string)
 	for _, p := range pkgs {
@@ -60,7 +67,7 @@ func importChain(t *testing.T, pkgs []pkg, from, forbidden string) []string {
 	for queue := [][]string{{from}}; len(queue) > 0; queue = queue[1:] {
 		chain := queue[0]
 		last := chain[len(chain)-1]
-		if last == forbidden || strings.HasPrefix(last, forbidden+"/") {
+		if forbidden(last) {
 			return chain
 		}
 		for _, path := range imports[last] {

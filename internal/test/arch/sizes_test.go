@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,13 +23,16 @@ const (
 	maxMethods          = 150
 	maxLines            = 6000
 	maxInterfaceMethods = 20
+	// maxLibraryLines bounds all packages together whose code names client libraries. Others ask for a library's traits.
+	maxLibraryLines      = 1500
+	maxArchitectureWords = 2000
 )
 
 // maxSizes has the packages with limits of their own.
 var maxSizes = map[string]size{
-	"group/ranges":     {unlimited, unlimited},
-	"gateway":          {unlimited, unlimited},
-	"internal/daemon":  {unlimited, unlimited},
+	"group/ranges":     {230, 7500},
+	"gateway":          {120, 7000},
+	"internal/daemon":  {110, 5200},
 	"group/image":      {maxMethods, unlimited},
 	"cmd/coordinatord": {maxMethods, unlimited},
 	"raftstore":        {maxMethods, unlimited},
@@ -47,6 +52,26 @@ func TestPackagesAndTypesStaySmall(t *testing.T) {
 			atMost(t, "methods of the interface "+name+"."+typ, len(all.methodSet(typeName{name, typ})), maxInterfaceMethods)
 		}
 	}
+}
+
+func TestFewPackagesNameClientLibraries(t *testing.T) {
+	var names []string
+	lines := 0
+	for name, s := range productSources(t) {
+		if s.namesLibrary {
+			names = append(names, name)
+			lines += s.lines
+		}
+	}
+	require.NotEmpty(t, names)
+	slices.Sort(names)
+	atMost(t, "lines of the packages that name client libraries ("+strings.Join(names, ", ")+")", lines, maxLibraryLines)
+}
+
+func TestTheArchitectureStaysShort(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/internals/architecture.md")
+	require.NoError(t, err)
+	atMost(t, "words of architecture.md", len(strings.Fields(string(page))), maxArchitectureWords)
 }
 
 func atMost(t *testing.T, what string, count, limit int) {

@@ -71,7 +71,7 @@ func (all sources) add(t *testing.T, name, file string, text any) {
 	s := all[name]
 	s.lines += fset.File(f.Pos()).LineCount()
 	words := make(map[string]bool)
-	for n := range ast.Preorder(f) {
+	ast.Inspect(f, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
 			if n.Recv != nil {
@@ -85,8 +85,12 @@ func (all sources) add(t *testing.T, name, file string, text any) {
 			words[n.Name] = true
 		case *ast.BasicLit:
 			words[n.Value] = true
+		case *ast.SelectorExpr:
+			from, ok := n.X.(*ast.Ident)
+			return !ok || from.Name != "kgo" // its names are not ours to choose
 		}
-	}
+		return true
+	})
 	for word := range words {
 		s.namesLibrary = s.namesLibrary || !strings.ContainsAny(word, " /") && libraryName.MatchString(word)
 	}
@@ -149,6 +153,8 @@ func TestSourcesAreMeasured(t *testing.T) {
 	for code, want := range map[string]bool{
 		`var _ = lib == libSarama`:                  true,
 		`var _ = name == "kgo"`:                     true,
+		`var _ = clients.Sarama`:                    true,
+		`var _ = kgo.SaramaCompatHasher`:            false,
 		`var maybeKafkaGo bool`:                     true,
 		`var kafkaJSVersions int`:                   true,
 		`var kafkaGone, kafkaJSON kgo.Client`:       false,
