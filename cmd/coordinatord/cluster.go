@@ -53,16 +53,11 @@ func (a *app) clusterCommand() *cobra.Command {
 the peer port (--raft-listen) of any node, which forwards them to the leader.
 Changes are made one at a time, and a change that could cost the quorum is
 refused. A node is added as a learner, and promoted when it has caught up.`,
-		Args: cobra.NoArgs,
-		RunE: a.body(func(*cobra.Command, []string) error {
-			return usagef("cluster needs one of members, add, promote, remove, transfer, snapshot, recover")
-		}),
 	}
-	cmd.AddCommand(
+	return a.parentCommand(cmd,
 		a.clusterMembersCommand(), a.clusterAddCommand(), a.clusterPromoteCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterSnapshotCommand(), a.clusterRecoverCommand(),
 	)
-	return cmd
 }
 
 // adminCommand returns a command that sends one admin request and prints a line on success.

@@ -24,13 +24,8 @@ func (a *app) groupsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "groups",
 		Short: "List, describe, delete, reset, import and export consumer groups",
-		Args:  cobra.NoArgs,
-		RunE: a.body(func(*cobra.Command, []string) error {
-			return usagef("groups needs one of list, describe, delete, reset-offsets, import, export")
-		}),
 	}
-	cmd.AddCommand(a.groupsListCommand(), a.groupsDescribeCommand(), a.groupsDeleteCommand(), a.groupsResetCommand(), a.groupsImportCommand(), a.groupsExportCommand())
-	return cmd
+	return a.parentCommand(cmd, a.groupsListCommand(), a.groupsDescribeCommand(), a.groupsDeleteCommand(), a.groupsResetCommand(), a.groupsImportCommand(), a.groupsExportCommand())
 }
 
 // atLeastOneGroup refuses a command line that names no group.

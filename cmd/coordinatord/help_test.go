@@ -45,6 +45,25 @@ func TestEveryCommandHasExamplesThatParse(t *testing.T) {
 	visit(new(app).rootCommand())
 }
 
+func TestAParentAloneNamesItsSubcommands(t *testing.T) {
+	for _, parent := range new(app).rootCommand().Commands() {
+		if !parent.HasSubCommands() {
+			continue
+		}
+		r := runCommand(t, nil, parent.Name())
+		code, says := exitUsage, r.stderr
+		before := parent.Name() + ` needs one of (\S+, )*`
+		if parent.Name() == "streams" {
+			code, says = exitOK, r.stdout
+			before = `\n  `
+		}
+		require.Equal(t, code, r.code, parent.Name())
+		for _, sub := range parent.Commands() {
+			require.Regexp(t, before+sub.Name()+`[,\s]`, says)
+		}
+	}
+}
+
 func TestNearMissesAreNamed(t *testing.T) {
 	for typed, meant := range map[string]string{
 		"stauts":                           "status",

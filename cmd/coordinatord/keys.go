@@ -28,12 +28,8 @@ func (a *app) keysCommand() *cobra.Command {
 		Short: "Park a key that blocks its consumer, and retry or skip it",
 		Long: `The records of a parked key wait in the log, in order, while all other keys go
 on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
-		Args: cobra.NoArgs,
-		RunE: a.body(func(*cobra.Command, []string) error {
-			return usagef("keys needs one of list, park, retry, skip")
-		}),
 	}
-	cmd.AddCommand(
+	return a.parentCommand(cmd,
 		a.keyCommand("", a.listKeys, &cobra.Command{
 			Use:   "list [--group G]",
 			Short: "List the parked keys, with their waiting records",
@@ -62,7 +58,6 @@ The user also needs READ on the group and the topic.` + keyNaming,
 			Example: "  coordinatord keys skip --group billing --key customer-7 --to orders-dead",
 		}),
 	)
-	return cmd
 }
 
 // keyCommand completes the command of an operation, "" for list. The body starts with the group's parked keys.

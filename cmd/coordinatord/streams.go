@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/mover"
 )
 
+// streamsCommand is no parentCommand: without a subcommand it prints its help and succeeds, like the root.
 func (a *app) streamsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "streams",

@@ -25,13 +25,8 @@ func (a *app) viewsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "views",
 		Short: "Manage views: topics shown with more partitions than they have",
-		Args:  cobra.NoArgs,
-		RunE: a.body(func(*cobra.Command, []string) error {
-			return usagef("views needs one of create, list, describe, update, delete, move")
-		}),
 	}
-	cmd.AddCommand(a.viewsCreateCommand(), a.viewsUpdateCommand(), a.viewsListCommand(), a.viewsDescribeCommand(), a.viewsDeleteCommand(), a.viewsMoveCommand())
-	return cmd
+	return a.parentCommand(cmd, a.viewsCreateCommand(), a.viewsListCommand(), a.viewsDescribeCommand(), a.viewsUpdateCommand(), a.viewsDeleteCommand(), a.viewsMoveCommand())
 }
 
 // oneView refuses a command line that does not name one view.
