@@ -5,6 +5,7 @@ TOOL = $(GO) tool -modfile=internal/tools/go.mod
 VERSION = $(shell sh deploy/release/version.sh)
 FUZZTIME ?= 30s
 INTEROP ?= full
+KAFKA = real
 KILLS ?= 100
 KILLS_WAL ?= 20
 TARGET ?= 2s
@@ -91,8 +92,8 @@ demo-streams: build-notice ## demos: a running Kafka Streams application goes fr
 	@cd interop && exec $(GO) run ./cmd/streams
 
 .PHONY: cluster
-cluster: build-notice ## demos: three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
-	@exec $(GO) run ./internal/test/lab/cmd/cluster
+cluster: build-notice ## demos: three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C (KAFKA=fake: needs only Go)
+	@exec $(GO) run ./internal/test/lab/cmd/cluster --kafka $(KAFKA)
 
 # make test leaves to make test-long the packages of LONG, but for SMOKE_TESTS, and the tests that long-tests.txt names.
 LONG = $(filter-out ./internal/test/arch,$(filter ./internal/test/%,$(PACKAGES))) ./internal/dev/demo

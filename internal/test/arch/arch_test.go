@@ -148,7 +148,7 @@ var allowed = map[string][]string{
 	"internal/test/realkafka":            {},
 	"internal/test/realkafka/cmd/kafka":  {"internal/test/realkafka"},
 	"internal/test/lab":                  {"internal/httpapi", "internal/test/load", "internal/test/realkafka"},
-	"internal/test/lab/cmd/cluster":      {"internal/test/lab", "internal/test/realkafka"},
+	"internal/test/lab/cmd/cluster":      {"internal/dev/fakekafka", "internal/test/lab", "internal/test/realkafka"},
 	"internal/test/load":                 {"keyrange", "wire/krframe"},
 	"deploy/release":                     {},
 	"internal/test/abuse":                {},

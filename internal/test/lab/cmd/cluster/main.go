@@ -1,5 +1,5 @@
 // Command cluster starts a real Apache Kafka and a cluster of daemons beside it, as local processes, until it is
-// interrupted.
+// interrupted. With --kafka fake it runs the fake Kafka in its own process instead.
 //
 //	go run ./internal/test/lab/cmd/cluster --brokers 3 --nodes 3
 package main
@@ -13,15 +13,15 @@ import (
 	"syscall"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	kind := flag.String("kafka", "real", "real or fake")
 	brokers := flag.Int("brokers", 3, "how many brokers Kafka has")
 	nodes := flag.Int("nodes", 3, "how many daemons: 1, 3 or 5")
 	flag.Parse()
-	started, err := run(ctx, *brokers, *nodes)
+	started, err := run(ctx, *kind, *brokers, *nodes)
 	interrupted := ctx.Err() != nil
 	stop()
 	if err != nil && (started || !interrupted) { // What was interrupted while it started has nothing to say.
@@ -31,20 +31,19 @@ func main() {
 }
 
 // run tells whether everything was started before it ended.
-func run(ctx context.Context, brokers, nodes int) (started bool, err error) {
-	fmt.Fprintf(os.Stderr, "starting Apache Kafka %s with %d brokers; that may take a minute, and the first time it is fetched\n", realkafka.Version, brokers)
-	kafka, err := realkafka.Start(ctx, realkafka.Options{Brokers: brokers})
+func run(ctx context.Context, kind string, brokers, nodes int) (started bool, err error) {
+	kafka, err := startKafka(ctx, kind, brokers)
 	if err != nil {
 		return false, err
 	}
-	defer kafka.Close()
+	defer kafka.stop()
 	fmt.Fprintf(os.Stderr, "starting %d daemons\n", nodes)
-	c, err := lab.Start(ctx, lab.Options{Kafka: kafka.Bootstrap(), FirstBroker: kafka.Brokers()[0].ID, Nodes: nodes})
+	c, err := lab.Start(ctx, lab.Options{Kafka: kafka.bootstrap, FirstBroker: kafka.firstBroker, Nodes: nodes})
 	if err != nil {
 		return false, err
 	}
 	defer c.Close()
-	explain(c, c.Nodes[0].Bin, kafka.Bootstrap())
+	explain(c, c.Nodes[0].Bin, kafka.bootstrap)
 	fmt.Fprintf(os.Stdout, "BOOTSTRAP=%s\n", c.Bootstrap())
 	bringBack(ctx, c)
 	fmt.Fprintln(os.Stderr, "stopping")
@@ -81,6 +80,7 @@ func explain(c *lab.Cluster, bin, kafka string) {
 	}
 	fmt.Fprintf(os.Stderr, `
 who leads:        %[1]s cluster members --node %[2]s
+other commands:   %[1]s status --daemon %[7]s
 kill one:         kill -9 %[3]d
 bring back:       kill -USR1 %[4]d
 produce:          kcat -b %[5]s -P -t orders
@@ -88,5 +88,5 @@ consume:          kcat -b %[5]s -X auto.offset.reset=earliest -G g1 orders
 Kafka itself:     %[6]s
 end everything:   Ctrl-C
 
-`, bin, c.Nodes[len(c.Nodes)-1].Raft, c.Nodes[0].Daemon().Pid(), os.Getpid(), c.Bootstrap(), kafka)
+`, bin, c.Nodes[len(c.Nodes)-1].Raft, c.Nodes[0].Daemon().Pid(), os.Getpid(), c.Bootstrap(), kafka, c.Nodes[len(c.Nodes)-1].Bootstrap)
 }
