@@ -65,10 +65,12 @@ func TestReferencePages(t *testing.T) {
 	for path, query := range map[string]string{
 		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
 		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/keys": "", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
-		"/v1/attention": "", "/v1/parked": "",
+		"/v1/attention": "", "/v1/parked": "", "/v1/addresses": "", "/v1/groups/{group}/lanes": "",
 	} {
-		status, _ := d.get(strings.ReplaceAll(path, "{group}", "h") + query)
+		target := strings.NewReplacer("{group}", "h", "{view}", "v").Replace(path)
+		status, body := d.get(target + query)
 		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)
+		require.NotContains(t, body, "there is no "+target, "the path has no route")
 		require.Contains(t, httpPage, "\n| `"+path+"` |")
 	}
 }
