@@ -343,7 +343,9 @@ func TestAFullView(t *testing.T) {
 		require.NoError(t, fetches.Err())
 		require.Equal(t, next, fetches.Records()[0].Offset, "one virtual partition has all of the real one")
 	}
-	sideAt(t, s.Bootstrap).commit("g", "v", 0)
+	// The offset of a virtual partition without records would advance by itself, and then the move would need --force.
+	unread := kadm.OffsetsList{{Topic: "v", Partition: 9999, LeaderEpoch: -1}}
+	require.NoError(t, sideAt(t, s.Bootstrap).CommitAllOffsets(testContext(t), "g", unread.Offsets()))
 
 	s.resize("t", 4)
 	r := s.views("update", "v")
