@@ -85,7 +85,8 @@ func TestHealthChecksWithAProxyHeader(t *testing.T) {
 				if encrypted != nil {
 					conn = tls.Client(conn, client)
 				}
-				require.Equal(t, want, isReady(conn) && isReady(conn), "%q, listed %v, TLS %v", header, listed, encrypted != nil)
+				first := isReady(conn)
+				require.Equal(t, want, first && isReady(conn), "%q, listed %v, TLS %v", header, listed, encrypted != nil)
 			}
 		}
 	}

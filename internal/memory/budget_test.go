@@ -176,7 +176,9 @@ func TestAFullDiskNeitherQueuesSlowConsumersNorBreaksTheLimit(t *testing.T) {
 		for range 200 {
 			all.Go(func() {
 				l, size, began := b.Lease(), 2*b.Share(), time.Now() // the cache's part and the broker's
-				assert.NoError(t, l.Hold(t.Context(), size))
+				if !assert.NoError(t, l.Hold(t.Context(), size)) {
+					return
+				}
 				defer l.Send([][]byte{make([]byte, size)}, nil).Close()
 				assert.Less(t, time.Since(began), 10*patience)
 				assert.Less(t, b.Stats().Held, 2*b.cfg.Bytes)

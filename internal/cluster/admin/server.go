@@ -124,7 +124,7 @@ func (s *Server) unknown(op string) response {
 	return response{codeRefused, fmt.Sprintf("node %d does not know the request %q", s.NodeID, op)}
 }
 
-// ErrUnknown, from a receiver's handler, makes it respond as if it did not have the operation.
+// ErrUnknown from a receiver's handler makes it respond as if it did not have the operation.
 var ErrUnknown = errors.New("unknown request")
 
 // codedError is a handler's error that names its own code.

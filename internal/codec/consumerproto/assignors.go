@@ -13,7 +13,7 @@ var knownAssignors = [...]knownAssignor{
 	{name: "roundrobin", standard: true, spreads: true},
 	{name: "sticky", standard: true, spreads: true},
 	{name: "cooperative-sticky", standard: true, spreads: true, cooperative: true},
-	{name: "uniform"},                           // of the consumer protocol
+	{name: "uniform"}, // of the consumer protocol
 	{name: "RoundRobinAssigner", spreads: true}, // of kafkajs
 }
 

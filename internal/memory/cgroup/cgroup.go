@@ -43,7 +43,7 @@ func limitsOf(root fs.FS, mountType, group string, files ...string) (limits []in
 		if !ok {
 			continue
 		}
-		for _, step := range strings.Split("/"+below, "/") {
+		for step := range strings.SplitSeq("/"+below, "/") {
 			at = path.Join(at, step)
 			for _, file := range files {
 				if n, err := strconv.ParseInt(read(root, path.Join(at, file)), 10, 64); err == nil && n > 0 && n < unlimited {

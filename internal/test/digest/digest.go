@@ -31,8 +31,8 @@ func (s *Sum) walk(v reflect.Value) {
 		s.mix(uint64(v.Elem().Kind()))
 		s.walk(v.Elem())
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			s.walk(v.Field(i))
+		for _, field := range v.Fields() {
+			s.walk(field)
 		}
 	case kind == reflect.Slice, kind == reflect.Array, kind == reflect.String:
 		s.mix(uint64(v.Len()))

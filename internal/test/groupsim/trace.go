@@ -57,5 +57,5 @@ func brief(v reflect.Value) string {
 	}
 }
 
-// Observe, if not nil, is given the effects of each step of the leader. It must be set before the first episode.
+// Observe is given the effects of each step of the leader, unless it is nil. It must be set before the first episode.
 var Observe func(effects any)
