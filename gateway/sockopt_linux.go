@@ -12,6 +12,7 @@ import (
 const userTimeout = 60 * time.Second
 
 // setUserTimeout sets TCP_USER_TIMEOUT (RFC 5482). Without it a dead peer is only detected later, so errors are ignored.
+// It is not for clients: it also ends a connection whose receive window stays closed, as that of a consumer does during a slow poll.
 func setUserTimeout(nc net.Conn) {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {

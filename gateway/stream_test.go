@@ -69,7 +69,9 @@ func TestClientThatDoesNotReadLargeAnswers(t *testing.T) {
 		gone <- writePadded(nc, binary.BigEndian.AppendUint32(out, uint32(f.h.Corr)), 64<<20-4)
 		return true
 	})
-	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), func(c *gateway.Config) { c.Wire.ProgressTimeout = 500 * time.Millisecond })
+	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), func(c *gateway.Config) {
+		c.Wire.ProgressTimeout, c.Wire.IdleTimeout = 500*time.Millisecond, 500*time.Millisecond
+	})
 	c := dialRaw(t, s.port(0))
 	_, err := c.nc.Write(rawFetch(1, 100))
 	require.NoError(t, err)
@@ -96,4 +98,26 @@ func TestBrokerThatStopsInALargeAnswer(t *testing.T) {
 	_, err = c.read()
 	require.Error(t, err)
 	c.closed()
+}
+
+// It needs real sockets and so real time: only they are spliced.
+func TestAPrefetchedResponseOutlastsASlowPoll(t *testing.T) {
+	t.Parallel()
+	const size, progress = 32 << 20, time.Second
+	broker := newFakeBroker(t, func(nc net.Conn, f frame) bool {
+		out := binary.BigEndian.AppendUint32(nil, size)
+		_, err := nc.Write(binary.BigEndian.AppendUint32(out, uint32(f.h.Corr)))
+		piece := make([]byte, 8<<10)
+		for left := size - 4; left > 0 && err == nil; left -= len(piece) {
+			_, err = nc.Write(piece[:min(left, len(piece))])
+		}
+		return true
+	})
+	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), func(c *gateway.Config) { c.Wire.ProgressTimeout = progress })
+	c := dialRaw(t, s.port(0))
+	_, err := c.nc.Write(rawFetch(1, 100))
+	require.NoError(t, err)
+	<-time.After(2 * progress)
+	_, err = c.read()
+	require.NoError(t, err)
 }

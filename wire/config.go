@@ -30,7 +30,7 @@ type Config struct {
 	// IdleTimeout closes a connection on which nothing happens: connections.max.idle.ms, 10 minutes.
 	IdleTimeout time.Duration
 	// ProgressTimeout is the time in which 64 KiB of a frame (or its rest) must arrive, and the client must read 256 KiB of responses.
-	// 30 s.
+	// Once it has fetched, it may pause its reading for IdleTimeout. 30 s.
 	ProgressTimeout time.Duration
 	// DrainTimeout is how long outstanding responses may take after the client has stopped sending. 5 s.
 	DrainTimeout time.Duration

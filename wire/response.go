@@ -18,6 +18,9 @@ func (c *Conn) writeResponses() error {
 			return c.flush()
 		}
 		e := &c.current
+		if HasRecords(e.Key) {
+			c.wr.tolerate(c.cfg.IdleTimeout)
+		}
 		switch {
 		case e.req != nil:
 			err = c.encode(e.Slot, e.req.slot.resp)
@@ -40,6 +43,9 @@ func (c *Conn) writeResponses() error {
 		c.dequeue(e)
 	}
 }
+
+// HasRecords reports whether the responses of an API carry records to a consumer.
+func HasRecords(key int16) bool { return key == keyFetch || key == kmsg.ShareFetch.Int16() }
 
 // first waits for the next response in order and copies its entry, which stays in the queue, to current. It returns false if no more
 // will come. Buffered output is flushed before any wait.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"time"
 )
 
@@ -72,6 +73,8 @@ func (w *Writer) splice(r *Reader, n int) error {
 		switch {
 		case errors.Is(err, io.EOF):
 			return &errSource{io.ErrUnexpectedEOF}
+		case w.tolerant && moved > 0 && errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(w.socketDeadline):
+			// The source's deadline may have passed while a write was blocked. A failed read leaves no bytes in the pipe.
 		case err != nil:
 			w.err = fmt.Errorf("between the client and the broker: %w", err)
 			return w.err

@@ -20,6 +20,7 @@ type Writer struct {
 	buf            []byte        // buffered bytes; nil while empty
 	timeout        time.Duration // the longest time that a piece of at most 256 KiB may take; 0: none
 	socketDeadline time.Time     // the deadline that the socket has
+	tolerant       bool          // see tolerate
 	total          uint64
 	err            error
 	pair           [2][]byte   // backs vec
@@ -30,6 +31,12 @@ type Writer struct {
 // NewWriter returns a writer to conn whose peer must take a piece of at most 256 KiB within limit.
 func NewWriter(conn net.Conn, limit time.Duration) *Writer {
 	return &Writer{conn: conn, tcp: tcpOf(conn), timeout: limit}
+}
+
+// tolerate lets the peer pause for at least so long from now on. A consumer prefetches, and may read nothing until its next poll.
+func (w *Writer) tolerate(pause time.Duration) {
+	w.tolerant = true
+	w.timeout = max(w.timeout, pause, 2*pause) // arm grants half at least; the product may overflow
 }
 
 // Buffered is the number of bytes that wait for Flush.
