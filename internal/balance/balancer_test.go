@@ -271,3 +271,18 @@ func TestACommonSlowdownCausesFewRebalances(t *testing.T) {
 	})
 	require.LessOrEqual(t, divisions, 6*seeds*len(habits), "about one a minute: at the limit of their capacity, some members do fall behind")
 }
+
+func TestTheEndOfAPauseIsNotTakenForALargerBatch(t *testing.T) {
+	play(t, "half of the members", 1, 1, func(t *testing.T, m *model) {
+		const pause = 2 * time.Minute
+		m.write(0, 60_000, m.even)
+		m.add(8, recordTime)
+		m.run(20 * time.Second)
+		for i, c := range m.consumers[:4] {
+			c.freeAt = m.now + pause + time.Duration(i)*time.Second
+		}
+		m.run(pause + 8*time.Second)
+		whole, _ := m.report(t)
+		require.Less(t, whole, 1.15)
+	})
+}

@@ -25,6 +25,8 @@ const (
 type batching struct {
 	rounds   float64       // commits of all its pending lanes, since it has been busy with them
 	jumpedAt time.Duration // 0: never
+	// recoversUntil is when its rate will have forgotten a pause.
+	recoversUntil time.Duration
 }
 
 func isLane(c cursor) bool { return c.r != keyrange.Whole() }
@@ -47,10 +49,20 @@ func (m *member) noteBatch(at time.Duration, done float64, r reading) {
 	if m.busy.span == 0 {
 		m.rounds = 1
 	} else if rate := m.busy.rate(); rate > 0 && done > batchJump*rate*(at-m.at).Seconds() {
-		m.jumpedAt = at
+		m.noteJump(at)
 	}
 	if done > smallBatch*advanced && m.busy.span > 0 {
 		m.rounds = batchRounds
+	}
+}
+
+// noteJump takes a sudden rise of the rate. A larger batch takes no less time, so a much quicker commit shows the end of a pause instead.
+func (m *member) noteJump(at time.Duration) {
+	switch {
+	case m.lastSpan > 2*(at-m.at):
+		m.recoversUntil = at + maxWindow
+	case at >= m.recoversUntil:
+		m.jumpedAt = at
 	}
 }
 
