@@ -90,6 +90,7 @@ func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 	}
 	c.watchTopics()
 	c.disableACLs()
+	c.widenCommittedFetches()
 	for _, t := range cfg.Topics {
 		if err := c.ensure(ctx, t); err != nil {
 			c.Close()
@@ -119,6 +120,19 @@ func (c *Cluster) disableACLs() {
 		resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 		resp.ErrorCode = kerr.SecurityDisabled.Code
 		return resp, nil, true
+	})
+}
+
+// widenCommittedFetches raises the limit of read_committed fetches to the clients' default; those of their partitions still apply. kfake
+// omits the aborted transactions of the partition at which a response reaches its limit, so their records would be delivered.
+func (c *Cluster) widenCommittedFetches() {
+	const defaultFetchMaxBytes = 50 << 20
+	c.fake.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.fake.KeepControl()
+		if fetch, ok := req.(*kmsg.FetchRequest); ok && fetch.IsolationLevel == 1 {
+			fetch.MaxBytes = max(fetch.MaxBytes, defaultFetchMaxBytes)
+		}
+		return nil, nil, false
 	})
 }
 

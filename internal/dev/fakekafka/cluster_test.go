@@ -190,3 +190,23 @@ func TestSaysWhereSettingsComeFrom(t *testing.T) {
 		require.Equal(t, code == 0, len(resp.Topics[0].Configs) == 1)
 	}
 }
+
+func TestASmallFetchHidesAbortedRecords(t *testing.T) {
+	cluster, err := Start(t.Context(), Config{Dir: t.TempDir(), Brokers: 1, DefaultPartitions: 1, Topics: []TopicSpec{{"t", 1}}}, zap.NewNop())
+	require.NoError(t, err)
+	t.Cleanup(cluster.Close)
+	producer := testClient(t, cluster.Addrs()[0], kgo.TransactionalID("p"), kgo.DefaultProduceTopic("t"))
+	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+		require.NoError(t, producer.BeginTransaction())
+		require.NoError(t, producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint("committed: ", commit))).FirstErr())
+		require.NoError(t, producer.EndTransaction(t.Context(), commit))
+	}
+	consumer := testClient(t, cluster.Addrs()[0], kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(1))
+	var records []*kgo.Record
+	for len(records) == 0 {
+		fetches := consumer.PollFetches(t.Context())
+		require.NoError(t, fetches.Err())
+		records = fetches.Records()
+	}
+	require.Equal(t, "committed: true", string(records[0].Value))
+}
