@@ -43,8 +43,13 @@ func encryptAs(ctx context.Context, nc net.Conn, addr string, config *tls.Config
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
+	var doubt string
+	// A reset can overtake the alert of a refusal. So even without an alert the broker gets no backoff, which would hit all users.
+	if op, ok := errors.AsType[*net.OpError](err); asked && (!ok || op.Op != "remote error") {
+		doubt = "the connection ended without a TLS alert: either the broker has stopped, or "
+	}
 	// The cause is not wrapped: an EOF or a reset would pass for the usual end of a connection, which is not logged.
-	return nil, fmt.Errorf("%w %s of %q at %s: %s", errPairRefused, pair.File, pair.Subject, addr, err.Error())
+	return nil, fmt.Errorf("%s%w %s of %q at %s: %s", doubt, errPairRefused, pair.File, pair.Subject, addr, err.Error())
 }
 
 // awaitAcceptance makes a round trip, because in TLS 1.3 a client's handshake ends before the server has checked its certificate.

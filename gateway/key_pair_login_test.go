@@ -32,7 +32,7 @@ func denyBob(nc net.Conn, f frame) bool {
 }
 
 // newMutual starts a gateway with pairs for alice and bob, and one for stranger from a CA that the broker does not trust.
-func newMutual(t *testing.T, version uint16, auth tls.ClientAuthType) (certified, gateway.DirectoryConfig) {
+func newMutual(t *testing.T, version uint16, auth tls.ClientAuthType, changes ...func(listener *tls.Config)) (certified, gateway.DirectoryConfig) {
 	a, dir := newIssuer(t), t.TempDir()
 	for name, ca := range map[string]issuer{"alice": a, "bob": a, "stranger": newIssuer(t)} {
 		files, err := ca.Issue(name)
@@ -45,6 +45,9 @@ func newMutual(t *testing.T, version uint16, auth tls.ClientAuthType) (certified
 	listener := a.server()
 	listener.MaxVersion = version
 	listener.ClientAuth, listener.ClientCAs = auth, a.Client().RootCAs
+	for _, change := range changes {
+		change(listener)
+	}
 	broker := newFakeBrokerOn(t, tls.NewListener(gateway.Listen(t, "127.0.0.1:0"), listener), denyBob)
 	own := a.client(a.issue("daemon"))
 	own.ClientSessionCache = tls.NewLRUClientSessionCache(1)
@@ -100,4 +103,27 @@ func TestKeyPairsNeedABrokerThatAsksForThem(t *testing.T) {
 		s, _ := newMutual(t, tls.VersionTLS13, tls.NoClientCert)
 		s.refuses("alice", "ssl.client.auth")
 	})
+}
+
+func TestABrokerThatDiesInTheHandshakeIsNotSaidToRefuse(t *testing.T) {
+	t.Parallel()
+	dieAtAlice := func(listener *tls.Config) {
+		listener.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			config := listener.Clone()
+			config.VerifyConnection = func(state tls.ConnectionState) error {
+				if state.PeerCertificates[0].Subject.CommonName == "alice" {
+					return hello.Conn.Close()
+				}
+				return nil
+			}
+			return config, nil
+		}
+	}
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		inBubble(t, func(t *testing.T) {
+			s, _ := newMutual(t, version, tls.RequireAndVerifyClientCert, dieAtAlice)
+			s.refuses("alice", "the broker has stopped, or")
+			require.Equal(t, int16(30), s.dial("bob").beat(1))
+		})
+	}
 }
