@@ -262,6 +262,12 @@ groups:
         annotations:
           summary: A group's offsets have not reached Kafka for {{ $value | humanizeDuration }}, so a return could skip or repeat records. The leader's log names the group.
 
+      - alert: CoordinatordSpillsFail
+        expr: increase(coordinatord_client_buffer_spill_errors_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Responses for slow clients stay in the memory of {{ $labels.instance }}, and fetches may slow down. Its log has the cause.
+
       - alert: CoordinatordLogLinesDropped
         expr: increase(coordinatord_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}

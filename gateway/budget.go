@@ -17,12 +17,16 @@ type lookLease struct {
 	spare   *memory.Lease // empty; it saves an allocation for each request
 }
 
-func (l *lookLease) begin() {
+func (l *lookLease) begin(key int16) {
 	if l.spare == nil {
 		l.spare = l.budget.Lease()
 	}
 	l.current = l.spare
+	l.current.SetUrgent(isUrgent(key))
 }
+
+// isUrgent reports whether a response overtakes those with records. Without Metadata a client can do nothing at all.
+func isUrgent(key int16) bool { return !wire.HasRecords(key) }
 
 // end hands the lease over to the response, which it encodes so that it can be spilled. review sees the response before that.
 func (l *lookLease) end(v wire.Verdict, review func(kmsg.Response)) wire.Verdict {

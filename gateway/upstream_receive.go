@@ -95,6 +95,7 @@ func (u *upstream) edit(s wire.Slot, size int, w *wire.Writer) error {
 			return err
 		}
 		lease = u.srv.wire.Budget.Lease()
+		lease.SetUrgent(isUrgent(s.Key))
 		defer lease.Release()
 	}
 	frame, err := u.readWhole(s, size, lease)

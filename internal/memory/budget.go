@@ -1,7 +1,8 @@
 // Package memory bounds the bytes that the daemon buffers for all of its clients together.
 //
 // A response takes a [Lease] on the [Budget] once its size is known, so a fetch that waits for records holds nothing. Leases are granted in
-// the order of their first request. One that waits for a slow peer while others wait for it moves its bytes to a file.
+// the order of their first request, urgent ones first. One that waits for a slow peer while others wait for it
+// moves its bytes to a file.
 package memory
 
 import (

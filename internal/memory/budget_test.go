@@ -56,6 +56,20 @@ func TestLeasesWaitInTurnAndALargeOnePassesAlone(t *testing.T) {
 	})
 }
 
+func TestAnUrgentLeaseOvertakesTheQueue(t *testing.T) {
+	withBudget(t, func(t *testing.T, b *Budget) {
+		first, second := ask(t.Context(), b.Lease(), 4*mib), ask(t.Context(), b.Lease(), 4*mib)
+		urgent := b.Lease()
+		urgent.SetUrgent(true)
+		require.Zero(t, ask(t.Context(), urgent, mib).Size(), "it keeps to the limit")
+		first.Release()
+		require.Equal(t, []int{mib, 0}, []int{urgent.Size(), second.Size()})
+		urgent.Release()
+		require.Equal(t, 4*mib, second.Size())
+		second.Release()
+	})
+}
+
 func TestLeasesThatAllGrowDoNotWaitForEachOther(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
 		x, y := ask(t.Context(), b.Lease(), 2*mib), ask(t.Context(), b.Lease(), 2*mib)

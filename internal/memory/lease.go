@@ -23,6 +23,7 @@ type Lease struct {
 	size    int64
 	state   state
 	ticket  uint64 // its turn, which it keeps while it grows; 0: none
+	urgent  bool
 	wanted  int64
 	granted chan struct{}
 	timer   *time.Timer // runs expire; nil while the lease is empty
@@ -32,6 +33,12 @@ type Lease struct {
 
 // Lease returns an empty lease.
 func (b *Budget) Lease() *Lease { return &Lease{budget: b} }
+
+// afterUrgent puts a ticket behind those of all urgent leases.
+const afterUrgent = 1 << 63
+
+// SetUrgent says whether an empty lease will take its turn before all that are not urgent.
+func (l *Lease) SetUrgent(urgent bool) { l.urgent = urgent }
 
 // Size returns the bytes that the lease holds.
 func (l *Lease) Size() int {
@@ -58,6 +65,9 @@ func (l *Lease) try(size int64) bool {
 	if l.ticket == 0 {
 		b.tickets++
 		l.ticket = b.tickets
+		if !l.urgent {
+			l.ticket += afterUrgent
+		}
 	}
 	if len(b.queue) > 0 && b.queue[0].ticket < l.ticket || !b.fits(l, size) {
 		return false

@@ -53,6 +53,7 @@ var sick = map[string]string{
 	"CoordinatordGroupUnguarded":       `coordinatord_groups_unguarded{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordGroupContested":       `coordinatord_groups_contested{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordMirrorStopped":        `coordinatord_mirror_delay_seconds{job="coordinatord",instance="a"} 0+5x400`,
+	"CoordinatordSpillsFail":           `coordinatord_client_buffer_spill_errors_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordLogLinesDropped":      `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":      `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,
 	"CoordinatordRecordsDeletedUnread": `coordinatord_lane_losses_total{job="coordinatord",instance="a"} 0+1x400`,
