@@ -78,6 +78,7 @@ func (m *Machine) refuseIfScaled(ev event.Event) bool {
 			return false
 		}
 		if r := m.checkScope(ev.Group, ev.Client.ID, true, image.InvalidRequest); r != nil {
+			m.reign.Notice(event.Notice{Kind: event.TasksWithheld, Group: ev.Group, Member: ev.MemberID, Reason: r.Message})
 			m.reign.RefuseStreams(ev, r)
 			return true
 		}

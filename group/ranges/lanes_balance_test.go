@@ -104,3 +104,23 @@ func TestAGroupThatNeverCommitsIsRebalancedOnlyForAJoin(t *testing.T) {
 	w.run(time.Minute)
 	require.Equal(t, joins+2, w.joins)
 }
+
+func TestLanesThatStayBesideAWorkerAreNotWithheld(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(3)
+	w.run(time.Minute)
+	worker := w.worker("a")
+	worker.rejoin()
+	for second := range 60 {
+		if second == 20 {
+			w.growEmpty(8)
+		}
+		w.run(time.Second)
+		if worker.beat() != 0 {
+			worker.rejoin()
+		}
+		worker.giveBack()
+	}
+	require.Contains(t, w.notes(), "is not merged while workers")
+	require.Empty(t, w.describe().Lanes.Limits)
+}

@@ -49,6 +49,7 @@ type Group struct {
 	Name                                             string
 	BothSides, Waiting, TasksWithheld, MirrorStopped string
 
+	Refused    string // a recent refusal of tasks; other members may have theirs
 	Empty      bool
 	Paused     bool // for a scaling
 	Stalls     []stall.Stall
@@ -67,7 +68,7 @@ func (l *List) Add(g *Group) {
 	}
 	add(BothSides, g.BothSides, describe)
 	add(Waiting, g.Waiting, describe)
-	add(TasksWithheld, g.TasksWithheld, describe)
+	add(TasksWithheld, cmp.Or(g.TasksWithheld, g.Refused), describe)
 	add(MirrorStopped, g.MirrorStopped, describe)
 	if len(g.Stalls) > 0 && !g.Paused && g.TasksWithheld == "" { // without tasks, a stall is only the symptom
 		problem, detail := g.stall()

@@ -28,6 +28,7 @@ type Loop struct {
 	log       Log // nil until Attach
 	notices   *noticeLog
 	turnovers turnovers
+	withheld  withheldTasks
 	leading   atomic.Bool
 	resolver  *resolver.Resolver
 	txns      transactions
@@ -71,7 +72,7 @@ func New(cfg Config) *Loop {
 	l := &Loop{
 		cfg:     cfg,
 		core:    NewCore(cfg.Group),
-		notices: newNoticeLog(cfg.Logger, cfg.Metrics), turnovers: make(turnovers),
+		notices: newNoticeLog(cfg.Logger, cfg.Metrics), turnovers: make(turnovers), withheld: make(withheldTasks),
 		wake: make(chan struct{}, 1),
 	}
 	l.core.laneSource = cfg.Lanes
@@ -263,6 +264,7 @@ func (l *Loop) flush(now time.Time) {
 		}
 		for i := range out.Notices {
 			l.notices.write(now, &out.Notices[i])
+			l.withheld.note(now, &out.Notices[i])
 			l.turnovers.note(&out.Notices[i])
 		}
 		var refused []refusal

@@ -20,13 +20,20 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 	if err != nil {
 		return httpapi.Attention{}, unavailable(err)
 	}
+	refused, err := rep.node.Loop().RefusedTasks(ctx)
+	if err != nil {
+		return httpapi.Attention{}, unavailable(err)
+	}
 	withLanes := make(map[string]*event.LaneDescription)
 	for i := range lanes {
 		if d := &lanes[i]; d.Mode.Enabled() {
 			withLanes[d.Group] = d
 		}
 	}
-	unlisted := make(map[string]bool) // a scaling that was lost may have no group
+	unlisted := make(map[string]bool) // a scaling that was lost, or a refused client, may have no group
+	for name := range refused {
+		unlisted[name] = true
+	}
 	for _, app := range rep.parts.Streams.Knowledge().Witnessed {
 		unlisted[app.Name] = true
 	}
@@ -34,7 +41,7 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 	a := httpapi.Attention{GroupsByState: make(map[string]int)}
 	err = rep.EachGroup(ctx, func(s httpapi.GroupSummary) {
 		delete(unlisted, s.Group)
-		g := attentionOf(&s)
+		g := attentionOf(&s, refused)
 		if s.Home != httpapi.HomeKafka {
 			a.GroupsByState[s.State]++
 			g.Stalls = survey.Stalls[s.Group]
@@ -52,15 +59,15 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 		return httpapi.Attention{}, err
 	}
 	for name := range unlisted {
-		a.Add(new(attentionOf(&httpapi.GroupSummary{Group: name, Scaling: rep.parts.Streams.Describe(name)})))
+		a.Add(new(attentionOf(&httpapi.GroupSummary{Group: name, Scaling: rep.parts.Streams.Describe(name)}, refused)))
 	}
 	a.Sort()
 	a.Unknown = unknownStalls(survey, rep.cfg.LagInterval > 0, rep.cfg.Directory().Err())
 	return a, nil
 }
 
-func attentionOf(s *httpapi.GroupSummary) attention.Group {
-	g := attention.Group{Name: s.Group, Empty: s.State == "Empty", Paused: s.Scaling != nil && s.Scaling.Paused}
+func attentionOf(s *httpapi.GroupSummary, refused map[string]string) attention.Group {
+	g := attention.Group{Name: s.Group, Empty: s.State == "Empty", Paused: s.Scaling != nil && s.Scaling.Paused, Refused: refused[s.Group]}
 	switch s.Phase {
 	case httpapi.PhaseBothSides:
 		g.BothSides = s.Reason

@@ -90,7 +90,7 @@ func (pl *Planner) planMerges(copartitions []*copartitioned, members int, awaite
 		case cp.awaitsCommit && (due || idle):
 			pl.note(cp.keys[0].String() + " is neither split further nor merged until the group has committed an offset of it")
 		case due && ts.hasWorkers:
-			pl.note(cp.keys[0].String() + " is not merged while workers share its topic")
+			pl.noteWait(cp.keys[0].String() + " is not merged while workers share its topic")
 		default:
 			cp.wantsMerge = due && pl.mergesBesideParks(cp)
 		}

@@ -32,6 +32,11 @@ func (pl *Planner) awaitFirstCommit(ts *topicSet, key layout.Key, w *watch) {
 		return
 	}
 	pl.replanBy(w.since + commitPatience)
+	pl.noteWait(text)
+}
+
+// noteWait adds a note that needs nobody's attention.
+func (pl *Planner) noteWait(text string) {
 	if len(pl.waits) < maxNotes && !slices.Contains(pl.waits, text) {
 		pl.waits = append(pl.waits, text)
 	}

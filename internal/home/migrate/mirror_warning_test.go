@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -19,4 +20,17 @@ func TestTheDeletionOfAGuardedGroupCausesNoWarning(t *testing.T) {
 		m.account(&job{LinkedGroup: &coordinator.LinkedGroup{Name: "g"}, err: err})
 	}
 	require.Zero(t, logs.Len())
+}
+
+func TestAFailureIsReportedFromAMinuteOnUntilASuccess(t *testing.T) {
+	b := &Bridge{cfg: Config{Clock: coordinator.SystemClock{}}, warnings: zap.NewNop(), metrics: newMetrics(prometheus.NewRegistry())}
+	m := b.Mirror(nil)
+	after := func(pending time.Duration, err error) error {
+		m.pending["g"] = time.Now().Add(-pending)
+		m.account(&job{LinkedGroup: &coordinator.LinkedGroup{Name: "g"}, err: err})
+		return m.Failure("g")
+	}
+	require.NoError(t, after(0, kerr.NotCoordinator))
+	require.ErrorIs(t, after(failingAfter, kerr.NotCoordinator), kerr.NotCoordinator)
+	require.NoError(t, after(failingAfter, nil))
 }

@@ -131,6 +131,7 @@ func TestARestoreFromBeforeAScalingStopsTheApplication(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joined.ErrorCode)
 	}
+	d.awaitOutput("status", "^  app: tasks.withheld: .*a scaling that the daemons lack")
 	d.logged(`have lost the scaling of an application.*(app-coordinatord-x4)`)
 	_, err = a.atKafka.DeleteTopics(testContext(t), fence.Witness("app", 2), fence.Witness("app", 4))
 	require.NoError(t, err)

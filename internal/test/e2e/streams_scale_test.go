@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestAnApplicationIsScaledMovedAndForgotten(t *testing.T) {
@@ -44,10 +45,15 @@ func TestAnApplicationIsScaledMovedAndForgotten(t *testing.T) {
 	require.Positive(t, report.Stores[0].Tombstones)
 	require.Equal(t, "g has the factor 4 already.\n", run(exitOK, "streams scale g --factor 4 --client-id till").stdout)
 
+	join := &kmsg.JoinGroupRequest{Group: "g", SessionTimeoutMillis: 10_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}}
+	_, err := join.RequestWith(testContext(t), seed{kafkaClient(t, d.Bootstrap)})
+	require.NoError(t, err)
+	d.awaitOutput("status", `^  g: tasks.withheld: refused \S+ ago: .* is outside the scope`)
+
 	require.Contains(t, run(exitFailed, "views move --group g --to orders").stderr, "is scaled in place")
 	require.Regexp(t, `h-counts-changelog +1 +17 `, run(exitOK, "views move --group g --to orders --streams --application-id h").stdout)
 	require.Contains(t, run(exitFailed, "streams forget g").stderr, "delete the state")
-	_, err := admin.DeleteTopic(t.Context(), "g-counts-changelog")
+	_, err = admin.DeleteTopic(t.Context(), "g-counts-changelog")
 	require.NoError(t, err)
 	require.Contains(t, run(exitOK, "streams forget g").stdout, "one task for each partition again")
 	require.Contains(t, run(exitOK, "streams forget g").stdout, "is not scaled")
