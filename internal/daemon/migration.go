@@ -124,10 +124,11 @@ func (p *process) selected(group string) bool {
 	return p.migration.groups.match(group) || p.laneGroups.match(group)
 }
 
-// flushMirror copies the last commits to Kafka when a leader shuts down.
-func (p *process) flushMirror(ctx context.Context) {
+// flushMirror copies the last commits to Kafka when a leader shuts down. It has its own timeout, because one slow client can use up
+// --stop-timeout.
+func (p *process) flushMirror() {
 	if p.serves && p.leads.Load() {
-		ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), min(kafkaTimeout, p.cfg.StopTimeout))
 		defer cancel()
 		p.homes.Mirror().Flush(ctx)
 		p.homes.Driver().Flush(ctx)

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -22,8 +23,14 @@ func (p *process) stop() {
 		p.withdraw(ctx)
 	}
 	loop := p.loop.Load()
+	flushMirror := sync.OnceFunc(p.flushMirror)
 	if server := p.server.Load(); server != nil {
-		unpark := time.AfterFunc(parkedGrace, p.unpark)
+		unpark := time.AfterFunc(parkedGrace, func() {
+			if p.relay.Load() == nil { // a single daemon unparks by resigning, which ends its mirror
+				flushMirror()
+			}
+			p.unpark()
+		})
 		if err := server.Shutdown(ctx); err != nil {
 			p.log.Warn("some requests were still in flight at the end of --stop-timeout", zap.Duration("stop_timeout", p.cfg.StopTimeout))
 		}
@@ -31,9 +38,9 @@ func (p *process) stop() {
 	}
 	p.closeCache()
 	if p.views != nil {
-		p.views.Flush(ctx)
+		p.views.Flush(context.WithoutCancel(ctx)) // it has its own timeout
 	}
-	p.flushMirror(ctx)
+	flushMirror()
 	p.nodes.Close()
 	if store := p.store.Load(); store != nil {
 		p.saveCaches(true)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -130,4 +131,20 @@ func TestAResetSucceedsWhileTheGuardMemberLeaves(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
 	kafka.await("g", 7)
+}
+
+// A consumer that leaves a large response unread holds the drain as this fetch does.
+func TestAStopMirrorsTheLastCommitsAfterAClientHasUsedUpItsTimeout(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t, "--mirror-offsets", "--mirror-interval", "1h", "--stop-timeout", "3s")
+	client := kafkaClient(t, d.Bootstrap, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(10*time.Minute), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	go client.PollFetches(t.Context())
+	lab.Await(t, func(a *lab.Attempt) {
+		_, body := d.get("/metrics")
+		require.Contains(a, body, `coordinatord_requests_total{api="Fetch"`)
+	})
+	daemon.commit("g", "t", 7)
+	require.Zero(t, d.terminate())
+	require.Contains(t, d.Log.String(), "still in flight")
+	require.EqualValues(t, 7, kafka.offset("g"))
 }

@@ -22,7 +22,7 @@ const (
 	// refreshEvery is how often the leader brings the summaries up to the present leader epochs and log starts.
 	refreshEvery   = 5 * time.Second
 	publishTimeout = 5 * time.Second
-	flushTimeout   = 2 * time.Second // for the last publication, within --stop-timeout
+	flushTimeout   = 2 * time.Second // for the last publication
 )
 
 // NewSummaries returns this node's replica of the summaries. The fetch cache reads it, and so needs it before the service exists.
