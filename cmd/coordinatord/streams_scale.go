@@ -63,7 +63,7 @@ that they ask for. After any failure, run the same command again.`,
 	fs.Int32Var(&f.request.Factor, "factor", 0, "`N` tasks for each real partition; a multiple of the present factor")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "check everything and show the plan, without a change")
 	fs.BoolVar(&f.yes, "yes", false, "do not ask on a terminal")
-	fs.StringArrayVar(&f.state.stores, "store", nil, "`NAME=KIND` of a store. key-value, window or session: its keys have the same bytes as those of its tasks' input; "+
+	fs.StringArrayVar(&f.state.stores, "store", nil, "`NAME=KIND` of a store. key-value, window, session, suppressed-window or outer-join: its keys have the same bytes as those of its tasks' input; "+
 		"keep: the application does not have it. A wrong kind damages the state. Can be repeated")
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner. Can be repeated")
 	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,

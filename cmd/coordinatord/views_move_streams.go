@@ -56,7 +56,7 @@ type stateFlags struct {
 const unjoinedUsage = "declare that this `INPUT` meets no store that has its keys in other bytes, which the classic protocol does not show. Can be repeated"
 
 func (s *stateFlags) register(fs *pflag.FlagSet) {
-	fs.StringArrayVar(&s.stores, "store", nil, "with --streams: `NAME=KIND` of a store. key-value, window or session: it has the same keys as its tasks' input; "+
+	fs.StringArrayVar(&s.stores, "store", nil, "with --streams: `NAME=KIND` of a store. key-value, window, session, suppressed-window or outer-join: it has the same keys as its tasks' input; "+
 		"keep: its number of tasks does not change. A wrong kind sends state to the wrong task. Can be repeated")
 	fs.StringArrayVar(&s.repartitions, "repartition", nil, "with --streams: `NAME=KIND` of a repartition topic. resize: it has the input's size and the default partitioner; "+
 		"keep: its size is fixed. Can be repeated")
@@ -76,6 +76,7 @@ func (s *stateFlags) given() bool {
 func (s *stateFlags) parse() (err error) {
 	s.move.Stores, err = parseKinds("--store", s.stores, map[string]mover.Kind{
 		"key-value": mover.KeyValue, "window": mover.Window, "session": mover.Session, "keep": mover.Keep,
+		"suppressed-window": mover.SuppressedWindow, "outer-join": mover.OuterJoin,
 	})
 	if err == nil {
 		s.move.Repartitions, err = parseKinds("--repartition", s.repartitions, map[string]mover.Kind{"resize": mover.KeyValue, "keep": mover.Keep})

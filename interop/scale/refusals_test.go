@@ -83,8 +83,6 @@ func TestRefusedApplications(t *testing.T) {
 		reason        string
 	}{
 		{"composite keys", "extra=composite-keys", protocols, `seen.* (keyed|divided by key)`},
-		{"suppress", "extra=suppress", protocols, `suppress\(\)`},
-		{"outer join", "extra=outer-join", protocols, `outer`},
 		{"foreign-key join", "extra=foreign-key-join", protocols, `foreign`},
 		{"fixed repartition", "extra=fixed-repartition", protocols, `repartition topic .*fixed`},
 		{"versioned store", "extra=versioned", protocols, `versioned`},

@@ -74,7 +74,7 @@ func (r *run) newApplication(host, name, bootstrap, protocol string) *applicatio
 		"dsl.store.suppliers.class": "org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$" + r.stores + "DslStoreSuppliers",
 		"state.dir":                 r.T.TempDir(), "commit.interval.ms": 500, "repartition.purge.interval.ms": 1000, "metric.reporters": "",
 		// Windows close by event time alone.
-		"__emit.interval.ms.kstreams.windowed.aggregation__": 0,
+		"__emit.interval.ms.kstreams.windowed.aggregation__": 0, "__emit.interval.ms.kstreams.outer.join.spurious.results.fix__": 0,
 		// A busy broker refuses a transaction's first batch, and the producer takes very long to sort out those behind it.
 		"producer.max.in.flight.requests.per.connection": 1, "producer.transaction.timeout.ms": 60_000,
 	}

@@ -34,27 +34,28 @@ type flow struct {
 	shuffled       bool // they have done so with a new key, so a task gets those of several tasks
 }
 
-// An obstacle is a property for which an application cannot be scaled.
-type obstacle string
+// A trait is a property that the command must recognise. Most are obstacles, for which an application cannot be scaled.
+type trait string
 
 // The first six are operators.
 const (
-	suppress         obstacle = "suppress"
-	outerJoinStream  obstacle = "outerJoinStream"
-	foreignKeyJoin   obstacle = "foreignKeyJoin"
-	compositeKeys    obstacle = "compositeKeys"
-	fixedRepartition obstacle = "fixedRepartition"
-	versionedTable   obstacle = "versionedTable"
-	otherStoreBytes  obstacle = "the input's keys have other bytes than the store's"
-	otherJoinBytes   obstacle = "the input's keys have other bytes than the joined table's"
-	otherPartitioner obstacle = "the producers have another partitioner"
-	lateRecords      obstacle = "a short grace period behind a repartition"
-	orderWithoutKeys obstacle = "the order of records without a key matters"
+	suppress         trait = "suppress"
+	outerJoinStream  trait = "outerJoinStream"
+	foreignKeyJoin   trait = "foreignKeyJoin"
+	compositeKeys    trait = "compositeKeys"
+	fixedRepartition trait = "fixedRepartition"
+	versionedTable   trait = "versionedTable"
+	otherStoreBytes  trait = "the input's keys have other bytes than the store's"
+	otherJoinBytes   trait = "the input's keys have other bytes than the joined table's"
+	otherPartitioner trait = "the producers have another partitioner"
+	lateRecords      trait = "a short grace period behind a repartition"
+	orderWithoutKeys trait = "the order of records without a key matters"
 )
 
 var (
-	indivisible = []obstacle{suppress, outerJoinStream, foreignKeyJoin, compositeKeys, fixedRepartition, versionedTable}
-	obstacles   = append([]obstacle{otherStoreBytes, lateRecords, otherJoinBytes, orderWithoutKeys, otherPartitioner}, indivisible...)
+	operatorTraits = []trait{suppress, outerJoinStream, foreignKeyJoin, compositeKeys, fixedRepartition, versionedTable}
+	traits         = append([]trait{otherStoreBytes, lateRecords, otherJoinBytes, orderWithoutKeys, otherPartitioner}, operatorTraits...)
+	scalable       = []trait{suppress, outerJoinStream, otherPartitioner}
 )
 
 // A scenario is an application with two releases, and the way in which it is operated.
@@ -62,11 +63,11 @@ type scenario struct {
 	protocol, guarantee, encoding, stores string
 	partitions, factor, threads           int
 	cached                                bool
-	keyless                               bool // the first input has no keys
-	running                               bool // it is scaled under load, not stopped
-	wiped                                 bool // the backlog meets an empty disk
-	doubled                               bool // the second release is scaled again
-	obstacle                              obstacle
+	keyless                               bool     // the first input has no keys
+	running                               bool     // it is scaled under load, not stopped
+	wiped                                 bool     // the backlog meets an empty disk
+	doubled                               bool     // the second release is scaled again
+	trait, obstacle                       trait    // of the first release; the same, unless it is scalable
 	changes                               []string // of the second release
 
 	nodes    []node // of both releases, by id; the first input is node 0
@@ -82,7 +83,7 @@ func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choice
 
 func (g generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
-// generate returns the scenario of a seed. Protocols, guarantees and obstacles take turns, so that any 40 seeds in a row have them all.
+// generate returns the scenario of a seed. Protocols, guarantees and traits take turns, so that any 40 seeds in a row have them all.
 func generate(seed int) *scenario {
 	g := generator{rand.New(rand.NewPCG(uint64(seed), 0)), new(scenario)}
 	*g.scenario = scenario{
@@ -91,16 +92,16 @@ func generate(seed int) *scenario {
 		partitions: pick(g, 1, 2, 3), factor: pick(g, 2, 2, 3, 4), threads: pick(g, 1, 2),
 		cached: g.oneIn(2), keyless: g.oneIn(6), running: !g.oneIn(4), wiped: g.oneIn(2), doubled: g.oneIn(4),
 	}
-	var added obstacle
+	var added trait
 	if seed/2%3 == 1 { // a store that begins empty need not be divided
-		added, g.keyless = indivisible[seed/6%len(indivisible)], false
+		added, g.keyless = operatorTraits[seed/6%len(operatorTraits)], false
 	}
 	if turn := 2 * seed / 7; turn != 2*(seed+1)/7 {
-		g.prepare(obstacles[turn%len(obstacles)])
+		g.prepare(traits[turn%len(traits)])
 	}
 	g.source("stream", flow{Keys: inputKeys})
-	if g.obstacle != "" {
-		g.obstruct(g.obstacle)
+	if g.trait != "" {
+		g.exhibit(g.trait)
 	} else if !g.oneIn(4) {
 		g.branch()
 	}
@@ -111,9 +112,12 @@ func generate(seed int) *scenario {
 	return g.scenario
 }
 
-// prepare chooses inputs with which an application that has the obstacle is correct on plain Kafka.
-func (g generator) prepare(o obstacle) {
-	g.obstacle = o
+// prepare chooses inputs with which an application that has the trait is correct on plain Kafka.
+func (g generator) prepare(o trait) {
+	g.trait = o
+	if !slices.Contains(scalable, o) {
+		g.obstacle = o
+	}
 	g.keyless = o == orderWithoutKeys
 	switch {
 	case g.spaced():
@@ -130,8 +134,8 @@ func (s *scenario) spaced() bool {
 	return s.obstacle == otherStoreBytes || s.obstacle == otherJoinBytes
 }
 
-// release keeps, removes or renames the branch that begins at a node, and adds one: that of an obstacle, if one is given.
-func (g generator) release(branch int, added obstacle) {
+// release keeps, removes or renames the branch that begins at a node, and adds one: that of a trait, if one is given.
+func (g generator) release(branch int, added trait) {
 	first := g.releases[0]
 	kept := slices.Clone(first[:branch])
 	change := pick(g, "keep", "keep", "remove", "rename")
@@ -144,7 +148,7 @@ func (g generator) release(branch int, added obstacle) {
 	}
 	if added != "" {
 		g.changes = append(g.changes, string(added))
-		g.obstruct(added)
+		g.exhibit(added)
 	} else {
 		g.branch()
 	}
@@ -198,7 +202,7 @@ func (g generator) apply(from node, ops ...string) node {
 			n.With = g.source(source, from.flow).ID
 		}
 		g.deriveFlow(&n)
-		if n.dense && n.is("tumbling", "hopping", "onWindowClose", "suppress") {
+		if n.dense && n.is("tumbling", "hopping", "onWindowClose", "suppress", "suppressSessions", "leftJoinHalves", "outerJoinHalves") {
 			n.Grace = shortGrace
 		}
 		from = g.add(n)
@@ -257,12 +261,18 @@ func (g generator) branch() {
 	g.apply(n, "to")
 }
 
-// obstruct adds the branch of an obstacle.
-func (g generator) obstruct(o obstacle) {
+// exhibit adds the branches of a trait.
+func (g generator) exhibit(o trait) {
 	switch input := g.nodes[0]; o {
 	case suppress:
 		g.apply(input, "suppress")
-	case outerJoinStream, compositeKeys, fixedRepartition:
+		g.apply(input, "suppressSessions")
+		g.apply(input, "suppressTable")
+	case outerJoinStream:
+		g.apply(input, "outerJoinStream", "reduce", "to")
+		g.apply(input, "leftJoinHalves")
+		g.apply(input, "outerJoinHalves")
+	case compositeKeys, fixedRepartition:
 		g.apply(input, string(o), "reduce", "to")
 	case foreignKeyJoin:
 		g.apply(input, "toTable", "foreignKeyJoin", "to")
@@ -287,14 +297,25 @@ func (n node) isSource() bool { return n.is("stream", "table", "versionedTable",
 // storeKind returns the true value of --store for the node's stores, or "" if it has none with the keys of its records.
 func (n node) storeKind() string {
 	switch n.Op {
-	case "table", "process", "count", "reduce", "aggregate", "toTable", "cogroup", "regroup", "filterTable", "joinTables":
+	case "table", "process", "count", "reduce", "aggregate", "toTable", "cogroup", "regroup", "filterTable", "joinTables", "suppressTable":
 		return "key-value"
-	case "tumbling", "hopping", "sliding", "onWindowClose", "suppress", "joinStream", "outerJoinStream":
+	case "tumbling", "hopping", "sliding", "onWindowClose", "suppress", "joinStream", "outerJoinStream", "leftJoinHalves", "outerJoinHalves":
 		return "window"
-	case "session":
+	case "session", "suppressSessions":
 		return "session"
 	}
 	return ""
+}
+
+// kindOf is storeKind for one of the node's stores.
+func (n node) kindOf(store string) string {
+	switch {
+	case strings.Contains(strings.ToLower(store), "shared"):
+		return "outer-join"
+	case n.is("suppress") && strings.Contains(strings.ToLower(store), "suppress"):
+		return "suppressed-window"
+	}
+	return n.storeKind()
 }
 
 func (n node) hasWindowsBehindRepartition() bool {
@@ -314,7 +335,7 @@ func (n node) String() string {
 func (s *scenario) String() string {
 	return strings.Join([]string{
 		fmt.Sprintf("%s, %s, %s keys, %s, partitions=%d factor=%d threads=%d", s.protocol, s.guarantee, s.encoding, s.stores, s.partitions, s.factor, s.threads),
-		fmt.Sprintf("cached=%t keyless=%t running=%t wiped=%t doubled=%t obstacle=%q", s.cached, s.keyless, s.running, s.wiped, s.doubled, s.obstacle),
+		fmt.Sprintf("cached=%t keyless=%t running=%t wiped=%t doubled=%t trait=%q", s.cached, s.keyless, s.running, s.wiped, s.doubled, s.trait),
 		fmt.Sprint("first release: ", s.releases[0]),
 		fmt.Sprint("second release: ", s.changes, s.releases[1]),
 	}, "\n")

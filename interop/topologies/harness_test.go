@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFortySeedsHaveEachOperatorAndObstacle(t *testing.T) {
-	scaled, obstructed := map[string]bool{}, map[obstacle]int{}
+func TestFortySeedsHaveEachOperatorAndTrait(t *testing.T) {
+	scaled, seen := map[string]bool{}, map[trait]int{}
 	for seed := 1; seed <= 40; seed++ {
 		s := generate(seed)
 		require.Equal(t, s, generate(seed))
-		obstructed[s.obstacle]++
+		seen[s.trait]++
 		if s.obstacle != "" {
 			continue
 		}
@@ -26,8 +26,8 @@ func TestFortySeedsHaveEachOperatorAndObstacle(t *testing.T) {
 			scaled[change] = true
 		}
 	}
-	require.Len(t, obstructed, len(obstacles)+1)
-	require.GreaterOrEqual(t, obstructed[""], 28)
+	require.Len(t, seen, len(traits)+1)
+	require.GreaterOrEqual(t, seen[""], 28)
 	composer, err := os.ReadFile("testdata/Composer.java")
 	require.NoError(t, err)
 	for _, op := range regexp.MustCompile(`case "(\w+)"`).FindAllStringSubmatch(string(composer), -1) {

@@ -72,7 +72,7 @@ func (r *run) records(source node, after time.Duration) (records []*kgo.Record) 
 		switch {
 		case record.Key == nil:
 			record.Partition = int32((i + r.round) % r.partitions)
-		case r.obstacle == otherPartitioner: // librdkafka's default
+		case r.trait == otherPartitioner: // librdkafka's default
 			record.Partition = int32(crc32.ChecksumIEEE(record.Key) % uint32(r.partitions))
 		default:
 			record.Partition = int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(record, r.partitions))

@@ -61,7 +61,7 @@ var reasons = []reason{
 		holds: func(c claim) bool { return c.node.storeKind() != "" || c.node.is("compositeKeys") },
 		// The operator knows the code, not the bytes that producers write.
 		flag: func(c claim) string {
-			return flagIf(c.node.storeKind() != "", "--store="+c.name+"="+c.node.storeKind())
+			return flagIf(c.node.storeKind() != "", "--store="+c.name+"="+c.node.kindOf(c.name))
 		},
 	},
 	{
@@ -88,13 +88,8 @@ var reasons = []reason{
 	},
 	{
 		name: "entries are not where the default partitioner puts them", message: `the topic (\S+) cannot be divided by key: .* not where the default partitioner`,
-		guide: "default partitioner puts its keys",
-		holds: func(c claim) bool {
-			return c.hasOtherKeys() || c.obstacle == otherPartitioner && (!c.node.repartitioned || c.node.With != 0)
-		},
+		guide: "entries in another partition than their key", holds: claim.hasOtherKeys,
 	},
-	{name: "suppress()", message: `the store (\S+) cannot be divided by key: .*suppress`, guide: "`suppress()`", holds: operator("suppress")},
-	{name: "an outer join", message: `the store (\S+) cannot be divided by key: .*outer join`, guide: "outer or foreign-key joins", holds: operator("outerJoinStream")},
 	{name: "a foreign-key join", message: `the store (\S+) cannot be divided by key: .*foreign-key`, guide: "foreign-key joins", holds: operator("foreignKeyJoin")},
 	{name: "a versioned store", message: `the store (\S+) is versioned`, guide: "versioned stores", holds: operator("versionedTable")},
 	{

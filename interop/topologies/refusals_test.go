@@ -63,7 +63,7 @@ func (r *run) provenFlags(plan string) (flags []string) {
 	_, command, _ := strings.Cut(plan, ", run:")
 	for _, match := range provenFlag.FindAllStringSubmatch(plan, -1) {
 		require.Contains(r.T, command, match[1])
-		require.Equal(r.T, r.nodes[nodeID(match[2])].storeKind(), match[3], match[1])
+		require.Equal(r.T, r.nodes[nodeID(match[2])].kindOf(match[2]), match[3], match[1])
 		flags = append(flags, match[1])
 	}
 	return flags

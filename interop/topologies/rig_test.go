@@ -116,12 +116,13 @@ type output struct {
 	reader  *kgo.Client
 	next    int64
 	results results
+	delayed map[string]time.Time // the event times of the results that may come late
 }
 
 func (r rig) newOutput(topic string) *output {
 	r.CreateTopic(topic, testbed.Topic{})
 	reader := testbed.NewClient(r.T, r.Kafka.Bootstrap(), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	return &output{rig: r, topic: topic, reader: reader, results: results{}}
+	return &output{rig: r, topic: topic, reader: reader, results: results{}, delayed: map[string]time.Time{}}
 }
 
 // read returns the committed results, after the transactions that are open now have ended.
@@ -144,6 +145,9 @@ func (o *output) add(r *kgo.Record) {
 	case r.Attrs.IsControl():
 	case strings.HasPrefix(key, "record "):
 		o.results[key]++
+		if strings.HasPrefix(key, "record with a delay") {
+			o.delayed[key] = r.Timestamp
+		}
 	case r.Value == nil:
 		delete(o.results, key)
 	default:

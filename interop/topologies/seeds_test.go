@@ -169,7 +169,7 @@ func (r *run) underLoad(f func()) {
 func (r *run) compare(moment string) {
 	r.T.Helper()
 	r.until("the reference has caught up "+moment, r.reference.drained)
-	want := r.reference.read()
+	want := r.due(r.reference)
 	require.GreaterOrEqual(r.T, len(want), r.round*inputKeys)
 	var inputs []string
 	for _, n := range r.release {
@@ -178,16 +178,24 @@ func (r *run) compare(moment string) {
 		}
 	}
 	r.until("the results are those of plain Kafka "+moment, func() error {
-		return errors.Join(r.subject.status().runs(r.tasks, inputs...), r.subject.read().equal(want))
+		return errors.Join(r.subject.status().runs(r.tasks, inputs...), r.due(r.subject).equal(want))
 	})
 	r.T.Logf("%s %d equal results %s", time.Now().Format(time.TimeOnly), len(want), moment)
+}
+
+// due returns the results without those that an outer join may still hold. Its windows close after three rounds, and it looks for closed
+// ones at least every third round. In which depends on the task's other keys and on its last start, also on plain Kafka.
+func (r *run) due(a *application) results {
+	all, recent := a.read(), r.epoch.Add(time.Duration(r.round-6)*time.Minute)
+	maps.DeleteFunc(all, func(key string, _ int64) bool { return a.delayed[key].After(recent) })
+	return all
 }
 
 // finish requires that no further result follows the equal ones.
 func (r *run) finish() {
 	r.subject.stop()
 	r.reference.stop()
-	require.NoError(r.T, r.subject.read().equal(r.reference.read()), "after the stop")
+	require.NoError(r.T, r.due(r.subject).equal(r.due(r.reference)), "after the stop")
 }
 
 // topics returns the names of Kafka's topics with one of the prefixes.

@@ -41,7 +41,7 @@ func (c *classifier) read(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if err := t.examine(ctx, c.client, c.report); err != nil {
+		if err := t.examine(ctx, c.client, c.possiblePinning(t), c.report); err != nil {
 			return err
 		}
 	}
@@ -62,6 +62,9 @@ func (c *classifier) classify(now time.Time) error {
 		t.Partitions = t.before()
 		if t.Kind != Keep {
 			t.Partitions = t.size
+		}
+		if t.Kind != Keep && t.evidence.fits[t.Kind].pinned {
+			t.pinning = t.evidence.pinning
 		}
 		t.outliveRestore(t.evidence.partitions, now)
 	}
@@ -126,10 +129,8 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (all samples, _ erro
 	if namesake := c.namesake(t); namesake != nil && t.subtopology == nil {
 		sources = append(sources, namesake.view())
 	} else {
-		for _, in := range c.Inputs {
-			if slices.Contains(sizesOf(in.From), t.before()) && (t.subtopology == nil || slices.Contains(t.subtopology.Sources, in.From.Name)) {
-				sources = append(sources, in.From)
-			}
+		for _, in := range c.inputsOf(t) {
+			sources = append(sources, in.From)
 		}
 		for _, r := range c.repartitions(t) {
 			sources = append(sources, r.view())
@@ -157,8 +158,8 @@ func (c *classifier) kind(t *Topic, s *examination) (Kind, error) {
 		return Keep, nil
 	case !t.repartition && generated(t.stem) && unsupported(t.stem) != "":
 		return "", fmt.Errorf("the store %s cannot be divided by key: it is %s", t.stem, unsupported(t.stem))
-	case !t.repartition && s.values > 0 && s.suppressed == s.values:
-		return "", fmt.Errorf("the store %s cannot be divided by key: its headers are those of %s", t.stem, suppressBuffer)
+	case declared != "" && s.records > 0 && !slices.Contains(t.kinds(), declared):
+		return "", fmt.Errorf("the store %s is not a %s store: its name and its entries allow only --store %[1]s%[3]s", t.stem, declared, t.kindChoices())
 	case declared != "":
 		return declared, cmp.Or(c.refuseUnfit(t, s, declared), c.refuseContradicted(t, declared))
 	}
@@ -186,9 +187,9 @@ func (c *classifier) storeKind(t *Topic, s *examination) (Kind, error) {
 	// A store of the Processor API can have any key, also that of a topic which its own tasks do not read.
 	tasksKnown := t.subtopology != nil || c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
 	var proven []Kind
-	for _, kind := range keyedKinds {
+	for _, kind := range t.kinds() {
 		f := s.fits[kind]
-		byKeys := tasksKnown && s.records > 0 && f.possible() && f.unknown.n == 0 && !f.crossedOften(s.records)
+		byKeys := tasksKnown && s.records > 0 && f.possible() && f.unknown.n == 0 && (t.holdsResults(kind) || !f.crossedOften(s.records))
 		if byKeys || t.sources.regular() && f.placementProves(t.before()) {
 			proven = append(proven, kind)
 		}
@@ -239,14 +240,14 @@ func needsFlag(t *Topic, reason string) error {
 	}
 	if t.inPlace() {
 		return missingFlag(flag, "cannot tell how the store %s is keyed: %s. If its keys have the same bytes as those of the records that its tasks read, "+
-			"add --store %[1]s=key-value, =window or =session. With other keys it cannot be divided, and that flag would damage it", t.stem, reason)
+			"add --store %[1]s%[3]s. With other keys it cannot be divided, and that flag would damage it", t.stem, reason, t.kindChoices())
 	}
 	if t.repartition {
 		return missingFlag(flag, "cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
 			"add --repartition %[1]s=resize; if its size is fixed (withNumberOfPartitions), --repartition %[1]s=keep. With another partitioner it cannot be resized", t.stem, reason)
 	}
 	return missingFlag(flag, "cannot tell how the store %s is keyed: %s. If its keys have the same bytes as those of the records that its tasks read, "+
-		"add --store %[1]s=key-value, =window or =session; if its tasks keep their number, =keep. With other keys it cannot be moved", t.stem, reason)
+		"add --store %[1]s%[3]s; if its tasks keep their number, =keep. With other keys it cannot be moved", t.stem, reason, t.kindChoices())
 }
 
 // refuseUnfit reports evidence against a kind that no declaration overrules.
@@ -255,15 +256,18 @@ func (c *classifier) refuseUnfit(t *Topic, s *examination, kind Kind) error {
 	switch {
 	case f.malformed.n > 0:
 		return fmt.Errorf("the store %s is not a %s store: %d of its %d entries have keys of another form, such as %s", t.stem, kind, f.malformed.n, s.records, f.malformed.first)
-	case f.misplaced.n == 0:
+	case f.unexplained().n == 0:
 		return nil
 	}
 	cause := "Its keys are not the record keys, or the producers have another partitioner"
+	if s.pinning != 0 {
+		cause = "No input shows these keys in the same partitions, as it would if they were the record keys of producers with another partitioner"
+	}
 	if i := slices.IndexFunc(c.Inputs, func(in Input) bool { return len(in.From.Growths) > 0 }); i >= 0 {
 		cause += ", or the application has processed records after " + c.Inputs[i].From.Topic + " grew, so that keys have state in two tasks"
 	}
 	return fmt.Errorf("the topic %s cannot be divided by key: %d of its %d records are not where the default partitioner puts their key, such as %s. %s",
-		t.Name, f.misplaced.n, s.records, f.misplaced.first, cause)
+		t.Name, f.unexplained().n, s.records, f.unexplained().first, cause)
 }
 
 func (c *classifier) refuseExpired(t *Topic, s *examination, now time.Time) error {

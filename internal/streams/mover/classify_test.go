@@ -158,12 +158,12 @@ func TestStoresOfOperationsWithKeysOfTheirOwn(t *testing.T) {
 	for name, tt := range map[string]struct {
 		store   string
 		entries []keyed
-		says    string // "": it is an ordinary store
+		says    string // "": it is moved
 	}{
-		"suppress":                 {"KTABLE-SUPPRESS-STATE-STORE-0000000004", nil, "it is the buffer of suppress()"},
-		"suppress with a name":     {"late-store", withHeader(3), "its headers are those of the buffer of suppress()"},
-		"a left join":              {"KSTREAM-OUTERSHARED-0000000004-store", nil, "left or outer join"},
-		"one with a name":          {"orders-left-shared-join-store", nil, "left or outer join"},
+		"suppress":                 {"KTABLE-SUPPRESS-STATE-STORE-0000000004", nil, ""},
+		"suppress with a name":     {"late-store", withHeader(3), ""},
+		"a left join":              {"KSTREAM-OUTERSHARED-0000000004-store", nil, ""},
+		"one with a name":          {"orders-left-shared-join-store", nil, ""},
 		"a foreign key":            {"KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-0000000010", nil, "foreign-key join"},
 		"a grace period":           {"names-Buffer", nil, "join with a grace period"},
 		"the header of a position": {"counts", withHeader(0), ""},

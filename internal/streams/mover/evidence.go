@@ -27,7 +27,10 @@ func (c *classifier) refuseContradicted(t *Topic, kind Kind) error {
 	if t.repartition || t.size == 1 || t.sources.regular() && f.placementProves(t.before()) {
 		return nil
 	}
-	for _, other := range keyedKinds {
+	if byTimes := t.bufferKind(); byTimes != "" && byTimes != kind && f.inSources.found == 0 {
+		return fmt.Errorf("the store %s is not a %s store: by the times in its keys it is a %s store, such as %s", t.stem, kind, byTimes, f.unknown.first)
+	}
+	for _, other := range t.kinds() {
 		o := t.evidence.fits[other]
 		timed := kind == KeyValue && t.settings.deleted && o.timed >= fewKeys && o.timed == t.evidence.values
 		if f.inSources.found == 0 && o.possible() && (o.inSources.found > 0 || timed) {
@@ -52,10 +55,9 @@ func (c *classifier) refuseContradicted(t *Topic, kind Kind) error {
 		"while %s. Both need the same bytes, and no flag overrules that", t.stem, trace.example(), strings.Join(sides, ", and "))
 }
 
-// refuseRespelt compares the spellings of a store with those of each topic that its only task may read. With several tasks, keys that
-// have to meet had equal bytes before.
+// refuseRespelt compares the spellings of a store with those of each topic that its tasks may read.
 func (c *classifier) refuseRespelt(t *Topic, f *fit, contradicted bool) error {
-	if t.before() > 1 {
+	if !t.mayMixSpellings() {
 		return nil
 	}
 	for _, s := range t.sources {
@@ -84,7 +86,7 @@ func (c *classifier) refuseDisjoint() (refusals []error) {
 	}
 	for i := range c.topology.Subtopologies {
 		sub := &c.topology.Subtopologies[i]
-		if !slices.ContainsFunc(c.topics, func(t Topic) bool { return t.subtopology == sub && t.dividesOnlyTask() }) {
+		if !slices.ContainsFunc(c.topics, func(t Topic) bool { return t.subtopology == sub && t.mayPartSpellings() }) {
 			continue
 		}
 		for _, join := range sub.Copartitions {
@@ -109,7 +111,7 @@ func (c *classifier) refuseDisjoint() (refusals []error) {
 func (c *classifier) refuseDisjointByAssignment() (refusals []error) {
 	for i := range c.topics {
 		t := &c.topics[i]
-		if !t.dividesOnlyTask() {
+		if !t.mayPartSpellings() {
 			continue
 		}
 		for _, source := range slices.Sorted(maps.Keys(t.evidence.fits[c.presumed(t)].fedBy)) {
@@ -129,8 +131,10 @@ func (m *Move) readWith(topic string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.assigned)), func(name string) bool { return !known || m.assigned[name] != id })
 }
 
-// dividesOnlyTask reports whether the topic is the changelog of one task, and will be that of several.
-func (t *Topic) dividesOnlyTask() bool { return !t.repartition && t.before() == 1 && t.size > 1 }
+// mayPartSpellings reports whether the topic is a changelog whose division could separate equal keys with different bytes.
+func (t *Topic) mayPartSpellings() bool {
+	return !t.repartition && t.size > t.before() && t.mayMixSpellings()
+}
 
 // disjoint returns two of these topics that no chain of common keys connects, or nil. It ignores those of which too little is left.
 func (c *classifier) disjoint(names []string) (left, right *sample) {

@@ -24,7 +24,18 @@ type journal struct {
 	Stores  map[string]*progress `json:"stores"` // by changelog
 }
 
-const journalVersion = 1
+// A journal has the lowest version that can express it. v0.4.0 reads only the first, and would delete the entries of a pinned store.
+const firstJournalVersion, journalVersion = 1, 2
+
+func (j *journal) encode() ([]byte, error) {
+	j.Version = firstJournalVersion
+	for _, p := range j.Stores {
+		if p.Pinning != 0 || p.SettledPinning != 0 || p.Kind != "" && !slices.Contains(ordinaryKinds, p.Kind) {
+			j.Version = journalVersion
+		}
+	}
+	return json.Marshal(j)
+}
 
 // maxJournalPartitions bounds the partitions of all changelogs, so that a journal fits Kafka's default of max.message.bytes.
 const maxJournalPartitions = 20_000
@@ -64,6 +75,9 @@ type progress struct {
 	// Settled has the log ends after the last finished scaling that divided entries, or is empty. Below them a partition has entries
 	// that have moved away, and their tombstones.
 	Settled []int64 `json:"settled,omitempty"`
+	// Pinning is that of this scaling, and SettledPinning that of the one which has set Settled.
+	Pinning        pinning `json:"real_partitions,omitempty"`
+	SettledPinning pinning `json:"settled_real_partitions,omitempty"`
 	// Tombstones is nil in a journal of v0.4.0.
 	Tombstones *tombstoneHold `json:"tombstones,omitempty"`
 }
@@ -73,11 +87,12 @@ func parseJournal(text []byte) (*journal, error) {
 	if err := json.Unmarshal(text, j); err != nil {
 		return nil, err
 	}
-	if j.Version != journalVersion || !slices.Contains([]stage{copying, deleting, moved, shown}, j.Stage) {
+	if j.Version < firstJournalVersion || j.Version > journalVersion || !slices.Contains([]stage{copying, deleting, moved, shown}, j.Stage) {
 		return nil, fmt.Errorf("it has the version %d and the stage %.20q, which this release does not know", j.Version, j.Stage)
 	}
 	for name, p := range j.Stores {
 		if p == nil || p.Before < 1 || p.After <= p.Before || p.After%p.Before != 0 || p.Kind != "" && !slices.Contains(keyedKinds[:], p.Kind) ||
+			!p.Pinning.divides(p.Before) || !p.SettledPinning.divides(int32(len(p.Settled))) ||
 			len(p.Read) != int(p.Before) || len(p.Begins) != int(p.After) || len(p.Written) != int(p.After) {
 			return nil, fmt.Errorf("its entry for %.250q is invalid", name)
 		}
@@ -147,13 +162,14 @@ func (j *journal) describe(t *Topic) {
 		return
 	}
 	kind, settled := p.Kind, p.Settled
+	pinned := p.SettledPinning
 	t.scaledAs = kind
 	t.obsolete = func(r *kgo.Record) bool {
 		if int(r.Partition) >= len(settled) || r.Offset >= settled[r.Partition] {
 			return false
 		}
 		key, ok := kind.recordKey(r.Key)
-		return !ok || defaultPartition(key, int32(len(settled))) != r.Partition
+		return !ok || pinned.task(r, key, int32(len(settled))) != r.Partition
 	}
 }
 

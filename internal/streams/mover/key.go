@@ -16,15 +16,20 @@ const (
 	Window   Kind = "window"    // the record key, the window's start and a sequence number
 	Session  Kind = "session"   // the record key, the session's end and its start
 	Keep     Kind = "keep"      // the copy has as many partitions as the original, and each record stays in its own
+
+	SuppressedWindow Kind = "suppressed-window" // the record key and the window's start, in a buffer of suppress()
+	OuterJoin        Kind = "outer-join"        // the record's time, its side of a left or outer join, and the record key
 )
 
 // keyedKinds are the kinds that have a record key.
-var keyedKinds = [...]Kind{KeyValue, Window, Session}
+var keyedKinds = [...]Kind{KeyValue, Window, Session, SuppressedWindow, OuterJoin}
 
-// The lengths of the suffixes after the record key.
+// The lengths of the parts around the record key.
 const (
 	windowSuffix  = 8 + 4
 	sessionSuffix = 8 + 8
+	startSuffix   = 8
+	joinPrefix    = 8 + 1
 )
 
 // maxTimestamp bounds the numbers that are plausible as Unix milliseconds: the year 6429.
@@ -45,6 +50,16 @@ func (k Kind) recordKey(key []byte) ([]byte, bool) {
 		}
 		end, start := binary.BigEndian.Uint64(key[n-16:]), binary.BigEndian.Uint64(key[n-8:])
 		return key[:n-sessionSuffix], start <= end && end < maxTimestamp
+	case SuppressedWindow:
+		if n < startSuffix {
+			return nil, false
+		}
+		return key[:n-startSuffix], binary.BigEndian.Uint64(key[n-startSuffix:]) < maxTimestamp
+	case OuterJoin:
+		if n < joinPrefix {
+			return nil, false
+		}
+		return key[joinPrefix:], binary.BigEndian.Uint64(key) < maxTimestamp && key[joinPrefix-1] <= 1
 	case KeyValue, Keep:
 	}
 	return key, true

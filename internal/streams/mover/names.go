@@ -42,16 +42,10 @@ func (m *Move) rename(topic string) string {
 	return m.To + "-" + rest
 }
 
-const suppressBuffer = "the buffer of suppress()"
-
-// unsupported returns the operation of the DSL that a store's name points to, if that operation has keys of its own format. Unless the
+// unsupported returns the operation of the DSL that a store's name points to, if that operation cannot be divided. Unless the
 // name is generated, an ordinary store may have it too.
 func unsupported(store string) string {
 	switch {
-	case strings.Contains(store, "KTABLE-SUPPRESS"+stateStore):
-		return suppressBuffer
-	case strings.Contains(store, "KSTREAM-OUTERSHARED-"), strings.HasSuffix(store, "-shared-join-store"):
-		return "the store of a left or outer join for records without a partner"
 	case strings.Contains(store, "KTABLE-FK-JOIN-"), strings.HasSuffix(store, "-subscription-store"):
 		return "the store of a foreign-key join"
 	case strings.HasSuffix(store, "-Buffer"):

@@ -52,51 +52,6 @@ type Input struct {
 	Begins []kadm.Offset
 }
 
-// Topic is an internal topic of the application, and its copy.
-type Topic struct {
-	Name, Copy string // the same for a scaling in place
-	Refusal    error  // why it cannot be divided
-	Kind       Kind
-	Partitions int32 // the partition count of the copy
-	Records    int64 // copied
-	Tombstones int64 // written
-	// Retention is retention.ms of the original, and CopyRetention that of the copy, which is longer if the records are old. -1: no
-	// record is deleted for its age.
-	Retention, CopyRetention int64
-
-	stem        string // the store or operation
-	repartition bool
-	ambiguous   bool                  // its name also fits another application
-	subtopology *topology.Subtopology // whose tasks have the store or read the topic; nil: not known
-	size        int32                 // of the copy if its records are divided by key; 0: the move does not concern the topic
-	leftOver    bool                  // an unfinished earlier copy exists
-	replicas    int16
-	settings    settings
-	extents     []extent     // to be copied, by partition
-	evidence    *examination // of the extents
-	sources     samples      // of the topics that the tasks of a store may read
-	written     []int64      // the offset after the last record that was read back, by partition of the copy
-
-	id       [16]byte
-	factor   int32                  // tasks for each partition: above 1 for a repartition topic of a scaled application
-	scaling  *progress              // of its latest scaling in place; may be nil
-	scaledAs Kind                   // by which a scaling in place has divided it; "": none has
-	provenAs Kind                   // by records that the application may purge; "": it is not
-	fixed    bool                   // a repartition topic whose size forbids a scaling in place
-	obsolete func(*kgo.Record) bool // the records that are no part of the state; may be nil
-}
-
-func (t *Topic) before() int32 { return int32(len(t.extents)) }
-
-func (t *Topic) tasks() int32 { return t.before() * t.factor }
-
-func (t *Topic) inPlace() bool { return t.Name == t.Copy }
-
-// view returns the topic as its tasks read it.
-func (t *Topic) view() *view.View {
-	return &view.View{Name: t.Name, Topic: t.Name, Partitions: t.before(), Factor: t.factor}
-}
-
 // Plan is a move that has passed all checks.
 type Plan struct {
 	Topics  []Topic

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 )
 
@@ -19,7 +18,7 @@ func (t *Topic) place(r *kgo.Record) (int32, bool) {
 		return r.Partition, true
 	}
 	key, ok := t.Kind.recordKey(r.Key)
-	return fetch.Rule{Partitions: 1, Factor: t.Partitions}.Bucket(key, r.Offset), ok
+	return t.pinning.task(r, key, t.Partitions), ok
 }
 
 // eachPage visits the committed records of an extent that belong to the state, as [eachPage] does.

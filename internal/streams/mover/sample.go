@@ -27,12 +27,13 @@ type sample struct {
 	topic       string
 	repartition bool
 
-	keys     map[uint64]struct{} // hashes
-	times    map[int64]struct{}
-	records  map[uint64]struct{} // hashes of key and timestamp
-	sketch   sketch
-	firstKey []byte
-	keyless  tally
+	keys      map[uint64]struct{} // hashes
+	times     map[int64]struct{}
+	records   map[uint64]struct{} // hashes of key and timestamp
+	misplaced map[uint64]struct{} // hashes of key and partition, where the default partitioner chooses another
+	sketch    sketch
+	firstKey  []byte
+	keyless   tally
 	// irregular: some record has no key, or is not where the default partitioner puts it. The producers may then partition by something
 	// that a view knows nothing of.
 	irregular bool
@@ -54,6 +55,8 @@ func hashRecord(key uint64, timestamp int64) uint64 {
 	return maphash.Comparable(seed, [2]uint64{key, uint64(timestamp)})
 }
 
+func hashPlace(key uint64, partition int32) uint64 { return hashRecord(key, int64(partition)) }
+
 var errSampleFull = errors.New("the sample is full")
 
 // sample reads so many offsets of the topic behind v, around those that the application has committed of v, as far as its sample lacks
@@ -74,7 +77,7 @@ func (c *classifier) sample(ctx context.Context, v *view.View, offsets int64) (*
 	if s == nil || max(len(s.records), len(s.times)) > 2*sampleOffsets {
 		s = &sample{
 			topic: v.Name, repartition: find(c.topics, v.Name) != nil, parts: make([]samplePart, len(logs)),
-			keys: map[uint64]struct{}{}, times: map[int64]struct{}{}, records: map[uint64]struct{}{},
+			keys: map[uint64]struct{}{}, times: map[int64]struct{}{}, records: map[uint64]struct{}{}, misplaced: map[uint64]struct{}{},
 		}
 	}
 	offsets /= int64(len(logs))
@@ -136,6 +139,7 @@ func (s *sample) add(r *kgo.Record, counts []int32, committed int64) {
 	}
 	s.keys[key], s.records[hashRecord(key, timestamp)] = struct{}{}, struct{}{}
 	if !slices.ContainsFunc(counts, func(n int32) bool { return defaultPartition(r.Key, n) == r.Partition }) {
+		s.misplaced[hashPlace(key, r.Partition)] = struct{}{}
 		s.irregular = true
 	}
 }

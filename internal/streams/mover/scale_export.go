@@ -106,6 +106,11 @@ func (e *Export) plan(ctx context.Context) (err error) {
 		return errors.New("it is not scaled: groups export copies its offsets")
 	case e.App.Target != e.App.Factor || e.pastCutover():
 		return errUnfinished(e.App)
+	}
+	if err := e.refusePinned(); err != nil {
+		return err
+	}
+	switch {
 	case e.Members > 0:
 		return errMembers
 	case e.Undrained != "":

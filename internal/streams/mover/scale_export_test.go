@@ -17,7 +17,7 @@ func (a *scaled) stops() {
 	a.commit("app", "orders", 0, 0, "")
 	a.offsets = make([]scale.Offset, a.tasks())
 	for _, r := range a.records("orders", a.partitions) {
-		task := partitionOf(string(r.Key), a.tasks())
+		task := a.taskOf(string(r.Key), a.tasks())
 		a.offsets[task] = scale.Offset{Partition: task, Offset: r.Offset + 1, Metadata: metadata(int64(task))}
 	}
 }
@@ -77,6 +77,20 @@ func TestExportWithRecordsFromBeforeTheGrowth(t *testing.T) {
 	require.EqualValues(t, 80, a.committed("app")["orders"][0].At)
 }
 
+// movesBack moves the application to a new id with one task for each partition.
+func (a *scaled) movesBack() {
+	a.stops()
+	m := moveOf(a.record().View("orders"), view.Whole("orders", a.partitions))
+	m.Record, m.Inputs[0].Begins = a.record(), make([]kadm.Offset, a.partitions)
+	var err error
+	m.Committed, err = a.command(nil).application().TaskOffsets(a.t.Context(), m.Record)
+	require.NoError(a.t, err)
+	plan, err := m.plan(a.t.Context(), a.connect(), a.stored, false)
+	require.NoError(a.t, err)
+	require.NoError(a.t, plan.Copy(a.t.Context(), a.connect()))
+	a.requireState("new", a.partitions)
+}
+
 // The tombstones of the entries that have moved must not delete them again, and the copies of an abandoned attempt are outdated.
 func TestAScaledApplicationMovesToANewID(t *testing.T) {
 	a := newScaled(t, 2)
@@ -85,16 +99,7 @@ func TestAScaledApplicationMovesToANewID(t *testing.T) {
 	a.diesAt("warming", 8)
 	a.endLease()
 	a.process(20)
-	a.stops()
-	m := moveOf(a.record().View("orders"), view.Whole("orders", 2))
-	m.Record, m.Inputs[0].Begins = a.record(), make([]kadm.Offset, 2)
-	var err error
-	m.Committed, err = a.command(nil).application().TaskOffsets(t.Context(), m.Record)
-	require.NoError(t, err)
-	plan, err := m.plan(t.Context(), a.connect(), a.stored, false)
-	require.NoError(t, err)
-	require.NoError(t, plan.Copy(t.Context(), a.connect()))
-	a.requireState("new", 2)
+	a.movesBack()
 	require.Equal(t, "0", a.setting("new-counts"+changelog, deleteRetentionConfig), "the retention before the scaling")
 	offsets := a.committed("new")["orders"]
 	require.EqualValues(t, 100, offsets[0].At+offsets[1].At)

@@ -155,10 +155,7 @@ func (s *Scaling) resume(ctx context.Context) error {
 		if p == nil || s.details[c.Topic].ID != c.ID || int(p.Before) != len(c.Ends) {
 			return fmt.Errorf("its changelog %s was deleted during the scaling: reset the application, and run streams forget", c.Topic)
 		}
-		if p.Tombstones != nil {
-			s.request.TombstoneRetention = time.Duration(p.Tombstones.Raised) * time.Millisecond
-		}
-		t := Topic{Name: c.Topic, Copy: c.Topic, Kind: p.Kind, Partitions: p.After, size: p.After, factor: 1, extents: make([]extent, p.Before)}
+		t := Topic{Name: c.Topic, Copy: c.Topic, Kind: p.Kind, Partitions: p.After, size: p.After, pinning: p.Pinning, factor: 1, extents: make([]extent, p.Before)}
 		t.stem = strings.TrimSuffix(strings.TrimPrefix(t.Name, s.name+"-"), changelog)
 		s.journal.describe(&t)
 		s.topics = append(s.topics, t)

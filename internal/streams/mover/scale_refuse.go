@@ -68,13 +68,17 @@ func (s *Scaling) refuseInputs(ctx context.Context, names []string) error {
 
 // wayOut names the command that keeps the state of an application whose input has grown.
 func wayOut(record *scale.App) string {
+	return "To keep its state after a growth, stop it, and run: " + moveCommand(record)
+}
+
+func moveCommand(record *scale.App) string {
 	var sources []string
 	for _, in := range record.Inputs {
 		if !in.Repartition && !in.Retired {
 			sources = append(sources, in.Topic)
 		}
 	}
-	return "To keep its state after a growth, stop it, and run: " + record.MoveCommand(sources)
+	return record.MoveCommand(sources)
 }
 
 func (s *Scaling) refuseTopology() error {

@@ -154,7 +154,11 @@ func (s *Scaling) warnings() []string {
 		warnings = append(warnings, "A later release with new windows behind a repartition topic does not run without consent. "+
 			"Before you deploy one, repeat this command with --accept-late-records.")
 	}
-	warnings = append(warnings, s.doubts()...)
+	if slices.ContainsFunc(s.stores(), func(t *Topic) bool { return t.pinning != 0 }) {
+		warnings = append(warnings, "The producers have another partitioner than the Java client's default, so the way back is views move --streams, and the inputs "+
+			"must not grow. A StreamPartitioner that imitates theirs, in queryMetadataForKey or in a later repartition(), no longer finds the task of a key.")
+	}
+	warnings = slices.Concat(warnings, s.operatorWarnings(), s.doubts())
 	if len(s.stores()) > 0 {
 		warnings = append(warnings, s.tombstoneWarning())
 	}
@@ -174,11 +178,12 @@ func (s *Scaling) doubts() (warnings []string) {
 	}
 	var single []string
 	for _, in := range s.move.Inputs {
-		if in.From.Size() == 1 && s.move.topology == nil {
+		sample := c.samples[in.From.Name]
+		if s.move.topology == nil && (in.From.Size() == 1 || sample != nil && len(sample.misplaced) > 0) {
 			single = append(single, in.From.Name)
 		}
 	}
-	if left, right := c.disjoint(single); left != nil && slices.ContainsFunc(s.stores(), (*Topic).dividesOnlyTask) {
+	if left, right := c.disjoint(single); left != nil && slices.ContainsFunc(s.stores(), (*Topic).mayPartSpellings) {
 		warnings = append(warnings, fmt.Sprintf("Two inputs share no key: %s, and %s. If they are joined, equal keys must have the same bytes in both.", left.show(), right.show()))
 	}
 	for _, t := range s.stores() {

@@ -2,7 +2,6 @@ package mover
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -32,7 +31,7 @@ func (s *Scaling) commit(ctx context.Context) error {
 	if err := s.writer.verify(ctx); err != nil {
 		return err
 	}
-	text, err := json.Marshal(s.journal)
+	text, err := s.journal.encode()
 	if err != nil {
 		return err
 	}
@@ -80,14 +79,14 @@ func (s *Scaling) openJournal(ctx context.Context) error {
 	for _, t := range s.stores() {
 		p := &progress{
 			growth: growth{t.before(), t.size}, ID: view.IDText(t.id), Kind: t.Kind, Retention: t.Retention, Tombstones: s.nextHold(t, now),
-			Read: starts(t.extents), Begins: make([]int64, t.size), Written: make([]int64, t.size),
+			Read: starts(t.extents), Begins: make([]int64, t.size), Written: make([]int64, t.size), Pinning: t.pinning,
 		}
 		j.Stores[t.Name], t.written = p, p.Written
 		old := s.journal.store(t.Name)
 		if old == nil {
 			continue
 		}
-		p.Settled = old.Settled
+		p.Settled, p.SettledPinning = old.Settled, old.SettledPinning
 		if s.journal.Stage != copying {
 			continue
 		}
@@ -188,7 +187,7 @@ func (s *Scaling) copyStores(ctx context.Context) error {
 		if p.Kind != "" && p.Kind != t.Kind {
 			return fmt.Errorf("the new entries of the store %s are not those of a %s store", t.stem, p.Kind)
 		}
-		p.Kind = t.Kind
+		p.Kind, p.Pinning = t.Kind, t.pinning // a pinning that begins now changes the place of no earlier entry
 		if p.Spoilt {
 			if err := s.wipe(ctx, t, p); err != nil {
 				return err
@@ -263,6 +262,7 @@ func (s *Scaling) deleteMoved(ctx context.Context) error {
 	}
 	for _, t := range s.stores() {
 		if p := s.journal.Stores[t.Name]; p.Kind != "" {
+			p.SettledPinning = p.Pinning
 			p.Settled, err = scan.Offsets(ctx, s.admin.ListEndOffsets, t.Name, p.After)
 		}
 		if err != nil {

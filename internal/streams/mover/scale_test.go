@@ -2,7 +2,6 @@ package mover
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -268,9 +267,9 @@ func TestScalingRefusals(t *testing.T) {
 	classic := func(a *scaled) { a.stored, a.declared.AssumePlain = nil, true }
 	for says, prepare := range map[string]func(*scaled){
 		"counts-changelog cannot be divided by key": func(a *scaled) { a.write(counts, 1, written(20, none)) },
-		"the buffer of suppress()": func(a *scaled) {
+		"the store of a foreign-key join": func(a *scaled) {
 			classic(a)
-			a.topic("app-KTABLE-SUPPRESS-STATE-STORE-0000000007"+changelog, 2, "compact")
+			a.topic("app-KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-0000000007"+changelog, 2, "compact")
 		},
 		"app-fixed-repartition has a fixed size": func(a *scaled) {
 			a.topic("app-fixed"+repartition, 2, "delete")
@@ -374,29 +373,4 @@ func TestACopyThatIsNotReadBackIsNotCommitted(t *testing.T) {
 	}}).scale(2)
 	require.ErrorContains(t, err, "but its log reaches from offset 0 to 0")
 	a.scales(2)
-}
-
-func FuzzJournal(f *testing.F) {
-	const first = `{"version":1,"stage":"shown","inputs":{"orders":{"before":1,"after":2}},"stores":{"app-counts-changelog":{"before":1,"after":2,` +
-		`"id":"AQAAAAAAAAAAAAAAAAAAAA","kind":"window","retention_ms":-1,"read":[9],"begins":[0,0],"written":[0,4],"spoilt":true,"settled":[13,5]}}}`
-	j, err := parseJournal([]byte(first))
-	require.NoError(f, err)
-	text, _ := json.Marshal(j)
-	require.JSONEq(f, first, string(text), "the stored format")
-	f.Add(text)
-	j.Stores[counts].Tombstones = &tombstoneHold{"1", 2, 3}
-	text, _ = json.Marshal(j)
-	require.Contains(f, string(text), `"tombstones":{"original_ms":"1","raised_ms":2,"since_ms":3}`)
-	f.Add(text)
-	f.Fuzz(func(_ *testing.T, text []byte) {
-		j, err := parseJournal(text)
-		if err != nil {
-			return
-		}
-		for name, p := range j.Stores {
-			j.describe(&Topic{Name: name})
-			p.truncated(make([]extent, p.After))
-			p.expired(make([]extent, p.After))
-		}
-	})
 }

@@ -45,14 +45,20 @@ func (p *progress) held(t *Topic) *tombstoneHold {
 	return nil
 }
 
-// tombstoneRetention is in milliseconds.
-func (s *Scaling) tombstoneRetention() int64 {
+// tombstoneRetention returns the least milliseconds for a changelog.
+func (s *Scaling) tombstoneRetention(t *Topic) int64 {
+	if p := s.journal.store(t.Name); s.pastCutover() && p != nil && p.Tombstones != nil {
+		return p.Tombstones.Raised
+	}
+	if t.isBuffer() { // no disk has it, and each start reads the tombstones of all its past windows
+		return MinTombstoneRetention.Milliseconds()
+	}
 	return cmp.Or(s.request.TombstoneRetention, DefaultTombstoneRetention).Milliseconds()
 }
 
 // nextHold returns the hold for a copy that begins now. It keeps the original of an earlier hold.
 func (s *Scaling) nextHold(t *Topic, now time.Time) *tombstoneHold {
-	next := &tombstoneHold{Raised: s.tombstoneRetention(), Since: now.UnixMilli()}
+	next := &tombstoneHold{Raised: s.tombstoneRetention(t), Since: now.UnixMilli()}
 	if old := s.journal.store(t.Name).held(t); old != nil {
 		next.Original, next.Raised = old.Original, min(old.Raised, next.Raised)
 	} else if own := t.settings.own[deleteRetentionConfig]; own != nil {
@@ -134,9 +140,9 @@ func (a Application) endRetention(ctx context.Context, m mode) ([]RaisedRetentio
 }
 
 func (s *Scaling) tombstoneWarning() string {
-	retention := s.tombstoneRetention()
+	var retention int64
 	for _, t := range s.stores() {
-		retention = max(retention, t.settings.deleteRetention)
+		retention = max(retention, s.tombstoneRetention(t), t.settings.deleteRetention)
 	}
 	return fmt.Sprintf("The changelogs keep tombstones for %d days (%s), and grow with each deleted key. Once every state directory has caught up after the scaling "+
 		"or is wiped, run: coordinatord streams end-retention %s", retention/day.Milliseconds(), deleteRetentionConfig, s.name)

@@ -111,8 +111,8 @@ func (t *Topic) raisesRetention() bool {
 func (s *Scaling) hold(ctx context.Context, t *Topic, m mode) error {
 	held := t.settings
 	var changes []kadm.AlterConfig
-	if held.deleteRetention < s.tombstoneRetention() {
-		held.deleteRetention = s.tombstoneRetention()
+	if held.deleteRetention < s.tombstoneRetention(t) {
+		held.deleteRetention = s.tombstoneRetention(t)
 		changes = append(changes, kadm.AlterConfig{Name: deleteRetentionConfig, Value: new(strconv.FormatInt(held.deleteRetention, 10))})
 	}
 	if t.raisesRetention() {

@@ -37,8 +37,10 @@ type scaled struct {
 	offsets []scale.Offset // of the tasks in orders
 }
 
-func newScaled(t *testing.T, partitions int32) *scaled {
-	a := &scaled{world: newWorld(t), partitions: partitions, state: map[string]map[string]keyed{counts: {}, hourly: {}}}
+func newScaled(t *testing.T, partitions int32) *scaled { return newWorld(t).running(partitions) }
+
+func (w *world) running(partitions int32) *scaled {
+	a := &scaled{world: w, partitions: partitions, state: map[string]map[string]keyed{counts: {}, hourly: {}}}
 	a.group = scale.Group{Members: 1, Inputs: []string{"orders"}}
 	a.declared.AssumeEarliest = true // its tasks commit no offsets
 	a.client = a.connect()
@@ -119,21 +121,30 @@ func (w *world) records(topic string, partitions int32) (all []*kgo.Record) {
 func (a *scaled) requireState(id string, tasks int32) {
 	a.t.Helper()
 	for name, entries := range a.state {
-		want, got := map[string]string{}, map[string]string{}
-		for key, e := range entries {
-			if e.record.Value != nil {
-				want[fmt.Sprintf("%d %q", partitionOf(e.key, tasks), key)] = show(&e.record)
-			}
-		}
-		for _, r := range a.records(id+name[len("app"):], tasks) {
-			at := fmt.Sprintf("%d %q", r.Partition, r.Key)
-			got[at] = show(r)
-			if r.Value == nil {
-				delete(got, at)
-			}
-		}
-		require.Equal(a.t, want, got, name)
+		require.Equal(a.t, a.expected(entries, tasks), a.restored(id+name[len("app"):], tasks), name)
 	}
+}
+
+func (w *world) expected(entries map[string]keyed, tasks int32) map[string]string {
+	want := map[string]string{}
+	for key, e := range entries {
+		if e.record.Value != nil {
+			want[fmt.Sprintf("%d %q", w.taskOf(e.key, tasks), key)] = show(&e.record)
+		}
+	}
+	return want
+}
+
+func (w *world) restored(topic string, tasks int32) map[string]string {
+	got := map[string]string{}
+	for _, r := range w.records(topic, tasks) {
+		at := fmt.Sprintf("%d %q", r.Partition, r.Key)
+		got[at] = show(r)
+		if r.Value == nil {
+			delete(got, at)
+		}
+	}
+	return got
 }
 
 // footprint has all that a refusal must leave alone.

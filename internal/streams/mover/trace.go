@@ -16,8 +16,7 @@ type trace struct {
 	matched, unmatched int64
 }
 
-func (t *trace) add(r *kgo.Record, hash uint64, in samples) {
-	timestamp := r.Timestamp.UnixMilli()
+func (t *trace) add(r *kgo.Record, hash uint64, timestamp int64, in samples) {
 	record := hashRecord(hash, timestamp)
 	switch {
 	case slices.ContainsFunc(in, func(s *sample) bool { return s.has(record) }):

@@ -29,6 +29,7 @@ type world struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	stored *topology.Topology // as a daemon would have it; the fake has no streams groups
+	byCRC  int32              // the partitions of an input whose producers have librdkafka's partitioner; 0: the default one
 }
 
 func newWorld(t *testing.T) *world {
@@ -41,7 +42,7 @@ func newWorld(t *testing.T) *world {
 		kgo.ProducerBatchMaxBytes(8<<20), kgo.ProducerLinger(0), kgo.DisableClientMetrics())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	return &world{t, kafka, client, kadm.NewClient(client), nil}
+	return &world{t, kafka, client, kadm.NewClient(client), nil, 0}
 }
 
 // topic creates a topic with a cleanup policy, and further settings as NAME=VALUE.
@@ -224,7 +225,7 @@ func (w *world) write(topic string, partitions int32, all []keyed) {
 	records := make([]*kgo.Record, len(all))
 	for i, k := range all {
 		r := k.record
-		r.Topic, r.Partition = topic, partitionOf(k.key, partitions)
+		r.Topic, r.Partition = topic, w.taskOf(k.key, partitions)
 		records[i] = &r
 	}
 	require.NoError(w.t, w.client.ProduceSync(w.t.Context(), records...).FirstErr())
@@ -235,7 +236,7 @@ func (w *world) requireCopy(topic string, partitions int32, all []keyed) {
 	w.t.Helper()
 	want := map[int32][]string{}
 	for _, k := range all {
-		p := partitionOf(k.key, partitions)
+		p := w.taskOf(k.key, partitions)
 		want[p] = append(want[p], show(&k.record))
 	}
 	reader, err := kgo.NewClient(append(w.client.Opts(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)

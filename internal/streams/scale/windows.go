@@ -18,8 +18,10 @@ func KeepsWindows(key, value string) bool {
 func NamedAfter(changelog string) []string {
 	store := strings.TrimSuffix(changelog, "-changelog")
 	topics := []string{store + "-repartition"}
-	if join, ok := strings.CutSuffix(store, "-this-join-store"); ok {
-		topics = append(topics, join+"-left-repartition", join+"-right-repartition")
+	for _, suffix := range []string{"-this-join-store", "-outer-this-join-store"} {
+		if join, ok := strings.CutSuffix(store, suffix); ok {
+			topics = append(topics, join+"-left-repartition", join+"-right-repartition")
+		}
 	}
 	return topics
 }

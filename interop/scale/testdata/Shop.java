@@ -14,7 +14,6 @@ import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.kstream.SessionWindows;
 import org.apache.kafka.streams.kstream.StreamJoined;
-import org.apache.kafka.streams.kstream.Suppressed;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
 import org.apache.kafka.streams.state.Stores;
@@ -72,8 +71,6 @@ public final class Shop {
         builder.addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore("seen"), Serdes.String(), Serdes.String()));
         orders.processValues(Streams.Dedupe::new, "seen");
       }
-      case "suppress" -> orders.groupByKey().count().suppress(Suppressed.untilTimeLimit(Duration.ofSeconds(5), Suppressed.BufferConfig.unbounded()));
-      case "outer-join" -> orders.outerJoin(payments(), Shop::both, thisRoundAndNext());
       case "foreign-key-join" -> names().join(builder.<String, String>table(topic + "-regions"), (String name) -> name, Shop::both);
       case "fixed-repartition" -> orders.repartition(Repartitioned.<String, String>as("fixed").withNumberOfPartitions(2))
           .groupByKey().count(Materialized.as("fixed"));

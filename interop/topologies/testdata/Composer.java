@@ -34,6 +34,7 @@ import org.apache.kafka.streams.state.WindowStore;
 /** Builds the topology that generator_test.go describes. Keys and values are numbers. */
 final class Composer extends StreamsBuilder {
   private static final Duration WINDOW = Duration.ofMinutes(4);
+  private static final int SUPPRESSED_ROUNDS = 22;
 
   private final Map<Integer, KStream<Long, Long>> streams = new HashMap<>();
   private final Map<Integer, KTable<Long, Long>> tables = new HashMap<>();
@@ -103,13 +104,24 @@ final class Composer extends StreamsBuilder {
       // With a cache before RocksDB, the first results take minutes, also on plain Kafka.
       case "onWindowClose" -> write(id, stream.groupByKey().windowedBy(windows).emitStrategy(EmitStrategy.onWindowClose())
           .count(Composer.<WindowStore<Bytes, byte[]>>store(name).withCachingDisabled()));
-      case "suppress" -> write(id, stream.groupByKey(Grouped.with(keySerde, null)).windowedBy(windows).count(store(name))
-          .suppress(Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded())));
+      case "suppress" -> writeSuppressed(id, name, stream.groupByKey(Grouped.with(keySerde, null)).windowedBy(windows).count(store(name)),
+          Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded()));
+      case "suppressSessions" -> writeSuppressed(id, name, stream.groupByKey(Grouped.with(keySerde, null))
+          .windowedBy(SessionWindows.ofInactivityGapAndGrace(Duration.ofSeconds(30), grace)).count(store(name)),
+          Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded()));
+      // The limit is a whole number of rounds, so a key's own record ends it, whichever other keys its task has.
+      // That is its last record: a restore can give a key that is buffered again its former time, also on plain Kafka.
+      case "suppressTable" -> writeSuppressed(id, name, stream.filter((key, value) -> value / 100 <= SUPPRESSED_ROUNDS).groupByKey()
+          .count(Composer.<KeyValueStore<Bytes, byte[]>>store(name).withCachingDisabled()),
+          Suppressed.<Long>untilTimeLimit(Duration.ofMinutes(SUPPRESSED_ROUNDS), Suppressed.BufferConfig.unbounded()));
+      // Both sides come from one input, so that neither can be ahead and close the windows of the other.
+      case "leftJoinHalves" -> writeDelayed(id, stream.filter(Composer::isLeft).leftJoin(stream.filterNot(Composer::isLeft), Composer::mix, near, StreamJoined.as(name)));
+      case "outerJoinHalves" -> writeDelayed(id, stream.filter(Composer::isLeft).outerJoin(stream.filterNot(Composer::isLeft), Composer::mix, near, StreamJoined.as(name)));
       case "to" -> {
         if (table != null) {
           write(id, table);
         } else {
-          write(stream.selectKey((key, value) -> "record of node " + id + ": " + key + "=" + value));
+          writeRecords(id, stream);
         }
       }
       default -> throw new IllegalArgumentException(node.toString());
@@ -149,6 +161,25 @@ final class Composer extends StreamsBuilder {
         context().forward(record.withValue(mix(record.value(), count)));
       }
     }, store);
+  }
+
+  /** A key changes sides after three or four rounds. Only the records next to a change find a partner. */
+  private static boolean isLeft(Long key, Long value) {
+    return (key + value / 100) % 7 < 4;
+  }
+
+  private <K> void writeSuppressed(int id, String name, KTable<K, Long> table, Suppressed<? super K> suppressed) {
+    writeRecords(id, table.suppress(name == null ? suppressed : suppressed.withName(name + "-suppress")).toStream());
+  }
+
+  /** Writes results of which a repetition counts as a difference. */
+  private void writeRecords(int id, KStream<?, Long> stream) {
+    write(stream.selectKey((key, value) -> "record of node " + id + ": " + key + "=" + value));
+  }
+
+  /** Writes results that are compared only some rounds later. */
+  private void writeDelayed(int id, KStream<Long, Long> stream) {
+    write(stream.selectKey((key, value) -> "record with a delay, of node " + id + ": " + key + "=" + value));
   }
 
   private void write(int id, KTable<?, Long> table) {

@@ -1,0 +1,138 @@
+package mover
+
+import (
+	"fmt"
+	"hash/crc32"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// taskOf returns the one of so many tasks that reads the records of a key.
+func (w *world) taskOf(key string, tasks int32) int32 {
+	if w.byCRC == 0 {
+		return partitionOf(key, tasks)
+	}
+	v := view.View{Partitions: w.byCRC, Factor: tasks / w.byCRC}
+	return v.PartitionFor(int32(crc32.ChecksumIEEE([]byte(key))%uint32(w.byCRC)), []byte(key), 0)
+}
+
+func behindLibrdkafka(t *testing.T, partitions int32) *world {
+	w := newWorld(t)
+	w.byCRC = partitions
+	return w
+}
+
+func (a *scaled) journalVersion() int {
+	text, err := lastValue(a.t.Context(), a.connect(), journalTopic("app"))
+	require.NoError(a.t, err)
+	j, err := parseJournal(text)
+	require.NoError(a.t, err)
+	return j.Version
+}
+
+func TestAnotherPartitionerIsFollowedThroughCrashes(t *testing.T) {
+	for _, point := range []string{"Copying 2", "cut", "Writing tombstones 2", "shown"} {
+		t.Run(point, func(t *testing.T) {
+			a := behindLibrdkafka(t, 3).running(3)
+			for _, factor := range []int32{2, 4} {
+				a.diesAt(point, factor)
+				require.Equal(t, 2, a.journalVersion(), "v0.4.0 must not resume")
+				a.endLease()
+				a.process(30)
+				a.kafka.Compact()
+				a.scales(factor)
+			}
+		})
+	}
+}
+
+func TestTheJournalRemembersAnotherPartitioner(t *testing.T) {
+	a := behindLibrdkafka(t, 2).running(2)
+	a.scales(2)
+	a.stops()
+	a.purge("orders", 0, -1)
+	a.purge("orders", 1, -1)
+	a.refusesExport("views move --streams --group app --to orders")
+	require.ErrorContains(t, a.command(nil).export(true), "no flag overrules that")
+	a.group.Members = 1
+	a.scales(4)
+}
+
+func TestTheWayBackWithAnotherPartitioner(t *testing.T) {
+	a := behindLibrdkafka(t, 2).running(2)
+	a.scales(2)
+	a.diesAt("warming", 4)
+	a.endLease()
+	a.process(20)
+	a.movesBack()
+}
+
+// The first journal is one that v0.4.0 could have written.
+func TestAnotherPartitionerAppearsDuringALaterScaling(t *testing.T) {
+	a := newScaled(t, 2)
+	a.scales(2)
+	require.Equal(t, 1, a.journalVersion())
+	other := *a.world
+	other.byCRC, other.client = 2, a.connect()
+	users := entries(user, user)
+	a.diesAt("warming", 4)
+	require.Error(t, a.command(events{"cut": (*command).die, "draining": func(*command) {
+		other.write("orders", 2, users)
+		other.write(counts, 4, users)
+	}}).scale(4))
+	require.NoError(t, a.command(nil).scale(4))
+	require.NoError(t, a.command(nil).scale(8))
+	want := a.expected(a.state[counts], 16)
+	for _, e := range users {
+		want[fmt.Sprintf("%d %q", other.taskOf(e.key, 16), e.key)] = show(&e.record)
+	}
+	require.Equal(t, want, a.restored(counts, 16))
+}
+
+func TestEvidenceOfAnotherPartitioner(t *testing.T) {
+	const misplaced = "are not where the default partitioner puts their key"
+	users := entries(user, user)
+	spelt := func(format string) []keyed {
+		return entries(user, func(n int) string { return fmt.Sprintf(format, n) })
+	}
+	for name, tt := range map[string]struct {
+		input, store []keyed
+		says         string
+	}{
+		"the input has expired":          {nil, users, misplaced},
+		"composite keys":                 {users, entries(user, func(n int) string { return user(n) + "|book" }), misplaced},
+		"the keys of other partitions":   {users, entries(user, func(n int) string { return user((n + 7) % 40) }), misplaced},
+		"two spellings in one partition": {append(spelt(`{"id": %d}`), spelt(`{"id":%d}`)...), spelt(`{"id":%d}`), "equal keys with different bytes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := behindLibrdkafka(t, 2)
+			m := w.orders(2, 4, tt.input)
+			w.store("seen"+changelog, 2, "compact", tt.store)
+			w.requireRefusal(m, tt.says)
+			m.Stores = map[string]Kind{"seen": KeyValue}
+			w.requireRefusal(m, tt.says)
+		})
+	}
+	t.Run("some keys have expired", func(t *testing.T) {
+		w := behindLibrdkafka(t, 2)
+		m := w.orders(2, 4, users)
+		w.purge("orders", 0, 10)
+		w.store("seen"+changelog, 2, "compact", users)
+		w.requireRefusal(m, "--store seen=key-value")
+		m.Stores = map[string]Kind{"seen": KeyValue}
+		w.requireMove(m)
+		w.requireCopy("new-seen"+changelog, 8, users)
+	})
+	t.Run("the input has grown", func(t *testing.T) {
+		w := behindLibrdkafka(t, 2)
+		m := w.orders(2, 4, users)
+		w.store("seen"+changelog, 2, "compact", users)
+		_, err := w.admin.UpdatePartitions(t.Context(), 4, "orders")
+		require.NoError(t, err)
+		m.Inputs[0].To = w.view("orders", 4, 2)
+		w.requireRefusal(m, misplaced)
+	})
+}

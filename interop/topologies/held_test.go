@@ -1,0 +1,72 @@
+package topologies
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+// One application has each operator that holds results back. Some wait at each step, and must be emitted once: through two scalings,
+// a restore, and the move back to one task for each partition.
+func TestHeldResults(t *testing.T) {
+	host := startHost(t)
+	for row, s := range []*scenario{
+		{protocol: "streams", guarantee: "exactly_once_v2", encoding: "string", stores: "InMemory", partitions: 2, trait: otherPartitioner, cached: true},
+		{protocol: "classic", guarantee: "at_least_once", encoding: "long", stores: "RocksDB", partitions: 1},
+	} {
+		t.Run(s.protocol, func(t *testing.T) {
+			t.Parallel()
+			for id, op := range []string{"stream", "to", "suppress", "suppressSessions", "suppressTable", "leftJoinHalves", "outerJoinHalves"} {
+				s.nodes = append(s.nodes, node{ID: id, Op: op, Named: id%2 == row, Grace: shortGrace, flow: flow{Keys: inputKeys}})
+			}
+			r := &run{scenario: s, prefix: "held-" + s.protocol + ".", tally: &tally{counts: map[string]int{}}, release: s.nodes}
+			r.setUp(t, host)
+			r.createInputs(r.release)
+			r.restartWithBacklog(7)
+			r.compare("before the scaling")
+			r.until("the application has committed", r.subject.drained)
+			require.True(t, r.scale(2, "running"))
+			r.subject.stop()
+			require.True(t, r.scale(4, "stopped"))
+			r.subject.replaceDisk()
+			r.restartWithBacklog(7)
+			r.compare("after the restore")
+			results := strings.Join(slices.Collect(maps.Keys(r.due(r.subject))), "\n")
+			for _, n := range r.release[1:] {
+				require.Contains(t, results, fmt.Sprintf("node %d:", n.ID))
+			}
+			r.moveBack()
+			r.restartWithBacklog(7)
+			r.compare("after the move")
+			r.finish()
+		})
+	}
+}
+
+// moveBack gives the subject a new id, without a factor.
+func (r *run) moveBack() {
+	r.subject.stop()
+	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
+	defer cancel()
+	command := func(args ...string) ([]byte, error) {
+		return exec.CommandContext(ctx, testbed.Binary(), append(args, "--bootstrap", r.Daemons.Bootstrap())...).CombinedOutput()
+	}
+	if r.trait == otherPartitioner {
+		out, err := command("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
+		require.Error(r.T, err)
+		require.Contains(r.T, string(out), "another partitioner")
+	}
+	id := r.prefix + "moved"
+	out, err := command("views", "move", "--streams", "--group", r.subject.id, "--to", r.input(r.nodes[0]), "--application-id", id)
+	require.NoError(r.T, err, "%s", out)
+	r.subject.id, r.subject.settings["application.id"] = id, id
+	r.tasks = r.partitions
+}
