@@ -1,66 +1,16 @@
 package mover
 
 import (
-	"bytes"
-	"encoding/binary"
-	"encoding/json"
 	"hash/maphash"
 	"maps"
 	"math/bits"
 	"slices"
-	"strconv"
+
+	"github.com/coordinatord/coordinatord/internal/streams/keyform"
 )
 
 // A task deserializes a record's key, and serializes it again for its stores. So keys that a serde takes for equal share their entries,
 // whatever their bytes are, as long as one task gets them all. A spelling is one of the byte sequences of such a key.
-
-// schemaHeader is the length of the zero byte and the schema's id, with which the serializers of a schema registry begin.
-const schemaHeader = 5
-
-// normalForm returns the same bytes for the spellings that common serdes have for one key. certain says that the key is a JSON object or
-// array, whose layout means nothing. Other differences, such as that of case, may well tell two keys apart.
-func normalForm(key []byte) (form []byte, certain bool) {
-	switch {
-	case len(key) == 4 && key[0] == 0:
-		return strconv.AppendUint(nil, uint64(binary.BigEndian.Uint32(key)), 10), false
-	case len(key) == 8 && binary.BigEndian.Uint32(key) == 0:
-		return strconv.AppendUint(nil, binary.BigEndian.Uint64(key), 10), false
-	case len(key) > schemaHeader && key[0] == 0 && key[1] == 0 && binary.BigEndian.Uint32(key[1:]) != 0 && len(key) != 8:
-		key = key[schemaHeader:]
-		if key[0] != '{' {
-			return key, false
-		}
-	}
-	text := bytes.TrimSpace(key)
-	switch {
-	case len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text):
-		text, certain = normalJSON(text), true
-	case slices.ContainsFunc(text, func(b byte) bool { return b < ' ' || b > '~' }):
-		return key, false
-	default:
-		text = bytes.TrimLeft(bytes.ToLower(text), "0")
-	}
-	if len(text) == 0 && len(key) > 0 {
-		return []byte("0"), false
-	}
-	return bytes.Trim(text, `"`), certain
-}
-
-// normalJSON sorts the fields of valid JSON, and removes white space, the envelope of Kafka Connect, and an object around a lone id.
-func normalJSON(text []byte) []byte {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	var value any
-	_ = decoder.Decode(&value)
-	if fields, _ := value.(map[string]any); len(fields) == 2 && fields["schema"] != nil && fields["payload"] != nil {
-		value = fields["payload"]
-	}
-	if fields, _ := value.(map[string]any); len(fields) == 1 && fields["id"] != nil {
-		value = fields["id"]
-	}
-	normal, _ := json.Marshal(value)
-	return normal
-}
 
 // Bounds of a sketch: its keys, the spellings of one, and the bytes that are kept to show one.
 const sketchKeys, maxSpellings, shownBytes = 1 << 13, 8, 60
@@ -75,13 +25,13 @@ type sketch struct {
 type spelling struct {
 	hash    uint64
 	shown   string
-	certain bool // see normalForm
+	certain bool // see keyform.Normal
 }
 
 func (s *sketch) keeps(hash uint64) bool { return bits.LeadingZeros64(hash) >= s.zeros }
 
 func (s *sketch) add(key []byte) {
-	form, certain := normalForm(key)
+	form, certain := keyform.Normal(key)
 	hash := maphash.Bytes(seed, form)
 	if !s.keeps(hash) {
 		return

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/streams/keyform"
 )
 
 // spellings has those of one key in each row.
@@ -24,9 +26,9 @@ var spellings = [][]string{
 func TestOnlySpellingsOfOneKeyHaveOneNormalForm(t *testing.T) {
 	rows := map[string]int{}
 	for _, row := range spellings {
-		want, _ := normalForm([]byte(row[0]))
+		want, _ := keyform.Normal([]byte(row[0]))
 		for _, key := range row {
-			form, _ := normalForm([]byte(key))
+			form, _ := keyform.Normal([]byte(key))
 			require.Equal(t, want, form, "%q", key)
 		}
 		rows[string(want)]++
@@ -40,7 +42,7 @@ func FuzzNormalForm(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key []byte) {
 		before := string(key)
-		normalForm(key)
+		keyform.Normal(key)
 		require.Equal(t, before, string(key))
 	})
 }
