@@ -190,7 +190,8 @@ func TestAFullDiskNeitherQueuesSlowConsumersNorBreaksTheLimit(t *testing.T) {
 		for range 200 {
 			all.Go(func() {
 				l, size, began := b.Lease(), 2*b.Share(), time.Now() // the cache's part and the broker's
-				if !assert.NoError(t, l.Hold(t.Context(), size)) {
+				if err := l.Hold(t.Context(), size); err != nil {
+					t.Error(err)
 					return
 				}
 				defer l.Send([][]byte{make([]byte, size)}, nil).Close()
