@@ -1,4 +1,4 @@
-// Package keyform recognises the different bytes that common serdes write for one key.
+// Package keyform recognises the different bytes that common serdes write for one key, and the hashes by which common clients place it.
 package keyform
 
 import (

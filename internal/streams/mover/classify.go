@@ -53,6 +53,7 @@ func (c *classifier) classify(now time.Time) error {
 	refusals := c.refuseDisjoint()
 	for i := range c.topics {
 		t := &c.topics[i]
+		t.evidence.followsTable = t.isBuffer() && c.followsTable(t)
 		t.Kind, t.Refusal = c.kind(t, t.evidence)
 		t.Refusal = errors.Join(c.refuseInPlace(t), t.Refusal, c.refuseExpired(t, t.evidence, now))
 		if t.Refusal != nil {
@@ -197,6 +198,9 @@ func (c *classifier) storeKind(t *Topic, s *examination) (Kind, error) {
 	kind := t.likeliest()
 	contradiction := c.refuseContradicted(t, kind)
 	switch f := s.fits[kind]; {
+	case f.custom && f.possible() && contradiction == nil && unsupported(t.stem) == "":
+		return "", needsFlag(t, "its producers' partitioner is no known hash of the key, so it may keep different keys together, which would go to different tasks. "+
+			"Do not go on if a processor reads the entries of other keys, or needs their order")
 	case len(proven) == 1:
 		return proven[0], c.refuseContradicted(t, proven[0])
 	case len(proven) > 1:

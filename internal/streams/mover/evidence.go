@@ -28,7 +28,7 @@ func (c *classifier) refuseContradicted(t *Topic, kind Kind) error {
 		return nil
 	}
 	if byTimes := t.bufferKind(); byTimes != "" && byTimes != kind && f.inSources.found == 0 {
-		return fmt.Errorf("the store %s is not a %s store: by the times in its keys it is a %s store, such as %s", t.stem, kind, byTimes, f.unknown.first)
+		return fmt.Errorf("the store %s is not a %s store: by its keys it is a %s store, such as %s", t.stem, kind, byTimes, f.unknown.first)
 	}
 	for _, other := range t.kinds() {
 		o := t.evidence.fits[other]

@@ -23,6 +23,7 @@ type examination struct {
 	pinning        pinning // that the inputs allow
 	// values counts the records that are not tombstones, and buffered counts those with the header of suppress().
 	values, buffered int64
+	followsTable     bool // see [classifier.followsTable]
 }
 
 // A fit is the evidence for and against one kind.
@@ -31,6 +32,7 @@ type fit struct {
 	misplaced tally // the default partitioner puts the record key elsewhere
 	astray    tally // misplaced, and the producers' partitioner puts it elsewhere too
 	pinned    bool  // an input, or an earlier scaling, shows that misplaced entries follow the producers' partitioner
+	custom    bool  // that partitioner is no known hash of the whole key
 	unknown   tally // the record key is in no sample, or if it is misplaced, not in that real partition
 	crossed   tally // see lookUp
 	keys      map[uint64]struct{}

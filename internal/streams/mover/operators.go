@@ -3,7 +3,9 @@ package mover
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -68,12 +70,15 @@ func (t *Topic) holdsResults(kind Kind) bool {
 // noTimestamp is the timestamp of no input record.
 const noTimestamp = math.MinInt64
 
+// addedHeader matches the headers that dsl.store.format=headers and tracing agents add to the records of a buffer.
+var addedHeader = regexp.MustCompile(`(?i)^(vh\.|traceparent|tracestate|baggage|b3|x-b3-|x-datadog-|dd-pathway|elasticapm|newrelic|uber-trace)`)
+
 // bufferTime returns the event time from which a buffer counts the delay of an entry; false if the record is no such entry. The header v
 // has the version of the format. Ordinary stores may have it with 0, and the application's own headers.
 func bufferTime(r *kgo.Record) (int64, bool) {
 	h := r.Headers
 	if len(r.Value) < 8 || len(h) == 0 || h[0].Key != "v" || len(h[0].Value) != 1 ||
-		slices.ContainsFunc(h[1:], func(h kgo.RecordHeader) bool { return !strings.HasPrefix(h.Key, "vh.") }) { // dsl.store.format=headers adds these
+		slices.ContainsFunc(h[1:], func(h kgo.RecordHeader) bool { return !addedHeader.MatchString(h.Key) }) {
 		return 0, false
 	}
 	switch h[0].Value[0] {
@@ -92,11 +97,23 @@ func (t *Topic) bufferKind() Kind {
 		return ""
 	}
 	for _, kind := range []Kind{Session, SuppressedWindow} {
-		if t.evidence.fits[kind].timed == t.evidence.values {
+		if t.evidence.fits[kind].timed == t.evidence.values && !t.evidence.followsTable {
 			return kind
 		}
 	}
 	return KeyValue
+}
+
+// followsTable reports whether a table has the whole keys of a buffer, and no windows can feed it. Their times are then part of the record keys.
+func (c *classifier) followsTable(t *Topic) bool {
+	has := func(kind, inBuffer Kind, certain bool) bool {
+		return slices.ContainsFunc(c.topics, func(o Topic) bool {
+			own, other := &t.evidence.fits[inBuffer].sketch, &o.evidence.fits[kind].sketch
+			return !o.repartition && !o.isBuffer() && o.subtopology == t.subtopology && c.presumed(&o) == kind && len(own.keys) > 0 && !own.disjoint(other) &&
+				(!certain || len(other.keys) > 0 && slices.ContainsFunc(slices.Collect(maps.Keys(own.keys)), other.keeps))
+		})
+	}
+	return has(KeyValue, KeyValue, true) && !has(Window, SuppressedWindow, false) && !has(Session, Session, false)
 }
 
 // kindChoices completes the flag --store NAME in a message.

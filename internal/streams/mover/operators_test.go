@@ -122,3 +122,36 @@ func TestANamedBufferWithOnlyTombstonesIsMoved(t *testing.T) {
 func TestAnOuterJoinNamesItsRepartitionTopics(t *testing.T) {
 	require.Contains(t, scale.NamedAfter("app-paid-outer-this-join-store"+changelog), "app-paid-left"+repartition)
 }
+
+// After groupBy() with a windowed key, the time is part of the record key.
+func TestABufferIsDividedLikeTheTableWithItsKeys(t *testing.T) {
+	w, buffer := newWorld(t), held(SuppressedWindow, version3)
+	for i := range buffer {
+		buffer[i].key = string(buffer[i].record.Key)
+	}
+	m := w.orders(1, 4, nil)
+	w.store("top"+changelog, 1, "compact", held(SuppressedWindow))
+	w.store("latest-store"+changelog, 1, "compact", buffer)
+	m.Stores = map[string]Kind{"top": KeyValue, "latest-store": SuppressedWindow}
+	w.requireRefusal(m, "it is a key-value store")
+	m.Stores["latest-store"] = KeyValue
+	w.requireMove(m)
+	w.requireCopy("new-latest-store"+changelog, 4, buffer)
+}
+
+func TestATableBehindABufferDoesNotDecideItsKind(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 4, nil)
+	w.store("visits"+changelog, 1, windows, held(Session))
+	w.store("final-store"+changelog, 1, "compact", held(Session, version3))
+	w.store("top"+changelog, 1, "compact", held(Session))
+	m.Stores = map[string]Kind{"visits": Session, "final-store": Session, "top": KeyValue}
+	w.requireMove(m)
+}
+
+func TestANamedBufferIsRecognizedUnderATracingAgent(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 4, entries(user, user))
+	w.store("final-store"+changelog, 1, "compact", held(SuppressedWindow, version3, kgo.RecordHeader{Key: "traceparent", Value: []byte("00")}))
+	require.Equal(t, SuppressedWindow, w.requireMove(m)[0].Kind)
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/streams/keyform"
 )
 
 // A view never takes a key out of the real partition that its producer has chosen. So a store can follow any partitioner, as long as its
@@ -55,16 +56,18 @@ func (s *examination) addMisplaced(f *fit, r *kgo.Record, key []byte, hash uint6
 		f.astray.add(r)
 		return false
 	}
-	place, elsewhere := hashPlace(hash, r.Partition%int32(s.pinning)), false
+	partition, elsewhere, hashes := r.Partition%int32(s.pinning), false, keyform.Hashes{}
 	for _, in := range inputs {
-		if _, ok := in.misplaced[place]; ok {
+		if _, ok := in.misplaced[hashPlace(hash, partition)]; ok {
 			f.pinned = true
+			f.custom = f.custom || in.hashes.Custom()
 			return true
 		}
 		_, known := in.keys[hash]
 		elsewhere = elsewhere || known && len(in.misplaced) > 0
+		hashes.Include(in.hashes)
 	}
-	if elsewhere {
+	if elsewhere || hashes.Contradicts(key, partition, int32(s.pinning)) { // a known hash also places the keys that have expired
 		f.astray.add(r)
 	}
 	return false

@@ -136,3 +136,23 @@ func TestEvidenceOfAnotherPartitioner(t *testing.T) {
 		w.requireRefusal(m, misplaced)
 	})
 }
+
+// Retention could explain that the input lacks the keys of the index, but not where they lie.
+func TestOwnKeysBesideRecordKeysAreRefusedBehindLibrdkafka(t *testing.T) {
+	w, users := behindLibrdkafka(t, 2), entries(user, user)
+	m := w.orders(2, 4, users)
+	w.purge("orders", 0, 10)
+	w.store("seen"+changelog, 2, "compact", append(users, entries(user, func(n int) string { return fmt.Sprint("index|", n*n) })...))
+	m.Stores = map[string]Kind{"seen": KeyValue}
+	w.requireRefusal(m, "cannot be divided by key")
+}
+
+// Such a partitioner exists so that a processor can scan the orders of a user.
+func TestAPartitionerByAPartOfTheKeyNeedsAFlag(t *testing.T) {
+	w, orders := newWorld(t), entries(func(n int) string { return user(n % 8) }, func(n int) string { return fmt.Sprint(user(n%8), "|", n) })
+	m := w.orders(2, 4, orders)
+	w.store("seen"+changelog, 2, "compact", orders)
+	w.requireRefusal(m, "keep different keys together")
+	m.Stores = map[string]Kind{"seen": KeyValue}
+	w.requireMove(m)
+}

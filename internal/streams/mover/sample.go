@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/streams/keyform"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -31,6 +32,7 @@ type sample struct {
 	times     map[int64]struct{}
 	records   map[uint64]struct{} // hashes of key and timestamp
 	misplaced map[uint64]struct{} // hashes of key and partition, where the default partitioner chooses another
+	hashes    keyform.Hashes      // of the misplaced records
 	sketch    sketch
 	firstKey  []byte
 	keyless   tally
@@ -140,6 +142,7 @@ func (s *sample) add(r *kgo.Record, counts []int32, committed int64) {
 	s.keys[key], s.records[hashRecord(key, timestamp)] = struct{}{}, struct{}{}
 	if !slices.ContainsFunc(counts, func(n int32) bool { return defaultPartition(r.Key, n) == r.Partition }) {
 		s.misplaced[hashPlace(key, r.Partition)] = struct{}{}
+		s.hashes.Add(r.Key, r.Partition, counts[0])
 		s.irregular = true
 	}
 }
