@@ -68,7 +68,7 @@ func TestFewPackagesNameClientLibraries(t *testing.T) {
 	atMost(t, "lines of the packages that name client libraries ("+strings.Join(names, ", ")+")", lines, maxLibraryLines)
 }
 
-func TestTheArchitectureStaysShort(t *testing.T) {
+func TestDocsOfTheArchitectureStayShort(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/internals/architecture.md")
 	require.NoError(t, err)
 	atMost(t, "words of architecture.md", len(strings.Fields(string(page))), maxArchitectureWords)
