@@ -29,6 +29,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 func main() {
@@ -112,38 +113,39 @@ func commit(ctx context.Context, admin *kadm.Client, topic, offset string, group
 	return err
 }
 
-// createGroups pipelines its commits, which a Kafka client does not, so that 100,000 groups take seconds. Any daemon accepts them.
+// createGroups uses many connections, because a group's first commit waits for a lookup at Kafka, and only concurrent lookups share a request.
 func createGroups(brokers []string, topic, prefix, count string) error {
 	n, err := strconv.Atoi(count)
 	if err != nil {
 		return err
 	}
-	conn, err := load.Dial(brokers[0])
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	const inFlight = 100
-	for from := 0; from < n; from += inFlight {
-		var sent []kmsg.Request
-		for i := from; i < min(from+inFlight, n); i++ {
-			req := load.CommitRequest(fmt.Sprintf("%s%05d", prefix, i), topic, 1, 0)
-			if err := conn.Send(req); err != nil {
-				return err
-			}
-			sent = append(sent, req)
-		}
-		for _, req := range sent {
-			resp, err := conn.Receive(req)
-			if err == nil {
-				err = load.CheckCommit(resp)
-			}
+	const connections = 200
+	var all errgroup.Group
+	for first := range connections {
+		all.Go(func() error {
+			conn, err := load.Dial(brokers[0])
 			if err != nil {
 				return err
 			}
-		}
+			defer conn.Close()
+			for i := first; i < n && err == nil; i += connections {
+				err = commitOn(conn, load.CommitRequest(fmt.Sprintf("%s%05d", prefix, i), topic, 1, 0))
+			}
+			return err
+		})
 	}
-	return nil
+	return all.Wait()
+}
+
+func commitOn(conn *load.Conn, req kmsg.Request) error {
+	if err := conn.Send(req); err != nil {
+		return err
+	}
+	resp, err := conn.Receive(req)
+	if err != nil {
+		return err
+	}
+	return load.CheckCommit(resp)
 }
 
 // commitRetrying outlasts the time until every broker knows a new topic.
