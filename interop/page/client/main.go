@@ -138,10 +138,7 @@ func createGroups(brokers []string, topic, prefix, count string) error {
 }
 
 func commitOn(conn *load.Conn, req kmsg.Request) error {
-	if err := conn.Send(req); err != nil {
-		return err
-	}
-	resp, err := conn.Receive(req)
+	resp, err := conn.Request(req)
 	if err != nil {
 		return err
 	}
