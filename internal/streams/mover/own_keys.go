@@ -60,16 +60,34 @@ func (o *ownKeys) refused() bool { return o != nil && o.refusal != nil }
 func (o *ownKeys) omits(r *kgo.Record) bool { return o != nil && !o.index.Has(r) }
 
 // refuseProgram has the refusals that precede the judgement of a program's answers.
-func (m *Move) refuseProgram(t *Topic) error {
+func (c *classifier) refuseProgram(t *Topic) error {
 	switch {
 	case t.own == nil && t.scaledAs == Program:
 		return fmt.Errorf("the store %s has keys of its own, so each scaling and each move needs --store-key %[1]s=PROGRAM", t.stem)
-	case t.own == nil && m.declared(t) == Program:
+	case t.own == nil && c.declared(t) == Program:
 		return fmt.Errorf("the store %s is not a program store without --store-key %[1]s=PROGRAM", t.stem)
 	case t.own.refused():
 		return fmt.Errorf("the store %s cannot follow --store-key: %w", t.stem, t.own.refusal)
 	case t.own != nil && !t.inPlace() && t.compactionLag() >= additionalRetention:
 		return fmt.Errorf("the store %s is versioned, by its %s: its tombstones are versions, whose owner --store-key cannot tell", t.stem, compactionLagConfig)
+	case t.own != nil && t.before()%t.size != 0 && t.own.index.Respelt() != "":
+		return c.refuseRespeltOwners(t)
+	}
+	return nil
+}
+
+// refuseRespeltOwners protects the joins of a store whose entries follow the producers' bytes. The application writes its own topics with
+// its serde, and purges them, so no sample would show the difference.
+func (c *classifier) refuseRespeltOwners(t *Topic) error {
+	for _, in := range c.inputsOf(t) {
+		read := c.readWith(in.From.Name)
+		for i := range c.topics {
+			if r := &c.topics[i]; r.repartition && r.mayShareTasks(t) && (len(read) == 0 || slices.Contains(read, r.Name)) {
+				return fmt.Errorf("the store %s has the keys of its input in other bytes, such as %s, and its tasks may read %s. Records there have the application's bytes, "+
+					"and would miss the entries that --store-key places by those of the input. A classic application shows only while it runs which topics its tasks read",
+					t.stem, t.own.index.Respelt(), r.Name)
+			}
+		}
 	}
 	return nil
 }

@@ -278,3 +278,42 @@ func TestAScaledStoreGetsKeysOfItsOwn(t *testing.T) {
 	a.declared.StoreKeys = map[string]storekey.Resolver{"counts": resolverFunc(func(r *kgo.Record) []byte { return bytes.TrimSuffix(r.Key, []byte("|book")) })}
 	a.scales(8)
 }
+
+func enveloped(key string) string { return `{"schema":{},"payload":` + key + "}" }
+
+// hasEnvelopes makes a table whose program restores the envelope that the application's serde drops.
+func (a *scaled) hasEnvelopes(table string) {
+	all := by(nameKey)
+	for i := range all {
+		all[i].record.Key = []byte(enveloped(all[i].key))
+	}
+	a.purge(table, 0, -1)
+	a.write(table, 1, all)
+	a.declared.Stores[table] = Program
+	a.declared.StoreKeys = map[string]storekey.Resolver{table: resolverFunc(func(r *kgo.Record) []byte { return []byte(enveloped(string(r.Key))) })}
+}
+
+// Subscriptions and repartitioned records have the bytes of the serde, and would miss the entries that follow the input.
+func TestAProgramDoesNotRespellAJoinedTable(t *testing.T) {
+	const says = "the store names has the keys of its input in other bytes"
+	t.Run("by foreign key", func(t *testing.T) {
+		a := newStopped(t, 1)
+		a.joinsByForeignKey(a.subscribed(innerJoin, orderKey, nameKey, 1))
+		a.hasEnvelopes("names")
+		a.declared.Stores[subscriptions] = Subscriptions
+		a.refuses(2, says)
+	})
+	t.Run("behind a repartition topic", func(t *testing.T) {
+		a := newStopped(t, 1)
+		a.reads("names", by(nameKey))
+		a.has("names", KeyValue, by(nameKey))
+		a.hasEnvelopes("names")
+		a.store("by-name"+repartition, 1, "delete", nil)
+		a.declared.Repartitions["by-name"] = KeyValue
+		a.refuses(2, says)
+		a.assigned = map[string]int32{"names": 0, "app-by-name" + repartition: 0}
+		a.refuses(2, says)
+		a.assigned["names"] = 1
+		a.scales(2)
+	})
+}

@@ -122,7 +122,7 @@ var allowed = map[string][]string{
 	"internal/streams/fkjoin":            {},
 	"internal/streams/keyform":           {},
 	"internal/streams/mover":             {"internal/await", "internal/fetch/scan", "internal/kafka/groupinfo", "internal/kafka/pins", "internal/streams/fence", "internal/streams/fkjoin", "internal/streams/mover/evidence", "internal/streams/mover/journal", "internal/streams/mover/layout", "internal/streams/mover/logread", "internal/streams/mover/logwrite", "internal/streams/mover/storekey", "internal/streams/mover/taskmeta", "internal/streams/parts", "internal/streams/scale", "internal/streams/scale/scaleclient", "internal/streams/topology", "internal/view"},
-	"internal/streams/mover/storekey":    {"internal/streams/mover/layout"},
+	"internal/streams/mover/storekey":    {"internal/streams/keyform", "internal/streams/mover/layout"},
 	"internal/streams/mover/evidence":    {"internal/fetch/scan", "internal/streams/fkjoin", "internal/streams/keyform", "internal/streams/mover/layout", "internal/streams/mover/logread", "internal/view"},
 	"internal/streams/mover/journal":     {"internal/streams/mover/layout", "internal/streams/mover/logread", "internal/streams/scale", "internal/view"},
 	"internal/streams/mover/layout":      {"internal/codec/topicname", "internal/fetch", "internal/streams/fkjoin"},

@@ -42,6 +42,8 @@ type Index struct {
 	division Division
 	entries  map[digest]entry
 	left     map[digest]int64 // the offsets of this partition's entries that should have left it, until their tombstones are read
+
+	respelling respelling
 }
 
 // A digest stands for a key. It is long enough that no two collide.
@@ -57,7 +59,7 @@ type entry struct {
 
 // NewIndex returns an empty index.
 func NewIndex(d Division) *Index {
-	return &Index{d, map[digest]entry{}, map[digest]int64{}}
+	return &Index{division: d, entries: map[digest]entry{}, left: map[digest]int64{}}
 }
 
 func (x *Index) digest(r *kgo.Record) digest {
@@ -91,6 +93,7 @@ func (x *Index) Add(ctx context.Context, resolver Resolver, records []*kgo.Recor
 		if err := x.addValue(r, owner); err != nil {
 			return nil, err
 		}
+		x.respelling.add(r.Key, owner)
 		renamed := *r
 		renamed.Key = owner
 		owned = append(owned, &renamed)
