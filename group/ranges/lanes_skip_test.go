@@ -184,6 +184,25 @@ func TestASinkBehindItsCommitsIsFoundBeforeTheSplit(t *testing.T) {
 	}
 }
 
+func TestTheSplitOfAnEmptyPartitionSparesNoResumption(t *testing.T) {
+	for _, cooperative := range []bool{false, true} {
+		w := newLookWorld(t, application{interval: longPoll, onlyProgress: true, seek: func(number int32, committed int64) int64 {
+			require.False(t, number > 1 && committed > 0, "it has no stored offset of a lane")
+			return max(0, committed-20)
+		}})
+		w.topic("t", 1, 2)
+		w.logOf("t", 0)[1], w.logOf("t", 1)[1] = 0, 0
+		w.spreads, w.cooperative = true, cooperative
+		w.start(2, w.app)
+		w.run(4 * longPoll)
+		w.consumers[0].busyUntil = w.Now.Add(5 * time.Second) // the owner of the empty partition is quicker
+		w.grow(2, w.app)
+		require.NotNil(t, w.part(1).Lanes)
+		require.Nil(t, w.part(0).Lanes)
+		w.requireFindings("warning first_fetch")
+	}
+}
+
 func TestAResumptionCostsOneHeartbeatAndNoPoll(t *testing.T) {
 	for _, cooperative := range []bool{false, true} {
 		var took [2]time.Duration

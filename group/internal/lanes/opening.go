@@ -55,7 +55,7 @@ func (pl *Planner) reconcileOpenings() {
 	maps.DeleteFunc(pl.openings, func(key layout.Key, o *opening) bool {
 		return !splits(key) || o.cut && (!pl.hasLanes(key) || pl.Now >= o.heldAt+openingHold)
 	})
-	resumes := !pl.watchdog.memory.Resumed && !layout.HasSplit(pl.Image)
+	resumes := !pl.watchdog.memory.Resumed && !pl.hasCommittedSplit()
 	for _, pi := range pl.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		if pi.Lanes == nil && pi.Owners.Len() == 0 && pl.openings[key] == nil && splits(key) && !pl.Image.Uncommitted(pi) &&
@@ -70,6 +70,11 @@ func (pl *Planner) reconcileOpenings() {
 		pl.hurriedAt = pl.Now
 		pl.Effects.Lanes.BacklogsDue = true
 	}
+}
+
+// hasCommittedSplit reports whether the time for a resumption has passed. An empty partition is split without one, and often first.
+func (pl *Planner) hasCommittedSplit() bool {
+	return slices.ContainsFunc(pl.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil && !pl.Image.Uncommitted(pi) })
 }
 
 // sparesResumption reports whether the eager owner of a released partition could spend another poll on records that it has fetched already,
