@@ -72,7 +72,7 @@ that they ask for. After any failure, run the same command again.`,
 	fs.BoolVar(&f.state.move.AssumeNoStreamPartitioner, "assume-no-stream-partitioner", false, noStreamPartitionerUsage)
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner; "+
 		"NAME=keep: the sub-topology that reads it keeps its tasks. Can be repeated")
-	fs.StringArrayVar(&f.inputs, "input", nil, "`TOPIC=keep`: the sub-topology that reads this source topic keeps its tasks; TOPIC=resize: it no longer does. Can be repeated")
+	fs.StringArrayVar(&f.inputs, "input", nil, "`TOPIC=keep`: the sub-topology that reads this source topic keeps its tasks; TOPIC=resize: it does not. Can be repeated")
 	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,
 		"declare that there is no source by pattern, and that each versioned store and input as a changelog is kept; needed with the classic protocol")
 	fs.BoolVar(&f.state.move.AssumeEarliest, "assume-earliest", false,

@@ -28,11 +28,15 @@ type pauseInputs struct {
 // scaledInputs returns the subscribed topics that need the factor. A new repartition topic does not: the group leader creates it with a
 // partition for each task.
 func (g *Group) scaledInputs(app *scale.App) []string {
+	return slices.DeleteFunc(g.subscribedTopics(), app.ReadsWhole)
+}
+
+func (g *Group) subscribedTopics() []string {
 	topics := make(map[string]struct{})
 	for _, mb := range g.Members {
 		consumerproto.ReadTopics(mb.metadata(consumerproto.StreamsAssignor), topics)
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), app.ReadsWhole)
+	return slices.Sorted(maps.Keys(topics))
 }
 
 // pauseReason says why the members must have no tasks; "" if they may.
@@ -40,8 +44,13 @@ func (g *Group) pauseReason() string {
 	switch app := g.Durable.App(g.Name); {
 	case app.Paused():
 		return "the application is being scaled"
-	case app.Scaled():
-		return cmp.Or(g.Durable.Withheld(app, g.scaledInputs(app)), g.refusal.reason(g))
+	case !app.Scaled():
+	case g.paused && app.Phase == scale.Copying && app.Target == app.Factor:
+		return "the daemons are learning of its new sources"
+	default:
+		var s scale.Group
+		inputs := g.describeSources(&s)
+		return cmp.Or(g.Durable.Withheld(app, inputs), s.Withheld, g.refusal.reason(g))
 	}
 	return ""
 }
@@ -235,7 +244,7 @@ func (g *Group) DescribeScaling(s *scale.Group) []string {
 			s.Undrained = fmt.Sprintf("the member %q has not closed its tasks", mb.ID)
 		}
 	}
-	return g.scaledInputs(g.Durable.App(g.Name))
+	return g.describeSources(s)
 }
 
 // CheckScaling returns why the group forbids its application's next record.
@@ -251,6 +260,9 @@ func (g *Group) CheckScaling(next *scale.App) error {
 	}
 	app, subscribed := g.Durable.App(g.Name), g.Image.Subscribed()
 	for _, in := range next.Inputs {
+		if app.Input(in.Topic) == nil && !scale.IsRepartitionTopic(g.Name, in.Topic) {
+			continue // a new source, which may be kept
+		}
 		if in.Keeping(false, next.Factor).Base != app.BaseOf(in.Topic, in.ID) && (subscribed.Has(in.Topic) || g.Image.PlainOffsets(in.Topic, in.ID) != nil) {
 			return scale.Refusef("the repartition topic %q was created after the last scaling, with a partition for each task; "+
 				"use the command of the daemons' release", in.Topic)

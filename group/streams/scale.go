@@ -105,7 +105,8 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 }
 
 func hasParts(r *kind.Reign, app *scale.App, t *topology.Topology) bool {
-	return app.Scaled() && (app.Parted || r.Config.AllKnowPositions() && parts.Begins(app, t))
+	found := func(name string) topology.Topic { return topology.Topic{Partitions: partitionCount(r, name)} }
+	return app.Scaled() && (app.Parted || r.Config.AllKnowPositions() && parts.Begins(app, t, found))
 }
 
 // resolveParts sets the plan of an application whose sub-topologies have factors of their own.

@@ -23,6 +23,7 @@ import (
 type joinTable struct {
 	partitions        int
 	librdkafka, whole bool
+	enveloped         bool // its keys have the envelope of Kafka Connect
 }
 
 type joinRun struct {
@@ -32,6 +33,7 @@ type joinRun struct {
 	settings            map[string]any
 	flags               []string
 	suppressed          bool // the orders wait for the next round
+	unjoined            bool // the release reads only the orders
 	killed              [2]scale.Phase
 }
 
@@ -204,6 +206,9 @@ func (r *joinRun) moveBack() {
 func (r *joinRun) roundRecords() (records []*kgo.Record) {
 	put := func(name string, row, value int, deleted bool) {
 		table, key := r.tables()[name], fmt.Appendf(nil, "%s-%d", name, row)
+		if table.enveloped {
+			key = fmt.Appendf(nil, `{"schema":{"type":"string"},"payload":%q}`, key)
+		}
 		record := &kgo.Record{
 			Topic: r.topicOf(name), Partition: setup{partitions: table.partitions}.partition(key, table.librdkafka), Key: key,
 			Timestamp: r.epoch.Add(time.Duration(r.round)*time.Second + time.Duration(len(records))*time.Millisecond),
@@ -228,7 +233,7 @@ func (r *joinRun) roundRecords() (records []*kgo.Record) {
 }
 
 func (r *joinRun) topology() any {
-	return map[string]bool{"Partitioners": r.customers.librdkafka, "Suppressed": r.suppressed}
+	return map[string]bool{"Partitioners": r.customers.librdkafka, "Suppressed": r.suppressed, "Unjoined": r.unjoined}
 }
 
 func (*joinRun) stoppedRecords() []*kgo.Record { return nil }

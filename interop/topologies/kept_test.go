@@ -1,11 +1,9 @@
 package topologies
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -13,8 +11,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // Applications with a kept sub-topology go through all that can follow a scaling, with the results of plain Kafka.
@@ -245,17 +241,4 @@ func (r keptRun) moveTo(flags ...string) {
 	id := r.prefix + "moved"
 	r.succeeds(append([]string{"views", "move", "--streams", "--group", r.subject.id, "--application-id", id, "--bootstrap", r.Daemons.Bootstrap()}, flags...)...)
 	r.subject.id, r.subject.settings["application.id"] = id, id
-}
-
-func (r keptRun) command(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, testbed.Binary(), args...).CombinedOutput()
-	return string(out), err
-}
-
-func (r keptRun) succeeds(args ...string) string {
-	out, err := r.command(args...)
-	require.NoError(r.T, err, out)
-	return out
 }

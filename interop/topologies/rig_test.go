@@ -72,6 +72,19 @@ func (r rig) scaleCommand(ctx context.Context, id string, factor int, flags ...s
 	return exec.CommandContext(ctx, r.Daemons.Nodes[0].Bin, args...)
 }
 
+func (r rig) command(args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, testbed.Binary(), args...).CombinedOutput()
+	return string(out), err
+}
+
+func (r rig) succeeds(args ...string) string {
+	out, err := r.command(args...)
+	require.NoError(r.T, err, out)
+	return out
+}
+
 // offsets calls one of the methods of the admin client that list offsets.
 func (r rig) offsets(list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (listed kadm.ListedOffsets) {
 	r.T.Helper()

@@ -138,12 +138,28 @@ func (r *run) deploy() {
 			if r.protocol == "classic" { // the daemon cannot see the size
 				require.Empty(r.T, r.streamsScale(r.subject.id, r.factor, "--input="+r.input(n)+"=keep"))
 			}
+		case r.joinsUncheckedKeys(r.release, n):
+			r.tasks[r.input(n)] = 1
 		case !r.kept:
 			r.tasks[r.input(n)] = r.partitions * r.factor
 		}
 	}
 	r.restartWithBacklog(7)
+	r.divideNewSources()
 	r.compare("in the second release")
+}
+
+// divideNewSources answers the question of a classic release with a new foreign-key join. All its producers write the serde's bytes.
+func (r *run) divideNewSources() {
+	flags := r.flagsAskedFor()
+	if flags == nil {
+		return
+	}
+	require.True(r.T, r.protocol == "classic" && r.partitions == 1 && slices.ContainsFunc(r.release, node.isForeignKeyJoin), "it asks for %q", flags)
+	for i, flag := range flags {
+		flags[i] = strings.TrimSuffix(flag, "keep") + "resize"
+	}
+	require.Empty(r.T, r.streamsScale(r.subject.id, r.factor, flags...))
 }
 
 // scale reports whether the application was scaled. Either way it runs afterwards, and has processed further records.

@@ -168,7 +168,8 @@ func (s *Scaling) protocolHint() string {
 	return hint
 }
 
-// announcedInputs returns the inputs of an application that has its factor, with the sources that --input keeps for a later release.
+// announcedInputs returns the inputs of an application that has its factor, with the sources that --input keeps for a later release, or
+// divides for a classic one that waits.
 func (s *Scaling) announcedInputs() ([]scale.Input, error) {
 	inputs := slices.Clone(s.App.Inputs)
 	for _, name := range slices.Sorted(maps.Keys(s.request.Inputs)) {
@@ -179,6 +180,8 @@ func (s *Scaling) announcedInputs() ([]scale.Input, error) {
 			return nil, errNoParts
 		case in == nil && keep:
 			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Kept: 1})
+		case in == nil && s.move.topology == nil && slices.Contains(s.Inputs, name):
+			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions))})
 		case in == nil, keep == (in.Kept > 0):
 		case in.Kept == 1 && !slices.Contains(s.Inputs, name):
 			inputs = slices.DeleteFunc(inputs, func(other scale.Input) bool { return other.Topic == name })

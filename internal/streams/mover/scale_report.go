@@ -224,8 +224,8 @@ func (s *Scaling) warnings() []string {
 		"Each task has its own stream time, which only the records of its keys advance. Ticks that are sent to each partition no longer reach each task, " +
 			"so windows of quiet tasks stay open, and their final results and punctuations wait.",
 		"Records with different keys lose their order, even if the application gives them one key later.",
-		"Nothing checks the joins of later releases. A source of one partition is divided too, so its producers must then write the bytes of the application's key serde. " +
-			"Before a release adds a foreign table with other bytes, repeat this command with --input SOURCE=keep.",
+		"Nothing checks the joins of later releases. Where a source of one partition is divided, both sides must write their keys with equal bytes. " +
+			"Before a release adds a foreign table of one partition, repeat this command with --input SOURCE=keep.",
 	}
 	if s.wanted.DividesOnlyPartition() && !s.request.AcceptLate && (s.App == nil || !s.App.AcceptsLate) {
 		warnings = append(warnings, "A later release with new windows behind a repartition topic does not run without consent. "+

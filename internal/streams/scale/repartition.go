@@ -8,6 +8,9 @@ import (
 // foreignKeyTopic matches the two repartition topics of a foreign-key join, with a given or a generated name.
 var foreignKeyTopic = regexp.MustCompile(`-(?:subscription-(?:registration|response)|SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d+)-topic$`)
 
+// IsForeignKeyTopic reports whether a topic's name ends like that of the subscriptions or the responses of a foreign-key join.
+func IsForeignKeyTopic(topic string) bool { return foreignKeyTopic.MatchString(topic) }
+
 // HasRepartitionSuffix reports whether a topic's name ends like that of a repartition topic of Kafka Streams.
 func HasRepartitionSuffix(topic string) bool {
 	return strings.HasSuffix(topic, "-repartition") || foreignKeyTopic.MatchString(topic)

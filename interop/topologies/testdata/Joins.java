@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
 import java.util.zip.CRC32;
+import org.apache.kafka.common.serialization.Serde;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Consumed;
@@ -23,6 +24,10 @@ final class Joins extends StreamsBuilder {
     if (request.get("Topology").get("Suppressed").asBoolean()) {
       orders = orders.suppress(Suppressed.untilTimeLimit(Duration.ofMillis(500), Suppressed.BufferConfig.unbounded()));
     }
+    if (request.get("Topology").get("Unjoined").asBoolean()) {
+      write("plain", orders);
+      return;
+    }
     KTable<String, Long> customers = rows("customers");
     write("inner", orders.join(customers, Joins::customer, Joins::both, joined()));
     KTable<String, Long> left = orders.leftJoin(customers, Joins::customer, Joins::both, joined().withName("buyer"), Materialized.as("buyers"));
@@ -31,7 +36,12 @@ final class Joins extends StreamsBuilder {
   }
 
   private KTable<String, Long> rows(String name) {
-    return table(request.get("InputPrefix").asText() + "-" + name, Consumed.with(Serdes.String(), Serdes.Long()), Materialized.as(name));
+    Serde<String> keys = Serdes.serdeFrom(Serdes.String().serializer(), (topic, key) -> key == null ? null : withoutEnvelope(key));
+    return table(request.get("InputPrefix").asText() + "-" + name, Consumed.with(keys, Serdes.Long()), Materialized.as(name));
+  }
+
+  private static String withoutEnvelope(byte[] key) {
+    return new String(key, StandardCharsets.UTF_8).replaceFirst(".*\"payload\":\"(.*)\"}", "$1");
   }
 
   private TableJoined<String, String> joined() {
