@@ -211,6 +211,20 @@ func TestWindowsOfTasksThatReadAnInputAndARepartitionTopic(t *testing.T) {
 	}
 }
 
+// No input has the keys of such windows, as if a repartition topic fed them.
+func TestWindowsWithOtherBytesAreNotTakenToLieBehindARepartitionTopic(t *testing.T) {
+	a := newStopped(t, 1)
+	a.reads("orders", by(spaced))
+	a.repartitions("pages")
+	a.has("hourly", Window, windowsBy(compact))
+	_, err := a.command(nil).plan(2)
+	require.ErrorContains(t, err, respelt)
+	require.NotContains(t, err.Error(), "has windows behind")
+
+	a.declared.Unjoined = []string{"orders"}
+	a.refuses(2, "has windows behind a repartition topic")
+}
+
 func TestRefusedStoresGetOnlyTheirTrueReason(t *testing.T) {
 	a := newStopped(t, 1)
 	a.reads("orders", by(user))

@@ -102,6 +102,8 @@ func (c *classifier) behindRepartition(t *Topic) string {
 	}
 	readsBoth := t.subtopology != nil || len(f.FedBy) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(f.FedBy)), readAlone)
 	switch in := &f.InInputs; {
+	case t.Refusal != nil && c.refuseRespelt(t, f, false) != nil: // the other bytes explain all of the following
+		return ""
 	case readsBoth && t.evidence.Values > 0 && (in.Matched == 0 || in.Unmatched*10 > in.Matched):
 		return "its tasks read one, and its entries do not have the keys and timestamps of their other inputs"
 	case c.readsOnlyInputs(t, f):
