@@ -88,7 +88,7 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 	if res.plan != nil && res.withheld != "" && slices.ContainsFunc(t.Sources(), func(name string) bool { return r.Durable.Unfit(app, name) }) {
 		res.plan.Create = nil // their sizes are about to change
 	}
-	if changelog := lateWindows(r, app, t); res.plan != nil && changelog != "" {
+	if changelog := lateWindows(r, app, t, res.plan); changelog != "" {
 		res.withheld = app.LateRecords(changelog)
 		res.unaccepted = true
 		res.plan.Create = nil
@@ -131,9 +131,19 @@ func followsDivided(app *scale.App, t *topology.Topology, sub *topology.Subtopol
 	})
 }
 
-// lateWindows returns a missing changelog that needs an operator's consent, or "".
-func lateWindows(r *kind.Reign, app *scale.App, t *topology.Topology) string {
-	if !app.Scaled() || !app.DividesOnlyPartition() || !r.Config.AllKnowPositions() {
+// followsNewOnlyPartition reports whether a sub-topology gets records from a source of one partition that the plan divides. The record lists
+// such a source only once the changelogs exist.
+func followsNewOnlyPartition(r *kind.Reign, app *scale.App, t *topology.Topology, sub *topology.Subtopology, plan *topology.Plan) bool {
+	return slices.ContainsFunc(t.Upstream(sub), func(writer *topology.Subtopology) bool {
+		return slices.ContainsFunc(writer.Sources, func(name string) bool {
+			return app.Input(name) == nil && partitionCount(r, name) == 1 && plan.Partitions[name] > 1
+		})
+	})
+}
+
+// lateWindows returns a missing changelog that needs an operator's consent, or "". The plan may be nil.
+func lateWindows(r *kind.Reign, app *scale.App, t *topology.Topology, plan *topology.Plan) string {
+	if plan == nil || !app.Scaled() || !r.Config.AllKnowPositions() {
 		return ""
 	}
 	for i := range t.Subtopologies {
@@ -144,7 +154,7 @@ func lateWindows(r *kind.Reign, app *scale.App, t *topology.Topology) string {
 				return len(sub.Sources) == 0 || slices.Contains(scale.NamedAfter(log.Name), source.Name)
 			}
 			if windows && app.Unchecked(log.Name) && partitionCount(r, log.Name) == 0 && slices.ContainsFunc(sub.RepartitionSources, feeds) &&
-				followsDivided(app, t, sub) {
+				(app.DividesOnlyPartition() && followsDivided(app, t, sub) || followsNewOnlyPartition(r, app, t, sub, plan)) {
 				return log.Name
 			}
 		}

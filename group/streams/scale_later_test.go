@@ -1,6 +1,7 @@
 package streams_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -118,6 +119,47 @@ func TestLaterWindowsBehindARepartitionTopicNeedConsentWithOnePartition(t *testi
 			} else {
 				require.Len(t, a.last.Missing, 2)
 			}
+			require.Empty(t, w.status().Withheld)
+		})
+	}
+}
+
+// The record lists a new source only once the internal topics exist.
+func TestLaterWindowsNeedConsentIfTheirOwnReleaseAddsTheOnlyPartition(t *testing.T) {
+	const hourly = "g-hourly-changelog"
+	for name, tt := range map[string]struct {
+		partitions   int32
+		parted, held bool
+	}{"one partition": {1, false, true}, "beside a kept part": {1, true, true}, "two partitions": {2, false, false}} {
+		t.Run(name, func(t *testing.T) {
+			w := scaledWorld(t)
+			w.topic("u", 3, tt.partitions)
+			keep := func(topic string, id byte) {
+				app := w.record()
+				app.Inputs = slices.Insert(app.Inputs, 1, scale.Input{Topic: topic, ID: image.TopicID{15: id}, Partitions: 1, Kept: 1})
+				app.Parted = true
+				require.NoError(t, w.Leader.CheckScale(app))
+				require.True(t, w.store(app, scale.Open))
+			}
+			if tt.parted {
+				keep("v", 4)
+			}
+			release := reads("t")
+			release.Subtopologies = append(release.Subtopologies,
+				topology.Subtopology{ID: "1", Sources: []string{"u"}, RepartitionSinks: []string{regrouped}},
+				topology.Subtopology{
+					ID: "2", RepartitionSources: []topology.InternalTopic{{Name: regrouped}},
+					Changelogs: []topology.InternalTopic{{Name: hourly, Configs: []topology.Config{{Key: "cleanup.policy", Value: "compact,delete"}}}},
+				})
+			w.counts[regrouped], w.counts[hourly] = 0, 0
+			a := w.thread("a").join("e=2 {} status 3", with(release))
+			if !tt.held {
+				require.Len(t, a.last.Missing, 2)
+				return
+			}
+			require.Empty(t, a.last.Missing)
+			require.Contains(t, w.status().Withheld, "streams scale g --factor 2 --accept-late-records")
+			keep("u", 3)
 			require.Empty(t, w.status().Withheld)
 		})
 	}
