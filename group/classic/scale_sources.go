@@ -9,8 +9,9 @@ import (
 // With one partition, a source's producers need not write the key bytes of the application's serde. Dividing it would then part its records
 // from those of an internal topic that it is joined with. Subscriptions show no joins, only that a release adds both kinds of topic.
 
-// newSources returns the sources of one partition that a release may join with a new internal topic. The first list keeps its task. For the
-// second an operator must decide: kept, such a source could not be joined with a divided input, and the group leader would fail.
+// newSources returns the sources of one partition that a release may join with a new internal topic, or with a kept input. The first list
+// keeps its task. For the second an operator must decide: kept, such a source could not be joined with a divided input, and the group leader
+// would fail.
 func (g *Group) newSources(app *scale.App) (kept, undecided []string) {
 	if !app.Scaled() || !g.Config.AllKnowPositions() {
 		return nil, nil
@@ -28,7 +29,7 @@ func (g *Group) newSources(app *scale.App) (kept, undecided []string) {
 		}
 	}
 	switch {
-	case len(missing) > 0 && !app.DividesSizeOne():
+	case (len(missing) > 0 || app.KeepsSizeOne()) && !app.DividesSizeOne():
 		return single, nil
 	case slices.ContainsFunc(missing, scale.IsForeignKeyTopic):
 		return nil, single

@@ -92,3 +92,19 @@ func TestAClassicForeignKeyJoinBesideADividedPartitionWaitsForTheOperator(t *tes
 		a.lead(0, 1, 2, 3)
 	}
 }
+
+// The daemon may have kept v by itself. Divided, u could not be joined with it, and the group leader would fail.
+func TestAClassicSourceOfOnePartitionIsKeptIfAllOthersOfThatSizeAre(t *testing.T) {
+	for _, kept := range []int32{0, 1} {
+		w := scaledWorld(t)
+		w.topic("u", 3, 1)
+		w.topic("v", 4, 1)
+		app := w.record()
+		app.Inputs = append(app.Inputs, scale.Input{Topic: "v", ID: image.TopicID{15: 4}, Partitions: 1, Kept: kept})
+		require.True(t, w.store(app, scale.Open))
+		a := w.classic("a")
+		a.topics = []string{"t", "u", "v"}
+		a.paused(a.join())
+		require.Equal(t, newSource(1, kept), w.status().Unlisted)
+	}
+}

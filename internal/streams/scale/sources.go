@@ -12,6 +12,11 @@ func (a *App) DividesSizeOne() bool {
 		slices.ContainsFunc(a.Changelogs, func(c Changelog) bool { return c.Partitions == 1 && c.Tasks(a.Factor) > 1 })
 }
 
+// KeepsSizeOne reports whether an input is kept at a single task. A new source of one partition may be joined with it.
+func (a *App) KeepsSizeOne() bool {
+	return slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.Partitions == 1 && in.Kept == 1 })
+}
+
 // Undecided says why new sources of one partition do not get the factor by themselves, and what helps.
 func (a *App) Undecided(sources []string) string {
 	return fmt.Sprintf("this release adds a foreign-key join and a source of one partition, whose producers may write other key bytes than the application; "+
