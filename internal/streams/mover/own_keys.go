@@ -1,12 +1,14 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/streams/mover/evidence"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/storekey"
 )
@@ -18,7 +20,8 @@ import (
 type ownKeys struct {
 	resolver storekey.Resolver // nil: the index was read from the copies
 	index    *storekey.Index
-	refusal  error // ends the examination
+	stored   evidence.Sketch // the store's own keys
+	refusal  error           // ends the examination
 }
 
 // useProgram prepares the first examination of a store, if it has a program.
@@ -40,6 +43,11 @@ func (m *Move) useProgram(ctx context.Context, t *Topic) {
 func (o *ownKeys) resolve(ctx context.Context, records []*kgo.Record) ([]*kgo.Record, error) {
 	if o == nil {
 		return records, nil
+	}
+	for _, r := range records {
+		if r.Value != nil {
+			o.stored.Add(r.Key)
+		}
 	}
 	if o.refusal == nil {
 		records, o.refusal = o.index.Add(ctx, o.resolver, records)
@@ -70,7 +78,7 @@ func (c *classifier) refuseProgram(t *Topic) error {
 		return fmt.Errorf("the store %s cannot follow --store-key: %w", t.stem, t.own.refusal)
 	case t.own != nil && !t.inPlace() && t.compactionLag() >= additionalRetention:
 		return fmt.Errorf("the store %s is versioned, by its %s: its tombstones are versions, whose owner --store-key cannot tell", t.stem, compactionLagConfig)
-	case t.own != nil && t.before()%t.size != 0 && t.own.index.Respelt() != "":
+	case t.own != nil && t.before()%t.size != 0:
 		return c.refuseRespeltOwners(t)
 	}
 	return nil
@@ -82,14 +90,38 @@ func (c *classifier) refuseRespeltOwners(t *Topic) error {
 	for _, in := range c.inputsOf(t) {
 		read := c.readWith(in.From.Name)
 		for i := range c.topics {
-			if r := &c.topics[i]; r.repartition && r.mayShareTasks(t) && (len(read) == 0 || slices.Contains(read, r.Name)) {
-				return fmt.Errorf("the store %s has the keys of its input in other bytes, such as %s, and its tasks may read %s. Records there have the application's bytes, "+
-					"and would miss the entries that --store-key places by those of the input. A classic application shows only while it runs which topics its tasks read",
-					t.stem, t.own.index.Respelt(), r.Name)
+			switch r := &c.topics[i]; {
+			case !r.repartition || !r.mayShareTasks(t) || len(read) > 0 && !slices.Contains(read, r.Name):
+			case t.own.index.Respelt() != "":
+				return fmt.Errorf("the store %s has the keys of its input in other bytes, such as %s, and its tasks may read %s. %s",
+					t.stem, t.own.index.Respelt(), r.Name, missesOwners)
+			case c.joinsByOwnKeys(t, r):
+				return fmt.Errorf("the store %s has keys of the foreign-key join with %s, which its tasks may read, and none of its owners is one. %s",
+					t.stem, r.Name, missesOwners)
 			}
 		}
 	}
 	return nil
+}
+
+const missesOwners = "Records there have the application's bytes, and would miss the entries that --store-key places by those of the input. " +
+	"A classic application shows only while it runs which topics its tasks read"
+
+// joinsByOwnKeys reports whether the records of a repartition topic are those of a foreign-key join, and have the keys of a store, but not
+// its owners. The subscriptions show that, however the two differ.
+func (c *classifier) joinsByOwnKeys(t, r *Topic) bool {
+	if r.join == nil {
+		return false
+	}
+	store := cmp.Or(find(c.topics, r.join.Changelog), r.join.kept)
+	if store == nil {
+		return false
+	}
+	keys := &store.evidence.Join.Foreign
+	if r.hasResponses() {
+		keys = &store.evidence.Join.Primary
+	}
+	return keys.SharesBytes(&t.own.stored) && !keys.SharesBytes(&t.evidence.Fits[Program].Sketch)
 }
 
 // ownKeysHint ends a refusal for keys that may not be the record keys.

@@ -282,15 +282,17 @@ func TestAScaledStoreGetsKeysOfItsOwn(t *testing.T) {
 func enveloped(key string) string { return `{"schema":{},"payload":` + key + "}" }
 
 // hasEnvelopes makes a table whose program restores the envelope that the application's serde drops.
-func (a *scaled) hasEnvelopes(table string) {
+func (a *scaled) hasEnvelopes(table string) { a.hasInputKeys(table, enveloped) }
+
+func (a *scaled) hasInputKeys(table string, spell func(key string) string) {
 	all := by(nameKey)
 	for i := range all {
-		all[i].record.Key = []byte(enveloped(all[i].key))
+		all[i].record.Key = []byte(spell(all[i].key))
 	}
 	a.purge(table, 0, -1)
 	a.write(table, 1, all)
 	a.declared.Stores[table] = Program
-	a.declared.StoreKeys = map[string]storekey.Resolver{table: resolverFunc(func(r *kgo.Record) []byte { return []byte(enveloped(string(r.Key))) })}
+	a.declared.StoreKeys = map[string]storekey.Resolver{table: resolverFunc(func(r *kgo.Record) []byte { return []byte(spell(string(r.Key))) })}
 }
 
 // Subscriptions and repartitioned records have the bytes of the serde, and would miss the entries that follow the input.
@@ -316,4 +318,29 @@ func TestAProgramDoesNotRespellAJoinedTable(t *testing.T) {
 		a.assigned["names"] = 1
 		a.scales(2)
 	})
+}
+
+// No rule tells that these owners only respell the keys, but the subscriptions have those keys.
+func TestAProgramDoesNotPartAForeignTableFromItsSubscriptions(t *testing.T) {
+	row := func(key string) string { return `{"customer_no":` + key + "}" }
+	a := newStopped(t, 1)
+	a.joinsByForeignKey(a.subscribed(innerJoin, orderKey, nameKey, 1))
+	a.hasInputKeys("names", row)
+	a.declared.Stores[subscriptions] = Subscriptions
+	a.refuses(2, "the store names has keys of the foreign-key join")
+}
+
+// The ids of a store beside the primary table can equal those of that table by chance.
+func TestAStoreBesideAJoinMayHaveKeysThatLookLikeItsOwners(t *testing.T) {
+	a := newStopped(t, 1)
+	a.joinsByForeignKey(a.subscribed(innerJoin, orderKey, nameKey, 1))
+	lines, owners := by(orderKey), map[string][]byte{}
+	for i := range lines {
+		lines[i].record.Key = []byte(lines[(i+1)%len(lines)].key)
+		owners[string(lines[i].record.Key)] = []byte(lines[i].key)
+	}
+	a.store("lines"+changelog, 1, "compact", lines)
+	a.declared.Stores["lines"] = Program
+	a.declared.StoreKeys = map[string]storekey.Resolver{"lines": resolverFunc(func(r *kgo.Record) []byte { return owners[string(r.Key)] })}
+	a.scales(2)
 }

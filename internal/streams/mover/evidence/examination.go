@@ -126,7 +126,7 @@ func (s *Examination) Add(r *kgo.Record, sources, inputs Samples) {
 }
 
 func (f *Fit) addKey(key []byte, hash uint64, sources Samples) {
-	f.Sketch.add(key)
+	f.Sketch.Add(key)
 	for _, s := range sources {
 		if _, ok := s.Keys[hash]; ok {
 			f.FedBy[s.Topic] = true

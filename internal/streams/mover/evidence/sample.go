@@ -138,7 +138,7 @@ func (s *Sample) add(r *kgo.Record, counts []int32, committed int64) {
 	}
 	key := maphash.Bytes(seed, r.Key)
 	if _, known := s.Keys[key]; !known {
-		s.Sketch.add(r.Key)
+		s.Sketch.Add(r.Key)
 	}
 	s.Keys[key], s.records[hashRecord(key, timestamp)] = struct{}{}, struct{}{}
 	if !slices.ContainsFunc(counts, func(n int32) bool { return layout.DefaultPartition(r.Key, n) == r.Partition }) {

@@ -30,7 +30,8 @@ type spelling struct {
 
 func (s *Sketch) keeps(hash uint64) bool { return bits.LeadingZeros64(hash) >= s.zeros }
 
-func (s *Sketch) add(key []byte) {
+// Add takes a key.
+func (s *Sketch) Add(key []byte) {
 	form, certain := keyform.Normal(key)
 	hash := maphash.Bytes(seed, form)
 	if !s.keeps(hash) {

@@ -32,8 +32,8 @@ func (s *Examination) addSubscription(r *kgo.Record) {
 		}
 	}
 	if r.Value != nil {
-		s.Join.Primary.add(primary)
-		s.Join.Foreign.add(foreign)
+		s.Join.Primary.Add(primary)
+		s.Join.Foreign.Add(foreign)
 		s.Join.Inner = s.Join.Inner || value.Inner
 	}
 }
