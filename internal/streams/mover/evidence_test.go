@@ -225,6 +225,29 @@ func TestWindowsWithOtherBytesAreNotTakenToLieBehindARepartitionTopic(t *testing
 	a.refuses(2, "has windows behind a repartition topic")
 }
 
+// The repartitioned side of a join has the keys of the other side. With a timestamp extractor, no input has its timestamps.
+func TestAJoinBehindARepartitionTopicOfAStoppedClassicApplication(t *testing.T) {
+	join := func(t *testing.T, eventTimes time.Duration) *scaled {
+		a := newStopped(t, 1)
+		a.reads("orders", by(page))
+		a.reads("payments", by(user))
+		a.repartitions("KSTREAM-KEY-SELECT-0000000002")
+		a.has("KSTREAM-JOINTHIS-0000000008-store", Window, shifted(windowsBy(user), eventTimes))
+		return a
+	}
+	t.Run("no input has the timestamps", func(t *testing.T) {
+		a := join(t, time.Second)
+		a.refuses(2, "has windows behind a repartition topic")
+		a.assigned = map[string]int32{"orders": 0, "app-KSTREAM-KEY-SELECT-0000000002" + repartition: 1, "payments": 2}
+		a.scales(2)
+	})
+	t.Run("the records of those times are gone", func(t *testing.T) {
+		a := join(t, -time.Second)
+		a.purge("payments", 0, 1)
+		require.Contains(t, strings.Join(a.scales(2).Warnings, "\n"), "Nothing shows whether the windows")
+	})
+}
+
 func TestRefusedStoresGetOnlyTheirTrueReason(t *testing.T) {
 	a := newStopped(t, 1)
 	a.reads("orders", by(user))

@@ -112,6 +112,17 @@ func (c *classifier) behindRepartition(t *Topic) string {
 		return "no input has " + in.Example() + " of its changelog"
 	case in.Crossed >= evidence.FewKeys && in.Crossed*2 > in.Found:
 		return "its entries have the timestamps of input records with other keys"
+	case c.hidesReaders(t) && in.Unmatched >= evidence.FewKeys && in.Unmatched*10 > in.Matched:
+		return "no input has the keys and timestamps of its entries, and a classic application shows only while it runs whether their tasks read one"
 	}
 	return ""
+}
+
+// hidesReaders reports whether it is unknown which other topics are read with an input that has the keys of a store. The repartitioned
+// side of a join has the keys of the other side, so those keys alone do not show that the store gets its records from that input.
+func (c *classifier) hidesReaders(t *Topic) bool {
+	f := t.evidence.Fits[c.presumed(t)]
+	return t.subtopology == nil && slices.ContainsFunc(t.sources.Inputs(), func(s *evidence.Sample) bool {
+		return f.FedBy[s.Topic] && len(c.readWith(s.Topic)) == 0
+	})
 }

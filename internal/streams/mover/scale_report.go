@@ -267,7 +267,10 @@ func (s *Scaling) doubts() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("Two inputs share no key: %s, and %s. If they are joined, equal keys must have the same bytes in both.", left.Show(), right.Show()))
 	}
 	for _, t := range s.stores() {
-		if s.windowed(t) && len(c.repartitions(t)) > 0 && c.behindRepartition(t) == "" && t.evidence.Fits[c.presumed(t)].InInputs.Found == 0 {
+		if !s.windowed(t) || len(c.repartitions(t)) == 0 || c.behindRepartition(t) != "" {
+			continue
+		}
+		if f := t.evidence.Fits[c.presumed(t)]; f.InInputs.Found == 0 || f.InInputs.Matched == 0 && c.hidesReaders(t) && !c.readsOnlyInputs(t, f) {
 			warnings = append(warnings, fmt.Sprintf("Nothing shows whether the windows of %s follow a repartition topic. If so, they drop records of a backlog as late.", t.stem))
 		}
 	}
