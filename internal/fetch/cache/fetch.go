@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
@@ -57,6 +58,7 @@ type Fetch struct {
 	cache      *Cache
 	order      []int // see orderOf
 	pools      []pool
+	laneBytes  map[fetch.Log]int // of the present results
 	arrived    time.Time
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
@@ -212,18 +214,20 @@ func later(a, b time.Time) time.Time {
 func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.unpin()
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
+	clear(f.laneBytes)
 	for i := range f.pools {
 		f.pools[i].level(total, now)
 	}
 	var verifying time.Time
 	for p := range f.inTurn {
-		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0, total.laneRecords, total.compressed, total.merged}
+		limit := limits{min(f.maxBytes(p), total.bytes-f.size), total.first && f.size == 0, total.laneRecords, total.compressed, total.merged}
 		if p.Ranges != nil {
 			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)
 		}
 		if !f.stillRests(p) {
 			f.take(p, limit, now)
 		}
+		f.countLaneBytes(p)
 		f.size, total.laneRecords = f.size+p.Size, total.laneRecords-p.LaneRecords
 		s.failed = s.failed || p.Code != 0
 		s.records = s.records || p.Size > 0

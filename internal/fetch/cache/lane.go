@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -99,6 +100,29 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	if p.Size == 0 { // a client without markers fetches this offset until it gets a record
 		state.empty.add(emptyRange{from, p.reached})
 	}
+}
+
+// maxBytes returns the limit of a part that takes its records next. The lanes of a log share theirs, or a poll would be longer than any on
+// Kafka. A small rest stays unused: a consumer may pay for each lane of a response as for a full batch.
+func (f *Fetch) maxBytes(p *Part) int {
+	limit := int(p.MaxBytes)
+	if p.Lane == nil {
+		return limit
+	}
+	if taken := f.laneBytes[p.Bucket.Log]; taken <= limit/2 {
+		return limit - taken
+	}
+	return 0
+}
+
+func (f *Fetch) countLaneBytes(p *Part) {
+	if p.Lane == nil || p.Size == 0 {
+		return
+	}
+	if f.laneBytes == nil {
+		f.laneBytes = make(map[fetch.Log]int)
+	}
+	f.laneBytes[p.Bucket.Log] += p.Size
 }
 
 // withheld reports whether a lane's result ends where no read can add to it.

@@ -170,3 +170,40 @@ func TestAFilledResponseIsAsLargeAsKafkas(t *testing.T) {
 	require.Greater(t, sizes[1], maxBytes*3/4)
 	require.LessOrEqual(t, sizes[1], maxBytes)
 }
+
+// An application's poll interval is made for responses of Kafka's size.
+func TestTheLanesOfAPartitionShareItsLimit(t *testing.T) {
+	const maxBytes = 100_000
+	for _, tt := range []struct {
+		name    string
+		backlog [3]int // in records of about 1,000 bytes
+		want    [3]bool
+	}{
+		{"deep backlogs", [3]int{300, 300, 300}, [3]bool{true, false, false}},
+		{"a rest is no batch", [3]int{80, 300, 300}, [3]bool{true, false, false}},
+		{"a short backlog leaves room", [3]int{20, 300, 300}, [3]bool{true, true, false}},
+		{"the end of the log", [3]int{5, 5, 5}, [3]bool{true, true, true}},
+	} {
+		run(t, 0, func(r *rig) {
+			r.valueBytes = 1000
+			var parts []Part
+			for i, records := range tt.backlog {
+				r.writeLanes(records, i)
+				parts = append(parts, r.lanePart(i, 0))
+				r.request(Request{Parts: parts[i:], MaxLaneRecords: math.MaxInt, Fill: true}, maxWait) // for the cache
+				parts[i].MaxBytes = maxBytes
+			}
+			var served [3]bool
+			size := 0
+			for i, got := range r.fetchLanes(NoMarker, parts...) {
+				served[i] = len(got.offsets) > 0
+				size += got.Size
+			}
+			require.LessOrEqual(r.t, size, maxBytes, tt.name)
+			require.Equal(r.t, tt.want, served, tt.name)
+
+			parts[0].Turn, parts[1].Turn = 1, 1
+			require.NotEmpty(r.t, r.fetchLanes(NoMarker, parts...)[2].offsets, "%s: the next turn", tt.name)
+		})
+	}
+}
