@@ -92,6 +92,19 @@ func TestEvidence(t *testing.T) {
 	}
 }
 
+func TestEvidenceOfUsage(t *testing.T) {
+	for name, test := range map[string]struct {
+		quarters [4][]float64
+		grows    bool
+	}{
+		"a warm-up": {quarters: [4][]float64{{10}, {90}, {100}, {100}}},
+		"a peak":    {quarters: [4][]float64{{100}, {100}, {100}, {100, 900, 110}}},
+		"a leak":    {quarters: [4][]float64{{75}, {125}, {175}, {225}}, grows: true},
+	} {
+		assert.Equal(t, test.grows, (&usage{quarters: test.quarters}).grows(), name)
+	}
+}
+
 func TestEvidenceOfDaemons(t *testing.T) {
 	const line = "2026-01-01T00:00:00.000Z\tWARN\tkafka\tno broker\t{\"group\": \"g\"}\n"
 	warnings := parseWarnings(t, line+line+strings.Replace(line, "WARN", "INFO", 1)+strings.Replace(line, "T00", "T01", 1))

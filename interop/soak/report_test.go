@@ -153,12 +153,7 @@ func (r *run) checkDaemon(n *lab.Node) {
 			r.T.Errorf("node %d has warned %d times in a minute: %s", n.ID, most, message)
 		}
 	}
-	if assert.True(r.T, n.Running(), "node %d has exited", n.ID) {
-		_, memory, _ := n.Daemon().Resident()
-		goroutines, _ := n.Metric(r.T.Context(), "go_goroutines")
-		files, _ := n.Metric(r.T.Context(), "process_open_fds")
-		r.T.Logf("node %d ends with %d MB, %.0f goroutines and %.0f descriptors", n.ID, memory/1e6, goroutines, files)
-	}
+	assert.True(r.T, n.Running(), "node %d has exited", n.ID)
 }
 
 func mostInAMinute(warnings []warning) (most int) {

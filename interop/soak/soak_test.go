@@ -108,6 +108,8 @@ func startServers(t *testing.T) *run {
 		Kafka: testbed.StartKafka(t, cluster), Via: r.bootstrap(kafka), Name: outputTopic, Daemons: 3, Dir: filepath.Join(r.dir, "daemons"),
 		Args: []string{
 			"--raft-heartbeat-timeout=1500ms", "--group.consumer.session.timeout.ms=" + session, "--coordinate-groups=" + takenPrefix + ".*",
+			// With the defaults, the log would first be truncated after about an hour.
+			"--raft-snapshot-threshold=2000", "--raft-trailing-logs=2000",
 		},
 	}
 	r.Bed = testbed.New(t, o)
@@ -153,6 +155,9 @@ func (r *run) play(length time.Duration) {
 	var running sync.WaitGroup
 	running.Go(func() { r.eachGroup(func(g *group) { g.play(ctx) }) })
 	running.Go(func() { r.changeTopics(ctx, length/8) })
+	if !*control {
+		running.Go(func() { r.watchUsage(ctx, length) })
+	}
 	lab.Pause(ctx, length/4)
 	err := lab.Try(func(a *lab.Attempt) { r.injectFaults(ctx, a) })
 	running.Wait()
