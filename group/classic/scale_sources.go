@@ -3,6 +3,7 @@ package classic
 import (
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
@@ -31,7 +32,7 @@ func (g *Group) newSources(app *scale.App) (kept, undecided []string) {
 	switch {
 	case (len(missing) > 0 || app.KeepsSizeOne()) && !app.DividesSizeOne():
 		return single, nil
-	case slices.ContainsFunc(missing, scale.IsForeignKeyTopic):
+	case slices.ContainsFunc(missing, fkjoin.IsRepartitionTopic):
 		return nil, single
 	}
 	return nil, nil

@@ -3,7 +3,6 @@ package topologies
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -46,16 +45,12 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 	}
 }
 
-var keptInputFlag = regexp.MustCompile(`--input \S+=keep`)
-
 // flagsAskedFor waits until the subject has tasks, or groups describe asks to keep its new sources. It returns those flags.
 func (r *pair) flagsAskedFor() (flags []string) {
 	r.until("the release runs, or is told why not", func() error {
 		out := r.succeeds("groups", "describe", r.subject.id, "--http", r.Daemons.Nodes[0].HTTP)
 		if _, advice, asks := strings.Cut(out, "this release adds a foreign-key join"); asks {
-			for _, flag := range keptInputFlag.FindAllString(advice, -1) {
-				flags = append(flags, strings.Replace(flag, " ", "=", 1))
-			}
+			flags = keepFlags(advice)
 		} else if len(r.subject.status().Assigned) == 0 {
 			return errors.New(out)
 		}

@@ -55,13 +55,17 @@ func (r *pair) negotiate(factor int) (_ plan, accepted bool) {
 var keepFlag = regexp.MustCompile(`(--\w+) (\S+=keep)`)
 
 // answers returns the true flag for a line of a refusal, or else those with which the line offers to keep tasks.
-func (r *pair) answers(line string) (flags []string) {
+func (r *pair) answers(line string) []string {
 	if flag := r.work.answer(line); flag != "" {
 		require.True(r.T, offers(line, flag), "%s is not offered: %s", flag, line)
 		return []string{flag}
 	}
 	_, offer, _ := strings.Cut(line, "scale the rest")
-	for _, match := range keepFlag.FindAllStringSubmatch(offer, -1) {
+	return keepFlags(offer)
+}
+
+func keepFlags(text string) (flags []string) {
+	for _, match := range keepFlag.FindAllStringSubmatch(text, -1) {
 		flags = append(flags, match[1]+"="+match[2])
 	}
 	return flags

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -57,7 +58,7 @@ func (in Input) ReplacedWhole(id [16]byte, partitions int32) bool {
 // After a reset a topic of a foreign-key join is divided as before, since a partitioner of TableJoined finds the partitions of its
 // table, but not the tasks.
 func (a *App) SizeToCreate(topic string, tasks int32) int32 {
-	if in := a.Divided(topic); in != nil && in.Repartition && in.Tasks(a.Factor) == tasks && foreignKeyTopic.MatchString(topic) {
+	if in := a.Divided(topic); in != nil && in.Repartition && in.Tasks(a.Factor) == tasks && fkjoin.IsRepartitionTopic(topic) {
 		return in.Partitions
 	}
 	return tasks
