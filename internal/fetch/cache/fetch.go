@@ -58,7 +58,7 @@ type Fetch struct {
 	cache      *Cache
 	order      []int // see orderOf
 	pools      []pool
-	laneBytes  map[fetch.Log]int // of the present results
+	laneBytes  map[fetch.Log]int // uncompressed, of the present results
 	arrived    time.Time
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
@@ -220,7 +220,9 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	}
 	var verifying time.Time
 	for p := range f.inTurn {
-		limit := limits{min(f.maxBytes(p), total.bytes-f.size), total.first && f.size == 0, total.laneRecords, total.compressed, total.merged}
+		limit := total
+		limit.bytes, limit.first = min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0
+		limit.laneBytesTaken = f.laneBytes[p.Bucket.Log]
 		if p.Ranges != nil {
 			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)
 		}

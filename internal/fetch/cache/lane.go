@@ -74,6 +74,7 @@ func (l *logCache) skipEmpty(s *laneState, at position) position {
 func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	state, records := l.lane(p.Ranges[0]), min(p.maxRecords, limit.laneRecords)
 	from, shrinks := p.reached.offset, state.expectedShrinking(limit)
+	room := l.laneRoom(p.MaxBytes, limit.laneBytesTaken)
 	for p.reached.offset < p.Lane.End {
 		s := l.buckets[0].find(p.reached.offset, l.readAfter(now))
 		if s == nil || s.memory == nil {
@@ -81,7 +82,8 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 		}
 		s.used = l.cache.clock.Add(1)
 		window := split.Window{From: p.reached.offset, Before: p.Lane.End, Records: records - p.LaneRecords, Merged: limit.merged}
-		selection := s.index.SelectWithin(p.Ranges, window, int(float64(limit.bytes-p.Size)*shrinks), limit.first && p.Size == 0)
+		selection := s.index.SelectWithin(p.Ranges, window, min(room, int(float64(limit.bytes-p.Size)*shrinks)), limit.first && p.Size == 0)
+		room -= selection.Size
 		p.addSelection(s, selection, int(math.Ceil(float64(selection.Size)/shrinks)))
 		p.LaneRecords += selection.Records
 		if selection.Missing {
@@ -102,15 +104,13 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	}
 }
 
-// maxBytes returns the limit of a part that takes its records next. The lanes of a log share theirs, or a poll would be longer than any on
-// Kafka. A small rest stays unused: a consumer may pay for each lane of a response as for a full batch.
-func (f *Fetch) maxBytes(p *Part) int {
-	limit := int(p.MaxBytes)
-	if p.Lane == nil {
-		return limit
-	}
-	if taken := f.laneBytes[p.Bucket.Log]; taken <= limit/2 {
-		return limit - taken
+// laneRoom returns the uncompressed bytes that a lane may take, after other lanes of the log have taken some. Together they get no more
+// records than Kafka fits into maxBytes, or a poll would be longer than any on Kafka. A small rest stays unused: a consumer may pay for each
+// lane of a response as for a full batch.
+func (l *logCache) laneRoom(maxBytes int32, taken int) int {
+	all := int(float64(maxBytes) * float64(l.sizes.plain) / float64(max(l.sizes.stored, 1)))
+	if rest := all - taken; rest >= all/4 {
+		return rest
 	}
 	return 0
 }
@@ -122,7 +122,9 @@ func (f *Fetch) countLaneBytes(p *Part) {
 	if f.laneBytes == nil {
 		f.laneBytes = make(map[fetch.Log]int)
 	}
-	f.laneBytes[p.Bucket.Log] += p.Size
+	for _, selection := range p.selected {
+		f.laneBytes[p.Bucket.Log] += selection.Size
+	}
 }
 
 // withheld reports whether a lane's result ends where no read can add to it.
@@ -156,11 +158,23 @@ func (f *Fetch) inTurn(yield func(*Part) bool) {
 	}
 }
 
+// compareTurns puts the lowest lane first among equal turns. A job that polls once has no earlier turns, and must not always leave out the
+// same lanes.
+func compareTurns(a, b *Part) int {
+	laneOffset := func(p *Part) int64 {
+		if p.Lane == nil {
+			return 0
+		}
+		return p.Offset
+	}
+	return cmp.Or(cmp.Compare(a.Turn, b.Turn), cmp.Compare(laneOffset(a), laneOffset(b)))
+}
+
 // orderOf returns the indexes of parts by their turns; nil if that is their own order.
 func orderOf(parts []Part) []int {
 	sorted := true
 	for i := 1; i < len(parts) && sorted; i++ {
-		sorted = parts[i-1].Turn <= parts[i].Turn
+		sorted = compareTurns(&parts[i-1], &parts[i]) <= 0
 	}
 	if sorted {
 		return nil
@@ -169,7 +183,7 @@ func orderOf(parts []Part) []int {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(parts[a].Turn, parts[b].Turn) })
+	slices.SortStableFunc(order, func(a, b int) int { return compareTurns(&parts[a], &parts[b]) })
 	return order
 }
 

@@ -21,7 +21,7 @@ type Part struct {
 	Lane   *Lane // nil: the part is none
 	// Blank says that the part has no log, and never a record.
 	Blank bool
-	// Turn orders the parts when they take their records: the lowest goes first, and of equal ones the first of the request.
+	// Turn orders the parts when they take their records: the lowest goes first, and of equal ones the lowest lane or the first of the request.
 	Turn uint64
 	// FailOnDataLoss refuses an offset below the log start unless the deleted offsets are known to have had no record of the bucket.
 	FailOnDataLoss bool
@@ -88,6 +88,8 @@ type limits struct {
 	laneRecords int
 	compressed  bool // lanes may count on their records to shrink as they did last time
 	merged      bool // lanes may count on their uncompressed records to share batches
+	// laneBytesTaken is the uncompressed size of the results that lanes of the part's log have got before it.
+	laneBytesTaken int
 }
 
 // take fills in the result of a part from the cache. It does not wait: missing records and bounds are requested in the background, and the

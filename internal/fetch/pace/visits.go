@@ -37,6 +37,9 @@ func (v *Visit) Served(l Lane, offset int64, limited bool) {
 	v.first[l] = offset
 }
 
+// IsJob reports whether the next response is the only one of a job's run.
+func (v *Visit) IsJob() bool { return v.responses == 0 && v.earlier >= evidentVisits }
+
 // Sent notes a response with so many records.
 func (v *Visit) Sent(records int) {
 	if records > 0 {
@@ -67,7 +70,7 @@ func (vs *Visits) Continue(v *Visit, p *Pace, l Lane, offset int64) {
 	if offset > last.offset { // a consumer in a crash loop begins at the same offset
 		v.earlier = max(v.earlier, last.inRow)
 	}
-	if v.earlier >= evidentVisits {
+	if v.IsJob() {
 		p.opening, p.limit = opening{measured: singles}, maxRecords
 	}
 }

@@ -127,7 +127,8 @@ func (f *cachedFetch) read(maxBytes int) error {
 		}
 		f.fromCache = f.cfg.Cache.Begin(cache.Request{
 			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: f.capCache(maxBytes), Committed: f.committed(), Room: &f.room,
-			Marker: marker, Reader: c.reader, Uncompressed: lacks, MaxLaneRecords: f.lanes.maxRecords, Fill: c.lanes.pace.HasOverhead(),
+			Marker: marker, Reader: c.reader, Uncompressed: lacks, MaxLaneRecords: f.lanes.maxRecords,
+			Fill: c.lanes.pace.HasOverhead() || c.lanes.visit.IsJob(),
 		})
 		ctx, cancel := c.client.UntilClosed()
 		diverted, err := f.await(ctx, f.lanes.until(deadline))
