@@ -30,17 +30,19 @@ func (g *Group) awaitMirrorRound() {
 	commit := g.CommitRequest(-1, "", nil, "orders", 0, 1)
 	commit.Group = rand.Text()
 	g.s.ask(commit)
-	g.s.patient("a round of the mirror", 3*patience, func() bool {
-		resp := g.s.askBroker(&kmsg.DescribeGroupsRequest{Groups: []string{commit.Group}})
-		return resp.(*kmsg.DescribeGroupsResponse).Groups[0].State == "Empty"
-	})
+	g.s.patient("a round of the mirror", 3*patience, func() bool { return g.s.stateAtBroker(commit.Group) == "Empty" })
+}
+
+func (s *Script) stateAtBroker(group string) string {
+	return s.askBroker(&kmsg.DescribeGroupsRequest{Groups: []string{group}}).(*kmsg.DescribeGroupsResponse).Groups[0].State
 }
 
 // sweepSequences are those of offset expiry; they need the slow profile, where the sweep comes every second and
 // offsets are kept for a minute.
 func sweepSequences(add adder) {
+	// The mirrored offsets expire a moment later. A follower that has not yet applied the expiry does not describe them.
 	gone := func(g *Group) func() bool {
-		return func() bool { return g.describe().State == "Dead" }
+		return func() bool { return g.describe().State == "Dead" && (!g.s.target.Daemon || g.s.stateAtBroker(g.ID) == "Dead") }
 	}
 	for _, e := range eras(2, 4) {
 		add(fmt.Sprintf("expiry/explicit retention/v%d", e), "1.14 4.1 4.17 4.18 4.21 7.76", only(keyOffsetCommit), func(s *Script) {
