@@ -123,13 +123,12 @@ func toTake(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) O
 	}
 	stored, take := ownOffsets(own), partitionsOf(own.Link).unexplained(onKafka)
 
-	// An export is no news, and taking it would drop the progress of the lanes that are ahead.
+	// An export is no news, and taking it would drop the progress of the lanes or virtual partitions that are ahead.
 	byRealPartition := folded(own, views)
 	used := make(map[string]bool) // topics
 	maps.DeleteFunc(take, func(p Partition, o Offset) bool {
-		mine, direct := stored[p]
-		lowest, ok := byRealPartition[p] // offsets of views advance by themselves
-		exported := direct && mine.At == o.At || ok && (lowest.At == o.At || !direct && lowest.At > o.At)
+		lowest, ok := byRealPartition[p]
+		exported := ok && lowest.At == o.At
 		used[p.Topic] = used[p.Topic] || !exported
 		return exported
 	})
@@ -137,12 +136,28 @@ func toTake(own *coordinator.LinkedGroup, views []*view.View, onKafka Offsets) O
 		return nil
 	}
 	// A client's commit of an idle partition changes nothing on Kafka. Without that offset, auto.offset.reset could skip records.
+	// But an unchanged offset must not replace those of a view, which may be further or have been reset.
 	for p, o := range onKafka {
-		if _, ok := stored[p]; !ok && (used[p.Topic] || !own.Exists) {
+		if _, ok := stored[p]; !ok && (used[p.Topic] || !own.Exists) && !stored.differInViews(views, p, o.At) {
 			take[p] = o
 		}
 	}
 	return take
+}
+
+// differInViews reports whether a virtual partition of a real one has an offset other than at.
+func (o Offsets) differInViews(views []*view.View, p Partition, at int64) bool {
+	for _, v := range views {
+		if v.Topic != p.Topic || p.Number >= v.RealPartitions() {
+			continue
+		}
+		for bucket := range v.RuleOf(p.Number).Factor {
+			if own, ok := o[Partition{v.Name, v.Virtual(p.Number, bucket)}]; ok && own.At != at {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // rebased returns the group's next link, with Kafka's offsets as its baseline. With claim, the group goes on from them, so the mirror

@@ -30,7 +30,10 @@ func TestOffsetsToTake(t *testing.T) {
 		"exported":                     {seen, at("t", 9, 9), at("t", 9, 9), nil},
 		"deleted":                      {seen, nil, at("t", 5, 3), nil},
 		"deleted, then run on Kafka":   {seen, nil, at("t", 12, 3), at("t", 12, 3)},
-		"a view, exported":             {seen, at("v", 9, 9, 9, 9), at("t", 8, 9), nil},
+		"a view, exported":             {seen, at("v", 8, 9, 9, 9), at("t", 8, 9), nil},
+		"a view, reset on Kafka":       {seen, at("v", 6, 3, 6, 3), at("t", 2, 3), at("t", 2, 3)},
+		"beside an uneven partition":   {seen, at("v", 6, 3, 6, 9), at("t", 2, 3), at("t", 2)},
+		"beside a reset on the daemon": {seen, at("v", 6, 0, 6, 0), at("t", 12, 3), at("t", 12)},
 		"a view, exported, then a run": {seen, at("v", 9, 9, 9, 9), at("t", 12, 9), at("t", 12, 9)},
 	} {
 		own := &coordinator.LinkedGroup{Name: "g", Exists: c.stored != nil, Link: c.link, Offsets: coordinator.MergeOffsets(nil, c.stored.ByTopic())}

@@ -45,11 +45,12 @@ func (b *Bridge) rebaseOnCopy(ctx context.Context, group string) error {
 	return nil
 }
 
-// withCopied returns the group's next link, whose baseline has the offsets that are equal on both sides. Any other remains a client's commit.
+// withCopied returns the group's next link, whose baseline has the offsets that are equal on both sides. Any other remains a client's
+// commit, unless it stands for a view: the export raises those to the log start, and they advance by themselves while it runs.
 func withCopied(own *coordinator.LinkedGroup, covered, onKafka Offsets) *image.Link {
-	linked, next := partitionsOf(own.Link), successor(own.Name, own.Link)
+	stored, linked, next := ownOffsets(own), partitionsOf(own.Link), successor(own.Name, own.Link)
 	for p, o := range linked.unexplained(onKafka) {
-		if mine, ok := covered[p]; !ok || mine.At != o.At {
+		if mine, ok := covered[p]; !ok || mine.At != o.At && stored.has(p) {
 			continue
 		}
 		l := image.LinkedPartition{Seen: o.At, Sent: -1}

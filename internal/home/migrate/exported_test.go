@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 func TestAnExportIsNoResetAfterTheDaemonsOffsetHasRisen(t *testing.T) {
@@ -16,4 +17,13 @@ func TestAnExportIsNoResetAfterTheDaemonsOffsetHasRisen(t *testing.T) {
 	own.Offsets[0].Partitions[0].Offset = 1000
 	require.Equal(t, []Partition{{"t", 1}}, toTake(own, nil, onKafka).Sorted())
 	require.Len(t, toTake(own, nil, at("t", 400, 9)), 2)
+}
+
+func TestAnExportIsNoResetAfterAViewsOffsetsHaveAdvanced(t *testing.T) {
+	views := []*view.View{{Name: "v", Topic: "t", Partitions: 2, Factor: 2}}
+	own, onKafka := mirroredAt5(image.ClaimNone, at("v", 9, 9, 9, 9)), at("t", 8, 9)
+	own.Link.Looked = true
+	own.Link = withCopied(own, folded(own, views), onKafka)
+	require.Empty(t, toTake(own, views, onKafka))
+	require.Equal(t, at("t", 7, 9), toTake(own, views, at("t", 7, 9)), "a later reset")
 }

@@ -53,7 +53,7 @@ func dropOutdated(own *coordinator.LinkedGroup, covered Offsets, subscribed []st
 	used := slices.Concat(subscribed, foreign.Topics())
 	maps.DeleteFunc(onKafka, func(p Partition, _ Offset) bool {
 		ofView := covered.has(p) && !stored.has(p) && !slices.Contains(used, p.Topic)
-		return !foreign.has(p) && linked[p].Sent >= 0 && (newer.has(p) || ofView)
+		return !foreign.has(p) && (linked[p].Sent >= 0 && newer.has(p) || ofView)
 	})
 }
 
