@@ -67,15 +67,49 @@ func (im *Group) Subscribed() Subscribed {
 		return s
 	}
 	for i := range im.Members {
-		at := -1
-		for j := range im.Members[i].Protocols {
-			if im.Members[i].Protocols[j].Name == im.Protocol {
-				at = j
-				break
+		if !im.readTopics(&im.Members[i], s.topics) {
+			return Subscribed{Unknown: true}
+		}
+	}
+	return s
+}
+
+// readTopics adds the topics of a classic member to a set, and reports whether they could be read.
+func (im *Group) readTopics(m *MemberImage, into map[string]struct{}) bool {
+	at := slices.IndexFunc(m.Protocols, func(p Protocol) bool { return p.Name == im.Protocol })
+	return at >= 0 && consumerproto.ReadTopics(m.Protocols[at].Metadata, into)
+}
+
+// SubscribedWith is [Group.Subscribed] for those members that subscribe to a topic.
+func (im *Group) SubscribedWith(topic string) Subscribed {
+	switch all := im.Subscribed(); {
+	case !all.Has(topic):
+		return Subscribed{}
+	case all.Unknown || im.IsStreams():
+		return all
+	}
+	s := Subscribed{topics: make(map[string]struct{})}
+	add := func(topics []string) {
+		if slices.Contains(topics, topic) {
+			for _, name := range topics {
+				s.topics[name] = struct{}{}
 			}
 		}
-		if at < 0 || !consumerproto.ReadTopics(im.Members[i].Protocols[at].Metadata, s.topics) {
-			return Subscribed{Unknown: true}
+	}
+	switch {
+	case im.IsConsumer():
+		for i := range im.Consumers.Members {
+			add(slices.Concat(im.Consumers.Members[i].Names, im.Consumers.Members[i].Matched))
+		}
+	case im.IsRange():
+		for i := range im.Ranges.Members {
+			add(im.Ranges.Members[i].Topics)
+		}
+	default:
+		for i := range im.Members {
+			own := Subscribed{topics: make(map[string]struct{})}
+			im.readTopics(&im.Members[i], own.topics)
+			add(own.Topics())
 		}
 	}
 	return s

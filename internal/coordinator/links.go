@@ -105,6 +105,7 @@ type LinkedGroup struct {
 	HasParks   bool
 	LastCommit int64                // Unix milliseconds; 0: the group has no offsets
 	Offsets    []event.FetchedTopic // as a plain consumer gets them: of a range group the low watermarks
+	Outdated   *image.OffsetDelete  // expires the offsets under names that the members have left for others of the same topics; nil: none
 	Link       *image.Link          // nil: none; the link is shared and must not be changed
 }
 
@@ -114,6 +115,7 @@ func (l *Loop) Linked(ctx context.Context, names []string) ([]LinkedGroup, error
 	for i, name := range names {
 		requested[i] = event.FetchGroup{Group: name, MemberEpoch: -1, All: true}
 	}
+	viewed := make([][]topicNames, len(names))
 	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.Fetch{Req: id, Groups: requested} }, func(res event.Result) image.Code {
 		st := l.core.m.Image()
 		for i, g := range res.(event.FetchResult).Groups {
@@ -121,6 +123,7 @@ func (l *Loop) Linked(ctx context.Context, names []string) ([]LinkedGroup, error
 			groups[i] = LinkedGroup{Name: g.Group, Exists: im != nil, LastCommit: lastCommit(im), Offsets: g.Topics, Link: st.Link(g.Group)}
 			groups[i].HasParks = im.HasParks()
 			groups[i].HasMembers = im != nil && len(im.Members) > 0
+			viewed[i] = l.storedNames(st, g.Group)
 		}
 		return resultCode(res)
 	})
@@ -130,7 +133,21 @@ func (l *Loop) Linked(ctx context.Context, names []string) ([]LinkedGroup, error
 	if err != nil {
 		return nil, err
 	}
+	for i := range groups {
+		groups[i].followNames(viewed[i])
+	}
 	return groups, nil
+}
+
+func (g *LinkedGroup) followNames(viewed []topicNames) {
+	expiry := image.OffsetDelete{Group: g.Name, Expired: true}
+	for _, all := range viewed {
+		g.Offsets = MergeOffsets(g.Offsets, all.current())
+		all.outdated(&expiry)
+	}
+	if expiry.Topics != nil {
+		g.Outdated = &expiry
+	}
 }
 
 func lastCommit(im *image.Group) (newest int64) {

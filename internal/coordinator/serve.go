@@ -16,7 +16,7 @@ import (
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while it queries
 // Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, for the offsets that an empty
-// group adopts, or to verify advanced offsets. A commit also waits for its [Turn].
+// group adopts or takes from another name of a topic, or to verify advanced offsets. A commit also waits for its [Turn].
 func (l *Loop) Serve(c Call) {
 	turn := l.turnOf(&c)
 	defer turn.End()
@@ -58,6 +58,9 @@ func (l *Loop) Serve(c Call) {
 	l.outsiders.note(c.Msg, c.ClientID)
 	if l.cfg.Admit != nil && !l.cfg.Admit(l.ctx, c.Msg) {
 		l.refuse(r, image.NotCoordinator)
+		return
+	}
+	if !l.followNames(r, c.Msg, c.ClientID) {
 		return
 	}
 	if r.Key == int16(kmsg.OffsetFetch) {

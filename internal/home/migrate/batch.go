@@ -59,6 +59,19 @@ func (m *Mirror) batch(ctx context.Context, jobs []*job) {
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.before })
 	m.inParallel(ctx, jobs, m.write)
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.after })
+	m.dropFormerNames(ctx, jobs)
+}
+
+// dropFormerNames removes the offsets under names that groups have left. They would show as lag, and come back if the present ones were
+// deleted. After an error they stay until the group changes again.
+func (m *Mirror) dropFormerNames(ctx context.Context, jobs []*job) {
+	var records []image.Record
+	for _, j := range jobs {
+		if j.Outdated != nil && !j.final {
+			records = append(records, j.Outdated)
+		}
+	}
+	m.loop.Replicate(ctx, records)
 }
 
 // inParallel runs f for the jobs that have not failed. The directory merges their lookups, and the client pipelines their requests.
