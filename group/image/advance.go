@@ -32,7 +32,7 @@ type RestedPartition struct {
 
 // Advance is stored with an advanced offset, so that any leader can take the advance back.
 type Advance struct {
-	// Origin is the client's commit. With First it is the log start from which the partition was searched.
+	// Origin is the client's commit. With First it is the offset from which the partition was searched.
 	Origin keyrange.Position
 	// First says that no client has committed for the partition.
 	First bool
@@ -50,6 +50,12 @@ func (a Advance) Commit() keyrange.Position {
 	}
 	return a.Origin
 }
+
+// Begun reports whether a first offset stands for a commit at its origin: the group's members may not begin there by themselves.
+func (a Advance) Begun() bool { return a.First && a.Origin.LeaderEpoch == 0 }
+
+// MarkBegun sets [Advance.Begun]. It uses the origin's leader epoch, which no release reads of a first offset.
+func (a *Advance) MarkBegun() { a.Origin.LeaderEpoch = 0 }
 
 func (*OffsetRest) record() {}
 

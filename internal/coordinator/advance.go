@@ -2,12 +2,14 @@ package coordinator
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/fetch/starts"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -36,6 +38,9 @@ type Advancer struct {
 	Now         func() time.Time
 	// LookUp is [cursor.Loop.LookUp].
 	LookUp func(context.Context, []cursor.Query) []cursor.Result
+	// Starts finds where groups have begun; without it, gaps are not filled. StartUnknown reports that a member gets the log start instead.
+	Starts       *starts.Book
+	StartUnknown func(group, view string)
 
 	commits map[groupPartition]int64 // the clients' offsets in the round before
 }
@@ -95,7 +100,7 @@ func offsetIn(offsets *image.Offsets, partition int32) viewOffset {
 
 // offsetsOfViews lists the offsets of views in all but range groups. A group whose members are, or were, assigned the whole view is also
 // listed for the partitions of which it has no offset.
-func offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
+func (a *Advancer) offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
 	for _, im := range st.Groups() {
 		for _, offsets := range im.Topics {
 			v := views.find(im.Name, offsets.Topic.Name)
@@ -103,8 +108,14 @@ func offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
 				continue
 			}
 			whole := im.WholeTopics().Has(v.Name)
+			reals := sync.OnceValue(func() realPartitions { return realPartitionsOf(views, im.Name, v, offsets) })
 			for partition := range v.Size() {
-				if o := offsetIn(offsets, partition); o.stored.Offset >= 0 || whole && o.stored == noOffset {
+				o := offsetIn(offsets, partition)
+				missing := whole && o.stored == noOffset
+				if missing && a.Starts != nil {
+					o.gap = reals().gapAt(partition)
+				}
+				if o.stored.Offset >= 0 || missing {
 					all = append(all, groupOffset{groupPartition{im.Name, v.ID, partition}, o, v})
 				}
 			}
@@ -117,9 +128,16 @@ func offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
 func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Result)) {
 	views, before := a.views(), a.commits
 	var all, idle []groupOffset
+	var wanted map[starts.Key]bool
 	if !views.empty() && a.Ready() {
-		a.Read(func(st *image.State) { all = offsetsOfViews(st, views) })
+		a.Read(func(st *image.State) {
+			all = a.offsetsOfViews(st, views)
+			wanted = a.wantedStarts(st, all)
+		})
+	} else if a.Starts != nil {
+		a.Starts.Keep(func(starts.Key) bool { return false }) // it would miss what another leader tells the members
 	}
+	a.findStarts(context.Background(), wanted, all)
 	a.commits = make(map[groupPartition]int64, len(all))
 	var v *view.View
 	committed, now := false, a.Now()
@@ -129,13 +147,16 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 			committed = a.ReadsCommitted(o.group, v.Name)
 		}
 		a.commits[o.groupPartition] = o.commit().Offset
-		if offset, seen := before[o.groupPartition]; o.advance == nil && (!seen || offset != o.stored.Offset) {
+		if offset, seen := before[o.groupPartition]; o.advance == nil && !o.gap.isKnown() && (!seen || offset != o.stored.Offset) {
 			continue
 		}
 		b := v.Bucket(o.partition)
 		q := o.query(b.Log, a.LeaderEpoch(b.Log), now)
 		q.Committed = committed
 		q.Cursors = []fetch.Cursor{{Selector: b.Selector(), From: o.stored.Offset}}
+		if o.gap != nil {
+			q.Cursors[0].From = o.gap.from()
+		}
 		o.level = views.levelOf(o.group, v.Name, b.Partition)
 		if o.belowLevel() {
 			q.Cursors = append(q.Cursors, fetch.Cursor{Selector: b.Selector(), From: -1})

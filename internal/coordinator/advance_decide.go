@@ -21,6 +21,7 @@ type viewOffset struct {
 	advance *image.Advance      // nil: stored is a client's commit, or noOffset
 	judged  []keyrange.Position // the evidence of its query
 	level   *scale.Level        // of its real partition, or nil
+	gap     *gap                // nil: it is none
 }
 
 // belowLevel reports whether other tasks wait for this one. Its query then has a second cursor, at the log start.
@@ -32,6 +33,21 @@ func (o viewOffset) commit() keyrange.Position {
 		return o.advance.Commit()
 	}
 	return o.stored
+}
+
+// unverified returns the offset that is safe whatever has happened to the log since the advance. Without any, latest would skip records.
+func (o viewOffset) unverified() keyrange.Position {
+	if a := o.advance; a != nil && a.First && (a.Begun() || o.stored.Offset > a.Origin.Offset) {
+		return keyrange.Position{Offset: a.Origin.Offset, LeaderEpoch: keyrange.NoLeaderEpoch}
+	}
+	return o.commit()
+}
+
+// witnessed returns an advance with the bounds as its evidence.
+func witnessed(a image.Advance, b watch.Bounds) image.Advance {
+	a.Evidence = keyrange.Position{Offset: b.High, LeaderEpoch: b.Epoch}
+	a.EvidenceAt = b.Requested.UnixMilli() + 1 // rounded up: a shrink that these very bounds have shown is not a later one
+	return a
 }
 
 // query returns the query for the verdicts that decisions need. leaderEpoch is the newest one that is known.
@@ -80,6 +96,12 @@ func (o viewOffset) takeBack(r *cursor.Result) (image.RestedPartition, bool) {
 	if !o.void(r) {
 		return image.RestedPartition{}, false
 	}
+	if a, b := *o.advance, r.Bounds; a.Begun() { // it has no commit to go back to
+		if a.Origin.Offset < b.Start || a.Origin.Offset > b.High {
+			a.Origin.Offset = b.Start
+		}
+		return image.RestedPartition{From: o.stored.Offset, To: a.Origin.Offset, LeaderEpoch: keyrange.NoLeaderEpoch, Advance: witnessed(a, b)}, true
+	}
 	commit := o.commit()
 	return image.RestedPartition{From: o.stored.Offset, To: commit.Offset, LeaderEpoch: commit.LeaderEpoch, Advance: *o.advance}, true
 }
@@ -92,6 +114,10 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 	commit := o.commit()
 	next := r.Next[0]
 	b := r.Bounds
+	// In doubt the log start would show as lag, so it is stored only if no record follows, or when a member needs an offset.
+	if o.gap != nil && (o.gap.known || !next.Found && next.Offset >= b.High && b.High > 0) {
+		return o.fill(r)
+	}
 	// Without a record below its level a task never commits, and would hold its partition for good.
 	stranded := o.belowLevel() && o.stored.Offset < b.Start && r.Next[1].Offset >= o.level.End
 	if stranded {
@@ -101,13 +127,12 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 	if o.advance != nil {
 		m.Advance = *o.advance
 	}
-	m.Advance.Evidence = keyrange.Position{Offset: b.High, LeaderEpoch: b.Epoch}
-	m.Advance.EvidenceAt = b.Requested.UnixMilli() + 1 // rounded up: a shrink that these very bounds have shown is not a later one
+	m.Advance = witnessed(m.Advance, b)
 	switch {
 	case o.stored == noOffset:
 		m.Advance.First = true
 		m.Advance.Origin.Offset = b.Start
-		// A first offset must be where both auto.offset.reset policies would begin. After a level, both begin at its end.
+		// Outside a gap, a first offset must be where both auto.offset.reset policies would begin. After a level, both begin at its end.
 		return m, stranded || !next.Found && next.Offset >= b.High && b.High > 0
 	case next.Offset <= o.stored.Offset:
 		// The evidence is renewed after an election, while Kafka still knows the former epoch.
@@ -142,13 +167,17 @@ const (
 
 // fetched returns the offset that a requester gets for an advanced one, by the result of its query.
 func (o viewOffset) fetched(r *cursor.Result, by requester) keyrange.Position {
+	if r.Code != 0 {
+		return o.unverified()
+	}
+	if m, void := o.takeBack(r); void {
+		return keyrange.Position{Offset: m.To, LeaderEpoch: m.LeaderEpoch}
+	}
 	switch {
-	case r.Code != 0 || o.void(r):
-		return o.commit()
 	case by == exactRequester, by == otherRequester && r.Bounds.High <= o.stored.Offset:
 		return o.stored
-	case o.stored.Offset > o.advance.Origin.Offset:
+	case o.stored.Offset > o.advance.Origin.Offset, o.advance.Begun() && o.stored.Offset > r.Bounds.Start:
 		return keyrange.Position{Offset: o.stored.Offset - 1, LeaderEpoch: o.stored.LeaderEpoch}
 	}
-	return o.commit() // a first offset at the log start has passed no offset
+	return o.unverified() // a first offset at the log start has passed no offset
 }

@@ -30,24 +30,31 @@ type VerifiedOffsets struct {
 	results  []cursor.Result
 }
 
-// Verify checks the advanced offsets of an OffsetFetch request. It blocks for up to three seconds, and only if there are any. It is safe for
-// concurrent use.
-func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *VerifiedOffsets {
+// Verify checks the advanced offsets of an OffsetFetch request, and fills the gaps that a member asks for. It blocks for up to three
+// seconds, and only if there are any. It is safe for concurrent use.
+func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender image.Client) *VerifiedOffsets {
 	out := &VerifiedOffsets{advancer: a, groups: groups, indexes: make(map[groupPartition]int)}
 	views := a.views()
 	var logs []fetch.Log
-	add := func(group string, v *view.View, offsets *image.Offsets, partition int32) {
-		k := groupPartition{group, v.ID, partition}
-		o := offsetIn(offsets, partition)
-		if _, listed := out.indexes[k]; listed || o.advance == nil || !v.Has(partition) {
-			return
+	list := func(o groupOffset) {
+		if _, listed := out.indexes[o.groupPartition]; !listed {
+			out.indexes[o.groupPartition] = len(logs)
+			out.offsets = append(out.offsets, o)
+			logs = append(logs, o.of.Bucket(o.partition).Log)
 		}
-		out.indexes[k] = len(logs)
-		out.offsets = append(out.offsets, groupOffset{k, o, v})
-		logs = append(logs, v.Bucket(partition).Log)
+	}
+	add := func(group string, v *view.View, offsets *image.Offsets, partition int32) {
+		if o := offsetIn(offsets, partition); o.advance != nil && v.Has(partition) {
+			list(groupOffset{groupPartition{group, v.ID, partition}, o, v})
+		}
 	}
 	a.Read(func(st *image.State) {
 		listed := make(map[string]bool) // a small request can name a large group many times
+		type groupTopic struct {
+			group *image.Group
+			topic string
+		}
+		asked := make(map[groupTopic][]int32)
 		for _, g := range groups {
 			im := st.Group(g.Group)
 			if im == nil || listed[g.Group] {
@@ -64,6 +71,12 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *Verif
 				for i := 0; offsets != nil && i < len(t.Partitions); i++ {
 					add(im.Name, v, offsets, t.Partitions[i])
 				}
+				asked[groupTopic{im, t.Topic}] = append(asked[groupTopic{im, t.Topic}], t.Partitions...)
+			}
+		}
+		for t, partitions := range asked {
+			for _, o := range a.gapsFor(st, t.group, views, image.PartitionSet{Topic: t.topic, Partitions: partitions}, sender.ID) {
+				list(o)
 			}
 		}
 	})
@@ -76,8 +89,15 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup) *Verif
 	}
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
+	a.findStarts(ctx, withGaps(out.offsets), out.offsets)
 	out.results = a.LookUp(ctx, queries)
-	a.propose(views, out.offsets, out.results, viewOffset.takeBack) // by the next round, a shrunken log may have regrown
+	out.reportDoubts()
+	a.propose(views, out.offsets, out.results, func(o viewOffset, r *cursor.Result) (image.RestedPartition, bool) {
+		if o.gap != nil {
+			return o.fill(r)
+		}
+		return o.takeBack(r) // by the next round, a shrunken log may have regrown
+	})
 	return out
 }
 
@@ -114,21 +134,30 @@ func (f *VerifiedOffsets) Rewrite(st *image.State, result event.FetchResult, sen
 			}
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
-				if o := offsetIn(offsets, p.Partition); o.advance != nil && p.Offset == o.stored.Offset {
-					at := f.fetched(groupPartition{g.Group, v.ID, p.Partition}, o, by)
-					p.Offset, p.LeaderEpoch = at.Offset, at.LeaderEpoch
+				o := offsetIn(offsets, p.Partition)
+				if o.advance == nil && o.stored != noOffset || p.Offset != o.stored.Offset || p.Code != image.None {
+					continue
+				}
+				at, ok := f.fetched(groupPartition{g.Group, v.ID, p.Partition}, o, by)
+				p.Offset, p.LeaderEpoch = at.Offset, at.LeaderEpoch
+				if !ok {
+					result.Groups[i].Code, result.Groups[i].Topics = image.CoordinatorLoadInProgress, nil
 				}
 			}
 		}
 	}
 }
 
-// fetched returns no more than was verified: the offset may have been advanced since.
-func (f *VerifiedOffsets) fetched(k groupPartition, now viewOffset, by requester) keyrange.Position {
-	if i, ok := f.indexes[k]; ok && f.offsets[i].commit() == now.commit() && f.offsets[i].stored.Offset <= now.stored.Offset {
-		return f.offsets[i].fetched(&f.results[i], by)
+// fetched returns no more than was verified: the offset may have been advanced since. False is as for [viewOffset.forGap].
+func (f *VerifiedOffsets) fetched(k groupPartition, now viewOffset, by requester) (keyrange.Position, bool) {
+	switch i, ok := f.indexes[k]; {
+	case !ok || f.offsets[i].commit() != now.commit() || f.offsets[i].stored.Offset > now.stored.Offset:
+		return now.unverified(), true
+	case f.offsets[i].gap != nil:
+		return f.offsets[i].forGap(&f.results[i])
+	default:
+		return f.offsets[i].fetched(&f.results[i], by), true
 	}
-	return now.commit()
 }
 
 // requester classifies the sender of a request that names partitions of a view. That of a classic member has no member id.
@@ -165,7 +194,7 @@ func (l *Loop) verifyAdvances(r *Request, sender image.Client) {
 		return g.All || slices.ContainsFunc(g.Topics, func(t image.PartitionSet) bool { return views.find(g.Group, t.Topic) != nil })
 	}
 	if ev, ok := r.Event(0).(event.Fetch); ok && slices.ContainsFunc(ev.Groups, namesView) {
-		r.Request = &verifiedFetch{r.Request, l.core, sender, a.Verify(l.ctx, ev.Groups)}
+		r.Request = &verifiedFetch{r.Request, l.core, sender, a.Verify(l.ctx, ev.Groups, sender)}
 	}
 }
 

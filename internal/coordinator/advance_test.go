@@ -18,11 +18,13 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// viewWorld is a world in which orders is a view. Its log has no record for a cursor; the twin test has real ones.
+// viewWorld is a world in which orders is a view. All cursors have the same records; the twin test has real ones.
 type viewWorld struct {
 	*world
 	advancer *Advancer
-	high     int64
+
+	start, high int64
+	records     []int64
 
 	mixed, compacted, truncated, hanging bool
 }
@@ -47,7 +49,10 @@ func newViewWorld(t *testing.T) *viewWorld {
 
 func (w *viewWorld) lookUp(ctx context.Context, queries []cursor.Query) (results []cursor.Result) {
 	for _, q := range queries {
-		r := cursor.Result{Bounds: watch.Bounds{High: w.high}, Next: []cursor.Next{{NextRecord: fetch.NextRecord{Offset: w.high}}}}
+		r := cursor.Result{Bounds: watch.Bounds{Start: w.start, High: w.high}}
+		for _, c := range q.Cursors {
+			r.Next = append(r.Next, w.next(c))
+		}
 		for range q.Evidence {
 			r.Verdicts = append(r.Verdicts, watch.Verdict{Truncated: w.truncated})
 		}

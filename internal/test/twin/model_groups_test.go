@@ -83,7 +83,7 @@ func (d *modelDaemons) commit(c client, group string, offsets map[int32]position
 func (d *modelDaemons) committed(c client, group string, partitions []int32) map[int32]position {
 	leader, id := d.nodes[0].Load(), d.image().Named(c.view).ID
 	request := groupevent.FetchGroup{Group: group, All: partitions == nil, Topics: []image.PartitionSet{{Topic: c.view, Partitions: partitions}}}
-	verified := leader.advancer.Verify(leader.ctx, []groupevent.FetchGroup{request})
+	verified := leader.advancer.Verify(leader.ctx, []groupevent.FetchGroup{request}, image.Client{})
 	topic := groupevent.FetchedTopic{Topic: c.view}
 	d.groups.read(func(st *image.State) {
 		st.Group(group).PlainOffsets(c.view, id).Each(func(p int32, o image.Offset) {

@@ -1,12 +1,17 @@
 package service
 
 import (
+	"context"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/fetch/starts"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
@@ -29,5 +34,17 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 		},
 		Now:    time.Now,
 		LookUp: svc.cfg.Cursors.LookUp,
+		Starts: &starts.Book{Inquire: svc.inquire, Now: time.Now},
+		StartUnknown: func(group, view string) {
+			svc.cfg.Logger.Warn("virtual partitions without an offset begin at the log start", zap.String("group", group), zap.String("view", view),
+				zap.String("reason", "their real partition has a commit, and the daemon does not know where the group began"))
+		},
 	}
+}
+
+// inquire is the Inquire of a [starts.Book].
+func (svc *Service) inquire(ctx context.Context, in *readers.Inquiry) (replies []*readers.Reply, all bool) {
+	replies = svc.cfg.Fetches.Inquire(ctx, in)
+	_, daemons := svc.node.Membership()
+	return replies, !svc.node.Clustered() || len(replies) >= len(daemons)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
@@ -32,6 +33,7 @@ type Node interface {
 	Store() *raftstore.Store // nil until the log is open
 	AllSupport(feature.Feature) bool
 	MembersWithout(feature.Feature) []string
+	Membership() (*nodes.Image, []raftstore.Member)
 	ClientOf(id uint64) *admin.Client
 }
 

@@ -1,0 +1,281 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/fetch/starts"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// quietWorld has the group g on a view of one real partition, and two daemons. The log begins at 10. Each virtual partition has a record
+// at 50, and at 500 if the log is that long.
+type quietWorld struct {
+	*viewWorld
+	daemons    [2]*readers.Registry // nil: it is down
+	id         string
+	generation int32
+	doubts     int
+}
+
+func quietTest(t *testing.T, name string, test func(*testing.T, *quietWorld)) {
+	subtest(t, name, func(t *testing.T) {
+		w := &quietWorld{viewWorld: newViewWorld(t), daemons: [2]*readers.Registry{{}, {}}}
+		w.start, w.high, w.records = 10, 200, []int64{50, 500}
+		w.advancer.StartUnknown = func(string, string) { w.doubts++ }
+		w.elect()
+		test(t, w)
+	})
+}
+
+func (w *quietWorld) elect() {
+	w.advancer.Starts = &starts.Book{Now: time.Now, Inquire: func(_ context.Context, in *readers.Inquiry) (replies []*readers.Reply, all bool) {
+		for _, d := range w.daemons {
+			if d != nil {
+				replies = append(replies, d.Reply(in, time.Now()))
+			}
+		}
+		return replies, len(replies) == len(w.daemons)
+	}}
+}
+
+// join starts the only member, which holds the virtual partitions 0 to 2.
+func (w *quietWorld) join() {
+	time.Sleep(time.Second)
+	req := joinRequest("g", "")
+	req.Protocols[0].Metadata = (&kmsg.ConsumerMemberMetadata{Topics: []string{orders.Name}}).AppendTo(nil)
+	pending := w.send(req, 3)
+	w.clock.advance(time.Millisecond)
+	j := get[*kmsg.JoinGroupResponse](w.t, pending)
+	held := consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: orders.Name, Partitions: []int32{0, 1, 2}}})
+	require.Zero(w.t, get[*kmsg.SyncGroupResponse](w.t, w.send(&kmsg.SyncGroupRequest{
+		Group: "g", Generation: j.Generation, MemberID: j.MemberID,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: held}},
+	}, 3)).ErrorCode)
+	w.id, w.generation = j.MemberID, j.Generation
+}
+
+func (w *quietWorld) leave() {
+	require.Zero(w.t, get[*kmsg.LeaveGroupResponse](w.t, w.send(&kmsg.LeaveGroupRequest{Group: "g", MemberID: w.id}, 1)).ErrorCode)
+}
+
+// told returns the offset that a client gets, or the negated error code.
+func (w *quietWorld) told(clientID string, partition int32) int {
+	g, to := kmsg.OffsetFetchRequestGroup{Group: "g"}, make(reply, 1)
+	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: orders.Name, Partitions: []int32{partition}}}
+	w.loop.Serve(Call{Msg: &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{g}}, ClientID: clientID, Host: "/127.0.0.1", Broker: -1, To: to})
+	code, offset := fetched(w.t, to)
+	synctest.Wait()
+	return int(offset) - int(code)
+}
+
+// read fetches at a daemon under the member's client id, on a connection that it closes.
+func (w *quietWorld) read(daemon int, offset int64, partitions ...int32) {
+	time.Sleep(time.Millisecond)
+	w.daemons[daemon].NoteListOffsets("client", orders.Name, offset == w.start, time.Now())
+	req := kmsg.FetchRequest{Version: 11, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{{Topic: orders.Name}}}
+	for _, p := range partitions {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p, FetchOffset: offset})
+	}
+	conn := w.daemons[daemon].Open()
+	conn.Note("client", "/127.0.0.1", req.Version, req.AppendTo(nil), time.Now())
+	conn.Close()
+}
+
+// begin starts a member that has no offsets, and fetches some of its partitions at the second daemon.
+func (w *quietWorld) begin(offset int64, partitions ...int32) {
+	w.join()
+	for p := range int32(3) {
+		require.Equal(w.t, -1, w.told("client", p))
+	}
+	w.read(1, offset, partitions...)
+}
+
+// commitOne commits the virtual partition 0, and lets the log grow.
+func (w *quietWorld) commitOne() {
+	time.Sleep(time.Second)
+	require.Zero(w.t, commitCode(w.t, w.commit("g", w.id, w.generation, 220)))
+	w.high = 600
+}
+
+// restart returns the offset of the virtual partition 1 that the next member gets.
+func (w *quietWorld) restart() int {
+	w.leave()
+	w.join()
+	return w.told("client", 1)
+}
+
+func (w *quietWorld) restartDaemon() {
+	time.Sleep(time.Second)
+	w.daemons[1] = new(readers.Registry)
+	w.daemons[1].CoverFrom(time.Now())
+}
+
+func (w *viewWorld) next(c fetch.Cursor) cursor.Next {
+	from := c.From
+	if from < 0 {
+		from = w.start
+	}
+	if i, _ := slices.BinarySearch(w.records, from); i < len(w.records) && w.records[i] < w.high {
+		return cursor.Next{NextRecord: fetch.NextRecord{Offset: w.records[i], Found: true}}
+	}
+	return cursor.Next{NextRecord: fetch.NextRecord{Offset: w.high}}
+}
+
+// A member gets one less than a stored offset, in case it resumes after it.
+func TestAQuietVirtualPartitionResumesWhereItsGroupBegan(t *testing.T) {
+	quietTest(t, "latest", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		w.rounds(1)
+		w.elect()
+		require.Equal(t, 499, w.restart())
+		w.hanging = true
+		require.Equal(t, 200, w.told("client", 1), "Kafka does not respond")
+		w.hanging, w.truncated = false, true
+		require.Equal(t, 200, w.told("client", 1), "the advance is void")
+		w.truncated = false
+		require.Equal(t, 199, w.told("client", 1))
+		require.Zero(t, w.doubts)
+	})
+	quietTest(t, "it restarts before any round", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 199, w.restart())
+	})
+	quietTest(t, "it stops before any round", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		w.leave()
+		w.rounds(1)
+		require.Equal(t, 499, w.told("monitor", 1))
+	})
+	quietTest(t, "its owner has never fetched, or has begun later", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0)
+		w.read(0, 210, 2)
+		w.commitOne()
+		require.Equal(t, []int{199, 199}, []int{w.restart(), w.told("client", 2)})
+	})
+	quietTest(t, "latest in an empty log", func(t *testing.T, w *quietWorld) {
+		w.start = 0
+		w.begin(200, 0, 1, 2)
+		w.start, w.records = 200, []int64{200}
+		w.commitOne()
+		w.rounds(1)
+		require.Equal(t, 200, w.restart())
+	})
+	quietTest(t, "a daemon restarts before the commit", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.rounds(1)
+		w.restartDaemon()
+		time.Sleep(time.Hour)
+		w.commitOne()
+		require.Equal(t, 199, w.restart())
+	})
+	quietTest(t, "a daemon is down all the time", func(t *testing.T, w *quietWorld) {
+		w.daemons[0] = nil
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 199, w.restart())
+	})
+	quietTest(t, "a namesake has read the history before", func(t *testing.T, w *quietWorld) {
+		w.read(0, 20, 0, 1, 2)
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 199, w.restart())
+	})
+	quietTest(t, "the tasks of a scaled application", func(t *testing.T, w *quietWorld) {
+		w.advancer.Views = func() *view.Image { return new(view.Image) }
+		app := &scale.App{Name: "g", Sequence: 1, Phase: scale.Open, Factor: 3, Target: 3, Inputs: []scale.Input{{Topic: orders.Name, ID: orders.ID, Partitions: 1}}}
+		w.advancer.Apps = func() scale.Apps { return scale.Apps{app} }
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		w.rounds(1)
+		require.Equal(t, 499, w.told("client", 1))
+	})
+}
+
+func TestTheStartOfAVirtualPartitionSkipsNoRecord(t *testing.T) {
+	quietTest(t, "earliest, and a namesake has fetched it in place of its owner", func(t *testing.T, w *quietWorld) {
+		w.begin(10, 0)
+		w.read(0, 200, 1, 2)
+		w.commitOne()
+		w.rounds(2)
+		require.LessOrEqual(t, w.restart(), 50)
+	})
+	quietTest(t, "earliest needs no offset at the log start", func(t *testing.T, w *quietWorld) {
+		w.records = []int64{10}
+		w.begin(10, 0)
+		w.commitOne()
+		w.rounds(2)
+		require.Equal(t, -1, w.restart())
+	})
+	quietTest(t, "without a commit it is as on Kafka", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.rounds(2)
+		w.leave()
+		w.rounds(1)
+		w.high = 220
+		w.begin(215, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 214, w.restart())
+	})
+	for name, doubt := range map[string]func(*quietWorld){
+		"an election":                 func(w *quietWorld) { w.elect() },
+		"a restart of its daemon":     func(w *quietWorld) { w.restartDaemon(); w.read(1, 210, 0, 1, 2) },
+		"a failure of its daemon":     func(w *quietWorld) { w.daemons[1] = nil },
+		"a slow member with earliest": func(w *quietWorld) { w.daemons[0].NoteListOffsets("client", orders.Name, true, time.Now()) },
+		"an owner from before an election": func(w *quietWorld) {
+			time.Sleep(time.Second)
+			w.elect()
+			w.told("client", 0)
+			w.read(0, 210, 0)
+		},
+	} {
+		quietTest(t, name, func(t *testing.T, w *quietWorld) {
+			w.begin(200, 0, 1)
+			doubt(w)
+			w.commitOne()
+			w.rounds(2)
+			require.Equal(t, -1, w.told("monitor", 1))
+			w.hanging = true
+			require.Equal(t, -int(image.CoordinatorLoadInProgress), w.restart(), "the log start is not known")
+			w.hanging = false
+			require.Equal(t, 10, w.told("client", 1))
+			require.Equal(t, 1, w.doubts)
+		})
+	}
+	deleted := func(w *quietWorld, partitions ...int32) {
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		w.rounds(2)
+		w.leave()
+		req := &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: orders.Name}}}
+		for _, p := range partitions {
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p})
+		}
+		require.Zero(w.t, get[*kmsg.OffsetDeleteResponse](w.t, w.send(req, 0)).ErrorCode)
+		w.rounds(2)
+		w.join()
+	}
+	quietTest(t, "an operator deletes the real partition", func(t *testing.T, w *quietWorld) {
+		deleted(w, 0, 1, 2, 3, 4, 5)
+		require.Equal(t, -1, w.told("client", 1))
+	})
+	quietTest(t, "an operator deletes a part of it", func(t *testing.T, w *quietWorld) {
+		deleted(w, 1)
+		require.Equal(t, 10, w.told("client", 1))
+	})
+}
