@@ -50,7 +50,7 @@ func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(missing.Code, "%s", missing.Message))
 		return
 	}
-	if !g.resumeLanesFor(h) && !g.Kind.ConsumerHeartbeat(h) {
+	if !m.admission.refusesHeartbeat(g, h) && !g.resumeLanesFor(h) && !g.Kind.ConsumerHeartbeat(h) {
 		g.upgradeFor(h)
 	}
 	m.unloadIfIdle(g)

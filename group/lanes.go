@@ -184,6 +184,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	if r := m.reign.Releases[name]; r != nil && r.Blocked {
 		d.Add(blockedFinding(m.image.Group(name)))
 	}
+	m.admission.describeRefusal(m.groupNamed(name), &d)
 	m.describeUse(&d)
 	m.describeProbe(&d)
 	if d.Mode != configured {

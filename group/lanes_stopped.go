@@ -13,8 +13,12 @@ import (
 // Each lane is committed after its own last record, and a running group advances it a moment later. Members that leave before that, as a
 // batch job does, leave lanes at different offsets with no unprocessed record between them. An export or a return would take that for a backlog.
 
-// levelPatience is how long the lookups for a stopped group are repeated.
-const levelPatience = time.Minute
+const (
+	// levelPatience is how long the lookups for a stopped group are repeated.
+	levelPatience = time.Minute
+	// levelTime is how long they take if Kafka responds.
+	levelTime = 10 * time.Second
+)
 
 // leveller levels such lanes, during one term of leadership.
 type leveller struct {
@@ -33,6 +37,12 @@ func (l *leveller) watch(im *image.Group) {
 	if im.SplitPartitions() != nil {
 		l.groups[im.Name] = &stop{until: l.reign.Now + levelPatience}
 	}
+}
+
+// hasJustStopped reports whether the lookups for a group may still be on their way.
+func (l *leveller) hasJustStopped(group string) bool {
+	s := l.groups[group]
+	return s != nil && l.reign.Now < s.until-levelPatience+levelTime
 }
 
 // list adds the lookups that are due to the effects.

@@ -21,6 +21,7 @@ type Machine struct {
 	reign        kind.Reign
 	folder       folder
 	leveller     leveller
+	admission    admission
 
 	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
@@ -68,6 +69,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.reign.Releases = make(map[string]*kind.Release)
 	m.reign.Probes = make(map[string]*kind.Probing)
 	m.leveller = leveller{reign: &m.reign, groups: make(map[string]*stop)}
+	m.admission = admission{reign: &m.reign, leveller: &m.leveller, refused: make(map[string]refusedApplicant)}
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
 			m.considerLanes(m.load(im.Name))

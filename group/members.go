@@ -32,6 +32,10 @@ func (m *Machine) join(j event.Join) {
 		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
 		return
 	}
+	if m.admission.refusesJoin(g, &j) {
+		m.unloadIfIdle(g)
+		return
+	}
 	if j.InstanceID != nil && m.reign.Config.Lanes.Inspects {
 		g.Observed.Rejoins(g.Image, *j.InstanceID, j.Client.ID)
 	}

@@ -31,6 +31,8 @@ func (m *Machine) deliverStreamsHeartbeat(h *event.StreamsHeartbeat) {
 		m.reign.RefuseStreams(h, missing)
 		return
 	}
-	g.streamsHeartbeat(h)
+	if !m.admission.refusesStreams(g, h) {
+		g.streamsHeartbeat(h)
+	}
 	m.unloadIfIdle(g)
 }

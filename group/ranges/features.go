@@ -5,6 +5,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/lanes"
+	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/group/internal/loads"
 	"github.com/coordinatord/coordinatord/group/internal/stuck"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -20,6 +21,9 @@ func NoteLoads(g *kind.Group, results []event.Backlog) (behind bool) { return lo
 
 // Unfit returns why the present members of a group cannot hold lanes; "" if they can.
 func Unfit(g *kind.Group) string { return lanes.Unfit(g) }
+
+// ViewAmong returns the first view among topics, or "". A member that reads one cannot hold lanes.
+func ViewAmong(cfg *kind.Config, topics []string) string { return layout.ViewAmong(cfg, topics) }
 
 // WantsLanes reports whether a classic or consumer group with lanes switched on has to be converted by [Group.ConvertForLanes]. If complete
 // is false, the answer may change when the image learns of a topic.
