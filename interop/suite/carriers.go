@@ -46,6 +46,7 @@ type carriersRun struct {
 	ends    map[int32]int64
 	busiest []string // carriers, by their number of flights
 	skew    int64
+	pause   time.Duration // the longest of the busiest carrier, in the last group that has consumed
 }
 
 // RunCarriers produces all flights through the daemon to a topic of six partitions, keyed by carrier. Six plain consumers
@@ -97,7 +98,8 @@ func RunCarriers(ctx context.Context, bin, dir string, worker *Client, report io
 	if speedUp < carriersSpeedUp {
 		return fmt.Errorf("key ranges are %.2f times as fast as plain consumers, less than %.1f", speedUp, carriersSpeedUp)
 	}
-	return r.checkPrediction(predicted, speedUp)
+	// The estimate is for a run without kills.
+	return r.checkPrediction(predicted, plain.Seconds()/(ranges-r.pause).Seconds())
 }
 
 func (r *carriersRun) say(format string, args ...any) {
@@ -194,6 +196,7 @@ func (r *carriersRun) consume(
 	e := oracle.Evidence{Unit: time.Nanosecond, Keys: r.keys, HandlerCalls: s.journal.handlerCalls(s.killed, s.skew), Killed: s.killed}
 	j := e.Judge()
 	took := elapsed(&e)
+	r.pause = longestPause(&e, r.busiest[0])
 	r.say("%s: %d of %d records handled in %.1f s, %d out of order; handled again: %s", name, j.Processed, FlightsTotal, took.Seconds(), j.Count(oracle.Gap), j.Causes())
 	r.say("%s: the last to be done were %s", name, lastKeys(&e, 4))
 	if err := j.Err(); err != nil {
