@@ -120,8 +120,11 @@ func (l *Loop) positions(views *view.Image, group string, sets []image.Partition
 	}
 	var topics []topicNames
 	err = l.whileLeading(context.Background(), func(st *image.State) {
-		for i := 0; i < len(viewed) && !(join && standingOf(st, group).HasMembers); i++ {
-			topics = append(topics, namesOf(st, views, group, viewed[i], wanted, onKafka))
+		if join && standingOf(st, group).HasMembers {
+			return
+		}
+		for _, topic := range viewed {
+			topics = append(topics, namesOf(st, views, group, topic, wanted, onKafka))
 		}
 	})
 	for _, all := range topics {
@@ -145,11 +148,10 @@ func (l *Loop) raiseToLogStarts(found []namedPosition) error {
 	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.Topics.Patience(logStartTimeout))
 	defer cancel()
 	for _, listed := range l.cfg.Offsets.List(ctx, slices.Collect(maps.Keys(starts))) {
-		switch listed.Code {
-		case image.None:
+		lasting := listed.Code == image.TopicAuthorizationFailed || listed.Code == image.UnknownTopicID // a retry would fail too
+		if listed.Code == image.None {
 			starts[listed.Ask] = listed.Offset
-		case image.TopicAuthorizationFailed, image.UnknownTopicID: // a retry would fail too
-		default:
+		} else if !lasting {
 			return fmt.Errorf("cannot read the log start offset of %s-%d: %s", listed.Topic, listed.Partition, listed.Code)
 		}
 	}
