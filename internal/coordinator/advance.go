@@ -108,7 +108,7 @@ func (a *Advancer) offsetsOfViews(st *image.State, views groupViews) (all []grou
 				continue
 			}
 			whole := im.WholeTopics().Has(v.Name)
-			reals := sync.OnceValue(func() realPartitions { return realPartitionsOf(views, im.Name, v, offsets) })
+			reals := sync.OnceValue(func() realPartitions { return realPartitionsOf(st, views, im, v, offsets) })
 			for partition := range v.Size() {
 				o := offsetIn(offsets, partition)
 				missing := whole && o.stored == noOffset

@@ -22,6 +22,9 @@ type gap struct {
 	commit int64 // the lowest in the real partition
 	start  starts.Start
 	known  bool // otherwise start is zero
+	// inherits says that the real partition has commits under another name. Its keys began there, each at its own position, so the
+	// fetches of the others do not tell its start.
+	inherits bool
 }
 
 func (g *gap) isKnown() bool { return g != nil && g.known }
@@ -33,7 +36,7 @@ func (a *Advancer) findStarts(ctx context.Context, wanted map[starts.Key]bool, o
 	}
 	found := a.Starts.Find(ctx, wanted)
 	for _, o := range offsets {
-		if g := o.gap; g != nil {
+		if g := o.gap; g != nil && !g.inherits {
 			g.start, g.known = found[g.real]
 			g.start.Offset = min(g.start.Offset, g.commit)
 		}
@@ -72,11 +75,16 @@ type realPartitions struct {
 	of      *view.View
 	views   groupViews
 	commits map[int32]int64 // the lowest of each that has a client's commit
+	names   func() topicNames
+	running bool // otherwise it is not known whether the members keep the names apart
 }
 
 // realPartitionsOf takes offsets that may be nil.
-func realPartitionsOf(views groupViews, group string, v *view.View, offsets *image.Offsets) realPartitions {
-	all := realPartitions{group, v, views, make(map[int32]int64)}
+func realPartitionsOf(st *image.State, views groupViews, im *image.Group, v *view.View, offsets *image.Offsets) realPartitions {
+	names := sync.OnceValue(func() topicNames {
+		return namesOf(st, views.named, im.Name, Topic{Name: v.Topic, ID: v.TopicID, Partitions: v.RealPartitions()}, nil, nil)
+	})
+	all := realPartitions{im.Name, v, views, make(map[int32]int64), names, len(im.Members) > 0}
 	for partition := int32(0); offsets != nil && partition < v.Size(); partition++ {
 		if at := offsetIn(offsets, partition).commit().Offset; at >= 0 {
 			if lowest, ok := all.commits[v.Real(partition)]; !ok || at < lowest {
@@ -98,7 +106,20 @@ func (all realPartitions) gapAt(virtual int32) *gap {
 	if !ok || all.views.levelOf(k.Group, k.View, k.Partition) != nil {
 		return nil
 	}
-	return &gap{real: k, commit: commit}
+	g, names := &gap{real: k, commit: commit}, all.names()
+	i := slices.IndexFunc(names, func(n *topicName) bool { return n.Name == k.View })
+	if i < 0 || !names.committedBeside(names[i], k.Partition) {
+		return g
+	}
+	at, ok := names.position(names[i], virtual, nil)
+	if ok && at.unstable {
+		return nil
+	}
+	g.inherits = true
+	if ok && at.known && all.running {
+		g.start.Offset, g.known = at.Offset, true
+	}
+	return g
 }
 
 // awaited reports whether a group may yet commit in a real partition that it has begun. Otherwise Kafka too would forget its start.
@@ -160,7 +181,7 @@ func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, a
 	if len(missing) == 0 || !im.WholeTopics().Has(v.Name) {
 		return nil
 	}
-	all := realPartitionsOf(views, im.Name, v, offsets)
+	all := realPartitionsOf(st, views, im, v, offsets)
 	holders := sync.OnceValue(func() map[int32][]starts.Reader { return holdersOf(st, im, v) })
 	for _, partition := range missing {
 		if g := all.gapAt(partition); g != nil {

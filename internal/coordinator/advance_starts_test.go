@@ -279,3 +279,37 @@ func TestTheStartOfAVirtualPartitionSkipsNoRecord(t *testing.T) {
 		require.Equal(t, 10, w.told("client", 1))
 	})
 }
+
+// In a rolling deploy the group is never empty, so its positions are not stored under the new name.
+func TestAGapBeginsAtItsPositionUnderAnotherName(t *testing.T) {
+	former := view.View{Name: "former", ID: image.TopicID{99}, Topic: "t", Partitions: 1, Factor: 2}
+	hasRead := func(w *quietWorld, fast, slow int64) {
+		views := w.advancer.Views().With(former)
+		w.advancer.Views = func() *view.Image { return views }
+		offsets := image.OffsetTopic{Name: former.Name, ID: former.ID, Partitions: []image.OffsetPartition{
+			{Partition: 0, Offset: fast, LeaderEpoch: -1}, {Partition: 1, Offset: slow, LeaderEpoch: -1},
+		}}
+		w.loop.ReadImage(func(st *image.State) {
+			commit := (&image.OffsetAdopt{Group: "g", CommitTime: 1, Topics: []image.OffsetTopic{offsets}}).Commit()
+			commit.Guard = image.Guard{Generation: w.generation}
+			require.Equal(w.t, image.None, st.Apply(commit).Code)
+		})
+	}
+	quietTest(t, "its keys are behind, and its owner has not fetched", func(t *testing.T, w *quietWorld) {
+		w.join()
+		hasRead(w, 200, 40)
+		require.Equal(t, 200, w.told("client", 0))
+		w.read(1, 200, 0)
+		w.commitOne()
+		w.rounds(2)
+		require.Equal(t, 49, w.told("client", 1))
+	})
+	quietTest(t, "the leader has changed", func(t *testing.T, w *quietWorld) {
+		w.join()
+		hasRead(w, 200, 200)
+		w.elect()
+		w.commitOne()
+		require.InDelta(t, 200, w.told("client", 1), 1)
+		require.Zero(t, w.doubts)
+	})
+}

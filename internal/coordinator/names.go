@@ -27,6 +27,7 @@ type commit struct {
 	image.OffsetPartition
 	time  int64 // Unix milliseconds
 	valid bool
+	empty bool // no client has made it: it only says that the partition has no earlier record
 }
 
 // position is where a group resumes a partition, if its own offset does not say so.
@@ -77,7 +78,7 @@ func namesOf(st *image.State, views *view.Image, group string, topic Topic, want
 		n.copyOffsets(im, all[0])
 	}
 	for i := 0; taken >= 0 && i < len(onKafka[taken].Partitions); i++ {
-		all[0].put(commit{onKafka[taken].Partitions[i], math.MaxInt64, true})
+		all[0].put(commit{OffsetPartition: onKafka[taken].Partitions[i], time: math.MaxInt64, valid: true})
 	}
 	return all
 }
@@ -90,9 +91,12 @@ func (n *topicName) copyOffsets(im *image.Group, topic *topicName) {
 		}
 		offsets.Each(func(partition int32, o image.Offset) {
 			metadata, _ := offsets.Extra(o)
-			c := commit{image.OffsetPartition{Partition: partition, LeaderEpoch: o.Epoch, Offset: o.Offset, Metadata: metadata}, o.CommitTime, o.Offset >= 0}
+			c := commit{time: o.CommitTime, valid: o.Offset >= 0}
+			c.OffsetPartition = image.OffsetPartition{Partition: partition, LeaderEpoch: o.Epoch, Offset: o.Offset, Metadata: metadata}
+			a := offsets.Advance(o)
+			c.empty = a != nil && a.First && !a.Begun()
 			// The advance of a partition without a commit stops at its first record, which the group may have read in the topic.
-			if a := offsets.Advance(o); a != nil && a.First && n.Has(partition) && topic.at(n.Real(partition)).Offset > o.Offset {
+			if a != nil && a.First && n.Has(partition) && topic.at(n.Real(partition)).Offset > o.Offset {
 				c.valid = false
 			}
 			n.put(c)
@@ -146,6 +150,21 @@ func (all topicNames) sources(to *topicName, partition int32, beside []string) (
 	return commits, since, unstable, unshown
 }
 
+// committedBeside reports whether a real partition has a commit under a name from which another takes positions.
+func (all topicNames) committedBeside(to *topicName, partition int32) bool {
+	for _, from := range all {
+		if from == to || to.apart.Has(from.Name) {
+			continue
+		}
+		for u := range view.Sources(from.View, all[0].View, partition) {
+			if c := from.at(u); c.valid && !c.empty {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // position returns the lowest of the commits that are not outdated. ok is false if that is the partition's own offset, or there is none.
 // beside are further names that the caller reads.
 func (all topicNames) position(to *topicName, partition int32, beside []string) (at position, ok bool) {
@@ -167,7 +186,7 @@ func (all topicNames) position(to *topicName, partition int32, beside []string) 
 		at.since, highest = min(at.since, c.time), max(highest, c.Offset)
 	}
 	switch {
-	case highest < 0 && !unshown:
+	case !at.known && !unshown && !slices.ContainsFunc(commits, func(c commit) bool { return !c.empty }):
 		at.OffsetPartition = image.OffsetPartition{Offset: -1, LeaderEpoch: -1}
 	case !at.known:
 		at.OffsetPartition = image.OffsetPartition{LeaderEpoch: -1}

@@ -87,6 +87,16 @@ func TestAnAdvanceWithoutACommitDoesNotRewindAGroup(t *testing.T) {
 	require.Equal(t, []int64{7}, resumesAt(all, "t"))
 }
 
+// A virtual partition that has never had a record gets an offset although its real partition has no commit.
+func TestAnAdvanceAloneLeavesAPartitionToTheResetPolicy(t *testing.T) {
+	first := image.RestedPartition{Partition: 1, From: -1, To: 9, Advance: image.Advance{First: true, Origin: noOffset}}
+	all := afterCommits([]namedCommit{{"x2", []int64{5}}}, &image.OffsetRest{
+		Group: "g", Set: true, Reversible: true, Topics: []image.RestedTopic{{Name: "x2", ID: image.TopicID{2}, Partitions: []image.RestedPartition{first}}},
+	}, &image.OffsetDelete{Group: "g", Topics: []image.PartitionSet{{Topic: "x2", Partitions: []int32{0}}}})
+	require.Equal(t, []int64{-1, 9}, resumesAt(all, "x2"))
+	require.Equal(t, []int64{-1}, resumesAt(all, "t"))
+}
+
 func TestAViewsOffsetsDoNotPassParkedRecords(t *testing.T) {
 	all := afterCommits([]namedCommit{{"t", []int64{2}}, {"x2", []int64{9, 9}}})
 	all[0].parked, all[0].unread = true, true
