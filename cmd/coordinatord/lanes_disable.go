@@ -93,7 +93,7 @@ func disabledText(g *laneconfig.Group) string {
 	switch {
 	case g.Levelling && g.Spread > 0:
 		state = "its next members keep their lanes until the slowest has caught up"
-		repeats = fmt.Sprintf("With --force, or if they cannot read lanes, they get whole partitions and repeat up to %s.",
+		repeats = fmt.Sprintf("Members that cannot read lanes are refused until then. With --force, all get whole partitions and repeat up to %s.",
 			plural(int(g.Spread), "committed record"))
 	case g.Repeated+g.Spread > 0:
 		repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated+g.Spread), "committed record"))

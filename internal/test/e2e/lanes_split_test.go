@@ -79,7 +79,7 @@ func TestLanesDisableNeedsNoMember(t *testing.T) {
 		member.Close()
 	}
 	d.awaitOutput("lanes list", `^g +no-merge +command +0 +1 `)
-	d.says(exitOK, "lanes disable g", `With --force, or if they cannot read lanes, .* repeat up to \d+ committed records`)
+	d.says(exitOK, "lanes disable g", `cannot read lanes are refused until then\. With --force, .* repeat up to \d+ committed records`)
 	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `next member gets whole partitions.\n.*will be delivered again`, r.stdout, r.stderr)
 	next := laneMember(t, d, "next")
