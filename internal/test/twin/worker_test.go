@@ -242,6 +242,8 @@ func checkRangeEnd(x *exchange, i int, d delivery, l *ledger) error {
 	switch {
 	case p.offset > l.end, d.next > max(l.limit(x.committed), p.offset), d.batches > 0 && d.next <= p.offset, resp.high > l.end:
 		return fmt.Errorf("position %d, high watermark %d; the log has %d and %d", d.next, resp.high, l.end, l.limit(true))
+	case x.lanes != nil && d.batches > 0 && !d.marked && d.next == told && l.firstOfLane(x.lanes[i], told, min(x.ends[i], l.limit(x.committed)), x.committed) == nil:
+		// The log of a lane ends with its last record.
 	case resp.high >= 0 && d.next >= told && told < min(x.ends[i], l.limit(x.committed)):
 		return fmt.Errorf("the client is told the end at %d, which is not the end that Kafka had when the request came", told)
 	}
