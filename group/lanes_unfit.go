@@ -128,6 +128,7 @@ func isUneven(pi *image.PartitionImage) bool { return pi.HasParks() || pi.Spread
 
 // splitFor lists the partitions of some topics that the group keeps in lanes or with a parked key, and that no member reads yet.
 func (ad *admission) splitFor(g *kind.Group, topics []string) (split []*image.PartitionImage) {
+	topics = ad.withViewedTopics(g.Image, topics)
 	levels, parks := ad.reign.MayLevel(g.Name), g.LaneMode(g.Name).Enabled()
 	for _, pi := range g.Image.Ranges.Partitions {
 		t := ad.reign.Durable.Topic(pi.Topic)
@@ -140,6 +141,21 @@ func (ad *admission) splitFor(g *kind.Group, topics []string) (split []*image.Pa
 	}
 	read := g.Image.Subscribed()
 	return slices.DeleteFunc(split, func(pi *image.PartitionImage) bool { return read.Has(pi.Topic) })
+}
+
+// withViewedTopics adds the topic of each view in which a group has no offsets: it would begin there at the topic's lowest lane.
+func (ad *admission) withViewedTopics(im *image.Group, names []string) []string {
+	topicOf := ad.reign.Config.TopicOfView
+	if topicOf == nil {
+		return names
+	}
+	topics := slices.Clone(names)
+	for _, name := range names {
+		if topic := topicOf(name); topic != "" && len(im.OffsetsNamed(name)) == 0 {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
 }
 
 // whyRefused returns why the lanes of a group keep an applicant out, and the ways in; "" if they do not.

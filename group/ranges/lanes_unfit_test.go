@@ -15,9 +15,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-// besideAView returns a world with two members on lanes, in which v is a view.
+// besideAView returns a world with two members on lanes, in which v is a view of another topic, and t.x2 one of theirs.
 func besideAView(t *testing.T) *laneWorld {
-	w := newLaneWorld(t, func(cfg *group.Config) { cfg.IsView = func(topic string) bool { return topic == "v" } })
+	w := newLaneWorld(t, func(cfg *group.Config) {
+		views := map[string]string{"v": "other", "t.x2": "t"}
+		cfg.IsView = func(name string) bool { return views[name] != "" }
+		cfg.TopicOfView = func(name string) string { return views[name] }
+	})
 	w.add(1)
 	w.run(2 * time.Second)
 	w.add(1)
@@ -77,6 +81,13 @@ func TestAMemberThatCannotHoldLanesRepeatsNothingWithoutConsent(t *testing.T) {
 		w.requireToldWhy(t, "own assignor.*--force")
 		w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: lane.Off, EndParks: true})
 		require.Equal(t, image.None, w.tryJoin("own", "t"))
+	})
+	t.Run("a view of the same topic", func(t *testing.T) {
+		w := stoppedUneven(t)
+		require.Equal(t, image.InconsistentGroupProtocol, w.tryJoin("range", "t.x2"))
+		w.requireToldWhy(t, "view t.x2.*--force")
+		w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: lane.Off, EndParks: true})
+		require.Equal(t, image.None, w.tryJoin("range", "t.x2"))
 	})
 	t.Run("the consumer protocol", func(t *testing.T) {
 		w := stoppedUneven(t)

@@ -124,6 +124,10 @@ func (l *Loop) positions(views *view.Image, group string, sets []image.Partition
 			return
 		}
 		for _, topic := range viewed {
+			// A member that reads it through a view may be refused, and the lanes must then keep their progress.
+			if join && !slices.Contains(wanted, topic.Name) && hasUnevenLanes(st.Group(group), topic.Name) {
+				continue
+			}
 			topics = append(topics, namesOf(st, views, group, topic, wanted, onKafka))
 		}
 	})
@@ -134,6 +138,13 @@ func (l *Loop) positions(views *view.Image, group string, sets []image.Partition
 		return nil, err
 	}
 	return found, l.raiseToLogStarts(found)
+}
+
+// hasUnevenLanes counts a parked key too. The group may be nil.
+func hasUnevenLanes(im *image.Group, topic string) bool {
+	return im != nil && im.Ranges != nil && slices.ContainsFunc(im.Ranges.Partitions, func(pi *image.PartitionImage) bool {
+		return pi.Topic == topic && (pi.HasParks() || pi.Lanes != nil && pi.Spread() > 0)
+	})
 }
 
 // raiseToLogStarts keeps a consumer from following auto.offset.reset, which would skip the records of the keys that are further.

@@ -30,6 +30,12 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups := p.cfg.Group
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
+	groups.TopicOfView = func(name string) string {
+		if v := p.directory.Views().Named(name); v != nil {
+			return v.Topic
+		}
+		return ""
+	}
 	groups.Positions = func() bool { return p.AllSupport(feature.Positions) }
 	groups.Lanes.Ready = func() bool { return p.AllSupport(feature.Lanes) }
 	groups.Lanes.Inspects = true

@@ -59,6 +59,8 @@ type Config struct {
 
 	// IsView reports whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
 	IsView func(topic string) bool
+	// TopicOfView returns the topic that a view shows, or "" for another name; nil: not known. It must not block.
+	TopicOfView func(name string) string
 	// Positions reports whether every daemon knows the records that v0.4.0 lacks; nil: they do. It must not block.
 	Positions func() bool
 }
