@@ -42,7 +42,9 @@ func (s *Script) stateAtBroker(group string) string {
 func sweepSequences(add adder) {
 	// The mirrored offsets expire a moment later. A follower that has not yet applied the expiry does not describe them.
 	gone := func(g *Group) func() bool {
-		return func() bool { return g.describe().State == "Dead" && (!g.s.target.Daemon || g.s.stateAtBroker(g.ID) == "Dead") }
+		return func() bool {
+			return g.describe().State == "Dead" && (!g.s.target.Daemon || g.s.stateAtBroker(g.ID) == "Dead")
+		}
 	}
 	for _, e := range eras(2, 4) {
 		add(fmt.Sprintf("expiry/explicit retention/v%d", e), "1.14 4.1 4.17 4.18 4.21 7.76", only(keyOffsetCommit), func(s *Script) {
