@@ -8,7 +8,9 @@ import (
 
 // checkLimits checks that only the first batch of a response exceeds a limit (KIP-74). End markers of other partitions may precede it.
 // Lanes take turns, so any of them may be the first.
-func checkLimits(x *exchange, verdicts []verdict) error {
+func (r *run) checkLimits(x *exchange, verdicts []verdict) error {
+	unbounded := x.maxBytes == unlimited && slices.ContainsFunc(x.partitions, func(p requestPartition) bool { return p.maxBytes == unlimited })
+	turns := x.lanes != nil || r.budgeted && unbounded // any partition may have the first batch
 	size, batches, first := 0, 0, true
 	for i, p := range x.partitions {
 		own, v := len(x.responses[i].records), verdicts[i]
@@ -18,7 +20,7 @@ func checkLimits(x *exchange, verdicts []verdict) error {
 		size += own
 		batches += v.batches
 		noData := v.batches == 0 || v.batches == 1 && (v.marked || v.control)
-		first = first && (noData || x.lanes != nil && own <= int(p.maxBytes))
+		first = first && (noData || turns && own <= int(p.maxBytes))
 	}
 	if size > int(x.maxBytes) && batches > 1 {
 		return fmt.Errorf("the response has %d bytes in %d batches, of at most %d", size, batches, x.maxBytes)

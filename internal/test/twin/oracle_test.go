@@ -70,7 +70,7 @@ func (r *run) judge(x *exchange) []verdict {
 			r.differs("%v, partition %d from offset %d: %v", x.reader, p.partition, p.offset, err)
 		}
 	}
-	if err := errors.Join(checkLimits(x, verdicts), r.checkWait(x, verdicts)); err != nil {
+	if err := errors.Join(r.checkLimits(x, verdicts), r.checkWait(x, verdicts)); err != nil {
 		r.differs("%v: %v", x.reader, err)
 	}
 	return verdicts

@@ -135,6 +135,7 @@ type daemons interface {
 
 // form has the numbers in which the two forms of the test differ.
 type form struct {
+	budgeted bool // partitions take turns in a fetch that exceeds the memory for responses
 	// exact says that time is virtual, so the oracle also has upper bounds for waits.
 	exact bool
 	// strict says that there is a view that fails on data loss.

@@ -148,7 +148,7 @@ func (r *run) judgeRanges(x *exchange) []verdict {
 		}
 		verdicts[i].delivery = d
 	}
-	if err := errors.Join(checkLimits(x, verdicts), r.checkFilteredWait(x, verdicts)); err != nil {
+	if err := errors.Join(r.checkLimits(x, verdicts), r.checkFilteredWait(x, verdicts)); err != nil {
 		r.differs("client %d: %v", x.id, err)
 	}
 	return verdicts
