@@ -15,14 +15,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
+// writeValues buffers all records before it sends any, so that the batches do not depend on timing.
 func (s *stand) writeValues(n int, keys []string, value func() string, opts ...kgo.Opt) {
-	var records []*kgo.Record
-	for i := range n {
-		records = append(records, &kgo.Record{Topic: "orders", Key: []byte(keys[i%len(keys)]), Value: []byte(value())})
-	}
-	cl := gateway.NewClient(s.t, append(opts, kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	cl := gateway.NewClient(s.t, append(opts,
+		kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(), kgo.MaxBufferedRecords(n))...)
 	defer cl.Close()
-	require.NoError(s.t, cl.ProduceSync(s.t.Context(), records...).FirstErr())
+	var results kgo.FirstErrPromise
+	for i := range n {
+		cl.Produce(s.t.Context(), &kgo.Record{Topic: "orders", Key: []byte(keys[i%len(keys)]), Value: []byte(value())}, results.Promise())
+	}
+	require.NoError(s.t, cl.Flush(s.t.Context()))
+	require.NoError(s.t, results.Err())
 }
 
 // pollAll fetches the numbers with a limit of 128 KiB, moves their positions, and returns the number of records.
@@ -80,18 +83,19 @@ func TestAFullResponseOfThreeLanesHasAboutKafkasRecords(t *testing.T) {
 		name       string
 		codec      kgo.CompressionCodec
 		batchBytes int32
+		records    int // for five responses
 	}{
-		{"gzip", kgo.GzipCompression(), 16 << 10},
-		{"gzip, small batches", kgo.GzipCompression(), 1200},
-		{"lz4", kgo.Lz4Compression(), 16 << 10},
-		{"none", kgo.NoCompression(), 16 << 10},
+		{"gzip", kgo.GzipCompression(), 16 << 10, 10_000},
+		{"lz4, small batches", kgo.Lz4Compression(), 1200, 3000},
+		{"lz4", kgo.Lz4Compression(), 16 << 10, 7000},
+		{"none", kgo.NoCompression(), 16 << 10, 2000},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				s, lanes := newHalvedStand(t, 1, 1)
 				lanes.cut(s, "orders", 0, 4)
 				random := rand.New(rand.NewPCG(1, 2))
-				s.writeValues(12_000, []string{lanes.key(100), lanes.key(101), lanes.key(102)}, func() string { return orderEvent(random) },
+				s.writeValues(test.records, []string{lanes.key(100), lanes.key(101), lanes.key(102)}, func() string { return orderEvent(random) },
 					kgo.ProducerBatchCompression(test.codec), kgo.ProducerBatchMaxBytes(test.batchBytes))
 				onKafka := s.fetcher().pollAll([]at{{"orders", 0, 0}})
 				f := s.fetcher()
