@@ -119,12 +119,10 @@ func (ad *admission) undecided(g *loadedGroup, a applicant, why string) bool {
 	}
 	split := ad.splitFor(&g.Group, a.topics)
 	if a.unfit == "" {
-		return g.State != kind.StateEmpty && g.successor == nil && slices.ContainsFunc(split, isUneven)
+		return g.State != kind.StateEmpty && g.successor == nil && slices.ContainsFunc(split, (*image.PartitionImage).Uneven)
 	}
 	return why != "" && ad.leveller.hasJustStopped(g.Name) || len(split) > 0 && len(g.Image.Staged) > 0
 }
-
-func isUneven(pi *image.PartitionImage) bool { return pi.HasParks() || pi.Spread() > 0 }
 
 // splitFor lists the partitions of some topics that the group keeps in lanes or with a parked key, and that no member reads yet.
 func (ad *admission) splitFor(g *kind.Group, topics []string) (split []*image.PartitionImage) {

@@ -83,6 +83,9 @@ func (m *Machine) advanceOffsets(ev *event.Rest) {
 			m.reign.Propose(r, nil)
 		}
 	}
+	for _, r := range ev.Starts {
+		m.reign.Propose(r, nil)
+	}
 }
 
 // ReaderOf returns a group with members that reads a topic, or has offsets of it under this id; "" if there is none.

@@ -56,6 +56,8 @@ func recordText(rec image.Record) string {
 		return parkUpdateText(r)
 	case *image.LaneLevel:
 		return fmt.Sprintf("LaneLevel group=%q topic=%q partition=%d from=%v to=%d", r.Group, r.Topic, r.Partition, r.From, r.To)
+	case *image.ViewStarts:
+		return fmt.Sprintf("ViewStarts group=%q partitions=%d", r.Group, len(r.Starts))
 	case *image.PositionUpdate:
 		return fmt.Sprintf("PositionUpdate group=%q positions=%d secured=%t awaited=%d", r.Group, len(r.List), r.AnySecured(), r.Awaited)
 	case *image.LaneGuard:

@@ -197,7 +197,10 @@ func (Tick) event()           {}
 func (Committed) event()      {}
 func (ProposalFailed) event() {}
 
-// Rest advances committed offsets of views. It has no response.
-type Rest struct{ Records []*image.OffsetRest }
+// Rest advances committed offsets of views, and stores where groups have begun in them. It has no response.
+type Rest struct {
+	Records []*image.OffsetRest
+	Starts  []*image.ViewStarts
+}
 
 func (Rest) event() {}

@@ -55,6 +55,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyLaneLevel(r)
 	case *PositionUpdate:
 		o = st.applyPositionUpdate(r)
+	case *ViewStarts:
+		o = st.applyViewStarts(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
 	case *ViewGrowth:
@@ -174,6 +176,7 @@ func (st *State) applyImage(r *GroupImage) {
 		st.restoreStreams(im, r.Streams)
 	}
 	im.setPositions(r.Positions)
+	im.setViewStarts(r.ViewStarts)
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())
 	}

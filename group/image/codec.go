@@ -57,6 +57,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
 	case *LaneLevel:
 		return appendLaneLevel(append(dst, codec.Format, codec.KindLaneLevel), r)
+	case *ViewStarts:
+		return appendViewStarts(codec.AppendString(append(dst, codec.Format, codec.KindViewStarts), r.Group), r.Starts)
 	case *PositionUpdate:
 		return appendPositionUpdate(append(dst, codec.Format, codec.KindPositionUpdate), r)
 	case *LaneSwitch:
@@ -219,6 +221,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readAdvanceRecord(&r)
 	case codec.KindLaneLevel:
 		rec = readLaneLevel(&r)
+	case codec.KindViewStarts:
+		rec = &ViewStarts{Group: r.Name(), Starts: readViewStarts(&r)}
 	case codec.KindPositionUpdate:
 		rec = readPositionUpdate(&r)
 	case codec.KindTaggedImage:

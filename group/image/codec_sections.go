@@ -21,6 +21,7 @@ var sections = []section{
 	positionsSection,
 	transactionalSection,
 	replaySection,
+	viewStartsSection,
 }
 
 // appendTaggedImage appends a whole group. One that needs no section keeps a kind that earlier releases read.

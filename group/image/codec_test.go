@@ -135,6 +135,8 @@ func newOfKind(kind string) Record {
 		return new(GroupMeta)
 	case "LaneLevel":
 		return new(LaneLevel)
+	case "ViewStarts":
+		return new(ViewStarts)
 	case "PositionUpdate":
 		return new(PositionUpdate)
 	case "ParkUpdate":
@@ -242,7 +244,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 31, "a golden record of each kind")
+	require.Len(t, seen, 32, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

@@ -13,12 +13,13 @@ type Group struct {
 	Leader       string
 	StateTime    int64 // Unix milliseconds when the phase began
 	Members      []MemberImage
-	Topics       []*Offsets // sorted by name and id
-	Ranges       *Ranges    // nil: the group never was a range group
-	Consumers    *Consumers // nil: the group is not a consumer group
-	Streams      *Streams   // nil: the group is not a streams group
-	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
-	Positions    *Positions // of partitions without a commit; nil: none
+	Topics       []*Offsets  // sorted by name and id
+	Ranges       *Ranges     // nil: the group never was a range group
+	Consumers    *Consumers  // nil: the group is not a consumer group
+	Streams      *Streams    // nil: the group is not a streams group
+	Staged       []Staged    // offsets of undecided transactions, in the order of the log; nil: none
+	Positions    *Positions  // of partitions without a commit; nil: none
+	ViewStarts   []ViewStart // never changed, only replaced
 
 	index map[string]int // member id → index in Members; nil for a small group
 	place int            // index in State.order
@@ -126,6 +127,7 @@ func (im *Group) fill(r *GroupImage) {
 	r.Topics = topics
 	r.Shared = im.Ranges.image()
 	r.Positions = im.Positions
+	r.ViewStarts = im.ViewStarts
 	r.Staged = im.Staged
 	r.Consumers = im.Consumers
 	r.Streams = im.Streams

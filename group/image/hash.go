@@ -34,6 +34,9 @@ func (h hasher) group(r *GroupImage) {
 	for i := range r.Meta.Members {
 		h.member(&r.Meta.Members[i])
 	}
+	if r.ViewStarts != nil {
+		h.bytes(appendViewStarts(nil, r.ViewStarts))
+	}
 	if r.Positions != nil {
 		h.bytes(appendPositions(nil, r.Positions))
 	}

@@ -15,10 +15,14 @@ func positionSamples(id TopicID, others map[string]Record) map[string]Record {
 		{Topic: "orders", ID: id, Partition: 8, Start: 70, Exact: true, Since: 1_700_000_000_000, Resume: 69},
 		{Topic: "orders", ID: id, Partition: 9, Member: group.Meta.Members[0].MemberID, Start: 5, Resume: -1, FromStart: true},
 	}}
+	begun := *others["group_image"].(*GroupImage)
+	begun.ViewStarts = []ViewStart{{View: "orders.x4", ID: id, Partition: 1, Offset: 200}, {View: "orders.x4", ID: id, Partition: 2, Offset: 7, Earliest: true}}
 	return map[string]Record{
-		"lane_level":      &LaneLevel{Group: "g", Sequence: 7, Topic: "orders", ID: id, Partition: 8, From: []int64{68, 70}, To: 70},
-		"position_update": &PositionUpdate{Group: "g", HandOver: true, Positions: *group.Positions},
-		"position_image":  &group,
+		"view_starts":       &ViewStarts{Group: "g", Starts: begun.ViewStarts},
+		"view_starts_image": &begun,
+		"lane_level":        &LaneLevel{Group: "g", Sequence: 7, Topic: "orders", ID: id, Partition: 8, From: []int64{68, 70}, To: 70},
+		"position_update":   &PositionUpdate{Group: "g", HandOver: true, Positions: *group.Positions},
+		"position_image":    &group,
 	}
 }
 

@@ -115,7 +115,8 @@ type GroupImage struct {
 	Consumers *Consumers // nil: the group is not a consumer group
 	Streams   *Streams   // nil: the group is not a streams group
 
-	Positions *Positions `json:",omitempty"` // nil: none
+	Positions  *Positions  `json:",omitempty"` // nil: none
+	ViewStarts []ViewStart `json:",omitempty"`
 }
 
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.

@@ -36,3 +36,6 @@ func (im *Group) LaneSpread() (spread int64) {
 	}
 	return spread
 }
+
+// Uneven reports whether one offset for the whole partition would repeat committed records, or end a park.
+func (p *PartitionImage) Uneven() bool { return p.HasParks() || p.Spread() > 0 }

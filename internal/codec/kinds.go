@@ -68,6 +68,7 @@ const (
 	KindLaneGuardStarts = 49 // as KindLaneGuard, with where members begin, and the splits that are being undone
 
 	KindMarkedHome = 54 // as KindHome, with the mark of the group's guard members
+	KindViewStarts = 55 // where a group has begun in the real partitions of views
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -28,7 +28,7 @@ type Advancer struct {
 	Read func(func(*image.State))
 	// Ready reports whether this node leads and every daemon knows reversible records. Propose replicates them without waiting.
 	Ready   func() bool
-	Propose func([]*image.OffsetRest)
+	Propose func(event.Rest)
 	// ReadsCommitted is true only if a group is known to skip the aborted records of a view. MayCompact is false only if a topic is known
 	// not to be compacted. Neither blocks.
 	ReadsCommitted func(group, view string) bool
@@ -41,6 +41,10 @@ type Advancer struct {
 	// Starts finds where groups have begun; without it, gaps are not filled. StartUnknown reports that a member gets the log start instead.
 	Starts       *starts.Book
 	StartUnknown func(group, view string)
+	// StoresStarts reports whether every daemon knows [image.ViewStarts].
+	StoresStarts func() bool
+	// SeparateOffsets keeps a group's offsets under the names of a topic apart, in place of one position in all of them.
+	SeparateOffsets bool
 
 	commits map[groupPartition]int64 // the clients' offsets in the round before
 }
@@ -108,7 +112,7 @@ func (a *Advancer) offsetsOfViews(st *image.State, views groupViews) (all []grou
 				continue
 			}
 			whole := im.WholeTopics().Has(v.Name)
-			reals := sync.OnceValue(func() realPartitions { return realPartitionsOf(st, views, im, v, offsets) })
+			reals := sync.OnceValue(func() realPartitions { return a.realPartitionsOf(st, views, im, v, offsets) })
 			for partition := range v.Size() {
 				o := offsetIn(offsets, partition)
 				missing := whole && o.stored == noOffset
@@ -129,15 +133,17 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 	views, before := a.views(), a.commits
 	var all, idle []groupOffset
 	var wanted map[starts.Key]bool
+	var stored map[string][]image.ViewStart
 	if !views.empty() && a.Ready() {
 		a.Read(func(st *image.State) {
 			all = a.offsetsOfViews(st, views)
+			stored = a.resumeStarts(st, views)
 			wanted = a.wantedStarts(st, all)
 		})
 	} else if a.Starts != nil {
 		a.Starts.Keep(func(starts.Key) bool { return false }) // it would miss what another leader tells the members
 	}
-	a.findStarts(context.Background(), wanted, all)
+	a.storeStarts(stored, a.findStarts(context.Background(), wanted, all))
 	a.commits = make(map[groupPartition]int64, len(all))
 	var v *view.View
 	committed, now := false, a.Now()
@@ -200,15 +206,15 @@ func (a *Advancer) propose(views groupViews, offsets []groupOffset, results []cu
 		topics[k].Partitions = append(topics[k].Partitions, m)
 	}
 	if len(records) > 0 && a.Ready() {
-		a.Propose(records)
+		a.Propose(event.Rest{Records: records})
 	}
 }
 
 // Advance is the [Advancer.Propose] of a loop.
-func (l *Loop) Advance(records []*image.OffsetRest) {
+func (l *Loop) Advance(rest event.Rest) {
 	l.do(func(now time.Time) {
 		if l.core.leading {
-			l.core.effects(now, l.core.m.Step(now, event.Rest{Records: records}))
+			l.core.effects(now, l.core.m.Step(now, rest))
 		}
 	})
 }

@@ -29,18 +29,23 @@ type gap struct {
 
 func (g *gap) isKnown() bool { return g != nil && g.known }
 
-// findStarts looks at the wanted real partitions, and gives the gaps among offsets their starts. A frozen daemon delays it by a second.
-func (a *Advancer) findStarts(ctx context.Context, wanted map[starts.Key]bool, offsets []groupOffset) {
+// findStarts looks at the wanted real partitions, and gives the gaps among offsets their starts. It returns those that are certain.
+// A frozen daemon delays it by a second.
+func (a *Advancer) findStarts(ctx context.Context, wanted map[starts.Key]bool, offsets []groupOffset) map[starts.Key]starts.Start {
 	if len(wanted) == 0 {
-		return
+		return nil
 	}
 	found := a.Starts.Find(ctx, wanted)
 	for _, o := range offsets {
 		if g := o.gap; g != nil && !g.inherits {
 			g.start, g.known = found[g.real]
+			if g.start.Stored && g.commit < g.start.Offset { // the members have gone back, and nobody has seen how far
+				g.start, g.known = starts.Start{}, false
+			}
 			g.start.Offset = min(g.start.Offset, g.commit)
 		}
 	}
+	return found
 }
 
 // from returns the offset at which the gap's search begins; -1: the log start.
@@ -80,8 +85,11 @@ type realPartitions struct {
 }
 
 // realPartitionsOf takes offsets that may be nil.
-func realPartitionsOf(st *image.State, views groupViews, im *image.Group, v *view.View, offsets *image.Offsets) realPartitions {
+func (a *Advancer) realPartitionsOf(st *image.State, views groupViews, im *image.Group, v *view.View, offsets *image.Offsets) realPartitions {
 	names := sync.OnceValue(func() topicNames {
+		if a.SeparateOffsets {
+			return nil
+		}
 		return namesOf(st, views.named, im.Name, Topic{Name: v.Topic, ID: v.TopicID, Partitions: v.RealPartitions()}, nil, nil)
 	})
 	all := realPartitions{im.Name, v, views, make(map[int32]int64), names, len(im.Members) > 0}
@@ -181,7 +189,8 @@ func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, a
 	if len(missing) == 0 || !im.WholeTopics().Has(v.Name) {
 		return nil
 	}
-	all := realPartitionsOf(st, views, im, v, offsets)
+	a.resumeStartsOf(im, views)
+	all := a.realPartitionsOf(st, views, im, v, offsets)
 	holders := sync.OnceValue(func() map[int32][]starts.Reader { return holdersOf(st, im, v) })
 	for _, partition := range missing {
 		if g := all.gapAt(partition); g != nil {

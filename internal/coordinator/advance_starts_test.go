@@ -35,6 +35,7 @@ func quietTest(t *testing.T, name string, test func(*testing.T, *quietWorld)) {
 		w := &quietWorld{viewWorld: newViewWorld(t), daemons: [2]*readers.Registry{{}, {}}}
 		w.start, w.high, w.records = 10, 200, []int64{50, 500}
 		w.advancer.StartUnknown = func(string, string) { w.doubts++ }
+		w.advancer.StoresStarts = func() bool { return true }
 		w.elect()
 		test(t, w)
 	})
@@ -207,6 +208,81 @@ func TestAQuietVirtualPartitionResumesWhereItsGroupBegan(t *testing.T) {
 	})
 }
 
+func (w *quietWorld) storedStarts() (stored []image.ViewStart) {
+	w.loop.ReadImage(func(st *image.State) { stored = st.Group("g").ViewStarts })
+	return stored
+}
+
+// The first commit in a quiet topic may come days after the start.
+func TestTheStartOfAViewOutlastsItsLeader(t *testing.T) {
+	begun := func(w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.rounds(1)
+		w.restartDaemon()
+		w.elect()
+	}
+	for name, meanwhile := range map[string]func(*quietWorld){
+		"no round":      func(*quietWorld) {},
+		"two elections": func(w *quietWorld) { w.rounds(2); w.elect(); w.rounds(1) },
+		"a rebalance":   func(w *quietWorld) { w.told("client", 0); w.read(0, 210, 0, 1, 2); w.rounds(1) },
+		"a growth": func(w *quietWorld) {
+			w.rounds(1)
+			grown := *w.advancer.Views().Named(orders.Name)
+			grown.Growths = []view.Growth{{Partitions: 2, Factor: grown.Factor, First: grown.Size()}}
+			views := w.advancer.Views().With(grown)
+			w.advancer.Views = func() *view.Image { return views }
+		},
+	} {
+		quietTest(t, name, func(t *testing.T, w *quietWorld) {
+			begun(w)
+			meanwhile(w)
+			require.Equal(t, -1, w.told("monitor", 1), "a start is no commit")
+			w.commitOne()
+			require.Equal(t, 199, w.restart())
+			require.Zero(t, w.doubts)
+			w.rounds(2)
+			require.Empty(t, w.storedStarts(), "the gaps are filled")
+		})
+	}
+	quietTest(t, "a later member has earliest", func(t *testing.T, w *quietWorld) {
+		begun(w)
+		w.told("client", 1)
+		w.read(0, 10, 1)
+		w.rounds(1)
+		w.elect()
+		w.commitOne()
+		require.Equal(t, 10, w.restart())
+	})
+	quietTest(t, "the fetch of a later member is missed", func(t *testing.T, w *quietWorld) {
+		begun(w)
+		w.told("client", 1)
+		w.restartDaemon()
+		w.rounds(1)
+		w.elect()
+		w.commitOne()
+		require.Equal(t, 10, w.restart())
+	})
+	quietTest(t, "the members have gone back", func(t *testing.T, w *quietWorld) {
+		begun(w)
+		require.Zero(t, commitCode(t, w.commit("g", w.id, w.generation, 100)))
+		require.Equal(t, 10, w.restart())
+	})
+	quietTest(t, "the group stops without a commit", func(t *testing.T, w *quietWorld) {
+		begun(w)
+		w.leave()
+		w.rounds(1)
+		w.high = 220
+		w.begin(215, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 214, w.restart())
+	})
+	quietTest(t, "a daemon does not know the record", func(t *testing.T, w *quietWorld) {
+		w.advancer.StoresStarts = func() bool { return false }
+		begun(w)
+		require.Empty(t, w.storedStarts())
+	})
+}
+
 func TestTheStartOfAVirtualPartitionSkipsNoRecord(t *testing.T) {
 	quietTest(t, "earliest, and a namesake has fetched it in place of its owner", func(t *testing.T, w *quietWorld) {
 		w.begin(10, 0)
@@ -303,6 +379,15 @@ func TestAGapBeginsAtItsPositionUnderAnotherName(t *testing.T) {
 		w.commitOne()
 		w.rounds(2)
 		require.Equal(t, 49, w.told("client", 1))
+	})
+	quietTest(t, "unless the offsets are separate", func(t *testing.T, w *quietWorld) {
+		w.advancer.SeparateOffsets = true
+		w.join()
+		hasRead(w, 200, 40)
+		require.Equal(t, []int{-1, -1, -1}, []int{w.told("client", 0), w.told("client", 1), w.told("client", 2)})
+		w.read(1, 150, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 149, w.restart())
 	})
 	quietTest(t, "the leader has changed", func(t *testing.T, w *quietWorld) {
 		w.join()

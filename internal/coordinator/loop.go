@@ -380,19 +380,6 @@ func (l *Loop) code(err error) image.Code {
 	return image.CoordinatorNotAvailable
 }
 
-// statPause is the least time between two settings of the gauges.
-const statPause = time.Second
-
-// gauge updates the gauges, at most once every statPause.
-func (l *Loop) gauge(now time.Time) {
-	if now.Sub(l.statsAt) < statPause {
-		l.stale = true
-		return
-	}
-	l.statsAt, l.stale = now, false
-	l.cfg.Metrics.gauges(l.core.m.Stats(), l.core.waiting.len(), l.core.pending.len(), l.core.leading)
-}
-
 // end fails the requests that are still waiting.
 func (l *Loop) end() {
 	if l.stop != nil {

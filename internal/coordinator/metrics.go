@@ -212,3 +212,16 @@ func (m *Metrics) refusedRanges(refused [][]image.RefusedRange) {
 		}
 	}
 }
+
+// statPause is the least time between two settings of the gauges.
+const statPause = time.Second
+
+// gauge updates the gauges, at most once every statPause.
+func (l *Loop) gauge(now time.Time) {
+	if now.Sub(l.statsAt) < statPause {
+		l.stale = true
+		return
+	}
+	l.statsAt, l.stale = now, false
+	l.cfg.Metrics.gauges(l.core.m.Stats(), l.core.waiting.len(), l.core.pending.len(), l.core.leading)
+}

@@ -21,9 +21,9 @@ import (
 // logStartTimeout is how long a request waits for the log starts of partitions whose offsets come from another name.
 const logStartTimeout = 3 * time.Second
 
-// views is nil if there are none.
+// views returns the views that share positions with their topics; nil if there are none.
 func (l *Loop) views() *view.Image {
-	if l.cfg.Advancer == nil {
+	if l.cfg.Advancer == nil || l.cfg.Advancer.SeparateOffsets {
 		return nil
 	}
 	if views := l.cfg.Advancer.Views(); len(views.Views) > 0 {
@@ -143,7 +143,7 @@ func (l *Loop) positions(views *view.Image, group string, sets []image.Partition
 // hasUnevenLanes counts a parked key too. The group may be nil.
 func hasUnevenLanes(im *image.Group, topic string) bool {
 	return im != nil && im.Ranges != nil && slices.ContainsFunc(im.Ranges.Partitions, func(pi *image.PartitionImage) bool {
-		return pi.Topic == topic && (pi.HasParks() || pi.Lanes != nil && pi.Spread() > 0)
+		return pi.Topic == topic && (pi.HasParks() || pi.Lanes != nil) && pi.Uneven()
 	})
 }
 

@@ -63,6 +63,7 @@ type Config struct {
 	MemoryLimit           int64         // of the container, in bytes; 0: none
 	ViewCacheBytes        int64         // --view-cache-bytes, at least 16 MiB
 	ViewCompression       string        // --view-compression: producer or none
+	ViewSeparateOffsets   bool          // --view-separate-offsets
 	ViewSpillDir          string        // --view-spill-dir; empty: none
 	ViewSpillBytes        int64         // --view-spill-bytes, at least 16 MiB
 	TransactionVersion    int32         // --transaction-version: 1 or 2; 0 hides TxnOffsetCommit

@@ -45,6 +45,8 @@ type Start struct {
 	Offset int64
 	// Earliest says that its members choose the log start by themselves.
 	Earliest bool
+	// Stored says that it was found before an election or a growth, and so may lack a later seek.
+	Stored bool
 }
 
 // Book is the leader's knowledge of starts. It is safe for concurrent use.
@@ -63,7 +65,8 @@ type page struct {
 	readers map[Reader]*evidence
 	room    int // for further readers
 	listed  readers.Listed
-	lost    bool // the start cannot be found any more
+	lost    bool  // the start cannot be found any more
+	stored  int64 // the start of the readers that were told before the page; none: they are among readers
 }
 
 type evidence struct {
@@ -76,6 +79,24 @@ type evidence struct {
 	inherited bool
 }
 
+// Resume takes a start that was stored in place of the evidence of the readers so far, unless the book has that evidence.
+func (b *Book) Resume(k Key, s Start) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.pages[k] == nil {
+		p := b.open(k)
+		p.stored, p.listed = s.Offset, readers.Listed{Start: s.Earliest, Other: !s.Earliest}
+	}
+}
+
+func (b *Book) open(k Key) *page {
+	if b.pages == nil {
+		b.pages = make(map[Key]*page)
+	}
+	b.pages[k] = &page{readers: make(map[Reader]*evidence), room: maxReaders, stored: none}
+	return b.pages[k]
+}
+
 // Told notes that a reader is about to learn that it has no offset, in a real partition without a commit. holders returns the present
 // readers of that partition.
 func (b *Book) Told(k Key, r Reader, holders func() []Reader) {
@@ -84,14 +105,13 @@ func (b *Book) Told(k Key, r Reader, holders func() []Reader) {
 	p, now := b.pages[k], b.Now()
 	fresh := evidence{checked: now, first: none, older: none}
 	if p == nil {
-		p = &page{since: now, readers: make(map[Reader]*evidence), room: maxReaders}
+		p = b.open(k)
 		for _, h := range holders() {
 			p.readers[h] = new(fresh)
 		}
-		if b.pages == nil {
-			b.pages = make(map[Key]*page)
-		}
-		b.pages[k] = p
+	}
+	if p.since.IsZero() {
+		p.since = now
 	}
 	if p.readers[r] == nil {
 		if p.room == 0 {
@@ -116,15 +136,16 @@ type question struct {
 	*evidence
 }
 
-// Find asks the daemons about real partitions, and returns the starts that are certain of those that map to true: they have a commit.
-// The others are looked at until each reader has fetched, since the notes of a daemon end with it. It must be called every few seconds.
+// Find asks the daemons about real partitions, and returns the starts that are certain. Those that map to false have no commit yet, and
+// are looked at until each reader has fetched, since the notes of a daemon end with it. It must be called every few seconds.
 func (b *Book) Find(ctx context.Context, committed map[Key]bool) map[Key]Start {
 	began := b.Now()
 	inquiry, questions := b.plan(committed, began)
-	if len(questions) == 0 {
-		return nil
+	var replies []*readers.Reply
+	var all bool
+	if len(questions) > 0 {
+		replies, all = b.Inquire(ctx, inquiry)
 	}
-	replies, all := b.Inquire(ctx, inquiry)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, q := range questions {
@@ -133,8 +154,8 @@ func (b *Book) Find(ctx context.Context, committed map[Key]bool) map[Key]Start {
 		}
 	}
 	found := make(map[Key]Start)
-	for k, has := range committed {
-		if p := b.pages[k]; has && p != nil {
+	for k := range committed {
+		if p := b.pages[k]; p != nil {
 			if s, ok := p.start(began); ok {
 				found[k] = s
 			}
@@ -205,7 +226,7 @@ func (q question) take(replies []*readers.Reply, index int, all bool) (complete 
 
 // start returns the start by the evidence up to a time.
 func (p *page) start(now time.Time) (s Start, certain bool) {
-	lowest, waiting := int64(none), false
+	lowest, waiting := p.stored, false
 	for _, e := range p.readers {
 		switch {
 		case e.first != none:
@@ -216,7 +237,7 @@ func (p *page) start(now time.Time) (s Start, certain bool) {
 			lowest, waiting = min(lowest, e.older), true
 		}
 	}
-	s = Start{Offset: lowest, Earliest: p.listed.FromStart(lowest)}
+	s = Start{Offset: lowest, Earliest: p.listed.FromStart(lowest), Stored: lowest == p.stored}
 	// The reader that has asked for the log start may be one that has yet to fetch.
 	return s, !p.lost && lowest != none && (s.Earliest || !waiting || !p.listed.Start)
 }

@@ -16,7 +16,7 @@ const positionsPage = "docs/internals/positions.md"
 
 // movesPosition matches code that makes a record or a request by which a position can go forward or be removed.
 var movesPosition = regexp.MustCompile(
-	`image\.(OffsetCommit|RangeCommit|TxnStage|TxnEnd|OffsetAdopt|OffsetRest|OffsetDelete|GroupDelete|TopicDrop|PositionUpdate|ScaledApp)\{` +
+	`image\.(OffsetCommit|RangeCommit|TxnStage|TxnEnd|OffsetAdopt|OffsetRest|OffsetDelete|GroupDelete|TopicDrop|PositionUpdate|ViewStarts|ScaledApp)\{` +
 		`|(hangeOf\(|[^=!]= )image\.(Change(Open|Raise|Advance|Close|CommitStart|SplitEmpty)|Op(Skip|Lose))\b|\bAdvanceOf\(|\.(Fold|LevelRecord)\(` +
 		`|NewPtr(OffsetCommit|OffsetDelete|DeleteGroups)Request|\.(Commit|CommitOffsets|CommitAllOffsets|DeleteOffsets|DeleteGroups?)\(ctx, `)
 

@@ -1,0 +1,60 @@
+package coordinator
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/fetch/starts"
+)
+
+// The stored starts of a group are a copy of those that the leader is certain of. They outlast an election and a growth, which its
+// evidence does not.
+
+// resumeStarts gives the book the stored starts, and returns them by group.
+func (a *Advancer) resumeStarts(st *image.State, views groupViews) map[string][]image.ViewStart {
+	stored := make(map[string][]image.ViewStart)
+	for _, im := range st.Groups() {
+		if im.ViewStarts != nil && a.Starts != nil {
+			stored[im.Name] = im.ViewStarts
+			a.resumeStartsOf(im, views)
+		}
+	}
+	return stored
+}
+
+func (a *Advancer) resumeStartsOf(im *image.Group, views groupViews) {
+	for _, s := range im.ViewStarts {
+		if v := views.find(im.Name, s.View); v != nil && v.ID == s.ID {
+			k := starts.Key{Group: im.Name, View: v.Name, ID: v.ID, Partition: s.Partition, Size: v.Size()}
+			a.Starts.Resume(k, starts.Start{Offset: s.Offset, Earliest: s.Earliest})
+		}
+	}
+}
+
+// storeStarts replaces the stored starts by those that a round has found.
+func (a *Advancer) storeStarts(stored map[string][]image.ViewStart, found map[starts.Key]starts.Start) {
+	byGroup := make(map[string][]image.ViewStart, len(stored))
+	for group := range stored {
+		byGroup[group] = nil
+	}
+	for k, s := range found {
+		byGroup[k.Group] = append(byGroup[k.Group], image.ViewStart{View: k.View, ID: k.ID, Partition: k.Partition, Offset: s.Offset, Earliest: s.Earliest})
+	}
+	var rest event.Rest
+	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
+		list := byGroup[group]
+		slices.SortFunc(list, func(a, b image.ViewStart) int {
+			return cmp.Or(strings.Compare(a.View, b.View), cmp.Compare(a.Partition, b.Partition))
+		})
+		if !slices.Equal(list, stored[group]) {
+			rest.Starts = append(rest.Starts, &image.ViewStarts{Group: group, Starts: list})
+		}
+	}
+	if rest.Starts != nil && a.Ready() && a.StoresStarts() {
+		a.Propose(rest)
+	}
+}
