@@ -12,6 +12,9 @@ import confluent_kafka as ck
 
 # After a re-bootstrap, send_offsets_to_transaction can hang despite its timeout: https://github.com/confluentinc/librdkafka/issues/5511
 TIMEOUT_S = 10
+# librdkafka does not repeat the Metadata request before its first join if it closes the bootstrap connection that carries it. The member
+# then waits in silence for the periodic refresh, by default for five minutes.
+METADATA_REFRESH_MS = 60_000
 MAX_BATCH = int(os.environ.get("INTEROP_MAX_BATCH", "1000"))  # On a busy machine the input may never run dry.
 
 
@@ -41,7 +44,7 @@ def transform(bootstrap: str, source: str, output: str, group: str, name: str) -
     with watchdog():
         producer.init_transactions(TIMEOUT_S)
     config = {**common, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
-              "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
+              "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "topic.metadata.refresh.interval.ms": METADATA_REFRESH_MS}
     if name == "static":
         config["group.instance.id"] = name
     batch: list[ck.Message] = []
