@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"net"
 	"slices"
 	"time"
 
@@ -21,6 +20,9 @@ func (s *Server) CloseBroker(id int32) (closed int) {
 	for c, u := range s.conns {
 		u.mu.Lock()
 		depends := !u.closed && (u.broker == id || u.nc != nil && u.peer == addr)
+		if depends && u.nc != nil && u.pending.Load() > 0 { // the client will repeat these requests at another daemon
+			kafka.ResetAtClose(u.nc, true)
+		}
 		u.mu.Unlock()
 		if depends {
 			u.reset()
@@ -34,14 +36,8 @@ func (s *Server) CloseBroker(id int32) (closed int) {
 // reset closes the client's connection with a TCP reset. franz-go takes an orderly close before the first response for a missing login,
 // and fails the records that it has buffered.
 func (u *upstream) reset() {
-	u.resetAtClose()
+	kafka.ResetAtClose(u.socket, true)
 	_ = u.socket.Close() // before TLS can send close_notify
-}
-
-func (u *upstream) resetAtClose() {
-	if tcp, ok := u.socket.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // the connection ends in any case
-	}
 }
 
 // DismissMembers closes each connection that has sent a request that needs the Raft leader, as soon as it has no request in flight. It

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -30,12 +31,16 @@ func (u *upstream) TryRoundTrip(clientID string, req kmsg.Request, timeout time.
 		return nil, nil //nolint:nilerr // An unreachable broker is a result here.
 	}
 	nc := u.nc
+	// With transaction.version 1, a late copy of an EndTxn would commit the producer's next transaction. Only the bytes of an acks=0
+	// Produce must still arrive.
+	kafka.ResetAtClose(nc, !unacked)
 	timer := time.AfterFunc(timeout+u.srv.dir.metadata.ResponseTime(u.broker), func() { _ = nc.Close() })
 	body, err := u.roundTripRaw(h, req)
 	inTime := timer.Stop()
 	u.noteResponse()
 	switch {
 	case err == nil && inTime:
+		kafka.ResetAtClose(nc, false)
 		resp := req.ResponseKind()
 		if err := messages.Decode(resp, h.Version, body); err != nil {
 			return nil, err

@@ -23,7 +23,7 @@ func (u *upstream) Connect(h wire.Header, hasResponse bool) error {
 		err := u.dial(h)
 		u.cutOff = errors.Is(err, errCutOff)
 		if u.cutOff {
-			u.resetAtClose()
+			kafka.ResetAtClose(u.socket, true)
 		}
 		if err != nil {
 			return err

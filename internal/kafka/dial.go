@@ -28,15 +28,34 @@ func (s Security) dialClient(ctx context.Context, _, addr string) (net.Conn, err
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
 	nc, err := s.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	ResetAtClose(nc, true) // the daemon awaits every response that it wants
 	config := s.TLSConfig()
-	if err != nil || config == nil {
-		return nc, err
+	if config == nil {
+		return nc, nil
 	}
 	c, err := HandshakeTLS(ctx, nc, addr, config)
 	if err != nil {
 		_ = nc.Close() // never used
 	}
 	return c, err
+}
+
+// ResetAtClose sets whether the close of a TCP connection, also by a crash, discards the bytes that the peer has not acknowledged. After an
+// orderly close the kernel goes on sending them. A request that was given up in a network cut then reaches the broker after later ones.
+func ResetAtClose(nc net.Conn, reset bool) {
+	if c, ok := nc.(*tls.Conn); ok {
+		nc = c.NetConn()
+	}
+	seconds := -1
+	if reset {
+		seconds = 0
+	}
+	if tcp, ok := nc.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(seconds) // it fails only if the connection has ended
+	}
 }
 
 // HandshakeTLS starts TLS on a connection to addr. Unless config names a server, the certificate must be valid for the host of addr.
