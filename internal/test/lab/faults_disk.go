@@ -166,6 +166,8 @@ func loseDirectory(ctx context.Context, in *incident) error {
 	if err := errors.Join(in.leader.Start(ctx), <-started); err != nil {
 		return err
 	}
-	_, err := in.Leader(ctx)
-	return err
+	if err := in.served(ctx); err != nil {
+		return err
+	}
+	return in.Replace(ctx, wiped) // until then it has no vote, and the next fault would leave no quorum
 }
