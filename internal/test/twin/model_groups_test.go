@@ -56,10 +56,10 @@ func (d *modelDaemons) lead(n *modelDaemon) {
 			_, committed := d.groups.committed.Load(group)
 			return committed
 		},
-		Propose: func(records []*image.OffsetRest) {
+		Propose: func(rest groupevent.Rest) {
 			go func() {
 				travel(n.ctx, -6)
-				for _, r := range records {
+				for _, r := range rest.Records {
 					d.apply(r)
 				}
 			}()
