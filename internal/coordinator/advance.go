@@ -28,7 +28,7 @@ type Advancer struct {
 	Read func(func(*image.State))
 	// Ready reports whether this node leads and every daemon knows reversible records. Propose replicates them without waiting.
 	Ready   func() bool
-	Propose func(event.Rest)
+	Propose func([]*image.OffsetRest, []*image.ViewStarts)
 	// ReadsCommitted is true only if a group is known to skip the aborted records of a view. MayCompact is false only if a topic is known
 	// not to be compacted. Neither blocks.
 	ReadsCommitted func(group, view string) bool
@@ -206,15 +206,15 @@ func (a *Advancer) propose(views groupViews, offsets []groupOffset, results []cu
 		topics[k].Partitions = append(topics[k].Partitions, m)
 	}
 	if len(records) > 0 && a.Ready() {
-		a.Propose(event.Rest{Records: records})
+		a.Propose(records, nil)
 	}
 }
 
 // Advance is the [Advancer.Propose] of a loop.
-func (l *Loop) Advance(rest event.Rest) {
+func (l *Loop) Advance(records []*image.OffsetRest, begun []*image.ViewStarts) {
 	l.do(func(now time.Time) {
 		if l.core.leading {
-			l.core.effects(now, l.core.m.Step(now, rest))
+			l.core.effects(now, l.core.m.Step(now, event.Rest{Records: records, Starts: begun}))
 		}
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/fetch/starts"
 )
@@ -44,17 +43,17 @@ func (a *Advancer) storeStarts(stored map[string][]image.ViewStart, found map[st
 	for k, s := range found {
 		byGroup[k.Group] = append(byGroup[k.Group], image.ViewStart{View: k.View, ID: k.ID, Partition: k.Partition, Offset: s.Offset, Earliest: s.Earliest})
 	}
-	var rest event.Rest
+	var records []*image.ViewStarts
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		list := byGroup[group]
 		slices.SortFunc(list, func(a, b image.ViewStart) int {
 			return cmp.Or(strings.Compare(a.View, b.View), cmp.Compare(a.Partition, b.Partition))
 		})
 		if !slices.Equal(list, stored[group]) {
-			rest.Starts = append(rest.Starts, &image.ViewStarts{Group: group, Starts: list})
+			records = append(records, &image.ViewStarts{Group: group, Starts: list})
 		}
 	}
-	if rest.Starts != nil && a.Ready() && a.StoresStarts() {
-		a.Propose(rest)
+	if records != nil && a.Ready() && a.StoresStarts() {
+		a.Propose(nil, records)
 	}
 }

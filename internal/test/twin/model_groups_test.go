@@ -56,10 +56,10 @@ func (d *modelDaemons) lead(n *modelDaemon) {
 			_, committed := d.groups.committed.Load(group)
 			return committed
 		},
-		Propose: func(rest groupevent.Rest) {
+		Propose: func(records []*image.OffsetRest, _ []*image.ViewStarts) {
 			go func() {
 				travel(n.ctx, -6)
-				for _, r := range rest.Records {
+				for _, r := range records {
 					d.apply(r)
 				}
 			}()

@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -22,7 +21,7 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 		Views:          svc.cfg.Directory.Views,
 		Read:           func(read func(*image.State)) { svc.node.Loop().ReadImage(read) },
 		Ready:          func() bool { return svc.node.Leads() && svc.node.AllSupport(feature.Origins) },
-		Propose:        func(rest event.Rest) { svc.node.Loop().Advance(rest) },
+		Propose:        func(records []*image.OffsetRest, begun []*image.ViewStarts) { svc.node.Loop().Advance(records, begun) },
 		ReadsCommitted: svc.cfg.Fetches.ReadsCommitted,
 		MayCompact:     svc.cfg.Source.MayCompact,
 		LeaderEpoch: func(log fetch.Log) int32 {
