@@ -28,7 +28,7 @@ type Advancer struct {
 	Read func(func(*image.State))
 	// Ready reports whether this node leads and every daemon knows reversible records. Propose replicates them without waiting.
 	Ready   func() bool
-	Propose func([]*image.OffsetRest, []*image.ViewStarts)
+	Propose func([]*image.OffsetRest)
 	// ReadsCommitted is true only if a group is known to skip the aborted records of a view. MayCompact is false only if a topic is known
 	// not to be compacted. Neither blocks.
 	ReadsCommitted func(group, view string) bool
@@ -41,8 +41,9 @@ type Advancer struct {
 	// Starts finds where groups have begun; without it, gaps are not filled. StartUnknown reports that a member gets the log start instead.
 	Starts       *starts.Book
 	StartUnknown func(group, view string)
-	// StoresStarts reports whether every daemon knows [image.ViewStarts].
-	StoresStarts func() bool
+	// StoresStarts reports whether every daemon knows [image.ViewStarts]. ProposeStarts replicates them without waiting.
+	StoresStarts  func() bool
+	ProposeStarts func([]*image.ViewStarts)
 	// SeparateOffsets keeps a group's offsets under the names of a topic apart, in place of one position in all of them.
 	SeparateOffsets bool
 
@@ -206,15 +207,20 @@ func (a *Advancer) propose(views groupViews, offsets []groupOffset, results []cu
 		topics[k].Partitions = append(topics[k].Partitions, m)
 	}
 	if len(records) > 0 && a.Ready() {
-		a.Propose(records, nil)
+		a.Propose(records)
 	}
 }
 
 // Advance is the [Advancer.Propose] of a loop.
-func (l *Loop) Advance(records []*image.OffsetRest, begun []*image.ViewStarts) {
+func (l *Loop) Advance(records []*image.OffsetRest) { l.rest(event.Rest{Records: records}) }
+
+// StoreStarts is the [Advancer.ProposeStarts] of a loop.
+func (l *Loop) StoreStarts(records []*image.ViewStarts) { l.rest(event.Rest{Starts: records}) }
+
+func (l *Loop) rest(ev event.Rest) {
 	l.do(func(now time.Time) {
 		if l.core.leading {
-			l.core.effects(now, l.core.m.Step(now, event.Rest{Records: records, Starts: begun}))
+			l.core.effects(now, l.core.m.Step(now, ev))
 		}
 	})
 }

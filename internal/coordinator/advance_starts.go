@@ -104,7 +104,11 @@ func (a *Advancer) realPartitionsOf(st *image.State, views groupViews, im *image
 }
 
 func (all realPartitions) key(virtual int32) starts.Key {
-	return starts.Key{Group: all.group, View: all.of.Name, ID: all.of.ID, Partition: all.of.Real(virtual), Size: all.of.Size()}
+	return startKey(all.group, all.of, all.of.Real(virtual))
+}
+
+func startKey(group string, v *view.View, realPartition int32) starts.Key {
+	return starts.Key{Group: group, View: v.Name, ID: v.ID, Partition: realPartition, Size: v.Size()}
 }
 
 // gapAt returns the gap of a virtual partition without an offset; nil if it is none. A level has its own rule for such tasks.

@@ -36,6 +36,7 @@ func quietTest(t *testing.T, name string, test func(*testing.T, *quietWorld)) {
 		w.start, w.high, w.records = 10, 200, []int64{50, 500}
 		w.advancer.StartUnknown = func(string, string) { w.doubts++ }
 		w.advancer.StoresStarts = func() bool { return true }
+		w.advancer.ProposeStarts = w.loop.StoreStarts
 		w.elect()
 		test(t, w)
 	})

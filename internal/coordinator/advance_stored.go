@@ -15,9 +15,12 @@ import (
 
 // resumeStarts gives the book the stored starts, and returns them by group.
 func (a *Advancer) resumeStarts(st *image.State, views groupViews) map[string][]image.ViewStart {
+	if a.Starts == nil {
+		return nil
+	}
 	stored := make(map[string][]image.ViewStart)
 	for _, im := range st.Groups() {
-		if im.ViewStarts != nil && a.Starts != nil {
+		if im.ViewStarts != nil {
 			stored[im.Name] = im.ViewStarts
 			a.resumeStartsOf(im, views)
 		}
@@ -28,8 +31,7 @@ func (a *Advancer) resumeStarts(st *image.State, views groupViews) map[string][]
 func (a *Advancer) resumeStartsOf(im *image.Group, views groupViews) {
 	for _, s := range im.ViewStarts {
 		if v := views.find(im.Name, s.View); v != nil && v.ID == s.ID {
-			k := starts.Key{Group: im.Name, View: v.Name, ID: v.ID, Partition: s.Partition, Size: v.Size()}
-			a.Starts.Resume(k, starts.Start{Offset: s.Offset, Earliest: s.Earliest})
+			a.Starts.Resume(startKey(im.Name, v, s.Partition), starts.Start{Offset: s.Offset, Earliest: s.Earliest})
 		}
 	}
 }
@@ -54,6 +56,6 @@ func (a *Advancer) storeStarts(stored map[string][]image.ViewStart, found map[st
 		}
 	}
 	if records != nil && a.Ready() && a.StoresStarts() {
-		a.Propose(nil, records)
+		a.ProposeStarts(records)
 	}
 }

@@ -143,7 +143,7 @@ func (l *Loop) positions(views *view.Image, group string, sets []image.Partition
 // hasUnevenLanes counts a parked key too. The group may be nil.
 func hasUnevenLanes(im *image.Group, topic string) bool {
 	return im != nil && im.Ranges != nil && slices.ContainsFunc(im.Ranges.Partitions, func(pi *image.PartitionImage) bool {
-		return pi.Topic == topic && (pi.HasParks() || pi.Lanes != nil) && pi.Uneven()
+		return pi.Topic == topic && (pi.HasParks() || pi.Lanes != nil && pi.Spread() > 0)
 	})
 }
 

@@ -49,7 +49,6 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		return err
 	}
 	advancer := p.views.NewAdvancer()
-	advancer.SeparateOffsets = p.cfg.ViewSeparateOffsets
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
 		Adopter: bridge,

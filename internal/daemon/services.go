@@ -52,7 +52,7 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 	p.views = viewservice.New(p, viewservice.Config{
 		Admin: p.admin, Directory: p.directory, Source: p.source, Cache: p.cache, Cursors: p.cursors, Fetches: p.fetches,
 		Summaries: summaries, Draining: p.draining, Fatal: p.die, Logger: p.log,
-		ScaledViews: func() []view.View { return p.scaling.Knowledge().Views() },
+		ScaledViews: func() []view.View { return p.scaling.Knowledge().Views() }, SeparateOffsets: p.cfg.ViewSeparateOffsets,
 	})
 	p.lanes = laneservice.New(p, laneservice.Config{
 		Admin: p.admin, Directory: p.directory, Source: p.source, Watch: p.watch, Cache: p.cache, Cursors: p.cursors,

@@ -56,7 +56,7 @@ func (d *modelDaemons) lead(n *modelDaemon) {
 			_, committed := d.groups.committed.Load(group)
 			return committed
 		},
-		Propose: func(records []*image.OffsetRest, _ []*image.ViewStarts) {
+		Propose: func(records []*image.OffsetRest) {
 			go func() {
 				travel(n.ctx, -6)
 				for _, r := range records {

@@ -21,7 +21,7 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 		Views:          svc.cfg.Directory.Views,
 		Read:           func(read func(*image.State)) { svc.node.Loop().ReadImage(read) },
 		Ready:          func() bool { return svc.node.Leads() && svc.node.AllSupport(feature.Origins) },
-		Propose:        func(records []*image.OffsetRest, begun []*image.ViewStarts) { svc.node.Loop().Advance(records, begun) },
+		Propose:        func(records []*image.OffsetRest) { svc.node.Loop().Advance(records) },
 		ReadsCommitted: svc.cfg.Fetches.ReadsCommitted,
 		MayCompact:     svc.cfg.Source.MayCompact,
 		LeaderEpoch: func(log fetch.Log) int32 {
@@ -32,10 +32,12 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 			apps, _ := svc.node.Loop().Apps()
 			return apps
 		},
-		Now:          time.Now,
-		LookUp:       svc.cfg.Cursors.LookUp,
-		Starts:       &starts.Book{Inquire: svc.inquire, Now: time.Now},
-		StoresStarts: func() bool { return svc.node.AllSupport(feature.Positions) },
+		Now:             time.Now,
+		LookUp:          svc.cfg.Cursors.LookUp,
+		Starts:          &starts.Book{Inquire: svc.inquire, Now: time.Now},
+		StoresStarts:    func() bool { return svc.node.AllSupport(feature.Positions) },
+		ProposeStarts:   func(records []*image.ViewStarts) { svc.node.Loop().StoreStarts(records) },
+		SeparateOffsets: svc.cfg.SeparateOffsets,
 		StartUnknown: func(group, view string) {
 			svc.cfg.Logger.Warn("virtual partitions without an offset begin at the log start", zap.String("group", group), zap.String("view", view),
 				zap.String("reason", "their real partition has a commit, and the daemon does not know where the group began"))

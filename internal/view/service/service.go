@@ -50,6 +50,8 @@ type Config struct {
 	Draining    <-chan struct{}                  // closed when the daemon's stop begins
 	Fatal       func(error)                      // ends the process
 	Logger      *zap.Logger
+
+	SeparateOffsets bool // see [coordinator.Advancer]
 }
 
 // Service has this node's replicas of the views and of their summaries.
