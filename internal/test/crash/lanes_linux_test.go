@@ -45,7 +45,9 @@ func TestOutdatedCommitsOfAFollowerDoNotPutALaneOutOfRange(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(kafka.Close)
 	c := lab.StartForTest(t, lab.Options{
-		Faults: []lab.Fault{lab.Cuttable}, Kafka: kafka.ListenAddrs()[0], Args: []string{"--lanes-groups=g", "--relay-timeout=1s", lab.NoInitialDelay},
+		Faults: []lab.Fault{lab.Cuttable}, Kafka: kafka.ListenAddrs()[0],
+		// Each new leader waits for the clients' metadata before it splits, so its lease must outlast a stall of the machine.
+		Args: []string{"--lanes-groups=g", "--relay-timeout=1s", "--raft-heartbeat-timeout=3s", lab.NoInitialDelay},
 	})
 	serving, err := c.Advertised(t.Context(), 0)
 	require.NoError(t, err)
