@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // ErrRefused is the error of a membership change that would be unsafe or is invalid; nothing has changed.
@@ -254,7 +256,7 @@ func (s *Store) configured(c raft.Configuration) {
 		defer s.cfg.MembersChanged()
 	}
 	t := s.clusterTransport
-	if t == nil || !t.voteless.Load() {
+	if t == nil || !t.voteless.Load() && !plant.WipedVotes {
 		return
 	}
 	for _, server := range c.Servers {
