@@ -3,6 +3,7 @@ package scale
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -86,8 +87,14 @@ func (a *ordinary) followsDryRun() {
 	_, rest, found := strings.Cut(out, "run:\n  coordinatord ")
 	require.True(a.T, found)
 	line, _, _ := strings.Cut(rest, "\n")
-	a.must(strings.Fields(line)...)
-	a.hasTasks(8)
+	words, err := exec.CommandContext(a.T.Context(), "sh", "-c", `printf '%s\n' `+line).Output() // the line has a shell's quotes
+	require.NoError(a.T, err)
+	a.must(strings.Split(strings.TrimSpace(string(words)), "\n")...)
+	if a.client == classic {
+		a.hasTasks(4 + 4)
+	} else { // the command keeps the first sub-topology, which leaves the results exact
+		a.hasTasks(1 + 4)
+	}
 }
 
 // Even with auto.offset.reset=latest, the first records of a partition are not skipped when they arrive in the pause.
