@@ -45,7 +45,8 @@ jobs:
   - {name: sim-twin,             tier: full, timeout: 10m, command: make sim-twin}
   - {name: selftest,             tier: full, timeout: 15m, command: make -j2 -k --output-sync selftest}
   - {name: fuzz,                 tier: full, timeout: 15m, command: make fuzz, shards: 5}
-  - {name: stalls,               tier: full, timeout: 15m, command: make test-stalls STALLED=test, tools: [cc, pkill]}
+  - {name: stalls,               tier: full, timeout: 15m, command: make test-stalls STALLED=quick-race, tools: [cc, pkill]}
+  - {name: stalls-plain,         tier: full, timeout: 15m, command: make test-stalls STALLED='quick-plain quick-smoke', tools: [cc, pkill]}
   - {name: stalls-long,          tier: full, timeout: 15m, command: make test-stalls STALLED=test-long, tools: [cc, pkill]}
   - {name: crash,                tier: full, timeout: 15m, command: make crash}
   - {name: faults,               tier: full, timeout: 15m, command: make faults}
@@ -60,7 +61,7 @@ jobs:
   - {name: interop-matrix,       tier: full, timeout: 15m, command: make interop-matrix, tools: *clients, docs: *differences, shards: 12}
   - {name: interop-follower,     tier: full, timeout: 15m, command: make interop-follower, tools: *kafka, docs: *differences}
   - {name: interop-deviations,   tier: full, timeout: 15m, command: make interop-deviations, tools: *kafka, docs: *differences}
-  - {name: interop-streams,      tier: full, timeout: 15m, command: make interop-streams, tools: *kafka, parts: [TestStreamsGroup, TestState|TestInstances, TestA]}
+  - {name: interop-streams,      tier: full, timeout: 15m, command: make interop-streams, tools: *kafka, parts: [TestStreamsGroup, TestState|TestInstances, TestA, TestMany|TestChangelogs]}
   - {name: interop-scale,        tier: full, timeout: 15m, command: make interop-scale, tools: *kafka, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence, TestLife]}
   - {name: interop-topologies,   tier: full, timeout: 15m, command: make interop-topologies, tools: *kafka, shards: 6}
   - {name: interop-streams-apps, tier: full, timeout: 15m, command: make interop-streams-apps, tools: *kafka, docs: docs/guides/streams-scale.md}
