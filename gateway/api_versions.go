@@ -158,6 +158,11 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 	return resp
 }
 
+// followsBrokers reports whether old brokers lower the newest version of one of the daemon's own APIs.
+func followsBrokers(key int16) bool {
+	return key == keyFindCoordinator || key == int16(kmsg.OffsetCommit) || key == int16(kmsg.OffsetFetch)
+}
+
 // newestLookup returns the newest version of FindCoordinator, up to the daemon's own, that all brokers have. A lookup of a transaction's
 // coordinator is forwarded as it is, and may go to any of them.
 func (d *Directory) newestLookup(own int16, fromBroker *kmsg.ApiVersionsResponse) int16 {

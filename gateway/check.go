@@ -203,7 +203,7 @@ func (c *checker) skipCAVerification(addr, what string, seen *handshake) *tls.Co
 	}
 }
 
-// isGateway reports whether a response is the daemon's and not a broker's: it has exactly the daemon's own APIs, and no hidden one.
+// isGateway reports whether a response is the daemon's and not a broker's: it has the daemon's own APIs in its versions, and no hidden one.
 func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 	own := map[int16]wire.Range{}
 	for _, r := range wire.OwnKeys() {
@@ -216,7 +216,8 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 			return false
 		case wire.Passed:
 		case wire.Own:
-			if own[k.ApiKey] == (wire.Range{Key: k.ApiKey, Min: k.MinVersion, Max: k.MaxVersion}) {
+			r := own[k.ApiKey]
+			if k.MinVersion == r.Min && (k.MaxVersion == r.Max || k.MaxVersion < r.Max && followsBrokers(k.ApiKey)) {
 				delete(own, k.ApiKey)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/wire"
@@ -95,4 +96,20 @@ func TestCheckWithoutKafka(t *testing.T) {
 
 		require.Contains(t, bad(Check(ctx, DirectoryConfig{}, "", zap.NewNop())), "The configuration is wrong: no address of a Kafka broker is given.")
 	})
+}
+
+// The daemon offers fewer versions of its own APIs beside old brokers.
+func TestCheckRecognizesTheDaemonBesideOldBrokers(t *testing.T) {
+	for name, versions := range map[string]*kversion.Versions{"2.8": kversion.V2_8_0(), "3.7": kversion.V3_7_0()} {
+		t.Run(name, func(t *testing.T) {
+			InBubble(t, func(t *testing.T) {
+				c := NewCluster(t, kfake.NumBrokers(1), kfake.MaxVersions(versions))
+				first := FreePorts(t, 1)
+				ports := Ports{Host: "127.0.0.1", First: first, Last: first}
+				cfg := DirectoryConfig{Seeds: c.ListenAddrs(), Ports: ports, Security: Security{}.On(t)}
+				d := newDirectory(t, cfg.Seeds, func(c *DirectoryConfig) { c.Ports = ports })
+				require.Empty(t, bad(Check(testContext(t), cfg, startServer(t, d), zap.NewNop())))
+			})
+		})
+	}
 }
