@@ -99,7 +99,13 @@ func (g *group) settle() {
 	}
 	g.awaitWork(len(g.pods))
 	g.resize(1)
-	g.await("the lanes have merged", func(a *lab.Attempt) { require.Zero(a, g.describe(a).Lanes.Split) })
+	g.awaitMerge()
+}
+
+func (g *group) awaitMerge() {
+	if !*control {
+		g.await("the lanes have merged", func(a *lab.Attempt) { require.Zero(a, g.describe(a).Lanes.Split) })
+	}
 }
 
 // drain waits for the last records of the stopped feed.
@@ -326,6 +332,7 @@ func (g *group) deleteGroup() {
 // export moves the group back with a stop, and may delete the daemon's copy.
 func (g *group) export() {
 	g.disableLanes()
+	g.awaitMerge() // without members, uneven lanes stay uneven, and the export is refused
 	g.whileStopped(func() {
 		g.history.atHome.end()
 		g.command("groups", "export", "--to", g.run.bootstrap(kafka), "--group", g.name, "--execute")
