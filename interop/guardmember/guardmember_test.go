@@ -3,6 +3,7 @@ package guardmember_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"net"
 	"sync"
@@ -56,8 +57,9 @@ func startKafka(t *testing.T, brokers int, policy string) *realkafka.Cluster {
 
 // network counts the open connections of a client, and can cut them.
 type network struct {
-	open atomic.Int32
-	cut  atomic.Bool
+	open      atomic.Int32
+	cut       atomic.Bool
+	joinsLeft atomic.Int32 // if positive, the cut begins with that JoinGroup
 }
 
 type conn struct {
@@ -76,6 +78,9 @@ func (n *network) dial(ctx context.Context, kind, addr string) (net.Conn, error)
 }
 
 func (c *conn) Write(b []byte) (int, error) {
+	if key := kmsg.Key(binary.BigEndian.Uint16(b[4:])); key == kmsg.JoinGroup && c.network.joinsLeft.Add(-1) == 0 {
+		c.network.cut.Store(true)
+	}
 	if c.network.cut.Load() {
 		return 0, net.ErrClosed
 	}
@@ -237,6 +242,24 @@ func (s *scene) thereAndBack(first, second string) {
 	s.release(newcomer)
 }
 
+// unusedID ends a leader between its two JoinGroups. Kafka holds the next rebalance for the member id that it has given out.
+func (s *scene) unusedID() {
+	old := s.consume("eager", s.Topic)
+	s.awaitGranted(old)
+	old.network.cut.Store(true)
+	remove := []string{s.awaitMembers(1)[0].ID}
+	s.spec.Session = 2 * time.Minute
+	s.network.joinsLeft.Store(2)
+	require.Error(s.T, s.pool.Join(s.T.Context(), s.Topic, s.spec, remove))
+	s.network.cut.Store(false)
+	s.newLeader()
+	s.awaitMembers(1)
+	ctx, cancel := context.WithTimeout(s.T.Context(), s.spec.Session/2)
+	defer cancel()
+	require.NoError(s.T, s.pool.Join(ctx, s.Topic, s.spec, remove))
+	require.Greater(s.T, time.Until(s.pool.Status(s.Topic).Until), s.spec.Session/2, "the lease")
+}
+
 func (s *scene) expiry() {
 	s.network.cut.Store(true)
 	newcomer := s.consume("cooperative", s.Topic)
@@ -315,6 +338,10 @@ func TestNewcomersWait(t *testing.T) {
 			})
 		}
 	}
+	t.Run("a leader dies with a member id", func(t *testing.T) {
+		t.Parallel()
+		newScene(t, k).unusedID()
+	})
 	t.Run("the broker's session caps the lease", func(t *testing.T) {
 		s := newScene(t, k)
 		s.spec.Session = time.Hour

@@ -86,6 +86,10 @@ func (s *session) newClient(ctx context.Context, clientID string) (*kgo.Client, 
 	return s.pool.cfg.Directory.NewClient(addr, kgo.ClientID(clientID))
 }
 
+// idTimeout is the time between the two JoinGroups of a guard member at fast brokers. If the daemon dies in between, Kafka holds the
+// group's next rebalance for so long, and no description shows the id that would have to be removed.
+const idTimeout = 10 * time.Second
+
 // requestID sends the first JoinGroup, whose client id begins the member id.
 func (s *session) requestID(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
 	client, err := s.newClient(ctx, s.pool.owner(s.group).idPrefix())
@@ -93,7 +97,13 @@ func (s *session) requestID(ctx context.Context) (*kmsg.JoinGroupResponse, error
 		return nil, err
 	}
 	defer client.Close()
-	return s.sendJoin(ctx, client.SeedBrokers()[0])
+	d, conn, req := s.pool.cfg.Directory, client.SeedBrokers()[0], s.joinRequest()
+	req.SessionTimeoutMillis = int32(d.GroupSettings().NearestSession(min(s.timeout, d.Patience(idTimeout))).Milliseconds())
+	resp, err := req.RequestWith(ctx, conn)
+	if err == nil && resp.ErrorCode == kerr.InvalidSessionTimeout.Code {
+		return s.sendJoin(ctx, conn)
+	}
+	return resp, err
 }
 
 func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
@@ -158,22 +159,22 @@ func (r *runner) carryPositions(ctx context.Context, old home.Record, next home.
 // pin completes the positions once the members have revoked. It takes the earliest that they could have had.
 func (r *runner) pin(ctx context.Context, record home.Record) error {
 	stored, _ := r.positions()
-	if record.Phase == home.TakingOver {
-		if err := r.endPins(ctx, record.Spec.Topics); err != nil {
-			return err
-		}
-	} else if stored.Awaited == 0 && !r.revoked {
+	if record.Phase != home.TakingOver && stored.Awaited == 0 && !r.revoked {
 		return nil // the members have left by themselves
 	}
 	committed, err := r.ownOffsets(ctx)
 	if err != nil {
 		return err
 	}
+	var ending errgroup.Group // the members pause for each round trip
+	if record.Phase == home.TakingOver {
+		ending.Go(func() error { return r.endPins(ctx, record.Spec.Topics) })
+	}
 	starts, err := r.cfg.Starts(ctx, StartQuery{
 		Group: r.group, Spec: record.Spec, Committed: committed, Within: time.Since(time.UnixMilli(record.Since)),
 		Revoking: max(1, time.Since(time.UnixMilli(int64(record.Epoch)))),
 	})
-	if err != nil {
+	if err = cmp.Or(ending.Wait(), err); err != nil {
 		return err
 	}
 	// A newcomer would have made eager members give up their positions on Kafka too. A group that never commits would replay everything.
