@@ -78,6 +78,25 @@ func (j *journal) wait(ctx context.Context, mark int, enough func([]entry) error
 // printed to count as its owner.
 const steady = 3
 
+// onlyOwnersCommit returns nil once the late commits of a [Client.Stale] have come, and the owners have replaced them. Until then the
+// members themselves may lower an offset.
+func onlyOwnersCommit(entries []entry, members []string) error {
+	mayBeLate, committers := map[string]bool{}, map[int32]string{}
+	for _, e := range slices.SortedStableFunc(slices.Values(entries), byTime) {
+		mayBeLate[e.member] = e.line.Event == "assigned" || mayBeLate[e.member] && len(e.line.Offsets) == 0
+		for p := range e.line.Offsets {
+			committers[p] = e.member
+		}
+	}
+	if i := slices.IndexFunc(members, func(name string) bool { return mayBeLate[name] }); i >= 0 {
+		return fmt.Errorf("%s has not committed since its assignment", members[i])
+	}
+	if readers := owners(entries); !maps.Equal(committers, readers) {
+		return fmt.Errorf("the last commits are of %v, but the owners are %v", committers, readers)
+	}
+	return nil
+}
+
 // owners says who reads each partition at the end of entries: the member that
 // printed the last records of it, steady of them.
 func owners(entries []entry) map[int32]string {

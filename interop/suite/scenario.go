@@ -177,6 +177,11 @@ func (s *scenario) finish(ctx context.Context, ok bool, members ...string) {
 
 // crash kills the coordinator while members commit.
 func (s *scenario) crash(ctx context.Context, members ...string) error {
+	if s.client.Stale {
+		if err := s.journal.wait(ctx, 0, func(entries []entry) error { return onlyOwnersCommit(entries, members) }); err != nil {
+			return err
+		}
+	}
 	mark := s.journal.mark()
 	before, _ := s.journal.since(0)
 	if err := s.target.Crash(ctx, s.group); err != nil {
