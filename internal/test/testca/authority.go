@@ -16,6 +16,9 @@ import (
 	"time"
 )
 
+// validity outlasts the whole benchmark.
+const validity = 24 * time.Hour
+
 // Authority signs certificates.
 type Authority struct {
 	// File has its own certificate in PEM.
@@ -41,7 +44,7 @@ func New(dir string) (*Authority, error) {
 // Files are a certificate and its key in PEM, and both in one file as Kafka wants them.
 type Files struct{ Cert, Key, Both string }
 
-// Issue writes a certificate for localhost and 127.0.0.1, valid for an hour. A second one of a name replaces the files of the first.
+// Issue writes a certificate for localhost and 127.0.0.1, valid for a day. A second one of a name replaces the files of the first.
 func (a *Authority) Issue(name string) (Files, error) {
 	return a.IssueFor(name, "localhost", "127.0.0.1")
 }
@@ -82,7 +85,7 @@ func (a *Authority) issue(name string, hosts ...string) (tls.Certificate, error)
 	}
 	a.last++
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(a.last), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(a.last), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(validity),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, host := range hosts {
