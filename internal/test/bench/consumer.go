@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coordinatord/coordinatord/internal/test/load"
@@ -38,12 +37,12 @@ func consumerProtocol(ctx context.Context, e *env) error {
 			return err
 		}
 	}
-	err := compareHeartbeats(ctx, e, "ConsumerGroupHeartbeat", 2, load.CheckConsumerHeartbeat, func(c *load.Conn, group string) (kmsg.Request, error) {
+	err := compareHeartbeats(ctx, e, "ConsumerGroupHeartbeat", 2, load.CheckConsumerHeartbeat, func(c *load.Conn, group string) (memberBeats, error) {
 		members, err := stableGroup(ctx, c, group, groupSize{1, smallGroup.partitions})
 		if err != nil {
-			return nil, err
+			return memberBeats{}, err
 		}
-		return members[0].HeartbeatRequest(), nil
+		return memberBeats{members[0].FullHeartbeatRequest(), members[0].HeartbeatRequest()}, nil
 	})
 	if err != nil {
 		return err

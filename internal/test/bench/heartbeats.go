@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coordinatord/coordinatord/internal/test/load"
 )
@@ -18,15 +19,18 @@ const (
 
 // heartbeats compares Heartbeat on groups of one member each.
 func heartbeats(ctx context.Context, e *env) error {
-	return compareHeartbeats(ctx, e, "Heartbeat", 4, load.CheckHeartbeat, func(c *load.Conn, group string) (kmsg.Request, error) {
+	return compareHeartbeats(ctx, e, "Heartbeat", 4, load.CheckHeartbeat, func(c *load.Conn, group string) (memberBeats, error) {
 		m := &load.Member{Group: group}
 		err := m.JoinAlone(c)
-		return m.HeartbeatRequest(), err
+		return memberBeats{m.HeartbeatRequest(), m.HeartbeatRequest()}, err
 	})
 }
 
-// joinAlone forms a group of one member and returns its heartbeat.
-type joinAlone func(c *load.Conn, group string) (kmsg.Request, error)
+// memberBeats are a member's first heartbeat on a connection, and its later ones.
+type memberBeats struct{ first, later kmsg.Request }
+
+// joinAlone forms a group of one member.
+type joinAlone func(c *load.Conn, group string) (memberBeats, error)
 
 // compareHeartbeats adds the rows of one heartbeat API, from rounds of that many seconds.
 func compareHeartbeats(ctx context.Context, e *env, api string, seconds int, check func(kmsg.Response) error, join joinAlone) error {
@@ -66,23 +70,46 @@ func compareHeartbeats(ctx context.Context, e *env, api string, seconds int, che
 	return nil
 }
 
+// heartbeatSources forms the groups side by side: each waits for its guard member, and the first must not expire meanwhile.
 func heartbeatSources(addr, api string, check func(kmsg.Response) error, join joinAlone) ([]load.Source, error) {
-	c, err := load.Dial(addr)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	reqs := make([][]kmsg.Request, heartbeatConns)
-	for g := range heartbeatGroups {
-		req, err := join(c, groupAt(addr, fmt.Sprintf("%s-%d", api, g)))
-		if err != nil {
-			return nil, err
-		}
-		reqs[g%heartbeatConns] = append(reqs[g%heartbeatConns], req)
-	}
 	sources := make([]load.Source, heartbeatConns)
+	var work errgroup.Group
 	for i := range sources {
-		sources[i] = load.NewPatched(reqs[i], 0, check)
+		work.Go(func() error {
+			c, err := load.Dial(addr)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			var first, later []kmsg.Request
+			for g := i; g < heartbeatGroups; g += heartbeatConns {
+				beats, err := join(c, groupAt(addr, fmt.Sprintf("%s-%d", api, g)))
+				if err != nil {
+					return err
+				}
+				first, later = append(first, beats.first), append(later, beats.later)
+			}
+			sources[i] = heartbeatSource{load.NewPatched(first, 0, check), load.NewPatched(later, 0, check)}
+			return nil
+		})
 	}
-	return sources, nil
+	return sources, work.Wait()
+}
+
+// heartbeatSource begins each connection with the first heartbeat of each of its members.
+type heartbeatSource struct{ first, later load.Source }
+
+func (s heartbeatSource) at(corr int32) load.Source {
+	if corr <= heartbeatGroups/heartbeatConns {
+		return s.first
+	}
+	return s.later
+}
+
+// Next implements [load.Source].
+func (s heartbeatSource) Next(corr int32) []byte { return s.at(corr).Next(corr) }
+
+// Answered implements [load.Source].
+func (s heartbeatSource) Answered(corr int32, answer []byte) error {
+	return s.at(corr).Answered(corr, answer)
 }

@@ -17,6 +17,7 @@ type Consumer struct {
 	Wait       time.Duration // until the next heartbeat is due: the interval of the last answer, or 0 to acknowledge an assignment
 
 	group, topic, id string
+	owned            []kmsg.ConsumerGroupHeartbeatRequestTopic
 	acknowledge      []kmsg.ConsumerGroupHeartbeatRequestTopic // nil: nothing
 }
 
@@ -39,6 +40,14 @@ func (m *Consumer) HeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 	return req
 }
 
+// FullHeartbeatRequest returns a heartbeat with all fields, as clients send it on a new connection.
+func (m *Consumer) FullHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
+	req := m.HeartbeatRequest()
+	req.RebalanceTimeoutMillis = int32(RebalanceTimeout.Milliseconds())
+	req.SubscribedTopicNames, req.Topics = []string{m.topic}, m.owned
+	return req
+}
+
 // Heartbeat sends the next heartbeat and applies its answer. Any error code is an error.
 func (m *Consumer) Heartbeat(c *Conn) error {
 	resp, err := c.Request(m.HeartbeatRequest())
@@ -58,6 +67,7 @@ func (m *Consumer) Heartbeat(c *Conn) error {
 		m.Partitions = append(m.Partitions, t.Partitions...)
 		m.acknowledge = append(m.acknowledge, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})
 	}
+	m.owned = m.acknowledge
 	return nil
 }
 
