@@ -126,7 +126,7 @@ func stableGroup(ctx context.Context, c *load.Conn, name string, size groupSize)
 	for {
 		for _, m := range members {
 			for due := true; due; due = m.Wait == 0 && ctx.Err() == nil {
-				if err := errors.Join(m.Heartbeat(c), owners.update(m)); err != nil {
+				if err := errors.Join(m.FullHeartbeat(c), owners.update(m)); err != nil {
 					return nil, err
 				}
 			}

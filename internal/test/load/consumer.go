@@ -3,6 +3,7 @@ package load
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +18,7 @@ type Consumer struct {
 	Wait       time.Duration // until the next heartbeat is due: the interval of the last answer, or 0 to acknowledge an assignment
 
 	group, topic, id string
+	interval         time.Duration
 	owned            []kmsg.ConsumerGroupHeartbeatRequestTopic
 	acknowledge      []kmsg.ConsumerGroupHeartbeatRequestTopic // nil: nothing
 }
@@ -44,13 +46,26 @@ func (m *Consumer) HeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 func (m *Consumer) FullHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 	req := m.HeartbeatRequest()
 	req.RebalanceTimeoutMillis = int32(RebalanceTimeout.Milliseconds())
-	req.SubscribedTopicNames, req.Topics = []string{m.topic}, m.owned
+	req.SubscribedTopicNames = []string{m.topic}
+	req.Topics = append([]kmsg.ConsumerGroupHeartbeatRequestTopic{}, m.owned...) // nil would leave the field out
 	return req
 }
 
 // Heartbeat sends the next heartbeat and applies its answer. Any error code is an error.
-func (m *Consumer) Heartbeat(c *Conn) error {
-	resp, err := c.Request(m.HeartbeatRequest())
+func (m *Consumer) Heartbeat(c *Conn) error { return m.send(c, m.HeartbeatRequest()) }
+
+// FullHeartbeat is [Consumer.Heartbeat] with all fields. A gateway remembers those of only a few members for each connection.
+func (m *Consumer) FullHeartbeat(c *Conn) error {
+	epoch, owned := m.Epoch, slices.Sorted(slices.Values(m.Partitions))
+	err := m.send(c, m.FullHeartbeatRequest())
+	if m.Epoch == epoch && slices.Equal(owned, slices.Sorted(slices.Values(m.Partitions))) { // each answer repeats the assignment
+		m.Wait, m.acknowledge = m.interval, nil
+	}
+	return err
+}
+
+func (m *Consumer) send(c *Conn, req *kmsg.ConsumerGroupHeartbeatRequest) error {
+	resp, err := c.Request(req)
 	if err == nil {
 		err = CheckConsumerHeartbeat(resp)
 	}
@@ -58,7 +73,8 @@ func (m *Consumer) Heartbeat(c *Conn) error {
 		return fmt.Errorf("heartbeat in group %s with epoch %d: %w", m.group, m.Epoch, err)
 	}
 	r := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
-	m.Epoch, m.Wait, m.acknowledge = r.MemberEpoch, time.Duration(r.HeartbeatIntervalMillis)*time.Millisecond, nil
+	m.interval = time.Duration(r.HeartbeatIntervalMillis) * time.Millisecond
+	m.Epoch, m.Wait, m.acknowledge = r.MemberEpoch, m.interval, nil
 	if r.Assignment == nil {
 		return nil
 	}
