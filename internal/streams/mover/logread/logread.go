@@ -128,12 +128,23 @@ func EachPage(ctx context.Context, client *kgo.Client, topic string, partition i
 		if err != nil {
 			return err
 		}
-		fetchBytes = int32(min(max(int64(len(page.Batches))*pageMemory/(1+MemoryOf(records)), minFetchBytes), maxFetchBytes))
-		if err := visit(slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Attrs.IsControl() }), page.Next); err != nil {
+		records = slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })
+		fetchBytes = nextFetchBytes(fetchBytes, page, records)
+		if err := visit(records, page.Next); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// nextFetchBytes at most doubles the size, because a page can have bytes that yield no records: those before the extent, of aborted
+// transactions, and of a batch that is cut off.
+func nextFetchBytes(last int32, page *scan.Page, records []*kgo.Record) int32 {
+	if len(records) == 0 {
+		return last
+	}
+	fitting := int64(len(page.Batches)) * pageMemory / MemoryOf(records)
+	return int32(min(max(fitting, minFetchBytes), 2*int64(last), maxFetchBytes))
 }
 
 // EachRecord is [EachPage] for single records.
