@@ -75,9 +75,12 @@ func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) 
 		r.DescribeLanes(&d)
 	}
 	im, wasBlocked := m.image.Group(name), state.Blocked
-	state.Blocked = d.WaitsFor == "" && m.reign.Levels(name) && slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
+	uneven := d.WaitsFor == "" && m.reign.Levels(name) && slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
 		return pi.Lanes.Transactional && pi.Spread() > 0
 	})
+	// No merge begins while a change of the group is in flight, so its absence tells nothing then.
+	g := m.loaded[name]
+	state.Blocked = uneven && (wasBlocked || merged || g == nil || !g.Busy)
 	switch {
 	case state.Blocked:
 		f := blockedFinding(im)
@@ -85,6 +88,8 @@ func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) 
 			m.reign.Notice(event.NoticeOf(&f, name, im.Generation))
 		}
 		return f.Text
+	case uneven:
+		return "its lanes are not level yet"
 	case merged && m.reign.Levels(name) && len(im.Members) == 0 && len(im.Staged) > 0:
 		return "an open transaction may still move its lanes apart"
 	}

@@ -193,6 +193,25 @@ func TestAReturnOfTransactionsWaitsForAMemberOrForce(t *testing.T) {
 	}
 }
 
+func TestAReturnOfTransactionsIsNotBlockedBeforeItsMergeBegins(t *testing.T) {
+	w := slowLane(t)
+	c := w.consumers[0]
+	require.Equal(t, image.None, c.transact(c.positions, image.TxnCommitted))
+	w.consumers[1].commit()
+	w.Hold = true // no merge begins while a change of the group is in flight
+	w.do(event.Leave{Req: w.Request("leave"), Group: w.group, Members: []event.LeaveMember{{MemberID: w.consumers[1].id}}})
+	w.consumers = w.consumers[:1]
+	r := w.returnStep(event.ReleaseMerge)
+	require.False(t, r.Merged)
+	require.NotEmpty(t, r.WaitsFor)
+	require.NotContains(t, r.WaitsFor, "--force")
+	w.Release()
+	w.slowKey = -1
+	w.awaitWhole()
+	require.Zero(t, w.noticed(event.LanesWarning))
+	require.Zero(t, w.finish())
+}
+
 func TestAReturnOfTransactionsWaitsAtAParkedKey(t *testing.T) {
 	w := parkedWorld(t, 1)
 	c := w.consumers[0]
