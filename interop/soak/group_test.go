@@ -44,6 +44,8 @@ type group struct {
 
 	pods           []*pod // oldest first
 	started, steps int
+
+	replayEnds int64 // when one handler can have repeated the log after the last deletion
 }
 
 type pod struct {
@@ -61,7 +63,12 @@ func newGroup(r *run, app application, d *drivers) *group {
 
 // await repeats a condition until it holds. The time of faults does not count.
 func (g *group) await(event string, condition func(*lab.Attempt)) {
-	for since := now(); ; time.Sleep(interval) {
+	g.awaitFrom(now(), event, condition)
+}
+
+// awaitFrom is await with a patience that counts from an instant.
+func (g *group) awaitFrom(since int64, event string, condition func(*lab.Attempt)) {
+	for ; ; time.Sleep(interval) {
 		g.restartExited()
 		err := lab.Try(condition)
 		if err == nil {

@@ -110,12 +110,12 @@ func (g *group) awaitMerge() {
 
 // drain waits for the last records of the stopped feed.
 func (g *group) drain() {
-	g.await("all records are handled", func(a *lab.Attempt) {
+	g.awaitFrom(max(now(), g.replayEnds), "all records are handled", func(a *lab.Attempt) {
 		missing := g.history.missing(g.run.input, g.topics)
 		require.Empty(a, missing[:min(len(missing), examples)], "%d records are missing", len(missing))
 	})
 	if g.side == daemon && !g.staysOnKafka() && !*control {
-		g.await("the lag has ended", func(a *lab.Attempt) {
+		g.awaitFrom(max(now(), g.replayEnds), "the lag has ended", func(a *lab.Attempt) {
 			lag := g.describe(a).Lag
 			require.NotNil(a, lag)
 			require.Zero(a, *lag)
@@ -324,6 +324,10 @@ func (g *group) deleteGroup() {
 			require.NoError(a, err)
 		}
 	})
+	g.replayEnds = now()
+	for _, log := range g.run.input.logsOf(g.topics...) {
+		g.replayEnds += int64(len(log)) * g.handlerTime().Microseconds()
+	}
 	if g.lanes {
 		g.command("lanes", "enable", g.name)
 	}
