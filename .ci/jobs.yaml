@@ -102,4 +102,6 @@ jobs:
   - {name: page,                 tier: full, timeout: 10m, command: make page, tools: [chromium, node, npm, java, mvn]}
   - {name: deploy-check,         tier: full, timeout: 15m, command: make deploy-check, tools: [java, mvn, systemd-analyze], docs: docs/guides/lag.md}
   - {name: chart-check,          tier: full, timeout: 15m, command: make chart-check, docs: docs/guides/deployment.md}
+  # A first build for all four platforms can take a whole job, so this one leaves half of them in Go's cache.
+  - {name: release-darwin,       tier: full, timeout: 15m, command: 'make release PLATFORMS=darwin/amd64,darwin/arm64'}
   - {name: release-check,        tier: full, timeout: 15m, command: make release-check, tools: [root, systemd-analyze], docs: docs/guides/worker.md}
