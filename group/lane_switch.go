@@ -54,7 +54,9 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
-	levels := next.Mode == lane.Off && !s.EndParks && m.reign.MayLevel(name)
+	// A first split may be applied before this record, which must not pass for a forced one then.
+	maySplit := !current.ForcedOff() && m.image.Group(name).SplitPartitions() == nil
+	levels := next.Mode == lane.Off && !s.EndParks && (maySplit || m.reign.MayLevel(name))
 	next.Level = levels && (current.Level || m.reign.Config.AllKnowPositions())
 	oldMode, fitsOldFormat := next.AsMode(name)
 	group, cfg := m.reign.NewGroup(name), &m.reign.Config

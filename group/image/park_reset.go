@@ -1,7 +1,6 @@
 package image
 
 import (
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -30,7 +29,7 @@ func (st *State) ParkedBelow(im *Group, t *OffsetTopic, at *OffsetPartition) (lo
 // for an offset beyond all keys, or for a group that reads whole partitions, whose only way past a bad record is a reset.
 func (st *State) retriedBelow(im *Group, t *OffsetTopic, at *OffsetPartition) (slots []Park) {
 	h, s := st.Home(im.Name), st.LaneSwitch(im.Name)
-	if im.Ranges == nil || s.Mode == lane.Off && !s.Level || h != nil && h.Phase.AtKafka() {
+	if im.Ranges == nil || s.ForcedOff() || h != nil && h.Phase.AtKafka() {
 		return nil
 	}
 	p := im.Ranges.Partition(t.Name, st.PresentID(t.Name, t.ID), at.Partition)

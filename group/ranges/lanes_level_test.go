@@ -1,6 +1,7 @@
 package ranges_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 func (w *laneWorld) forceOff() {
@@ -235,4 +237,50 @@ func TestDisableNeedsForceBesideAnOlderDaemon(t *testing.T) {
 	w.forceOff()
 	w.run(10 * time.Second)
 	w.requireWhole()
+}
+
+// holdFirstSplit runs until the record that grants the first lane is proposed, and leaves it in flight.
+func (w *laneWorld) holdFirstSplit() {
+	w.T.Helper()
+	grantsLane := func(c image.RangeChange) bool { return c.Kind == image.ChangeGrant && c.Range != keyrange.Whole() }
+	w.Hold = true
+	for range 100 {
+		for w.run(laneStep); len(w.Pending) > 0; w.Land(w.Next()) {
+			if u, ok := w.Pending[0].Record.(*image.RangeUpdate); ok && slices.ContainsFunc(u.Changes, grantsLane) {
+				return
+			}
+		}
+	}
+	w.T.Fatal("no lane was granted")
+}
+
+func TestADisableThatMeetsTheFirstSplitRepeatsNothing(t *testing.T) {
+	for name, modes := range map[string][]lane.Mode{
+		"once":                   {lane.Off},
+		"twice":                  {lane.Off, lane.Off},
+		"after a deleted config": {lane.Default, lane.Off},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newLaneWorld(t)
+			w.add(1)
+			w.run(2 * time.Second)
+			w.rate = 0
+			w.run(time.Second)
+			w.add(1)
+			first, second := w.consumers[0], w.consumers[1]
+			first.silent, second.silent = true, true // their commits would be held too
+			w.holdFirstSplit()
+			for _, mode := range modes {
+				w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: mode})
+			}
+			w.Release()
+			first.silent, second.silent = false, false
+			w.rate, w.slowKey = 100, 7
+			w.run(time.Second)
+			w.rate = 1
+			w.awaitWhole()
+			require.Zero(t, w.finish())
+			require.Zero(t, w.noticed(event.LanesRepeat))
+		})
+	}
 }

@@ -70,6 +70,9 @@ type Switch struct {
 	Level bool `json:"-"`
 }
 
+// ForcedOff reports whether lanes merge at once, without a wait until they are level.
+func (s Switch) ForcedOff() bool { return s.Mode == Off && !s.Level }
+
 // ModeOnly returns the meaning of a mode that is stored without options, as v0.3.0 stores it: there, On merges every group.
 func ModeOnly(group string, mode Mode) Switch {
 	return Switch{Mode: mode, Options: Options{Merge: mode == On && !MergesByDefault(group)}}

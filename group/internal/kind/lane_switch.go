@@ -39,7 +39,7 @@ func (r *Reign) Levels(group string) bool {
 // MayLevel reports whether a group has lanes that a merge would wait for. It has none after an operator has switched them off by force,
 // or while it falls back: those lanes do not advance.
 func (r *Reign) MayLevel(group string) bool {
-	if s := r.Durable.LaneSwitch(group); s.Mode == lane.Off && !s.Level || r.Durable.Group(group).SplitPartitions() == nil || r.Config.Lanes.Ready == nil {
+	if r.Durable.LaneSwitch(group).ForcedOff() || r.Durable.Group(group).SplitPartitions() == nil || r.Config.Lanes.Ready == nil {
 		return false
 	}
 	return r.LaneOptions(group).Force ||

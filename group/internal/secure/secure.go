@@ -10,7 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/lanes"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/position"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -181,8 +180,7 @@ func (k *Keeper) waivesDoubts() bool {
 	case k.LaneMode(k.Name).Enabled():
 		return k.LaneOptions(k.Name).Force
 	}
-	s := k.Durable.LaneSwitch(k.Name)
-	return s.Mode == lane.Off && !s.Level && k.mergesOrParks()
+	return k.Durable.LaneSwitch(k.Name).ForcedOff() && k.mergesOrParks()
 }
 
 // WhyNotLevelled returns why a group whose lanes were switched off without force goes on in them, unheld; "" if it does not. The merge

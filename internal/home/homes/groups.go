@@ -11,7 +11,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -112,7 +111,7 @@ func wouldDuplicate(st *image.State, im *image.Group) bool {
 	if im == nil || len(im.Members) > 0 {
 		return false
 	}
-	if s := st.LaneSwitch(im.Name); s.Mode == lane.Off && !s.Level { // by force
+	if st.LaneSwitch(im.Name).ForcedOff() {
 		return false
 	}
 	if l := st.Link(im.Name); l != nil && l.Terms.Claim == image.ClaimNone { // it was exported
