@@ -77,6 +77,7 @@ func applySettings(c *sarama.Config) (err error) {
 	durations := map[string]*time.Duration{
 		"session.timeout.ms":    &c.Consumer.Group.Session.Timeout,
 		"heartbeat.interval.ms": &c.Consumer.Group.Heartbeat.Interval,
+		"max.poll.interval.ms":  &c.Consumer.Group.Rebalance.Timeout,
 		"metadata.max.age.ms":   &c.Metadata.RefreshFrequency,
 	}
 	for setting := range strings.SplitSeq(os.Getenv("INTEROP_SETTINGS"), ",") {
