@@ -12,6 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/position"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -132,10 +133,14 @@ func parseWarnings(t require.TestingT, log string) (warnings []warning) {
 
 // hasCause reports whether a step or a fault explains a warning.
 func (r *run) hasCause(w warning) bool {
+	rewound := slices.ContainsFunc(r.groups, func(g *group) bool {
+		return g.name == w.group && g.history.rewinds.touches(w.at-aftermath.Microseconds(), w.at)
+	})
 	if ofRewinds.MatchString(w.message) {
-		return slices.ContainsFunc(r.groups, func(g *group) bool {
-			return g.name == w.group && g.history.rewinds.touches(w.at-aftermath.Microseconds(), w.at)
-		})
+		return rewound
+	}
+	if rewound && strings.Contains(w.line, string(position.UnknownStart)) { // A deleted group has no commits, and shares its client id.
+		return true
 	}
 	return w.at < r.startedAt || ofSteps.MatchString(w.message) || r.faults.touches(0, w.at)
 }
