@@ -114,6 +114,32 @@ func TestAStalledLaneWarnsAndOnlyForceEndsTheWait(t *testing.T) {
 	})
 }
 
+func TestALaneThatWaitsForItsTurnHasNotStalled(t *testing.T) {
+	backlog := func(t *testing.T) *laneWorld {
+		w := splitWorld(t, 3)
+		w.rate = 100
+		c := w.consumers[0]
+		require.Greater(t, len(c.positions), 1)
+		c.laneByLane, c.busyUntil = true, w.Now.Add(20*time.Second)
+		w.run(20 * time.Second)
+		w.rate, w.batchTime = 1, 3*time.Second
+		return w
+	}
+	eachWayBack(t, backlog, func(t *testing.T, w *laneWorld, _ func()) {
+		w.awaitWhole()
+		require.Zero(t, w.noticed(event.LanesWarning))
+		w.batchTime = 0
+		require.Zero(t, w.finish())
+	})
+	t.Run("unless it waits for too long", func(t *testing.T) {
+		w := backlog(t)
+		w.batchTime = 15 * time.Second
+		w.setMode(lane.Off)
+		w.run(8 * time.Minute)
+		w.requireFindings("warning lane_stalled")
+	})
+}
+
 func TestTheWayBackDoesNotWaitForDeletedRecords(t *testing.T) {
 	for _, beyondAllLanes := range []int64{0, 1} {
 		w := slowLane(t)

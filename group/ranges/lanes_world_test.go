@@ -77,6 +77,7 @@ type plainConsumer struct {
 	beatAt     time.Time
 	busyUntil  time.Time
 	silent     bool // it never commits
+	laneByLane bool // it ends the backlog of one number before it begins the next
 	conduct
 }
 
@@ -358,7 +359,7 @@ func (c *plainConsumer) oldest() (number int32, offset int64) {
 		if isLane && position < w.oldTo {
 			end = min(end, w.oldFrom)
 		}
-		if at := w.next(l.Range, position); c.fetches(n) && l.Partition == 0 && at < end && (offset < 0 || at < offset) {
+		if at := w.next(l.Range, position); c.fetches(n) && l.Partition == 0 && at < end && (offset < 0 || (at < offset) != c.laneByLane) {
 			number, offset = n, at
 		}
 	}

@@ -22,9 +22,11 @@ const (
 
 // levelling is the part of a [merge] that waits for its slowest lane.
 type levelling struct {
-	slowest laggard       // the zero value: all lanes have reached the holds
-	movedAt time.Duration // when slowest last changed
-	stalled bool
+	laggards  []laggard
+	slowest   laggard       // the zero value: all lanes have reached the holds
+	changedAt time.Duration // when slowest last changed
+	movedAt   time.Duration // from when it counts as standing still
+	stalled   bool
 
 	behind   int64         // the sum of the lanes' distances from their holds
 	behindAt time.Duration // when that last changed
@@ -89,6 +91,7 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 		laggards = mg.laggardsOf(m)
 	}
 	v.measure(laggards, m.holds, mg.Now)
+	mg.followTurns(v, laggards)
 	wasStalled := v.stalled
 	still := mg.watcher.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
 	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
@@ -128,11 +131,36 @@ func (v *levelling) measure(laggards []laggard, holds map[layout.Key]int64, now 
 		}
 	}
 	if slowest != v.slowest {
-		v.slowest, v.movedAt = slowest, now
+		v.slowest = slowest
+		v.changedAt, v.movedAt = now, now
 	}
 	if sum != v.behind {
 		v.behind, v.behindAt = sum, now
 	}
+}
+
+// followTurns leaves out the time in which the slowest lane's member brings other lanes to their holds, in any merge. Clients end the
+// fetched records of one lane before they begin the next, and a revocation would put the lane at the end of their queue again. That time
+// is bounded, since a member with a thread for each lane may have a stuck key meanwhile.
+func (mg *merger) followTurns(v *levelling, laggards []laggard) {
+	for _, was := range v.laggards {
+		if mb := mg.memberOf(was); mb != nil && mg.watcher.reachedBy(was.key, was.lane) > was.offset {
+			mb.nearedHoldAt = mg.Now
+		}
+	}
+	v.laggards = slices.Clone(laggards) // a lift edits the original
+	if mb := mg.memberOf(v.slowest); mb != nil && !v.attempts.shared && mg.Now < v.changedAt+maxPatience {
+		v.movedAt = max(v.movedAt, mb.nearedHoldAt)
+		v.behindAt = max(v.behindAt, mb.nearedHoldAt)
+	}
+}
+
+// memberOf returns the owner of a lane; nil if it has none.
+func (mg *merger) memberOf(l laggard) *Member {
+	if !mg.hasLanes(l.key) {
+		return nil
+	}
+	return mg.host.Owner(mg.partitionOf(l.key).SoleOwner(l.lane).Worker)
 }
 
 // resumedAfterCommit reports whether a lane's member has begun after the record at its committed offset, and has committed no other since.

@@ -137,7 +137,7 @@ func (mg *merger) lanesAreIgnored(m *merge, laggards []laggard) bool {
 	}
 	return !v.fetched && !mg.transacts && len(laggards) > 0 && !slices.ContainsFunc(laggards, func(l laggard) bool {
 		pi, b := mg.partitionOf(l.key), mg.watcher.watchOf(l.key).backlogs.of(l.lane)
-		mb := mg.host.Owner(pi.SoleOwner(l.lane).Worker)
+		mb := mg.memberOf(l)
 		return mb == nil || pi.Lanes.Transactional || mg.watchdog.unfetchedFor(heldLane{RangeBacklog: &b.RangeBacklog, pi: pi, owner: mb}) < stalledAfter
 	})
 }
