@@ -150,3 +150,26 @@ func TestADecoyTellsAMemberFromAProducer(t *testing.T) {
 		require.Equal(t, []int{0}, counts("(member of) billing"), "not a request for all topics")
 	})
 }
+
+func TestALeaderWithADecoySeesOneCountOnAllConnections(t *testing.T) {
+	for group, want := range map[string]int{"billing": 128, "returned": 1} {
+		for _, reach := range []lane.Reach{0, lane.Missed} {
+			inBubble(t, func(t *testing.T) {
+				s := newScopeStand(t, 1, 1)
+				s.showOnly(lane.Client{ID: scopedID}, lane.Narrow|reach)
+				listed := s.dialAs(s.port(0), "kgo")
+				listed.requestAs(scopedID, &kmsg.ListOffsetsRequest{Version: 2, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
+					{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: 100, Timestamp: -1}}},
+				}})
+				req := newMetadata("orders", "(member of) "+group)
+				req.Version = 6
+				for name, c := range map[string]*rawClient{
+					"bootstrap": s.dialAs(s.srv.Addr().String(), "kgo"), "new": s.dialAs(s.port(0), "kgo"), "has listed a lane": listed,
+				} {
+					count := len(c.requestAs(scopedID, req).(*kmsg.MetadataResponse).Topics[0].Partitions)
+					assert.Equal(t, want, count, "%s, reach %d: %s", group, reach, name)
+				}
+			})
+		}
+	}
+}

@@ -109,5 +109,6 @@ func (cn *Conn) TakeDecoys(req *kmsg.MetadataRequest) (named []kmsg.MetadataResp
 		kept = append(kept, t)
 	}
 	req.Topics = kept
+	cn.role.namedDecoy = len(named) > 0
 	return named, found
 }

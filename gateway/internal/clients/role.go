@@ -25,6 +25,7 @@ type role struct {
 	// spare: its first Metadata request came long after it was opened. kafkajs opens such a connection beside each one for fetches.
 	spare       bool
 	autoCreates bool // a Metadata request has allowed the creation of topics
+	namedDecoy  bool // the last one has named the decoy of a group
 }
 
 // spareAfter is far more than a client takes to log in and send the request for which it has connected.

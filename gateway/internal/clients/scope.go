@@ -88,7 +88,11 @@ func (reg *Registry) reaches(q *Requester, t *lane.Table, reach lane.Reach) bool
 		return true
 	case q.library.combines:
 		// A consumer of another topic may well produce to this one.
-		if q.hasLanes || len(q.groups) == maxRoleGroups || slices.ContainsFunc(q.groups, func(group string) bool { return reg.catalog.MayHoldLanes(group, t.Topic) }) {
+		member := len(q.groups) == maxRoleGroups || slices.ContainsFunc(q.groups, func(group string) bool { return reg.catalog.MayHoldLanes(group, t.Topic) })
+		if q.named && q.namedDecoy { // Such a leader rejoins at each change of the count, so all its connections must agree.
+			return member
+		}
+		if member || q.hasLanes {
 			return true
 		}
 	case q.consumes:
