@@ -66,6 +66,11 @@ func (g *group) await(event string, condition func(*lab.Attempt)) {
 	g.awaitFrom(now(), event, condition)
 }
 
+// awaitAfterReplay is await for a condition that a backlog holds up.
+func (g *group) awaitAfterReplay(event string, condition func(*lab.Attempt)) {
+	g.awaitFrom(max(now(), g.replayEnds), event, condition)
+}
+
 // awaitFrom is await with a patience that counts from an instant.
 func (g *group) awaitFrom(since int64, event string, condition func(*lab.Attempt)) {
 	for ; ; time.Sleep(interval) {

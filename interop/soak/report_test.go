@@ -133,16 +133,13 @@ func parseWarnings(t require.TestingT, log string) (warnings []warning) {
 
 // hasCause reports whether a step or a fault explains a warning.
 func (r *run) hasCause(w warning) bool {
-	rewound := slices.ContainsFunc(r.groups, func(g *group) bool {
-		return g.name == w.group && g.history.rewinds.touches(w.at-aftermath.Microseconds(), w.at)
-	})
 	if ofRewinds.MatchString(w.message) {
-		return rewound
+		return slices.ContainsFunc(r.groups, func(g *group) bool {
+			return g.name == w.group && g.history.rewinds.touches(w.at-aftermath.Microseconds(), w.at)
+		})
 	}
-	if rewound && strings.Contains(w.line, string(position.UnknownStart)) { // A deleted group has no commits, and shares its client id.
-		return true
-	}
-	return w.at < r.startedAt || ofSteps.MatchString(w.message) || r.faults.touches(0, w.at)
+	unknownStart := strings.Contains(w.line, string(position.UnknownStart)) // New and deleted groups lack commits, and share client ids.
+	return w.at < r.startedAt || unknownStart || ofSteps.MatchString(w.message) || r.faults.touches(0, w.at)
 }
 
 func (r *run) checkDaemon(n *lab.Node) {

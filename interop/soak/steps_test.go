@@ -104,18 +104,18 @@ func (g *group) settle() {
 
 func (g *group) awaitMerge() {
 	if !*control {
-		g.await("the lanes have merged", func(a *lab.Attempt) { require.Zero(a, g.describe(a).Lanes.Split) })
+		g.awaitAfterReplay("the lanes have merged", func(a *lab.Attempt) { require.Zero(a, g.describe(a).Lanes.Split) })
 	}
 }
 
 // drain waits for the last records of the stopped feed.
 func (g *group) drain() {
-	g.awaitFrom(max(now(), g.replayEnds), "all records are handled", func(a *lab.Attempt) {
+	g.awaitAfterReplay("all records are handled", func(a *lab.Attempt) {
 		missing := g.history.missing(g.run.input, g.topics)
 		require.Empty(a, missing[:min(len(missing), examples)], "%d records are missing", len(missing))
 	})
 	if g.side == daemon && !g.staysOnKafka() && !*control {
-		g.awaitFrom(max(now(), g.replayEnds), "the lag has ended", func(a *lab.Attempt) {
+		g.awaitAfterReplay("the lag has ended", func(a *lab.Attempt) {
 			lag := g.describe(a).Lag
 			require.NotNil(a, lag)
 			require.Zero(a, *lag)
