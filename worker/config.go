@@ -117,7 +117,7 @@ type Config struct {
 	// OnAssigned, OnDraining and OnLost are called one at a time. OnDraining reports ranges that are being revoked: their running
 	// handlers are finishing. The ranges are released only after it returns, so it may wait for the application's own pending work on
 	// them; its context is cancelled if they are lost meanwhile. OnLost reports ranges that are already gone: no progress on them can
-	// be committed any more.
+	// be committed any more. Handlers do not wait for OnAssigned or OnLost.
 	OnAssigned func(ranges []Range)
 	OnDraining func(ctx context.Context, ranges []Range)
 	OnLost     func(ranges []Range)

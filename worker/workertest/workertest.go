@@ -301,6 +301,7 @@ func (k *Kit) Drain(timeout time.Duration) {
 
 // Lose drops all ranges at once, as after a session timeout: handlers' contexts are cancelled, and uncommitted records will be handled
 // again. Their output is dropped, as when a transaction is aborted. [Kit.Regain] assigns the ranges again.
+// OnLost runs on another goroutine, and neither Lose nor [Kit.Wait] waits for it.
 func (k *Kit) Lose() {
 	k.committing.Lock()
 	defer k.committing.Unlock()

@@ -122,17 +122,11 @@ func TestDrainingFinishesAndLosingDoesNot(t *testing.T) {
 	l := newLedger()
 	gate := make(chan struct{})
 	l.block["a"] = gate
-	var mu sync.Mutex
-	var events []string
-	note := func(s string) {
-		mu.Lock()
-		defer mu.Unlock()
-		events = append(events, s)
-	}
+	events := make(chan string, 10)
 	k := workertest.New(t, worker.Config{
 		Handler: l.handle, Workers: worker.Workers("w", 1),
-		OnDraining: func(context.Context, []worker.Range) { note("draining"); close(gate) },
-		OnLost:     func([]worker.Range) { note("lost") },
+		OnDraining: func(context.Context, []worker.Range) { events <- "draining"; close(gate) },
+		OnLost:     func([]worker.Range) { events <- "lost" },
 	})
 	k.Send("t", 0, []byte("a"), []byte("1"))
 	k.Send("t", 0, []byte("b"), []byte("2"))
@@ -154,9 +148,8 @@ func TestDrainingFinishesAndLosingDoesNot(t *testing.T) {
 	k.Regain()
 	k.Wait(10 * time.Second)
 	require.Equal(t, []string{"2"}, l.of("b"))
-	mu.Lock()
-	defer mu.Unlock()
-	require.Equal(t, []string{"draining", "lost"}, events)
+	require.Equal(t, []string{"draining", "lost"}, []string{<-events, <-events})
+	require.Empty(t, events)
 }
 
 func TestAsynchronousCompletion(t *testing.T) {
