@@ -310,7 +310,7 @@ func (c *plainConsumer) poll() {
 		return
 	}
 	for range 50 {
-		number, offset := c.oldest()
+		number, offset := c.nextRecord()
 		if offset < 0 {
 			return
 		}
@@ -337,8 +337,8 @@ func (c *plainConsumer) beat() {
 	}
 }
 
-// oldest returns the consumer's next record; -1 if there is none.
-func (c *plainConsumer) oldest() (number int32, offset int64) {
+// nextRecord returns the consumer's next record; -1 if there is none.
+func (c *plainConsumer) nextRecord() (number int32, offset int64) {
 	w := c.w
 	offset = -1
 	for n, position := range c.positions {

@@ -94,7 +94,7 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 	mg.followTurns(v, laggards)
 	wasStalled := v.stalled
 	still := mg.watcher.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
-	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
+	v.stalled = mg.unexcused(mg.memberOf(v.slowest), still) >= stalledAfter+m.slack || v.lifts > quickLifts
 	if v.stalled && !wasStalled {
 		mg.Notice(event.NoticeOf(new(mg.stallFinding(m)), mg.Name, mg.Generation))
 	}

@@ -164,7 +164,7 @@ func (wd *Watchdog) splitOf(pi *image.PartitionImage) *split {
 
 // NoteCommit takes a member's commit before it is proposed, so that the watchdog's record precedes it in the log. wd may be nil.
 func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
-	if wd == nil || !mb.Plain || !wd.mode.Enabled() {
+	if wd == nil || !mb.Plain {
 		return
 	}
 	for _, t := range r.Topics {
@@ -173,13 +173,21 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 			p := &t.Partitions[i]
 			key := layout.NewKey(t.Name, id, p.Partition)
 			if p.Form == image.CommitPlain {
+				wd.noteBusy(mb, key, p) // the way back needs it too
+			}
+			if !wd.mode.Enabled() {
+				continue
+			}
+			if p.Form == image.CommitPlain {
 				wd.noteWholeCommit(mb, key, p.Position.Offset)
 			} else if pi := wd.partitionOf(key); pi != nil && pi.Lanes != nil && len(p.Entries) > 0 {
 				wd.noteLaneCommit(mb, pi, &p.Entries[0])
 			}
 		}
 	}
-	wd.storeMemory()
+	if wd.mode.Enabled() {
+		wd.storeMemory()
+	}
 }
 
 // noteLaneCommit counts a commit that moves a held lane forward. A tracker of contiguous offsets moves one lane at most: the one that has
@@ -330,7 +338,7 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []guard.Unfetched) {
 		}
 		number, _ := NumberOf(wd.Group, layout.KeyOf(h.pi), h.Range)
 		out = append(out, guard.Unfetched{
-			Topic: h.pi.Topic, Member: h.owner.ID, For: idle,
+			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: wd.unexcused(h.owner, idle) < guard.MinPatience,
 			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + layout.KeyOf(h.pi).String(),
 			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
 			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*guard.MinPatience),

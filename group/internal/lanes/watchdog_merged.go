@@ -86,6 +86,9 @@ func (wd *Watchdog) followMerge(key layout.Key, m *merged) bool {
 		return b.Pending || wd.Now-r.GrantedAt < mergedWatch
 	case b.Pending && min(r.Idle, b.Age) >= mergedPatience:
 		m.stalled = true
+		if wd.unexcused(owner, min(r.Idle, b.Age)) < mergedPatience {
+			break
+		}
 		wd.keep(lane.Finding{
 			Kind: lane.Warning, Cause: lane.CauseMergedStall, Topic: key.Topic,
 			Text: clientText(owner) + " did not fetch " + key.String() + " in " + mergedPatience.String() + " after its merge, despite a backlog from offset " +

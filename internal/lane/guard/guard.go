@@ -67,6 +67,7 @@ type Unfetched struct {
 	Evidence      string        // names the lane and the client
 	For           time.Duration // without the time in which the member may have been loading state
 	Movable       bool          // another member fetches lanes of the topic, and this one has not just paused all of its own
+	Busy          bool          // the member works through the backlog of another partition, so no warning is due
 }
 
 // Begin puts a group on trial at its first split. pace is that of its commits until then.
@@ -160,6 +161,7 @@ func (m *Memory) judgeUnfetched(f *Facts, u *Unfetched) {
 		cause:    lane.CauseUnfetched,
 		evidence: u.Evidence + " in " + seconds(u.For) + ", despite a backlog",
 		fix:      "if its connections come from several addresses, set --group.lanes.scope client-id; if it has paused the lane, resume or restart it",
+		excused:  u.Busy,
 	}
 	switch {
 	case u.Movable:
@@ -179,6 +181,7 @@ func (m *Memory) judgeUnfetched(f *Facts, u *Unfetched) {
 type stall struct {
 	cause         lane.Cause
 	evidence, fix string
+	excused       bool // it is worth a remedy, but no warning
 }
 
 func (s stall) text(action string) string { return s.evidence + "; " + action + "; " + s.fix }
@@ -201,6 +204,9 @@ func (m *Memory) fallBack(f *Facts, s stall) {
 }
 
 func (m *Memory) warn(s stall, why string) {
+	if s.excused {
+		return
+	}
 	m.Keep(lane.Finding{Kind: lane.Warning, Cause: s.cause, Text: s.text("the lanes stay, because " + why)}, WhileMembers)
 }
 
