@@ -69,7 +69,7 @@ func New(cfg Config) *Bridge {
 		return zapcore.NewSamplerWithOptions(c, time.Minute, linesPerMinute, 0)
 	})
 	b := &Bridge{
-		cfg: cfg, metrics: newMetrics(cfg.Metrics), warnings: cfg.Logger.WithOptions(sampled), pace: newPace(),
+		cfg: cfg, metrics: newMetrics(cfg.Metrics), warnings: cfg.Logger.WithOptions(sampled), pace: newPace(), queues: queues{directory: cfg.Directory},
 	}
 	b.bothSides.Store(new(map[string]bool))
 	return b

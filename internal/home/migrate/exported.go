@@ -17,7 +17,7 @@ func (b *Bridge) NoteCopy(ctx context.Context, group string) (err error) {
 	if err = b.EndClaim(ctx, group); err != nil || !b.cfg.Adopts() && !b.cfg.Mirrors() {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafka.RequestTimeout))
+	ctx, cancel := b.cfg.Directory.WithPatience(ctx, kafka.RequestTimeout, phasePatience)
 	defer cancel()
 	for range lookAttempts {
 		if err = b.rebaseOnCopy(ctx, group); !errors.Is(err, errLinkChanged) {

@@ -106,19 +106,22 @@ func (l *look) run(ctx context.Context, names []string) error {
 }
 
 // patience is how long a look waits for Kafka, and for how long after a timeout the looks of its kind fail without asking.
-type patience struct{ timeout, backoff time.Duration }
+type patience struct {
+	timeout, backoff time.Duration
+	slack            int // how often the patience for slow brokers is added to timeout
+}
 
 // patienceFor weighs the look against the other requests of the connection, which it blocks.
 func patienceFor(use coordinator.Use, groups []coordinator.Standing) patience {
 	switch {
 	case use.Joins(): // the timeout may have been another broker's
-		return patience{kafka.RequestTimeout, 0}
+		return patience{kafka.RequestTimeout, 0, phasePatience}
 	case slices.ContainsFunc(groups, func(g coordinator.Standing) bool { return !g.Known() }):
-		return patience{kafka.RequestTimeout, resolver.ShortBackoff}
+		return patience{kafka.RequestTimeout, resolver.ShortBackoff, phasePatience}
 	case use == coordinator.ToCommit:
-		return patience{time.Second, outageBackoff}
+		return patience{time.Second, outageBackoff, 1}
 	}
-	return patience{kafka.RequestTimeout, outageBackoff}
+	return patience{kafka.RequestTimeout, outageBackoff, 1}
 }
 
 // read returns Kafka's groups.
@@ -135,7 +138,7 @@ func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[stri
 		}
 		return failed
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Directory.Patience(kind.timeout))
+	ctx, cancel := l.cfg.Directory.WithPatience(ctx, kind.timeout, kind.slack)
 	defer cancel()
 	client := Client{l.cfg.Directory.ClientFor(kafka.ForGroups)}
 	onKafka := reading{Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh, owns: l.cfg.Owns}.read(ctx, names)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/coalesce"
 )
 
@@ -26,7 +27,8 @@ type queueKey struct {
 
 // queues merges the stages of concurrent reads. The zero value is ready.
 type queues struct {
-	merged coalesce.Queues[queueKey, map[string]*Group]
+	directory *kafka.Directory // extends batchTimeout for slow brokers; may be nil
+	merged    coalesce.Queues[queueKey, map[string]*Group]
 }
 
 // run runs a stage, together with others of its key. A nil receiver runs it alone.
@@ -35,7 +37,8 @@ func (qs *queues) run(ctx context.Context, key queueKey, run stage, names []stri
 		run(ctx, names, groups)
 		return
 	}
-	read, err := qs.merged.Join(key, coalesce.Limits{InFlight: batchesInFlight}, run.detached, names...).Wait(ctx)
+	batch := func(names []string) (map[string]*Group, error) { return qs.detached(run, names), nil }
+	read, err := qs.merged.Join(key, coalesce.Limits{InFlight: batchesInFlight}, batch, names...).Wait(ctx)
 	if err != nil {
 		failAll(names, groups, err)
 		return
@@ -47,13 +50,17 @@ func (qs *queues) run(ctx context.Context, key queueKey, run stage, names []stri
 }
 
 // detached runs the stage with a context and entries of its own. The entries hold the errors.
-func (run stage) detached(names []string) (map[string]*Group, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), batchTimeout)
+func (qs *queues) detached(run stage, names []string) map[string]*Group {
+	timeout := batchTimeout
+	if qs.directory != nil {
+		timeout += phasePatience * qs.directory.Patience(0)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	groups := make(map[string]*Group, len(names))
 	for _, name := range names {
 		groups[name] = unread()
 	}
 	run(ctx, names, groups)
-	return groups, nil
+	return groups
 }
