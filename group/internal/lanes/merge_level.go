@@ -94,7 +94,10 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 	mg.followTurns(v, laggards)
 	wasStalled := v.stalled
 	still := mg.watcher.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
-	v.stalled = mg.unexcused(mg.memberOf(v.slowest), still) >= stalledAfter+m.slack || v.lifts > quickLifts
+	if mb := mg.memberOf(v.slowest); mb != nil {
+		still = mb.busy.Unexcused(mg.Now, still)
+	}
+	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
 	if v.stalled && !wasStalled {
 		mg.Notice(event.NoticeOf(new(mg.stallFinding(m)), mg.Name, mg.Generation))
 	}

@@ -172,15 +172,15 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			key := layout.NewKey(t.Name, id, p.Partition)
-			if p.Form == image.CommitPlain {
-				wd.noteBusy(mb, key, p) // the way back needs it too
+			pi, whole := wd.partitionOf(key), p.Form == image.CommitPlain
+			if whole && pi != nil && p.Position.Offset > pi.Frontier.LowWatermark().Offset && wd.host.HoldsWhole(mb, key) {
+				mb.busy.Advanced(wd.Now, key, p.Position.Offset, p.End)
 			}
-			if !wd.mode.Enabled() {
-				continue
-			}
-			if p.Form == image.CommitPlain {
+			switch {
+			case !wd.mode.Enabled(): // the way back needs no more
+			case whole:
 				wd.noteWholeCommit(mb, key, p.Position.Offset)
-			} else if pi := wd.partitionOf(key); pi != nil && pi.Lanes != nil && len(p.Entries) > 0 {
+			case pi != nil && pi.Lanes != nil && len(p.Entries) > 0:
 				wd.noteLaneCommit(mb, pi, &p.Entries[0])
 			}
 		}
@@ -338,7 +338,7 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []guard.Unfetched) {
 		}
 		number, _ := NumberOf(wd.Group, layout.KeyOf(h.pi), h.Range)
 		out = append(out, guard.Unfetched{
-			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: wd.unexcused(h.owner, idle) < guard.MinPatience,
+			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.busy.Unexcused(wd.Now, idle) < guard.MinPatience,
 			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + layout.KeyOf(h.pi).String(),
 			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
 			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*guard.MinPatience),

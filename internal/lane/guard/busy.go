@@ -1,0 +1,47 @@
+package guard
+
+import "time"
+
+// One fetch of a whole partition can be minutes of work, and many clients neither fetch nor process their other partitions meanwhile. That
+// is no reason to warn of them. Remedies do not wait, since a member with a backlog may also be unable to see its lanes.
+
+// backlogAge is how long a record must have waited to count as a backlog, rather than as the rest of a poll.
+const backlogAge = 5 * time.Second
+
+// Busy tells when a member last worked through the backlog of a whole partition, which P names. The zero value never has.
+type Busy[P comparable] struct {
+	at   time.Duration
+	ends map[P]seenEnd // those that its commits have yet to reach
+}
+
+// seenEnd is a log end offset that came with a commit.
+type seenEnd struct {
+	at     time.Duration
+	offset int64
+}
+
+// Advanced takes a commit that moves a whole partition forward to an offset. end is a recent log end offset, or negative.
+func (b *Busy[P]) Advanced(now time.Duration, partition P, offset, end int64) {
+	switch seen := b.ends[partition]; {
+	case offset < seen.offset:
+		if now >= seen.at+backlogAge {
+			b.at = now
+		}
+	case offset >= end:
+		delete(b.ends, partition)
+	default:
+		if b.ends == nil {
+			b.ends = make(map[P]seenEnd)
+		}
+		b.ends[partition] = seenEnd{now, end}
+	}
+}
+
+// Unexcused returns the part of a wait for the member that has passed since it was last busy, or all of a wait that has reached
+// [LongPatience].
+func (b *Busy[P]) Unexcused(now, wait time.Duration) time.Duration {
+	if b.at == 0 || wait >= LongPatience {
+		return wait
+	}
+	return min(wait, now-b.at)
+}
