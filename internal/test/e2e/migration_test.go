@@ -150,7 +150,7 @@ func TestAdoption(t *testing.T) {
 	t.Parallel()
 	cluster := runKafka(t, freePort(t), "one")
 	kafka := sideAt(t, cluster.ListenAddrs()[0]).fill()
-	args := serveBeside(t, kafka.addr, "--adopt-offsets")
+	args := serveBeside(t, kafka.addr, "--adopt-offsets", "--mirror-offsets=false")
 	d := start(t, args...)
 	daemon := sideAt(t, d.Bootstrap)
 
