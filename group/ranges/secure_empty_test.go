@@ -111,17 +111,41 @@ func TestDisableWaitsWhileAPositionIsInDoubt(t *testing.T) {
 	}
 }
 
+// newLiveFeed returns a world whose application begins at the log end.
+func newLiveFeed(t *testing.T) *lookWorld {
+	w := newLookWorld(t, application{})
+	w.app.seek = func(_ int32, committed int64) int64 {
+		if committed < 0 {
+			return int64(len(w.keys))
+		}
+		return committed
+	}
+	w.unordered = true
+	w.run(time.Second)
+	return w
+}
+
+func TestALiveFeedRepeatsNothingWhileANewcomerIsSlowToSync(t *testing.T) {
+	for _, gap := range []time.Duration{time.Second / 2, 2 * time.Second, 20 * time.Second} {
+		w := newLiveFeed(t)
+		w.start(3, w.app)
+		w.silence(true)
+		w.run(gap)
+		w.start(1, w.app)
+		w.silence(true)
+		all := w.consumers
+		w.consumers = all[:3]
+		w.run(4 * time.Second)
+		w.consumers = all
+		w.run(20 * time.Second)
+		require.Equal(t, 1, slices.Max(w.processed), gap)
+		require.NotContains(t, w.processed[len(w.processed)-1000:], 0, "only the rebalance skips records")
+	}
+}
+
 func TestALiveFeedWhoseMembersStartTogetherRepeatsNothing(t *testing.T) {
 	for _, quiet := range []time.Duration{0, time.Second / 2} {
-		w := newLookWorld(t, application{})
-		w.app.seek = func(_ int32, committed int64) int64 {
-			if committed < 0 {
-				return int64(len(w.keys))
-			}
-			return committed
-		}
-		w.unordered = true
-		w.run(time.Second)
+		w := newLiveFeed(t)
 		w.rate = 0
 		w.start(4, w.app)
 		w.silence(true)

@@ -20,6 +20,8 @@ type Start struct {
 	Exact     bool  // it began there
 	// Unasked says that it has not asked for its offset since the grant, and so has not applied its reset policy.
 	Unasked bool
+	// Regained replaces Unasked for a member that had the partition before, and may have kept its position.
+	Regained bool
 }
 
 // StartOf returns the start of the present owner of a whole partition. id is the topic's present one; zero if it is deleted.
@@ -28,7 +30,8 @@ func (g *Group) StartOf(topic string, id image.TopicID, partition int32) Start {
 	if h == nil || h.sequence != g.sequence {
 		return Start{Offset: -1}
 	}
-	s := Start{Member: h.member.id, GrantedAt: h.GrantedAt, Offset: -1, Unasked: h.timing == timely && !h.told && !h.kept && len(g.renamed) == 0}
+	untold := h.timing == timely && !h.told && len(g.renamed) == 0
+	s := Start{Member: h.member.id, GrantedAt: h.GrantedAt, Offset: -1, Unasked: untold && !h.kept, Regained: untold && h.kept}
 	switch gone := h.id != id && h.id != (image.TopicID{}); {
 	case gone && id == (image.TopicID{}):
 	case gone: // all records of a recreated topic have come since the grant

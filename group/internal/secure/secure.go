@@ -49,7 +49,11 @@ func (k *Keeper) outwaited(now time.Duration) bool {
 
 // Excuses reports whether Kafka would make an eager member give up its partitions now. mb may be nil.
 func (k *Keeper) Excuses(mb *lanes.Member, now time.Duration) bool {
-	return mb != nil && !mb.Cooperative && k.changedAt > 0 && mb.SyncedAt <= k.changedAt && now < k.changedAt+lanes.PromptWithin
+	return mb != nil && !mb.Cooperative && mb.SyncedAt <= k.changedAt && k.justChanged(now)
+}
+
+func (k *Keeper) justChanged(now time.Duration) bool {
+	return k.changedAt > 0 && now < k.changedAt+lanes.PromptWithin
 }
 
 // clearance is the result of securePositions.
@@ -101,9 +105,12 @@ func (k *Keeper) SecuresAll() bool {
 
 // Revokes reports whether a revocation from plain members is due or under way.
 func (k *Keeper) Revokes() bool {
-	return k.host.Adopted() != k.host.Target() || k.host.Lanes().MergesAny() || slices.ContainsFunc(k.host.Members(), func(mb *lanes.Member) bool {
-		return mb.Plain && (mb.IsDue() || mb.RejoinDemanded || mb.Joined || mb.AwaitsResponse())
-	})
+	return k.host.Adopted() != k.host.Target() || k.host.Lanes().MergesAny() || slices.ContainsFunc(k.host.Members(), rebalances)
+}
+
+// rebalances reports whether a plain member is due to rejoin, or has yet to complete that.
+func rebalances(mb *lanes.Member) bool {
+	return mb.Plain && (mb.IsDue() || mb.RejoinDemanded || mb.Joined || mb.AwaitsResponse())
 }
 
 // AnticipateRevocations secures positions ahead of the members' heartbeats. It also covers a member that rejoins unasked, as some do
@@ -144,6 +151,7 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 		lost := !urgent && (k.Excuses(e.owner, k.Now) || k.owed && !e.quiet && (e.owner == nil || e.owner.Cooperative))
 		switch {
 		case lost && (e.doubt != "" || !commits):
+		case !urgent && !commits && k.beginsAnew(&e):
 		case e.doubt == "":
 			secured = append(secured, e.Position)
 		case likeKafka || !e.atRisk || rejoins && !urgent:
@@ -169,6 +177,16 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 		result, reason = inDoubt, "waits until all daemons are upgraded, since a partition has no commit"
 	}
 	return result, reason
+}
+
+// beginsAnew reports whether an eager owner has come out of a rebalance that Kafka would have had too, has yet to ask for its offset, and
+// is not about to lose the partition. The known start is that of an earlier grant, and would take it back.
+func (k *Keeper) beginsAnew(e *exposure) bool {
+	if e.owner == nil || e.owner.Cooperative || rebalances(e.owner) || !k.owed && !k.justChanged(k.Now) {
+		return false
+	}
+	s := k.Observed.StartOf(e.Topic, e.ID, e.Partition)
+	return s.Unasked || s.Regained
 }
 
 // waivesDoubts reports whether an operator has switched lanes on or off by force. That neither waits for a commit that may never come,
