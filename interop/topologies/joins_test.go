@@ -223,13 +223,19 @@ func (r *joinRun) roundRecords() (records []*kgo.Record) {
 		put("customers", n, n, false)
 		put("orders", n, []int{n, n / 2, n / 5, 2 * n, -1}[n%5], false) // customers that are new, old, still to come, or none
 		if n%4 == 0 {
-			put("customers", n/2, n, n%28 == 0)
+			put("customers", n/2, n, n%28 == 0 && r.deletable(n/2))
 		}
 		if n%6 == 0 {
 			put("orders", n/3, n, n%42 == 0)
 		}
 	}
 	return records
+}
+
+// deletable reports whether the deletion of a customer has a certain result. A cache forwards nothing for a row that is added and deleted
+// between two flushes, so an order that was joined in between keeps the customer, also on plain Kafka.
+func (r *joinRun) deletable(customer int) bool {
+	return !r.config.cached || customer <= r.compared*inputKeys
 }
 
 func (r *joinRun) topology() any {

@@ -53,6 +53,7 @@ type pair struct {
 	producer *kgo.Client
 	epoch    time.Time // of round 0
 	round    int       // the next one. A round is a minute of event time
+	compared int       // the number of rounds whose results were equal
 
 	subject, reference *application
 	factor             int
@@ -179,6 +180,7 @@ func (r *pair) compare(moment string) {
 	r.until("the results are those of plain Kafka "+moment, func() error {
 		return errors.Join(r.subject.status().runs(r.tasks), r.due(r.subject).equal(want))
 	})
+	r.compared = r.round
 	r.T.Logf("%s %d equal results %s", time.Now().Format(time.TimeOnly), len(want), moment)
 }
 
