@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -78,4 +79,20 @@ func TestACommitWaitsForTheLogEndOfASlowKafka(t *testing.T) {
 		require.Equal(t, []int64{10}, w.ends(5))
 		require.Zero(t, w.loop.resolver.ListOffsets([]event.Ask{{Topic: "orders", At: event.AskEarliest}})[0].Code)
 	})
+}
+
+// The counter is the only sign that a commit has relied on a cached topic id (D2).
+func TestALookupThatTimesOutBeforeACommitIsCounted(t *testing.T) {
+	for _, measured := range []time.Duration{0, time.Second} {
+		bubble.Run(t, func(t *testing.T) {
+			k := new(slowKafka)
+			w := newWorld(t, k.install).lead()
+			require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 8), 8)))
+			w.topics.set(func() { w.topics.ages = map[string]time.Duration{"orders": time.Minute} })
+			synctest.Wait()
+			k.delay, k.measured = time.Second, measured
+			require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 9), 8)))
+			require.Equal(t, 1, int(testutil.ToFloat64(w.loop.cfg.Metrics.topicsFailed)), "at a known response time of %v", measured)
+		})
+	}
 }

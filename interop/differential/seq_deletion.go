@@ -65,6 +65,7 @@ func deletionSequences(add adder) {
 			g.Fetch(c)
 		})
 		add(at("a topic is created anew at once"), "4.24 7.86", both, func(s *Script) {
+			s.Pause(5 * time.Second) // a lookup that timed out before this play affects commits for this long (D2)
 			topic := s.ownTopic()
 			g := s.Group("g", e)
 			c := s.Conn("c")

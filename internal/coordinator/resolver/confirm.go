@@ -233,7 +233,7 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 	return true
 }
 
-// confirmCommit refreshes the topics of a commit. A slow Kafka does not extend its wait, and does not count as failed either.
+// confirmCommit refreshes the topics of a commit. A slow Kafka does not extend its wait, and is not taken to be down either.
 func (r *Resolver) confirmCommit(names []string, ids []image.TopicID) {
 	now, timeout := r.cfg.Clock.Now(), min(commitConfirmTimeout, r.cfg.MetadataTimeout)
 	if r.health.failed.Within(Backoff+r.cfg.MetadataTimeout, now) || r.health.outwaited.Within(Backoff, now) {
@@ -247,6 +247,7 @@ func (r *Resolver) confirmCommit(names []string, ids []image.TopicID) {
 	defer cancel()
 	if r.cfg.Topics.Refresh(ctx, names, ids) != nil && ctx.Err() != nil { // a late response is cached all the same
 		r.health.outwaited.Set(now)
+		r.cfg.TopicFailed()
 	}
 	r.health.latency.Store(int64(r.cfg.Clock.Now().Sub(now)))
 }
