@@ -40,12 +40,12 @@ func (s *Script) stateAtBroker(group string) string {
 // sweepSequences are those of offset expiry; they need the slow profile, where the sweep comes every second and
 // offsets are kept for a minute.
 func sweepSequences(add adder) {
+	// Kafka's own sweep removes the mirror, which the guard member creates even for a group without offsets. A follower describes
+	// and lists the mirror only after it has applied the expiry.
 	gone := func(g *Group) func() bool {
-		return func() bool { return g.describe().State == "Dead" }
-	}
-	// The mirrored offsets expire a moment later. A follower that has not yet applied the expiry does not describe them.
-	goneWithMirror := func(g *Group) func() bool {
-		return func() bool { return gone(g)() && (!g.s.target.Daemon || g.s.stateAtBroker(g.ID) == "Dead") }
+		return func() bool {
+			return g.describe().State == "Dead" && (!g.s.target.Daemon || g.s.stateAtBroker(g.ID) == "Dead")
+		}
 	}
 	for _, e := range eras(2, 4) {
 		add(fmt.Sprintf("expiry/explicit retention/v%d", e), "1.14 4.1 4.17 4.18 4.21 7.76", only(keyOffsetCommit), func(s *Script) {
@@ -122,7 +122,7 @@ func sweepSequences(add adder) {
 			s.patient("the first offset to go", 80*time.Second, func() bool { return !g.hasOffset(0) })
 			s.Timed("the retention of the first offset", start, 60*time.Second)
 			g.Fetch(c)
-			s.patient("the group to go", 40*time.Second, goneWithMirror(g))
+			s.patient("the group to go", 40*time.Second, gone(g))
 			s.Timed("the retention of the second offset", start, 80*time.Second)
 			g.Fetch(c)
 		})
@@ -138,7 +138,7 @@ func sweepSequences(add adder) {
 			// A later commit does not extend it.
 			g.CommitSimple(m.conn, "orders", 1, 2).Want(0)
 			g.Fetch(m.conn)
-			s.patient("the group to go", 80*time.Second, goneWithMirror(g))
+			s.patient("the group to go", 80*time.Second, gone(g))
 			s.Timed("the retention of the empty group", start, 60*time.Second)
 			g.Fetch(m.conn)
 		})
