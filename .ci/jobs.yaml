@@ -62,7 +62,7 @@ jobs:
   - {name: interop-follower,     tier: full, timeout: 15m, command: make interop-follower, tools: *kafka, docs: *differences}
   - {name: interop-deviations,   tier: full, timeout: 15m, command: make interop-deviations, tools: *kafka, docs: *differences}
   - {name: interop-streams,      tier: full, timeout: 15m, command: make interop-streams, tools: *kafka, parts: [TestStreamsGroup, TestState|TestInstances, TestA, TestMany|TestChangelogs]}
-  - {name: interop-scale,        tier: full, timeout: 15m, command: make interop-scale, tools: *kafka, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence, TestLife]}
+  - {name: interop-scale,        tier: full, timeout: 15m, command: make interop-scale, tools: *kafka, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence, TestLife, TestRefused]}
   - {name: interop-topologies,   tier: full, timeout: 15m, command: make interop-topologies, tools: *kafka, shards: 6}
   - {name: interop-streams-apps, tier: full, timeout: 15m, command: make interop-streams-apps, tools: *kafka, docs: docs/guides/streams-scale.md}
   - {name: interop-joins,        tier: full, timeout: 15m, command: make interop-streams-joins, tools: *kafka}
