@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
@@ -93,7 +94,7 @@ func (m *transactionalMember) ConsumeClaim(_ sarama.ConsumerGroupSession, claim 
 		if err := m.transform(message); err != nil {
 			return err
 		}
-		m.group.add(delivery{record{string(message.Key), message.Offset}, m.number, message.Partition})
+		m.group.add(delivery{record{string(message.Key), message.Offset}, m.number, message.Partition, time.Now().UnixMicro()})
 	}
 	return nil
 }

@@ -1,12 +1,14 @@
 package lanelogs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -40,7 +42,7 @@ type group struct {
 	started int // members so far
 
 	mu       sync.Mutex
-	received []delivery // in the order in which the members have printed them
+	received []delivery
 }
 
 // delivery is a record that a member has handed to its application.
@@ -48,6 +50,7 @@ type delivery struct {
 	record
 	member int
 	number int32
+	micros int64 // since 1970, by the member; the time of reading for kcat, which prints none
 }
 
 // record identifies a record: no test writes a key to two partitions.
@@ -70,7 +73,7 @@ func (g *group) receive(from int, text []byte) {
 	if json.Unmarshal(text, &line) != nil || line.Event != "record" {
 		return
 	}
-	d := delivery{record{"(null)", line.Offset}, from, line.Partition}
+	d := delivery{record{"(null)", line.Offset}, from, line.Partition, cmp.Or(line.Time, time.Now().UnixMicro())}
 	if line.Key != nil {
 		d.key = *line.Key
 	}
@@ -83,9 +86,11 @@ func (g *group) add(d delivery) {
 	g.received = append(g.received, d)
 }
 
+// deliveries returns the records in the order in which the members have had them.
 func (g *group) deliveries() []delivery {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	slices.SortStableFunc(g.received, func(a, b delivery) int { return cmp.Compare(a.micros, b.micros) })
 	return slices.Clone(g.received)
 }
 
@@ -139,7 +144,7 @@ func (r *rig) joinInProcess(options ...kgo.Opt) *group {
 				fetches.EachError(func(_ string, number int32, err error) { r.T.Errorf("member %d, partition %d: %v", i, number, err) })
 				g.mu.Lock()
 				for _, got := range fetches.Records() {
-					g.received = append(g.received, delivery{record{string(got.Key), got.Offset}, i, got.Partition})
+					g.received = append(g.received, delivery{record{string(got.Key), got.Offset}, i, got.Partition, time.Now().UnixMicro()})
 				}
 				g.mu.Unlock()
 			}
