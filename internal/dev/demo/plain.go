@@ -3,9 +3,11 @@ package demo
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // plainBatch is how many records a plain consumer handles between two polls. It commits beside that, as the workers do.
@@ -18,6 +20,8 @@ type plain struct {
 	quit   chan struct{}
 	ended  chan struct{}
 	err    error
+
+	committing atomic.Bool
 }
 
 func startPlain(ctx context.Context, name, bootstrap, group, topic string, session time.Duration, h *simulatedHandler, failed func(error), opts ...kgo.Opt) (*plain, error) {
@@ -25,7 +29,7 @@ func startPlain(ctx context.Context, name, bootstrap, group, topic string, sessi
 		kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(kgo.RangeBalancer()),
 		kgo.SessionTimeout(session), kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(10 * time.Second),
-		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(commitInterval), kgo.BlockRebalanceOnPoll(),
+		kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
 	}, opts...)...)
 	if err != nil {
 		return nil, err
@@ -69,12 +73,23 @@ func (p *plain) consume(ctx context.Context, h *simulatedHandler) error {
 			}
 			p.client.MarkCommitRecords(r)
 		}
+		p.commit(ctx)
 		p.client.AllowRebalance()
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return p.client.CommitMarkedOffsets(ctx)
+}
+
+// commit starts a commit unless one is in flight; autocommit makes up for a skipped or failed one. A short autocommit interval would
+// not do: franz-go queues a commit at each tick, and on a slow disk a rebalance times out behind that queue.
+func (p *plain) commit(ctx context.Context) {
+	if p.committing.CompareAndSwap(false, true) {
+		p.client.CommitOffsets(ctx, p.client.MarkedOffsets(), func(*kgo.Client, *kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse, error) {
+			p.committing.Store(false)
+		})
+	}
 }
 
 // leave lets the consumer finish its record, commit and leave.
