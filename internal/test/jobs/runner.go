@@ -28,6 +28,9 @@ const (
 
 var failureLine = regexp.MustCompile(`Error Trace:|--- FAIL|^panic:|^DIFFERENCE |^MISMATCH `)
 
+// noiseLine matches passes and the callers in an error trace, which would push the cause out of an excerpt.
+var noiseLine = regexp.MustCompile(`^ok\s|^\s*--- PASS|^\s+\S+\.go:\d+$`)
+
 // A runner runs one job at a time: on a small machine, suites side by side starve each other's brokers.
 type runner struct {
 	table table
@@ -145,11 +148,18 @@ func (r *runner) stopKafka() {
 // printExcerpts prints count lines from a log's first failure on, and as many of its end.
 func printExcerpts(out io.Writer, logPath string, count int) {
 	text, _ := os.ReadFile(logPath) // Without a log, the attempt's error has the reason.
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	var lines []string
+	var numbers []int
+	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
+		if !noiseLine.MatchString(line) {
+			lines = append(lines, line)
+			numbers = append(numbers, i+1)
+		}
+	}
 	first := slices.IndexFunc(lines, failureLine.MatchString)
 	for i, line := range lines {
 		if first >= 0 && i >= first-2 && i < first+count || i >= len(lines)-count {
-			fmt.Fprintf(out, "%8d| %.500s\n", i+1, line)
+			fmt.Fprintf(out, "%8d| %.500s\n", numbers[i], strings.Join(strings.Fields(line), " "))
 		}
 	}
 }

@@ -90,6 +90,15 @@ func TestAChangeDuringAJobVoidsItsResult(t *testing.T) {
 	}
 }
 
+func TestAnExcerptSpendsNoLinesOnPassesAndCallers(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log")
+	write(t, path, "\tError Trace:\ta.go:1\n"+strings.Repeat("  \t\tpkg/b.go:2\n", 5)+"  \tError:   \tthe cause\nFAIL\n"+
+		strings.Repeat("    --- PASS: TestB (0.00s)\nok  \tpkg\t1s\n", 5))
+	var out strings.Builder
+	printExcerpts(&out, path, 2)
+	require.Equal(t, "       1| Error Trace: a.go:1\n       7| Error: the cause\n       8| FAIL\n", out.String())
+}
+
 func TestAMissingToolIsNoPass(t *testing.T) {
 	checkout(t, row("a", "true")+", tools: [git, tool]", row("b", "true")+", tools: [no-such-program]")
 	require.Contains(t, verify(t, options{}, "", "not passed: a, b"), "needs tool;")
