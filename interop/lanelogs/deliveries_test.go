@@ -14,7 +14,7 @@ func TestDeliveriesAreOrderedByTheMembersTimes(t *testing.T) {
 	g.receive(3, []byte(`{"event":"record","offset":1,"key":"k"}`))
 	g.receive(1, []byte(`{"t":10,"event":"record","offset":9,"key":"k"}`))
 	var offsets []int64
-	for _, d := range g.deliveries() {
+	for _, d := range g.ordered() {
 		offsets = append(offsets, d.offset)
 	}
 	require.Equal(t, []int64{9, 8, 7, 1}, offsets)

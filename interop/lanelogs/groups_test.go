@@ -5,8 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"os"
+	"os/exec"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,7 +43,8 @@ type group struct {
 	driver
 	name    string
 	members []*testbed.Process
-	started int // members so far
+	started int      // members so far
+	pipe    *os.File // the standard output of all members, if they are kcat
 
 	mu       sync.Mutex
 	received []delivery
@@ -69,11 +74,14 @@ func identify(records []*kgo.Record) map[record]bool {
 
 // receive adds a line that a member has printed, if it is a record.
 func (g *group) receive(from int, text []byte) {
-	var line member.Line
+	line := struct {
+		member.Line
+		Member int `json:"member"` // only in a shared pipe
+	}{Member: from}
 	if json.Unmarshal(text, &line) != nil || line.Event != "record" {
 		return
 	}
-	d := delivery{record{"(null)", line.Offset}, from, line.Partition, cmp.Or(line.Time, time.Now().UnixMicro())}
+	d := delivery{record{"(null)", line.Offset}, line.Member, line.Partition, cmp.Or(line.Time, time.Now().UnixMicro())}
 	if line.Key != nil {
 		d.key = *line.Key
 	}
@@ -86,12 +94,15 @@ func (g *group) add(d delivery) {
 	g.received = append(g.received, d)
 }
 
-// deliveries returns the records in the order in which the members have had them.
 func (g *group) deliveries() []delivery {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	slices.SortStableFunc(g.received, func(a, b delivery) int { return cmp.Compare(a.micros, b.micros) })
 	return slices.Clone(g.received)
+}
+
+// ordered returns the deliveries in the order in which the members have had them.
+func (g *group) ordered() []delivery {
+	return slices.SortedStableFunc(slices.Values(g.deliveries()), func(a, b delivery) int { return cmp.Compare(a.micros, b.micros) })
 }
 
 // split starts a group with lanes for each driver, and returns once all members read lanes. options are those of `lanes enable`.
@@ -127,8 +138,37 @@ func (r *rig) join(g *group, members int) {
 		}
 		cmd.Args, cmd.Env = slices.Insert(cmd.Args, at, g.args...), append(cmd.Env, g.env...)
 		cmd.Stdout = testbed.Lines(func(line []byte) { g.receive(number, line) })
+		if g.client == "kcat" {
+			cmd = r.withSharedPipe(g, number, cmd)
+		}
 		g.members = append(g.members, testbed.StartProcess(r.T, name, cmd))
 	}
+}
+
+// withSharedPipe returns a kcat command that writes whole lines to its group's pipe. kcat prints no times, so only the pipe can order the
+// records of two members.
+func (r *rig) withSharedPipe(g *group, number int, kcat *exec.Cmd) *exec.Cmd {
+	if g.pipe == nil {
+		reader, writer, err := os.Pipe()
+		require.NoError(r.T, err)
+		g.pipe = writer
+		var reading sync.WaitGroup
+		reading.Go(func() {
+			_, err := io.Copy(testbed.Lines(func(line []byte) { g.receive(0, line) }), reader)
+			assert.NoError(r.T, err)
+		})
+		r.T.Cleanup(func() { // after the members have been killed
+			assert.NoError(r.T, writer.Close())
+			reading.Wait()
+			assert.NoError(r.T, reader.Close())
+		})
+	}
+	args := slices.DeleteFunc(kcat.Args, func(arg string) bool { return arg == "-u" }) // which writes each field by itself
+	format := slices.Index(args, "-f") + 1
+	args[format] = strings.Replace(args[format], "{", fmt.Sprintf(`{"member":%d,`, number), 1)
+	cmd := exec.Command("stdbuf", append([]string{"-oL"}, args...)...)
+	cmd.Env, cmd.Stdout = kcat.Env, g.pipe
+	return cmd
 }
 
 // joinInProcess starts a group with two members of franz-go.
@@ -233,7 +273,7 @@ func (r *rig) expectIn(g *group, records []*kgo.Record) (repeats int) {
 	for r := range expected {
 		last[r.key] = -1
 	}
-	for _, d := range g.deliveries() {
+	for _, d := range g.ordered() {
 		switch before, ours := last[d.key]; {
 		case !ours:
 			require.Regexp(r.T, `^[a-z]+\d+-\d+$`, d.key, "%s has handed a marker to its application", g.name)
