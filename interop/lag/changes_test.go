@@ -73,8 +73,7 @@ func TestLagFollowsATopicThatGrowsAndIsRecreated(t *testing.T) {
 	r.write(r.Producer(kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), 900, cycle(900))
 	r.awaitPolled(1000, r.GroupID("topic"), r.GroupID("view"))
 
-	_, err = r.Admin().DeleteTopic(t.Context(), r.Topic)
-	require.NoError(t, err)
+	r.DeleteTopic(r.Topic)
 	r.CreateTopic(r.Topic, testbed.Topic{})
 	r.write(r.Producer(), 7, cycle(7))
 	r.awaitPolled(7, r.GroupID("topic"))

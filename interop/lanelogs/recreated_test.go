@@ -163,14 +163,7 @@ func (m *manualMember) leave(ctx context.Context, t require.TestingT) {
 
 func (r *rig) recreateTopic(partitions int32) {
 	r.T.Helper()
-	_, err := r.Admin().DeleteTopic(r.T.Context(), r.Topic)
-	require.NoError(r.T, err)
-	r.Await("the broker no longer shows the old id", func(c *assert.CollectT) {
-		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}
-		resp, err := req.RequestWith(r.T.Context(), r.Direct)
-		require.NoError(c, err)
-		require.Equal(c, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
-	})
+	r.DeleteTopic(r.Topic)
 	r.CreateTopic(r.Topic, testbed.Topic{Partitions: partitions})
 	r.Direct = r.plainProducer() // franz-go keeps a topic's id
 }

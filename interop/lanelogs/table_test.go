@@ -144,10 +144,9 @@ func recreatedTopic(t *testing.T, o testbed.Options) {
 	r := newRow(t, o)
 	r.begin()
 	r.change(func() {
-		_, err := r.Admin().DeleteTopic(t.Context(), r.Topic)
-		require.NoError(t, err)
-		r.Direct = r.plainProducer() // franz-go keeps a topic's id
+		r.DeleteTopic(r.Topic)
 		r.CreateTopic(r.Topic, o.Topic)
+		r.Direct = r.plainProducer() // franz-go keeps a topic's id
 		r.send(r.Direct, spread, int(r.End)/spread+2)
 
 		// A view waits for its operator.

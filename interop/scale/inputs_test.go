@@ -41,8 +41,7 @@ func TestInputs(t *testing.T) {
 		},
 		"recreated": func(t *testing.T, c client) {
 			a := scaled(t, c)
-			_, err := a.Admin().DeleteTopic(t.Context(), a.Topic)
-			require.NoError(t, err)
+			a.DeleteTopic(a.Topic)
 			a.Direct.PurgeTopicsFromClient(a.Topic)
 			a.CreateTopic(a.Topic, testbed.Topic{Partitions: partitions})
 			a.load.write(a.Producer(), a.load.rounds()+5) // beyond the old offsets

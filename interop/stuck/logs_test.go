@@ -152,8 +152,7 @@ func recreated(d *deployment) {
 	d.parkBad()
 	d.scale(0)
 	d.setFate(forbidden, d.waiting(badKey)...)
-	_, err := d.Admin().DeleteTopic(d.T.Context(), d.Topic)
-	require.NoError(d.T, err)
+	d.DeleteTopic(d.Topic)
 	d.Direct = d.Producer(producerOptions...) // the old one knows the old topic id
 	d.CreateTopic(d.Topic, testbed.Topic{})
 	d.write(d.round()...)

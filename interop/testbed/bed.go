@@ -247,6 +247,24 @@ func (b *Bed) CreateTopic(name string, spec Topic) {
 	b.AwaitPartitions(b.Admin(), name, int(partitions))
 }
 
+// DeleteTopic deletes a topic at Kafka, and waits until no broker shows it. A client that learns the old id from a broker that is behind
+// refuses a new topic of that name.
+func (b *Bed) DeleteTopic(name string) {
+	b.T.Helper()
+	_, err := b.Admin().DeleteTopic(b.T.Context(), name)
+	require.NoError(b.T, err)
+	b.Await("no broker shows the topic", func(c *assert.CollectT) {
+		cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(b.T.Context(), b.Direct)
+		require.NoError(c, err)
+		for _, broker := range cluster.Brokers {
+			req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
+			resp, err := req.RequestWith(b.T.Context(), b.Direct.Broker(int(broker.NodeID)))
+			require.NoError(c, err)
+			require.Equal(c, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
+		}
+	})
+}
+
 // AwaitPartitions waits until a client sees n partitions of a topic or a view, all with a leader.
 func (b *Bed) AwaitPartitions(admin *kadm.Client, topic string, n int) {
 	b.T.Helper()

@@ -61,8 +61,7 @@ func TestFilteredFetchOfARecreatedTopic(t *testing.T) {
 	old := r.filtering(r.writeRandom(1, 200, 100), half)
 	old.readTo(len(old.want)) // it goes on fetching
 	admin := kadm.NewClient(r.Direct)
-	_, err := admin.DeleteTopic(t.Context(), r.Topic)
-	require.NoError(t, err)
+	r.DeleteTopic(r.Topic)
 	r.Await("the topic is created again", func(c *assert.CollectT) {
 		_, err := admin.CreateTopic(t.Context(), 1, 1, nil, r.Topic)
 		require.NoError(c, err)
