@@ -47,7 +47,8 @@ jobs:
   - {name: fuzz,                 tier: full, timeout: 15m, command: make fuzz, shards: 5}
   - {name: stalls,               tier: full, timeout: 15m, command: make test-stalls STALLED=quick-race, tools: [cc, pkill]}
   - {name: stalls-plain,         tier: full, timeout: 15m, command: make test-stalls STALLED='quick-plain quick-smoke', tools: [cc, pkill]}
-  - {name: stalls-long,          tier: full, timeout: 15m, command: make test-stalls STALLED=test-long, tools: [cc, pkill]}
+  - {name: stalls-long,          tier: full, timeout: 15m, command: make test-stalls STALLED=long-packages-race, tools: [cc, pkill]}
+  - {name: stalls-long-rest,     tier: full, timeout: 15m, command: make test-stalls STALLED='-j2 long-packages-plain long-tests-race long-tests-plain', tools: [cc, pkill]}
   - {name: crash,                tier: full, timeout: 15m, command: make crash}
   - {name: faults,               tier: full, timeout: 15m, command: make faults}
   - {name: durability,           tier: full, timeout: 10m, command: make durability, tools: [strace]}
