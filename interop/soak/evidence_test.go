@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // A story has two records of one key, at the offsets 0 and 2. Its handler takes 10 µs.
@@ -114,4 +115,16 @@ func TestEvidenceOfDaemons(t *testing.T) {
 
 	assert.Regexp(t, alerting, `coordinatord_lane_findings{cause="unfetched"} 1`)
 	assert.NotRegexp(t, alerting, "coordinatord_lane_findings{cause=\"unfetched\"} 0\ncoordinatord_mirror_delay_seconds 1.234")
+}
+
+func TestEvidenceOfBlockedReturns(t *testing.T) {
+	const empty, joined = "INFO\tgroups\tgroup empty\t{}", "INFO\tgroups\tmember joined\t{}"
+	r := run{faults: periods{spans: []oracle.Span{{From: 10, To: 20}}}}
+	blocks := func(events ...testbed.Event) []testbed.Event {
+		return r.unexplainedBlocks(append(events, testbed.Event{At: 15, Text: `{"cause": "return_blocked"}`}))
+	}
+	assert.Empty(t, blocks(testbed.Event{At: 11, Text: empty}, testbed.Event{At: 16, Text: joined}))
+	assert.Len(t, blocks(), 1, "the group has members")
+	assert.Len(t, blocks(testbed.Event{At: 11, Text: empty}, testbed.Event{At: 12, Text: joined}), 1, "a member is back")
+	assert.Len(t, blocks(testbed.Event{At: 9, Text: empty}), 1, "no fault has emptied the group")
 }

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/position"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
@@ -57,14 +59,34 @@ func (r *run) report() {
 
 func (g *group) checkHome() {
 	returned := fmt.Sprintf(`"group": %q, "phase": %q`, g.name, home.OnKafka)
-	for _, e := range g.run.DaemonEvents(g.name) {
+	events := g.run.DaemonEvents(g.name)
+	for _, e := range g.run.unexplainedBlocks(events) {
+		g.run.T.Errorf("the return of %s was blocked, though no fault had emptied it: %s %s", g.name, testbed.Clock(e.At), e.Text)
+	}
+	for _, e := range events {
 		if strings.Contains(e.Text, returned) && g.history.atHome.has(e.At) {
 			g.run.T.Errorf("%s has returned to Kafka unasked: %s %s", g.name, testbed.Clock(e.At), e.Text)
 		}
 	}
 }
 
-// watchFindings fails the run at any finding: all applications are fit for lanes.
+// unexplainedBlocks returns a group's reports of a blocked return, but for the true ones: a fault has cost the group all its members.
+func (r *run) unexplainedBlocks(events []testbed.Event) (blocks []testbed.Event) {
+	emptied := false
+	for _, e := range slices.SortedStableFunc(slices.Values(events), func(a, b testbed.Event) int { return cmp.Compare(a.At, b.At) }) {
+		switch {
+		case strings.Contains(e.Text, "\tgroup empty\t"):
+			emptied = r.faults.has(e.At)
+		case strings.Contains(e.Text, "\tmember joined\t"):
+			emptied = false
+		case strings.Contains(e.Text, string(lane.CauseReturnBlocked)) && !emptied:
+			blocks = append(blocks, e)
+		}
+	}
+	return blocks
+}
+
+// watchFindings fails the run at any finding: all applications are fit for lanes. A blocked return is left to [group.checkHome].
 func (r *run) watchFindings(ctx context.Context) {
 	seen := map[string]bool{}
 	for await.Sleep(ctx, 3*interval) {
@@ -77,7 +99,7 @@ func (r *run) watchFindings(ctx context.Context) {
 		_ = lab.Try(func(a *lab.Attempt) { r.Get(a, "/v1/lanes", &lanes) }) // There may be no leader.
 		for _, g := range lanes.Groups {
 			for _, f := range g.Findings {
-				if !seen[g.Group+f.Cause] {
+				if !seen[g.Group+f.Cause] && f.Cause != string(lane.CauseReturnBlocked) {
 					seen[g.Group+f.Cause] = true
 					r.T.Errorf("%s %s has the finding %s: %s", testbed.Clock(now()), g.Group, f.Cause, f.Text)
 				}
