@@ -189,7 +189,8 @@ func sweepSequences(add adder) {
 		g := s.Group("g", 9)
 		p := g.Member("p")
 		p.FetchID()
-		s.until("the group to go", gone(g))
+		// Not gone(g): the guard member stays at the broker for the minute in which a join counts as in progress, and the daemon hides it.
+		g.Await("Dead", 0)
 		g.Describe(p.conn)
 		p.Join().Want(25)
 	})
