@@ -67,6 +67,7 @@ type Fetch struct {
 	waiting    bool // the response is not due, so that idle parts need no bounds yet
 	hurried    bool
 	overshot   bool         // records have shrunk less than expected
+	rereads    bool         // records of an earlier result have left the cache, so that filling would read in circles
 	hadAll     bool         // the results once had records, and the logs no more
 	heldUntil  time.Time    // how long the response waits at most for bounds that the last results lacked
 	readBudget int64        // bytes of the cache for the reads of further parts
@@ -184,7 +185,7 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 		until, due = now, true
 	case f.hadAll && s.backlog && s.counted < f.MinBytes && !now.Before(deadline):
 		until = deadline.Add(readWait + s.slack) // records have left the cache during the wait
-	case f.Fill && s.records && s.backlog:
+	case f.Fill && s.records && s.backlog && !f.rereads:
 		until, due = f.arrived.Add(recordsWait), true
 	case s.records && (s.counted >= f.MinBytes || s.more):
 		until, due = now, true
@@ -278,6 +279,8 @@ func (f *Fetch) take(p *Part, limit limits, now time.Time) {
 	for p.reads() && !p.log.take(f, p, limit, now) {
 		p.log = f.logOf(p)
 	}
+	p.furthest = max(p.furthest, p.reached.offset)
+	f.rereads = f.rereads || p.backlog && p.reached.offset < p.furthest
 	if p.backlog || !p.verifying.IsZero() {
 		p.slack = min(p.log.patience(0), maxSlack)
 	}

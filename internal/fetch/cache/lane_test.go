@@ -171,6 +171,25 @@ func TestAFilledResponseIsAsLargeAsKafkas(t *testing.T) {
 	require.LessOrEqual(t, sizes[1], maxBytes)
 }
 
+// A reader of all keys keeps the segments from being thinned, so the records of a full response lie in more than the cache holds.
+func TestFillingReadsNoRecordsOverAndOver(t *testing.T) {
+	const cacheBytes = 2 << 20
+	run(t, cacheBytes, func(r *rig) {
+		r.valueBytes = 1000
+		lane := r.unevenLanes(12_000)[0]
+		lane.pending = lane.pending[1:] // at the other reader's offset it would count as its successor
+		lane.Offset = lane.pending[0]
+		all := r.lanePart(0, 0)
+		all.Ranges[0] = keyrange.Whole()
+		r.request(Request{Parts: []Part{all}, Reader: 1, MaxLaneRecords: 1}, maxWait)
+
+		got := r.request(Request{Parts: []Part{lane.Part}, Reader: 2, MaxLaneRecords: math.MaxInt, Fill: true}, maxWait)[0]
+		require.Equal(r.t, lane.pending[:len(got.offsets)], got.offsets)
+		require.Greater(r.t, got.next*int64(r.valueBytes), int64(cacheBytes/2), "the response spans most of the cache")
+		require.Less(r.t, float64(r.cache.Stats().Read)/cacheBytes, 1.5)
+	})
+}
+
 // An application's poll interval is made for responses of Kafka's size.
 func TestTheLanesOfAPartitionShareItsLimit(t *testing.T) {
 	const maxBytes = 100_000

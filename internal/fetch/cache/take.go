@@ -41,6 +41,8 @@ type Part struct {
 	idleAt *read // the last one with which it has waited for a record
 	// maxRecords is Lane.MaxRecords, or the lane's part of a pool; 0: it yields.
 	maxRecords int
+	// furthest is the highest offset that a result of this fetch has reached.
+	furthest int64
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
 	behind, ended bool
 	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its empty ranges for that.
