@@ -48,25 +48,28 @@ func (w *busyWorld) work(d time.Duration, rate, lag int64) {
 	}
 }
 
+// neglects provoke a warning each, by its cause.
+var neglects = map[string]func(*busyWorld){
+	"unfetched": func(w *busyWorld) {
+		w.setMode(lane.NoMerge)
+		w.app.skips = skipsAll
+		w.keep(1)
+	},
+	"merged_stall": func(w *busyWorld) {
+		w.app.skips = func(number int32) bool { return number == 0 }
+		w.merge()
+	},
+	"lane_stalled": func(w *busyWorld) {
+		w.consumers[0].app = &application{skips: skipsAll}
+		w.run(5 * time.Second)
+		w.keep(1)
+		w.consumers[0].app, w.consumers[0].silent = w.app, true
+		w.setMode(lane.Off)
+	},
+}
+
 func TestWarningsWaitForAMemberThatWorksThroughAnotherBacklog(t *testing.T) {
-	for cause, neglect := range map[string]func(*busyWorld){
-		"unfetched": func(w *busyWorld) {
-			w.setMode(lane.NoMerge)
-			w.app.skips = skipsAll
-			w.keep(1)
-		},
-		"merged_stall": func(w *busyWorld) {
-			w.app.skips = func(number int32) bool { return number == 0 }
-			w.merge()
-		},
-		"lane_stalled": func(w *busyWorld) {
-			w.consumers[0].app = &application{skips: skipsAll}
-			w.run(5 * time.Second)
-			w.keep(1)
-			w.consumers[0].app, w.consumers[0].silent = w.app, true
-			w.setMode(lane.Off)
-		},
-	} {
+	for cause, neglect := range neglects {
 		for name, then := range map[string]func(*busyWorld){
 			"it catches up":         func(w *busyWorld) { w.work(90*time.Second, 1000, 10) },
 			"its commits stay":      func(w *busyWorld) { w.work(90*time.Second, 0, 1000) },
@@ -90,4 +93,26 @@ func TestAnotherBacklogDoesNotDelayAFallBack(t *testing.T) {
 	w.keep(3)
 	w.work(45*time.Second, 10, 1000)
 	w.requireFindings("fell_back unfetched")
+}
+
+// A client waits for a frozen daemon until its request times out.
+func TestWarningsWaitWhileADaemonIsGone(t *testing.T) {
+	for cause, neglect := range neglects {
+		for name, staysGone := range map[string]bool{"it returns": false, "it stays gone": true} {
+			t.Run(cause+", "+name, func(t *testing.T) {
+				w := newBusyWorld(t, application{})
+				w.daemonGone = true
+				neglect(w)
+				w.run(2 * time.Minute)
+				w.daemonGone = staysGone
+				w.run(10 * time.Second)
+				w.requireNoBlame()
+				if staysGone {
+					w.run(guard.LongPatience - 3*time.Minute)
+				}
+				w.run(90 * time.Second)
+				w.requireFindings("warning " + cause)
+			})
+		}
+	}
 }

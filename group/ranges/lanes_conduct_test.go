@@ -139,6 +139,7 @@ type guardWorld struct {
 	*laneWorld
 	app        *application
 	daemonDown bool // so fetches are not known
+	daemonGone bool // the cluster has noticed that, and asks only the others
 }
 
 // newGuardWorld returns a group without members. Its producer is slow, since these tests take minutes.
@@ -152,6 +153,7 @@ func newGuardWorld(t *testing.T, group string, app application) *guardWorld {
 		w.findBacklog(b)
 		for i := range b.Ranges {
 			b.Ranges[i].Reading = w.readingOf(b.Ranges[i].Range, b.AskedAt)
+			b.Ranges[i].Reading.DaemonGone = w.daemonGone
 		}
 	}
 	return w

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Time in which Kafka does not serve a partition counts against no member. The leader's own lookups show that time.
@@ -49,6 +50,13 @@ func (ws *Watcher) servedSince(key layout.Key, from time.Duration) time.Duration
 		return w.service.servedSince(from)
 	}
 	return ws.Now - from
+}
+
+// excuseOwner puts off the warnings about the owner of a lane: a client waits for a silent daemon until its request times out.
+func (ws *Watcher) excuseOwner(pi *image.PartitionImage, r keyrange.Range) {
+	if mb := ws.host.Owner(pi.SoleOwner(r).Worker); mb != nil {
+		mb.busy.Excuse(ws.Now)
+	}
 }
 
 // mayLackFetch reports whether a lane of a partition, or all of it, may have a backlog that its owner has not fetched.

@@ -136,6 +136,9 @@ func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Bac
 		if !r.Reading.Fetched {
 			r.Reading.Idle = w.service.servedSince(ws.Now - r.Reading.Idle)
 		}
+		if r.Pending && r.Reading.DaemonGone {
+			ws.excuseOwner(pi, r.Range)
+		}
 		atEnd := !r.Pending && r.Next.Offset >= b.Limit
 		w.backlogs.add(backlog{RangeBacklog: r, askedAt: b.AskedAt, foundAt: ws.Now, atEnd: atEnd})
 		waits := pi.IsParked(r.Range) && r.Pending && r.Next.Offset <= r.From+1

@@ -63,3 +63,12 @@ func TestOnlyPresentMembersShowTheResetPolicy(t *testing.T) {
 	keep(1)
 	expect(false, false)
 }
+
+func TestAReadingWithoutAFetchFollowsAGoneDaemon(t *testing.T) {
+	var g Group
+	h := &holding{member: new(member)}
+	for _, gone := range []bool{true, false} {
+		g.takeReading(h, &event.Holding{Reading: event.Reading{DaemonGone: gone}}, 0)
+		require.Equal(t, gone, h.DaemonGone)
+	}
+}

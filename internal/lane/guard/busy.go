@@ -37,6 +37,9 @@ func (b *Busy[P]) Advanced(now time.Duration, partition P, offset, end int64) {
 	}
 }
 
+// Excuse counts the member as busy now, for a cause outside its application.
+func (b *Busy[P]) Excuse(now time.Duration) { b.at = now }
+
 // Unexcused returns the part of a wait for the member that has passed since it was last busy, or all of a wait that has reached
 // [LongPatience].
 func (b *Busy[P]) Unexcused(now, wait time.Duration) time.Duration {
