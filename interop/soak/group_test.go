@@ -236,6 +236,15 @@ func (g *group) describe(t require.TestingT) (d description) {
 	return d
 }
 
+// spread returns by how many offsets keys are ahead of the group's committed offsets.
+func (g *group) spread(t require.TestingT) int64 {
+	out, err := g.run.Cmd("keys", "list", "--group", g.name, "--output", "json").Output()
+	require.NoError(t, err)
+	var list struct{ Spread int64 }
+	require.NoError(t, json.Unmarshal(out, &list))
+	return list.Spread
+}
+
 // try runs a command of the daemon's binary once.
 func (g *group) try(t require.TestingT, args ...string) {
 	out, err := g.run.Cmd(args...).CombinedOutput()

@@ -108,6 +108,16 @@ func (g *group) awaitMerge() {
 	}
 }
 
+// awaitCatchUp waits until the members have repeated the records of a forced merge. Until then an export needs --force.
+func (g *group) awaitCatchUp() {
+	if *control {
+		return
+	}
+	var repeats int64
+	g.await("the repeats are counted", func(a *lab.Attempt) { repeats = g.spread(a) })
+	g.awaitFrom(now()+repeats*g.handlerTime().Microseconds(), "no key is ahead", func(a *lab.Attempt) { require.Zero(a, g.spread(a)) })
+}
+
 // drain waits for the last records of the stopped feed.
 func (g *group) drain() {
 	g.awaitAfterReplay("all records are handled", func(a *lab.Attempt) {
@@ -337,6 +347,7 @@ func (g *group) deleteGroup() {
 func (g *group) export() {
 	g.disableLanes()
 	g.awaitMerge() // without members, uneven lanes stay uneven, and the export is refused
+	g.awaitCatchUp()
 	g.whileStopped(func() {
 		g.history.atHome.end()
 		g.command("groups", "export", "--to", g.run.bootstrap(kafka), "--group", g.name, "--execute")
