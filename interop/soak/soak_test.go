@@ -62,6 +62,7 @@ func TestSoak(t *testing.T) {
 	var background sync.WaitGroup
 	t.Cleanup(background.Wait)
 	r.input = newInput(r.Bed)
+	r.awaitCoordinators()
 	for _, app := range applications {
 		r.groups = append(r.groups, newGroup(r, app, drivers))
 	}
@@ -93,7 +94,7 @@ func startServers(t *testing.T) *run {
 	session := fmt.Sprint(sessionTimeout.Milliseconds())
 	cluster := realkafka.Options{Brokers: brokers, Heap: "512m", Properties: testbed.Properties(map[string]string{
 		"log.index.size.max.bytes":              "65536",
-		"offsets.topic.num.partitions":          "3",
+		"offsets.topic.num.partitions":          fmt.Sprint(brokers),
 		"group.consumer.session.timeout.ms":     session,
 		"group.consumer.min.session.timeout.ms": session,
 	})}
@@ -119,6 +120,18 @@ func startServers(t *testing.T) *run {
 	}
 	r.startedAt = now()
 	return r
+}
+
+// awaitCoordinators commits at each broker. Kafka creates its offsets topic for the first group, which on a busy machine outlasts the
+// join of a guard member: an outage that no fault accounts for.
+func (r *run) awaitCoordinators() {
+	var offsets kadm.Offsets
+	offsets.AddOffset(addedTopic, 0, 0, -1)
+	for i := range brokers { // consecutive names hash to consecutive partitions
+		r.Await("Kafka takes a commit", func(c *assert.CollectT) {
+			assert.NoError(c, r.Admin().CommitAllOffsets(r.T.Context(), fmt.Sprint("first-", i), offsets))
+		})
+	}
 }
 
 // A side is the bootstrap.servers of a pod, or the home of a group. In the control both lead to Kafka.
