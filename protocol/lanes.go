@@ -17,6 +17,39 @@ func realPartition(table *lane.Table, number int32) int32 {
 	return number
 }
 
+// onlyLanes reports whether every number that the request names is that of a lane.
+func (f *offsetFetch) onlyLanes(tables *lane.Tables) bool {
+	for i := range f.ev.Groups {
+		g := &f.ev.Groups[i]
+		if g.All || f.apps.Named(g.Group).Scaled() {
+			return false
+		}
+		for _, t := range g.Topics {
+			if !allLanes(tables.ByName(t.Topic), t.Partitions) {
+				return false
+			}
+		}
+		if f.version < offsetFetchTopicIDs {
+			continue
+		}
+		for _, t := range f.msg.Groups[i].Topics {
+			if !allLanes(tables.ByID(t.TopicID), t.Partitions) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func allLanes(table *lane.Table, numbers []int32) bool {
+	for _, number := range numbers {
+		if _, ok := table.Lane(number); !ok {
+			return false
+		}
+	}
+	return true
+}
+
 // exists reports whether a commit may name a number: a real partition that clients are shown, or a lane. A group without lanes
 // refuses that itself, after it has fenced a former member.
 func (c *offsetCommit) exists(topic Topic, number int32) bool {

@@ -76,3 +76,29 @@ func TestAReaderOfDeadLettersMayCommitTheStartOfABlank(t *testing.T) {
 		require.Equal(t, want, codes)
 	}
 }
+
+func TestAnOffsetFetchKnowsWhetherItNamesOnlyLanes(t *testing.T) {
+	id := image.TopicID{1}
+	half, _ := lane.Halves(keyrange.Whole())
+	tables := lane.NewTables([]*lane.Table{{Topic: "t", ID: id, Partitions: 3, First: 100, Lanes: []lane.Lane{{Range: half}}}})
+	for _, version := range []int16{7, offsetFetchBatched, offsetFetchTopicIDs} {
+		onlyLanes := func(topics ...kmsg.OffsetFetchRequestGroupTopic) bool {
+			msg := &kmsg.OffsetFetchRequest{Version: version, Group: "g", Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", Topics: topics}}}
+			for _, topic := range topics {
+				msg.Topics = append(msg.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic.Topic, Partitions: topic.Partitions})
+			}
+			q := Question{Lanes: tables}
+			newOffsetFetch(msg, image.Client{}).Question(&q, nil)
+			return q.OnlyLanes
+		}
+		numbers := func(n ...int32) kmsg.OffsetFetchRequestGroupTopic {
+			return kmsg.OffsetFetchRequestGroupTopic{Topic: "t", TopicID: id, Partitions: n}
+		}
+		other := kmsg.OffsetFetchRequestGroupTopic{Topic: "wide", TopicID: image.TopicID{2}, Partitions: []int32{100}}
+		require.True(t, onlyLanes(numbers(100)), "v%d", version)
+		require.False(t, onlyLanes(numbers(100, 0)), "v%d: a real partition", version)
+		require.False(t, onlyLanes(numbers(101)), "v%d: a blank", version)
+		require.False(t, onlyLanes(numbers(100), other), "v%d: a topic without lanes", version)
+		require.False(t, onlyLanes(), "v%d: all topics", version)
+	}
+}

@@ -103,6 +103,7 @@ func partitionSet(topic string, partitions []int32) image.PartitionSet {
 func (f *offsetFetch) Question(q *Question, _ func(group string) bool) {
 	q.Purpose = ToFetch
 	f.apps = q.Apps
+	q.OnlyLanes = q.Lanes != nil && f.onlyLanes(q.Lanes)
 	for i := range f.ev.Groups {
 		g := &f.ev.Groups[i]
 		if g.All {

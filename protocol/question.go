@@ -27,6 +27,7 @@ type Question struct {
 	WholeGroups []string  // groups whose offsets are fetched for all topics
 	Refused     []Refusal // parts of the request that cannot be read, for the log
 	Uncached    bool      // with ToStore: Kafka is asked even for topics that it has just confirmed
+	OnlyLanes   bool      // with ToFetch: the request names no real partition
 
 	// Lanes is set by the caller, before the request fills the rest; nil: no topic has lanes.
 	Lanes *lane.Tables

@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/protocol"
 )
 
 var errKafkaDown = errors.New("model: no broker answers")
@@ -267,6 +268,29 @@ func TestACommitWaitsForNoQuestionWhileTrustLasts(t *testing.T) {
 		close(hold)
 		synctest.Wait()
 		w.topics.set(func() { require.Equal(t, 1, w.topics.asks) })
+	})
+}
+
+func TestAFetchOfLanesUsesOnlyATopicThatWasJustConfirmed(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t).lead()
+		require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8)))
+		synctest.Wait()
+		again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 3}
+		resolve := func(age time.Duration) Topic {
+			w.topics.set(func() {
+				w.topics.cache["orders"] = orders
+				w.topics.kafka["orders"] = again
+				w.topics.ages = map[string]time.Duration{"orders": age}
+			})
+			q := protocol.Question{Purpose: protocol.ToFetch, OnlyLanes: true, Topics: []protocol.TopicRef{{Name: "orders"}}}
+			answer, _, ok := w.loop.resolver.Resolve(&q)
+			require.True(t, ok)
+			topic, _ := answer.Topics.ByName("orders")
+			return topic
+		}
+		require.Equal(t, orders, resolve(0))
+		require.Equal(t, again, resolve(recreation))
 	})
 }
 

@@ -212,6 +212,9 @@ func (r *Resolver) awaitKafka() {
 func (r *Resolver) confirm(q *protocol.Question) bool {
 	switch q.Purpose {
 	case protocol.ToFetch:
+		if r.lanesConfirmed(q) {
+			return true
+		}
 		held := r.cfg.Groups.HeldBy(q.WholeGroups)
 		names, ids := q.Stale(r.metadata, func(string) bool { return false })
 		for _, name := range names {
@@ -231,6 +234,16 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 	case protocol.ToDelete:
 	}
 	return true
+}
+
+// lanesConfirmed reports whether an OffsetFetch may use the cached topics, as a commit may. Some clients send one for each lane in turn,
+// and a wait for each would multiply Kafka's latency. It is safe: a lane of a deleted topic does not read that topic's successor.
+func (r *Resolver) lanesConfirmed(q *protocol.Question) bool {
+	if !q.OnlyLanes || !r.upToDate(q) {
+		return false
+	}
+	names, ids := q.Stale(r.metadata, r.isFresh)
+	return names == nil && ids == nil
 }
 
 // confirmCommit refreshes the topics of a commit. A slow Kafka does not extend its wait, and is not taken to be down either.

@@ -1,0 +1,42 @@
+package lanelogs
+
+import (
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+// After a rebalance sarama fetches the offset of each lane in turn, and reads none before it has all.
+func TestOffsetFetchesOfLanesShareAWaitForASlowBroker(t *testing.T) {
+	proxy := testbed.StartProxy(t)
+	options := kafkaOptions(1)
+	options.Listeners = []realkafka.Listener{proxy.Listener}
+	r := startRig(t, testbed.Options{Kafka: testbed.StartKafka(t, options), Via: proxy.Listener.Advertised})
+	r.split(2, []driver{{client: "sarama"}})
+	client := r.readerAt(r.Daemons.Bootstrap()).client
+	fetchInTurn := func(number int32) time.Duration {
+		began := time.Now()
+		for range 14 {
+			req := kmsg.OffsetFetchRequest{
+				Group: r.groups[0].name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: r.Topic, Partitions: []int32{number}}},
+			}
+			resp, err := req.RequestWith(t.Context(), client)
+			require.NoError(t, err)
+			require.Zero(t, resp.ErrorCode)
+			require.Positive(t, resp.Topics[0].Partitions[0].Offset)
+		}
+		return time.Since(began)
+	}
+	fetchInTurn(0) // the client finds its coordinator
+	proxy.SetDelay(1200 * time.Millisecond)
+	defer proxy.SetDelay(0)
+	ofLanes := fetchInTurn(firstLane)
+	ofPartitions := fetchInTurn(0)
+	t.Logf("lanes: %v, real partitions: %v", ofLanes, ofPartitions)
+	require.Less(t, ofLanes, ofPartitions/2)
+}
