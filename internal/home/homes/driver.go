@@ -61,6 +61,8 @@ type Driver struct {
 	term    context.Context // nil: no runner may start
 	endTerm context.CancelFunc
 	runners map[string]*runner
+
+	electedAt time.Time // guarded by mu; valid while it leads
 }
 
 // New returns a driver that has dialed nothing yet. The caller closes it.
@@ -117,6 +119,7 @@ func (d *Driver) Lead(leads bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leads.Store(leads)
+	d.electedAt = time.Now()
 	d.endTerm()
 	await.Signal(d.elected)
 }

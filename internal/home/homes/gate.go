@@ -35,6 +35,9 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 			d.awaitPark(ctx, req.Group)
 			return d.admitJoin(req.Group, msg) && d.awaitGuard(ctx, req.Group)
 		}
+		if regains(req) {
+			return d.admitRegain(ctx, req.Group)
+		}
 		if req.MemberEpoch < 0 {
 			d.noteLeave(req.Group)
 		}
@@ -140,7 +143,9 @@ func (r *runner) checkJoiner(ctx context.Context) {
 }
 
 func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
-	for began := time.Now(); ; {
+	began := time.Now()
+	d.awaitResume(ctx, group)
+	for {
 		phase := d.loop.Home(group).Phase
 		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.goesUnguarded(group, time.Since(began))) { // the loop declines on a follower
 			return true
@@ -160,8 +165,11 @@ func (d *Driver) goesUnguarded(group string, held time.Duration) bool {
 		return true
 	}
 	r.beginWait()
-	return r.state.unguarded || time.Since(r.waiting) >= maxGuardWait || r.maxSync > 0 && held >= r.maxSync
+	return r.state.unguarded || time.Since(r.waiting) >= maxGuardWait || r.syncIsDue(held)
 }
+
+// syncIsDue needs Driver.mu.
+func (r *runner) syncIsDue(held time.Duration) bool { return r.maxSync > 0 && held >= r.maxSync }
 
 // beginWait needs Driver.mu.
 func (r *runner) beginWait() {
