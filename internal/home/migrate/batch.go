@@ -167,10 +167,14 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 
 // readFor reads the named ones of the jobs' groups.
 func (m *Mirror) readFor(ctx context.Context, jobs []*job, names []string) map[string]*Group {
-	if len(names) == 1 && jobs[0].urgent {
-		return map[string]*Group{names[0]: m.Urgent(m.client()).read(ctx, names[0])}
+	groups := make([]coordinator.Standing, len(jobs))
+	for i, j := range jobs {
+		groups[i] = coordinator.Standing{Name: j.Name, Link: j.Link}
 	}
-	return m.reading(m.client(), true).read(ctx, names)
+	if len(names) == 1 && jobs[0].urgent {
+		return map[string]*Group{names[0]: m.Urgent(m.client(), groups...).read(ctx, names[0])}
+	}
+	return m.reading(m.client(), true, groups...).read(ctx, names)
 }
 
 // planJob sets a job's step. readAt precedes the read of onKafka.

@@ -80,9 +80,9 @@ func (b *Bridge) Enabled() bool { return b.cfg.Adopts() }
 
 func (b *Bridge) client() Client { return Client{b.cfg.Directory.ClientFor(kafka.ForMirror)} }
 
-// reading returns a reader to which the guard member of another installation is a member.
-func (b *Bridge) reading(client Client, stable bool) reading {
-	return reading{Client: client, stable: stable, owns: b.cfg.Owns}
+// reading returns a reader to which the guard member of another installation is a member. groups have its baselines.
+func (b *Bridge) reading(client Client, stable bool, groups ...coordinator.Standing) reading {
+	return reading{Client: client, stable: stable, owns: b.cfg.Owns, baselines: b.baselinesOf(groups)}
 }
 
 // withIDs gives offsets the ids of their topics, which must have been looked up just now. A broker may not know a topic yet, so its

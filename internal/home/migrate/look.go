@@ -141,7 +141,9 @@ func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[stri
 	ctx, cancel := l.cfg.Directory.WithPatience(ctx, kind.timeout, kind.slack)
 	defer cancel()
 	client := Client{l.cfg.Directory.ClientFor(kafka.ForGroups)}
-	onKafka := reading{Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh, owns: l.cfg.Owns}.read(ctx, names)
+	onKafka := reading{
+		Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh, owns: l.cfg.Owns, baselines: l.baselinesOf(groups),
+	}.read(ctx, names)
 	l.pace.ended(l.cfg.Clock.Now(), kind, ctx.Err() != nil)
 	return onKafka
 }

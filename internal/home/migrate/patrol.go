@@ -75,7 +75,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 	}
 	limited, cancel := b.cfg.Directory.WithPatience(ctx, kafkaTimeout, phasePatience)
 	defer cancel()
-	onKafka := b.reading(b.client(), false).read(limited, names)
+	onKafka := b.reading(b.client(), false, before...).read(limited, names)
 	after, err := b.loop.Standings(names)
 	if err != nil {
 		return nil

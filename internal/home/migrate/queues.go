@@ -37,7 +37,7 @@ func (qs *queues) run(ctx context.Context, key queueKey, run stage, names []stri
 		run(ctx, names, groups)
 		return
 	}
-	batch := func(names []string) (map[string]*Group, error) { return qs.detached(run, names), nil }
+	batch := func(names []string) (map[string]*Group, error) { return detached(qs.directory, run, names), nil }
 	read, err := qs.merged.Join(key, coalesce.Limits{InFlight: batchesInFlight}, batch, names...).Wait(ctx)
 	if err != nil {
 		failAll(names, groups, err)
@@ -49,11 +49,11 @@ func (qs *queues) run(ctx context.Context, key queueKey, run stage, names []stri
 	}
 }
 
-// detached runs the stage with a context and entries of its own. The entries hold the errors.
-func (qs *queues) detached(run stage, names []string) map[string]*Group {
+// detached runs the stage with a context and entries of its own. The entries hold the errors. directory may be nil.
+func detached(directory *kafka.Directory, run stage, names []string) map[string]*Group {
 	timeout := batchTimeout
-	if qs.directory != nil {
-		timeout += phasePatience * qs.directory.Patience(0)
+	if directory != nil {
+		timeout += phasePatience * directory.Patience(0)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

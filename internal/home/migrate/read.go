@@ -67,6 +67,8 @@ type reading struct {
 	owns   func(group, memberID string) bool // see [Config.Owns]
 	// lookUp, if set, runs beside the third round trip, with the topics of the second. Calls may be concurrent.
 	lookUp func(ctx context.Context, topics []string) error
+
+	baselines baselines
 }
 
 func (r reading) read(ctx context.Context, names []string) map[string]*Group {
@@ -78,6 +80,7 @@ func (r reading) read(ctx context.Context, names []string) map[string]*Group {
 		}
 		r.readOnce(ctx, names, groups)
 		r.countForeignGuards(names, groups)
+		r.rejectDeposed(ctx, names, groups)
 		names = slices.DeleteFunc(names, func(name string) bool { return groups[name].HasMembers || !unavailable(groups[name].Err) })
 		if len(names) == 0 || !await.Sleep(ctx, min(firstBackoff<<attempt, maxBackoff)) {
 			break
@@ -123,9 +126,13 @@ func unavailable(err error) bool {
 
 // findCoordinators sets the broker of each group, or its error. The client's own lookup would cache each name for ever.
 func (c Client) findCoordinators(ctx context.Context, names []string, groups map[string]*Group) {
+	c.findCoordinatorsAt(ctx, c, names, groups)
+}
+
+func (c Client) findCoordinatorsAt(ctx context.Context, broker kmsg.Requestor, names []string, groups map[string]*Group) {
 	noGroups := sync.OnceValue(func() bool { return c.hasNoGroups(ctx) })
 	for len(names) > 0 {
-		msg, err := c.Request(ctx, verbatim{&kmsg.FindCoordinatorRequest{CoordinatorKey: names[0], CoordinatorKeys: names}})
+		msg, err := broker.Request(ctx, verbatim{&kmsg.FindCoordinatorRequest{CoordinatorKey: names[0], CoordinatorKeys: names}})
 		if err != nil {
 			failAll(names, groups, err)
 			break

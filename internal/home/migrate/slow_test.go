@@ -23,7 +23,13 @@ func (bubbleClock) Now() time.Time { return time.Now() }
 
 // brakedBridge returns a bridge to three brokers, which are fast until the brake is set.
 func brakedBridge(t *testing.T) (*Bridge, *guardmember.Pool, *bubble.Brake) {
-	ctx, network, brake := t.Context(), new(bubble.Network), new(bubble.Brake)
+	brake := new(bubble.Brake)
+	b, pool, _ := bridgeToCluster(t, brake)
+	return b, pool, brake
+}
+
+func bridgeToCluster(t *testing.T, brake *bubble.Brake) (*Bridge, *guardmember.Pool, *kfake.Cluster) {
+	ctx, network := t.Context(), new(bubble.Network)
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "t"), kfake.ListenFn(func(kind, addr string) (net.Listener, error) {
 		l, err := network.Listen(ctx, kind, addr)
 		return brake.Listener(l), err
@@ -39,7 +45,7 @@ func brakedBridge(t *testing.T) (*Bridge, *guardmember.Pool, *bubble.Brake) {
 	pool, err := guardmember.New(guardmember.Config{Directory: directory, Logger: zap.NewNop()})
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	return New(Config{Directory: directory, Clock: bubbleClock{}, Metrics: prometheus.NewRegistry(), Logger: zap.NewNop()}), pool, brake
+	return New(Config{Directory: directory, Clock: bubbleClock{}, Metrics: prometheus.NewRegistry(), Logger: zap.NewNop()}), pool, cluster
 }
 
 func TestTheFirstBatchOfANewLeaderSucceedsAtSlowBrokers(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
 )
 
@@ -22,9 +23,9 @@ type UrgentClient struct {
 // Attach gives the bridge the connections of hand-overs, before the first one.
 func (b *Bridge) Attach(pool *guardmember.Pool) { b.pool = pool }
 
-// Urgent returns the client for one step. It uses usual while all brokers are fast.
-func (b *Bridge) Urgent(usual Client) UrgentClient {
-	return UrgentClient{b.reading(usual, true), b.pool, b.pool != nil && b.cfg.Directory.Slow()}
+// Urgent returns the client for one step. It uses usual while all brokers are fast. groups have the baselines of its reads.
+func (b *Bridge) Urgent(usual Client, groups ...coordinator.Standing) UrgentClient {
+	return UrgentClient{b.reading(usual, true, groups...), b.pool, b.pool != nil && b.cfg.Directory.Slow()}
 }
 
 // CommitAs is like [Client.CommitAs].
