@@ -34,7 +34,9 @@ type Contact struct {
 // note returns the contact after one more probe.
 func (c Contact) note(began, ended time.Time, err error) Contact {
 	late := err == nil && ended.Sub(began) > probePrompt
-	stalled := err == nil && began.Sub(c.To) > probePause+probePrompt // this process was paused, and has no data for that time
+	// A paused process has no data for that time. An outage within a shorter gap lets at most one probe of another daemon time out,
+	// and an overloaded machine has such gaps too often for a run to end at each.
+	stalled := err == nil && began.Sub(c.To) > probeTimeout
 	if late || stalled || c.Probes == 0 || (err == nil) != (c.Err == nil) {
 		c.From, c.Probes = began, 0
 	}

@@ -26,6 +26,8 @@ func TestContactIsTheLatestRunOfProbes(t *testing.T) {
 		{"a failure", 9500, 11500, silent, 9500, 1},
 		{"another, after a long pause", 20000, 22000, silent, 9500, 2},
 		{"an answer", 22500, 22510, nil, 22500, 1},
+		{"a pause that is too short to hide an outage", 24400, 24410, nil, 22500, 2},
+		{"a pause in which a probe could have timed out", 26500, 26510, nil, 26500, 1},
 	} {
 		c = c.note(at(step.began), at(step.ended), step.err)
 		require.Equal(t, Contact{Err: step.err, From: at(step.from), To: at(step.ended), Probes: step.probes, Failed: c.Failed}, c, step.name)
