@@ -29,9 +29,10 @@ type Group struct {
 	answerType     *string // the protocol type and name of the generation; responses point to them
 	answerProtocol *string
 
-	paused   bool        // the generation is a paused one; see scale.go
-	followed pauseInputs // when that was last compared with the application's record
-	refusal  refusal     // of the last assignment
+	paused   bool          // the generation is a paused one; see scale.go
+	followed pauseInputs   // when that was last compared with the application's record
+	refusal  refusal       // of the last assignment
+	doubtEnd time.Duration // until then a report of missing source topics is refused; 0: there was none
 
 	joinEnd      kind.Deadline
 	syncEnd      kind.Deadline

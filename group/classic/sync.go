@@ -68,7 +68,7 @@ func (g *Group) assign(given []image.Assignment) {
 		}
 	}
 	g.refusal = g.refuseMisaligned(images)
-	if why := cmp.Or(g.refusal.why, g.miscounted(images)); why != "" {
+	if why := cmp.Or(g.refusal.why, g.miscounted(images), g.doubtMissingSources(images)); why != "" {
 		g.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: g.Generation, Member: g.leader, Reason: why})
 		g.prepare(why)
 		return

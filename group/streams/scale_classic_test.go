@@ -61,7 +61,12 @@ func (c *classicThread) joined(req event.ReqID) event.JoinResult {
 // sync assigns partitions of t to the member itself, if it leads.
 func (c *classicThread) sync(partitions ...int32) image.Code {
 	c.w.t.Helper()
-	own := image.Assignment{MemberID: c.id, Bytes: consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: "t", Partitions: partitions}})}
+	return c.syncWith(consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: "t", Partitions: partitions}}), partitions)
+}
+
+func (c *classicThread) syncWith(assignment []byte, partitions []int32) image.Code {
+	c.w.t.Helper()
+	own := image.Assignment{MemberID: c.id, Bytes: assignment}
 	r := ask[event.SyncResult](c.w, func(req event.ReqID) event.Event {
 		return event.Sync{Req: req, Group: "g", MemberID: c.id, InstanceID: c.instance, Generation: c.generation, Assignments: []image.Assignment{own}}
 	})
@@ -140,6 +145,34 @@ func TestAClassicScalingPausesAndResumes(t *testing.T) {
 	require.Equal(t, []int32{0, 1}, shown[0].Partitions)
 	b.join()
 	a.lead(0, 1) // the others are on their way to b
+}
+
+func TestAScaledLeaderWithoutMetadataAssignsAgain(t *testing.T) {
+	const missingSources, otherError = 1, 3
+	w := newWorld(t)
+	a := w.classic("a")
+	report := func(code byte) image.Code {
+		a.joined(a.join())
+		data := [40]byte{3: 11, 7: 11, 31: code}
+		return a.syncWith((&kmsg.ConsumerMemberAssignment{Version: 3, UserData: data[:]}).AppendTo(nil), nil)
+	}
+	require.Equal(t, image.None, report(missingSources), "before the scaling")
+	a.lead(0, 1)
+	w.enter(scale.Draining)
+	a.drain()
+	w.enter(scale.Cut)
+	w.finish()
+	a.beat(image.RebalanceInProgress)
+	require.Equal(t, image.RebalanceInProgress, report(missingSources))
+	a.lead(0, 1, 2, 3)
+
+	w.Advance(10 * time.Second)
+	require.Equal(t, image.RebalanceInProgress, report(missingSources), "in a later rebalance")
+	w.Advance(1200 * time.Millisecond)
+	require.Equal(t, image.RebalanceInProgress, report(missingSources), "within the client's backoff")
+	w.Advance(time.Second)
+	require.Equal(t, image.None, report(missingSources), "the topic is missing indeed")
+	require.Equal(t, image.None, report(otherError))
 }
 
 func TestAClassicScalingStopsAnAssignmentUnderWayAndCanBeAbandoned(t *testing.T) {

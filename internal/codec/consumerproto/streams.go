@@ -13,7 +13,10 @@ const (
 	// StreamsVersion is the only version of its user data that this package knows.
 	StreamsVersion = 11
 
-	shutdownRequested = 4 // an error code of that assignor
+	// Error codes of that assignor.
+	incompleteSourceTopicMetadata = 1
+	shutdownRequested             = 4
+
 	// pausedSuffix follows the fields of the user data, where the client no longer reads.
 	pausedSuffix = "paused by coordinatord"
 )
@@ -88,4 +91,24 @@ func splitEndpoint(endpoint string) (host string, port int, ok bool) {
 // IsPaused reports whether an assignment is a [StreamsSubscription.PausedAssignment].
 func IsPaused(assignment []byte) bool {
 	return string(assignment[max(len(assignment)-len(pausedSuffix), 0):]) == pausedSuffix
+}
+
+// ReportsMissingSources reports whether an assignment has no tasks and the error INCOMPLETE_SOURCE_TOPIC_METADATA, which stops its member.
+func ReportsMissingSources(assignment []byte) bool {
+	outer := reader{b: assignment}
+	outer.int16() // the version
+	if topics := outer.int32(); topics != 0 {
+		return false
+	}
+	r := reader{b: outer.nullableBytes()}
+	if r.int32() != StreamsVersion {
+		return false
+	}
+	r.int32()     // the latest version
+	for range 5 { // the counts of active tasks, standby tasks, topics, hosts, and hosts with standby tasks
+		if r.int32() != 0 {
+			return false
+		}
+	}
+	return r.int32() == incompleteSourceTopicMetadata
 }

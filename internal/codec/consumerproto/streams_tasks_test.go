@@ -17,5 +17,6 @@ func FuzzStreamsUserData(f *testing.F) {
 		require.LessOrEqual(t, 12*len(StreamsSubtopologies(data)), len(data))
 		require.LessOrEqual(t, 12*len(StreamsInputs(data)), len(data))
 		require.Contains(t, []int{0, 16}, len(StreamsProcess(data)))
+		require.False(t, ReportsMissingSources(data) && len(StreamsInputs(data)) > 0)
 	})
 }

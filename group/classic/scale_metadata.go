@@ -1,0 +1,28 @@
+package classic
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+)
+
+// missingSourcesGrace exceeds the Java client's longest reconnect backoff by default: 1 s and a fifth.
+const missingSourcesGrace = 2 * time.Second
+
+// doubtMissingSources says why the leader of a scaled application must assign again; "" if it need not. A Java client that has just lost
+// its broker connections, as in a scaling, bootstraps again. It takes the empty metadata for the refresh of [Group.refreshLeader], and
+// would stop all members. An error that persists reaches them, as on Kafka.
+func (g *Group) doubtMissingSources(members []image.MemberImage) string {
+	missing := g.Durable.App(g.Name).Scaled() &&
+		slices.ContainsFunc(members, func(m image.MemberImage) bool { return consumerproto.ReportsMissingSources(m.Assignment) })
+	if missing && g.doubtEnd == 0 {
+		g.doubtEnd = g.Now + missingSourcesGrace
+	}
+	if missing && g.Now < g.doubtEnd {
+		return "the group leader has no metadata for a source topic"
+	}
+	g.doubtEnd = 0
+	return ""
+}
