@@ -76,6 +76,9 @@ func (g *Group) setState(s kind.State) {
 		panic("group: from " + g.State.String() + " to " + s.String())
 	}
 	g.State = s
+	if s == kind.StateStable || s == kind.StateEmpty { // the rebalances have ended
+		g.doubtEnd = 0
+	}
 }
 
 // insertMember adds a member. The first one sets the group's protocol type and becomes its leader.

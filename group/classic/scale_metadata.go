@@ -12,8 +12,8 @@ import (
 const missingSourcesGrace = 2 * time.Second
 
 // doubtMissingSources says why the leader of a scaled application must assign again; "" if it need not. A Java client that has just lost
-// its broker connections, as in a scaling, bootstraps again. It takes the empty metadata for the refresh of [Group.refreshLeader], and
-// would stop all members. An error that persists reaches them, as on Kafka.
+// its broker connections, as in a scaling, can end the refresh of [Group.refreshLeader] without metadata for its inputs, and would stop
+// all members. An error that persists reaches them, as on Kafka.
 func (g *Group) doubtMissingSources(members []image.MemberImage) string {
 	missing := g.Durable.App(g.Name).Scaled() &&
 		slices.ContainsFunc(members, func(m image.MemberImage) bool { return consumerproto.ReportsMissingSources(m.Assignment) })
@@ -23,6 +23,5 @@ func (g *Group) doubtMissingSources(members []image.MemberImage) string {
 	if missing && g.Now < g.doubtEnd {
 		return "the group leader has no metadata for a source topic"
 	}
-	g.doubtEnd = 0
 	return ""
 }

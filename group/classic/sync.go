@@ -68,7 +68,8 @@ func (g *Group) assign(given []image.Assignment) {
 		}
 	}
 	g.refusal = g.refuseMisaligned(images)
-	if why := cmp.Or(g.refusal.why, g.miscounted(images), g.doubtMissingSources(images)); why != "" {
+	doubt := g.doubtMissingSources(images)
+	if why := cmp.Or(g.refusal.why, g.miscounted(images), doubt); why != "" {
 		g.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: g.Generation, Member: g.leader, Reason: why})
 		g.prepare(why)
 		return

@@ -147,32 +147,60 @@ func TestAClassicScalingPausesAndResumes(t *testing.T) {
 	a.lead(0, 1) // the others are on their way to b
 }
 
+// Error codes in an assignment of Kafka Streams.
+const missingSources, otherError = 1, 3
+
+// report joins, and assigns an error.
+func (c *classicThread) report(code byte) image.Code {
+	c.w.t.Helper()
+	c.joined(c.join())
+	data := [40]byte{3: 11, 7: 11, 31: code}
+	return c.syncWith((&kmsg.ConsumerMemberAssignment{Version: 3, UserData: data[:]}).AppendTo(nil), nil)
+}
+
 func TestAScaledLeaderWithoutMetadataAssignsAgain(t *testing.T) {
-	const missingSources, otherError = 1, 3
 	w := newWorld(t)
 	a := w.classic("a")
-	report := func(code byte) image.Code {
-		a.joined(a.join())
-		data := [40]byte{3: 11, 7: 11, 31: code}
-		return a.syncWith((&kmsg.ConsumerMemberAssignment{Version: 3, UserData: data[:]}).AppendTo(nil), nil)
-	}
-	require.Equal(t, image.None, report(missingSources), "before the scaling")
+	require.Equal(t, image.None, a.report(missingSources), "before the scaling")
 	a.lead(0, 1)
 	w.enter(scale.Draining)
 	a.drain()
 	w.enter(scale.Cut)
 	w.finish()
 	a.beat(image.RebalanceInProgress)
-	require.Equal(t, image.RebalanceInProgress, report(missingSources))
+	require.Equal(t, image.RebalanceInProgress, a.report(missingSources))
 	a.lead(0, 1, 2, 3)
 
 	w.Advance(10 * time.Second)
-	require.Equal(t, image.RebalanceInProgress, report(missingSources), "in a later rebalance")
+	require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "in a later rebalance")
 	w.Advance(1200 * time.Millisecond)
-	require.Equal(t, image.RebalanceInProgress, report(missingSources), "within the client's backoff")
+	require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "within the client's backoff")
 	w.Advance(time.Second)
-	require.Equal(t, image.None, report(missingSources), "the topic is missing indeed")
-	require.Equal(t, image.None, report(otherError))
+	require.Equal(t, image.None, a.report(missingSources), "the topic is missing indeed")
+	require.Equal(t, image.None, a.report(otherError))
+}
+
+func TestAnInterruptedGraceForMissingSourcesBeginsAgain(t *testing.T) {
+	for name, interrupt := range map[string]func(*world, *classicThread){
+		"empty group": func(w *world, a *classicThread) {
+			require.Equal(w.t, image.None, w.leaveClassic(a.id))
+			a.id = ""
+		},
+		"paused group": func(w *world, a *classicThread) {
+			w.enter(scale.Draining)
+			a.drain()
+			w.enter(scale.Open)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := scaledWorld(t)
+			a := w.classic("a")
+			require.Equal(t, image.RebalanceInProgress, a.report(missingSources))
+			interrupt(w, a)
+			w.Advance(10 * time.Second)
+			require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "after the interruption")
+		})
+	}
 }
 
 func TestAClassicScalingStopsAnAssignmentUnderWayAndCanBeAbandoned(t *testing.T) {
