@@ -8,10 +8,15 @@ import (
 )
 
 // maxRewind is the largest lag, in offsets, at which a slot is served by starting the main scan earlier instead of by a catch-up scan.
+// It is also the longest stretch that the catch-up scan reads for no slot, instead of seeking.
 const maxRewind = 5000
 
 // catchUpIdleTimeout is how long the catch-up scan may find no record before it is repositioned: the rest of its offsets may be gone from the log.
 const catchUpIdleTimeout = time.Second
+
+// catchUpTurn is how long the catch-up scan goes on at the pace of a full queue while a starved worker's slots lie behind it or far ahead.
+// It bounds the rate of seeks, each of which discards a fetch.
+const catchUpTurn = time.Second
 
 // Steer positions the partition's scans. The main scan serves the most advanced slots. The catch-up scan serves the slots behind it,
 // starting at the lowest one with queue space, until they reach the main scan. Call Steer after any change; a scan whose Gen has
@@ -59,13 +64,16 @@ func (p *Partition) epochAt(offset int64) int32 {
 
 func (sc *Scheduler) steerCatchUp(p *Partition, now time.Duration) {
 	s := &p.CatchUp
-	served := false
+	next := int64(math.MaxInt64) // the lowest offset at which the scan serves a slot
+	lastStarved := int64(-1)
 	hasSpace, starved := int64(math.MaxInt64), int64(math.MaxInt64)
 	sc.eachUnread(p, func(hr *heldRange, r keyrange.Range, t int64) {
 		if t >= p.Main.Pos {
 			return
 		}
-		served = served || (s.On && t >= s.Pos)
+		if t >= s.Pos {
+			next = min(next, t)
+		}
 		if !hr.worker.hasSpace(&sc.limits) {
 			return
 		}
@@ -75,17 +83,36 @@ func (sc *Scheduler) steerCatchUp(p *Partition, now time.Duration) {
 		hasSpace = min(hasSpace, t)
 		if hr.worker.Starved() {
 			starved = min(starved, t)
+			lastStarved = max(lastStarved, t)
 		}
 	})
+	behind, farAhead := starved < s.Pos, lastStarved > s.Pos+maxRewind
+	if s.Blocked && (behind || farAhead) && s.turnEnd == 0 {
+		s.turnEnd = now + catchUpTurn
+	}
 	switch {
-	case s.On && (s.Pos >= p.Main.Pos || !served):
+	case !s.On:
+	case next >= p.Main.Pos:
 		*s = Scan{}
-	case s.On && starved < s.Pos && (s.Blocked && now-s.blockedSince >= 2*BlockTimeout || !s.Blocked && now-s.movedAt >= catchUpIdleTimeout):
+	case behind && s.mayRewind(now):
 		sc.put(s, starved, now)
+	case next > s.Pos+maxRewind: // The slots that it went back for are shelved again, or gone.
+		sc.put(s, next, now)
+	case farAhead && s.Blocked && now >= s.turnEnd:
+		sc.put(s, lastStarved, now)
+		s.turnEnd = now // The oldest records come first: it fills the queues there, and returns.
 	}
 	if !s.On && hasSpace < p.Main.Pos {
 		sc.put(s, hasSpace, now)
 	}
+}
+
+// mayRewind reports whether the catch-up scan is stuck, or has had its turn.
+func (s *Scan) mayRewind(now time.Duration) bool {
+	if s.Blocked {
+		return now-s.blockedSince >= 2*BlockTimeout || now >= s.turnEnd
+	}
+	return now-s.movedAt >= catchUpIdleTimeout
 }
 
 // eachUnread calls f for each range that still needs records, with the next offset that it needs.

@@ -21,6 +21,7 @@ type Scan struct {
 	Blocked      bool          // there is no queue space for the record at Pos
 	blockedSince time.Duration // when it first blocked at Pos
 	movedAt      time.Duration // when it last advanced
+	turnEnd      time.Duration // see catchUpTurn; 0: no starved worker has waited for it
 }
 
 // BlockTimeout is how long a full queue may block a scan before the scan skips its records. Skipped records must be refetched.
