@@ -55,13 +55,15 @@ type bypass struct {
 }
 
 // noteInspection finds the commits that have bypassed the gateways since the last one. A later commit through a gateway disproves that.
-func (m *Machine) noteInspection() {
+// It reports whether both inspections have had the same members at the same gateways.
+func (m *Machine) noteInspection() (compared bool) {
 	f, now := &m.fitness, m.result.Inspection
-	// Otherwise a member that has left may have committed, or a gateway that has restarted or is of an older release.
-	watched := !m.settled.IsZero() && !f.last.At.Before(m.settled) && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool {
-		since := m.result.Sightings[member.ID].Since
-		return since.IsZero() || since.After(f.last.At)
+	// Otherwise a member that has left may have committed, or a gateway that has restarted.
+	compared = !m.settled.IsZero() && !f.last.At.Before(m.settled) && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool {
+		return m.result.Sightings[member.ID].Since.After(f.last.At)
 	})
+	// A gateway of an older release notes no commits.
+	watched := compared && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool { return m.result.Sightings[member.ID].Since.IsZero() })
 	before := make(map[Partition]int64)
 	for _, c := range f.last.Commits {
 		before[c.Partition] = c.Offset
@@ -80,6 +82,7 @@ func (m *Machine) noteInspection() {
 		}
 	}
 	f.last = now
+	return compared
 }
 
 func (m *Machine) isMember(member Member) bool { return slices.Contains(m.kafka.Members, member) }

@@ -133,3 +133,28 @@ func TestAParkOutwaitsADeadMember(t *testing.T) {
 	require.Equal(t, 1, c.attempts)
 	require.Equal(t, []string{"t"}, c.view.Record.Spec.Topics)
 }
+
+func TestNoTakeoverBeginsBeforeOffsetsHaveBeenCompared(t *testing.T) {
+	for name, delay := range map[string]func(*candidate){
+		"slow brokers": func(c *candidate) {
+			c.commits = func() {
+				c.now = c.now.Add(settleTime)
+				c.commit.Offset++
+			}
+		},
+		"a member reaches a restarted gateway": func(c *candidate) {
+			since := c.now.Add(settleTime - time.Second)
+			c.b = func(s *Sighting) { s.Since = since }
+			c.commits = func() { c.commit.Offset++ }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCandidate()
+			delay(c)
+			require.False(t, c.run(time.Minute))
+			require.Contains(t, c.machine.Reason(), "transactional producer")
+			c.commit.Passed = c.now.Add(time.Hour)
+			require.True(t, c.run(time.Minute), "once the producer has moved")
+		})
+	}
+}

@@ -19,6 +19,7 @@ func runOnKafka(m *Machine, selected bool, kafka func(time.Duration) Group, resu
 			return at
 		}
 		r = results[a.Op]
+		r.Inspection.At = now
 		r.Kafka, r.Sightings = kafka(at), map[string]Sighting{"a": {At: now}}
 		if a.Op == Wait {
 			at += a.Timeout

@@ -140,6 +140,7 @@ func (l *leader) perform() (r Result) {
 		r.Kafka = l.kafka.group(l.kind)
 		r.Kafka.HasGuard = l.guardAtKafka()
 	case QueryMembers, Inspect:
+		r.Inspection.At = l.now
 		r.Sightings = make(map[string]Sighting)
 		for _, g := range l.gateways {
 			maps.Copy(r.Sightings, g.seen)

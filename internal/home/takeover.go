@@ -102,7 +102,7 @@ func (m *Machine) awaitMembers() Action {
 	case m.last == QueryMembers:
 		return m.forMembers(Inspect)
 	}
-	m.noteInspection()
+	compared := m.noteInspection()
 	// A member that has died stays in the group for its session, and would never revoke.
 	silent := func(member Member) bool { return m.result.Sightings[member.ID].At.Before(m.settled) }
 	switch obstacle := m.obstacle(); {
@@ -110,7 +110,7 @@ func (m *Machine) awaitMembers() Action {
 		return m.stay(kafkaPoll, staysOnKafka+obstacle)
 	case m.view.Urged && len(stable.Members) > 0 && stable.Bound == "":
 		m.kafka.Spec = stable.Spec
-	case m.settled.IsZero() || m.now.Sub(m.settled) < settleTime || slices.ContainsFunc(m.kafka.Members, silent):
+	case !compared || m.now.Sub(m.settled) < settleTime || slices.ContainsFunc(m.kafka.Members, silent):
 		return m.stay(poll, "the takeover waits for the group to be stable; if its members keep crashing, run keys park or stop them all")
 	}
 	if m.stillRefused() {

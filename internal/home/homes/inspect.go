@@ -37,9 +37,9 @@ func (r *runner) inspect(ctx context.Context, topics []string, result *home.Resu
 		return err
 	}
 	result.Sightings = members.sightings()
-	var ages map[uint8]time.Duration
+	var committers transit.Member
 	if i := slices.IndexFunc(members.list, func(m transit.Member) bool { return m.ID == transit.Committers }); i >= 0 {
-		ages = members.list[i].Commits
+		committers = members.list[i]
 	}
 	for _, o := range offsets.Sorted() {
 		if o.Err != nil || o.At < 0 || position.Marked(o.At, &o.Metadata) || len(topics) > 0 && !slices.Contains(topics, o.Topic) {
@@ -47,10 +47,8 @@ func (r *runner) inspect(ctx context.Context, topics []string, result *home.Resu
 		}
 		c := home.Commit{Partition: home.Partition{Topic: o.Topic, Number: o.Partition}, Offset: o.At, Metadata: len(utf16.Encode([]rune(o.Metadata)))}
 		id, _, _ := r.cfg.Directory.LookupName(o.Topic)
-		for _, name := range []string{o.Topic, ""} {
-			if age, ok := ages[transit.Bucket(name, id, o.Partition)]; ok && time.Since(c.Passed) > age {
-				c.Passed = time.Now().Add(-age)
-			}
+		if age, ok := committers.CommitAge(o.Topic, id, o.Partition); ok {
+			c.Passed = time.Now().Add(-age)
 		}
 		in.Commits = append(in.Commits, c)
 	}

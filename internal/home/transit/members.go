@@ -33,9 +33,9 @@ type Member struct {
 	Session time.Duration `json:"session,omitempty"`
 	// Slow says that it has held up an earlier takeover, and so revokes before the others.
 	Slow bool `json:"slow,omitempty"`
-	// Commits is only set for [Committers]. It has the time since the last commit, by [Bucket]. That of a
+	// Commits is only set for [Committers]. It has the time since the last commit, for [Member.CommitAge]. That of a
 	// transaction is 0, since it may take effect at any time.
-	Commits map[uint8]time.Duration `json:"commits,omitempty"`
+	Commits map[uint32]time.Duration `json:"commits,omitempty"`
 }
 
 // Merge combines the gateways' reports of a group, ordered by id. For each member the latest counts: it may have moved to a gateway that
@@ -57,12 +57,7 @@ func Merge(reports ...[]Member) []Member {
 
 type memberKey struct{ group, id string }
 
-func (k memberKey) size() int {
-	if k.id == Committers {
-		return noteOverhead + len(k.group) + commitTimesBytes
-	}
-	return noteOverhead + len(k.group) + len(k.id)
-}
+func (k memberKey) size() int { return noteOverhead + len(k.group) + len(k.id) }
 
 // note is the state of a member that its connections share: franz-go joins on one, and sends heartbeats on another.
 type note struct {
@@ -82,7 +77,7 @@ type note struct {
 	round      *round        // nil: its next join is for Kafka
 	prompted   bool          // the gateway has made it join again
 	handedBack bool          // the gateway has answered its last JoinGroup from round
-	commits    *commitTimes  // only of Committers; Members.mu guards it
+	commits    commitTimes   // only of Committers; Members.mu guards it
 }
 
 // rejoin notes a join that leads to the home's assignment.
@@ -112,7 +107,7 @@ func (n note) sinceJoin() time.Duration {
 type Members struct {
 	mu      sync.RWMutex
 	groups  map[string]map[string]*note // no inner map is empty
-	bytes   int                         // at most maxNoteBytes
+	bytes   int                         // at most maxNoteBytes, but for the entries of anyPartition
 	sweptAt time.Time
 }
 
@@ -199,7 +194,7 @@ func (m *Members) sweep(now time.Time) {
 		for id, n := range members {
 			if now.Sub(n.seenAt) >= memberMemory {
 				delete(members, id)
-				m.bytes -= memberKey{group, id}.size() + n.roundBytes()
+				m.bytes -= memberKey{group, id}.size() + n.roundBytes() + n.commits.size()
 			}
 		}
 		if len(members) == 0 {
