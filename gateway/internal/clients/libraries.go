@@ -34,6 +34,11 @@ type Library struct {
 	// such batches uncompressed.
 	allCodecs bool
 
+	// Offsets.
+
+	// StartsAtUnstable is set if the client may start a partition at the offset that comes with UNSTABLE_OFFSET_COMMIT.
+	StartsAtUnstable bool
+
 	// Failover (ADR 22).
 
 	// Aliases is set if the client may keep a coordinator's old address while the broker id stays the same. It is given aliases.
@@ -98,7 +103,7 @@ var libraries = []*Library{
 	{
 		names:     []string{"librdkafka", "confluent-kafka-dotnet", "confluent-kafka-go", "confluent-kafka-javascript", "confluent-kafka-python"},
 		defaultID: "rdkafka",
-		marker:    cache.EmptyControlBatch, allCodecs: true,
+		marker:    cache.EmptyControlBatch, allCodecs: true, StartsAtUnstable: true,
 		Aliases: true, LookupsAfterFetches: true,
 		refresh: lane.RefreshOnDemand, signs: lane.Declares, refreshesAsLeader: true, decoyTopicID: true,
 		distinct: true, forbidsAutoCreation: true,
@@ -134,7 +139,7 @@ var libraries = []*Library{
 // A client without a known name gets the traits that are safe for each library that it may be.
 var (
 	// renamed has any other name. Applications can rename most libraries, so it may be librdkafka or franz-go.
-	renamed = &Library{marker: cache.CommitBatch, Aliases: true, LookupsAfterFetches: true, refreshesAsLeader: true}
+	renamed = &Library{marker: cache.CommitBatch, StartsAtUnstable: true, Aliases: true, LookupsAfterFetches: true, refreshesAsLeader: true}
 	// unnamed has sent no name, or no ApiVersions: kafkajs sends that on its first connection only. It may also be kafka-go.
 	unnamed = &Library{marker: cache.NoMarker}
 	// unnamedV0 has sent ApiVersions v0, as kafka-go and aiokafka do.

@@ -42,6 +42,14 @@ func (s *Service) Route(group string) transit.Route {
 // time, as Kafka would take them.
 func (cn *Conn) Permit(req *wire.Request) (wire.Permission, error) {
 	cn.service.noteOffsetUses(req)
+	p, err := cn.permitAtHome(req)
+	if fetch, ok := req.Msg.(*kmsg.OffsetFetchRequest); ok && err == nil && fetch.RequireStable && cn.client.Library().StartsAtUnstable {
+		p = withUnstableMarked(p)
+	}
+	return p, err
+}
+
+func (cn *Conn) permitAtHome(req *wire.Request) (wire.Permission, error) {
 	if cn.cfg.Homes == nil {
 		return cn.permitOwn(req)
 	}

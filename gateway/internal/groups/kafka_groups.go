@@ -51,6 +51,11 @@ func (cn *Conn) permitOwn(req *wire.Request) (wire.Permission, error) {
 	if merge == nil || req.Msg.Key() != int16(kmsg.ListGroups) && !cn.hasShareGroups() {
 		return p, nil
 	}
+	return thenAmend(p, func(resp kmsg.Response) error { return merge(cn, req, resp) }), nil
+}
+
+// thenAmend adds a last step to a permission's Finish, which changes the response in place.
+func thenAmend(p wire.Permission, amend func(kmsg.Response) error) wire.Permission {
 	finish := p.Finish
 	return wire.Permission{Finish: func(resp kmsg.Response) (_ kmsg.Response, err error) {
 		if finish != nil {
@@ -58,8 +63,8 @@ func (cn *Conn) permitOwn(req *wire.Request) (wire.Permission, error) {
 				return nil, err
 			}
 		}
-		return resp, merge(cn, req, resp)
-	}}, nil
+		return resp, amend(resp)
+	}}
 }
 
 // mergeOf returns the method that adds Kafka's groups to the daemon's response to a request, in place; nil if there is none.
