@@ -40,18 +40,26 @@ type FieldReader struct {
 	Flexible bool
 }
 
-// Count reads the length of an array or of bytes; it is negative for null. The caller must not trust it.
+// Count reads the length of an array; it is negative for null. The caller must not trust it.
 func (r *FieldReader) Count() int {
 	if r.Flexible {
-		return int(r.Uvarint()) - 1
+		return int(int32(r.Uvarint()) - 1) // overflows as in kmsg, so that a scan finds the same fields as the decoder
 	}
 	return int(r.Int32())
+}
+
+// Blob reads bytes that may be null.
+func (r *FieldReader) Blob() []byte {
+	if r.Flexible {
+		return r.CompactNullableBytes()
+	}
+	return r.NullableBytes()
 }
 
 // Text reads a string that may be null.
 func (r *FieldReader) Text() []byte {
 	if r.Flexible {
-		return r.Span(max(0, r.Count()))
+		return r.Blob()
 	}
 	return r.Span(max(0, int(r.Int16())))
 }

@@ -168,7 +168,7 @@ func scanProduce(version int16, start []byte, from func(topic []byte) int32) (s 
 				s.complete = r.Ok()
 				return s
 			}
-			r.Span(max(0, r.Count())) // the records
+			r.Blob() // the records
 			r.Tags()
 		}
 		r.Tags()
