@@ -58,6 +58,9 @@ type pod struct {
 	instance string // group.instance.id
 	process  *testbed.Process
 	work     atomic.Int64 // records or transactions
+	commits  atomic.Int64 // acknowledged ones
+	// uncommitted means that it has handled a record since its last commit or revocation.
+	uncommitted atomic.Bool
 }
 
 func (d *deployment) bootstrap(s side) string {
@@ -142,11 +145,25 @@ func (d *deployment) watchTransactions(p *pod, cmd *exec.Cmd) {
 
 // stop ends a pod by SIGTERM. A transactional driver dies of it, mostly in an open transaction.
 func (d *deployment) stop(p *pod) {
+	d.T.Helper()
+	if d.app.library == java && d.app.protocol == cooperative {
+		d.awaitRejoined(p)
+	}
 	d.step("stop %s", p.name)
 	ctx, cancel := context.WithTimeout(d.T.Context(), *patience)
 	defer cancel()
 	require.NoError(d.T, p.process.Stop(ctx), p.name)
 	d.remove(p)
+}
+
+// awaitRejoined waits until a Java pod has left the last rebalance, which it does only in a poll, after the group is stable. Until then it
+// goes on with its cooperative partitions, but can commit nothing, and close reports them as lost. So only a commit proves the end.
+func (d *deployment) awaitRejoined(p *pod) {
+	d.T.Helper()
+	before := p.commits.Load()
+	d.await(p.name+" has rejoined", func(a *lab.Attempt) {
+		require.True(a, p.commits.Load() > before || !p.uncommitted.Load(), "it does not commit")
+	})
 }
 
 func (d *deployment) kill(p *pod) {

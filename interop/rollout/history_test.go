@@ -66,8 +66,11 @@ func (h *history) add(p *pod, line member.Line) {
 		}
 	case "revoked":
 		h.endTenures(p, line.Time, func(number int32) bool { return slices.Contains(line.Partitions, number) })
+		p.uncommitted.Store(false)
 	case "committed":
 		detail = line.Offsets
+		p.commits.Add(1)
+		p.uncommitted.Store(false)
 	}
 	h.events = append(h.events, testbed.Event{At: line.Time, Source: p.name, Text: fmt.Sprint(line.Event, " ", detail)})
 }
@@ -83,6 +86,7 @@ func (h *history) addCall(p *pod, line member.Line) {
 	s.reached = max(s.reached, line.Offset+1)
 	s.at = max(s.at, line.Time)
 	p.work.Add(1)
+	p.uncommitted.Store(true)
 }
 
 func (h *history) endTenures(p *pod, at int64, ends func(number int32) bool) {
