@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +13,8 @@ const (
 	// catchUp is how long the requests that follow may be ones that have waited behind it.
 	catchUp = time.Second
 )
+
+var errAbandoned = errors.New("the client has hung up while its commit was held up")
 
 // SetHungUp takes a function that reports, without blocking, whether the client has closed the connection, even behind unread requests.
 // Call it before Run. Commits that were held up are then dropped if it has: the client may have committed further on another connection.

@@ -4,7 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 func TestAHeldCommitIsDroppedIfItsClientHasHungUp(t *testing.T) {
@@ -27,13 +30,16 @@ func TestAHeldCommitIsDroppedIfItsClientHasHungUp(t *testing.T) {
 					}
 					return Permission{}, nil
 				}
-				r := newRigWith(t, Config{}, up)
+				core, warnings := observer.New(zap.WarnLevel)
+				r := newRigWith(t, Config{Log: zap.New(core)}, up)
 				r.write(heartbeat(1), request(2, &kmsg.OffsetCommitRequest{Version: 8, Group: "g"}))
 				answer(r.take())
 				r.expect(1)
 				if test.dropped {
 					r.eof()
 					r.idle()
+					r.conn.LogEnd(<-r.end)
+					require.Empty(t, warnings.All(), "a client may hang up")
 					return
 				}
 				answer(r.take())

@@ -223,7 +223,7 @@ func (c *Conn) LogEnd(err error) {
 		return
 	}
 	level := zap.WarnLevel
-	for _, usual := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE, errDrain} {
+	for _, usual := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE, errDrain, errAbandoned} {
 		if errors.Is(err, usual) {
 			level = zap.DebugLevel
 		}

@@ -40,6 +40,7 @@ type slot struct {
 
 	unfinished bool // the reader has yet to apply Finish to resp
 	arrived    bool // resp has arrived and awaits Finish
+	abandoned  bool // the request was dropped, since its client has hung up
 }
 
 // NewRequest returns a request without a connection; reply receives its response.

@@ -242,6 +242,7 @@ func (c *Conn) serve(h Header) error {
 		}
 	}
 	if c.abandoned(h.Key) {
+		s.slot.abandoned = true
 		s.Reply(nil)
 	} else {
 		c.local.Serve(&s.Request)

@@ -22,6 +22,8 @@ func (c *Conn) writeResponses() error {
 			c.wr.tolerate(c.cfg.IdleTimeout)
 		}
 		switch {
+		case e.req != nil && e.req.slot.abandoned:
+			err = errAbandoned
 		case e.req != nil:
 			err = c.encode(e.Slot, e.req.slot.resp)
 		case e.parts != nil:
