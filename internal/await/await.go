@@ -1,4 +1,4 @@
-// Package await has the two ends of a simple wait: a pause that a context ends, and a signal that never blocks.
+// Package await has simple waits: a pause that a context ends, a wait that a timeout ends, and a signal that never blocks.
 package await
 
 import (
@@ -23,5 +23,15 @@ func Signal(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:
 	default:
+	}
+}
+
+// Within waits until done is closed, but no longer than d.
+func Within(done <-chan struct{}, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-done:
+	case <-timer.C:
 	}
 }

@@ -46,13 +46,14 @@ type Brokers struct {
 	mu           sync.Mutex
 	coordinators map[string]int32           // by transactional id
 	queues       map[int32][]*describeBatch // by broker; an entry exists while a goroutine serves it
+	describing   map[int32]chan struct{}    // by broker, a semaphore
 }
 
 // NewBrokers returns a client of the directory's cluster. It connects on first use.
 func NewBrokers(dir *kafka.Directory, from *source.Source) *Brokers {
 	b := &Brokers{
 		dir: dir, source: from, adding: make(chan struct{}, maxAdding),
-		coordinators: map[string]int32{}, queues: map[int32][]*describeBatch{},
+		coordinators: map[string]int32{}, queues: map[int32][]*describeBatch{}, describing: map[int32]chan struct{}{},
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b

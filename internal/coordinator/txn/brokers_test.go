@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -20,11 +21,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-func startBrokers(t *testing.T, n int) (*kfake.Cluster, *Brokers) {
+func startBrokers(t *testing.T, n int, opts ...kfake.Opt) (*kfake.Cluster, *Brokers) {
 	t.Helper()
 	memory := new(bubble.Network)
 	listen := func(network, addr string) (net.Listener, error) { return memory.Listen(t.Context(), network, addr) }
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(n), kfake.ListenFn(listen))
+	cluster, err := kfake.NewCluster(append(opts, kfake.NumBrokers(n), kfake.ListenFn(listen))...)
 	require.NoError(t, err)
 	t.Cleanup(cluster.Close)
 	dir, err := kafka.NewDirectory(kafka.DirectoryConfig{
@@ -154,5 +155,55 @@ func TestSurveyDoesNotWaitForASilentBroker(t *testing.T) {
 		status, err := b.Describe(t.Context(), "a", AllBrokers)
 		require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
 		require.False(t, status.Complete)
+	})
+}
+
+// slowDescribes makes each DescribeTransactions take a while, and returns the most that were in flight at once.
+func slowDescribes(cluster *kfake.Cluster, each time.Duration) (most *atomic.Int32) {
+	most = new(atomic.Int32)
+	var inFlight atomic.Int32
+	observe(cluster, kmsg.DescribeTransactions, func(kmsg.Request) {
+		most.Store(max(most.Load(), inFlight.Add(1)))
+		cluster.SleepControl(func() { time.Sleep(each) })
+		inFlight.Add(-1)
+	})
+	return most
+}
+
+func TestDescribeDoesNotQueueAtASlowBroker(t *testing.T) {
+	const roundTrip = 1200 * time.Millisecond
+	bubble.Run(t, func(t *testing.T) {
+		cluster, b := startBrokers(t, 1, kfake.SleepOutOfOrder())
+		most := slowDescribes(cluster, roundTrip)
+		var asked sync.WaitGroup
+		for i := range 100 {
+			asked.Go(func() {
+				began := time.Now()
+				_, err := b.Describe(t.Context(), strconv.Itoa(i), AllBrokers)
+				assert.ErrorIs(t, err, kerr.TransactionalIDNotFound)
+				assert.Less(t, time.Since(began), roundTrip*3/2)
+			})
+			time.Sleep(30 * time.Millisecond)
+		}
+		asked.Wait()
+		require.LessOrEqual(t, most.Load(), int32(8), "connections are bounded")
+	})
+}
+
+func TestDescribeDoesNotWaitBehindOtherRequestsOfTheDaemon(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		cluster, b := startBrokers(t, 1)
+		observe(cluster, kmsg.ListGroups, func(kmsg.Request) { cluster.SleepControl(func() { time.Sleep(time.Second) }) })
+		var listed sync.WaitGroup
+		defer listed.Wait()
+		listed.Go(func() {
+			_, err := b.dir.Client().Broker(0).Request(t.Context(), kmsg.NewPtrListGroupsRequest())
+			assert.NoError(t, err)
+		})
+		synctest.Wait()
+		began := time.Now()
+		_, err := b.Describe(t.Context(), "a", AllBrokers)
+		require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
+		require.Zero(t, time.Since(began))
 	})
 }

@@ -15,10 +15,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// idsPerRequest keeps a request of the longest ids below Kafka's default size limit.
-const idsPerRequest = 1000
+const (
+	// idsPerRequest keeps a request of the longest ids below Kafka's default size limit.
+	idsPerRequest = 1000
+	// overlapAfter is how long a request holds up the next one. To wait it out would double the response time of a slow broker.
+	overlapAfter = 100 * time.Millisecond
+	// maxDescribing bounds the requests in flight to one broker, each of which has a connection.
+	maxDescribing = 8
+)
 
-// describeBatch is one DescribeTransactions request. It collects ids while the previous request is in flight, so it needs no timer.
+// describeBatch is one DescribeTransactions request. It collects ids while the previous request holds it up.
 type describeBatch struct {
 	states map[string]*kmsg.DescribeTransactionsResponseTransactionState
 	err    error
@@ -122,24 +128,54 @@ func (b *Brokers) join(broker int32, id string) (*describeBatch, error) {
 
 // serve sends a broker's batches until its queue is empty.
 func (b *Brokers) serve(broker int32) {
+	slots := b.slotsOf(broker)
 	for {
-		b.mu.Lock()
-		queue := b.queues[broker]
+		slots <- struct{}{}
+		queue := b.takeQueue(broker)
 		if len(queue) == 0 {
-			delete(b.queues, broker)
-			b.mu.Unlock()
+			<-slots
 			return
 		}
+		done := make(chan struct{})
+		b.running.Go(func() {
+			b.sendAll(broker, queue)
+			<-slots
+			close(done)
+		})
+		await.Within(done, overlapAfter)
+	}
+}
+
+func (b *Brokers) slotsOf(broker int32) chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.describing[broker] == nil {
+		b.describing[broker] = make(chan struct{}, maxDescribing)
+	}
+	return b.describing[broker]
+}
+
+// takeQueue returns a broker's batches. If there are none, the caller no longer serves the broker.
+func (b *Brokers) takeQueue(broker int32) []*describeBatch {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	queue := b.queues[broker]
+	if len(queue) == 0 {
+		delete(b.queues, broker)
+	} else {
 		b.queues[broker] = nil
-		b.mu.Unlock()
-		var err error
-		for _, batch := range queue {
-			if err == nil { // an unresponsive broker costs one timeout, not one for each batch
-				err = b.send(broker, batch)
-			}
-			batch.err = err
-			close(batch.done)
+	}
+	return queue
+}
+
+func (b *Brokers) sendAll(broker int32, queue []*describeBatch) {
+	var err error
+	for _, batch := range queue {
+		if err == nil { // an unresponsive broker costs one timeout, not one for each batch
+			err = b.send(broker, batch)
 		}
+		batch.err = err
+		close(batch.done)
 	}
 }
 
@@ -148,12 +184,13 @@ func (b *Brokers) send(broker int32, batch *describeBatch) error {
 	defer cancel()
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = slices.Collect(maps.Keys(batch.states))
-	resp, err := req.RequestWith(ctx, b.dir.ClientFor(kafka.ForClients).Broker(int(broker)))
+	resp, err := b.source.Request(ctx, broker, req)
 	if err != nil {
 		return fmt.Errorf("DescribeTransactions failed at broker %d: %w", broker, err)
 	}
-	for i := range resp.TransactionStates {
-		batch.states[resp.TransactionStates[i].TransactionalID] = &resp.TransactionStates[i]
+	states := resp.(*kmsg.DescribeTransactionsResponse).TransactionStates
+	for i := range states {
+		batch.states[states[i].TransactionalID] = &states[i]
 	}
 	return nil
 }

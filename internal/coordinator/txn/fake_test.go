@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 )
 
@@ -34,6 +35,8 @@ type fakeKafka struct {
 	unreadable error  // of Read
 	afterCheck func() // runs once, before the answer of Describe arrives
 	leaderless error  // of End and Read
+
+	slow time.Duration // Describe reaches the broker after this time
 
 	deposed     *txn.Status // the state at which broker 1 has stopped; nil: broker 0 is the only coordinator
 	misled      bool        // broker 1 is the one that has answered last
@@ -133,8 +136,15 @@ func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) 
 	return slices.DeleteFunc(slices.Clone(k.markers), func(m image.Marker) bool { return m.Offset < offset }), k.end, nil
 }
 
-func (k *fakeKafka) Describe(_ context.Context, id string, broker int32) (txn.Status, error) {
+func (k *fakeKafka) Describe(ctx context.Context, id string, broker int32) (txn.Status, error) {
 	k.mu.Lock()
+	if slow := k.slow; slow > 0 {
+		k.mu.Unlock()
+		if !await.Sleep(ctx, slow) {
+			return txn.Status{}, ctx.Err()
+		}
+		k.mu.Lock()
+	}
 	status, err, after := k.status, k.away, k.afterCheck
 	k.asked++
 	k.misled = k.deposed != nil && (k.unreachable || k.misled && (broker == txn.AnyBroker || broker == 1))
@@ -170,4 +180,8 @@ func (k *fakeKafka) AddGroup(_ context.Context, t image.Txn, _ string) error {
 	return nil
 }
 
-func (k *fakeKafka) Patience(base time.Duration) time.Duration { return base }
+func (k *fakeKafka) Patience(base time.Duration) time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return base + 4*k.slow
+}

@@ -48,6 +48,9 @@ const (
 	describeTimeout  = time.Second // for DescribeTransactions
 	settlePause      = 20 * time.Millisecond
 	deniedFor        = time.Minute // Kafka logs every denial
+	// headStart is how long a producer waits for a DescribeTransactions that gives no verdict, and only has to reach Kafka before the
+	// producer's next request. At a slow broker the two then overlap; the heartbeats of some clients wait behind EndTxn.
+	headStart = 2 * overlapAfter
 )
 
 // Gate keeps a producer from overwriting the outcome of its transaction before the verdict on its offsets is replicated. A gate
@@ -74,8 +77,18 @@ func NewGate(cfg GateConfig) *Gate { return &Gate{cfg: cfg, turns: map[string]ch
 // response must not reach the client yet. broker is the id of the port's broker, or [AnyBroker].
 func (g *Gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {
 	defer g.awaitTurn(ctx, id)()
-	need := g.need(ctx, id, commit, broker) // first, because Kafka forgets the partitions of a transaction that has ended
-	return !forward() || g.awaitVerdict(ctx, need, &kmsg.EndTxnRequest{TransactionalID: id}, broker)
+	// Kafka forgets the partitions of a transaction that has ended, so DescribeTransactions goes first. If EndTxn overtakes it, a
+	// commit counts as a repeated one.
+	var n need
+	found := make(chan struct{})
+	go func() {
+		n = g.need(ctx, id, commit, broker)
+		close(found)
+	}()
+	await.Within(found, headStart)
+	succeeded := forward()
+	<-found
+	return !succeeded || g.awaitVerdict(ctx, n, &kmsg.EndTxnRequest{TransactionalID: id}, broker)
 }
 
 // InitProducerID calls forward, which passes the request to Kafka and waits for the response. It returns false, without that call,

@@ -3,8 +3,10 @@ package txn
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
 )
 
@@ -22,22 +24,11 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.Kafka.Patience(verifyTimeout))
 	defer cancel()
 	staged := t.trackedOf(id)
-	for {
-		left, err := t.poll(ctx, staged, id, broker)
-		if len(staged) == 0 { // the request only refreshed the cached status and coordinator
-			break
-		}
-		if err == nil && (left.stale > 0 || ended && left.open > 0) {
-			err = errStale
-		}
-		if err == nil {
-			break
-		}
-		if Denied(err) || broker == AllBrokers && !await.Sleep(ctx, retryPause) {
-			t.failed("cannot get the outcome of a transaction; its producer will retry", err)
-			return false, err
-		}
-		broker = AllBrokers
+	if len(staged) == 0 {
+		await.Within(t.refresh(id, broker), headStart)
+	} else if err := t.pollOutcomes(ctx, staged, id, broker, ended); err != nil {
+		t.failed("cannot get the outcome of a transaction; its producer will retry", err)
+		return false, err
 	}
 	for _, s := range staged {
 		t.mu.Lock()
@@ -62,4 +53,37 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 		await.Sleep(ctx, wait)
 	}
 	return applied, nil
+}
+
+// pollOutcomes polls until no outcome is stale, and with ended until none is open.
+func (t *Tracker) pollOutcomes(ctx context.Context, staged map[image.Txn]*tracked, id string, broker int32, ended bool) error {
+	for {
+		left, err := t.poll(ctx, staged, id, broker)
+		if err == nil && (left.stale > 0 || ended && left.open > 0) {
+			err = errStale
+		}
+		if err == nil || Denied(err) || broker == AllBrokers && !await.Sleep(ctx, retryPause) {
+			return err
+		}
+		broker = AllBrokers
+	}
+}
+
+// refresh updates the cached status and coordinator of a transactional id in the background, and closes the channel when it ends.
+func (t *Tracker) refresh(id string, broker int32) <-chan struct{} {
+	done := make(chan struct{})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() != nil {
+		close(done)
+		return done
+	}
+	id = strings.Clone(id) // it may alias a request that is released before
+	t.running.Go(func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(t.ctx, t.cfg.Kafka.Patience(verifyTimeout))
+		defer cancel()
+		_, _ = t.describe(ctx, id, broker) // no verdict depends on it
+	})
+	return done
 }
