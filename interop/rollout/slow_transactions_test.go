@@ -1,0 +1,117 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+// A tally counts the events of several transactional groups.
+type tally struct{ commits, failures atomic.Int64 }
+
+// OnGroupManageError implements [kgo.HookGroupManageError]. An expired session is such an error.
+func (c *tally) OnGroupManageError(error) { c.failures.Add(1) }
+
+// transform copies records in transactions until ctx ends or the producer is fenced. Its timeouts barely hold on a slow Kafka.
+func (c *tally) transform(ctx context.Context, output string, options ...kgo.Opt) error {
+	session, err := kgo.NewGroupTransactSession(append(options, kgo.WithHooks(c), kgo.DefaultProduceTopic(output), kgo.Balancers(kgo.RangeBalancer()),
+		kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(member.Heartbeat), kgo.TransactionTimeout(10*time.Second))...)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for ctx.Err() == nil {
+		if session.PollFetches(ctx).NumRecords() == 0 {
+			continue
+		}
+		if err := session.Begin(); err != nil {
+			return err
+		}
+		written := session.ProduceSync(ctx, kgo.StringRecord("v")).FirstErr() == nil
+		committed, err := session.End(ctx, kgo.TransactionEndTry(written))
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+		if committed {
+			c.commits.Add(1)
+		}
+	}
+	return nil
+}
+
+// transactionVersion1 makes a client use the protocol that the daemon offers by default.
+func transactionVersion1() kgo.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
+	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
+	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
+	return kgo.MaxVersions(versions)
+}
+
+// franz-go's heartbeats wait behind its EndTxn, so each round trip that a daemon adds comes out of the session.
+func TestTransactionsAtASlowBroker(t *testing.T) {
+	const groups, output = 3, "out"
+	if *only == "" && testing.Short() || !regexp.MustCompile(*only).MatchString("slow-transactions") {
+		return
+	}
+	proxy := testbed.StartProxy(t)
+	options := kafkaOptions(1)
+	options.Listeners = []realkafka.Listener{proxy.Listener}
+	b := testbed.Start(t, testbed.Options{
+		Kafka: testbed.StartKafka(t, options), Via: proxy.Listener.Advertised, Daemons: 3,
+		Topic: testbed.Topic{Partitions: 2}, Args: []string{"--coordinate-groups=daemon-.*"},
+	})
+	b.CreateTopic(output, testbed.Topic{})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer proxy.SetDelay(0)
+	defer cancel()
+	running.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			b.Direct.Produce(ctx, &kgo.Record{Topic: b.Topic, Key: fmt.Append(nil, i)}, nil)
+			lab.Pause(ctx, 250*time.Millisecond)
+		}
+	})
+	tallies := map[string]*tally{"direct": {}, "kafka": {}, "daemon": {}} // the last two are homes of groups behind the daemons
+	for name, c := range tallies {
+		route := []kgo.Opt{kgo.SeedBrokers(strings.Split(b.Daemons.Bootstrap(), ",")...)}
+		if name == "direct" {
+			route = []kgo.Opt{kgo.SeedBrokers(proxy.Listener.Advertised), transactionVersion1()}
+		}
+		for i := range 2 * groups {
+			id, group := fmt.Sprint(name, "/", i), fmt.Sprint(name, "-", i%groups)
+			own := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(b.Topic), kgo.TransactionalID(id)}
+			running.Go(func() { assert.NoError(t, c.transform(ctx, output, append(own, route...)...), id) })
+		}
+	}
+	lab.Pause(ctx, 15*time.Second)
+	proxy.SetDelay(1200 * time.Millisecond)
+	for _, c := range tallies {
+		c.commits.Store(0)
+		c.failures.Store(0)
+	}
+	lab.Pause(ctx, time.Minute)
+	direct := tallies["direct"].commits.Load()
+	assert.Positive(t, direct)
+	for name, c := range tallies {
+		t.Logf("%s: %d commits, %d failures", name, c.commits.Load(), c.failures.Load())
+		assert.Zero(t, c.failures.Load(), name)
+		assert.GreaterOrEqual(t, float64(c.commits.Load())/float64(direct), 0.8, name)
+	}
+}
