@@ -180,8 +180,8 @@ func TestDescribeDoesNotQueueAtASlowBroker(t *testing.T) {
 			asked.Go(func() {
 				began := time.Now()
 				_, err := b.Describe(t.Context(), strconv.Itoa(i), AllBrokers)
-				assert.ErrorIs(t, err, kerr.TransactionalIDNotFound)
 				assert.Less(t, time.Since(began), roundTrip*3/2)
+				assert.ErrorIs(t, err, kerr.TransactionalIDNotFound)
 			})
 			time.Sleep(30 * time.Millisecond)
 		}
