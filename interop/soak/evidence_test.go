@@ -128,3 +128,12 @@ func TestEvidenceOfBlockedReturns(t *testing.T) {
 	assert.Len(t, blocks(testbed.Event{At: 11, Text: empty}, testbed.Event{At: 12, Text: joined}), 1, "a member is back")
 	assert.Len(t, blocks(testbed.Event{At: 9, Text: empty}), 1, "no fault has emptied the group")
 }
+
+func TestEvidenceOfABacklog(t *testing.T) {
+	faults := &periods{spans: []oracle.Span{{From: 110, To: 150}}}
+	replay := backlog{since: 100, takes: 30 * time.Microsecond}
+	for at, left := range map[int64]int64{100: 30, 110: 20, 150: 20, 160: 10, 170: 0, 500: 0} {
+		assert.Equal(t, left, replay.leftAt(at, faults).Microseconds(), "at %d", at)
+	}
+	assert.Zero(t, backlog{}.leftAt(500, faults))
+}

@@ -45,7 +45,7 @@ type group struct {
 	pods           []*pod // oldest first
 	started, steps int
 
-	replayEnds int64 // when one handler can have repeated the log after the last deletion
+	deletion backlog // the log, which the group repeats after its last deletion
 }
 
 type pod struct {
@@ -63,16 +63,18 @@ func newGroup(r *run, app application, d *drivers) *group {
 
 // await repeats a condition until it holds. The time of faults does not count.
 func (g *group) await(event string, condition func(*lab.Attempt)) {
-	g.awaitFrom(now(), event, condition)
+	g.awaitBehind(backlog{}, event, condition)
 }
 
-// awaitAfterReplay is await for a condition that a backlog holds up.
+// awaitAfterReplay is await for a condition that the replay after a deletion holds up.
 func (g *group) awaitAfterReplay(event string, condition func(*lab.Attempt)) {
-	g.awaitFrom(max(now(), g.replayEnds), event, condition)
+	g.awaitBehind(g.deletion, event, condition)
 }
 
-// awaitFrom is await with a patience that counts from an instant.
-func (g *group) awaitFrom(since int64, event string, condition func(*lab.Attempt)) {
+// awaitBehind is await with a patience that counts from the end of a backlog.
+func (g *group) awaitBehind(b backlog, event string, condition func(*lab.Attempt)) {
+	since := now()
+	patience := b.leftAt(since, &g.run.faults) + testbed.Patience
 	for ; ; time.Sleep(interval) {
 		g.restartExited()
 		err := lab.Try(condition)
@@ -80,7 +82,7 @@ func (g *group) awaitFrom(since int64, event string, condition func(*lab.Attempt
 			g.note("operator", "%s", event)
 			return
 		}
-		if g.run.faults.outside(since, now()) > testbed.Patience {
+		if g.run.faults.outside(since, now()) > patience {
 			g.t.Errorf("stalled before %q: %v", event, err)
 			g.t.FailNow()
 		}

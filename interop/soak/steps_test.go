@@ -115,7 +115,8 @@ func (g *group) awaitCatchUp() {
 	}
 	var repeats int64
 	g.await("the repeats are counted", func(a *lab.Attempt) { repeats = g.spread(a) })
-	g.awaitFrom(now()+repeats*g.handlerTime().Microseconds(), "no key is ahead", func(a *lab.Attempt) { require.Zero(a, g.spread(a)) })
+	behind := backlog{since: now(), takes: time.Duration(repeats) * g.handlerTime()}
+	g.awaitBehind(behind, "no key is ahead", func(a *lab.Attempt) { require.Zero(a, g.spread(a)) })
 }
 
 // drain waits for the last records of the stopped feed.
@@ -334,9 +335,9 @@ func (g *group) deleteGroup() {
 			require.NoError(a, err)
 		}
 	})
-	g.replayEnds = now()
+	g.deletion = backlog{since: now()}
 	for _, log := range g.run.input.logsOf(g.topics...) {
-		g.replayEnds += int64(len(log)) * g.handlerTime().Microseconds()
+		g.deletion.takes += time.Duration(len(log)) * g.handlerTime()
 	}
 	if g.lanes {
 		g.command("lanes", "enable", g.name)

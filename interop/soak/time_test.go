@@ -65,6 +65,17 @@ func (p *periods) outside(from, to int64) time.Duration {
 	return time.Duration(rest) * time.Microsecond
 }
 
+// A backlog is work that takes one handler a known time. The zero value is none.
+type backlog struct {
+	since int64
+	takes time.Duration
+}
+
+// leftAt returns the time that the work may still take at an instant. It need not advance during faults.
+func (b backlog) leftAt(at int64, faults *periods) time.Duration {
+	return max(0, b.takes-faults.outside(b.since, at))
+}
+
 // A journal collects the events of a timeline. It is safe for concurrent use.
 type journal struct {
 	mu     sync.Mutex
