@@ -15,6 +15,10 @@ func (u *upstream) gateEndTxn(h wire.Header, body []byte) (wire.Verdict, error) 
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.EndTxnRequest)
+	unavailable := &kmsg.EndTxnResponse{Version: h.Version, ErrorCode: errcode.CoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+	if u.brokerUnreachable() {
+		return wire.Verdict{Resp: unavailable}, nil
+	}
 	var verdict wire.Verdict
 	replicated := u.srv.cfg.Transactions.EndTxn(u.srv.ctx, req.TransactionalID, req.Commit, u.broker, func() bool {
 		verdict, err = u.forwardGated(h, req)
@@ -22,7 +26,7 @@ func (u *upstream) gateEndTxn(h wire.Header, body []byte) (wire.Verdict, error) 
 	})
 	if !replicated {
 		u.noteTxnRefused(req.TransactionalID)
-		verdict.Resp = &kmsg.EndTxnResponse{Version: h.Version, ErrorCode: errcode.CoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+		verdict.Resp = unavailable
 	}
 	return verdict, err
 }

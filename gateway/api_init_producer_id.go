@@ -17,10 +17,14 @@ func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict,
 	if req.TransactionalID == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
+	unavailable := &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: errcode.CoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+	if u.brokerUnreachable() {
+		return wire.Verdict{Resp: unavailable}, nil
+	}
 	var verdict wire.Verdict
 	if !u.srv.cfg.Transactions.InitProducerID(u.srv.ctx, *req.TransactionalID, u.broker, func() { verdict, err = u.forwardGated(h, req) }) {
 		u.noteTxnRefused(*req.TransactionalID)
-		verdict.Resp = &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: errcode.CoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+		verdict.Resp = unavailable
 	}
 	return verdict, err
 }

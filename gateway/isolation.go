@@ -33,6 +33,13 @@ func (s *Server) CloseBroker(id int32) (closed int) {
 	return closed
 }
 
+// brokerUnreachable reports whether this daemon is cut off from the port's broker. A request must then be refused without a wait, or
+// CloseBroker comes first: franz-go keeps a coordinator whose connections close, and looks for another only after an error code.
+func (u *upstream) brokerUnreachable() bool {
+	addr := u.ownAddr()
+	return addr != "" && u.srv.dir.metadata.Unreachable(addr)
+}
+
 // reset closes the client's connection with a TCP reset. franz-go takes an orderly close before the first response for a missing login,
 // and fails the records that it has buffered.
 func (u *upstream) reset() {

@@ -124,6 +124,9 @@ func (u *upstream) dial(h wire.Header) error {
 		return err
 	}
 	other, berr := u.srv.dir.metadata.Bootstrap(ctx)
+	if errors.Is(err, errCutOff) && !u.srv.dir.metadata.Table().HasAddress(other) {
+		return err // a seed leads to the same brokers, and its dial would outlast the connection; see brokerUnreachable
+	}
 	if berr != nil || other == "" || other == addr || u.open(ctx, other, true) != nil {
 		return err
 	}

@@ -146,6 +146,48 @@ func TestDaemonCutOffFromKafkaGivesUpItsClients(t *testing.T) {
 	awaitReady(t, victim)
 }
 
+// beginTransactionAt opens a transaction whose coordinator is advertised at a node, and returns the request that aborts it.
+func beginTransactionAt(t *testing.T, c *lab.Cluster, n *lab.Node, prefix string) (*kgo.Client, *kmsg.EndTxnRequest) {
+	t.Helper()
+	lookUp := clientOf(t, n.Bootstrap)
+	var name string
+	tries := 0
+	eventually(t, "the node is the coordinator of a transactional id", func(ct *assert.CollectT) {
+		tries++
+		name = fmt.Sprint(prefix, tries)
+		found, err := (&kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{name}}).RequestWith(t.Context(), lookUp)
+		require.NoError(ct, err)
+		require.Same(ct, n, owner(c, found.Coordinators[0].Port))
+	})
+	producer := clientOf(t, n.Bootstrap, kgo.TransactionalID(name), kgo.MaxVersions(kversion.V3_9_0()))
+	id, epoch, err := producer.ProducerID(t.Context())
+	require.NoError(t, err)
+	_, err = producer.Request(t.Context(), &kmsg.AddOffsetsToTxnRequest{TransactionalID: name, ProducerID: id, ProducerEpoch: epoch, Group: "output"})
+	require.NoError(t, err)
+	return producer, &kmsg.EndTxnRequest{TransactionalID: name, ProducerID: id, ProducerEpoch: epoch}
+}
+
+// franz-go keeps a coordinator whose connections close. Without a fetch or a record in flight, only an error code makes it look again.
+func TestDaemonCutOffFromKafkaSendsTransactionsAway(t *testing.T) {
+	t.Parallel()
+	c, g, victim := startGated(t)
+	ending, end := beginTransactionAt(t, c, victim, "ends-")
+	restarting, open := beginTransactionAt(t, c, victim, "restarts-")
+	restart := &kmsg.InitProducerIDRequest{TransactionalID: &open.TransactionalID, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}
+
+	g.hold(0, victim.Daemon().Pid())
+	g.hold(1, victim.Daemon().Pid())
+	requireReplaced(t, c, victim, 0)
+	requireReplaced(t, c, victim, 1)
+	for producer, req := range map[*kgo.Client]kmsg.Request{ending: end, restarting: restart} {
+		eventually(t, kmsg.NameForKey(req.Key())+" reaches another daemon", func(ct *assert.CollectT) {
+			shard := producer.RequestSharded(t.Context(), req)[0]
+			require.NoError(ct, shard.Err)
+			require.NotEqual(ct, victim.ID, owner(c, shard.Meta.Port).ID)
+		})
+	}
+}
+
 func TestDaemonCutOffFromOneBrokerStaysReady(t *testing.T) {
 	t.Parallel()
 	c, g, victim := startGated(t)
