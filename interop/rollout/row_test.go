@@ -53,11 +53,14 @@ type row struct {
 
 func (r row) name() string { return r.story + "-" + r.app.String() }
 
-func (r row) selected() bool {
+func (r row) selected() bool { return selected(r.name(), r.quick) }
+
+// selected reports whether the flags choose a row; quick says that the short form has it.
+func selected(name string, quick bool) bool {
 	if *only == "" {
-		return r.quick || !testing.Short()
+		return quick || !testing.Short()
 	}
-	return regexp.MustCompile(*only).MatchString(r.name())
+	return regexp.MustCompile(*only).MatchString(name)
 }
 
 // runRows runs the selected rows side by side. It calls setting once, if there are any.

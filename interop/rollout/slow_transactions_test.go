@@ -3,7 +3,6 @@ package rollout
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -66,7 +65,7 @@ func transactionVersion1() kgo.Opt {
 // franz-go's heartbeats wait behind its EndTxn, so each round trip that a daemon adds comes out of the session.
 func TestTransactionsAtASlowBroker(t *testing.T) {
 	const groups, output = 3, "out"
-	if *only == "" && testing.Short() || !regexp.MustCompile(*only).MatchString("slow-transactions") {
+	if !selected("slow-transactions", false) {
 		return
 	}
 	proxy := testbed.StartProxy(t)
