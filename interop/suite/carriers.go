@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,8 +24,8 @@ const (
 	carriersTotal     = 16 // different keys
 	carriersProcesses = 6
 	carriersWorkers   = 4 // of each process
-	// carriersCost is what a record costs. The busiest carrier has 58,665 flights and the busiest partition 117,647, so that they
-	// take a minute and a half, and three: long beside what a busy machine adds to each record.
+	// carriersCost is how long the handler sleeps for a record. The busiest carrier has 58,665 flights and the busiest partition
+	// 117,647, so that they take a minute and a half, and three.
 	carriersCost = 1300 * time.Microsecond
 	// carriersSession is how long it takes until what a killed process had goes to others.
 	carriersSession = 4 * time.Second
@@ -46,7 +45,6 @@ type carriersRun struct {
 	ends    map[int32]int64
 	busiest []string // carriers, by their number of flights
 	skew    int64
-	pause   time.Duration // the longest of the busiest carrier, in the last group that has consumed
 }
 
 // RunCarriers produces all flights through the daemon to a topic of six partitions, keyed by carrier. Six plain consumers
@@ -93,13 +91,14 @@ func RunCarriers(ctx context.Context, bin, dir string, worker *Client, report io
 	if err != nil {
 		return err
 	}
-	speedUp := plain.Seconds() / ranges.Seconds()
-	r.say("key ranges are %.2f times as fast: %.1f s, and %.1f s with %d plain consumers", speedUp, ranges.Seconds(), plain.Seconds(), carriersProcesses)
+	speedUp := ranges.speedUp(plain)
+	r.say("key ranges are %.2f times as fast at an equal cost of a record, and %.2f times by the clock: %.1f s, and %.1f s with %d plain consumers",
+		speedUp, plain.elapsed.Seconds()/ranges.elapsed.Seconds(), ranges.elapsed.Seconds(), plain.elapsed.Seconds(), carriersProcesses)
 	if speedUp < carriersSpeedUp {
 		return fmt.Errorf("key ranges are %.2f times as fast as plain consumers, less than %.1f", speedUp, carriersSpeedUp)
 	}
 	// The estimate is for a run without kills.
-	return r.checkPrediction(predicted, plain.Seconds()/(ranges-r.pause).Seconds())
+	return r.checkPrediction(predicted, ranges.withoutPause().speedUp(plain), ranges.pause)
 }
 
 func (r *carriersRun) say(format string, args ...any) {
@@ -156,14 +155,14 @@ func (r *carriersRun) produce(ctx context.Context, flights []Flight) error {
 	return nil
 }
 
-// consume lets a group of processes handle all flights, and returns how long that took from the first record to the last.
+// consume lets a group of processes handle all flights, and returns how long that took.
 // Meanwhile disturb does something to them.
 func (r *carriersRun) consume(
 	ctx context.Context, worker *Client, name string, args []string, disturb func(context.Context, *crowd) error,
-) (time.Duration, error) {
+) (timing, error) {
 	s, err := newCrowd(Range, name, filepath.Join(r.dir, name))
 	if err != nil {
-		return 0, err
+		return timing{}, err
 	}
 	client := *worker
 	client.handler, client.args = carriersCost, append(slices.Clone(args), "--session", carriersSession.String())
@@ -171,68 +170,40 @@ func (r *carriersRun) consume(
 	defer s.killAll()
 	for i := range carriersProcesses {
 		if err := s.join(name, fmt.Sprintf("%s-%d", name, i+1)); err != nil {
-			return 0, err
+			return timing{}, err
 		}
 	}
 	if disturb != nil {
 		if err := disturb(ctx, s); err != nil {
-			return 0, err
+			return timing{}, err
 		}
 	}
 	err = retry(ctx, func(ctx context.Context) error {
 		return errors.Join(s.alive(), r.admin.atEnd(ctx, s.group, carriersTopic, r.ends))
 	})
 	if err != nil {
-		return 0, err
+		return timing{}, err
 	}
 	if disturb != nil {
 		if err := r.whois(ctx, s.group, r.ends); err != nil {
-			return 0, err
+			return timing{}, err
 		}
 	}
 	if err := s.stop(ctx, slices.Sorted(maps.Keys(s.members))...); err != nil {
-		return 0, err
+		return timing{}, err
 	}
 	e := oracle.Evidence{Unit: time.Nanosecond, Keys: r.keys, HandlerCalls: s.journal.handlerCalls(s.killed, s.skew), Killed: s.killed}
 	j := e.Judge()
-	took := elapsed(&e)
-	r.pause = longestPause(&e, r.busiest[0])
-	r.say("%s: %d of %d records handled in %.1f s, %d out of order; handled again: %s", name, j.Processed, FlightsTotal, took.Seconds(), j.Count(oracle.Gap), j.Causes())
-	r.say("%s: the last to be done were %s", name, lastKeys(&e, 4))
+	took := timingOf(e.HandlerCalls, r.busiest[0])
+	r.say("%s: %d of %d records handled in %.1f s, %d out of order; handled again: %s", name, j.Processed, FlightsTotal, took.elapsed.Seconds(), j.Count(oracle.Gap), j.Causes())
+	r.say("%s: the last to be done were %s; a record cost %v", name, lastKeys(e.HandlerCalls, 4), took.cost)
 	if err := j.Err(); err != nil {
-		return 0, fmt.Errorf("%s: %w", name, err)
+		return timing{}, fmt.Errorf("%s: %w", name, err)
 	}
 	if j.Processed != FlightsTotal {
-		return 0, fmt.Errorf("%s: %d records were handled, there are %d", name, j.Processed, FlightsTotal)
+		return timing{}, fmt.Errorf("%s: %d records were handled, there are %d", name, j.Processed, FlightsTotal)
 	}
 	return took, nil
-}
-
-// elapsed is the time from the first beginning to the last end.
-func elapsed(e *oracle.Evidence) time.Duration {
-	if len(e.HandlerCalls) == 0 {
-		return 0
-	}
-	first, last := e.HandlerCalls[0].Begun, e.HandlerCalls[0].Ended
-	for i := range e.HandlerCalls {
-		first, last = min(first, e.HandlerCalls[i].Begun), max(last, e.HandlerCalls[i].Ended)
-	}
-	return time.Duration(last - first)
-}
-
-// lastKeys says which keys were done last, and when.
-func lastKeys(e *oracle.Evidence, n int) string {
-	first, ends := int64(math.MaxInt64), map[string]int64{}
-	for i := range e.HandlerCalls {
-		h := &e.HandlerCalls[i]
-		first, ends[*h.Key] = min(first, h.Begun), max(ends[*h.Key], h.Ended)
-	}
-	keys := slices.SortedFunc(maps.Keys(ends), func(a, b string) int { return cmp.Compare(ends[b], ends[a]) })
-	var out []string
-	for _, k := range keys[:min(n, len(keys))] {
-		out = append(out, fmt.Sprintf("%s at %.1f s", k, time.Duration(ends[k]-first).Seconds()))
-	}
-	return strings.Join(out, ", ")
 }
 
 // disturb kills the process that has the busiest carrier, and later that of another busy one, and starts another process in

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"math"
 	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/estimate"
 )
 
@@ -39,26 +37,11 @@ func (r *carriersRun) predict(ctx context.Context, bin, brokers string) (float64
 	return workers / plain, nil
 }
 
-func (r *carriersRun) checkPrediction(predicted, measured float64) error {
+func (r *carriersRun) checkPrediction(predicted, measured float64, pause time.Duration) error {
 	off := predicted/measured - 1
-	r.say("estimate predicted a speed-up of %.2f, %+.1f %% from the %.2f measured without a pause of %.1f s", predicted, 100*off, measured, r.pause.Seconds())
+	r.say("estimate predicted a speed-up of %.2f, %+.1f %% from the %.2f measured without a pause of %.1f s", predicted, 100*off, measured, pause.Seconds())
 	if math.Abs(off) > estimateTolerance {
 		return fmt.Errorf("the predicted speed-up of %.2f is more than %.0f %% from the measured %.2f", predicted, 100*estimateTolerance, measured)
 	}
 	return nil
-}
-
-// longestPause is the longest time between the beginnings of two records of a key.
-func longestPause(e *oracle.Evidence, key string) (longest time.Duration) {
-	var begun []int64
-	for i := range e.HandlerCalls {
-		if h := &e.HandlerCalls[i]; *h.Key == key {
-			begun = append(begun, h.Begun)
-		}
-	}
-	slices.Sort(begun)
-	for i := 1; i < len(begun); i++ {
-		longest = max(longest, time.Duration(begun[i]-begun[i-1]))
-	}
-	return longest
 }
