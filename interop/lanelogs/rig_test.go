@@ -92,3 +92,16 @@ func (r *rig) awaitLowWatermark() {
 		}
 	})
 }
+
+// The rows ask for the leader after they have restarted a broker, while the bed may still hold a connection to the killed process.
+func TestBedFindsTheLeaderAtARestartedBroker(t *testing.T) {
+	bed := testbed.New(t, testbed.Options{
+		Kafka:    testbed.StartKafka(t, kafkaOptions(1)),
+		Producer: []kgo.Opt{kgo.ConnIdleTimeout(testbed.Patience)}, // keeps that connection however long the restart takes
+	})
+	require.EqualValues(t, 1, bed.FirstPartition(t).Leader)
+	broker := bed.Kafka.Broker(1)
+	broker.Kill()
+	require.NoError(t, broker.Start(t.Context()))
+	require.Equal(t, []int32{1}, bed.FirstPartition(t).Replicas)
+}

@@ -36,13 +36,15 @@ func (b *Bed) AwaitLeader(leader int32, inSync int) {
 	b.Await("the leader", func(c *assert.CollectT) { b.requireLeader(c, leader, inSync) })
 }
 
-// FirstPartition asks broker 1, which always runs, for partition 0.
+// FirstPartition asks broker 1, which must run, for partition 0. It retries on a connection that a restart has closed.
 func (b *Bed) FirstPartition(c require.TestingT) kmsg.MetadataResponseTopicPartition {
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}}
-	resp, err := req.RequestWith(b.T.Context(), b.Direct.Broker(1))
+	resp, err := b.Direct.Broker(1).RetriableRequest(b.T.Context(), &req)
 	require.NoError(c, err)
-	require.NotEmpty(c, resp.Topics[0].Partitions)
-	return resp.Topics[0].Partitions[0]
+	metadata, ok := resp.(*kmsg.MetadataResponse)
+	require.True(c, ok, "the response is a %T", resp)
+	require.NotEmpty(c, metadata.Topics[0].Partitions)
+	return metadata.Topics[0].Partitions[0]
 }
 
 // requireLeader checks the leader and, if there is one, the number of in-sync replicas.
