@@ -68,7 +68,9 @@ func newRow(t *testing.T, o testbed.Options, options ...kgo.Opt) *row {
 	o.Args = []string{
 		"--lanes-groups=.*-lane.*", "--lag-interval=1s", "--group.keyrange.isolation=read_committed", "--group.keyrange.rebalance.pause.ms=500",
 	}
+	o.Dir = testbed.LogDir(t) // A cell fails minutes after its cause, which the end of a log no longer shows.
 	r := &row{rig: startRig(t, o)}
+	o.Dir = testbed.LogDir(t)
 	r.restarted = r.WithOtherDaemons(o)
 	r.view = r.Topic + ".view"
 	r.views("create", r.view, "--of", r.Topic, "--factor", strconv.Itoa(viewFactor))
