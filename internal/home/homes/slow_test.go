@@ -43,18 +43,38 @@ func (oneTopic) Patience(base time.Duration) time.Duration                { retu
 func (oneTopic) KnownEnd(string, image.TopicID, int32) int64              { return image.EndUnknown }
 func (oneTopic) List(context.Context, []event.Ask) []event.ListedOffset   { return nil }
 
-// instantLog commits each proposal at once.
+// instantLog commits each proposal at once, unless it is held.
 type instantLog struct {
-	loop  *coordinator.Loop
-	index uint64
+	loop *coordinator.Loop
+
+	mu      sync.Mutex
+	index   uint64
+	held    bool
+	waiting []coordinator.Batch
 }
 
 func (*instantLog) Confirm(done func(error)) { done(nil) }
 
 func (l *instantLog) Propose(ref uint64, cmd []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.index++
-	l.loop.Apply(coordinator.Batch{Index: l.index, Commands: [][]byte{slices.Clone(cmd)}, Refs: []uint64{ref}})
+	l.waiting = append(l.waiting, coordinator.Batch{Index: l.index, Commands: [][]byte{slices.Clone(cmd)}, Refs: []uint64{ref}})
+	l.commit()
 	return nil
+}
+
+func (l *instantLog) hold(held bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.held = held
+	l.commit()
+}
+
+func (l *instantLog) commit() {
+	for ; !l.held && len(l.waiting) > 0; l.waiting = l.waiting[1:] {
+		l.loop.Apply(l.waiting[0])
+	}
 }
 
 // busyLeader is a leader whose mirror and shared client always have work.
@@ -62,6 +82,7 @@ type busyLeader struct {
 	*Driver
 	t       *testing.T
 	cluster *kfake.Cluster
+	log     instantLog
 	brake   bubble.Brake
 	topic   oneTopic
 }
@@ -89,7 +110,8 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	loop := coordinator.New(coordinator.Config{
 		Group: group.DefaultConfig(), Topics: l.topic, Offsets: l.topic, Logger: log, Metrics: coordinator.NewMetrics(prometheus.NewRegistry()),
 	})
-	loop.Attach(&instantLog{loop: loop})
+	l.log.loop = loop
+	loop.Attach(&l.log)
 	t.Cleanup(loop.Close)
 	loop.Lead(1)
 	yes := func() bool { return true }

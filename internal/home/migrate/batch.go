@@ -181,8 +181,12 @@ func (m *Mirror) readFor(ctx context.Context, jobs []*job, names []string) map[s
 func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt time.Time) error {
 	own, stopped := j.LinkedGroup, j.standing < guarded && !j.HasMembers && !j.final
 	if stopped && onKafka.Err == nil && m.cfg.Adopts() {
-		if followed, err := m.followDeletion(ctx, own, onKafka); followed || err != nil {
-			return err // the group has changed, so the next round has it again
+		gone, err := m.confirmedDeletion(ctx, own, onKafka)
+		if err != nil {
+			return err
+		}
+		if gone != nil {
+			return m.followDeletion(ctx, own, gone) // the group has changed, so the next round has it again
 		}
 	}
 	covered := m.covered(own)

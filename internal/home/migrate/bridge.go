@@ -57,6 +57,7 @@ type Bridge struct {
 	loop       *coordinator.Loop // set by [Bridge.Mirror], before the first request
 	pool       *guardmember.Pool // set by [Bridge.Attach], before the first hand-over
 	pace       *pace
+	locks      groupLocks
 	queues     queues                          // of looks
 	retentions sync.Map                        // broker id to brokerRetention
 	bothSides  atomic.Pointer[map[string]bool] // never nil

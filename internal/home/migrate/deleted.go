@@ -54,30 +54,52 @@ func deletedAtKafka(own *coordinator.LinkedGroup, onKafka Offsets, now time.Time
 	return gone
 }
 
-// followDeletion deletes the offsets of deletedAtKafka. If it reports true, own is outdated.
-func (b *Bridge) followDeletion(ctx context.Context, own *coordinator.LinkedGroup, onKafka *Group) (bool, error) {
+// confirmedDeletion returns the offsets of deletedAtKafka, once Kafka has confirmed that it lacks them.
+func (b *Bridge) confirmedDeletion(ctx context.Context, own *coordinator.LinkedGroup, onKafka *Group) (Offsets, error) {
 	gone := deletedAtKafka(own, onKafka.Offsets, b.cfg.Clock.Now(), func() time.Duration {
 		retention, _ := b.retentionAt(ctx, onKafka.broker)
 		return retention
 	})
 	if len(gone) == 0 || onKafka.broker == noBroker {
-		return false, nil
+		return nil, nil
 	}
+	if confirmed, err := b.kafkaLacks(ctx, onKafka.broker, own.Name, gone.partitionSets()); !confirmed {
+		return nil, err
+	}
+	return gone, nil
+}
+
+// lockAndFollowDeletion is followDeletion for a look. It fails with errLinkChanged if the mirror has written the offsets again meanwhile.
+func (b *Bridge) lockAndFollowDeletion(ctx context.Context, own *coordinator.LinkedGroup, gone Offsets) error {
+	if !b.locks.lock(own.Name, ctx.Done()) {
+		return ctx.Err()
+	}
+	defer b.locks.unlock(own.Name)
+	present, err := b.linked(ctx, own.Name)
+	if err != nil {
+		return err
+	}
+	if present.Link != own.Link {
+		return errLinkChanged
+	}
+	return b.followDeletion(ctx, own, gone)
+}
+
+// followDeletion deletes the offsets of confirmedDeletion, which outdates own. The caller holds the group's lock, because a stale link does
+// not keep the deletion from applying. The group would then take the mirror's write back from Kafka, without the progress of its lanes.
+func (b *Bridge) followDeletion(ctx context.Context, own *coordinator.LinkedGroup, gone Offsets) error {
 	// As an expiry, the record spares later commits and is not mirrored.
 	deletion := &image.OffsetDelete{Group: own.Name, Topics: gone.partitionSets(), Expired: true, Before: own.LastCommit}
-	if confirmed, err := b.kafkaLacks(ctx, onKafka.broker, own.Name, deletion.Topics); !confirmed {
-		return false, err
-	}
 	linked, next := partitionsOf(own.Link), successor(own.Name, own.Link)
 	for p := range gone {
 		delete(linked, p)
 	}
 	next.Topics = linked.link(own.Name).Topics
 	if err := errors.Join(b.loop.Replicate(ctx, []image.Record{deletion, next})...); err != nil {
-		return false, fmt.Errorf("%w: %w", errLinkChanged, err)
+		return fmt.Errorf("%w: %w", errLinkChanged, err)
 	}
 	b.cfg.Logger.Info("offsets that were deleted on Kafka are deleted on the daemon too", zap.String("group", own.Name), zap.Int("partitions", len(gone)))
-	return true, nil
+	return nil
 }
 
 // kafkaLacks asks for offsets by name: a request for all silently omits the topics that the daemon's user may not describe.

@@ -7,11 +7,12 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 )
 
-// errOvertaken ends a job whose offsets may be older than those of an urgent one. Its group stays pending.
-var errOvertaken = fmt.Errorf("%w: a hand-over has written the group meanwhile", coordinator.ErrNotStored)
+// errOvertaken ends a job whose offsets may be out of date. Its group stays pending.
+var errOvertaken = fmt.Errorf("%w: a hand-over or a deletion has changed the group meanwhile", coordinator.ErrNotStored)
 
-// groupLocks keeps the writes of a group in order, between one batch at a time and the urgent jobs. A batch takes its locks only after
-// its reads, which are most of its time, and drops the groups that an urgent job has had since it began. The zero value is ready.
+// groupLocks keeps the writes of a group in order, between one batch at a time, the urgent jobs, and the looks that follow a deletion. A
+// batch takes its locks only after its reads, which are most of its time, and drops the groups that one of the others has had since it
+// began. The zero value is ready.
 type groupLocks struct {
 	mu        sync.Mutex
 	held      map[string]chan struct{} // closed at the release

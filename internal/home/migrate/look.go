@@ -260,8 +260,12 @@ func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka *Group)
 	case l.use == coordinator.ToDelete && isCopy(own) && !own.Exists:
 		return nil
 	}
-	if followed, err := l.followDeletion(ctx, own, onKafka); followed || err != nil {
-		return cmp.Or(err, errLinkChanged)
+	gone, err := l.confirmedDeletion(ctx, own, onKafka)
+	if err != nil {
+		return err
+	}
+	if gone != nil {
+		return cmp.Or(l.lockAndFollowDeletion(ctx, own, gone), errLinkChanged)
 	}
 	covered := l.covered(own)
 	taken := l.restorable(ctx, own, covered, onKafka)

@@ -30,7 +30,6 @@ type Mirror struct {
 	syncs chan syncRequest
 	// urgentSyncs replaces syncs while a broker is slow, when a batch of other groups takes many seconds.
 	urgentSyncs chan syncRequest
-	locks       groupLocks
 	// stopped maps the skipped groups that are in use on the daemon too to the time since when.
 	stopped sync.Map
 	// failures maps the groups that have been pending for failingAfter to their last errors.
