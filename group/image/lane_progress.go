@@ -1,6 +1,10 @@
 package image
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // LanesReached returns the offset of the lane that is furthest ahead in a partition, in the group for which a client reads one of them;
 // false if there is no such group. Fetch names no group. So if the client may be in several, the result is the highest of theirs. Its
@@ -29,6 +33,23 @@ func (st *State) LanesReached(client Client, topic string, id TopicID, partition
 		return sameHost, true
 	}
 	return anyHost, anyHost >= 0
+}
+
+// LaneOffsets returns the lowest committed offset of some slots, in each group that has split their partition and has a member with a client
+// id. slots must not be empty. Its cost grows with the number of groups.
+func (st *State) LaneOffsets(clientID, topic string, id TopicID, partition int32, slots keyrange.Range) map[string]int64 {
+	offsets := make(map[string]int64)
+	for _, im := range st.order {
+		if !im.IsRange() {
+			continue
+		}
+		p := im.Ranges.Partition(topic, id, partition)
+		if p != nil && p.Lanes != nil && slices.ContainsFunc(im.Members, func(m MemberImage) bool { return m.Client.ID == clientID }) {
+			low, _ := p.Frontier.Low(slots)
+			offsets[im.Name] = low.Offset
+		}
+	}
+	return offsets
 }
 
 // VerifiedEnd returns [LaneImage.Verified] of a partition; false unless members of the group read it as lanes.

@@ -1,6 +1,8 @@
 package ranges_test
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,6 +31,19 @@ func overtaken(t *testing.T, stopped int, lossKnown bool) (w *laneWorld, logStar
 
 func (w *laneWorld) lanesReached(client image.Client) (int64, bool) {
 	return w.Leader.Image().LanesReached(client, "t", w.id, 0, w.part(0).LaneAt(0))
+}
+
+func TestLaneOffsetsAreThoseOfTheClientsGroups(t *testing.T) {
+	w, _ := overtaken(t, 1, true)
+	st, id := w.Leader.Image(), w.consumers[0].client.ID
+	for r := range w.part(0).Cut() {
+		low, _ := w.part(0).Frontier.Low(r)
+		require.Equal(t, []int64{low.Offset}, slices.Collect(maps.Values(st.LaneOffsets(id, "t", w.id, 0, r))))
+	}
+	whole := slices.Collect(maps.Values(st.LaneOffsets(id, "t", w.id, 0, keyrange.Whole())))
+	require.Equal(t, []int64{w.part(0).Frontier.LowWatermark().Offset}, whole)
+	require.Empty(t, st.LaneOffsets("another", "t", w.id, 0, keyrange.Whole()))
+	require.Empty(t, st.LaneOffsets(id, "t", w.id, 1, keyrange.Whole()))
 }
 
 func TestOffsetsStayWhenTheLogStartHasPassedEveryLane(t *testing.T) {

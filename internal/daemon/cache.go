@@ -38,7 +38,8 @@ func (p *process) openCache(reg prometheus.Registerer, summaries func() *summary
 	served := func(ctx context.Context, log fetch.Log, epoch int32) int64 {
 		return p.lanes.ServedAnywhere(ctx, log, epoch)
 	}
-	p.truncations = truncation.New(truncation.Config{Watch: p.watch, ServedAnywhere: served, Log: p.log.Named("gateway")})
+	vouches := func(ctx context.Context, c *truncation.Claim) bool { return p.lanes.Vouches(ctx, c) }
+	p.truncations = truncation.New(truncation.Config{Watch: p.watch, ServedAnywhere: served, Vouches: vouches, Log: p.log.Named("gateway")})
 	p.openCursors()
 	report.RegisterCache(reg, p.cache)
 	report.RegisterSource(reg, p.source)

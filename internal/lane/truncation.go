@@ -2,5 +2,6 @@ package lane
 
 import "time"
 
-// WithholdFor is how long after a truncation gateways serve a lane only to a reader that has gone back to it. A lane's next owner has not.
+// WithholdFor is how long after a truncation gateways serve a lane only to a reader that has gone back to it, or for which the
+// Raft leader vouches.
 const WithholdFor = time.Minute

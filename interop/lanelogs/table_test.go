@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
@@ -190,15 +191,18 @@ func shrunkenLog(t *testing.T, o testbed.Options) {
 	r.send(r.Direct, spread, 10)
 	r.begin()
 	formerEnd, formerEpoch := r.End, r.FirstPartition(t).LeaderEpoch
+	var truncated time.Time
 	r.change(func() {
 		broker.Kill()
 		require.NoError(t, os.RemoveAll(data))
 		require.NoError(t, os.CopyFS(data, os.DirFS(snapshot)))
 		require.NoError(t, broker.Start(t.Context()))
+		truncated = time.Now()
 		r.replace(restoredEnd, 2)
 		require.Equal(t, formerEpoch, r.FirstPartition(t).LeaderEpoch)
 	})
 	r.rest("while the log is shorter")
+	r.replaceOwners(truncated)
 	r.send(r.Direct, spread, int(formerEnd)/spread)
 	r.end()
 }
@@ -243,6 +247,16 @@ func regrownLog(t *testing.T, o testbed.Options) {
 		require.NoError(t, r.Daemons.Nodes[0].Wake())
 	})
 	r.end()
+}
+
+// replaceOwners gives the lanes to new members, which begin at offsets that the lost log had too. They must not be taken for its readers,
+// which get no records for a while.
+func (r *row) replaceOwners(truncated time.Time) {
+	r.T.Helper()
+	leave(r.cellsWith(func(c *cell) bool { return c.reader == onLanes }))
+	r.joinAll()
+	r.share()
+	assert.Less(r.T, time.Since(truncated), lane.WithholdFor, "the new owners have waited like readers of the lost log")
 }
 
 // outrunFollower stops broker 3 and returns its log end, once all groups are at rest beyond it. Some virtual partitions, lanes and ranges

@@ -152,7 +152,7 @@ func (pl *Planner) Truncated(key layout.Key, split bool) {
 	w.ends = nil
 	w.backlogs = nil
 	clear(w.advanced)
-	if split { // a lane that moves would get no records until then
+	if split { // at a daemon of v0.4.0, a lane that moves would get no records until then
 		pl.balanceAt = pl.Now + lane.WithholdFor
 	}
 }

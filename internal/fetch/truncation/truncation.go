@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// WithholdFor is how long after a truncation is found its readers get no records, unless they go back. The coordinator revokes
-	// their lanes within seconds.
+	// WithholdFor is how long after a truncation is found its readers get no records, unless they go back or the coordinator vouches for
+	// them. The coordinator revokes their lanes within seconds.
 	WithholdFor = lane.WithholdFor
 
 	checkTimeout = 10 * time.Second
@@ -48,13 +48,16 @@ type Config struct {
 	Watch *watch.Watch
 	// ServedAnywhere returns the highest result of [Guard.Served] at all reachable daemons. nil: there is no other daemon.
 	ServedAnywhere func(ctx context.Context, log fetch.Log, epoch int32) int64
-	Log            *zap.Logger
+	// Vouches reports whether the coordinator confirms a claim; false if it cannot be asked. nil: it confirms none.
+	Vouches func(ctx context.Context, c *Claim) bool
+	Log     *zap.Logger
 }
 
 // Reader is a consumer of one lane.
 type Reader struct {
 	Client lane.Client
 	Number int32
+	Slots  keyrange.Range
 }
 
 // Guard decides which readers may be served. It is safe for concurrent use.
@@ -93,8 +96,9 @@ type check struct {
 // truncation says that positions above end, up to served, may be those of records that are gone.
 type truncation struct {
 	end, served int64
-	until       time.Time
-	returned    map[Reader]struct{} // have fetched at or below end since
+	foundAt     time.Time
+	returned    map[Reader]struct{} // have fetched at or below end since, or the coordinator has vouched for them
+	claimed     map[Reader]struct{} // their last claim is open, or has been denied within claimPause
 }
 
 // New returns a guard that has seen no reader. The caller closes it.
@@ -213,10 +217,11 @@ func (g *Guard) run(log fetch.Log, s *logState, former watch.Bounds) {
 	g.cfg.Log.Warn("a new leader has truncated records that were served as lanes; their consumers get no records until they go back",
 		zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Int32("leader_epoch", b.Epoch),
 		zap.Int64("truncated_to", found.end), zap.Int64("served_to", found.served))
-	if s.last != nil && now.Before(s.last.until) {
+	if s.last != nil && now.Sub(s.last.foundAt) < WithholdFor {
 		found = found.with(s.last.end, s.last.served)
 	}
-	found.until, found.returned = now.Add(WithholdFor), map[Reader]struct{}{}
+	found.foundAt = now
+	found.returned, found.claimed = map[Reader]struct{}{}, map[Reader]struct{}{}
 	s.last = found
 }
 
@@ -234,7 +239,7 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := g.state(log, now)
-	if s.last != nil && !now.Before(s.last.until) {
+	if s.last != nil && now.Sub(s.last.foundAt) >= WithholdFor {
 		s.last = nil
 	}
 	switch c := s.last; {
@@ -244,6 +249,9 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 		return true
 	case offset > c.end:
 		_, returned := c.returned[r]
+		if !returned {
+			g.startClaim(c, Claim{Log: log, Epoch: s.checked.Epoch, Reader: r, Offset: offset})
+		}
 		return returned
 	case len(c.returned) < maxReturned:
 		r.Client.ID = strings.Clone(r.Client.ID) // it may point into a request

@@ -119,6 +119,45 @@ func TestReadersBeyondATruncationWaitAtEveryDaemon(t *testing.T) {
 	})
 }
 
+func TestANextOwnerIsAdmittedOnceTheCoordinatorVouches(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.end(0, 40)
+		claims, verdicts := make(chan Claim, 100), make(chan bool)
+		c.a.cfg.Vouches = func(ctx context.Context, claim *Claim) (vouched bool) {
+			claims <- *claim
+			select {
+			case vouched = <-verdicts:
+			case <-ctx.Done():
+			}
+			return vouched
+		}
+		require.False(t, c.admits(c.a, 1, one, 70))
+		verdicts <- false
+		synctest.Wait()
+		require.False(t, c.admits(c.a, 1, one, 70))
+		synctest.Wait()
+		require.Equal(t, Claim{Log: orders, Epoch: 1, Reader: one, Offset: 70}, <-claims)
+		require.Empty(t, claims, "not each fetch asks")
+
+		time.Sleep(claimPause)
+		synctest.Wait()
+		require.False(t, c.admits(c.a, 1, one, 70))
+		require.Equal(t, claimPause, (<-claims).Age)
+		verdicts <- true
+		synctest.Wait()
+		require.True(t, c.admits(c.a, 1, one, 70))
+		require.True(t, c.admits(c.a, 1, one, 90))
+		require.False(t, c.admits(c.a, 1, other, 70))
+		synctest.Wait()
+
+		c.end(1, 20)
+		require.False(t, c.admits(c.a, 2, one, 90), "the log was truncated again")
+		verdicts <- true // to the older claim
+		synctest.Wait()
+		require.False(t, c.admits(c.a, 2, other, 70), "its claim was about the former log")
+	})
+}
+
 func TestATruncationThatOnlyAFailedDaemonWouldReport(t *testing.T) {
 	for _, truncated := range []bool{false, true} {
 		run(t, func(t *testing.T, c *cluster) {

@@ -62,6 +62,7 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 				c.svc.cfg.Truncations.Note(queries[index].Log, bounds.Epoch, bounds.High)
 			}
 			if b.Code != image.None || !b.Split || b.Verified < 0 || b.Verified >= bounds.Epoch {
+				c.svc.intact.note(b, &bounds)
 				found = append(found, *b)
 			} else if _, running := c.checking.LoadOrStore(b.GroupPartition, nil); !running {
 				go func() {

@@ -94,6 +94,7 @@ type Service struct {
 	node    Node
 	cfg     Config
 	keys    source.KeyFinder
+	intact  intactGroups
 	doubter atomic.Pointer[doubter] // nil: a single node, or one that does not serve yet
 }
 
@@ -104,5 +105,6 @@ func New(node Node, cfg Config) *Service {
 	opSwitch.Handle(cfg.Admin, svc.serveSwitch)
 	opKeyChange.Handle(cfg.Admin, svc.serveKeyChange)
 	opPassed.Handle(cfg.Admin, svc.servePassed)
+	opVouch.Handle(cfg.Admin, svc.serveVouch)
 	return svc
 }

@@ -92,7 +92,7 @@ var allowed = map[string][]string{
 	"internal/auth/principal":            {},
 	"internal/fetch":                     {"keyrange"},
 	"internal/fetch/pace":                {},
-	"internal/fetch/truncation":          {"internal/fetch", "internal/fetch/watch", "internal/lane", "keyrange"},
+	"internal/fetch/truncation":          {"internal/await", "internal/fetch", "internal/fetch/watch", "internal/lane", "keyrange"},
 	"internal/fetch/watch":               {"internal/fetch", "keyrange"},
 	"internal/fetch/cursor":              {"internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/watch", "keyrange"},
 	"internal/fetch/readers":             {},
