@@ -59,7 +59,7 @@ jobs:
   # Real clients on a real Kafka. The quick matrix has the only rows of a cluster beside a single broker.
   - {name: quick-matrix,         tier: full, timeout: 15m, command: make interop-matrix INTEROP=quick, tools: *clients, docs: *differences}
   - {name: soak,                 tier: full, timeout: 15m, command: make soak MINUTES=5, tools: *clients}
-  - {name: interop-matrix,       tier: full, timeout: 15m, command: make interop-matrix, tools: *clients, docs: *differences, shards: 12}
+  - {name: interop-matrix,       tier: full, timeout: 15m, command: make interop-matrix, tools: *clients, docs: *differences, shards: 21}
   - {name: interop-follower,     tier: full, timeout: 15m, command: make interop-follower, tools: *kafka, docs: *differences}
   - {name: interop-deviations,   tier: full, timeout: 15m, command: make interop-deviations, tools: *kafka, docs: *differences}
   - {name: interop-streams,      tier: full, timeout: 15m, command: make interop-streams, tools: *kafka, parts: [TestStreamsGroup, TestState|TestInstances, TestA, TestMany|TestChangelogs]}
