@@ -50,6 +50,8 @@ type Library struct {
 	LookupsAfterFetches bool
 	// RetriesAdmin is set if the client is known to repeat the description or deletion of a group after NOT_COORDINATOR.
 	RetriesAdmin bool
+	// RestatesAfterAnyError is set if the client states all fields of a ConsumerGroupHeartbeat after any error (D40).
+	RestatesAfterAnyError bool
 
 	// How a member learns of its lanes.
 
@@ -97,7 +99,7 @@ var libraries = []*Library{
 	{
 		names:  []string{"apache-kafka-java"},
 		marker: cache.EmptyBatch, allCodecs: true,
-		StandbyAliases: true, RetriesAdmin: true,
+		StandbyAliases: true, RetriesAdmin: true, RestatesAfterAnyError: true,
 		refresh: lane.RefreshOnDemand, publishesDeadLetters: true,
 	},
 	{

@@ -65,6 +65,7 @@ func (cn *Conn) permitAtHome(req *wire.Request) (wire.Permission, error) {
 		return cn.permitOwn(req)
 	}
 	cn.homes = groupHomes{cn, req, member.Group}
+	cn.transit.RestatesAfterAnyError = cn.client.Library().RestatesAfterAnyError
 	resp, err := cn.transit.Serve(cn.upstream.Accepting(), &cn.homes, req.Msg)
 	cn.homes = groupHomes{}
 	if resp == nil && err == nil {

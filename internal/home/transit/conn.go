@@ -10,6 +10,8 @@ import (
 // Conn is the state of one client connection. It is not safe for concurrent use.
 type Conn struct {
 	Members *Members
+	// RestatesAfterAnyError is set if the client states all fields of a ConsumerGroupHeartbeat after any error, not only NOT_COORDINATOR.
+	RestatesAfterAnyError bool
 
 	consumers map[memberKey]*consumer // at most maxConsumers
 	led       *kmsg.JoinGroupResponse // Kafka's last; it has the subscriptions for a leader's SyncGroup

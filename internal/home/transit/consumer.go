@@ -27,7 +27,8 @@ type consumer struct {
 	owned                  []kmsg.ConsumerGroupHeartbeatRequestTopic
 
 	emptied  uint64 // the Route.Epoch in which it got an empty assignment; 0: it has the home's
-	prompted bool   // it got an error so that it states all fields
+	deferred bool   // it got COORDINATOR_LOAD_IN_PROGRESS so that it states all fields
+	prompted bool   // it got NOT_COORDINATOR for the same purpose
 	settled  bool   // the daemon has accepted its last heartbeat, outside a hand-over
 }
 
@@ -91,7 +92,7 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	case route.Revoke && req.MemberEpoch == 0:
 		return refuseHeartbeat(req, kerr.CoordinatorLoadInProgress), nil
 	case inDoubt && !undisturbed:
-		return m.prompt(req), nil
+		return c.prompt(m, req), nil
 	case isMember && !route.Revoke && m.emptied != 0:
 		req = m.full(req)
 	}
@@ -101,7 +102,7 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	}
 	inDoubt = inDoubt && resp.ErrorCode == 0 && resp.Assignment == nil
 	if inDoubt && resp.MemberEpoch == req.MemberEpoch { // a new epoch must reach the member first
-		return m.prompt(req), nil
+		return c.prompt(m, req), nil
 	}
 	m.settled = route.settled() && resp.ErrorCode == 0 && !inDoubt
 	var released uint64
@@ -141,8 +142,13 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	return resp, nil
 }
 
-// prompt returns an error after which a client states all fields, and so gets its assignment again.
-func (m *consumer) prompt(req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
+// prompt returns an error after which a client states all fields, and so gets its assignment again. NOT_COORDINATOR comes last: a
+// Java member that closes while it looks for its coordinator does not leave its group.
+func (c *Conn) prompt(m *consumer, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
+	if c.RestatesAfterAnyError && !m.deferred {
+		m.deferred = true
+		return refuseHeartbeat(req, kerr.CoordinatorLoadInProgress)
+	}
 	m.prompted = true
 	return refuseHeartbeat(req, kerr.NotCoordinator)
 }
