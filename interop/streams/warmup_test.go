@@ -240,8 +240,10 @@ func (g *scaleOut) freezeInATransaction(i *questioned) {
 // The clients of a frozen leader send no heartbeats to its successor, which removes them all. Then they return with the former leader.
 func TestAFrozenLeaderReturns(t *testing.T) {
 	l := replicated(t)
-	// A client may meet the frozen daemon several times, and waits for its request timeout each time.
-	g := newScaleOut(t, l, "warm-frozen", ledgerTasks, true, shortSession, "request.timeout.ms=15000")
+	// Each connection to the frozen daemon costs a request timeout. With its default backoff, a consumer without a position dials that
+	// daemon again before it may ask another for Metadata, any number of times. It does the same to a frozen broker of Kafka.
+	g := newScaleOut(t, l, "warm-frozen", ledgerTasks, true, shortSession, "request.timeout.ms=15000",
+		"reconnect.backoff.ms=2000", "reconnect.backoff.max.ms=2000")
 	g.next = g.startSlow(2)
 	leader := l.elect(t, true)
 	g.warming("before the leader is frozen")
