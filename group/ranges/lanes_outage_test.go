@@ -144,3 +144,27 @@ func TestTheIDOfAFormerConsumerProtocolMemberIsNoProgress(t *testing.T) {
 		w.requireFindings(findings...)
 	}
 }
+
+func TestTheWayBackTakesOneRevocationWheneverTheBrokerBecomesSlow(t *testing.T) {
+	for name, begin := range map[string]func(*laneWorld){
+		"before the merge": func(w *laneWorld) { w.run(30 * time.Second) },
+		"with the merge":   func(*laneWorld) {},
+		"under a new leader": func(w *laneWorld) {
+			w.run(30 * time.Second)
+			w.slowResults = nil // they die with the leader
+			w.Failover(true)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := splitWorld(t, 2)
+			w.rate, w.lookupTime = 1, 8*time.Second
+			begin(w)
+			w.setMode(lane.Off)
+			joins := w.joins
+			w.awaitWhole()
+			require.LessOrEqual(t, w.joins-joins, len(w.consumers))
+			w.run(10 * time.Second)
+			require.Zero(t, w.finish())
+		})
+	}
+}

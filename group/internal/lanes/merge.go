@@ -116,7 +116,8 @@ func (mg *merger) endMerge(m *merge) {
 }
 
 func (mg *merger) beginMerge(cp *copartitioned) {
-	m := &merge{keys: cp.keys, phase: holding, releasedAt: notReleased, since: mg.Now, slack: min(3*mg.lookupTime(cp.keys...), maxSlack)}
+	m := &merge{keys: cp.keys, phase: holding, releasedAt: notReleased, since: mg.Now}
+	mg.raiseSlack(m)
 	switch caughtUp := mg.caughtUp(cp, nil); {
 	case cp.mustMerge == "" && (mg.Now < mg.mergeAt || !caughtUp && mg.hasRetried(cp.keys...) || mg.doubts.WhyUnsecured() != ""):
 		return
@@ -170,8 +171,16 @@ func (mg *merger) holdsLanes(keys []layout.Key) bool {
 	})
 }
 
+// raiseSlack follows the slowest lookup of a merge. A broker may become slow meanwhile, and a new leader begins without any lookup.
+func (mg *merger) raiseSlack(m *merge) {
+	m.slack = max(m.slack, min(3*mg.lookupTime(m.keys...), maxSlack))
+}
+
 func (mg *merger) continueMerge(m *merge, cp *copartitioned) {
 	revoked := m.revokes()
+	if revoked || m.level != nil { // other holds end at a time that their slack has fixed
+		mg.raiseSlack(m)
+	}
 	if m.level != nil {
 		mg.followLevelling(m, cp)
 	} else if !revoked {
