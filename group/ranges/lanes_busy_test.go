@@ -1,6 +1,8 @@
 package ranges_test
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -115,4 +117,27 @@ func TestWarningsWaitWhileADaemonIsGone(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A client fetches a new lane only when it has handed out the records of its last response from that broker.
+func TestUnfetchedWaitsForAMemberThatWorksThroughAnotherLane(t *testing.T) {
+	w := newGuardWorld(t, "g", application{})
+	w.setMode(lane.NoMerge)
+	w.split()
+	run := func(d time.Duration) {
+		for range d / time.Second {
+			w.end = int64(len(w.keys))
+			w.run(time.Second)
+		}
+	}
+	ignored := slices.Max(slices.Collect(maps.Keys(w.consumers[1].positions)))
+	w.app.skips = func(number int32) bool { return number == ignored }
+	w.rate, w.batchTime = 10, time.Second
+	w.keep(1)
+	run(time.Minute)
+	w.requireNoBlame()
+
+	w.rate, w.batchTime = 1, 0
+	run(time.Minute)
+	w.requireFindings("warning unfetched")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Member is a member of a range group, with the knowledge that only this package changes.
@@ -16,10 +17,16 @@ type Member struct {
 	layout.Assignee
 	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
 	reminder     reminder
-	busy         guard.Busy[layout.Key]
+	busy         guard.Busy[partitionRange]
 	noLanes      string        // why a plain member gets no lanes
 	fetchedLanes bool          // this leader has seen it fetch a lane
 	nearedHoldAt time.Duration // when one of its lanes last advanced towards the hold of a [levelling]
+}
+
+// partitionRange is a lane or a whole partition.
+type partitionRange struct {
+	key   layout.Key
+	slots keyrange.Range
 }
 
 // WhyNoLanes returns why a plain member gets no lanes; "" if it may.

@@ -174,14 +174,14 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 			key := layout.NewKey(t.Name, id, p.Partition)
 			pi, whole := wd.partitionOf(key), p.Form == image.CommitPlain
 			if whole && pi != nil && p.Position.Offset > pi.Frontier.LowWatermark().Offset && wd.host.HoldsWhole(mb, key) {
-				mb.busy.Advanced(wd.Now, key, p.Position.Offset, p.End)
+				mb.busy.Advanced(wd.Now, partitionRange{key, keyrange.Whole()}, p.Position.Offset, p.End)
 			}
 			switch {
 			case !wd.mode.Enabled(): // the way back needs no more
 			case whole:
 				wd.noteWholeCommit(mb, key, p.Position.Offset)
 			case pi != nil && pi.Lanes != nil && len(p.Entries) > 0:
-				wd.noteLaneCommit(mb, pi, &p.Entries[0])
+				wd.noteLaneCommit(mb, pi, &p.Entries[0], p.End)
 			}
 		}
 	}
@@ -192,7 +192,7 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 
 // noteLaneCommit counts a commit that moves a held lane forward. A tracker of contiguous offsets moves one lane at most: the one that has
 // the first record after the split.
-func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyrange.CommitRange) {
+func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyrange.CommitRange, end int64) {
 	if pi.LaneAt(e.Range.Lo) != e.Range || wd.host.Owner(pi.SoleOwner(e.Range).Worker) != mb {
 		return
 	}
@@ -205,6 +205,7 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 		}
 		return
 	}
+	mb.busy.Advanced(wd.Now, partitionRange{layout.KeyOf(pi), e.Range}, e.Position.Offset, end)
 	wd.stuckFrom, wd.stuckAt = 0, 0
 	s := wd.splitOf(pi)
 	if s.first == nil {

@@ -2,13 +2,13 @@ package guard
 
 import "time"
 
-// One fetch of a whole partition can be minutes of work, and many clients neither fetch nor process their other partitions meanwhile. That
+// One fetch of a partition or a lane can be minutes of work, and many clients neither fetch nor process their others meanwhile. That
 // is no reason to warn of them. Remedies do not wait, since a member with a backlog may also be unable to see its lanes.
 
 // backlogAge is how long a record must have waited to count as a backlog, rather than as the rest of a poll.
 const backlogAge = 5 * time.Second
 
-// Busy tells when a member last worked through the backlog of a whole partition, which P names. The zero value never has.
+// Busy tells when a member last worked through the backlog of a partition or a lane, which P names. The zero value never has.
 type Busy[P comparable] struct {
 	at   time.Duration
 	ends map[P]seenEnd // those that its commits have yet to reach
@@ -20,7 +20,7 @@ type seenEnd struct {
 	offset int64
 }
 
-// Advanced takes a commit that moves a whole partition forward to an offset. end is a recent log end offset, or negative.
+// Advanced takes a commit that moves a partition or a lane forward to an offset. end is a recent log end offset, or negative.
 func (b *Busy[P]) Advanced(now time.Duration, partition P, offset, end int64) {
 	switch seen := b.ends[partition]; {
 	case offset < seen.offset:

@@ -67,7 +67,7 @@ type Unfetched struct {
 	Evidence      string        // names the lane and the client
 	For           time.Duration // without the time in which the member may have been loading state
 	Movable       bool          // another member fetches lanes of the topic, and this one has not just paused all of its own
-	Busy          bool          // the member works through the backlog of another partition, so no warning is due
+	Busy          bool          // the member works through the backlog of another partition or lane, so no warning is due
 }
 
 // Begin puts a group on trial at its first split. pace is that of its commits until then.
