@@ -196,6 +196,9 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	}
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	u.client.NoteLookup(h.ClientID, req)
+	if v, err := u.repeatCoordinator(req); v.Resp != nil || err != nil {
+		return v, err
+	}
 	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
 		return wire.Verdict{Pass: true, Note: u.detouredKey(req)}, nil
@@ -212,6 +215,7 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 		u.forceRediscovery(resp, time.Now())
 	}
 	permitted, err := u.permitLookup(h.ClientID, req, resp)
+	u.noteCoordinator(req, permitted)
 	return wire.Verdict{Resp: permitted}, err
 }
 
