@@ -45,11 +45,13 @@ func (a arrival) play(d *deployment) {
 	} else {
 		d.write(d.round()...)
 		d.scale(d.app.members)
+		d.startFeed() // Kafka may refuse a commit in a rebalance, and the next one needs a further record
 		d.await("each partition has a commit", func(a *lab.Attempt) {
 			offsets, err := d.Admin().FetchOffsets(d.T.Context(), d.group)
 			require.NoError(a, err)
 			require.Len(a, offsets[d.Topic], int(d.app.partitions))
 		})
+		d.stopFeed()
 	}
 	_, failure := d.poison(d.bad(badKey), goodBefore)
 	d.bootstrap = d.Daemons.Bootstrap()
