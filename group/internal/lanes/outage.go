@@ -10,44 +10,10 @@ import (
 
 // Time in which Kafka does not serve a partition counts against no member. The leader's own lookups show that time.
 
-const (
-	// outageAfter is the pause between two successful lookups from which those between them have failed.
-	outageAfter = 5 * layout.LookupInterval
-	// memberRoundTrips is about the number of requests from a new connection to a first fetch, or to the end of a transaction.
-	memberRoundTrips = 8
-)
-
-// service describes how Kafka has served the lookups of a partition.
-type service struct {
-	known          bool
-	crawls         bool          // a lookup has taken as long as an outage, and none was quick since
-	since, foundAt time.Duration // the first and the last result since an outage
-	// slack is the time that a slow broker may have cost a member. It shrinks no faster than time passes, since the member's requests
-	// outlast the slowness.
-	slack time.Duration
-}
-
-// note takes a successful lookup.
-func (s *service) note(askedAt, now time.Duration) {
-	took := now - askedAt
-	recovered := s.crawls && took <= layout.LookupInterval
-	s.crawls = s.crawls && !recovered || took > outageAfter
-	if !s.known || recovered || askedAt-s.foundAt > outageAfter {
-		s.since = now
-	}
-	s.slack = max(0, s.slack-(now-s.foundAt), memberRoundTrips*(took-layout.LookupInterval))
-	s.known, s.foundAt = true, now
-}
-
-// servedSince returns for how long after a time Kafka is known to have served.
-func (s *service) servedSince(from time.Duration) time.Duration {
-	return max(0, s.foundAt-max(from, s.since)-s.slack)
-}
-
-// servedSince is [service.servedSince] for a partition. All time counts if the daemon does not look it up, or may not.
+// servedSince is [outage.Service.ServedSince] for a partition. All time counts if the daemon does not look it up, or may not.
 func (ws *Watcher) servedSince(key layout.Key, from time.Duration) time.Duration {
 	if w := ws.watchAt(key); w != nil && !ws.denied[topicKey{key.Topic, key.ID}] {
-		return w.service.servedSince(from)
+		return w.service.ServedSince(from)
 	}
 	return ws.Now - from
 }

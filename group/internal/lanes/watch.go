@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
+	"github.com/coordinatord/coordinatord/group/internal/outage"
 	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -34,7 +35,7 @@ type watch struct {
 	backlogs backlogs
 	advanced map[keyrange.Range]advance
 	claim    claim
-	service  service
+	service  outage.Service
 	splitCheck
 	trails   map[keyrange.Range]metadataTrail
 	retrying bool // see [Watcher.takeRetries]
@@ -131,10 +132,10 @@ func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Bac
 	}
 	w.ends = append(w.ends, endSample{ws.Now, b.End.Offset})
 	w.backlogs = slices.Grow(w.backlogs[:0], len(b.Ranges))
-	w.service.note(b.AskedAt, ws.Now)
+	w.service.Note(b.AskedAt, ws.Now)
 	for _, r := range b.Ranges {
 		if !r.Reading.Fetched {
-			r.Reading.Idle = w.service.servedSince(ws.Now - r.Reading.Idle)
+			r.Reading.Idle = w.service.ServedSince(ws.Now - r.Reading.Idle)
 		}
 		if r.Pending && r.Reading.DaemonGone {
 			ws.excuseOwner(pi, r.Range)
@@ -150,7 +151,7 @@ func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Bac
 
 // isOld reports whether the lookups after a result have failed.
 func (ws *Watcher) isOld(b *backlog) bool {
-	return ws.Now-b.foundAt > outageAfter+2*(b.foundAt-b.askedAt)
+	return ws.Now-b.foundAt > outage.After+2*(b.foundAt-b.askedAt)
 }
 
 // DelayOf returns the age of a lane's oldest unprocessed record at its owner's last commit. Measured then, it does not depend on the commit

@@ -27,9 +27,10 @@ var allowed = map[string][]string{
 	"group/internal/grouptest":           {"group", "group/event", "group/image"},
 	"group/internal/kind":                {"assignment", "group/event", "group/image", "group/internal/observe", "internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
 	"group/internal/loads":               {"group/event", "group/image", "group/internal/kind", "group/internal/layout", "internal/balance", "keyrange"},
+	"group/internal/outage":              {"group/internal/layout"},
 	"group/internal/layout":              {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/lane/probe", "keyrange"},
 	"group/internal/secure":              {"assignment", "group/event", "group/image", "group/internal/kind", "group/internal/lanes", "group/internal/layout", "internal/position", "keyrange"},
-	"group/internal/lanes":               {"assignment", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/layout", "group/internal/loads", "group/internal/observe", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
+	"group/internal/lanes":               {"assignment", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/layout", "group/internal/loads", "group/internal/observe", "group/internal/outage", "internal/balance", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/plant", "keyrange"},
 	"group/internal/stuck":               {"group/event", "group/image", "group/internal/kind", "group/internal/lanes", "group/internal/layout", "internal/lane", "internal/lane/probe", "internal/plant", "keyrange"},
 	"group/internal/observe":             {"group/event", "group/image", "internal/codec/consumerproto", "internal/lane", "internal/lane/guard", "keyrange"},
 	"group/consumer":                     {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
@@ -183,7 +184,7 @@ const everywhere = "internal/plant"
 
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
-	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/stuck", "group/internal/lanes", "group/internal/secure", "group/internal/layout", "group/internal/loads", "group/internal/observe", "group/ranges", "group/streams",
+	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/internal/stuck", "group/internal/lanes", "group/internal/secure", "group/internal/layout", "group/internal/loads", "group/internal/observe", "group/internal/outage", "group/ranges", "group/streams",
 	"internal/streams/fence", "internal/streams/fkjoin", "internal/streams/parts", "internal/streams/tasks", "internal/streams/topology", "internal/codec/servername", "internal/codec/topicname",
 	"internal/attention", "internal/lag/stall",
 	"internal/balance", "internal/home", "internal/position", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
