@@ -1,6 +1,9 @@
 package guard
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // One fetch of a partition or a lane can be minutes of work, and many clients neither fetch nor process their others meanwhile. That
 // is no reason to warn of them. Remedies do not wait, since a member with a backlog may also be unable to see its lanes.
@@ -10,20 +13,23 @@ const backlogAge = 5 * time.Second
 
 // Busy tells when a member last worked through the backlog of a partition or a lane, which P names. The zero value never has.
 type Busy[P comparable] struct {
-	at   time.Duration
-	ends map[P]seenEnd // those that its commits have yet to reach
+	at, sweptAt time.Duration
+	ends        map[P]seenEnd // those that its commits have yet to reach
 }
 
 // seenEnd is a log end offset that came with a commit.
 type seenEnd struct {
-	at     time.Duration
-	offset int64
+	at       time.Duration
+	offset   int64
+	nearedAt time.Duration // the last commit towards it
 }
 
 // Advanced takes a commit that moves a partition or a lane forward to an offset. end is a recent log end offset, or negative.
 func (b *Busy[P]) Advanced(now time.Duration, partition P, offset, end int64) {
+	b.sweep(now)
 	switch seen := b.ends[partition]; {
 	case offset < seen.offset:
+		b.ends[partition] = seenEnd{seen.at, seen.offset, now}
 		if now >= seen.at+backlogAge {
 			b.at = now
 		}
@@ -33,7 +39,15 @@ func (b *Busy[P]) Advanced(now time.Duration, partition P, offset, end int64) {
 		if b.ends == nil {
 			b.ends = make(map[P]seenEnd)
 		}
-		b.ends[partition] = seenEnd{now, end}
+		b.ends[partition] = seenEnd{now, end, now}
+	}
+}
+
+// sweep drops the ends that no commit has neared for long. Most are of lanes that have gone, or have another owner.
+func (b *Busy[P]) sweep(now time.Duration) {
+	if now >= b.sweptAt+LongPatience {
+		b.sweptAt = now
+		maps.DeleteFunc(b.ends, func(_ P, seen seenEnd) bool { return now > seen.nearedAt+LongPatience })
 	}
 }
 
