@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// missingSourcesGrace exceeds the Java client's longest reconnect backoff by default: 1 s and a fifth.
-const missingSourcesGrace = 2 * time.Second
+// missingSourcesGrace exceeds a Java client's reconnect backoff of 10 s, ten times the default, and the fifth that it may add.
+const missingSourcesGrace = 15 * time.Second
 
 // doubtMissingSources says why the leader of a scaled application must assign again; "" if it need not. A Java client that has just lost
 // its broker connections, as in a scaling, can end the refresh of [Group.refreshLeader] without metadata for its inputs, and would stop

@@ -171,11 +171,13 @@ func TestAScaledLeaderWithoutMetadataAssignsAgain(t *testing.T) {
 	require.Equal(t, image.RebalanceInProgress, a.report(missingSources))
 	a.lead(0, 1, 2, 3)
 
-	w.Advance(10 * time.Second)
+	w.Advance(20 * time.Second)
 	require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "in a later rebalance")
 	w.Advance(1200 * time.Millisecond)
 	require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "within the client's backoff")
-	w.Advance(time.Second)
+	w.Advance(10800 * time.Millisecond)
+	require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "within a backoff of 10 s and a fifth")
+	w.Advance(3 * time.Second)
 	require.Equal(t, image.None, a.report(missingSources), "the topic is missing indeed")
 	require.Equal(t, image.None, a.report(otherError))
 }
@@ -197,7 +199,7 @@ func TestAnInterruptedGraceForMissingSourcesBeginsAgain(t *testing.T) {
 			a := w.classic("a")
 			require.Equal(t, image.RebalanceInProgress, a.report(missingSources))
 			interrupt(w, a)
-			w.Advance(10 * time.Second)
+			w.Advance(20 * time.Second)
 			require.Equal(t, image.RebalanceInProgress, a.report(missingSources), "after the interruption")
 		})
 	}
