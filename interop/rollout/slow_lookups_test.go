@@ -2,18 +2,12 @@ package rollout
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 	"github.com/coordinatord/coordinatord/interop/testbed"
@@ -26,22 +20,8 @@ func TestCommitsAfterAFailoverAtASlowBroker(t *testing.T) {
 		return
 	}
 	client := installClient(t, librdkafka)
-	proxy := testbed.StartProxy(t)
-	options := kafkaOptions(1)
-	options.Listeners = []realkafka.Listener{proxy.Listener}
-	b := testbed.Start(t, testbed.Options{
-		Kafka: testbed.StartKafka(t, options), Via: proxy.Listener.Advertised, Daemons: 3, Args: []string{"--coordinate-groups=daemon-.*"},
-	})
-	ctx, cancel := context.WithCancel(t.Context())
-	var feed sync.WaitGroup
-	defer feed.Wait()
+	b, proxy := startFedBehindProxy(t, testbed.Topic{})
 	defer proxy.SetDelay(0)
-	defer cancel()
-	feed.Go(func() {
-		for ; ctx.Err() == nil; lab.Pause(ctx, 250*time.Millisecond) {
-			b.Direct.Produce(ctx, &kgo.Record{Topic: b.Topic}, nil)
-		}
-	})
 	commits := map[string]*atomic.Int64{}
 	for i := range 2 * groupsOfAHome {
 		group, count := fmt.Sprint([]string{"kafka-", "daemon-"}[i%2], i), new(atomic.Int64)
@@ -67,10 +47,10 @@ func TestCommitsAfterAFailoverAtASlowBroker(t *testing.T) {
 		})
 	}
 	awaitCommits()
-	proxy.SetDelay(1200 * time.Millisecond)
+	proxy.SetDelay(slowBrokerDelay)
 	for _, n := range b.Daemons.Nodes { // one of them has the broker's clients
 		n.Kill()
 		awaitCommits()
-		require.NoError(t, b.Daemons.Start(ctx, n))
+		require.NoError(t, b.Daemons.Start(t.Context(), n))
 	}
 }

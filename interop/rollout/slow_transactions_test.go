@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,25 +67,13 @@ func TestTransactionsAtASlowBroker(t *testing.T) {
 	if !selected("slow-transactions", false) {
 		return
 	}
-	proxy := testbed.StartProxy(t)
-	options := kafkaOptions(1)
-	options.Listeners = []realkafka.Listener{proxy.Listener}
-	b := testbed.Start(t, testbed.Options{
-		Kafka: testbed.StartKafka(t, options), Via: proxy.Listener.Advertised, Daemons: 3,
-		Topic: testbed.Topic{Partitions: 2}, Args: []string{"--coordinate-groups=daemon-.*"},
-	})
+	b, proxy := startFedBehindProxy(t, testbed.Topic{Partitions: 2})
 	b.CreateTopic(output, testbed.Topic{})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer proxy.SetDelay(0)
 	defer cancel()
-	running.Go(func() {
-		for i := 0; ctx.Err() == nil; i++ {
-			b.Direct.Produce(ctx, &kgo.Record{Topic: b.Topic, Key: fmt.Append(nil, i)}, nil)
-			lab.Pause(ctx, 250*time.Millisecond)
-		}
-	})
 	tallies := map[string]*tally{"direct": {}, "kafka": {}, "daemon": {}} // the last two are homes of groups behind the daemons
 	for name, c := range tallies {
 		route := []kgo.Opt{kgo.SeedBrokers(strings.Split(b.Daemons.Bootstrap(), ",")...)}
@@ -100,7 +87,7 @@ func TestTransactionsAtASlowBroker(t *testing.T) {
 		}
 	}
 	lab.Pause(ctx, 15*time.Second)
-	proxy.SetDelay(1200 * time.Millisecond)
+	proxy.SetDelay(slowBrokerDelay)
 	for _, c := range tallies {
 		c.commits.Store(0)
 		c.failures.Store(0)
