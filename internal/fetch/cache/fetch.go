@@ -168,7 +168,7 @@ type state struct {
 	failed, records                bool
 	counted                        int           // bytes that count towards MinBytes
 	more                           bool          // the log has records that the response lacks
-	backlog                        bool          // records are being read that Kafka has already
+	backlog, reading               bool          // see Result
 	gap                            bool          // a part that came below the end has a marker
 	deferred, postponed, verifying bool          // see Result
 	slack                          time.Duration // the most that a slow leader adds to the wait of a part
@@ -183,9 +183,9 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 		until, due = f.arrived.Add(recordsWait), true
 	case s.failed:
 		until, due = now, true
-	case f.hadAll && s.backlog && s.counted < f.MinBytes && !now.Before(deadline):
+	case f.hadAll && s.reading && s.counted < f.MinBytes && !now.Before(deadline):
 		until = deadline.Add(readWait + s.slack) // records have left the cache during the wait
-	case f.Fill && s.records && s.backlog && !f.rereads:
+	case f.Fill && s.records && s.reading && !f.rereads:
 		until, due = f.arrived.Add(recordsWait), true
 	case s.records && (s.counted >= f.MinBytes || s.more):
 		until, due = now, true
@@ -203,6 +203,9 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 	}
 	return later(until, f.heldUntil), due
 }
+
+// completes reports whether the response is due and its results had reached the end before, so that a backlog belongs into it.
+func (f *Fetch) completes() bool { return f.hadAll && !f.waiting }
 
 func later(a, b time.Time) time.Time {
 	if b.After(a) {
@@ -235,6 +238,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 		s.failed = s.failed || p.Code != 0
 		s.records = s.records || p.Size > 0
 		s.backlog = s.backlog || p.backlog
+		s.reading = s.reading || p.reading
 		s.more = s.more || p.backlog || p.Limited || p.full && limit.bytes < int(p.MaxBytes)
 		s.counted += p.Size
 		if p.full {

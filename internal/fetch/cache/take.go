@@ -70,7 +70,8 @@ type Result struct {
 	after   int64    // the offset after the last record
 	reached position // from after up to here the log has no record of the part
 	full    bool     // the next batch exceeds a limit
-	backlog bool     // the log goes on after reached, and is being read
+	backlog bool     // the log goes on after reached, with records that are not in memory
+	reading bool     // the read of the backlog is admitted; only then will a wait bring its records
 	// deferred says that the records after reached stay in the spill file while the fetch waits for bounds.
 	deferred bool
 	// verifying is when the request was sent without which the result lacks bounds; zero: there is none.
@@ -213,7 +214,7 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	}
 	// Each read brings at least one batch, and those of all parts may be more than the cache holds. The first parts go first.
 	_, takes := l.plan(anyOffsets)
-	admitted := f.readBudget > 0 && (p.Size == 0 || takes <= l.cache.share())
+	admitted := f.readBudget > 0 && (p.Size == 0 || takes <= l.cache.share() || f.completes())
 	f.readBudget -= takes
 	switch {
 	case p.full && admitted:
@@ -231,6 +232,7 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 		code = t.await(f.signal)
 	}
 	p.backlog = code == 0 && !p.full
+	p.reading = p.backlog && admitted
 	return code
 }
 

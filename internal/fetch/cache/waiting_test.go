@@ -38,3 +38,30 @@ func TestOutOfRangeOfAnotherReaderIsNotShared(t *testing.T) {
 		require.Zero(t, f.Parts[0].Code)
 	})
 }
+
+// oversizedBatches writes two batches of which each exceeds the log's share of the cache, so that no read ahead is admitted.
+func (r *rig) oversizedBatches() {
+	r.valueBytes = int(r.cache.share() * 5 / 4)
+	r.produce(2, 0)
+}
+
+func TestAnOversizedBatchThatExpiresDuringTheWaitIsReadAgain(t *testing.T) {
+	run(t, 1<<20, func(r *rig) {
+		r.oversizedBatches()
+		r.fetch(0, 1)
+		time.Sleep(MaxAge - maxWait + time.Second)
+		r.fetch(0, 0)
+		got := r.request(Request{Parts: []Part{r.part(0, 0)}, MinBytes: 1 << 20}, maxWait)[0]
+		require.Equal(t, []int64{0, 1}, got.offsets)
+		require.InDelta(t, maxWait, got.took, float64(10*roundTrip))
+	})
+}
+
+func TestFillingWaitsOnlyForReadsThatHaveBegun(t *testing.T) {
+	run(t, 1<<20, func(r *rig) {
+		r.oversizedBatches()
+		got := r.request(Request{Parts: []Part{r.part(0, 0)}, Fill: true}, maxWait)[0]
+		require.Equal(t, []int64{0}, got.offsets)
+		require.Less(t, got.took, 10*roundTrip)
+	})
+}
