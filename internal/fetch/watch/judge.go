@@ -122,7 +122,7 @@ func (t *trial) lowerToStartOf(ctx context.Context, epoch int32) {
 // lowerToEndOf distrusts the records after a former epoch, however many elections have followed it.
 func (t *trial) lowerToEndOf(ctx context.Context, epoch int32) {
 	end := t.endOf(ctx, epoch)
-	t.Uncertain = t.Uncertain || end.BatchEpoch != epoch || end.End <= t.bounds.Start
+	t.Uncertain = t.Uncertain || end.BatchEpoch != epoch || end.End <= max(t.bounds.Start, end.logStart)
 	if end.End < 0 { // old message formats have no epochs
 		if t.At > t.bounds.High { // which may be from a Fetch, and lag
 			listed := t.watch.Bounds(ctx, t.entry.log, Need{Since: time.Now()})
@@ -149,16 +149,32 @@ type endLookup struct {
 	generation uint64
 	done       chan struct{}
 	answered   bool // under the entry's lock
-	EpochEnd        // final once done is closed
+	datedEnd        // final once done is closed
+}
+
+// datedEnd is the end of an epoch with a log start that was requested afterwards. A leader that has deleted the end of an epoch gives its
+// log start instead, which an older log start would not reveal.
+type datedEnd struct {
+	EpochEnd
+	logStart int64
+}
+
+func (w *Watch) requestEnd(log fetch.Log, epoch int32) datedEnd {
+	end := datedEnd{EpochEnd: w.kafka.EpochEnd(w.ctx, log, epoch)}
+	if end.Code == 0 {
+		b := w.Bounds(w.ctx, log, Need{Since: time.Now(), Start: true})
+		end.Code, end.logStart = b.Code, b.Start
+	}
+	return end
 }
 
 // endOf returns the end of a former epoch. An error becomes that of the verdict.
-func (t *trial) endOf(ctx context.Context, epoch int32) EpochEnd {
-	end := EpochEnd{Code: codeNotLeader}
+func (t *trial) endOf(ctx context.Context, epoch int32) datedEnd {
+	end := datedEnd{EpochEnd: EpochEnd{Code: codeNotLeader}}
 	if l := t.watch.lookUpEnd(t.entry, t.bounds, epoch); l != nil {
 		select {
 		case <-l.done:
-			end = l.EpochEnd
+			end = l.datedEnd
 		case <-ctx.Done():
 		}
 	}
@@ -182,13 +198,13 @@ func (w *Watch) lookUpEnd(e *entry, b Bounds, epoch int32) *endLookup {
 	e.ends = append(e.ends[max(0, len(e.ends)+1-maxEnds):], l)
 	w.running.Go(func() {
 		defer close(l.done)
-		end := w.kafka.EpochEnd(w.ctx, e.log, epoch)
+		end := w.requestEnd(e.log, epoch)
 		if end.Code == 0 && end.Epoch != b.Epoch {
 			end.Code = codeNotLeader
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		l.EpochEnd, l.answered = end, true
+		l.datedEnd, l.answered = end, true
 		if end.Code != 0 {
 			e.ends = slices.DeleteFunc(e.ends, func(other *endLookup) bool { return other == l })
 		}

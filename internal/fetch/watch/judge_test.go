@@ -149,6 +149,18 @@ func TestVerdictsShareTheirRequests(t *testing.T) {
 		groups.Wait()
 		r.requireAt(50, 60, 0, never)
 		r.requireAt(100, 100, 1, never)
-		require.Equal(r.t, []int{1, 1}, []int{r.k.lists, r.k.ends})
+		require.Equal(r.t, []int{2, 1}, []int{r.k.lists, r.k.ends}, "the log start is listed again after the epoch end")
 	})
+}
+
+// The leader has truncated the log to 200. Once it has deleted that offset, it gives its log start as the end of the epoch.
+func TestADeletionAfterTheLastBoundsHidesTheTruncation(t *testing.T) {
+	for _, logStart := range []int64{300, 500, 550} {
+		run(t, func(r *rig) {
+			r.become(600, starts{{0, 0}, {1, 200}})
+			r.Bounds(r.t.Context(), orders, Need{Since: time.Now(), Start: true})
+			r.k.epochs = starts{{1, logStart}}
+			require.True(r.t, r.requireAt(min(logStart, 500), 500, 0, never).Uncertain, logStart)
+		})
+	}
 }
