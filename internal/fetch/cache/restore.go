@@ -33,6 +33,10 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		for _, s := range segments { // only now, or in a full cache the later ones would evict the one that is awaited
+			s.restoring = nil
+			l.cache.unpin(s)
+		}
 		t.wake()
 	})
 	if t.code == 0 {
@@ -47,11 +51,10 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 func (l *logCache) restored(b *bucket, s *segment, memory *region) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.memory, s.restoring = memory, nil
+	s.memory = memory
 	if memory == nil {
 		b.drop(l.cache, func(other *segment) bool { return other == s })
 	}
-	l.cache.unpin(s)
 }
 
 // readSpilled returns nil after an error.

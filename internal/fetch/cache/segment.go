@@ -55,6 +55,12 @@ func (s *segment) batchAt(offset int64) int {
 	return sort.Search(len(s.batches), func(i int) bool { return s.batches[i].Last >= offset })
 }
 
+// passedAt reports whether all batches of a segment lie before an offset. Its reader needs no memory of it, which might evict the next
+// segment in a busy loop. A reader of an index remembers its progress instead.
+func (s *segment) passedAt(offset int64) bool {
+	return s.index == nil && s.batchAt(offset) == len(s.batches)
+}
+
 // batchesFrom returns the bytes of the batches from an index on, as many as fit into a limit. after is the offset after them; whole says
 // that no batch is left.
 func (s *segment) batchesFrom(i int, limit limits) (start, end int, after int64, whole bool) {

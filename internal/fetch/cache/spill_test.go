@@ -124,3 +124,44 @@ func TestSegmentsThatEvictEachOtherAtTheDeadline(t *testing.T) {
 		require.Equal(t, [][]int64{{0}, {1}}, [][]int64{got[0].offsets, got[1].offsets})
 	})
 }
+
+// A reader's offset lies behind the last record of a segment, and the next segment does not fit into memory beside it.
+func TestASpilledSegmentWithoutFurtherRecordsStaysSpilled(t *testing.T) {
+	run(t, 128<<10, func(r *rig) {
+		r.spill(1 << 20)
+		r.request(Request{Parts: []Part{r.part(0, 0)}, Reader: 1}, 0) // it stays at offset 0
+		r.valueBytes = 100 << 10
+		for offset := int64(0); offset < 4; offset += 2 {
+			r.produce(1, 0, 1)
+			r.request(Request{Parts: []Part{r.part(0, offset)}, Reader: 2}, maxWait)
+		}
+		require.Positive(t, r.cache.Stats().SpillWritten)
+		for _, l := range r.cache.logs {
+			l.mu.Lock()
+			l.buckets[0].empty = emptyRanges{} // as after many later reads
+			l.mu.Unlock()
+		}
+		got := r.request(Request{Parts: []Part{r.part(0, 1)}, Reader: 3}, maxWait)
+		require.Equal(t, []int64{2}, got[0].offsets)
+	})
+}
+
+// A response to a slow client holds all memory. One task restores several segments, of which the fetch waits for the first.
+func TestRestoredSegmentsDoNotEvictEachOther(t *testing.T) {
+	run(t, 128<<10, func(r *rig) {
+		r.spill(1 << 20)
+		r.request(Request{Parts: []Part{r.part(0, 0)}, Reader: 1}, 0) // it stays at offset 0
+		for offset := range int64(3) {
+			r.produce(1, 0)
+			r.request(Request{Parts: []Part{r.part(0, offset)}, Reader: 2}, maxWait)
+		}
+		r.valueBytes = 200 << 10
+		r.produce(1, 1)
+		slow := r.cache.Begin(Request{Parts: []Part{r.part(1, 3)}, MinBytes: 1, MaxBytes: 1 << 20, Reader: 3})
+		defer slow.Release()
+		slow.Await(r.t.Context(), time.Now().Add(maxWait))
+		require.Positive(t, r.cache.Stats().SpillWritten)
+		got := r.request(Request{Parts: []Part{r.part(0, 0)}, Reader: 4}, maxWait)
+		require.Equal(t, []int64{0, 1, 2}, got[0].offsets)
+	})
+}

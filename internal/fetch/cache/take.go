@@ -264,7 +264,7 @@ func (l *logCache) collect(p *Part, limit limits, now time.Time) {
 	b := &l.buckets[p.Bucket.Index]
 	for {
 		s := b.find(p.reached.offset, l.readAfter(now))
-		if s == nil || s.memory == nil {
+		if s == nil || s.memory == nil && !s.passedAt(p.reached.offset) {
 			return
 		}
 		s.used = l.cache.clock.Add(1)
