@@ -69,7 +69,7 @@ type ledger struct {
 	sequences  map[sequenceKey]int32
 	epochs     []position // the first offset that was written under each leader epoch
 	grown      time.Time  // the last write
-	quietEnds  []int64    // the ends at which the log has stayed for quietAfter
+	formerEnds []formerEnd
 }
 
 type sequenceKey struct {
@@ -80,24 +80,39 @@ type sequenceKey struct {
 func (l *ledger) clone() *ledger {
 	c := *l
 	c.entries, c.open, c.sequences = maps.Clone(l.entries), maps.Clone(l.open), maps.Clone(l.sequences)
-	c.epochs, c.quietEnds = slices.Clone(l.epochs), slices.Clone(l.quietEnds)
+	c.epochs, c.formerEnds = slices.Clone(l.epochs), slices.Clone(l.formerEnds)
 	for p, entries := range c.entries {
 		c.entries[p] = slices.Clone(entries)
 	}
 	return &c
 }
 
-// quietAfter is the time without a write after which the daemon lets readers wait at the end without asking Kafka for it.
-const quietAfter = 2 * time.Second
+// When it has seen no write for quietAfter, the daemon lets readers wait at an end that it has not asked Kafka for since maxRest.
+const (
+	quietAfter = 2 * time.Second
+	maxRest    = 15 * time.Second
+)
+
+// formerEnd is an offset at which the log has ended for a while.
+type formerEnd struct {
+	offset      int64
+	from, until time.Time
+}
+
+// seemsQuiet tells whether a daemon may take an offset for the end of a quiet log. It misses writes while it has no reader.
+func (l *ledger) seemsQuiet(offset int64, now time.Time) bool {
+	return slices.ContainsFunc(l.formerEnds, func(e formerEnd) bool {
+		missed := now.Sub(e.from) >= quietAfter && now.Sub(e.until) < maxRest
+		return e.offset == offset && (e.until.Sub(e.from) >= quietAfter || missed)
+	})
+}
 
 // extend notes that offsets were written.
 func (l *ledger) extend(count int) {
 	if l.epochAt(l.end) != l.epoch {
 		l.epochs = append(l.epochs, position{l.end, l.epoch})
 	}
-	if time.Since(l.grown) >= quietAfter {
-		l.quietEnds = append(l.quietEnds, l.end)
-	}
+	l.formerEnds = append(l.formerEnds, formerEnd{l.end, l.grown, time.Now()})
 	l.grown = time.Now()
 	l.end += int64(count)
 }

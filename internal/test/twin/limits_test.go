@@ -35,9 +35,11 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 	size, delivered := 0, false
 	var records, behind, gap bool // the twin has more records; the real log has more offsets; a marker ends a gap
 	var quietGap bool             // a marker ends a gap that the daemon may not have known of
+	var lateBytes int             // of markers that come only when the response is due; the twin has none to count
 	limited := x.maxBytes < unlimited
 	for i, v := range verdicts {
 		p := x.partitions[i]
+		h := r.logOf(p.partition)
 		if x.responses[i].code != 0 {
 			return nil
 		}
@@ -45,13 +47,17 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 			return fmt.Errorf("partition %d is omitted after %v, and the twin has records", p.partition, x.took)
 		}
 		size, limited = size+len(x.responses[i].records), limited || p.maxBytes < unlimited
-		records, behind = records || v.more, behind || v.next < r.logOf(p.partition).limit(x.committed)
+		end := h.limit(x.committed)
+		if v.basis != h.epoch {
+			end = x.responses[i].high // of the former log
+		}
+		records, behind = records || v.more, behind || v.next < end
 		// A partition that may be omitted counts as at the end when its request came, so only a record ends its wait.
 		marked := v.marked && p.offset < x.ends[i] && !x.optional
-		if slices.Contains(r.logOf(p.partition).quietEnds, p.offset) {
-			quietGap = quietGap || marked
-		} else {
-			gap = gap || marked
+		quiet := h.seemsQuiet(p.offset, x.sent)
+		quietGap, gap = quietGap || marked && quiet, gap || marked && !quiet
+		if v.marked && len(v.records) == 0 && (x.optional || quiet) {
+			lateBytes += len(x.responses[i].records)
 		}
 		delivered = delivered || len(v.records) > 0
 	}
@@ -63,7 +69,7 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 	case short && !waited:
 		r.tally.allow(allowShortResponse)
 	case !r.exact || !waited || x.wait < 5*time.Second:
-	case !short && (gap || delivered), records && (!limited || size == 0):
+	case size-lateBytes >= int(x.minBytes) && (gap || delivered), records && (!limited || size == 0):
 		return fmt.Errorf("the fetch waits %v for %d bytes; the twin answers at once", x.took, size)
 	case !short && quietGap:
 		r.tally.allow(allowLateMarker)
