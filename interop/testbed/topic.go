@@ -4,6 +4,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -28,6 +29,19 @@ func (b *Bed) Elect(how kadm.ElectLeadersHow, replicas []int32, inSync int) {
 		require.NoError(c, err)
 		b.requireLeader(c, replicas[0], inSync)
 	})
+	b.Await("the new leader has taken over", func(c *assert.CollectT) { b.requireLeading(c, replicas[0]) })
+}
+
+// requireLeading checks that a broker acts as the leader of partition 0. Until then it copies records that the former leader goes on to
+// refuse, so a producer without idempotence would write them twice.
+func (b *Bed) requireLeading(c require.TestingT, broker int32) {
+	const earliest = -2
+	req := kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
+		{Topic: b.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliest}}},
+	}}
+	resp, err := req.RequestWith(b.T.Context(), b.Direct.Broker(int(broker)))
+	require.NoError(c, err)
+	require.NoError(c, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
 // AwaitLeader waits until partition 0 has a leader (-1: none) and so many in-sync replicas.
