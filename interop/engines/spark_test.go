@@ -77,11 +77,13 @@ func sparkUnreadDeleted(r *row) {
 	r.write(10)
 	r.call("stream")
 	r.judge(exactlyOnce, factor)
+	firstUnread := r.End
 	r.write(10)
 	r.ledger.Skip()
 	r.expire(10)
 	_, err := r.wait(r.send("stream"))
-	require.ErrorContains(r.t, err, "OffsetOutOfRange")
+	// Only after an empty poll does this error have an OffsetOutOfRangeException for its cause.
+	require.ErrorContains(r.t, err, fmt.Sprintf("Could not read records in offset [%d, ", firstUnread))
 	r.call("stream", "option.failOnDataLoss=false")
 	r.judge(exactlyOnce, factor)
 }
