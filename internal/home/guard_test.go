@@ -11,7 +11,7 @@ func TestMergeDoesNotWaitForAStaticMemberThatHasMoved(t *testing.T) {
 	now := time.Unix(1, 0)
 	view := &View{
 		Record: Record{Phase: Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true,
-		Guard: Guard{Held: true, Contested: true, Until: now.Add(time.Minute)},
+		Guard: Guard{Held: true, Contested: true, Until: now.Add(time.Minute), Session: time.Minute},
 		Own:   Group{Members: []Member{{ID: "a", Instance: "pod-0"}, {ID: "b", Instance: "pod-1"}, {ID: "c"}}},
 	}
 	results := map[Op]Result{Merge: {Outcome: Pending}, Describe: {Kafka: Group{Members: []Member{{ID: "x", Instance: "pod-0"}, {ID: "y"}}}}}
@@ -29,7 +29,7 @@ func TestAnEmptyGroupStaysGuardedWhileKafkaWouldDuplicateItsOutput(t *testing.T)
 	var m Machine
 	now := time.Unix(1, 0)
 	for ; now.Unix() < 3600; now = now.Add(time.Second) {
-		view.Guard = Guard{Held: true, Until: now.Add(time.Minute)}
+		view.Guard = Guard{Held: true, Until: now.Add(time.Minute), Session: time.Minute}
 		require.NotEqual(t, Store, m.Next(now, view, new(Result)).Op)
 	}
 	require.Contains(t, m.Reason(), "--force")
@@ -45,7 +45,7 @@ func TestOnlyUnevenLanesHoldUpAReturnWithoutLimit(t *testing.T) {
 			var m Machine
 			var a Action
 			for now := time.Unix(1, 0); now.Unix() < 3600 && a.Op != Store; now = now.Add(time.Second) {
-				view.Guard = Guard{Held: true, Contested: true, Until: now.Add(time.Minute)}
+				view.Guard = Guard{Held: true, Contested: true, Until: now.Add(time.Minute), Session: time.Minute}
 				a = m.Next(now, view, new(results[a.Op]))
 			}
 			require.Equal(t, returns, a.Record.Phase == Returning, "outcome %d, members %v", outcome, members)

@@ -28,10 +28,10 @@ type Machine struct {
 	lapse   lapseState
 	fitness fitness
 
-	open     bool          // the daemon's group is known to run as usual
-	resumed  bool          // Kafka has no guard member that View.Guard lacks
-	session  time.Duration // the longest lease seen
-	failures int           // of hand-overs in a row
+	open     bool // the daemon's group is known to run as usual
+	resumed  bool // Kafka has no guard member that View.Guard lacks
+	hadGuard bool // this leader has held a guard member
+	failures int  // of hand-overs in a row
 	retryAt  time.Time
 
 	// Valid during Next:
@@ -102,7 +102,7 @@ func (m *Machine) StartsUnguarded() bool { return m.unguarded }
 func (m *Machine) noteResult() {
 	if m.view.Guard.Held {
 		m.resumed = true
-		m.session = max(m.session, m.view.Guard.Until.Sub(m.now))
+		m.hadGuard = true
 	}
 	switch {
 	case m.did(Open):
@@ -156,7 +156,7 @@ func (m *Machine) lasted(start *time.Time, d time.Duration) bool {
 // leased reports whether the guard member has half of its session left. The other half is for an election and the revocation.
 func (m *Machine) leased() bool {
 	g := m.view.Guard
-	return g.Held && g.Until.Sub(m.now) > m.session/2
+	return g.Held && g.Until.Sub(m.now) > g.Session/2
 }
 
 func (m *Machine) backOff() {

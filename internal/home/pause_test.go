@@ -28,7 +28,7 @@ func TestAReturnWaitsOnlyForMembersThatTheGroupStillHas(t *testing.T) {
 	now := time.Unix(1, 0)
 	expiry := now.Add(time.Minute)
 	for ; a.Op != Close; now = now.Add(handOverPoll) {
-		view.Guard = Guard{Held: true, Contested: true, Until: now.Add(session)}
+		view.Guard = Guard{Held: true, Contested: true, Until: now.Add(session), Session: session}
 		result := Result{Sightings: map[string]Sighting{"a": {At: now, Released: 1}}}
 		if a.Op == Unpark && now.After(expiry) {
 			result.Departed = []string{"b"}

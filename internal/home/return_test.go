@@ -15,7 +15,7 @@ func TestAnEmptyGroupStaysOpenDuringATransaction(t *testing.T) {
 		var a Action
 		for now := time.Unix(1, 0); a.Op != Leave; now = now.Add(tick) {
 			require.Less(t, now.Unix(), int64(610), "the guard member stays")
-			view.Guard = Guard{Held: true, Until: now.Add(session)}
+			view.Guard = Guard{Held: true, Until: now.Add(session), Session: session}
 			view.Staged = now.Unix() < 600
 			var result Result
 			if a.Op == Close && view.Staged {

@@ -39,7 +39,7 @@ func TestAGroupWithAHiddenTopicReturnsIfItCan(t *testing.T) {
 		for bound, want := range map[string][]Phase{"": {Returning, OnKafka}, "it reads a view": nil} {
 			view := runningUnguarded()
 			view.Hidden, view.Own.Bound = "t", bound
-			view.Record.Phase, view.Guard = phase, Guard{Held: phase == Guarded, Until: time.Unix(3600, 0)}
+			view.Record.Phase, view.Guard = phase, Guard{Held: phase == Guarded, Until: time.Unix(3600, 0), Session: time.Hour}
 			require.Equal(t, want, phasesOf(view, map[Op]Result{Resume: {Outcome: Lost}, Join: {Outcome: Denied}}))
 		}
 	}

@@ -39,6 +39,14 @@ func TestGroupFollowsItsSelection(t *testing.T) {
 	w.expect(30*time.Second, Guarded, &w.daemon)
 }
 
+// The first guard member may have been classic, or not have learned the group's consumer.session.timeout.ms.
+func TestALaterGuardMemberMayHaveAShorterSession(t *testing.T) {
+	w := takenOver(t)
+	w.roll(false, 30*time.Second)
+	w.guardSession = session / 3
+	w.roll(true, 30*time.Second)
+}
+
 func TestSwitchingHomesOffDropsTheRecord(t *testing.T) {
 	w := takenOver(t)
 	w.disabled = true

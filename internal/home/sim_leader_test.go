@@ -120,8 +120,8 @@ func (l *leader) renew() Outcome {
 		l.guard = Guard{}
 		return Lost
 	}
-	l.guardUntil = l.now.Add(session)
-	l.guard = Guard{Held: true, Until: l.guardUntil, Contested: l.guard.Contested || len(l.kafka.members) > 0}
+	l.guardUntil = l.now.Add(l.guardSession)
+	l.guard = Guard{Held: true, Until: l.guardUntil, Session: l.guardSession, Contested: l.guard.Contested || len(l.kafka.members) > 0}
 	return OK
 }
 
@@ -183,7 +183,7 @@ func (l *leader) join() Outcome {
 		return InUse
 	}
 	l.kafka.remove(func(*member) bool { return true })
-	l.guard, l.guardUntil = Guard{}, l.now.Add(session)
+	l.guard, l.guardUntil = Guard{}, l.now.Add(l.guardSession)
 	return l.renew()
 }
 

@@ -35,8 +35,9 @@ type world struct {
 	quietFetched  bool
 
 	kafka, daemon coordinator
-	linked        offsets   // Kafka's, when the daemon last took or wrote them
-	guardUntil    time.Time // the end of the guard member's session
+	linked        offsets       // Kafka's, when the daemon last took or wrote them
+	guardUntil    time.Time     // the end of the guard member's session
+	guardSession  time.Duration // the session timeout that Kafka grants it
 	record        Record
 	leftKafka     time.Time // the start of the last takeover
 	gateways      []*gateway
@@ -53,7 +54,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, name string, seed uint64, kind podKind) *world {
-	w := &world{t: t, name: name, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(86400, 0).UTC(), kind: kind}
+	w := &world{t: t, name: name, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(86400, 0).UTC(), kind: kind, guardSession: session}
 	w.nextFault = func(Op) fault { return noFault }
 	w.kafka.offsets[quiet] = noOffset
 	for p := range partitions {

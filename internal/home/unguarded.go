@@ -204,7 +204,7 @@ func (m *Machine) findGuard() Action {
 // Kafka's newer commits count, unless the ACLs have kept the mirror from writing offsets at which they could have begun.
 func (m *Machine) guardLost() Action {
 	switch {
-	case m.session > 0 || m.view.Own.Parked || m.lapse.unmirrored:
+	case m.hadGuard || m.view.Own.Parked || m.lapse.unmirrored:
 	case m.last == Resume && m.view.NeverMirrored:
 		return Action{Op: Probe, Timeout: requestTimeout, Spec: m.spec}
 	case m.last != Write && m.last != Describe && m.view.active(): // a write takes many round trips, during which both sides would consume

@@ -110,7 +110,7 @@ func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
 	var closed time.Duration
 	for now := time.Unix(1, 0); a.Op != Leave; {
 		require.Less(t, now.Unix(), int64(600), "the guard member stays")
-		view.Guard = Guard{Held: true, Until: now.Add(session)}
+		view.Guard = Guard{Held: true, Until: now.Add(session), Session: session}
 		a = m.Next(now, view, &result)
 		took := tick
 		result = Result{}
@@ -182,7 +182,7 @@ func TestAStoppedGroupRegainsItsGuardMemberIfKafkaWouldDuplicateItsOutput(t *tes
 			}
 			if a.Op == Join {
 				require.Equal(t, spec, a.Spec)
-				view.Guard = Guard{Held: true, Until: now.Add(time.Hour)}
+				view.Guard = Guard{Held: true, Until: now.Add(time.Hour), Session: time.Hour}
 			}
 		}
 		require.Equal(t, want, view.Record.Phase)

@@ -35,8 +35,9 @@ func (v *View) wantsGuard() bool {
 // Guard is the state of the guard member, as far as this leader runs it.
 type Guard struct {
 	Held      bool
-	Contested bool      // a newcomer waits at Kafka
-	Until     time.Time // the session cannot expire earlier
+	Contested bool          // a newcomer waits at Kafka
+	Until     time.Time     // the session cannot expire earlier
+	Session   time.Duration // the length of a new lease
 }
 
 // Group is a group at either home.

@@ -347,6 +347,7 @@ func TestNewcomersWait(t *testing.T) {
 		s.spec.Session = time.Hour
 		s.join(true)
 		require.Less(t, time.Until(s.pool.Status(s.Topic).Until), session)
+		require.Equal(t, session, s.pool.Status(s.Topic).Session)
 	})
 }
 

@@ -201,6 +201,7 @@ func (s *session) heartbeatClassic(ctx context.Context, generation int32) error 
 	case resp.ErrorCode != 0:
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
-	s.Generation, s.Until = generation, sent.Add(s.timeout)
+	s.Generation = generation
+	s.renew(sent)
 	return nil
 }

@@ -140,7 +140,8 @@ func (s *session) heartbeatConsumer(ctx context.Context) (assignment, error) {
 	if resp.ErrorCode != 0 {
 		return nil, kerr.ErrorForCode(resp.ErrorCode)
 	}
-	s.Generation, s.Until = resp.MemberEpoch, sent.Add(s.timeout)
+	s.Generation = resp.MemberEpoch
+	s.renew(sent)
 	if resp.Assignment == nil {
 		return s.assigned, nil
 	}

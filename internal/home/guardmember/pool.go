@@ -51,9 +51,10 @@ type Spec struct {
 
 // Status is the state of a guard member. It is zero if the pool has none for the group.
 type Status struct {
-	Held      bool      // Kafka has not reported the end of the session
-	Contested bool      // a newcomer has joined at Kafka; it stays set for the session
-	Until     time.Time // the lease: the session cannot expire earlier
+	Held      bool          // Kafka has not reported the end of the session
+	Contested bool          // a newcomer has joined at Kafka; it stays set for the session
+	Until     time.Time     // the lease: the session cannot expire earlier
+	Session   time.Duration // the length of a new lease; it may differ between the guard members of a group
 }
 
 // Pool runs the guard members of one daemon. Their heartbeats share one connection to each fast broker. It is safe for concurrent use,

@@ -111,6 +111,9 @@ func (s *session) start() {
 
 func (s *session) publish() { s.published.Store(new(s.state)) }
 
+// renew extends the lease by a heartbeat that Kafka has accepted.
+func (s *session) renew(sent time.Time) { s.Until, s.Session = sent.Add(s.timeout), s.timeout }
+
 func (s *session) run(ctx context.Context) {
 	for s.Held && await.Sleep(ctx, heartbeatInterval) {
 		lookupErr := s.followSpec(ctx) // the session matters more than a new partition
