@@ -39,6 +39,7 @@ func TestGuardMembers(t *testing.T) {
 		{story: "stale-daemon", app: plain(franz, eager), daemons: 3, play: staleDaemon},
 		{story: "second-installation", app: plain(librdkafka, cooperative), daemons: 1, play: secondInstallation},
 		{story: "second-installation", app: plain(franz, consumer), daemons: 1, play: secondInstallation},
+		{story: "shorter-session", app: plain(franz, eager), play: shorterSession},
 		{story: "reset-in-lapse", app: plain(franz, eager), play: resetInLapse},
 		{story: "parked-visitor", app: plain(franz, cooperative), play: visitorOfAParkedGroup},
 		{story: "parked-visitor", app: plain(franz, consumer), play: visitorOfAParkedGroup},
@@ -123,6 +124,21 @@ func secondInstallation(d *deployment) {
 	time.Sleep(10 * time.Second) // for the first daemon to do harm
 	assert.Equal(d.T, guard, d.guardID(d.T))
 	assertStayed()
+}
+
+// shorterSession comes back with the consumer protocol, whose guard member has the broker's 20 s instead of a classic one's 45 s.
+func shorterSession(d *deployment) {
+	d.arrive()
+	d.roll(kafka)
+	for len(d.pods) > 0 {
+		d.stop(d.pods[0])
+	}
+	d.app.protocol = consumer
+	d.command = d.app.install(d.T)
+	d.scale(kafka, replicas)
+	d.roll(daemon)
+	d.awaitGuarded()
+	d.guardID(d.T) // it has the members' protocol
 }
 
 // guardID requires that the guard member is alone in Kafka's group.
