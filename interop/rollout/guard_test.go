@@ -130,9 +130,7 @@ func secondInstallation(d *deployment) {
 func shorterSession(d *deployment) {
 	d.arrive()
 	d.roll(kafka)
-	for len(d.pods) > 0 {
-		d.stop(d.pods[0])
-	}
+	d.stopEveryPod()
 	d.app.protocol = consumer
 	d.command = d.app.install(d.T)
 	d.scale(kafka, replicas)
