@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -28,5 +29,26 @@ func TestGrowingBatchesAreNoRate(t *testing.T) {
 			Now: now, MaxOwners: 32, Members: []Member{{Worker: 1, CommittedAt: now}, {Worker: 2, CommittedAt: now}},
 			Columns: []Column{{Logs: []*Log{&l}, Pieces: pieces, Splittable: true}},
 		}), now)
+	}
+}
+
+// Members that have joined one after another hold different numbers of lanes, so the records of some wait for several batches.
+func TestMembersThatPayForEachLaneAreNotBehind(t *testing.T) {
+	for _, rate := range []float64{1, 10, 32, 200} {
+		for seed := range 8 {
+			t.Run(fmt.Sprint(rate, "/", seed), func(t *testing.T) {
+				m := newModel(seed, 1, habit{batchTime: 3 * time.Second, byLane: true})
+				m.produce(0, rate, inTurn(seed, 64))
+				m.add(2, 0)
+				for range 2 + seed%4 {
+					m.run(time.Duration(4+seed) * time.Second)
+					m.add(1, 0)
+				}
+				m.run(time.Minute)
+				m.write(0, 40_000, inTurn(seed, 64))
+				m.run(time.Minute)
+				require.Zero(t, m.divisions)
+			})
+		}
 	}
 }

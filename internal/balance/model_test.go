@@ -26,6 +26,7 @@ type habit struct {
 	interval  time.Duration // between commits; 0: after each poll
 	unpaced   bool          // a poll of lanes has 500 records too
 	batchTime time.Duration // of each poll
+	byLane    bool          // it pays batchTime for each lane of a response, and commits in between
 }
 
 var habits = []habit{{name: "commits each poll"}, {name: "commits every 5 s", interval: 5 * time.Second}}
@@ -65,6 +66,8 @@ type consumer struct {
 	cost                          time.Duration // of a record
 	freeAt, committedAt, rejoinAt time.Duration
 	worked                        time.Duration
+	batches                       []*holding // the rest of its response, with byLane
+	fetchedAt                     time.Duration
 }
 
 func newModel(seed, partitions int, h habit) *model {
@@ -196,6 +199,10 @@ func (m *model) poll(c *consumer) {
 			}
 		}
 	}
+	if m.byLane {
+		m.handleBatch(c, held)
+		return
+	}
 	began, took := max(c.freeAt, m.now-tick), time.Duration(0)
 	for n := 0; n < 500 && len(held) > 0; {
 		i := m.dice.IntN(len(held))
@@ -219,6 +226,23 @@ func (m *model) poll(c *consumer) {
 	if took > 0 {
 		c.worked += took + m.batchTime
 		c.freeAt = began + took + m.batchTime
+	}
+}
+
+// handleBatch takes the next lane of a response that has all records from before its fetch.
+func (m *model) handleBatch(c *consumer, held []*holding) {
+	c.batches = slices.DeleteFunc(c.batches, func(h *holding) bool { return !slices.Contains(held, h) })
+	if len(c.batches) == 0 {
+		c.batches, c.fetchedAt = held, m.now
+	}
+	for len(c.batches) > 0 && c.freeAt <= m.now {
+		h := c.batches[0]
+		c.batches = c.batches[1:]
+		for at := h.of.seek(h.Range, h.next); at < int64(len(h.of.records)) && h.of.written[at] <= c.fetchedAt; at = h.of.seek(h.Range, h.next) {
+			h.next = at + 1
+			m.pending--
+			c.freeAt = m.now + m.batchTime
+		}
 	}
 }
 

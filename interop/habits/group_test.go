@@ -129,6 +129,7 @@ func (g *group) stop(members ...*instance) {
 // laneStatus is an entry of /v1/lanes.
 type laneStatus struct {
 	Group string   `json:"group"`
+	Lanes int      `json:"lanes"`
 	Split int      `json:"split_partitions"`
 	Notes []string `json:"notes"`
 }

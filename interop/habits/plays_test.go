@@ -28,6 +28,20 @@ func largeBacklog(g *group) {
 	g.scaleIn()
 }
 
+// singleJoins leaves the members with different numbers of lanes. Each further lane would cost its member another batch.
+func singleJoins(g *group) {
+	const lanesBySlots = 8
+	g.begin()
+	for size := 2; size <= 4; size++ {
+		g.resize(size)
+		g.awaitMembers()
+		g.pass(1)
+	}
+	g.awaitWork("")
+	g.pass(15)
+	require.LessOrEqual(g.T, g.status(g.T).Lanes, lanesBySlots, "the lanes were divided again")
+}
+
 func retentionWhileStopped(g *group) {
 	cycle(g)
 	g.stopFeed()

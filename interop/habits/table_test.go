@@ -60,6 +60,7 @@ var unsafeHabits = []row{
 var consumerHabits = []row{
 	{name: "commits each poll", app: franz()},
 	{name: "pays for each batch", app: kafkajs("batch"), play: largeBacklog, uncommitted: 5 * onePoll},
+	{name: "pays for each batch, and grows one by one", app: kafkajs("batch"), play: singleJoins, uncommitted: 5 * onePoll},
 	{name: "resets by a negative commit", short: true, app: kafkajs("plain"), play: retentionWhileStopped, uncommitted: onePoll},
 	{name: "also reads a quiet topic", short: true, app: librdkafka("three-topics"), play: quietTopic, fromLatest: true},
 	{name: "joins a quiet topic", app: librdkafka("three-joined-topics"), play: quietTopic, fromLatest: true, joinsTopics: true},
