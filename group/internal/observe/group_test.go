@@ -2,6 +2,7 @@ package observe
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -71,4 +72,29 @@ func TestAReadingWithoutAFetchFollowsAGoneDaemon(t *testing.T) {
 		g.takeReading(h, &event.Holding{Reading: event.Reading{DaemonGone: gone}}, 0)
 		require.Equal(t, gone, h.DaemonGone)
 	}
+}
+
+func TestLanesEnabledInARebalanceDoNotBlameAMemberForItsPredecessor(t *testing.T) {
+	st := image.New(func(string, *image.Group) {})
+	stable := &image.Group{Sequence: 2, Phase: image.PhaseStable, ProtocolType: consumerproto.Type, Members: []image.MemberImage{{
+		MemberID: "m", Client: image.Client{ID: "app"},
+		Assignment: consumerproto.EncodeAssignment([]consumerproto.PartitionSet{{Topic: "t", Partitions: []int32{0}}}),
+	}}}
+	joined := &image.Group{Sequence: 1, Phase: image.PhaseCompleting, ProtocolType: consumerproto.Type, Members: []image.MemberImage{{MemberID: "m"}}}
+	const lastFetch, grant, inspection = 10 * time.Second, 15 * time.Second, 16 * time.Second
+
+	var g Group
+	g.Changed(st, joined, false, grant-time.Second)
+	g.Changed(st, stable, true, grant)
+	in := g.Inspect(st, stable, inspection)
+	in.Holdings[0].FirstKnown = inspection-in.Holdings[0].Age <= lastFetch
+	g.Take(&in, inspection)
+	require.Empty(t, g.Findings())
+
+	// An assignment from before that rebalance may have been kept, and so its grant was not seen.
+	g = Group{}
+	g.Changed(st, stable, false, 0)
+	g.Changed(st, joined, false, grant-time.Second)
+	g.Changed(st, stable, true, grant)
+	require.Greater(t, g.Inspect(st, stable, inspection).Holdings[0].Age, lookBack)
 }
