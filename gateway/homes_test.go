@@ -110,6 +110,23 @@ func TestBatchesAreDividedAmongHomes(t *testing.T) {
 	})
 }
 
+// The list would show the daemon's old copy of a group, or lack one of Kafka's.
+func TestListGroupsIsRetriedWhileAHomeIsUnknown(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, h := newHomesStand(t, 1, localFunc(oneGroup))
+		commitOffset(t, s.direct(), "passed", 7)
+		c, list := dialRaw(t, s.port(0)), &kmsg.ListGroupsRequest{Version: 5}
+		for group, route := range map[string]transit.Route{"own": {}, "passed": {Kafka: true}} {
+			h.Store(group, transit.Route{Unknown: true})
+			resp := c.ask(1, list).(*kmsg.ListGroupsResponse)
+			require.Equal(t, kerr.CoordinatorLoadInProgress.Code, resp.ErrorCode, group)
+			require.Empty(t, resp.Groups, group)
+			h.Store(group, route)
+		}
+		require.ElementsMatch(t, []string{"own", "passed"}, c.list(list))
+	})
+}
+
 func TestToolsFindAGroupThatOnlyKafkaHas(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, h := newHomesStand(t, 3, refusing(kerr.GroupIDNotFound))

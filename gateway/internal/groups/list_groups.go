@@ -21,9 +21,14 @@ func (cn *Conn) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 }
 
 // mergeListGroups adds the groups of the port's broker, which lists them under the client's ACLs. An error of the broker fails the
-// request only if it filters for share groups alone. A group that both sides have is listed once, by its home.
+// request only if it filters for share groups alone. A group that both sides have is listed once, by its home; while a home is unknown,
+// the client must retry.
 func (cn *Conn) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
+	if cn.hasUnknownHome(resp.Groups) {
+		resp.ErrorCode, resp.Groups = errcode.CoordinatorLoading, nil
+		return nil
+	}
 	cn.keepOwnGroups(resp)
 	joint := cn.cfg.Homes != nil && cn.cfg.Homes.ListsBoth(r.ClientID)
 	var types []string
@@ -42,6 +47,10 @@ func (cn *Conn) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	if onlyShare {
 		resp.ErrorCode = code
 	}
+	if joint && cn.hasUnknownHome(groups) {
+		resp.ErrorCode, resp.Groups = errcode.CoordinatorLoading, nil
+		return err
+	}
 	hidden := cn.hiddenGroups(groups, joint)
 	for _, g := range groups {
 		if hidden[g.Group] {
@@ -53,6 +62,13 @@ func (cn *Conn) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 		resp.Groups = append(resp.Groups, g)
 	}
 	return err
+}
+
+// hasUnknownHome reports whether a list could show the wrong side's group of a name, or neither. Only Kafka has share groups.
+func (cn *Conn) hasUnknownHome(groups []kmsg.ListGroupsResponseGroup) bool {
+	return slices.ContainsFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool {
+		return !strings.EqualFold(g.GroupType, typeShare) && cn.service.Route(g.Group).Unknown
+	})
 }
 
 // passesFilter reports whether a filter of ListGroups admits a state or type.
