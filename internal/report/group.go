@@ -28,7 +28,7 @@ func (rep *Reporter) EachGroup(ctx context.Context, visit func(httpapi.GroupSumm
 	round := rep.lastLag()
 	starting := make(map[string]bool) // not stored yet
 	err := loop.EachGroup(ctx, func(g event.ListedGroup) {
-		switch route := rep.parts.Homes.Route(g.Group); {
+		switch route := rep.parts.Homes.StoredRoute(g.Group); {
 		case route.Kafka:
 			return
 		case route.New:

@@ -59,7 +59,7 @@ func (rep *Reporter) listKafka() map[string]httpapi.GroupSummary {
 
 // shownFromKafka reports whether Kafka's group is the one to show under a name.
 func (rep *Reporter) shownFromKafka(group string) bool {
-	route := rep.parts.Homes.Route(group)
+	route := rep.parts.Homes.StoredRoute(group)
 	return route.Kafka || route.New
 }
 
@@ -91,7 +91,7 @@ func (rep *Reporter) describeAtHome(ctx context.Context, name string) (d coordin
 	if err != nil {
 		return d, false, false, err
 	}
-	if route := rep.parts.Homes.Route(name); !route.Kafka && (ok || !route.New) {
+	if route := rep.parts.Homes.StoredRoute(name); !route.Kafka && (ok || !route.New) {
 		return d, false, ok, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, rep.cfg.Directory().Patience(kafkaGroupsTimeout))

@@ -22,7 +22,7 @@ func (rep *Reporter) progress(ctx context.Context, names ...string) ([]lag.Group
 	}
 	var groups []lag.Group
 	read := func(st *image.State, im *image.Group) {
-		if !rep.parts.Homes.Route(im.Name).Kafka { // or its offsets here are old
+		if !rep.parts.Homes.StoredRoute(im.Name).Kafka { // or its offsets here are old
 			g := lag.GroupOf(im, im.Ranges != nil && rep.lanesOn(st, im.Name))
 			g.App = st.App(im.Name)
 			g.Joins, g.Lost = rep.node.Loop().Turnover(im.Name)

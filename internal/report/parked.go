@@ -22,7 +22,7 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 	switch {
 	case err != nil:
 		return laneconfig.Keys{}, err
-	case !ok || rep.parts.Homes.Route(group).Kafka:
+	case !ok || rep.parts.Homes.StoredRoute(group).Kafka:
 		return laneconfig.Keys{}, fmt.Errorf("%w group %s on the daemon", httpapi.ErrNotFound, group)
 	}
 	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}, ParksLeft: make(map[string]int)}
@@ -56,7 +56,7 @@ func (rep *Reporter) ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups,
 	}
 	keys := make(map[string]int)
 	err := loop.ReadGroups(ctx, func(_ *image.State, im *image.Group) {
-		if im.HasParks() && !rep.parts.Homes.Route(im.Name).Kafka {
+		if im.HasParks() && !rep.parts.Homes.StoredRoute(im.Name).Kafka {
 			keys[im.Name] = len(im.Parked())
 		}
 	})

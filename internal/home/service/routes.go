@@ -37,9 +37,22 @@ func (svc *Service) Route(group string) transit.Route {
 	}
 }
 
+// StoredRoute returns a group's route by this node's replica, which is current on the leader. Unlike [Service.Route], it is never
+// unknown for a group that the replica has: a caller would take that group for the daemon's.
+func (svc *Service) StoredRoute(group string) transit.Route {
+	if record := svc.node.Loop().Home(group); record.Epoch != 0 {
+		return routeOf(record)
+	}
+	return svc.withoutRecord(group)
+}
+
+func routeOf(record home.Record) transit.Route {
+	return transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Native: !record.FromKafka, Epoch: record.Epoch}
+}
+
 func (svc *Service) byReplica(group string) transit.Route {
 	if record := svc.node.Loop().Home(group); record.Epoch != 0 {
-		route := transit.Route{Kafka: record.Phase.AtKafka(), Revoke: record.Phase.Revokes(), Native: !record.FromKafka, Epoch: record.Epoch}
+		route := routeOf(record)
 		isolated, guarded := svc.cfg.Directory.Table().Isolated(), record.Phase.HasGuard()
 		if isolated && guarded && transit.Expires(svc.cfg.Leaderless(), guardmember.DefaultSession) {
 			return transit.Route{Unknown: true, Expiring: true, Epoch: record.Epoch}
@@ -49,6 +62,10 @@ func (svc *Service) byReplica(group string) transit.Route {
 		}
 		return route
 	}
+	return svc.withoutRecord(group)
+}
+
+func (svc *Service) withoutRecord(group string) transit.Route {
 	// A stored group stays, whatever the flags say: Kafka's offsets for it are old or missing.
 	if !svc.cfg.Settings.Adopts() || svc.node.Loop().Stores(group) || svc.node.Loop().HasApp(group) {
 		return transit.Route{}

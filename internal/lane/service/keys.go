@@ -46,7 +46,7 @@ func (svc *Service) canPark(group string) error {
 	if outdated := svc.node.MembersWithout(feature.Parks); outdated != nil {
 		return refuseKeys(image.UnsupportedVersion, "parked keys need every daemon of the cluster to know them: upgrade or remove %s first", strings.Join(outdated, " and "))
 	}
-	if svc.cfg.Homes.Route(group).Kafka {
+	if svc.cfg.Homes.StoredRoute(group).Kafka {
 		return refuseKeys(image.GroupIDNotFound, "the group's home is Kafka, which parks no keys; groups describe says why")
 	}
 	return nil

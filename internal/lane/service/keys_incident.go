@@ -26,7 +26,7 @@ type incident struct {
 
 // take serves laneconfig.Take. It disturbs no group that could not park afterwards for want of lanes.
 func (in incident) take(ctx context.Context) error {
-	atKafka := in.svc.cfg.Homes.Route(in.group).Kafka
+	atKafka := in.svc.cfg.Homes.StoredRoute(in.group).Kafka
 	if !atKafka && in.loop.Stores(in.group) {
 		return nil
 	}

@@ -54,7 +54,7 @@ type Gateway interface {
 
 // Homes says where a group runs, and takes it from Kafka when one of its keys is to be parked.
 type Homes interface {
-	Route(group string) transit.Route
+	StoredRoute(group string) transit.Route
 	Driver() *homes.Driver
 	FetchesOf(ctx context.Context, log fetch.Log, clientID string, within time.Duration) []readers.Run
 }
