@@ -421,18 +421,15 @@ selftest-twin: ## part: plant faults in views, one after another: the twin test 
 	$(GO) test -c -vet=off -tags plant -ldflags=-w -o bin/planted/twin ./internal/test/twin
 	@$(call each-plant,$(TWIN_PLANTS),{ bin/planted/twin -test.timeout 10m -test.run TestModel -seed $(SEED) -operations $(OPERATIONS) || true; } | grep -E 'DIFFERENCE|operations:$$' | grep -A1 DIFFERENCE)
 
-# By default, minimizing one interesting input may take longer than FUZZTIME. Before Go 1.27, the end of FUZZTIME is at times reported as a
-# failure (go.dev/issue/75804): such a run is repeated once.
+# By default, minimizing one interesting input may take longer than FUZZTIME.
 FUZZ = $(GO) test -C "$${file%/*}" -vet=off -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s </dev/null
 .PHONY: fuzz
 fuzz: ## faults: run each fuzz target for FUZZTIME (30s; SHARD=1/5: a fifth of them)
-	@set -euo pipefail; log=$$(mktemp); trap 'rm "$$log"' EXIT; \
+	@set -euo pipefail; \
 	grep -roE --include='*_test.go' '^func Fuzz\w+' * | LC_ALL=C sort | \
 	awk -F':func ' -v shard='$(or $(SHARD),1/1)' 'BEGIN {split(shard, s, "/")} (NR - 1) % s[2] + 1 == s[1] {print $$1, $$2; n++} END {exit !n}' | \
 	while read -r file target; do \
 		echo "== $$file $$target"; \
-		$(FUZZ) | tee "$$log" && continue; \
-		grep -qx '    context deadline exceeded' "$$log"; \
 		$(FUZZ); \
 	done
 

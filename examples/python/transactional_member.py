@@ -3,8 +3,6 @@
 
 For each input record it writes one record to the topic --output, with the same key and the value partition@offset.
 """
-from __future__ import annotations
-
 import argparse
 import struct
 import time

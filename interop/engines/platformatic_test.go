@@ -71,23 +71,7 @@ func startPlatformatic(t *testing.T) *program {
 		}
 		return install(t, "npm", "ci", "--prefix", dir, "--no-audit", "--no-fund", "--ignore-scripts")
 	}))
-	return &program{command: []string{recentNode(t, cache), filepath.Join(source, "consumer.js"), dir}}
-}
-
-// recentNode returns a Node.js that the library supports: the machine's, or else one that micromamba installs.
-func recentNode(t *testing.T, cache string) string {
-	var major, minor int
-	version, _ := exec.Command("node", "--version").Output()
-	fmt.Sscanf(string(version), "v%d.%d", &major, &minor)
-	if major > 22 || major == 22 && minor >= 22 {
-		return "node"
-	}
-	const release = "nodejs=24.16.0"
-	dir := filepath.Join(cache, "engines", "node")
-	require.NoError(t, realkafka.Once(t.Context(), dir, release, func() error {
-		return install(t, "micromamba", "create", "-q", "-y", "-p", filepath.Join(dir, "env"), "-c", "conda-forge", release)
-	}), "@platformatic/kafka needs Node.js 22.22 or later on PATH, or micromamba to install it")
-	return filepath.Join(dir, "env", "bin", "node")
+	return &program{command: []string{"node", filepath.Join(source, "consumer.js"), dir}}
 }
 
 func install(t *testing.T, name string, args ...string) error {

@@ -259,23 +259,23 @@ func Install(ctx context.Context, clients []*Client) error {
 	return nil
 }
 
-// A program on PATH and the Debian package that has it.
-type program struct{ program, debian string }
+// A program on PATH and the package that has it.
+type program struct{ program, source string }
 
-func (p program) String() string { return p.program + " (Debian: " + p.debian + ")" }
+func (p program) String() string { return p.program + " (" + p.source + ")" }
 
 func needs(client string) []program {
 	switch {
 	case strings.HasPrefix(client, "java"), strings.HasPrefix(client, "kafka-streams"), client == "spring-kafka":
-		return []program{{"java", "openjdk-17-jdk-headless"}, {"javac", "openjdk-17-jdk-headless"}, {"mvn", "maven"}}
+		return []program{{"java", "JDK 25"}, {"javac", "JDK 25"}, {"mvn", "Maven 3.10"}}
 	case client == "kcat":
-		return []program{{"kcat", "kcat"}}
+		return []program{{"kcat", "Debian: kcat"}}
 	case client == "kafkajs":
-		return []program{{"node", "nodejs"}, {"npm", "npm"}}
+		return []program{{"node", "Node.js 26"}, {"npm", "Node.js 26"}}
 	case client == "python-member":
-		return []program{{"python3", "python3"}}
+		return []program{{"python3", "Python 3.14"}}
 	case strings.HasPrefix(client, "confluent-kafka"), client == "kafka-python", client == "aiokafka":
-		return []program{{"python3", "python3-venv"}}
+		return []program{{"python3", "Python 3.14 with venv"}}
 	}
 	return nil
 }

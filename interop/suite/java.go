@@ -88,7 +88,7 @@ func javac(ctx context.Context, libs, classes, class string, sources ...string) 
 		stamp.Write(text)
 	}
 	err := realkafka.Once(ctx, classes, stamp.String(), func() error {
-		return run(exec.CommandContext(ctx, "javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-proc:none", "-nowarn", "-d", classes, "-cp", libs + "/*"}, sources...)...))
+		return run(exec.CommandContext(ctx, "javac", append([]string{"-J-XX:TieredStopAtLevel=1", "--release", "25", "-proc:none", "-nowarn", "-d", classes, "-cp", libs + "/*"}, sources...)...))
 	})
 	// The serial collector and one compiler: the suite starts many of these
 	// on few cores.

@@ -14,8 +14,17 @@ runs:
     - uses: actions/setup-java@v5
       with:
         distribution: temurin
-        java-version: "17"
+        java-version: "25"
         cache: maven
+    - uses: stCarolas/setup-maven@v5
+      with:
+        maven-version: 3.10.3
+    - uses: actions/setup-node@v6
+      with:
+        node-version-file: interop/page/package.json
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - if: inputs.tier == 'full'
       uses: mamba-org/setup-micromamba@v2
     - shell: bash

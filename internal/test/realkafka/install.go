@@ -174,7 +174,7 @@ func need(programs ...string) error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("realkafka: needs %s on PATH (Debian: apt-get install openjdk-17-jdk-headless maven)", strings.Join(missing, " and "))
+		return fmt.Errorf("realkafka: needs %s on PATH (JDK 25, Maven 3.10)", strings.Join(missing, " and "))
 	}
 	return nil
 }

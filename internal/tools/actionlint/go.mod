@@ -1,7 +1,7 @@
 // actionlint does not compile with the release of go.yaml.in/yaml/v4 that the other tools require.
 module github.com/coordinatord/coordinatord/internal/tools/actionlint
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/rhysd/actionlint/cmd/actionlint
 
