@@ -14,7 +14,7 @@ import socket
 import struct
 import sys
 import time
-from typing import Any, Optional
+from typing import Any
 from urllib.parse import quote
 
 NOT_NOW = (3, 5, 6, 7, 9, 14, 15, 16, 56, 74, 75, 78)  # error codes: a broker or a coordinator is not there, or not yet
@@ -319,7 +319,7 @@ class Member:
         records, end, last_epoch = read_batches(r.take(max(0, size)), offset, aborted)
         return (records, end, last_epoch) if self.validate(partition, last_epoch) else ([], 0, -1)
 
-    def handle(self, partition: int, offset: int, key: Optional[bytes], held: Any) -> None:
+    def handle(self, partition: int, offset: int, key: bytes | None, held: Any) -> None:
         """Processes a record of the Range held."""
         start, name = time.monotonic_ns(), "*" if key is None else quote(key, safe="") or "''"
         time.sleep(self.args.handler_ms / 1000)
@@ -383,7 +383,7 @@ class Member:
                 time.sleep(0.1)
 
 
-def main(kind: type[Member], description: Optional[str], *required: str) -> None:
+def main(kind: type[Member], description: str | None, *required: str) -> None:
     p = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     for name in ("--bootstrap", "--group", "--topic", "--worker-id", *required):
         p.add_argument(name, required=True)

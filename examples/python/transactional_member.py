@@ -6,12 +6,12 @@ For each input record it writes one record to the topic --output, with the same 
 import argparse
 import struct
 import time
-from typing import Any, Callable, Optional
+from typing import Any, Callable
 
 from range_member import Member, Reader, array, check, commit_metadata, main, slot_of, text
 
 Address = tuple[str, int]
-Record = tuple[Optional[bytes], bytes]  # key and value
+Record = tuple[bytes | None, bytes]  # key and value
 
 CONCURRENT_TRANSACTIONS = 51
 FINAL = (10, 17, 29, 30, 42, 50, 53, 82, 87)  # error codes that no retry mends: rights, bad requests, a newer process
