@@ -263,7 +263,7 @@ func TestALaneOfOneSlotIsServedAndHeldByItself(t *testing.T) {
 		slot := keyrange.Slot([]byte(lanes.key(100)), 0)
 		one, above := keyrange.Range{Lo: slot, Hi: slot}, keyrange.Range{Lo: slot + 1, Hi: 1<<32 - 1}
 		lanes.change(func(t *lane.Table) {
-			t.Add([]lane.Numbered{{Number: 175, Lane: lane.Lane{Range: one}}, {Number: 176, Lane: lane.Lane{Range: above}}})
+			t.Add([]lane.Numbered{{Number: 175, Range: one}, {Number: 176, Range: above}})
 			t.Holds = []lane.Hold{{Ranges: []keyrange.Range{one}, Offset: 3, Until: time.Now().Add(time.Minute).UnixMilli(), Clients: []lane.Client{{ID: "load"}}}}
 		})
 		f := s.fetcher().opened()

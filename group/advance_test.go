@@ -36,7 +36,7 @@ func TestCommittedOffsetsMoveOn(t *testing.T) {
 	require.Equal(t, map[int32]int64{0: 50, 1: 20}, at())
 	m.TakeDirty(func(_ image.Key, r image.Record) {
 		kept := r.(*image.GroupImage).Topics[0].Partitions[0]
-		require.Equal(t, image.StoredOffset{OffsetPartition: image.OffsetPartition{Partition: 0, Offset: 50, LeaderEpoch: 3, Metadata: "kept"}, CommitTime: 5, ExpireTime: -1}, kept)
+		require.Equal(t, image.StoredOffset{Partition: 0, Offset: 50, LeaderEpoch: 3, Metadata: "kept", CommitTime: 5, ExpireTime: -1}, kept)
 	})
 	require.True(t, m.Apply(&image.OffsetRest{Group: "none"}).Stale)
 	require.Empty(t, func() (n []int) {
@@ -58,8 +58,8 @@ func TestOffsetsAreCreatedAndLowered(t *testing.T) {
 	require.Zero(t, set(image.RestedPartition{From: 10, To: 8}, image.RestedPartition{Partition: 700, From: -1, To: 9, LeaderEpoch: 2}))
 	m.TakeDirty(func(_ image.Key, r image.Record) {
 		require.Equal(t, []image.StoredOffset{
-			{OffsetPartition: image.OffsetPartition{Offset: 8}, CommitTime: 5, ExpireTime: -1},
-			{OffsetPartition: image.OffsetPartition{Partition: 700, Offset: 9, LeaderEpoch: 2}, CommitTime: 5, ExpireTime: -1},
+			{Offset: 8, CommitTime: 5, ExpireTime: -1},
+			{Partition: 700, Offset: 9, LeaderEpoch: 2, CommitTime: 5, ExpireTime: -1},
 		}, r.(*image.GroupImage).Topics[0].Partitions)
 	})
 }

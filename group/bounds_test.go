@@ -27,7 +27,7 @@ func busyGroup(t *testing.T, n int) (*group.Machine, time.Time) {
 			Protocols: []image.Protocol{{Name: "range"}},
 		})
 		stored.Topics[0].Partitions = append(stored.Topics[0].Partitions, image.StoredOffset{
-			OffsetPartition: image.OffsetPartition{Partition: int32(i), Offset: 1}, ExpireTime: -1,
+			Partition: int32(i), Offset: 1, ExpireTime: -1,
 		})
 	}
 	m.Apply(stored)

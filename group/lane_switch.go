@@ -45,7 +45,7 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 
 // laneSwitchRecord returns the record that a request asks for, or nil and the refusal.
 func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneSwitch, event.SetLanesResult) {
-	update := lane.Update{Switch: lane.Switch{Mode: s.Mode}, Keep: s.Keep}
+	update := lane.Update{Mode: s.Mode, Keep: s.Keep}
 	if s.Options != nil {
 		update.Options = *s.Options
 	}

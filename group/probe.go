@@ -90,12 +90,14 @@ func (m *Machine) takeProbeLookups(results []event.Backlog) []event.Backlog {
 }
 
 func answerProbe(p *kind.Probing, b *event.Backlog, now time.Duration) {
-	a := probe.Answer{Start: b.Start, End: b.Limit, Took: now - b.AskedAt}
-	a.Log = probe.Log{Topic: b.Topic, ID: b.ID, Partition: b.Partition}
+	a := probe.Answer{
+		Start: b.Start, End: b.Limit, Took: now - b.AskedAt,
+		Topic: b.Topic, ID: b.ID, Partition: b.Partition,
+	}
 	p.Take(&a, now)
 	for i, records := range b.Records {
 		r := &b.Ranges[i]
-		a.Question = probe.Question{Part: probe.Part{Log: a.Log, Range: r.Range}, From: r.From, Most: b.List, Aborted: b.WithAborted}
+		a.Question = probe.Question{Log: a.Log, Range: r.Range, From: r.From, Most: b.List, Aborted: b.WithAborted}
 		a.Next, a.Records = r.Next.Offset, records
 		p.Take(&a, now)
 	}

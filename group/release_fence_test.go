@@ -73,6 +73,6 @@ func TestClosedGroupFencesAMemberOnceItsRemovalIsStored(t *testing.T) {
 
 func TestClosedGroupFencesNoMemberOfKafka(t *testing.T) {
 	w := newClosedWorld(t)
-	w.Step(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: "g", Record: home.Record{Phase: home.OnKafka, Epoch: 1}}}})
+	w.Step(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: "g", Phase: home.OnKafka, Epoch: 1}}})
 	w.assertGets("other", image.CoordinatorLoadInProgress)
 }

@@ -30,7 +30,7 @@ func (c *Conn) stream(h Header, answered bool, note any) error {
 	}
 	if answered {
 		// The slot is taken before the broker can answer.
-		if err := c.enqueue(entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: note}}); err != nil {
+		if err := c.enqueue(entry{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: note}); err != nil {
 			return err
 		}
 	}

@@ -107,7 +107,7 @@ func checkNulls(msg kmsg.Request, body []byte) error {
 	if !ok {
 		return nil
 	}
-	w := walker{cursor: cursor{b: body}, version: msg.GetVersion(), flexible: msg.IsFlexible()}
+	w := walker{b: body, version: msg.GetVersion(), flexible: msg.IsFlexible()}
 	w.structure(layout)
 	if w.null || w.short { // short is impossible, as the layouts match kmsg's
 		return errNull

@@ -50,7 +50,7 @@ func TestLayoutsAreThoseOfKmsg(t *testing.T) {
 				_, err := Decode(r.Key, v, body)
 				require.NoError(t, err, "%s version %d, lists at depth %d empty", kmsg.NameForKey(r.Key), v, emptyAt)
 				if layout, ok := layouts[r.Key]; ok {
-					w := walker{cursor: cursor{b: body}, version: v, flexible: msg.IsFlexible()}
+					w := walker{b: body, version: v, flexible: msg.IsFlexible()}
 					w.structure(layout)
 					require.False(t, w.short || w.null)
 					require.Empty(t, w.b, "%s version %d", kmsg.NameForKey(r.Key), v)

@@ -218,7 +218,7 @@ func (c *Conn) serve(h Header) error {
 	if string(clientID) != c.client {
 		c.client = string(clientID)
 	}
-	s := &served{Request: Request{Msg: msg, Body: body, ClientID: c.client, Host: c.host, Broker: c.broker}}
+	s := &served{Msg: msg, Body: body, ClientID: c.client, Host: c.host, Broker: c.broker}
 	s.slot.conn = c
 	s.Request.slot = &s.slot
 	permission, err := c.up.Permit(&s.Request)
@@ -230,7 +230,7 @@ func (c *Conn) serve(h Header) error {
 		return c.respond(h, Verdict{Resp: permission.Resp})
 	}
 	s.slot.unfinished = permission.Finish != nil
-	e := entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr}, req: &s.Request, held: h.Size, large: large}
+	e := entry{Key: h.Key, Version: h.Version, Corr: h.Corr, req: &s.Request, held: h.Size, large: large}
 	if err := c.enqueue(e); err != nil {
 		c.releaseLarge(large, h.Size)
 		return err
@@ -282,7 +282,7 @@ func (c *Conn) inspect(h Header) error {
 		return c.refuse(h, body, err)
 	}
 	if answered {
-		if err := c.enqueue(entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: v.Note}}); err != nil {
+		if err := c.enqueue(entry{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: v.Note}); err != nil {
 			return err
 		}
 	}
@@ -296,7 +296,7 @@ func (c *Conn) inspect(h Header) error {
 
 // respond queues a response that does not come from Local.
 func (c *Conn) respond(h Header, v Verdict) error {
-	e := entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr}, body: v.Body, held: int32(len(v.Body))}
+	e := entry{Key: h.Key, Version: h.Version, Corr: h.Corr, body: v.Body, held: int32(len(v.Body))}
 	if v.Resp != nil {
 		e.req = &Request{slot: &slot{conn: c, resp: v.Resp, done: v.After <= 0}}
 		e.held = h.Size

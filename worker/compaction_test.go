@@ -109,7 +109,7 @@ func readable(t *testing.T, kafka string) int {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka))
 	require.NoError(t, err)
 	defer cl.Close()
-	f := &fetcher{cl: cl, fetchMode: fetchMode{committed: true}}
+	f := &fetcher{cl: cl, committed: true}
 	records := 0
 	for at := int64(0); ; {
 		to, more, err := f.recordAfter(t.Context(), scheduler.Part{Topic: "t"}, at)

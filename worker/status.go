@@ -52,7 +52,7 @@ func (c *Client) Status() Status {
 	s.Records, s.Bytes = records, bytes
 	for _, h := range held {
 		r := RangeStatus{
-			Range:    Range{Topic: h.Part.Topic, Partition: h.Part.Partition, Lo: h.Range.Lo, Hi: h.Range.Hi, Worker: h.Worker, Lease: uint64(h.Lease)},
+			Topic: h.Part.Topic, Partition: h.Part.Partition, Lo: h.Range.Lo, Hi: h.Range.Hi, Worker: h.Worker, Lease: uint64(h.Lease),
 			Draining: h.Draining, Suspect: h.Suspect, Behind: h.Behind, Low: h.Low, Queued: h.Queued,
 			Filtered: m.filter.Ranges(h.Part.Topic, h.Part.Partition) != nil,
 		}

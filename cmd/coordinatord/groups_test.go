@@ -15,8 +15,8 @@ func TestOffsetTable(t *testing.T) {
 	table := offsetTable(&httpapi.Group{
 		Members: []httpapi.Member{{MemberID: "m", Assignment: []httpapi.TopicPartition{{Topic: "b", Partitions: []int32{10, 2}}}}},
 		Offsets: []httpapi.Offset{
-			{Topic: "b", Partition: 10, Offset: 5, LogEnd: &end, Lag: &lag, RecordLag: httpapi.RecordLag{LagRecords: new(int64(3)), LagSeconds: new(2.0)}},
-			{Topic: "a", Partition: 0, Offset: 7, RecordLag: httpapi.RecordLag{LagError: "no leader"}},
+			{Topic: "b", Partition: 10, Offset: 5, LogEnd: &end, Lag: &lag, LagRecords: new(int64(3)), LagSeconds: new(2.0)},
+			{Topic: "a", Partition: 0, Offset: 7, LagError: "no leader"},
 		},
 	})
 	require.Equal(t, [][]string{

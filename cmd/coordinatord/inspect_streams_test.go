@@ -11,7 +11,7 @@ import (
 
 func TestInspectShowsAStreamsGroup(t *testing.T) {
 	m := image.StreamsMember{Member: image.MemberImage{MemberID: "m"}, Epoch: 2, Assigned: tasks.Roles{tasks.Warmup: {{Subtopology: "0", Partition: 1}}}}
-	state := image.StreamsState{ConsumerEpochs: image.ConsumerEpochs{Epoch: 3, TargetEpoch: 3}}
+	state := image.StreamsState{Epoch: 3, TargetEpoch: 3}
 	g := inspectedGroup(&image.GroupImage{
 		Meta:    image.GroupMeta{Phase: image.PhaseStable, Members: []image.MemberImage{m.Member}},
 		Streams: &image.Streams{StreamsState: state, Members: []image.StreamsMember{m}},

@@ -178,7 +178,7 @@ type keyLog struct {
 }
 
 func (c *keyClient) log(topic string, partition int32) *keyLog {
-	return &keyLog{Topic: scan.Topic{Client: c.client, Name: topic}, partition: partition}
+	return &keyLog{Client: c.client, Name: topic, partition: partition}
 }
 
 func (l *keyLog) explain(err error) error {

@@ -50,7 +50,7 @@ too. It must exceed the consumers' commit interval plus their longest poll.
 				if !errors.Is(err, errNoCheck) {
 					a.warnf("lanes are on, but the group could not be checked: %v", err)
 				}
-				report = laneReport{Report: laneconfig.Report{Group: g, Exists: true, Unseen: laneconfig.Unseen}}
+				report = laneReport{Group: g, Exists: true, Unseen: laneconfig.Unseen}
 			}
 			return a.printEnabled(&report, c.output)
 		}),
@@ -79,7 +79,7 @@ func (f *enableFlags) update() (lane.Update, error) {
 	if err != nil {
 		return lane.Update{}, usagef("--dead-letter-topic: %w", err)
 	}
-	u := lane.Update{Switch: lane.Switch{Mode: lane.On, Options: lane.Options{Force: f.force, Merge: f.merge, DeadLetterTopics: topics}}}
+	u := lane.Update{Mode: lane.On, Force: f.force, Merge: f.merge, DeadLetterTopics: topics}
 	if f.noMerge {
 		u.Mode = lane.NoMerge
 	}

@@ -26,7 +26,7 @@ func (c *clientFlags) attention(ctx context.Context, cluster *httpapi.Cluster) (
 			cause = "the daemon runs an older release, which has no such list"
 		}
 	}
-	return httpapi.Attention{List: attention.List{Items: []attention.Item{}, Unknown: []string{cause}}}
+	return httpapi.Attention{Items: []attention.Item{}, Unknown: []string{cause}}
 }
 
 // connectionFlags returns the flags, each after a space, with which another command reaches the daemon that status has reached.

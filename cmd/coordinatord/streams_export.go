@@ -26,7 +26,7 @@ type exportReport struct {
 }
 
 func (a *app) streamsExportCommand() *cobra.Command {
-	f := exportFlags{copyFlags: copyFlags{flag: exportFlag}}
+	f := exportFlags{flag: exportFlag}
 	cmd := &cobra.Command{
 		Use:   "export APP --to host:port",
 		Short: "Take a scaled application back to plain Kafka",

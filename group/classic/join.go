@@ -91,14 +91,15 @@ func (g *Group) admitNew(j *event.Join) {
 
 // addMember takes in a member and parks its join.
 func (g *Group) addMember(j *event.Join, id string) {
-	mb := &member{fresh: true, Member: kind.Member{
+	mb := &member{
+		fresh:     true,
 		ID:        strings.Clone(id),
 		Instance:  image.CloneInstance(j.InstanceID),
 		Client:    image.Client{ID: strings.Clone(j.Client.ID), Host: strings.Clone(j.Client.Host)},
 		Session:   j.SessionTimeout,
 		Rebalance: j.RebalanceTimeout,
 		Protocols: image.CloneProtocols(j.Protocols),
-	}}
+	}
 	g.insertMember(mb, strings.Clone(j.ProtocolType))
 	g.parkJoin(mb, j)
 	mb.firstJoin = new(*j)

@@ -67,10 +67,11 @@ func TestTxnCommitNamesAStaleEpochFromV6(t *testing.T) {
 		w, _ := kafkaRequests(t)
 		var code image.Code
 		w.OnReply = func(r event.Reply) { code = r.Result.(*event.CommitResult).Code }
-		w.Step(&event.TxnCommit{Txn: image.Txn{TransactionalID: "p"}, Commit: event.Commit{
+		w.Step(&event.TxnCommit{
+			Txn: image.Txn{TransactionalID: "p"},
 			Req: w.Request("a"), Version: version, Group: "g", MemberID: "a", Generation: 3,
 			Topics: []image.OffsetTopic{{Name: "t", Partitions: []image.OffsetPartition{{}}}},
-		}})
+		})
 		req, err := protocol.New(&kmsg.TxnOffsetCommitRequest{
 			Version: version, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}},
 		}, image.Client{}, nil)

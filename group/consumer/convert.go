@@ -19,7 +19,7 @@ func Upgrade(g *kind.Group, h *event.ConsumerHeartbeat) {
 	}
 	r := &image.ConsumerUpdate{
 		Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Wall, Begin: true, Protocol: kind.AssignorUniform,
-		ConsumerEpochs: image.ConsumerEpochs{Epoch: 1, TargetEpoch: 1},
+		Epoch: 1, TargetEpoch: 1,
 	}
 	refusal := kind.BadRegex(h)
 	if g.Image != nil && g.State != kind.StateEmpty {

@@ -23,9 +23,9 @@ func advanceSamples(id TopicID, meta *GroupMeta) map[string]Record {
 			},
 		}}},
 		"group_image_advanced": &GroupImage{Meta: *meta, Topics: []StoredTopic{{Name: "orders.x8", ID: id, Partitions: []StoredOffset{
-			{OffsetPartition: OffsetPartition{Partition: 0, LeaderEpoch: 4, Offset: 10}, ExpireTime: -1},
-			{OffsetPartition: OffsetPartition{Partition: 2, LeaderEpoch: 4, Offset: 520}, ExpireTime: -1, Advance: &firstOffset},
-			{OffsetPartition: OffsetPartition{Partition: 3, LeaderEpoch: 4, Offset: 500, Metadata: "m"}, ExpireTime: -1, Advance: &advanceOf200},
+			{Partition: 0, LeaderEpoch: 4, Offset: 10, ExpireTime: -1},
+			{Partition: 2, LeaderEpoch: 4, Offset: 520, ExpireTime: -1, Advance: &firstOffset},
+			{Partition: 3, LeaderEpoch: 4, Offset: 500, Metadata: "m", ExpireTime: -1, Advance: &advanceOf200},
 		}}}},
 	}
 }

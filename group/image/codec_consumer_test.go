@@ -19,8 +19,8 @@ func consumerSamples(id TopicID, others map[string]Record) map[string]Record {
 		Assigned: Grants{{"orders", id, 0, 2}},
 		Revoking: Grants{{"orders", id, 2, 5}},
 	}, {
-		Member:  MemberImage{MemberID: "b", Protocols: []Protocol{{Name: "range", Metadata: []byte{0, 1, 2}}}},
-		Profile: Profile{Names: []string{"no-id"}}, Epoch: 6, Previous: 4, Assigned: Grants{{Topic: "no-id", Epoch: 4}},
+		Member: MemberImage{MemberID: "b", Protocols: []Protocol{{Name: "range", Metadata: []byte{0, 1, 2}}}},
+		Names:  []string{"no-id"}, Epoch: 6, Previous: 4, Assigned: Grants{{Topic: "no-id", Epoch: 4}},
 	}}
 	epochs := ConsumerEpochs{Epoch: 7, TargetEpoch: 6, TopicsHash: math.MaxUint64}
 	active, ended := *others["staged_image"].(*GroupImage), *others["group_image"].(*GroupImage)

@@ -80,7 +80,7 @@ func readLaneDiff(r *reader) *lane.Diff {
 		Retired: r.flag(), Moved: r.strings(),
 	}
 	for i := range r.Count(1 + minLaneBytes) {
-		e := lane.Numbered{Number: r.Int32(), Lane: lane.Lane{Partition: r.Int32(), Range: r.interval()}}
+		e := lane.Numbered{Number: r.Int32(), Partition: r.Int32(), Range: r.interval()}
 		if i > 0 && e.Number <= d.Numbered[i-1].Number {
 			r.Fail(codec.ErrRange)
 		}

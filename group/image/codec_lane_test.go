@@ -27,7 +27,7 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 	slot := keyrange.Range{Lo: 77, Hi: 77}
 	diff := &lane.Diff{
 		Topic: "orders", ID: id, Sequence: 301, Partitions: 3, First: 100, NextFirst: 2000, Retired: true, Moved: []string{"billing"},
-		Numbered: []lane.Numbered{{Number: 2001, Lane: lane.Lane{Range: half}}, {Number: 2075, Lane: lane.Lane{Partition: 2, Range: slot}}},
+		Numbered: []lane.Numbered{{Number: 2001, Range: half}, {Number: 2075, Partition: 2, Range: slot}},
 		Shown:    []lane.ScopedClient{{Client: member, Count: 2112, Reach: 1}}, Hidden: []lane.Client{{ID: "any"}}, Released: []string{"billing"},
 		Holds: []lane.Hold{{
 			Group: "billing", Partition: 2, Ranges: []keyrange.Range{slot, half}, Offset: 1300, Until: 1764442800123, Clients: []lane.Client{member},
@@ -68,7 +68,7 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		"lane_table": &LaneTable{&lane.Table{
 			Topic: "orders", ID: id, Sequence: 300, Partitions: 3, First: 100,
 			Lanes: []lane.Lane{{Partition: 2, Range: half}, {Range: deepest}},
-			Scope: []lane.ScopedClient{{Client: lane.Client{ID: "any"}, Count: 192}, {Client: member, Count: 128}},
+			Scope: []lane.ScopedClient{{ID: "any", Count: 192}, {Client: member, Count: 128}},
 			Holds: []lane.Hold{{Group: "billing", Partition: 2, Offset: 1200, Until: 1764442800123, Clients: []lane.Client{member}}},
 		}},
 		"lane_switch":         &LaneSwitch{Group: "billing", Mode: lane.NoMerge},
@@ -79,9 +79,10 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		}},
 		"lane_guard": &LaneGuard{Group: "billing", Memory: guard.Memory{
 			State: guard.BackedOff, FallBacks: 1, Pace: guard.Pace{Commits: true, Interval: 5 * time.Second},
-			Kept: []guard.Kept{{Until: 1764442800123, Finding: lane.Finding{
-				Kind: lane.FellBack, Cause: lane.CauseUnfetched, Topic: "orders", Member: "billing-1", Restraint: lane.NoSplit, Text: "not fetched",
-			}}},
+			Kept: []guard.Kept{{
+				Until: 1764442800123,
+				Kind:  lane.FellBack, Cause: lane.CauseUnfetched, Topic: "orders", Member: "billing-1", Restraint: lane.NoSplit, Text: "not fetched",
+			}},
 			Merges: []guard.Merge{{Topic: "orders", ID: id, Partition: 2, Offset: 1200}},
 		}},
 		"lane_diff_whole_hold": &LaneDiff{&lane.Diff{Topic: "orders", ID: id, Sequence: 302, Partitions: 3, First: 100, Holds: []lane.Hold{

@@ -36,7 +36,7 @@ func sharedSamples(id TopicID, meta *GroupMeta) map[string]Record {
 	_ = o.Grant(low, keyrange.Owner{Worker: 2, Lease: 4711})
 	_ = o.Grant(keyrange.Range{Lo: 1 << 31, Hi: 1<<31 + 1<<30}, keyrange.Owner{Worker: 300, Lease: 4712})
 	image := &GroupImage{Meta: *meta, Topics: []StoredTopic{{Name: "orders", ID: id, Partitions: []StoredOffset{
-		{OffsetPartition: OffsetPartition{LeaderEpoch: 4, Offset: 1000}, CommitTime: 1764442800123, ExpireTime: -1},
+		{LeaderEpoch: 4, Offset: 1000, CommitTime: 1764442800123, ExpireTime: -1},
 	}}}, Shared: &RangeImage{
 		Active: true, Generation: 9, Clock: 4712, NextWorker: 301, Members: []RangeMember{plain, ranged},
 		Partitions: []*PartitionImage{

@@ -24,20 +24,18 @@ func streamsSamples(id TopicID, others map[string]Record) map[string]Record {
 		},
 	}}
 	members := []StreamsMember{{
-		Member: MemberImage{MemberID: "a", InstanceID: new("i"), Client: Client{ID: "a", Host: "/127.0.0.1"}, SessionTimeout: 45000, RebalanceTimeout: 300000},
-		StreamsProfile: StreamsProfile{
-			Process: "p", Rack: "r1", Endpoint: &Endpoint{"host", math.MaxUint16}, Tags: []ClientTag{{"zone", "z1"}}, TopologyEpoch: 1, Away: true,
-		},
+		Member:  MemberImage{MemberID: "a", InstanceID: new("i"), Client: Client{ID: "a", Host: "/127.0.0.1"}, SessionTimeout: 45000, RebalanceTimeout: 300000},
+		Process: "p", Rack: "r1", Endpoint: &Endpoint{"host", math.MaxUint16}, Tags: []ClientTag{{"zone", "z1"}}, TopologyEpoch: 1, Away: true,
 		Epoch: 5, Previous: 3, Since: []int32{2, 5},
 		Target:   tasks.Roles{{task("", 0), task("0", 0), task("1", math.MaxInt32)}, {task("1", 1)}, {task("1", 2)}},
 		Assigned: tasks.Roles{{task("0", 0)}, {task("1", 1)}, {task("1", 2)}},
 		Revoking: tasks.Roles{{task("1", 1)}, {task("1", 3)}, {task("1", 4)}},
 	}, {Member: MemberImage{MemberID: "b"}, Epoch: 6}}
 	state := StreamsState{
-		ConsumerEpochs: ConsumerEpochs{Epoch: 7, TargetEpoch: 6, TopicsHash: math.MaxUint64},
-		Settings:       StreamsSettings{Standbys: 1, Warmups: 2, AcceptableLag: 10000, RackTags: []string{"zone"}},
-		Inputs:         []StreamsInput{{Topic: "billing-r", ID: TopicID{2}, Former: TopicID{1}, Since: 7}, {Topic: "orders", ID: id}},
-		EndpointEpoch:  9, EndpointsHash: 1 << 40, ShutdownBy: "b",
+		Epoch: 7, TargetEpoch: 6, TopicsHash: math.MaxUint64,
+		Settings:      StreamsSettings{Standbys: 1, Warmups: 2, AcceptableLag: 10000, RackTags: []string{"zone"}},
+		Inputs:        []StreamsInput{{Topic: "billing-r", ID: TopicID{2}, Former: TopicID{1}, Since: 7}, {Topic: "orders", ID: id}},
+		EndpointEpoch: 9, EndpointsHash: 1 << 40, ShutdownBy: "b",
 	}
 	active, split := *others["staged_image"].(*GroupImage), *others["split_image"].(*GroupImage)
 	active.Meta.ProtocolType, active.Meta.Protocol = StreamsProtocolType, tasks.AssignorName

@@ -94,9 +94,9 @@ func samples() map[string]Record {
 		"group_image": &GroupImage{Meta: meta, Topics: []StoredTopic{{
 			Name: "orders", ID: id,
 			Partitions: []StoredOffset{
-				{OffsetPartition: OffsetPartition{Partition: 0, LeaderEpoch: 4, Offset: 10}, CommitTime: 1764442800123, ExpireTime: -1},
-				{OffsetPartition: OffsetPartition{Partition: 1, LeaderEpoch: 4, Offset: 11, Metadata: "m"}, CommitTime: 1764442800120, ExpireTime: math.MaxInt64},
-				{OffsetPartition: OffsetPartition{Partition: 9, LeaderEpoch: -1, Offset: 12}, CommitTime: math.MinInt64, ExpireTime: 5},
+				{Partition: 0, LeaderEpoch: 4, Offset: 10, CommitTime: 1764442800123, ExpireTime: -1},
+				{Partition: 1, LeaderEpoch: 4, Offset: 11, Metadata: "m", CommitTime: 1764442800120, ExpireTime: math.MaxInt64},
+				{Partition: 9, LeaderEpoch: -1, Offset: 12, CommitTime: math.MinInt64, ExpireTime: 5},
 			},
 		}, {Name: "empty"}}},
 	}

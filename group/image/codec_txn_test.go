@@ -13,10 +13,10 @@ func txnSamples(id TopicID, others map[string]Record) map[string]Record {
 	staged := *others["group_image"].(*GroupImage)
 	staged.Staged = []Staged{
 		{Txn: v1, Time: 1764442800123, Partitions: []StagedPartition{
-			{Topic: "orders", ID: id, OffsetPartition: OffsetPartition{Partition: 1, LeaderEpoch: 4, Offset: 20, Metadata: "m"}, Overtaken: true},
+			{Topic: "orders", ID: id, Partition: 1, LeaderEpoch: 4, Offset: 20, Metadata: "m", Overtaken: true},
 		}},
 		{Txn: v2, Time: 1764442800124, Partitions: []StagedPartition{{
-			Topic: "orders", OffsetPartition: OffsetPartition{Partition: 2, LeaderEpoch: -1, Offset: 30},
+			Topic: "orders", Partition: 2, LeaderEpoch: -1, Offset: 30,
 			Ranges: []StagedRange{
 				{keyrange.Range{Lo: 0, Hi: 99}, keyrange.Position{Offset: 35, LeaderEpoch: 4}},
 				{keyrange.Range{Lo: 200, Hi: math.MaxUint32}, keyrange.Position{Offset: 30, LeaderEpoch: -1}},

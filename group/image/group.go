@@ -117,10 +117,10 @@ func (im *Group) fill(r *GroupImage) {
 		o.Each(func(partition int32, p Offset) {
 			metadata, expire := o.Extra(p)
 			t.Partitions = append(t.Partitions, StoredOffset{
-				OffsetPartition: OffsetPartition{Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata},
-				CommitTime:      p.CommitTime,
-				ExpireTime:      expire,
-				Advance:         o.Advance(p),
+				Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata,
+				CommitTime: p.CommitTime,
+				ExpireTime: expire,
+				Advance:    o.Advance(p),
 			})
 		})
 	}

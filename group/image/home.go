@@ -84,10 +84,11 @@ func readHome(r *reader) *Home {
 	if flags&^(homeFromKafka|homeConsumer) != 0 || !phase.Valid() {
 		r.Fail(codec.ErrRange)
 	}
-	return &Home{Group: r.Name(), Previous: r.Uvarint(), Record: home.Record{
+	return &Home{
+		Group: r.Name(), Previous: r.Uvarint(),
 		Phase: phase, Epoch: r.Uvarint(), Since: r.Varint(), FromKafka: flags&homeFromKafka != 0,
 		Spec: home.Spec{Consumer: flags&homeConsumer != 0, Assignors: r.strings(), Topics: r.strings(), ClientIDs: r.strings()},
-	}}
+	}
 }
 
 func appendHomeRecord(dst []byte, h *Home) []byte {

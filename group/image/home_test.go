@@ -9,10 +9,11 @@ import (
 )
 
 func homeSample() *Home {
-	return &Home{Group: "billing", Previous: 1764442700000, Record: home.Record{
+	return &Home{
+		Group: "billing", Previous: 1764442700000,
 		Phase: home.TakingOver, Epoch: 1764442800123, Since: 1764442700000, FromKafka: true,
 		Spec: home.Spec{Consumer: true, Assignors: []string{"range"}, Topics: []string{"orders", "refunds"}, ClientIDs: []string{"a"}},
-	}}
+	}
 }
 
 func TestHomeReplacesOnlyItsPredecessor(t *testing.T) {

@@ -68,7 +68,7 @@ func TestACutMayHaveAnyIntervalThatHasANumber(t *testing.T) {
 	st.Apply(&TopicUpsert{Name: "t", ID: id, Partitions: 1})
 	require.False(t, st.mayCut(p, middle))
 	st.Apply(&LaneDiff{&lane.Diff{
-		Topic: "t", ID: id, Sequence: 1, Partitions: 1, First: 100, Numbered: []lane.Numbered{{Number: 175, Lane: lane.Lane{Range: middle}}},
+		Topic: "t", ID: id, Sequence: 1, Partitions: 1, First: 100, Numbered: []lane.Numbered{{Number: 175, Range: middle}},
 	}})
 	require.True(t, st.mayCut(p, middle))
 

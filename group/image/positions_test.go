@@ -37,8 +37,8 @@ func TestPositionsEndWithTheirMembers(t *testing.T) {
 		require.Zero(t, st.Apply(meta))
 	}
 	left := func() int { return len(st.Group("g").Positions.Clone().List) }
-	handOver := &PositionUpdate{Group: "g", HandOver: true, Positions: Positions{Awaited: 1, Until: 100, List: []Position{{Topic: "t"}}}}
-	own := &PositionUpdate{Group: "g", Positions: Positions{List: []Position{{Topic: "t"}, {Topic: "u", Member: "b"}}}}
+	handOver := &PositionUpdate{Group: "g", HandOver: true, Awaited: 1, Until: 100, List: []Position{{Topic: "t"}}}
+	own := &PositionUpdate{Group: "g", List: []Position{{Topic: "t"}, {Topic: "u", Member: "b"}}}
 
 	require.True(t, st.Apply(own).Stale, "there are no members")
 	st.Apply(handOver)
@@ -55,7 +55,7 @@ func TestPositionsEndWithTheirMembers(t *testing.T) {
 	setMembers(101, "a")
 	require.Zero(t, left(), "this is a new start")
 
-	st.Apply(&Home{Group: "g", Record: home.Record{Phase: home.Returning, Epoch: 1}})
+	st.Apply(&Home{Group: "g", Phase: home.Returning, Epoch: 1})
 	st.Apply(handOver)
 	require.True(t, st.Apply(own).Stale)
 	setMembers(200)

@@ -121,7 +121,7 @@ func TestTasksInheritOffsets(t *testing.T) {
 }
 
 func TestKafkaIsNeverTheHomeOfAScaledApp(t *testing.T) {
-	onKafka := &Home{Group: "billing", Record: home.Record{Phase: home.OnKafka, Epoch: 1}}
+	onKafka := &Home{Group: "billing", Phase: home.OnKafka, Epoch: 1}
 	st := New(nil)
 	require.False(t, scaleBilling(st, scale.Copying, 1).Stale)
 	require.True(t, st.Apply(onKafka).Stale)

@@ -172,13 +172,14 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	if same && len(released) == 0 {
 		return nil
 	}
-	return &joining{id: h.MemberID, consumer: true, released: released, Join: event.Join{
+	return &joining{
+		id: h.MemberID, consumer: true, released: released,
 		Req: h.Req, Group: h.Group, MemberID: h.MemberID, InstanceID: m.Member.InstanceID, Client: m.Member.Client,
 		SessionTimeout:   time.Duration(m.Member.SessionTimeout) * time.Millisecond,
 		RebalanceTimeout: time.Duration(m.Member.RebalanceTimeout) * time.Millisecond,
 		ProtocolType:     consumerproto.Type, Protocols: m.Protocols(),
 		Subscription: &event.Subscription{Topics: m.Topics(), Cooperative: true},
-	}}
+	}
 }
 
 func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssignment bool) *event.ConsumerHeartbeatResult {
@@ -294,11 +295,11 @@ func (g *Group) becomeConsumerGroup() bool {
 	im := g.Image
 	r := &image.ConsumerUpdate{
 		Group: g.Name, Sequence: im.NextSequence(), Time: g.Wall, Begin: true, Protocol: kind.AssignorUniform,
-		ConsumerEpochs: image.ConsumerEpochs{Epoch: im.Generation + 1, TargetEpoch: im.Generation},
+		Epoch: im.Generation + 1, TargetEpoch: im.Generation,
 	}
 	for _, mi := range im.Members {
 		mb := g.ByID[mi.MemberID]
-		m := image.ConsumerMember{Member: mi, Profile: image.Profile{Names: mb.Topics}, Epoch: mb.generation}
+		m := image.ConsumerMember{Member: mi, Names: mb.Topics, Epoch: mb.generation}
 		if mb.Profile != nil {
 			m = mb.consumer()
 		}

@@ -34,8 +34,8 @@ func (g *Group) ListBacklogs() {
 			continue
 		}
 		b := event.Backlog{
-			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition},
-			AskedAt:        g.Now, CheckRead: watched, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
+			Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition,
+			AskedAt: g.Now, CheckRead: watched, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
 		}
 		l.offered = true
 		g.addEvidence(&b, pi, l)

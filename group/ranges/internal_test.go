@@ -19,7 +19,7 @@ func TestAFrameThatClaimsToHaveAppliedMoreThanItWasToldFreesNoMore(t *testing.T)
 	freed := func(lease keyrange.Lease) int {
 		c := &composer{im: &image.Group{}, r: &image.RangeUpdate{}, omittedBy: make(map[string]int)}
 		re := &rejoining{
-			in:     &joining{Join: event.Join{Range: &event.RangeSubscription{Applied: 1 << 62}}, id: "a"},
+			in:     &joining{Range: &event.RangeSubscription{Applied: 1 << 62}, id: "a"},
 			before: &image.RangeMember{Applied: 5, Workers: []image.WorkerImage{{Number: 1}}},
 		}
 		c.omitted(re, &image.PartitionImage{Topic: "t"}, keyrange.Whole(), keyrange.Owner{Worker: 1, Lease: lease})

@@ -229,7 +229,7 @@ func TestReturnDoesNotAwaitCommitsThatOnlyARevocationBrings(t *testing.T) {
 }
 
 func (w *laneWorld) setHome(phase home.Phase) {
-	w.do(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: w.group, Record: home.Record{Phase: phase, Epoch: 1}}}})
+	w.do(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: w.group, Phase: phase, Epoch: 1}}})
 }
 
 func TestAReturnToKafkaLosesNoParkedRecord(t *testing.T) {

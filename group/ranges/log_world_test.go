@@ -39,7 +39,7 @@ func (w *rangeWorld) judge(b *event.Backlog) {
 	b.Start, b.Limit = log[0], log[1]
 	b.End = keyrange.Position{Offset: log[1], LeaderEpoch: epoch}
 	if b.Split && b.Verified < epoch {
-		b.Evidence = append(b.Evidence, event.Evidence{Position: keyrange.Position{Offset: w.served, LeaderEpoch: b.Verified}})
+		b.Evidence = append(b.Evidence, event.Evidence{Offset: w.served, LeaderEpoch: b.Verified})
 	}
 	for e := range b.Judged {
 		e.At = e.Offset

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -23,7 +22,7 @@ func TestATaskWithoutARecordBelowItsLevelIsAdvanced(t *testing.T) {
 		"one of its records survives": {10, 49, false},
 	} {
 		o := viewOffset{stored: keyrange.Position{Offset: tt.stored, LeaderEpoch: -1}, level: &scale.Level{End: 50}}
-		first := cursor.Next{NextRecord: fetch.NextRecord{Offset: tt.firstRecord, Found: true}}
+		first := cursor.Next{Offset: tt.firstRecord, Found: true}
 		r := cursor.Result{Bounds: watch.Bounds{Start: 20, High: 90}, Next: []cursor.Next{first, first}}
 		if tt.stored >= 0 {
 			r.Next[0].Offset = tt.stored

@@ -131,9 +131,9 @@ func (w *viewWorld) next(c fetch.Cursor) cursor.Next {
 		from = w.start
 	}
 	if i, _ := slices.BinarySearch(w.records, from); i < len(w.records) && w.records[i] < w.high {
-		return cursor.Next{NextRecord: fetch.NextRecord{Offset: w.records[i], Found: true}}
+		return cursor.Next{Offset: w.records[i], Found: true}
 	}
-	return cursor.Next{NextRecord: fetch.NextRecord{Offset: w.high}}
+	return cursor.Next{Offset: w.high}
 }
 
 // A member gets one less than a stored offset, in case it resumes after it.

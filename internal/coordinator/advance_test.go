@@ -185,7 +185,7 @@ func TestMoveOfAViewOffset(t *testing.T) {
 		"the new leader never had these batches": {advanced, 500, []watch.Verdict{uncertain, uncertain}, at(200, -1)},
 	} {
 		require.Len(t, c.query(fetch.Log{}, 4, time.Time{}).Evidence, len(c.verdicts), name)
-		next := cursor.Next{NextRecord: fetch.NextRecord{Offset: c.next, BatchEpoch: 4}}
+		next := cursor.Next{Offset: c.next, BatchEpoch: 4}
 		got := c.stored
 		if m, ok := c.move(&cursor.Result{Bounds: watch.Bounds{Epoch: 4, High: 500}, Next: []cursor.Next{next}, Verdicts: c.verdicts}); ok {
 			got = at(m.To, m.LeaderEpoch)

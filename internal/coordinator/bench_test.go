@@ -212,8 +212,8 @@ func million(b *testing.B) (*Loop, copyOf) {
 		g := &image.GroupImage{Meta: image.GroupMeta{Group: name, Sequence: 1}, Topics: []image.StoredTopic{{Name: "orders", ID: orders.ID}}}
 		for p := range int32(100) {
 			g.Topics[0].Partitions = append(g.Topics[0].Partitions, image.StoredOffset{
-				OffsetPartition: image.OffsetPartition{Partition: p, LeaderEpoch: 3, Offset: int64(i) * 1000},
-				CommitTime:      1764442800000 + int64(i), ExpireTime: -1,
+				Partition: p, LeaderEpoch: 3, Offset: int64(i) * 1000,
+				CommitTime: 1764442800000 + int64(i), ExpireTime: -1,
 			})
 		}
 		copied[string(image.AppendKey(nil, image.Key{Kind: image.KindGroup, Name: name}))] = string(image.AppendRecord(nil, g))

@@ -278,8 +278,8 @@ func FuzzRestore(f *testing.F) {
 			},
 		},
 		Topics: []image.StoredTopic{{Name: "orders", ID: orders.ID, Partitions: []image.StoredOffset{
-			{OffsetPartition: image.OffsetPartition{Offset: 7, LeaderEpoch: -1, Metadata: "m"}, CommitTime: 5, ExpireTime: -1},
-			{OffsetPartition: image.OffsetPartition{Partition: math.MaxInt32, Offset: 7}, CommitTime: 5, ExpireTime: 9},
+			{Offset: 7, LeaderEpoch: -1, Metadata: "m", CommitTime: 5, ExpireTime: -1},
+			{Partition: math.MaxInt32, Offset: 7, CommitTime: 5, ExpireTime: 9},
 		}}},
 	})
 	f.Fuzz(func(t *testing.T, k, v []byte) {

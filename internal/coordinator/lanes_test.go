@@ -71,9 +71,9 @@ func TestEachFieldOfTheOutputIsFlushedAndReset(t *testing.T) {
 func TestTheCommitOfALaneGetsTheLogEnd(t *testing.T) {
 	c := NewCore(groupConfig())
 	c.laneSource = modelLanes{}
-	txn := &event.TxnCommit{Commit: event.Commit{
+	txn := &event.TxnCommit{
 		Topics: []image.OffsetTopic{{Partitions: []image.OffsetPartition{{Partition: 1}}}, {Partitions: []image.OffsetPartition{{Partition: 2}}}},
-	}}
+	}
 	for _, ev := range []event.Event{txn, &txn.Commit} {
 		txn.Ranges = []event.PartitionRanges{{}, {Lane: true}}
 		c.addLogEnds(ev)

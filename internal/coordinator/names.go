@@ -91,8 +91,10 @@ func (n *topicName) copyOffsets(im *image.Group, topic *topicName) {
 		}
 		offsets.Each(func(partition int32, o image.Offset) {
 			metadata, _ := offsets.Extra(o)
-			c := commit{time: o.CommitTime, valid: o.Offset >= 0}
-			c.OffsetPartition = image.OffsetPartition{Partition: partition, LeaderEpoch: o.Epoch, Offset: o.Offset, Metadata: metadata}
+			c := commit{
+				time: o.CommitTime, valid: o.Offset >= 0,
+				Partition: partition, LeaderEpoch: o.Epoch, Offset: o.Offset, Metadata: metadata,
+			}
 			a := offsets.Advance(o)
 			c.empty = a != nil && a.First && !a.Begun()
 			// The advance of a partition without a commit stops at its first record, which the group may have read in the topic.
@@ -116,7 +118,7 @@ func (n *topicName) put(c commit) {
 
 func (n *topicName) at(partition int32) commit {
 	if n.commits == nil {
-		return commit{OffsetPartition: image.OffsetPartition{Offset: -1}}
+		return commit{Offset: -1}
 	}
 	return n.commits[partition]
 }
@@ -173,8 +175,10 @@ func (all topicNames) position(to *topicName, partition int32, beside []string) 
 	}
 	own := to.at(partition)
 	commits, since, unstable, unshown := all.sources(to, partition, beside)
-	at = position{replaces: own.Offset, since: math.MaxInt64, known: since >= 0, unstable: unstable}
-	at.OffsetPartition = image.OffsetPartition{Offset: math.MaxInt64}
+	at = position{
+		replaces: own.Offset, since: math.MaxInt64, known: since >= 0, unstable: unstable,
+		Offset: math.MaxInt64,
+	}
 	highest := int64(-1)
 	for _, c := range commits {
 		if c.time < since {

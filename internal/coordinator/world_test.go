@@ -15,7 +15,6 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -57,7 +56,7 @@ func newWorld(t testing.TB, edit ...func(*Config)) *world {
 	n := 0
 	cfg := Config{
 		Group: groupConfig(), Topics: w.topics, Offsets: w.kafka, Logger: zap.New(core), Metrics: NewMetrics(w.reg),
-		Clock: w.clock, Timing: resolver.Timing{RetryInterval: 1000 * time.Hour},
+		Clock: w.clock, RetryInterval: 1000 * time.Hour,
 		FreshID: func() string {
 			n++
 			return "id-" + string(rune('0'+n))

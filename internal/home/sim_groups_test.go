@@ -199,7 +199,7 @@ func (p *pod) request() {
 func (p *pod) join(c *coordinator) {
 	p.joins++
 	p.home = c
-	p.member = &member{Member: Member{ID: strconv.Itoa(p.joins)}}
+	p.member = &member{ID: strconv.Itoa(p.joins)}
 	if p.kind.static {
 		p.member.Instance = strconv.Itoa(p.slot)
 		c.remove(func(m *member) bool { return m.Instance == p.member.Instance })

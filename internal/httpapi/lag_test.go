@@ -14,13 +14,15 @@ func (s *fakeSource) GroupLag(_ context.Context, group, topic string) (GroupLag,
 	case "none":
 		return GroupLag{}, fmt.Errorf("%w group none", ErrNotFound)
 	case "late", "one":
-		lag := GroupLag{RecordLag: RecordLag{LagRecords: new(int64(2500))}}
-		lag.UsefulConsumers = map[string]int{"late": 4, "one": 1}[group]
+		lag := GroupLag{
+			LagRecords:      new(int64(2500)),
+			UsefulConsumers: map[string]int{"late": 4, "one": 1}[group],
+		}
 		return lag, nil
 	case "unknown":
-		return GroupLag{RecordLag: RecordLag{LagError: "no leader"}}, nil
+		return GroupLag{LagError: "no leader"}, nil
 	}
-	return GroupLag{Group: group, Topic: topic, RecordLag: RecordLag{LagRecords: new(int64(0)), LagSeconds: new(0.0)}}, s.err
+	return GroupLag{Group: group, Topic: topic, LagRecords: new(int64(0)), LagSeconds: new(0.0)}, s.err
 }
 
 func (s *fakeSource) ViewUsage(_ context.Context, name string) (ViewUsage, error) {

@@ -30,7 +30,7 @@ func TestStreamsConfigsAreUnknownUntilKafkaResponds(t *testing.T) {
 	require.Equal(t, &unset, respond("g", 0, map[string]string{"consumer.session.timeout.ms": "50000", configStandbys: "many"}))
 
 	want := &event.StreamsConfig{
-		GroupConfig:  event.GroupConfig{SessionTimeout: 50 * time.Second, HeartbeatInterval: 6 * time.Second},
+		SessionTimeout: 50 * time.Second, HeartbeatInterval: 6 * time.Second,
 		InitialDelay: -1, TaskOffsetInterval: 20 * time.Second, Standbys: 2, AcceptableLag: 1 << 40, RackTags: []string{"zone", "rack"},
 	}
 	require.Equal(t, want, respond("g", 0, map[string]string{

@@ -211,7 +211,7 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataErr error) TopicLag {
 	out := TopicLag{Name: t.Name, subscribed: t.Whole}
 	for _, k := range t.parked {
-		out.Parked = append(out.Parked, ParkedLag{Parked: k, Amount: Amount{Err: errUnmeasured}, First: -1})
+		out.Parked = append(out.Parked, ParkedLag{Parked: k, Err: errUnmeasured, First: -1})
 	}
 	id, partitions, ok := s.Directory.LookupName(t.Name)
 	v := s.Directory.Views().Named(t.Name)
@@ -236,7 +236,7 @@ func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataEr
 	out.ID = id
 	steps := t.stepsByPartition(id, partitions)
 	for _, partition := range slices.Sorted(maps.Keys(steps)) {
-		b := fetch.Bucket{Log: fetch.Log{Topic: t.Name, TopicID: id, Partition: partition}}
+		b := fetch.Bucket{Topic: t.Name, TopicID: id, Partition: partition}
 		switch {
 		case v == nil && ok:
 		case v != nil && v.Has(partition):
@@ -289,7 +289,7 @@ func partsOf(steps []Step, cuts []uint32, of fetch.Selector) []part {
 	parts := make([]part, len(steps))
 	for i, step := range steps {
 		of.Slots = keyrange.Range{Lo: step.Lo, Hi: math.MaxUint32}
-		parts[i] = part{filter: filter{Selector: of}, from: step.Offset, committed: step.Offset}
+		parts[i] = part{Selector: of, from: step.Offset, committed: step.Offset}
 		if i > 0 {
 			parts[i-1].Slots.Hi = step.Lo - 1
 		}

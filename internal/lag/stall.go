@@ -46,7 +46,7 @@ func addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 		if part.amount.Records() == 0 || offset >= p.log.stable {
 			continue
 		}
-		h := stall.Head{Place: stall.Place{Topic: t.Name, Partition: p.Partition, At: offset}, Offset: offset}
+		h := stall.Head{Topic: t.Name, Partition: p.Partition, At: offset, Offset: offset}
 		if part.committed < p.log.start || part.allKeys() { // retention and compaction are no progress
 			h.At = max(-1, part.committed)
 		}

@@ -75,7 +75,7 @@ func (s Switch) ForcedOff() bool { return s.Mode == Off && !s.Level }
 
 // ModeOnly returns the meaning of a mode that is stored without options, as v0.3.0 stores it: there, On merges every group.
 func ModeOnly(group string, mode Mode) Switch {
-	return Switch{Mode: mode, Options: Options{Merge: mode == On && !MergesByDefault(group)}}
+	return Switch{Mode: mode, Merge: mode == On && !MergesByDefault(group)}
 }
 
 // IsModeOnly reports whether [ModeOnly] restores the switch from its mode.
@@ -114,7 +114,7 @@ type Update struct {
 }
 
 // SetMode returns the update that changes only the mode.
-func SetMode(mode Mode) Update { return Update{Switch: Switch{Mode: mode}, Keep: OptionFields} }
+func SetMode(mode Mode) Update { return Update{Mode: mode, Keep: OptionFields} }
 
 // Apply returns the switch after the update. It shares no memory with the update.
 func (u Update) Apply(s Switch) Switch {

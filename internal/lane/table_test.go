@@ -34,7 +34,7 @@ func TestCountsAreMultiplesOfTheRealOne(t *testing.T) {
 
 func TestASuccessorLeavesItsTableAlone(t *testing.T) {
 	low, high := Halves(keyrange.Whole())
-	table := &Table{First: 100, Lanes: append(make([]Lane, 0, 4), Lane{0, low}), Scope: []ScopedClient{{Client: Client{ID: "a"}, Count: 128}}}
+	table := &Table{First: 100, Lanes: append(make([]Lane, 0, 4), Lane{0, low}), Scope: []ScopedClient{{ID: "a", Count: 128}}}
 	one, two := table.Successor(), table.Successor()
 	one.Lanes, two.Lanes = append(one.Lanes, Lane{0, high}), append(two.Lanes, Lane{1, high})
 	one.Show(Client{ID: "a"}, 192)

@@ -34,9 +34,11 @@ func (rep *Reporter) EachGroup(ctx context.Context, visit func(httpapi.GroupSumm
 		case route.New:
 			starting[g.Group] = true
 		}
-		summary := httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange}
-		summary.GroupHome = rep.parts.Homes.Describe(g.Group, false)
-		summary.Scaling = rep.parts.Streams.Describe(g.Group)
+		summary := httpapi.GroupSummary{
+			Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange,
+			GroupHome: rep.parts.Homes.Describe(g.Group, false),
+			Scaling:   rep.parts.Streams.Describe(g.Group),
+		}
 		if measured := round.Group(g.Group); measured != nil {
 			summary.RecordLag = lagJSON(&measured.Amount, measured.Time)
 		}

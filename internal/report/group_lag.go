@@ -36,7 +36,7 @@ func topicsOf(d *coordinator.Description) (topics []string) {
 func (rep *Reporter) measure(ctx context.Context, d *coordinator.Description, topics []string) lag.GroupLag {
 	groups, err := rep.progress(ctx, d.Group)
 	if len(groups) == 0 {
-		return lag.GroupLag{Amount: lag.Amount{Err: err}}
+		return lag.GroupLag{Err: err}
 	}
 	rep.includeTopics(ctx, &groups[0], topics)
 	for i := 0; d.Shared != nil && i < len(d.Shared.Partitions); i++ {

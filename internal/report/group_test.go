@@ -60,12 +60,12 @@ func TestGroupJSON(t *testing.T) {
 	ranges := &image.RangeAssignment{Topics: []image.AssignedTopic{{Topic: "t", Partitions: []image.AssignedPartition{{Partition: 2}}}}}
 	id := image.TopicID{1}
 	g := groupJSON(&coordinator.Description{
-		DescribedGroup: event.DescribedGroup{Members: []event.DescribedMember{
+		Members: []event.DescribedMember{
 			{MemberID: "a", InstanceID: new("i"), Client: image.Client{ID: "c", Host: "/h"}, Heard: 1000, Assignment: classic.AppendTo(nil)},
 			{Shared: ranges},
 			{Assignment: []byte("of another protocol")},
 			{},
-		}},
+		},
 		Offsets: []event.FetchedTopic{{Topic: "t", ID: id, Partitions: []event.FetchedPartition{{Offset: 4}, {Partition: 1, Offset: 12}, {Partition: 2}}}},
 	}, logEnds{endOf("t", id, 0): 10, endOf("t", id, 1): 10})
 	require.Equal(t, httpapi.Member{

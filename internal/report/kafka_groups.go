@@ -113,7 +113,7 @@ func (rep *Reporter) describeAtHome(ctx context.Context, name string) (d coordin
 // measureKafka returns the lag of a group that Kafka has described.
 func (rep *Reporter) measureKafka(ctx context.Context, d *coordinator.Description) lag.GroupLag {
 	if d.State == httpapi.StateUnknown {
-		return lag.GroupLag{Amount: lag.Amount{Err: errors.New("the group cannot be read on Kafka")}}
+		return lag.GroupLag{Err: errors.New("the group cannot be read on Kafka")}
 	}
 	g, topics := lag.Group{Name: d.Group, Members: len(d.Members)}, topicsOf(d)
 	for _, t := range d.Offsets {

@@ -71,7 +71,7 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 	}
 	g := &laneconfig.Group{
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
-		Use:      laneconfig.Use{UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy},
+		UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy,
 		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault, Probe: d.Probe,
 		Spread: d.Spread, Levelling: d.Levelling, WaitsFor: d.WaitsFor,
 	}

@@ -34,7 +34,7 @@ func (s span) width() int32 { return s.Partitions - s.firstReal }
 // span returns the real partitions that the view has gained by its nth growth; 0: those that it began with.
 func (v *View) span(n int) span {
 	if n == 0 {
-		return span{Rule: fetch.Rule{Partitions: v.Partitions, Factor: v.Factor}}
+		return span{Partitions: v.Partitions, Factor: v.Factor}
 	}
 	g, before := v.Growths[n-1], v.Partitions
 	if n > 1 {

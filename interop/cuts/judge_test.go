@@ -28,7 +28,7 @@ func TestVerdict(t *testing.T) {
 		for _, o := range c.offsets {
 			fmt.Fprintf(&lines, `{"event":"record","partition":%d,"offset":%d,"key":"k"}`+"\n", 1+partitions, o)
 		}
-		group := &client{clientSpec: clientSpec{Kind: c.kind}}
+		group := &client{Kind: c.kind}
 		group.collect("m", strings.NewReader(lines.String()), io.Discard)
 		if v := l.verdict(group, 0); c.fault == "" {
 			require.NoError(t, v.Err())
@@ -40,7 +40,7 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestARoundIsPassedOnEveryPartition(t *testing.T) {
-	c, now := &client{clientSpec: clientSpec{Kind: plain}}, time.Now()
+	c, now := &client{Kind: plain}, time.Now()
 	rounds := []round{{written: now, ends: [partitions]int64{1, 1, 1}}, {written: now.Add(time.Second), ends: [partitions]int64{2, 2, 2}}}
 	require.NoError(t, c.see(map[int32]int64{0: 2, 1: 2, 2: 1}, nil, rounds, now.Add(2*time.Second)))
 	require.ErrorContains(t, c.see(map[int32]int64{0: 1}, map[int32]int64{0: 2}, rounds, now), "acknowledged commit is lost")

@@ -10,10 +10,10 @@ import (
 func adminSequences(add adder) {
 	for _, e := range eras(0, 6) {
 		at := func(name string) string { return fmt.Sprintf("describe/%s/v%d", name, e) }
-		describe := func(c *Conn, ops bool, groups ...string) kmsg.Response {
+		describe := func(c *Conn, ops bool, groups ...string) {
 			r := kmsg.NewPtrDescribeGroupsRequest()
 			r.Version, r.Groups, r.IncludeAuthorizedOperations = int16(e), groups, ops
-			return c.Do(r)
+			c.Do(r)
 		}
 		add(at("missing"), "1.17 2.6 6.8 6.12 6.17 7.88 8.2 8.27", only(keyDescribeGroups), func(s *Script) {
 			g := s.Group("g", e)

@@ -73,7 +73,7 @@ func (g *rig) rows(libraries []library, selected *regexp.Regexp) (rows []*row) {
 		}
 		for _, input := range inputs {
 			r := &row{
-				rig: g, tally: tally{planned: l.shortKills}, name: l.name + "-on-" + input, input: input, program: l.program,
+				rig: g, planned: l.shortKills, name: l.name + "-on-" + input, input: input, program: l.program,
 				counts: l.name == "streams", ledger: numbered.NewLedger(), drained: make(chan struct{}),
 			}
 			if selected.MatchString(r.name) {

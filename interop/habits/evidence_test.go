@@ -78,7 +78,7 @@ func TestEvidence(t *testing.T) {
 		g := &group{side: &side{row: &row{uncommitted: 1}, log: map[recordID]*kgo.Record{}}}
 		g.expect([]*kgo.Record{{Offset: 0}, {Offset: 1}, {Offset: 2}, {Offset: 3}})
 		for i, offset := range test.offsets {
-			g.calls = append(g.calls, call{recordID: recordID{offset: offset}, at: int64(i)})
+			g.calls = append(g.calls, call{offset: offset, at: int64(i)})
 		}
 		var got outcome
 		g.judge(&got)

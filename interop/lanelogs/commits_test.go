@@ -145,7 +145,7 @@ func TestAbortedRecordsDoNotPreventAMerge(t *testing.T) {
 func TestAGroupThatNeverCommitsRestartsAtTheEnd(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, testbed.Options{Args: []string{"--lanes-groups=.*"}})
-	g := &group{name: r.GroupID("g"), driver: driver{client: "kcat", args: []string{"-X", "enable.auto.offset.store=false", "-X", "auto.offset.reset=latest"}}}
+	g := &group{name: r.GroupID("g"), client: "kcat", args: []string{"-X", "enable.auto.offset.store=false", "-X", "auto.offset.reset=latest"}}
 	r.groups = append(r.groups, g)
 	r.join(g, 2)
 	r.awaitStderr(g, `Reached end of topic \S+ \[\d{3}\]`)

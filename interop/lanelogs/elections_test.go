@@ -88,7 +88,7 @@ func TestAnOfflinePartitionStopsNoOther(t *testing.T) {
 	r.AwaitPartitions(r.Admin(), r.Topic, 2)
 	r.Produce(r.plainProducer(), recordsOf(1, "k", spread, 1))
 	for _, client := range []string{"confluent-kafka", "franz-go"} {
-		g := &group{name: r.GroupID(client), driver: driver{client: client}}
+		g := &group{name: r.GroupID(client), client: client}
 		r.groups = append(r.groups, g)
 		r.lanes("enable", g.name)
 		r.join(g, 4)

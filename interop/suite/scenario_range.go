@@ -94,10 +94,8 @@ func RunRange(ctx context.Context, kind Kind, name string, clients []*Client, ta
 func newCrowd(kind Kind, name, dir string) (*crowd, error) {
 	topic := fmt.Sprintf("interop-%s-%s", name, kind)
 	return &crowd{
-		scenario: scenario{
-			kind: kind, dir: dir, topic: topic, group: topic + "-group", journal: newJournal(), members: map[string]*process{},
-			result: &Result{Client: name, Kind: kind, Steps: map[string]Step{}, Facts: map[string]string{}},
-		},
+		kind: kind, dir: dir, topic: topic, group: topic + "-group", journal: newJournal(), members: map[string]*process{},
+		result:  &Result{Client: name, Kind: kind, Steps: map[string]Step{}, Facts: map[string]string{}},
 		clients: map[string]*Client{}, killed: map[string]int64{}, skew: clockSkew(),
 	}, os.MkdirAll(dir, 0o755)
 }

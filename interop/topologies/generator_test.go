@@ -71,10 +71,8 @@ func (g generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 func generate(seed int, protocol string) *scenario {
 	g := generator{rand.New(rand.NewPCG(uint64(seed), 0)), new(scenario)}
 	*g.scenario = scenario{
-		setup: setup{
-			protocol: protocol, guarantee: []string{"at_least_once", "exactly_once_v2"}[seed/2%2], partitions: pick(g, 1, 2, 3), cached: g.oneIn(2),
-			encoding: pick(g, "string", "json", "int", "long", "framed"), stores: pick(g, "InMemory", "InMemory", "RocksDB"),
-		},
+		protocol: protocol, guarantee: []string{"at_least_once", "exactly_once_v2"}[seed/2%2], partitions: pick(g, 1, 2, 3), cached: g.oneIn(2),
+		encoding: pick(g, "string", "json", "int", "long", "framed"), stores: pick(g, "InMemory", "InMemory", "RocksDB"),
 		threads: pick(g, 1, 2), keyless: g.oneIn(6), librdkafka: g.oneIn(4), wiped: g.oneIn(2), releaseFirst: g.oneIn(2),
 	}
 	factor := pick(g, 2, 2, 3, 4)
@@ -163,7 +161,7 @@ func (g generator) add(n node) node {
 
 // source adds an input with the keys and the partitioner of a flow. Its records are copied to the results, so equal results show that all were read.
 func (g generator) source(op string, like flow) node {
-	n := g.add(node{Op: op, flow: flow{FirstKey: like.FirstKey, Keys: like.Keys, librdkafka: like.librdkafka, ordered: true, dense: true}})
+	n := g.add(node{Op: op, FirstKey: like.FirstKey, Keys: like.Keys, librdkafka: like.librdkafka, ordered: true, dense: true})
 	if op != "globalTable" {
 		g.apply(n, "to")
 	}

@@ -19,13 +19,13 @@ import (
 func TestHeldResults(t *testing.T) {
 	host := startHost(t)
 	for row, s := range []*scenario{
-		{setup: setup{protocol: "streams", guarantee: "exactly_once_v2", encoding: "string", stores: "InMemory", partitions: 2, cached: true}, librdkafka: true},
-		{setup: setup{protocol: "classic", guarantee: "at_least_once", encoding: "long", stores: "RocksDB", partitions: 1}},
+		{protocol: "streams", guarantee: "exactly_once_v2", encoding: "string", stores: "InMemory", partitions: 2, cached: true, librdkafka: true},
+		{protocol: "classic", guarantee: "at_least_once", encoding: "long", stores: "RocksDB", partitions: 1},
 	} {
 		t.Run(s.protocol, func(t *testing.T) {
 			t.Parallel()
 			for id, op := range []string{"stream", "to", "suppress", "suppressSessions", "suppressTable", "leftJoinHalves", "outerJoinHalves"} {
-				s.nodes = append(s.nodes, node{ID: id, Op: op, Named: id%2 == row, Grace: shortGrace, flow: flow{Keys: inputKeys, librdkafka: s.librdkafka}})
+				s.nodes = append(s.nodes, node{ID: id, Op: op, Named: id%2 == row, Grace: shortGrace, Keys: inputKeys, librdkafka: s.librdkafka})
 			}
 			s.releases[0] = s.nodes
 			r := newRun(t, host, "held-"+s.protocol, s)

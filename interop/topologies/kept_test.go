@@ -31,7 +31,7 @@ func TestKept(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			s := &scenario{setup: setup{protocol: row.protocol, guarantee: row.guarantee, encoding: "string", stores: "InMemory", partitions: 1}}
+			s := &scenario{protocol: row.protocol, guarantee: row.guarantee, encoding: "string", stores: "InMemory", partitions: 1}
 			r := keptRun{newRun(t, host, "kept-"+row.name, s)}
 			r.add(node{Op: "stream"}, node{Op: "to"})
 			row.play(r)

@@ -184,7 +184,7 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewC
 	if existing != nil {
 		return nil, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", existing.Topic)
 	}
-	v := &viewChange{View: view.View{Name: t.Topic}}
+	v := &viewChange{Name: t.Topic}
 	for _, c := range t.Configs {
 		value := ""
 		if c.Value != nil {

@@ -86,7 +86,7 @@ func (cn *Conn) needsConsent(clientID string, app *scale.App, t kmsg.CreateTopic
 func (cn *Conn) leaderRefuses(clientID, app, changelog string) (bool, error) {
 	ctx, cancel := cn.upstream.WithTimeout(scaleTimeout)
 	defer cancel()
-	err := cn.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{App: scale.App{Name: app}, Renew: true, Windows: changelog}, cn.upstream.ClientName(clientID))
+	err := cn.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{Name: app, Renew: true, Windows: changelog}, cn.upstream.ClientName(clientID))
 	if errors.Is(err, scale.ErrRefused) {
 		return true, nil
 	}

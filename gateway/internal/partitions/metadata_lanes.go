@@ -3,7 +3,6 @@ package partitions
 import (
 	"sort"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
@@ -118,7 +117,7 @@ func shownPartitions[P any](inKafka []P, t *lane.Table, count int32, fields func
 // anyMetadataTopic reports whether f holds for a topic of an encoded Metadata response. It does not allocate: a response may have
 // thousands of topics, of which few have lanes. The id is zero before version 10.
 func anyMetadataTopic(version int16, body []byte, f func(name []byte, id [16]byte, partitions int32) bool) (bool, error) {
-	r := messages.FieldReader{Reader: kbin.Reader{Src: body}, Flexible: version >= 9}
+	r := messages.FieldReader{Src: body, Flexible: version >= 9}
 	since := func(first int16, size int) {
 		if version >= first {
 			r.Span(size)

@@ -5,7 +5,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/clients"
@@ -106,7 +105,7 @@ func (cn *Conn) firstTranslated(version int16, start, topic []byte) int32 {
 	if p.client.CountIn(t) == 0 {
 		return noNumber
 	}
-	r := messages.FieldReader{Reader: kbin.Reader{Src: start}, Flexible: version >= versionProduceFlexible}
+	r := messages.FieldReader{Src: start, Flexible: version >= versionProduceFlexible}
 	if version >= versionProduceTransactions && len(r.Text()) > 0 && cn.cfg.Clients.MergesSequences(p.client, t) {
 		return 0
 	}
@@ -139,7 +138,7 @@ type produceScan struct {
 // scanProduce reads the beginning of the body of a Produce request, without allocating. from gets each topic's name or id, and returns
 // the lowest partition number to look for, or noNumber.
 func scanProduce(version int16, start []byte, from func(topic []byte) int32) (s produceScan) {
-	r := messages.FieldReader{Reader: kbin.Reader{Src: start}, Flexible: version >= versionProduceFlexible}
+	r := messages.FieldReader{Src: start, Flexible: version >= versionProduceFlexible}
 	if version >= versionProduceTransactions {
 		r.Text()
 	}

@@ -43,7 +43,7 @@ func TestOnlyPresentMembersShowTheResetPolicy(t *testing.T) {
 	keep := func(n int) { g.followMembers(&image.Group{Members: members[:n]}, 0) }
 	begin := func(m *member) {
 		seen := event.Reading{FirstKnown: true}
-		h := &holding{part: part{topic: "t"}, Reading: seen, member: m, told: true, high: -1}
+		h := &holding{topic: "t", Reading: seen, member: m, told: true, high: -1}
 		found := &event.Holding{Reading: seen}
 		found.FromStart = m.id == "earliest"
 		g.takePolicy(h, found)
@@ -69,7 +69,7 @@ func TestAReadingWithoutAFetchFollowsAGoneDaemon(t *testing.T) {
 	var g Group
 	h := &holding{member: new(member)}
 	for _, gone := range []bool{true, false} {
-		g.takeReading(h, &event.Holding{Reading: event.Reading{DaemonGone: gone}}, 0)
+		g.takeReading(h, &event.Holding{DaemonGone: gone}, 0)
 		require.Equal(t, gone, h.DaemonGone)
 	}
 }

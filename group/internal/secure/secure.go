@@ -350,10 +350,11 @@ func (k *Keeper) isExposed(pi *image.PartitionImage) bool {
 
 func (k *Keeper) exposureOf(pi *image.PartitionImage) exposure {
 	if pi.Lanes != nil { // it had no record for the group when it was split
-		return exposure{atRisk: true, Position: image.Position{
-			Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Start: pi.Frontier.LowWatermark().Offset, Exact: true, Since: pi.LowSince,
+		return exposure{
+			atRisk: true,
+			Topic:  pi.Topic, ID: pi.ID, Partition: pi.Partition, Start: pi.Frontier.LowWatermark().Offset, Exact: true, Since: pi.LowSince,
 			FromStart: k.BeginsAtStart(pi.Topic, pi.ID, pi.Partition),
-		}}
+		}
 	}
 	owner := k.host.Owner(pi.SoleOwner(keyrange.Whole()).Worker)
 	return exposure{

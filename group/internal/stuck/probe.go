@@ -55,7 +55,7 @@ func showParks(g *kind.Group, p *kind.Probing) {
 		// Without a named record, only its distance shows that any waits.
 		waits := s.Offset >= s.Committed || s.Offset < 0 && s.Ahead > s.Committed+1
 		if waits && s.Cause != image.ParkedWithJoined && !slices.ContainsFunc(p.Parks, func(o image.ParkedSlot) bool { return same(s, o) }) {
-			p.Retried(probe.Culprit{Log: layout.NewKey(s.Topic, s.ID, s.Partition).ProbeLog(), Record: lane.Record{Offset: s.Offset, Slot: s.Slot}}, s.Committed)
+			p.Retried(probe.Culprit{Log: layout.NewKey(s.Topic, s.ID, s.Partition).ProbeLog(), Offset: s.Offset, Slot: s.Slot}, s.Committed)
 		}
 	}
 	p.Cancel("an operator has parked or retried a key")
@@ -92,8 +92,10 @@ func positionsOf(g *kind.Group) (positions []probe.Position) {
 		}
 		offsets.Each(func(partition int32, o image.Offset) {
 			if o.Offset >= 0 && partition < t.Partitions {
-				whole := probe.Position{Committed: o.Offset, Owner: owners[heldKey{t.Name, partition}]}
-				whole.Log = layout.NewKey(t.Name, t.ID, partition).ProbeLog()
+				whole := probe.Position{
+					Committed: o.Offset, Owner: owners[heldKey{t.Name, partition}],
+					Log: layout.NewKey(t.Name, t.ID, partition).ProbeLog(),
+				}
 				positions = appendCut(positions, g, whole)
 			}
 		})

@@ -25,7 +25,7 @@ func TestAQueuedCommitTakesItsTurnOnArrival(t *testing.T) {
 		f := &follower{server: new(Server), streams: map[uint64]*queue{0: {}}}
 		f.server.cfg.Coordinator = got
 		msg := &kmsg.OffsetCommitRequest{Version: version, Group: "g", MemberID: "m"}
-		f.add(&call{link: &leaderEnd{follower: f}, forwarded: forwarded{key: msg.Key(), version: version, client: []byte("c"), body: msg.AppendTo(nil)}})
+		f.add(&call{link: &leaderEnd{follower: f}, key: msg.Key(), version: version, client: []byte("c"), body: msg.AppendTo(nil)})
 		require.Equal(t, []string{"g", "m", "c"}, got.names)
 	}
 }

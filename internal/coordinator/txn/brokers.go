@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
@@ -100,7 +99,7 @@ func (b *Brokers) Read(ctx context.Context, partition int32, offset int64, wait 
 	if _, err := b.Partitions(ctx); err != nil {
 		return nil, offset, err
 	}
-	q := cache.FetchRequest{Log: fetch.Log{Topic: OffsetsTopic, Partition: partition}, Offset: offset, MaxBytes: readBytes}
+	q := cache.FetchRequest{Topic: OffsetsTopic, Partition: partition, Offset: offset, MaxBytes: readBytes}
 	q.TopicID, _, _ = b.dir.LookupName(OffsetsTopic)
 	if wait {
 		q.Wait = readWait

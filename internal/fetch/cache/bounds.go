@@ -159,8 +159,8 @@ func (l *logCache) noteRead(r *read, now time.Time) bool {
 		return false
 	}
 	f := watch.Fetched{
-		Response: watch.Response{Epoch: resp.Epoch, Start: resp.LogStart, Stable: resp.LastStable, High: resp.High},
-		Sent:     r.sent, Confirmed: cmp.Or(resp.Received, now), Follower: resp.Follower,
+		Epoch: resp.Epoch, Start: resp.LogStart, Stable: resp.LastStable, High: resp.High,
+		Sent: r.sent, Confirmed: cmp.Or(resp.Received, now), Follower: resp.Follower,
 	}
 	if !resp.Sent.IsZero() && resp.Sent.Before(f.Sent) {
 		f.Sent = resp.Sent

@@ -29,7 +29,7 @@ type key struct {
 }
 
 func keyOf(b fetch.Bucket, committed bool, uncompressed split.Codecs) key {
-	k := key{Key: summary.Key{Log: b.Log, Rule: b.Rule, Committed: committed}, uncompressed: uncompressed}
+	k := key{Log: b.Log, Rule: b.Rule, Committed: committed, uncompressed: uncompressed}
 	if k.indexed() {
 		k.uncompressed = 0 // batches are encoded for each response
 	}

@@ -74,7 +74,7 @@ type openSearch struct {
 
 // open returns those of the searches below the end of the log that a function accepts.
 func (w *logWork) open(accept func(*search) bool) []openSearch {
-	levels := []openSearch{{Search: fetch.Search{Log: w.log}}, {Search: fetch.Search{Log: w.log, Committed: true}}}
+	levels := []openSearch{{Log: w.log}, {Log: w.log, Committed: true}}
 	for _, s := range w.searches {
 		if s.next.Offset >= w.end(s.committed) || !accept(s) {
 			continue

@@ -107,7 +107,7 @@ type Reading struct {
 func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	a := attribution{Grant: g, Reading: Reading{Idle: t.cfg.Now().Sub(g.At)}}
+	a := attribution{Grant: g, Idle: t.cfg.Now().Sub(g.At)}
 	for _, reply := range replies {
 		if reply == nil {
 			a.Idle, a.partial = 0, true

@@ -24,7 +24,7 @@ type request struct {
 
 // newRequest reads up to the list of topics.
 func newRequest(version int16, body []byte) request {
-	r := request{Reader: kbin.Reader{Src: body}, version: version}
+	r := request{Src: body, version: version}
 	if version < versionNoReplicaID {
 		r.Int32()
 	}

@@ -123,7 +123,7 @@ func (c *Conn) resolve(n numbering, number int32) Target {
 }
 
 func whole(topic string, id [16]byte, partition int32) fetch.Bucket {
-	return fetch.Bucket{Log: fetch.Log{Topic: topic, TopicID: id, Partition: partition}}
+	return fetch.Bucket{Topic: topic, TopicID: id, Partition: partition}
 }
 
 // partitionsInKafka returns the partition count of a table's topic, fresh enough to decide on a number.

@@ -157,7 +157,7 @@ func TestAtConfirmedEnd(t *testing.T) {
 	var p Partition
 	now := time.Unix(1, 0)
 	require.False(t, p.AtConfirmedEnd(false, now))
-	p.Report(Result{Bounds: Bounds{High: 9, LastStable: 7}}, now)
+	p.Report(Result{High: 9, LastStable: 7}, now)
 	p.Request.FetchOffset = 7
 	require.False(t, p.AtConfirmedEnd(false, now))
 	require.True(t, p.AtConfirmedEnd(true, now.Add(ConfirmedFor-1)))

@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
-var key = Key{Log: fetch.Log{Topic: "orders", TopicID: [16]byte{1, 15: 2}, Partition: 3}, Rule: fetch.Rule{Partitions: 4, Factor: 3}}
+var key = Key{Topic: "orders", TopicID: [16]byte{1, 15: 2}, Partition: 3, Rule: fetch.Rule{Partitions: 4, Factor: 3}}
 
 func all(fetch.Log, fetch.Rule) bool { return true }
 

@@ -48,7 +48,7 @@ func (w *Watch) Judge(ctx context.Context, log fetch.Log, p keyrange.Position, s
 	if b.Code != 0 {
 		return Verdict{Code: b.Code}
 	}
-	t := trial{watch: w, entry: w.entry(log), bounds: b, Verdict: Verdict{Epoch: b.Epoch, Generation: b.Generation, At: p.Offset}}
+	t := trial{watch: w, entry: w.entry(log), bounds: b, Epoch: b.Epoch, Generation: b.Generation, At: p.Offset}
 	epoch, shrunk := t.entry.shrunkSince(seen)
 	if shrunk {
 		t.lowerToStartOf(ctx, min(epoch, b.Epoch))
@@ -170,7 +170,7 @@ func (w *Watch) requestEnd(log fetch.Log, epoch int32) datedEnd {
 
 // endOf returns the end of a former epoch. An error becomes that of the verdict.
 func (t *trial) endOf(ctx context.Context, epoch int32) datedEnd {
-	end := datedEnd{EpochEnd: EpochEnd{Code: codeNotLeader}}
+	end := datedEnd{Code: codeNotLeader}
 	if l := t.watch.lookUpEnd(t.entry, t.bounds, epoch); l != nil {
 		select {
 		case <-l.done:

@@ -68,7 +68,7 @@ func TestAShrunkenLogThatHasRegrown(t *testing.T) {
 		after := r.look()
 		require.NotEqual(r.t, before.Generation, after.Generation)
 		require.EqualValues(r.t, 205, r.High(orders))
-		require.Zero(r.t, r.Observe(orders, Fetched{Response: Response{Epoch: 2, High: 1000}, Sent: before.Requested}), "a late response")
+		require.Zero(r.t, r.Observe(orders, Fetched{Epoch: 2, High: 1000, Sent: before.Requested}), "a late response")
 		for _, epochs := range []starts{epochs, append(epochs, [2]int64{3, 1500})} {
 			r.become(1500, epochs)
 			r.requireAt(200, 1000, 2, before.Requested)
@@ -100,7 +100,7 @@ func TestADeposedLeaderTruncatesNothing(t *testing.T) {
 			require.EqualValues(r.t, 1, r.requireAt(500, 500, 1, never).Generation)
 			r.become(300, starts{{0, 0}})
 			require.Equal(r.t, codeNotLeader, r.judge(500, 1, never).Code)
-			require.Zero(r.t, r.Observe(orders, Fetched{Response: Response{High: 300}, Sent: time.Now()}))
+			require.Zero(r.t, r.Observe(orders, Fetched{High: 300, Sent: time.Now()}))
 		}
 	})
 }
@@ -109,10 +109,10 @@ func TestAnOvertakenResponseIsNoShrink(t *testing.T) {
 	run(t, func(r *rig) {
 		r.become(100, starts{{0, 0}})
 		before := r.look()
-		time.AfterFunc(roundTrip/2, func() { r.Observe(orders, Fetched{Response: Response{High: 120}, Sent: before.Requested}) })
+		time.AfterFunc(roundTrip/2, func() { r.Observe(orders, Fetched{High: 120, Sent: before.Requested}) })
 		after := r.look()
 		require.Equal(r.t, []any{before.Generation, int64(120)}, []any{after.Generation, after.High})
-		require.Equal(r.t, before.Generation, r.Observe(orders, Fetched{Response: Response{High: 110}, Sent: before.Requested}))
+		require.Equal(r.t, before.Generation, r.Observe(orders, Fetched{High: 110, Sent: before.Requested}))
 		r.requireAt(120, 120, 0, never)
 	})
 }
@@ -122,7 +122,7 @@ func TestALowHighWatermarkInAFetchIsOnlyASuspicion(t *testing.T) {
 		r.become(100, starts{{0, 0}})
 		before := r.look()
 		time.Sleep(roundTrip)
-		low := Fetched{Response: Response{High: 90}, Sent: time.Now(), Follower: true}
+		low := Fetched{High: 90, Sent: time.Now(), Follower: true}
 		require.Equal(r.t, before.Generation, r.Observe(orders, low))
 		low.Follower = false
 		require.Zero(r.t, r.Observe(orders, low))

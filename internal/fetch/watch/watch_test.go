@@ -30,7 +30,7 @@ func TestCallersShareTheNextBatch(t *testing.T) {
 func TestAFetchSparesARequest(t *testing.T) {
 	run(t, func(r *rig) {
 		need := Need{Since: time.Now().Add(-time.Second), Start: true, Stable: true}
-		r.Observe(orders, Fetched{Response: Response{Start: 1, Stable: 2, High: 3}, Sent: time.Now()})
+		r.Observe(orders, Fetched{Start: 1, Stable: 2, High: 3, Sent: time.Now()})
 		b := r.Bounds(r.t.Context(), orders, need)
 		require.Equal(r.t, []int64{1, 2, 3}, []int64{b.Start, b.Stable, b.High})
 		r.become(9, starts{{1, 0}})

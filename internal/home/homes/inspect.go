@@ -45,7 +45,7 @@ func (r *runner) inspect(ctx context.Context, topics []string, result *home.Resu
 		if o.Err != nil || o.At < 0 || position.Marked(o.At, &o.Metadata) || len(topics) > 0 && !slices.Contains(topics, o.Topic) {
 			continue
 		}
-		c := home.Commit{Partition: home.Partition{Topic: o.Topic, Number: o.Partition}, Offset: o.At, Metadata: len(utf16.Encode([]rune(o.Metadata)))}
+		c := home.Commit{Topic: o.Topic, Number: o.Partition, Offset: o.At, Metadata: len(utf16.Encode([]rune(o.Metadata)))}
 		id, _, _ := r.cfg.Directory.LookupName(o.Topic)
 		if age, ok := committers.CommitAge(o.Topic, id, o.Partition); ok {
 			c.Passed = time.Now().Add(-age)

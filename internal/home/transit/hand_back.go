@@ -77,7 +77,7 @@ func newRound(req *kmsg.JoinGroupRequest, resp kmsg.JoinGroupResponse) *openRoun
 		return nil
 	}
 	resp.Version = joinVersion
-	r := &openRound{round: round{response: resp.AppendTo(nil), subscription: subscriptionSum(req)}, member: resp.MemberID}
+	r := &openRound{response: resp.AppendTo(nil), subscription: subscriptionSum(req), member: resp.MemberID}
 	for _, p := range req.Protocols {
 		if resp.Protocol != nil && p.Name == *resp.Protocol && !consumerproto.IsEager(p.Name) {
 			r.owned = partitionHashes(consumerproto.ReadOwned(p.Metadata))

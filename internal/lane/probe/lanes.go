@@ -125,7 +125,7 @@ func (p *Probe) Include(parts []Part) {
 			continue
 		}
 		p.lanes = slices.DeleteFunc(p.lanes, func(t *track) bool { return t.overlaps(part) })
-		p.lanes = append(p.lanes, &track{Position: Position{Part: part, Committed: -1}})
+		p.lanes = append(p.lanes, &track{Part: part, Committed: -1})
 		p.evidence = evidence{}
 		p.revoke()
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -28,10 +27,10 @@ func TestOnlyRecordsMakeAGap(t *testing.T) {
 		"a truncation":               {committed: 100, first: 60, next: 60, truncated: true},
 		"a long search":              {committed: 100, first: 200, next: 150, unfinished: true, want: event.GapUnknown},
 	} {
-		h := event.Holding{Low: keyrange.Position{Offset: test.committed}, High: test.committed + 1, Reading: event.Reading{First: test.first, FirstKnown: true}}
+		h := event.Holding{Low: keyrange.Position{Offset: test.committed}, High: test.committed + 1, First: test.first, FirstKnown: true}
 		r := cursor.Result{
 			Bounds: watch.Bounds{Start: 50, High: 200}, Verdicts: []watch.Verdict{{Truncated: test.truncated}},
-			Next: []cursor.Next{{NextRecord: fetch.NextRecord{Offset: test.next, Found: !test.unfinished}}},
+			Next: []cursor.Next{{Offset: test.next, Found: !test.unfinished}},
 		}
 		require.Equal(t, test.want, gapOf(&h, &r), name)
 	}

@@ -254,7 +254,7 @@ func TestNoRecordCountsTwice(t *testing.T) {
 		m.Committed = kadm.OffsetResponses{"old": {}}
 		for u := range from.Size() {
 			old[u] = 10 + random.Int64N(5)
-			m.Committed["old"][u] = kadm.OffsetResponse{Offset: kadm.Offset{At: old[u]}}
+			m.Committed["old"][u] = kadm.OffsetResponse{At: old[u]}
 		}
 		for _, b := range view.Begins(from, to, []int64{0, 0}, func(u int32) int64 { return old[u] }) {
 			m.Inputs[0].Begins = append(m.Inputs[0].Begins, kadm.Offset{At: b.Offset})

@@ -103,7 +103,7 @@ func (a Application) TaskOffsets(ctx context.Context, record *scale.App) (commit
 				return err
 			}
 			for _, o := range offsets {
-				committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: in.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata}})
+				committed.Add(kadm.OffsetResponse{Topic: in.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
 			}
 		}
 		return nil
@@ -230,5 +230,5 @@ func (a Application) renew(ctx context.Context) {
 func (a Application) renewOnce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, renewInterval)
 	defer cancel()
-	_ = a.daemon.Change(ctx, &scale.Change{App: scale.App{Name: a.name}, Renew: true})
+	_ = a.daemon.Change(ctx, &scale.Change{Name: a.name, Renew: true})
 }

@@ -85,7 +85,7 @@ func (s *Scaling) openJournal(ctx context.Context) error {
 	}
 	for _, t := range s.stores() {
 		p := &journal.Progress{
-			Growth: journal.Growth{Before: t.before(), After: t.size}, ID: view.IDText(t.id), Kind: t.Kind, Retention: t.Retention, Tombstones: s.nextHold(t, now),
+			Before: t.before(), After: t.size, ID: view.IDText(t.id), Kind: t.Kind, Retention: t.Retention, Tombstones: s.nextHold(t, now),
 			Read: logread.Starts(t.extents), Begins: make([]int64, t.size), Written: make([]int64, t.size), Pinning: t.pinning,
 		}
 		j.Stores[t.Name], t.written = p, p.Written

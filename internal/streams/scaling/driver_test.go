@@ -109,10 +109,10 @@ func (w *world) app() *scale.App {
 
 func (w *world) enter(phases ...scale.Phase) error {
 	for _, phase := range phases {
-		c := &scale.Change{App: scale.App{
+		c := &scale.Change{
 			Name: "billing", Phase: phase, Target: 2, Inputs: []scale.Input{{Topic: "orders", ID: [16]byte{1}, Partitions: 1}},
 			Changelogs: []scale.Changelog{{Topic: "sums", ID: [16]byte{2}, Partitions: 1, Ends: []int64{1}}},
-		}}
+		}
 		if old := w.app(); old != nil {
 			c.Sequence = old.Sequence
 		}
@@ -162,7 +162,7 @@ func TestALeaseEndsWithoutItsCommand(t *testing.T) {
 		require.NoError(t, w.enter(scale.Draining))
 		for range 5 {
 			time.Sleep(scale.Lease / 2)
-			require.NoError(t, w.Change(t.Context(), &scale.Change{App: scale.App{Name: "billing"}, Renew: true}, ""))
+			require.NoError(t, w.Change(t.Context(), &scale.Change{Name: "billing", Renew: true}, ""))
 		}
 		w.with(func() { w.follows = true })
 		time.Sleep(2 * scale.Lease)

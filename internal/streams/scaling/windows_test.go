@@ -12,7 +12,7 @@ func TestRefusedWindowsAreShownUntilARollbackOrConsent(t *testing.T) {
 	inScaledWorld(t, func(t *testing.T, w *world) {
 		const remedy = "streams scale billing --factor 2 --accept-late-records"
 		create := func() error {
-			return w.Change(t.Context(), &scale.Change{App: scale.App{Name: "billing"}, Renew: true, Windows: "billing-hourly-changelog"}, "")
+			return w.Change(t.Context(), &scale.Change{Name: "billing", Renew: true, Windows: "billing-hourly-changelog"}, "")
 		}
 		w.with(func() { w.outdated = []string{"node 2"} })
 		require.NoError(t, create(), "no consent could be stored")

@@ -80,7 +80,7 @@ func (svc *Service) sealAt(ctx context.Context, id uint64, app string, sequence 
 	if id == svc.node.ID() {
 		return svc.seal(ctx, app, sequence)
 	}
-	_, err := opSeal.At(ctx, svc.node.ClientOf(id), request{&scaleRequest{Query: scale.Query{Name: app}, Sequence: sequence}})
+	_, err := opSeal.At(ctx, svc.node.ClientOf(id), request{&scaleRequest{Name: app, Sequence: sequence}})
 	return err
 }
 

@@ -16,7 +16,7 @@ import (
 // idleTopic creates a topic with a batch in each partition, so that its groups have commits.
 func (e *env) idleTopic(ctx context.Context, name string, partitions int) error {
 	const records = 32
-	t := &filledTopic{topicShape: topicShape{partitions: partitions, codec: "none", ratio: 1}, name: name, perPartition: records}
+	t := &filledTopic{partitions: partitions, codec: "none", ratio: 1, name: name, perPartition: records}
 	m, err := newBatchMaker(t.topicShape, records)
 	if err != nil {
 		return err

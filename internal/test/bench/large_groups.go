@@ -23,7 +23,7 @@ func largeGroups(ctx context.Context, e *env) error {
 
 func (e *env) commitToLargeGroups(ctx context.Context, what string, commits int, every time.Duration, args ...string) error {
 	const partitions = 100
-	t := &filledTopic{topicShape: topicShape{partitions: partitions}, name: "large-groups"}
+	t := &filledTopic{partitions: partitions, name: "large-groups"}
 	if err := e.topic(ctx, t.name, partitions); err != nil {
 		return err
 	}

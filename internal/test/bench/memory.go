@@ -27,7 +27,7 @@ func memoryMixed(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	empty := &filledTopic{topicShape: topicShape{partitions: 1}, name: "empty"}
+	empty := &filledTopic{partitions: 1, name: "empty"}
 	if err := e.topic(ctx, empty.name, empty.partitions); err != nil {
 		return err
 	}

@@ -93,7 +93,7 @@ func dialThrough(addr string, config *tls.Config) (*load.Conn, error) {
 func memoryBrokers(ctx context.Context, e *env) error {
 	defer func(shared string) { e.kafka = shared }(e.kafka)
 	_, err := e.growth("fake brokers", 100, func(n int) (idleCost, error) {
-		topic := &filledTopic{topicShape: topicShape{partitions: n}, name: "spread"}
+		topic := &filledTopic{partitions: n, name: "spread"}
 		cluster, err := kfake.NewCluster(kfake.NumBrokers(n), kfake.SeedTopics(int32(n), topic.name))
 		if err != nil {
 			return idleCost{}, err

@@ -101,7 +101,7 @@ func (e *env) readBesideSlowBroker(ctx context.Context, sides []*tailSide) (err 
 		}
 		b := workload{topic: s.topic}
 		if s.view {
-			if b, err = d.createView(ctx, &filledTopic{topicShape: topicShape{partitions: 1}, name: s.topic}, tailMembers); err != nil {
+			if b, err = d.createView(ctx, &filledTopic{partitions: 1, name: s.topic}, tailMembers); err != nil {
 				return err
 			}
 		}

@@ -139,7 +139,7 @@ func streamsSpeed(ctx context.Context, e *env) error {
 	if err := e.spreadRecords(ctx, topic, 1, 100_000); err != nil {
 		return err
 	}
-	view, err := d.createView(ctx, &filledTopic{name: topic, topicShape: topicShape{partitions: 1}}, factor)
+	view, err := d.createView(ctx, &filledTopic{name: topic, partitions: 1}, factor)
 	if err != nil {
 		return err
 	}

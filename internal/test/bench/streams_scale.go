@@ -88,7 +88,7 @@ func (state streamsState) scalePause(ctx context.Context, e *env) error {
 		return err
 	}
 	moved := func(d *viewDaemon, s streamsSpec, app *streamsApp) error {
-		view, err := d.createView(ctx, &filledTopic{name: s.topic, topicShape: topicShape{partitions: 1}}, scaleFactor)
+		view, err := d.createView(ctx, &filledTopic{name: s.topic, partitions: 1}, scaleFactor)
 		if err := errors.Join(err, app.ask("stop"), app.ask("rename "+view.topic+" "+s.id+"2")); err != nil {
 			return err
 		}

@@ -74,7 +74,7 @@ func viewMemory(ctx context.Context, e *env) error {
 // readOversized writes one batch to each partition of a new topic, and has consumers attempt its view three times.
 func (e *env) readOversized(ctx context.Context, d *viewDaemon, partitions, mebibytes int) (outcome string, err error) {
 	const perMiB = 16 // records
-	t := &filledTopic{topicShape: topicShape{partitions: partitions}, name: fmt.Sprintf("oversized-%d", mebibytes), perPartition: mebibytes * perMiB}
+	t := &filledTopic{partitions: partitions, name: fmt.Sprintf("oversized-%d", mebibytes), perPartition: mebibytes * perMiB}
 	batch, err := zeroBatch(t.perPartition, 1<<20/perMiB)
 	if err != nil {
 		return "", err

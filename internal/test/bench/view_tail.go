@@ -13,7 +13,7 @@ import (
 // viewTail measures what a record costs at the end of the log: 100 records a second, 100 partitions, factor 100, and 64 consumers.
 func viewTail(ctx context.Context, e *env) error {
 	const partitions, factor, consumers, warmUp = 100, 100, 64, 300
-	t := &filledTopic{topicShape: topicShape{partitions: partitions, codec: "lz4", ratio: 3}, name: "tail"}
+	t := &filledTopic{partitions: partitions, codec: "lz4", ratio: 3, name: "tail"}
 	if err := e.topic(ctx, t.name, partitions); err != nil {
 		return err
 	}

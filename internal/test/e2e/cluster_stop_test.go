@@ -71,7 +71,7 @@ func (c *testCluster) startTraffic(members int) *traffic {
 }
 
 func (l *traffic) newReader(name string) *reader {
-	r := &reader{name: name, progress: progress{next: map[string]uint64{}}}
+	r := &reader{name: name, next: map[string]uint64{}}
 	l.readers = append(l.readers, r)
 	return r
 }

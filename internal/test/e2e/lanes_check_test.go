@@ -28,7 +28,7 @@ func TestLanesOptions(t *testing.T) {
 	require.Zero(t, enable("g", "--dead-letter-topic", "").Options)
 
 	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge", NoMergeByDefault: true}, enable("connect-s"))
-	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "on", Options: lane.Options{Merge: true}}, enable("connect-s", "--merge"))
+	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "on", Merge: true}, enable("connect-s", "--merge"))
 	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge"}, enable("connect-s", "--no-merge"))
 	d.awaitOutput("lanes enable connect-s --force --dead-letter-topic failed", "merge only with --merge")
 	d.awaitOutput("lanes list", `^connect-s +no-merge .* options: --force --dead-letter-topic=failed$`)

@@ -20,10 +20,10 @@ func TestAScaledApplicationFollowsAResetAtKafka(t *testing.T) {
 	topics, err := kafka.ListTopics(ctx, "t")
 	require.NoError(t, err)
 	scaler := scaleclient.Client{Daemon: client}
-	change := &scale.Change{App: scale.App{
+	change := &scale.Change{
 		Name: "g", Target: 2, Inputs: []scale.Input{{Topic: "t", ID: topics["t"].ID, Partitions: int32(len(topics["t"].Partitions))}},
 		Changelogs: []scale.Changelog{{Topic: changelog.Topic, ID: changelog.ID, Partitions: 1, Ends: []int64{0}}},
-	}}
+	}
 	for _, phase := range []scale.Phase{scale.Draining, scale.Cut, scale.Copied, scale.Shown, scale.Open} {
 		change.Phase = phase
 		require.NoError(t, scaler.Change(ctx, change))

@@ -36,7 +36,7 @@ type thread struct {
 func (a *application) startThread(in *instance, n int) {
 	a.started++
 	c := &client{w: a.world, name: fmt.Sprintf("%s.%d#%d", in.name, n, a.started)}
-	t := &thread{client: c, app: a, in: in, endpointEpoch: -1, threadRecord: threadRecord{tenures: map[tasks.ID]int{}}}
+	t := &thread{client: c, app: a, in: in, endpointEpoch: -1, tenures: map[tasks.ID]int{}}
 	c.id, c.next = c.name, t.heartbeat
 	if in.static {
 		instance := fmt.Sprint(in.name, "-", n)

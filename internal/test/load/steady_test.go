@@ -16,7 +16,7 @@ func TestSteady(t *testing.T) {
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "t"), kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0"}))
 	require.NoError(t, err)
 	defer kafka.Close()
-	g := &Steady{SteadyConfig: SteadyConfig{Group: "g", Topic: "t", Partitions: 3, Addrs: append([]string{"127.0.0.1:1"}, kafka.ListenAddrs()...), Session: 5 * time.Minute, Pace: time.Millisecond, Replace: 10}}
+	g := &Steady{Group: "g", Topic: "t", Partitions: 3, Addrs: append([]string{"127.0.0.1:1"}, kafka.ListenAddrs()...), Session: 5 * time.Minute, Pace: time.Millisecond, Replace: 10}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	ended := make(chan error, 1)

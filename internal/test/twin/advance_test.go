@@ -7,8 +7,6 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
 // The virtual partitions of a scenario.
@@ -26,7 +24,7 @@ func playScenario(t *testing.T, name string, play func(t *testing.T, s scenario)
 		synctest.Test(t, func(t *testing.T) {
 			l := &layout{factor: 2}
 			l.grow(1)
-			r := newModelRun(t, l, modelConfig{Config: cache.Config{CacheBytes: 512 << 10, ReadBytes: 16 << 10}, compacted: true}, newTally())
+			r := newModelRun(t, l, modelConfig{CacheBytes: 512 << 10, ReadBytes: 16 << 10, compacted: true}, newTally())
 			r.play(nil)
 			play(t, scenario{r, rand.New(rand.NewPCG(1, 1)), r.readers[0]})
 		})

@@ -273,7 +273,7 @@ func (c *realCluster) fetchTwin(partition int32, offset int64, committed bool, m
 
 func (c *realCluster) fetchFrom(broker int32, topic string, partition int32, offset int64, committed bool, maxBytes int32) response {
 	return c.wire.fetch(c.at(broker).addr, [16]byte{}, &request{
-		client: client{view: topic, committed: committed}, maxBytes: maxBytes, partitions: []requestPartition{{partition, offset, -1, maxBytes}},
+		view: topic, committed: committed, maxBytes: maxBytes, partitions: []requestPartition{{partition, offset, -1, maxBytes}},
 	})[0]
 }
 

@@ -50,12 +50,13 @@ func TestKafka(t *testing.T) {
 	} else if err != nil {
 		t.Logf("this daemon has no views that fail on data loss: %v", err)
 	}
-	r := &run{t: t, kafka: kafka, daemons: d, layout: l, tally: newTally(), form: form{
+	r := &run{
+		t: t, kafka: kafka, daemons: d, layout: l, tally: newTally(),
 		budgeted: true, strict: err == nil, largeBatch: 900_000, cache: smallestCache,
 		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond},
 		pauses: []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 1100 * time.Millisecond},
 		idle:   11 * time.Second, replication: 10 * time.Second, recovery: 30 * time.Second,
-	}}
+	}
 	r.tally.rates[allowLaneGoesOn] *= 4 // twice the model's lanes, and no reader has a group whose lanes the log start could pass
 	defer func() { t.Logf("seed %d: %v", *seedFlag, r.tally) }()
 	r.play(generate(*seedFlag, *disruptionsFlag, 80))

@@ -33,7 +33,7 @@ type laneCursor struct {
 func newLaneReaders(lanes []lane, model bool) []*laneReader {
 	readers := make([]*laneReader, 8)
 	for i := range readers {
-		rd := &laneReader{client: client{id: uint64(2*readerCount + i), daemon: i % daemonCount, view: lenientView, committed: i&1 != 0}}
+		rd := &laneReader{id: uint64(2*readerCount + i), daemon: i % daemonCount, view: lenientView, committed: i&1 != 0}
 		if i&2 != 0 {
 			rd.software = []string{"apache-kafka-java", "librdkafka"}[i/4]
 		}

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
 var (
@@ -41,9 +39,7 @@ func TestModel(t *testing.T) {
 func playModel(t *testing.T, seed uint64, total *tally) {
 	rng, l := rand.New(rand.NewPCG(seed, 3)), newLayout(seed)
 	cfg := modelConfig{
-		Config: cache.Config{
-			CacheBytes: pick[int64](rng, 128<<10, 128<<10, 512<<10), ReadBytes: pick[int32](rng, 1<<10, 16<<10, 2<<20), SaveCPU: seed%7 == 0,
-		},
+		CacheBytes: pick[int64](rng, 128<<10, 128<<10, 512<<10), ReadBytes: pick[int32](rng, 1<<10, 16<<10, 2<<20), SaveCPU: seed%7 == 0,
 		compacted: seed%3 != 2, followers: rng.IntN(3) == 0, damageSpill: rng.IntN(4) == 0,
 	}
 	if seed%2 == 0 {
@@ -62,12 +58,13 @@ func playModel(t *testing.T, seed uint64, total *tally) {
 
 func newModelRun(t *testing.T, l *layout, cfg modelConfig, total *tally) *run {
 	kafka := newModelCluster(l)
-	return &run{t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg, total), layout: l, tally: total, form: form{
+	return &run{
+		t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg, total), layout: l, tally: total,
 		exact: true, strict: true, largeBatch: 24 << 10, cache: int(cfg.CacheBytes),
 		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second},
 		pauses: []time.Duration{time.Millisecond, 100 * time.Millisecond, 600 * time.Millisecond, 1100 * time.Millisecond, 6 * time.Second, 61 * time.Second},
 		idle:   11 * time.Second, replication: 3 * time.Second, recovery: time.Millisecond,
-	}}
+	}
 }
 
 func replace(ops []op, old, with kind) {

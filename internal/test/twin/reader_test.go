@@ -44,7 +44,7 @@ type cursor struct {
 func newReaders(strict bool) []*reader {
 	readers := make([]*reader, readerCount)
 	for i := range readers {
-		rd := &reader{client: client{id: uint64(i), daemon: i % daemonCount, view: lenientView, committed: i&1 != 0}, epochs: i&2 != 0, toLatest: i%3 == 0}
+		rd := &reader{id: uint64(i), daemon: i % daemonCount, view: lenientView, committed: i&1 != 0, epochs: i&2 != 0, toLatest: i%3 == 0}
 		if i&4 != 0 {
 			rd.software = []string{"apache-kafka-java", "librdkafka"}[i/2%2]
 		}

@@ -21,7 +21,7 @@ type worker struct {
 func newWorkers() []*worker {
 	workers := make([]*worker, 6)
 	for i := range workers {
-		workers[i] = &worker{client: client{id: uint64(readerCount + i), daemon: i / 4, view: lenientView, committed: i%4 == 3}}
+		workers[i] = &worker{id: uint64(readerCount + i), daemon: i / 4, view: lenientView, committed: i%4 == 3}
 		if i != 1 {
 			workers[i].software = "kgo"
 		}

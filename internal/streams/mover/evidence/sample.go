@@ -92,7 +92,7 @@ func (s *Sample) Extend(ctx context.Context, client *kgo.Client, v *view.View, o
 		end := min(logs[p].End, max(committed, logs[p].Start)+offsets/8)
 		err := logread.OverRetained(ctx, client, v.Topic, p, logread.Extent{Start: max(logs[p].Start, end-offsets, part.End), End: end}, func(e logread.Extent) error {
 			if e.Start > part.End {
-				*part = samplePart{Extent: logread.Extent{Start: e.Start, End: e.Start}}
+				*part = samplePart{Start: e.Start, End: e.Start}
 			}
 			return logread.EachRecord(ctx, client, v.Topic, p, e, scan.ReadUncommitted, func(r *kgo.Record) error {
 				s.add(r, counts, committed)
@@ -104,7 +104,7 @@ func (s *Sample) Extend(ctx context.Context, client *kgo.Client, v *view.View, o
 		})
 		switch {
 		case errors.Is(err, errSampleFull):
-			*part = samplePart{Extent: logread.Extent{Start: end, End: end}}
+			*part = samplePart{Start: end, End: end}
 		case err != nil:
 			return err
 		}
