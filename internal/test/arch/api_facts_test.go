@@ -126,6 +126,11 @@ func (a *api) format(t types.Type) string {
 		return [...]string{types.SendRecv: "chan ", types.SendOnly: "chan<- ", types.RecvOnly: "<-chan "}[t.Dir()] + a.format(t.Elem())
 	case *types.Signature:
 		return strings.TrimSuffix("func"+a.formatList(t.Params(), t.Variadic())+" "+a.formatList(t.Results(), false), " ()")
+	case *types.Interface:
+		if t.Empty() { // go/types prints it as "interface{}" or "any", depending on its release
+			return "any"
+		}
+		return t.String()
 	default:
 		return t.String()
 	}

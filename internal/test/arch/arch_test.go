@@ -83,7 +83,7 @@ var allowed = map[string][]string{
 	"internal/kafka/source":              {"internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/scan", "internal/fetch/split", "internal/fetch/watch", "internal/kafka", "internal/view"},
 	"internal/coordinator/resolver":      {"group", "group/event", "group/image", "internal/fetch", "internal/fetch/watch", "internal/kafka", "protocol"},
 	"internal/streams/scaling":           {"group/image", "internal/await", "internal/streams/scale"},
-	"internal/coordinator/txn":           {"group/image", "internal/await", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/cache", "internal/fetch/split", "internal/kafka", "internal/kafka/source", "internal/plant"},
+	"internal/coordinator/txn":           {"group/image", "internal/await", "internal/coordinator/resolver", "internal/fetch/cache", "internal/fetch/split", "internal/kafka", "internal/kafka/source", "internal/plant"},
 	"internal/dev":                       {"internal/daemon", "internal/dev/fakekafka"},
 	"internal/dev/fakekafka":             {"internal/coordinator/txn", "internal/kafka"},
 	"internal/view":                      {"internal/codec", "internal/fetch", "internal/plant"},
