@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -145,34 +146,44 @@ func TestEveryFetchVersionGetsTheRecords(t *testing.T) {
 		}
 		require.NoError(t, producer.Flush(t.Context()))
 		c := dialRaw(t, s.port(0))
+		check := func(version int16, topics []string, isolation int8, partitions ...int32) {
+			what := fmt.Sprintf("version %d, topics %v, isolation level %d, partitions %v", version, topics, isolation, partitions)
+			req := newFetch(version, topics[0])
+			req.IsolationLevel, req.SessionEpoch, req.MinBytes = isolation, -1, 1
+			req.MaxWaitMillis = 60_000 // there are records, and the machine may be slow
+			if len(topics) > 1 {
+				req.Topics[0].TopicID = s.topicID("other")
+				req.Topics = append(req.Topics, newFetch(version, "orders.x2").Topics...)
+			}
+			asked := &req.Topics[len(req.Topics)-1]
+			asked.TopicID = v.ID
+			asked.Partitions = slices.Repeat(asked.Partitions, len(partitions))
+			for i, number := range partitions {
+				asked.Partitions[i].Partition = number
+			}
+			resp := c.ask(1, req).(*kmsg.FetchResponse)
+			require.Zero(t, resp.ErrorCode, what)
+			require.Len(t, resp.Topics, len(topics), what)
+			got := resp.Topics[len(topics)-1]
+			require.Len(t, got.Partitions, len(partitions), what)
+			for i, p := range got.Partitions {
+				require.Equal(t, partitions[i], p.Partition, what)
+				require.Zero(t, p.ErrorCode, what)
+				require.Equal(t, int64(500), p.HighWatermark, what)
+				require.Equal(t, isolation == 1, p.AbortedTransactions != nil, what)
+				require.Equal(t, want[p.Partition], recordsIn(t, p.RecordBatches), what)
+			}
+			if len(topics) > 1 {
+				require.Positive(t, recordsIn(t, resp.Topics[0].Partitions[0].RecordBatches), what)
+			}
+		}
 		for version := int16(4); version <= 15; version++ {
 			for _, topics := range [][]string{{"orders.x2"}, {"other", "orders.x2"}} {
 				for isolation := range int8(2) {
-					req := newFetch(version, topics[0])
-					req.IsolationLevel, req.SessionEpoch, req.MinBytes = isolation, -1, 1
-					req.MaxWaitMillis = 60_000 // there are records, and the machine may be slow
-					if len(topics) > 1 {
-						req.Topics[0].TopicID = s.topicID("other")
-						req.Topics = append(req.Topics, newFetch(version, "orders.x2").Topics...)
-					}
-					asked := &req.Topics[len(req.Topics)-1]
-					asked.TopicID = v.ID
-					asked.Partitions = append(asked.Partitions, asked.Partitions[0])
-					asked.Partitions[1].Partition = 1
-					resp := c.ask(1, req).(*kmsg.FetchResponse)
-					require.Zero(t, resp.ErrorCode)
-					require.Len(t, resp.Topics, len(topics))
-					got := resp.Topics[len(topics)-1]
-					require.Len(t, got.Partitions, 2)
-					for _, p := range got.Partitions {
-						require.Zero(t, p.ErrorCode)
-						require.Equal(t, int64(500), p.HighWatermark)
-						require.Equal(t, isolation == 1, p.AbortedTransactions != nil)
-						require.Equal(t, want[p.Partition], recordsIn(t, p.RecordBatches))
-					}
-					if len(topics) > 1 {
-						require.Positive(t, recordsIn(t, resp.Topics[0].Partitions[0].RecordBatches))
-					}
+					// Each alone first: a response with records does not wait for a partition that is not cached yet.
+					check(version, topics, isolation, 0)
+					check(version, topics, isolation, 1)
+					check(version, topics, isolation, 0, 1)
 				}
 			}
 		}

@@ -352,11 +352,15 @@ func TestTheTasksOfAGrownInputStopAtTheirLevel(t *testing.T) {
 
 		app.Inputs[0].Levels = []scale.Level{{Partition: 1, FormerCount: 2}}
 		apps.set(app)
-		served := 0
-		for _, p := range s.task("app", 2).fetch(at{"orders", 1, 0}, at{"orders", 0, 0}, at{"orders", 3, 0}) {
-			served += len(recordOffsets(t, p))
+		served := func(partitions ...at) (n int) {
+			for _, p := range s.task("app", 2).fetch(append([]at{{"orders", 1, 0}}, partitions...)...) {
+				n += len(recordOffsets(t, p))
+			}
+			return n
 		}
-		require.Len(t, records, served, "another partition's level holds nothing back")
+		// Each alone first: a response with records does not wait for a partition that is not cached yet.
+		require.Len(t, records, served(at{"orders", 0, 0})+served(at{"orders", 3, 0}), "another partition's level holds nothing back")
+		require.Len(t, records, served(at{"orders", 0, 0}, at{"orders", 3, 0}), "another partition's level holds nothing back")
 
 		app.Inputs[0] = scale.Input{Topic: "orders", ID: s.topicID("orders"), Partitions: 3, Growths: 1}
 		apps.set(app)
