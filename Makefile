@@ -325,7 +325,7 @@ cuts: ## faults: as root: CUTS (30) network cuts between three daemons, real bro
 	cd interop && $(GO) run ./cmd/cuts -cuts $(or $(CUTS),$(if $(ROWS),0,30)) -rows '$(ROWS)' -target $(TARGET)
 
 .PHONY: rolling
-rolling: ## kafka: upgrade three daemons one after another from v0.4.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
+rolling: ## kafka: upgrade three daemons one after another from v0.5.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling $(if $(FROM),-from $(FROM))
 
 .PHONY: interop-migration

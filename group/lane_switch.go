@@ -77,7 +77,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 	case m.endsParks(name, next.Mode) && !s.EndParks:
 		refusal.Message = parksText(group.Image.Parked())
 	case levels && !next.Level && group.Image.LaneSpread() > 0:
-		refusal.Message = fmt.Sprintf("the wait for the slowest lane needs a release after v0.4.0 on every daemon; without it up to %d records repeat: "+
+		refusal.Message = fmt.Sprintf("the wait for the slowest lane needs v0.5.0 or later on every daemon; without it up to %d records repeat: "+
 			"finish the upgrade, or use --force", group.Image.LaneSpread())
 	case next.ParkAfter > 0 && current.ParkAfter == 0 && !cfg.Lanes.AllPark():
 		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}

@@ -70,7 +70,7 @@ func compile(t *testing.T, source string) []*types.Package {
 	return []*types.Package{p}
 }
 
-// publicPackages loads the packages that other modules can import from the compiler's export data, which the build cache has.
+// publicPackages loads the packages that are meant for other programs from the compiler's export data, which the build cache has.
 func publicPackages(t *testing.T, checkout string) (pkgs []*types.Package) {
 	t.Helper()
 	list := func(args ...string) []string {
@@ -80,8 +80,7 @@ func publicPackages(t *testing.T, checkout string) (pkgs []*types.Package) {
 		require.NoError(t, err)
 		return strings.Split(strings.TrimSpace(string(out)), "\n")
 	}
-	paths := slices.DeleteFunc(list("-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./..."),
-		func(path string) bool { return strings.Contains(path+"/", "/internal/") })
+	paths := list("./keyrange", "./wire/krframe", "./worker", "./worker/workertest")
 	files := map[string]string{}
 	for _, line := range list(append([]string{"-export", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...) {
 		path, file, _ := strings.Cut(line, " ")

@@ -8,14 +8,27 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
-// TestLanesAndParksOfAReleasedDirectory opens a data directory of dev as v0.4.0 has left it. The topic orders has the values 0 to 199, and
-// the last digit of each is in its key. The group audit has read the first 100 on a view. So has billing on lanes, except that its key
-// k3 was parked after the first 50.
+// TestLanesAndParksOfAReleasedDirectory opens data directories of dev as releases have left them. The topic orders has the values 0 to
+// 199, and the last digit of each is in its key. The group audit has read the first 100 on a view. So has billing on lanes, except that
+// its key k3 was parked after the first 50.
 func TestLanesAndParksOfAReleasedDirectory(t *testing.T) {
 	t.Parallel()
-	dir := goldenDirectory(t, "lanes-v0.4.0")
+	for release, switches := range map[string][]string{
+		"v0.4.0": {`^billing +on +command +0 +1 +4 .*--park-after=1h0m0s`},
+		"v0.5.0": {`^billing +on +command +0 +1 +3 .*--park-after=1h0m0s`, `^shipping +off +command `},
+	} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			resumeReleasedDirectory(t, goldenDirectory(t, "lanes-"+release), switches)
+		})
+	}
+}
+
+func resumeReleasedDirectory(t *testing.T, dir string, switches []string) {
 	d := start(t, append([]string{"dev", "--data-dir", dir, "--offsets.retention.minutes", "50000000"}, freePorts(t, 1).args()...)...)
-	d.awaitOutput("lanes list", `^billing +on +command +0 +1 +4 .*--park-after=1h0m0s`)
+	for _, row := range switches {
+		d.awaitOutput("lanes list", row)
+	}
 	d.awaitOutput("keys list billing", `^orders +0 +53 .* operator +parked .* 15 +0 .*"k3"$`)
 
 	audit := newValueCounts(t)

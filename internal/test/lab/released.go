@@ -15,7 +15,9 @@ type Release string
 
 const (
 	// LastRelease is the one from which a cluster is upgraded daemon by daemon.
-	LastRelease = WithHomes
+	LastRelease = WithPositions
+	// WithPositions is v0.5.0, the first release that mirrors every group and keeps the positions of partitions without a commit.
+	WithPositions Release = "5b75d43c"
 	// WithHomes is v0.4.0, the first release with homes, parked keys and scaling in place.
 	WithHomes Release = "eda3f0c0"
 	// BeforeHomes is v0.3.0, which has no homes, parked keys, scaling in place or templates of addresses.

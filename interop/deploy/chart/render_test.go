@@ -79,8 +79,8 @@ func TestTrafficPolicy(t *testing.T) {
 func TestDefaultsOfTheLastRelease(t *testing.T) {
 	chart := t.TempDir()
 	require.NoError(t, os.CopyFS(chart, os.DirFS(chartDir)))
-	shell.Write(t, chart, "values.yaml", shell.Read(t, "testdata/values-v0.4.0.yaml"))
+	shell.Write(t, chart, "values.yaml", shell.Read(t, "testdata/values-v0.5.0.yaml"))
 	manifest := render(t, chart, "a", "--set", "serviceMonitor.enabled=true")
-	require.Equal(t, render(t, chartDir, "a", "--set", "serviceMonitor.enabled=true,autoMemoryLimit=false"), manifest)
+	require.Equal(t, render(t, chartDir, "a", "--set", "serviceMonitor.enabled=true"), manifest)
 	require.Regexp(t, `"fsGroup":65532,.*"runAsUser":65532`, manifest)
 }

@@ -9,23 +9,26 @@ clients:
   tlsSecret: ""
   advertiseTemplate: ""
   proxyProtocolFrom: []
+  keyPairSecrets: []
 peer:
   tlsSecret: ""
   insecure: false
 http:
   tokenSecret: ""
+  lagTokenSecret: ""
   tlsSecret: ""
 settings: {}
 secrets: []
 service:
   type: ClusterIP
   annotations: {}
-  externalTrafficPolicy: Local
+  externalTrafficPolicy: ""
   loadBalancerSourceRanges: []
 serviceMonitor:
   enabled: false
   labels: {}
   interval: 15s
+  job: ""
   serverName: ""
 advertiseDomain: ""
 clusterDomain: cluster.local
@@ -37,9 +40,11 @@ storage:
   className: ""
 resources:
   requests: {cpu: 500m, memory: 1Gi}
+autoMemoryLimit: true
 terminationGracePeriodSeconds: 30
 podAnnotations: {}
 podLabels: {}
+podSecurityContext: {}
 serviceAccountName: ""
 priorityClassName: ""
 nodeSelector: {}
