@@ -109,7 +109,7 @@ func TestSilentKeysReachTheEnd(t *testing.T) {
 			}
 			require.NotNil(t, p.RecordBatches)
 			require.Empty(t, p.RecordBatches)
-			require.Equal(t, int64(100), p.HighWatermark)
+			require.Zero(t, p.HighWatermark, "without a marker, the log ends at the consumer's offset")
 		}
 		for name, attributes := range map[string]byte{
 			"kgo": 0,
