@@ -107,11 +107,15 @@ func (d *decoder) gunzip(dst, src []byte) ([]byte, error) {
 		return dst, err
 	}
 	for len(dst) < cap(dst) {
+		d.gzip.Multistream(false)
 		n, err := d.gzip.Read(dst[len(dst):cap(dst)])
-		if dst = dst[:len(dst)+n]; errors.Is(err, io.EOF) {
-			return dst, nil
-		} else if err != nil {
+		dst = dst[:len(dst)+n]
+		switch {
+		case err == nil:
+		case !errors.Is(err, io.EOF):
 			return dst, err
+		case d.gzip.Reset(&d.source) != nil: // as in Java, whatever follows a member and begins no other is ignored
+			return dst, nil
 		}
 	}
 	return dst, errNoSpace

@@ -3,6 +3,7 @@ package split
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/snappy/xerial"
@@ -80,5 +81,20 @@ func TestCompressedAgain(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(data, got), "codec %d", with)
 		}
+	}
+}
+
+// TestBytesBehindAGzipStream: a broker stores such a batch, since Java's decoder ignores them.
+func TestBytesBehindAGzipStream(t *testing.T) {
+	var c decoder
+	one, two := packers[1].pack([]byte("one")), packers[1].pack([]byte("two"))
+	for _, padding := range [][]byte{nil, {0}, make([]byte, 32), []byte("some text after the stream"), two[:2], two[:9]} {
+		got, err := c.decompress(make([]byte, 0, 100), slices.Concat(one, two, padding), codecGzip)
+		require.NoError(t, err)
+		require.Equal(t, "onetwo", string(got))
+	}
+	for _, damaged := range [][]byte{make([]byte, 32), slices.Concat(one, two[:len(two)-1])} {
+		_, err := c.decompress(make([]byte, 0, 100), damaged, codecGzip)
+		require.Error(t, err)
 	}
 }
