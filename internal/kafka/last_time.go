@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -17,6 +18,14 @@ func (l *LastTime) Clear() { l.at.Store(nil) }
 
 // IsSet reports whether the event has happened since the last Clear.
 func (l *LastTime) IsSet() bool { return l.at.Load() != nil }
+
+// Since returns how long before now the event happened; the longest duration if it never did.
+func (l *LastTime) Since(now time.Time) time.Duration {
+	if at := l.at.Load(); at != nil {
+		return now.Sub(*at)
+	}
+	return math.MaxInt64
+}
 
 // Within reports whether the event happened less than d before now.
 func (l *LastTime) Within(d time.Duration, now time.Time) bool {

@@ -48,7 +48,12 @@ func (d *Directory) RefreshTopicSoon(name string) {
 
 // NewClient returns another client with the daemon's own login, whose only seed is addr. The caller closes it.
 func (d *Directory) NewClient(addr string, opts ...kgo.Opt) (*kgo.Client, error) {
-	return newClient([]string{addr}, d.cfg.Security, d.clientLog, slices.Concat(d.shortHandshake(), opts, d.times.clientOptions())...)
+	return d.NewWatchedClient(addr, nil, opts...)
+}
+
+// NewWatchedClient is like NewClient, and sets each of heard whenever bytes arrive, also in the middle of a response.
+func (d *Directory) NewWatchedClient(addr string, heard []*LastTime, opts ...kgo.Opt) (*kgo.Client, error) {
+	return newClient([]string{addr}, d.cfg.Security, d.clientLog, slices.Concat(d.shortHandshake(), opts, d.times.clientOptions(heard...))...)
 }
 
 // User describes the daemon's own user for a log line.

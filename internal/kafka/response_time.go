@@ -131,13 +131,14 @@ func (r *responseTimes) measure(addr string) {
 }
 
 // clientOptions make a client report its response times, and wait longer for a slow broker.
-func (r *responseTimes) clientOptions() []kgo.Opt {
+// Each of heard is set whenever bytes arrive.
+func (r *responseTimes) clientOptions(heard ...*LastTime) []kgo.Opt {
 	return []kgo.Opt{kgo.WithHooks(r), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		nc, err := r.d.cfg.Security.dialClient(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
-		return &patientConn{nc, r, addr}, nil
+		return &patientConn{nc, r, addr, heard}, nil
 	})}
 }
 
@@ -146,6 +147,17 @@ type patientConn struct {
 	net.Conn
 	times *responseTimes
 	addr  string
+	heard []*LastTime
+}
+
+func (c *patientConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		for _, h := range c.heard {
+			h.Set(time.Now())
+		}
+	}
+	return n, err
 }
 
 func (c *patientConn) SetReadDeadline(t time.Time) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"sync/atomic"
 
@@ -18,12 +19,17 @@ import (
 // tiered storage.
 const remoteWaitMillis = 5000
 
+// slowWaitMillis is named after a request has timed out. The client adds it to its timeout, which then is that of librdkafka's consumers.
+// The first timeout is shorter, since its broker may be dead and have a successor.
+const slowWaitMillis = 50_000
+
 // Topic reads a topic with the client of an operator's command. It is safe for concurrent use.
 type Topic struct {
 	Client *kgo.Client
 	Name   string
 
 	metadata atomic.Pointer[kmsg.MetadataResponseTopic] // nil after a failure. The client's cache would keep a former leader.
+	timedOut atomic.Bool                                // a Fetch has
 }
 
 // Metadata returns the topic's metadata, which the caller does not change. It creates no topic.
@@ -53,6 +59,9 @@ func (t *Topic) Fetch(maxBytes func() int32) Fetch {
 		if err != nil {
 			t.metadata.Store(nil)
 		}
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			t.timedOut.Store(true)
+		}
 		return resp, err
 	}
 }
@@ -71,6 +80,9 @@ func (t *Topic) fetch(ctx context.Context, q Request, maxBytes int32) (Response,
 	// Only the partition has a limit: the fake Kafka of dev omits the aborted transactions of a response that reaches the request's.
 	p.PartitionMaxBytes, req.MaxBytes = maxBytes, math.MaxInt32
 	req.MaxWaitMillis = remoteWaitMillis
+	if t.timedOut.Load() {
+		req.MaxWaitMillis = slowWaitMillis
+	}
 	req.IsolationLevel = int8(q.Isolation)
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: metadata.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(ctx, t.Client.Broker(int(metadata.Partitions[i].Leader)))

@@ -58,11 +58,11 @@ func (b *backlog) read(ctx context.Context, at *read) cache.FetchResponse {
 
 // run serves one connection until the source is closed.
 func (b *backlog) run() {
-	c := conn{timeout: fetchTimeout - remoteWait}
+	c := b.broker.newConn()
 	defer c.close()
 	for c.idle(b.broker.source.ctx, b.wake) {
 		for req, reads := b.next(); req != nil; req, reads = b.next() {
-			b.complete(reads, b.broker.fetch(&c, req))
+			b.complete(reads, b.broker.fetch(c, req))
 		}
 	}
 }

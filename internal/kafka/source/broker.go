@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // maxResponseBytes bounds the records of a response, except for a first batch that is larger.
@@ -33,7 +37,10 @@ type broker struct {
 	backlog                backlog
 	uncommitted, committed tail
 
-	failed atomic.Pointer[time.Time] // when a request last got no response
+	heard   kafka.LastTime // of any byte, on any connection
+	pings   singleflight.Group
+	trouble atomic.Pointer[trouble] // the latest
+	log     *zap.Logger             // writes each message once a minute at most
 }
 
 // broker returns the reader of a broker id, and starts it at the first use.
@@ -45,6 +52,9 @@ func (s *Source) broker(id int32) *broker {
 		return b
 	}
 	b = &broker{source: s, id: id}
+	b.log = s.cfg.Log.With(zap.Int32("broker", id)).WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+		return zapcore.NewSamplerWithOptions(core, time.Minute, 1, 0)
+	}))
 	b.backlog.init(b)
 	b.uncommitted.init(b, false)
 	b.committed.init(b, true)
@@ -62,6 +72,8 @@ func (s *Source) broker(id int32) *broker {
 }
 
 func (b *broker) read(ctx context.Context, at read) cache.FetchResponse {
+	ctx, stop := b.whileNeeded(ctx, at.Log)
+	defer stop()
 	t := &b.uncommitted
 	if at.committed {
 		t = &b.committed
@@ -73,16 +85,17 @@ func (b *broker) read(ctx context.Context, at read) cache.FetchResponse {
 }
 
 // fetch sends a request. It returns nil if there is no response.
-func (b *broker) fetch(c *conn, req *kmsg.FetchRequest) *kmsg.FetchResponse {
+func (b *broker) fetch(c *fetchConn, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	s := b.source
-	msg, err := c.request(s.ctx, s.dir, b.id, req)
+	msg, err := b.supervised(c, req)
 	if err != nil {
-		b.failed.Store(new(time.Now()))
 		return nil
 	}
 	resp := msg.(*kmsg.FetchResponse)
 	if resp.ThrottleMillis > 0 {
-		s.throttled(b.id, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		delay := time.Duration(resp.ThrottleMillis) * time.Millisecond
+		c.throttledUntil = time.Now().Add(delay)
+		s.throttled(b.id, delay)
 	}
 	count := &s.otherRack
 	if s.cfg.Rack != "" && s.dir.Table().Broker(b.id).Rack == s.cfg.Rack {

@@ -15,8 +15,6 @@ import (
 const (
 	// idleTimeout is how long an unused connection is kept.
 	idleTimeout = time.Minute
-	// fetchTimeout is how long a Fetch response may take beyond its maximum wait; it has up to maxResponseBytes to transfer.
-	fetchTimeout = 8 * time.Second
 	// A franz-go client refreshes its metadata at least once an hour, on a second connection. It is replaced before that.
 	metadataMaxAge = time.Hour
 	clientMaxAge   = metadataMaxAge - 2*idleTimeout
@@ -25,7 +23,8 @@ const (
 // conn is one connection to a broker: a franz-go client that has the broker as its seed and sends to no other. It is not safe for
 // concurrent use.
 type conn struct {
-	timeout time.Duration // for a response, beyond the wait that the request itself names
+	timeout time.Duration     // for a response, beyond the wait that the request itself names
+	heard   []*kafka.LastTime // are set when bytes arrive
 
 	client   *kgo.Client // nil: closed
 	seed     *kgo.Broker
@@ -43,7 +42,7 @@ func (c *conn) request(ctx context.Context, dir *kafka.Directory, broker int32, 
 		c.close()
 	}
 	if c.client == nil {
-		client, err := dir.NewClient(addr, kgo.RequestTimeoutOverhead(c.timeout), kgo.MetadataMaxAge(metadataMaxAge), kgo.DisableClientMetrics())
+		client, err := dir.NewWatchedClient(addr, c.heard, kgo.RequestTimeoutOverhead(c.timeout), kgo.MetadataMaxAge(metadataMaxAge), kgo.DisableClientMetrics())
 		if err != nil {
 			return nil, err
 		}

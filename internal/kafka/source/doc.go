@@ -6,6 +6,8 @@
 //   - two for each isolation level at the ends of logs (tail.go): a long poll with a fetch session for all partitions, and a short poll
 //     for those that arrive while the long one is in flight.
 //
+// A broker whose Fetch is late is asked for a sign of life (late.go) on a connection of the watch, or on one more.
+//
 // The watch has one for ListOffsets, or three if the broker is slow, and one for OffsetForLeaderEpoch. Metadata and DescribeConfigs use
 // the directory's client, which has at most two more; see also [kafka.Directory.ClientFor].
 package source

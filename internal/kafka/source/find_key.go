@@ -28,6 +28,7 @@ import (
 // Bounds of the search for a key.
 const (
 	searchTime   = 3 * time.Second
+	answerTime   = time.Second // is left to the caller, who has to report why a search has failed
 	searchBytes  = 64 << 20
 	searchFetch  = 256 << 10 // bytes of one Fetch
 	searchWindow = 256       // offsets of each partition in the first round; each further round has four times as many
@@ -49,7 +50,8 @@ type KeyRecord struct {
 // KeyFinder finds the partitions of a key by reading records, because producers do not agree on a partitioner. It runs one search
 // at a time. The zero value is ready for use.
 type KeyFinder struct {
-	mu      sync.Mutex
+	init    sync.Once
+	turn    chan struct{} // has an element during a search
 	results map[keyQuery]keyResult
 }
 
@@ -65,13 +67,22 @@ type keyResult struct {
 }
 
 // Find returns one record with the key for each partition of a known topic or view in which it found the key, the newest first. If it
-// found none, the error says why. It reads backwards from the log end offsets, for at most 64 MiB and 3 s (longer at slow brokers),
-// and at the offsets in committed (by partition), where a stuck key would be.
+// found none, the error says why. It reads backwards from the log end offsets, and at the offsets in committed (by partition), where
+// a stuck key would be. It begins reads for at most 64 MiB and 3 s (longer at slow brokers), and awaits the last one as long as ctx allows.
 func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs *watch.Watch, topic string, key []byte, committed map[int32]int64) ([]KeyRecord, error) {
 	bounded, cancel := context.WithTimeout(ctx, from.dir.Patience(searchTime))
 	defer cancel()
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	if deadline, ok := ctx.Deadline(); ok {
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))
+		defer cancel()
+	}
+	f.init.Do(func() { f.turn = make(chan struct{}, 1) })
+	select {
+	case f.turn <- struct{}{}:
+		defer func() { <-f.turn }()
+	case <-bounded.Done():
+		return nil, errors.New("other searches for keys have taken all the time")
+	}
 	d := from.dir
 	id, partitions, _ := d.LookupName(topic)
 	q := keyQuery{id, string(key)}
@@ -79,7 +90,7 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs 
 	if r, ok := f.results[q]; ok {
 		return r.places, r.err
 	}
-	s := keySearch{source: from, batches: new(split.Splitter), key: key, found: map[int32]KeyRecord{}}
+	s := keySearch{source: from, reads: ctx, batches: new(split.Splitter), key: key, found: map[int32]KeyRecord{}}
 	s.view = d.Views().Named(topic)
 	if s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
@@ -104,6 +115,7 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs 
 // keySearch is one search. A real topic is searched as its own view of factor 1.
 type keySearch struct {
 	source  *Source
+	reads   context.Context // outlasts the search's own, so that a slow broker delivers the read that was begun
 	batches *split.Splitter
 	view    *view.View
 	key     []byte
@@ -147,7 +159,10 @@ func (s *keySearch) fetch(ctx context.Context, q scan.Request) (scan.Response, e
 	if s.read >= searchBytes || ctx.Err() != nil {
 		return scan.Response{}, scan.Final(errSearchLimit)
 	}
-	r := s.source.FetchFromLeader(ctx, cache.FetchRequest{Log: q.Log, Offset: q.Offset, MaxBytes: searchFetch})
+	r := s.source.FetchFromLeader(s.reads, cache.FetchRequest{Log: q.Log, Offset: q.Offset, MaxBytes: searchFetch})
+	if r.Code != 0 && s.reads.Err() != nil {
+		return scan.Response{}, scan.Final(cmp.Or(s.source.Trouble(q.Log), errors.New("the broker has not answered a Fetch in time")))
+	}
 	if r.Code != 0 {
 		return scan.Response{}, scan.Final(kerr.ErrorForCode(r.Code))
 	}
@@ -163,14 +178,14 @@ func (s *keySearch) search(ctx context.Context, log fetch.Log, from, end int64) 
 		}
 	}
 	for page, err := range scan.Fetch(s.fetch).Scan(ctx, log, from, end, scan.ReadUncommitted) {
-		if errors.Is(err, errSearchLimit) || ctx.Err() != nil {
+		if errors.Is(err, errSearchLimit) {
 			return errSearchLimit
 		}
 		if err != nil {
 			return err
 		}
 		s.batches.Begin(split.Input{Records: page.Batches})
-		for more := true; more && ctx.Err() == nil; {
+		for more := true; more && s.reads.Err() == nil; {
 			chunk, err := s.batches.Next()
 			s.batches.EachRecord(visit)
 			if err != nil {

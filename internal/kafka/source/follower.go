@@ -32,8 +32,7 @@ func (s *Source) follower(log fetch.Log, replicas kafka.Replicas, rack string) (
 	if !ok || id == replicas.Leader || s.avoided.has(replica{log, id}) {
 		return 0, false
 	}
-	failed := s.broker(id).failed.Load()
-	return id, failed == nil || time.Since(*failed) >= avoidFor
+	return id, s.broker(id).recentTrouble() == nil
 }
 
 // readFollower reads from a follower, and from the leader if that fails or stays behind.

@@ -50,7 +50,7 @@ func (t *tail) wakePoller() {
 // run serves one poller until the source is closed.
 func (t *tail) run(l *poller) {
 	ctx := t.broker.source.ctx
-	c := conn{timeout: fetchTimeout}
+	c := t.broker.newConn()
 	defer c.close()
 	expiry := time.AfterFunc(linger, func() { await.Signal(l.wake) })
 	defer expiry.Stop()
@@ -61,7 +61,7 @@ func (t *tail) run(l *poller) {
 				expiry.Reset(linger)
 			}
 			c.idle(ctx, l.wake)
-		} else if !t.complete(l, t.broker.fetch(&c, req)) {
+		} else if !t.complete(l, t.broker.fetch(c, req)) {
 			await.Sleep(ctx, shortWait) // a broker that does not wait must not cause a busy loop
 		}
 	}

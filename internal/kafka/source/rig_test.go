@@ -45,7 +45,9 @@ type rig struct {
 	open    map[string][]net.Conn // the daemon's connections, by broker address
 	peak    int                   // to one broker
 	dials   int
-	down    string // an address that refuses the daemon
+	down    string        // an address that refuses the daemon
+	muted   string        // an address that gets nothing of what the daemon sends
+	perByte time.Duration // the time that a connection takes for each byte that it receives
 	fetches []seenFetch
 	onFetch func(broker int32, req *kmsg.FetchRequest) kmsg.Response // nil, or a nil result: the fake responds
 }
@@ -144,6 +146,28 @@ func (r *rig) dial(ctx context.Context, network, addr string) (net.Conn, error) 
 	r.open[addr] = append(r.open[addr], c)
 	r.peak, r.dials = max(r.peak, len(r.open[addr])), r.dials+1
 	return c, nil
+}
+
+func (c *countedConn) Write(p []byte) (int, error) {
+	c.rig.mu.Lock()
+	muted := c.rig.muted == c.addr
+	c.rig.mu.Unlock()
+	if muted {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *countedConn) Read(p []byte) (int, error) {
+	c.rig.mu.Lock()
+	perByte := c.rig.perByte
+	c.rig.mu.Unlock()
+	if perByte == 0 {
+		return c.Conn.Read(p)
+	}
+	n, err := c.Conn.Read(p[:min(len(p), 16<<10)])
+	time.Sleep(time.Duration(n) * perByte)
+	return n, err
 }
 
 func (c *countedConn) Close() error {
