@@ -37,11 +37,18 @@ func stallLines(g *httpapi.Group) (lines []string) {
 	if more := len(g.Stalls) - maxShownStalls; more > 0 {
 		lines = append(lines, fmt.Sprintf("stalled: %d more", more))
 	}
-	return append(lines, stallAdvice(g, g.Stalls[0])...)
+	// Only a record that the daemon has read can have reached a consumer, and failed there.
+	if i := slices.IndexFunc(g.Stalls, func(s laneconfig.Stall) bool { return s.Unread == "" }); i >= 0 {
+		lines = append(lines, stallAdvice(g, g.Stalls[i])...)
+	}
+	return lines
 }
 
 func stallLine(s laneconfig.Stall) string {
 	lasted := time.Duration(s.Seconds) * time.Second
+	if s.Unread != "" {
+		return fmt.Sprintf("possibly stalled: %s/%d at offset %d, for %s; %s", s.Topic, s.Partition, s.Offset, lasted, s.Unread)
+	}
 	if s.Uncommitted { // with auto.offset.reset=latest it may have nothing to read
 		return fmt.Sprintf("possibly stalled: %s/%d has had no commit for %s; its consumer begins at offset %d or later", s.Topic, s.Partition, lasted, s.Offset)
 	}

@@ -102,6 +102,9 @@ func (g *Group) stall() (p Problem, detail string) {
 	if more := len(g.Stalls) - 1; more > 0 {
 		detail += fmt.Sprintf(" (and %d more)", more)
 	}
+	if s.Unread != "" {
+		detail += "; " + s.Unread
+	}
 	if g.Empty {
 		detail += "; no member is left"
 	}

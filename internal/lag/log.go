@@ -24,6 +24,7 @@ type logState struct {
 
 	bytesPerOffset float64 // in the last response; 0: there was none
 	lastRead, used time.Time
+	lateReads      int       // see [Meter]
 	retryAt        time.Time // after a read that failed
 }
 

@@ -38,10 +38,11 @@ type Directory interface {
 	Patience(base time.Duration) time.Duration
 }
 
-// Source is the part of [cache.Source] that a [Meter] uses.
+// Source is the part of source.Source that a [Meter] uses.
 type Source interface {
 	Fetch(ctx context.Context, q cache.FetchRequest) cache.FetchResponse
 	MayCompact(log fetch.Log) bool
+	Trouble(log fetch.Log) error
 }
 
 // Config has the dependencies of a [Meter].
@@ -59,9 +60,12 @@ type Config struct {
 type Meter struct {
 	Config
 
+	decodingLate sync.Mutex // lets one late read at a time hold a decompressed batch; taken before mu
+
 	mu          sync.Mutex
 	logs        map[fetch.Log]*logState
 	deniedUntil map[string]time.Time // by topic
+	lateReads   int                  // that have outlasted their measurements, and are in flight
 	sampleLimit int                  // records of one sample
 	// Each has a budget, so that none starves another.
 	rounds, requests, profiles budget
@@ -101,6 +105,7 @@ type logWork struct {
 	last       *GroupLag // whose parts are the last of groups
 	state      *logState
 	wanted     []wanted
+	unreadable error // why the daemon does not get its records, or gets them late
 }
 
 func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupLag {
@@ -132,7 +137,10 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 	for _, w := range logs {
 		s.skipKnown(w)
 	}
-	s.read(ctx, logs)
+	s.read(ctx, slices.Clone(logs))
+	for _, w := range logs {
+		w.unreadable = s.unreadable(w.Log)
+	}
 	for i := range all {
 		all[i].Time = s.now
 		all[i].sum()

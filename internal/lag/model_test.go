@@ -44,6 +44,8 @@ type model struct {
 
 	missing                       bool // the topic
 	metadataErr, listErr, viewErr error
+	trouble                       error
+	fetchDelay                    time.Duration // of Fetch alone
 	fetchCode                     int16
 	delay                         time.Duration // of each response
 	measured                      bool          // the delay is known as a response time
@@ -186,6 +188,7 @@ func (m *model) LookupName(name string) ([16]byte, int32, bool) {
 
 func (m *model) RefreshTopics(context.Context, []string, [][16]byte) error { return m.metadataErr }
 func (m *model) ViewState(*view.View) error                                { return m.viewErr }
+func (m *model) Trouble(fetch.Log) error                                   { return m.trouble }
 func (m *model) MayCompact(fetch.Log) bool                                 { return m.compacted }
 
 func (m *model) Views() *view.Image {
@@ -274,7 +277,7 @@ func (m modelBrokers) ListBounds(ctx context.Context, broker int32, requests []w
 }
 
 func (m *model) Fetch(ctx context.Context, q cache.FetchRequest) cache.FetchResponse {
-	if m.delay > 0 && !await.Sleep(ctx, m.delay) {
+	if delay := m.delay + m.fetchDelay; delay > 0 && !await.Sleep(ctx, delay) {
 		return cache.FetchResponse{Code: kerr.NotLeaderForPartition.Code}
 	}
 	m.mu.Lock()

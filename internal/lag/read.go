@@ -2,12 +2,13 @@ package lag
 
 import (
 	"context"
+	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
@@ -54,7 +55,9 @@ func (b *budget) available(now time.Time) int {
 type logRead struct {
 	*logWork
 	offset   int64
-	response cache.FetchResponse
+	cancel   context.CancelFunc
+	done     chan struct{}
+	response cache.FetchResponse // once done is closed
 }
 
 // read counts the parts of all logs, and reads samples until the results are good enough, or the time or the budget is spent.
@@ -71,22 +74,81 @@ func (s *measurement) read(ctx context.Context, logs []*logWork) {
 		if len(wave) == 0 {
 			return
 		}
-		var fetches sync.WaitGroup
 		for i := range wave { // all at once, so that the source can batch them
-			r := &wave[i]
-			fetches.Go(func() {
-				r.response = s.Source.Fetch(ctx, cache.FetchRequest{Log: r.Log, Offset: r.offset, Committed: true, MaxBytes: readBytes})
-			})
+			s.begin(ctx, &wave[i])
 		}
-		fetches.Wait()
 		for i := range wave {
 			r := &wave[i]
-			s.store(r, decode(&batches, &r.response, r.offset, s.now))
+			if r.await(ctx) {
+				s.store(r, decode(&batches, &r.response, r.offset, s.now))
+			} else {
+				s.leave(r)
+			}
 			if i == len(wave)-1 || wave[i+1].logWork != r.logWork {
 				s.count(r.logWork)
 			}
 		}
 	}
+}
+
+// begin sends a read that may outlast ctx.
+func (s *measurement) begin(ctx context.Context, r *logRead) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	r.cancel, r.done = cancel, make(chan struct{})
+	go func() {
+		defer close(r.done)
+		defer cancel()
+		r.response = s.Source.Fetch(ctx, cache.FetchRequest{Log: r.Log, Offset: r.offset, Committed: true, MaxBytes: readBytes})
+	}()
+}
+
+// await reports whether the response has arrived before the end of ctx.
+func (r *logRead) await(ctx context.Context) bool {
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// leave keeps the response of a late read for later measurements. To send it again would take as long, and the broker's connection, which
+// lanes and views need too, is busy with it anyway.
+func (s *measurement) leave(r *logRead) {
+	count := func(n int) {
+		s.lateReads += n
+		r.state.lateReads += n
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lateReads >= waveReads {
+		r.cancel()
+	}
+	count(1)
+	go func() {
+		<-r.done
+		s.decodingLate.Lock()
+		defer s.decodingLate.Unlock()
+		s.store(r, decode(new(split.Splitter), &r.response, r.offset, s.now))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		count(-1)
+	}()
+}
+
+// unreadable returns why the daemon does not get the records of a log, or gets them late; nil if it knows no reason.
+func (m *Meter) unreadable(log fetch.Log) error {
+	m.mu.Lock()
+	denied := time.Now().Before(m.deniedUntil[log.Topic])
+	m.mu.Unlock()
+	if denied {
+		return fmt.Errorf("the daemon's own user needs READ on the topic %s", log.Topic)
+	}
+	return m.Source.Trouble(log)
 }
 
 // count computes the lag of all groups in a log from the present samples.
@@ -116,7 +178,7 @@ func (s *measurement) nextWave(logs []*logWork) (wave []logRead) {
 		if len(wave) == room {
 			break
 		}
-		if now.Before(w.state.retryAt) || now.Before(s.deniedUntil[w.Topic]) {
+		if w.state.lateReads > 0 || now.Before(w.state.retryAt) || now.Before(s.deniedUntil[w.Topic]) {
 			w.wanted = nil
 			continue
 		}

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"errors"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lag/stall"
@@ -60,6 +61,11 @@ func addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 		case part.next == part.committed && !part.hasMore:
 			h.Evidence = stall.Last
 		}
+		if p.log.unreadable != nil {
+			h.Unread = p.log.unreadable.Error()
+		} else if h.Evidence == stall.Unread {
+			h.Unread = "the daemon has not read the records yet"
+		}
 		f.Heads = append(f.Heads, h)
 	}
 }
@@ -76,20 +82,22 @@ type Survey struct {
 	Stalls map[string][]stall.Stall // the proven ones, by group
 	// Early counts the groups that may have stalled before Began, while it is too soon to tell.
 	Early int
-	// Blind counts the active groups whose logs could not be read. Err is the cause for one of them, if it is known.
+	// Blind counts the active groups whose logs could not be read. Err is the cause for one of them.
 	Blind int
 	Err   error
 }
 
 func (s *Survey) add(g *GroupLag, w *stall.Watch) {
+	cause, blind := w.Blind()
 	switch stalls := w.Stalls(); {
 	case len(stalls) > 0:
 		s.Stalls[g.Name] = stalls
 	case g.Err != nil:
 		s.Blind++
 		s.Err = g.Err
-	case w.Blind():
+	case blind:
 		s.Blind++
+		s.Err = errors.New(cause)
 	case g.Time.Sub(s.Began) < stall.Patience && w.WaitsSince(s.Began):
 		s.Early++
 	}

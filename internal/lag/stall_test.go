@@ -2,13 +2,16 @@ package lag
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/lag/stall"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 func TestStalls(t *testing.T) {
@@ -51,4 +54,44 @@ func TestStalls(t *testing.T) {
 			require.Equal(t, tc.want, monitor.Last().Stalls(&now), name)
 		})
 	}
+}
+
+func TestStallsNameWhyTheRecordsAreNotRead(t *testing.T) {
+	for want, fault := range map[string]func(*model){
+		"broker 1 is slow": func(m *model) {
+			m.fetchDelay = time.Minute
+			m.fetchCode = kerr.NotLeaderForPartition.Code
+			m.trouble = errors.New("broker 1 is slow")
+		},
+		"the daemon's own user needs READ on the topic orders": func(m *model) { m.fetchCode = kerr.TopicAuthorizationFailed.Code },
+		"the daemon has not read the records yet":              func(m *model) { m.fetchCode = kerr.KafkaStorageError.Code },
+	} {
+		bubble.Run(t, func(t *testing.T) {
+			m := newModel()
+			m.write(100, 10, evenKeys)
+			fault(m)
+			g := readerAt("topic", 7).group()
+			g.Members = 1
+			g.Topics[0].Whole = true
+			monitor, pass := startMonitor(t, m, func(context.Context) ([]Group, error) { return []Group{g}, nil })
+			pass(20)
+			require.EqualError(t, monitor.Last().Survey.Err, want)
+			require.Equal(t, want, monitor.Last().Stalls(new(monitor.Meter.Measure(t.Context(), g)))[0].Unread)
+		})
+	}
+}
+
+func TestASlowReadServesALaterMeasurement(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		m := newModel()
+		m.write(100, 10, evenKeys)
+		m.fetchDelay = 15 * time.Second
+		g := readerAt("topic", 7).group()
+		g.Members = 1
+		g.Topics[0].Whole = true
+		monitor, pass := startMonitor(t, m, func(context.Context) ([]Group, error) { return []Group{g}, nil })
+		pass(20)
+		require.Zero(t, monitor.Last().Survey.Blind)
+		require.Len(t, monitor.Last().Survey.Stalls, 1)
+	})
 }

@@ -100,11 +100,7 @@ func unknownStalls(s *lag.Survey, measures bool, kafka error) (reasons []string)
 		reasons = append(reasons, "the leader has watched for less than a minute, too short to judge "+attention.Count(s.Early, "group")+" with waiting records")
 	}
 	if s.Blind > 0 {
-		cause := "the records were not read; the daemon's own user needs READ on the topics"
-		if s.Err != nil {
-			cause = s.Err.Error()
-		}
-		reasons = append(reasons, fmt.Sprintf("stalls of %s are not known: %s", attention.Count(s.Blind, "group"), cause))
+		reasons = append(reasons, fmt.Sprintf("stalls of %s are not known: %v", attention.Count(s.Blind, "group"), s.Err))
 	}
 	return reasons
 }

@@ -142,7 +142,9 @@ func addRangeLag(shared *httpapi.RangePartition, p *lag.PartitionLag, measured *
 
 func stallsJSON(stalls []stall.Stall) (out []laneconfig.Stall) {
 	for _, s := range stalls {
-		out = append(out, laneconfig.Stall{Topic: s.Topic, Partition: s.Partition, Offset: s.Offset, Seconds: int64(s.For.Seconds()), Uncommitted: s.Uncommitted})
+		out = append(out, laneconfig.Stall{
+			Topic: s.Topic, Partition: s.Partition, Offset: s.Offset, Seconds: int64(s.For.Seconds()), Uncommitted: s.Uncommitted, Unread: s.Unread,
+		})
 	}
 	return out
 }

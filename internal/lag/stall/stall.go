@@ -48,6 +48,8 @@ type Head struct {
 	Place
 	Offset   int64
 	Evidence Evidence
+	// Unread says why the daemon has not read the record, or reads its log late; "": it has read it.
+	Unread string
 }
 
 // Turnover is the coming and going of a group's members, which may happen between two measurements.
@@ -79,7 +81,8 @@ type Stall struct {
 	Partition   int32
 	Offset      int64
 	For         time.Duration
-	Uncommitted bool // the group has no offset of the partition
+	Uncommitted bool   // the group has no offset of the partition
+	Unread      string // see [Head]; the cause may then lie with the daemon or Kafka, and not with the record
 }
 
 // rest is the history of a head.
@@ -186,11 +189,17 @@ func (w *Watch) Suspects() []Stall {
 	})
 }
 
-// Blind reports whether the members have long stayed before offsets that could not be read.
-func (w *Watch) Blind() bool {
-	return w != nil && w.last.Members > 0 && slices.ContainsFunc(w.rests, func(r rest) bool {
-		return r.Evidence == Unread && r.due.IsZero() && w.last.Now.Sub(r.since) >= Patience
-	})
+// Blind reports whether the members have long stayed before offsets that could not be read, and why one of them was not.
+func (w *Watch) Blind() (cause string, blind bool) {
+	if w == nil || w.last.Members == 0 {
+		return "", false
+	}
+	for _, r := range w.rests {
+		if r.Evidence == Unread && r.due.IsZero() && w.last.Now.Sub(r.since) >= Patience {
+			return r.Unread, true
+		}
+	}
+	return "", false
 }
 
 // WaitsSince reports whether a record has been the first one at least since a time.
@@ -204,7 +213,7 @@ func (w *Watch) list(wanted func(rest) bool) (stalls []Stall) {
 	}
 	for _, r := range w.rests {
 		if wanted(r) {
-			stalls = append(stalls, Stall{r.Topic, r.Partition, r.Offset, w.last.Now.Sub(r.since), r.At < 0})
+			stalls = append(stalls, Stall{r.Topic, r.Partition, r.Offset, w.last.Now.Sub(r.since), r.At < 0, r.Unread})
 		}
 	}
 	slices.SortFunc(stalls, func(a, b Stall) int {

@@ -9,4 +9,6 @@ type Stall struct {
 	Seconds int64 `json:"seconds"` // at least so long
 	// Uncommitted says that the group has no commit of the partition, which therefore cannot be split.
 	Uncommitted bool `json:"uncommitted,omitempty"`
+	// Unread says, for people, why the daemon itself has not read the records, or reads them late. No record is then known to fail.
+	Unread string `json:"unread,omitempty"`
 }

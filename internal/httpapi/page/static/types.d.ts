@@ -33,7 +33,7 @@ export interface Group extends Lag, Home {
   shared?: RangeGroup;
   lanes?: Lanes;
   parked?: ParkedKey[];
-  stalls?: (Position & { seconds: number })[];
+  stalls?: (Position & { seconds: number; unread?: string })[];
   consumer?: { assignment_epoch: number };
   streams?: StreamsGroup;
 }

@@ -1,0 +1,17 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+func TestOnlyARecordThatWasReadGetsTheAdviceToPark(t *testing.T) {
+	g := httpapi.Group{Group: "g", Stalls: []laneconfig.Stall{{Topic: "t", Partition: 2, Offset: 7, Seconds: 61, Unread: "broker 1 is slow"}}}
+	require.Equal(t, []string{"possibly stalled: t/2 at offset 7, for 1m1s; broker 1 is slow"}, stallLines(&g))
+	g.Stalls = append(g.Stalls, laneconfig.Stall{Topic: "t", Partition: 3})
+	require.Contains(t, stallLines(&g), "  coordinatord keys park --group g --topic t --partition 3 --offset OFFSET")
+}
