@@ -52,6 +52,9 @@ that they ask for. After any failure, run the same command again.`,
 				return err
 			}
 			defer f.state.closePrograms()
+			if !cmd.Flags().Changed("tombstone-retention") {
+				f.request.TombstoneRetention = 0 // that of an earlier run stays
+			}
 			f.words = a.commandWords(cmd, args, "dry-run")
 			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
 				if err := a.scale(ctx, mover.NewApplication(client, args[0]), &f); err != nil {
@@ -85,7 +88,7 @@ that they ask for. After any failure, run the same command again.`,
 	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
 	fs.DurationVar(&f.request.TombstoneRetention, "tombstone-retention", mover.DefaultTombstoneRetention,
-		"how long the changelogs keep tombstones for disks from before the scaling, until streams end-retention")
+		"how long the changelogs keep tombstones for disks from before the scaling, until streams end-retention; it stays for later runs")
 	onlyOnCommandLine(cmd, "factor", "tombstone-retention", "dry-run", "yes", "store", "repartition", "input", "assume-plain-topology", "assume-earliest",
 		"assume-unjoined", "accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
 	onlyOnCommandLine(cmd, "store-key", "assume-no-stream-partitioner")

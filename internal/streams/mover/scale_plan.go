@@ -29,7 +29,8 @@ type Request struct {
 	Observer         Observer
 	// Inputs has [Keep] for the source topics whose sub-topologies keep their tasks, and [KeyValue] for those that no longer do.
 	Inputs map[string]Kind
-	// TombstoneRetention is the least delete.retention.ms of the changelogs; 0: [DefaultTombstoneRetention].
+	// TombstoneRetention is the least delete.retention.ms of the changelogs; 0: that of the last run, or else
+	// [DefaultTombstoneRetention].
 	TombstoneRetention time.Duration
 	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered with records that have no key.
 	AcceptLate, AcceptUnordered bool

@@ -34,7 +34,19 @@ func (s *Scaling) tombstoneRetention(t *Topic) int64 {
 	if t.isBuffer() { // no disk has it, and each start reads the tombstones of all its past windows
 		return MinTombstoneRetention.Milliseconds()
 	}
-	return cmp.Or(s.request.TombstoneRetention, DefaultTombstoneRetention).Milliseconds()
+	return cmp.Or(s.request.TombstoneRetention.Milliseconds(), s.earlierTombstoneRetention(), DefaultTombstoneRetention.Milliseconds())
+}
+
+// earlierTombstoneRetention returns the milliseconds to which earlier runs have raised the changelogs; 0: there were none, or
+// [Application.EndRetention] has ended that.
+func (s *Scaling) earlierTombstoneRetention() (millis int64) {
+	for _, t := range s.stores() {
+		present := t.settings.deleteRetention
+		if p := s.journal.Store(t.Name); p.Held(present) != nil && p.Tombstones != nil && !t.isBuffer() {
+			millis = min(cmp.Or(millis, present), present)
+		}
+	}
+	return millis
 }
 
 // nextHold returns the hold for a copy that begins now. It keeps the original of an earlier hold.

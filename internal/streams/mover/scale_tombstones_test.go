@@ -79,3 +79,16 @@ func TestAResumptionAfterTheCutoverKeepsTheChosenRetention(t *testing.T) {
 	a.scales(2)
 	require.Equal(t, "172800000", a.setting(counts, deleteRetentionConfig))
 }
+
+func TestTheChosenRetentionStaysUntilItIsNamedOrEnded(t *testing.T) {
+	a := newScaled(t, 1)
+	a.request.TombstoneRetention = 2 * day
+	a.scales(2)
+	a.request.TombstoneRetention = 0
+	a.scales(4)
+	require.Equal(t, "172800000", a.setting(counts, deleteRetentionConfig))
+	a.endsRetention()
+	a.kafka.Compact()
+	a.scales(8)
+	require.Equal(t, oneYear, a.setting(counts, deleteRetentionConfig))
+}
