@@ -31,7 +31,7 @@ func TestAHoldOfAWholePartitionWithholdsItsRecords(t *testing.T) {
 		req.MinBytes, req.MaxWaitMillis = 1, 10_000
 		p := f.do(req).Topics[0].Partitions[0]
 		require.Empty(t, p.RecordBatches)
-		require.EqualValues(t, -1, p.HighWatermark)
+		require.EqualValues(t, 4, p.HighWatermark)
 		require.Positive(t, time.Since(began), "the client would spin")
 		require.Equal(t, all, f.offsetsAt(100, 0))
 

@@ -153,9 +153,7 @@ func TestASessionListsOnlyChanges(t *testing.T) {
 		require.Empty(t, f.listed())
 
 		s.write("orders", 0, keyIn(v, v.Virtual(0, 1)), 10)
-		require.Empty(t, f.listed(), "the log of a partition without records still ends at its offset")
-		s.write("orders", 0, keyIn(v, a), 10)
-		require.EqualValues(t, 2, f.fetch()[name(a)].HighWatermark)
+		bubble.Await(t, "the new high watermark of a partition without records", func() bool { return f.fetch()[name(a)].HighWatermark == 1 })
 
 		require.EqualValues(t, 1, s.srv.FetchStats().Sessions)
 		require.NoError(t, f.nc.Close())

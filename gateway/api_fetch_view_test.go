@@ -109,7 +109,7 @@ func TestSilentKeysReachTheEnd(t *testing.T) {
 			}
 			require.NotNil(t, p.RecordBatches)
 			require.Empty(t, p.RecordBatches)
-			require.Zero(t, p.HighWatermark, "without a marker, the log ends at the consumer's offset")
+			require.Equal(t, int64(100), p.HighWatermark)
 		}
 		for name, attributes := range map[string]byte{
 			"kgo": 0,

@@ -22,7 +22,6 @@ type rawClient struct {
 	t        testing.TB
 	nc       *load.Conn
 	clientID string
-	offsets  fetchOffsets
 }
 
 func dialRaw(t testing.TB, addr string) *rawClient {
@@ -46,16 +45,6 @@ func (c *rawClient) read() ([]byte, error) {
 
 // receive reads the response to req, which must carry corr.
 func (c *rawClient) receive(corr int32, req kmsg.Request) kmsg.Response {
-	c.t.Helper()
-	resp := c.decode(corr, req)
-	if fetched, ok := resp.(*kmsg.FetchResponse); ok {
-		c.checkWatermarks(req.(*kmsg.FetchRequest), fetched)
-	}
-	return resp
-}
-
-// decode is receive without the check of a fetch's watermarks.
-func (c *rawClient) decode(corr int32, req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	b, err := c.read()
 	require.NoError(c.t, err)

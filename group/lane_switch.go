@@ -54,6 +54,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
+	next.NoMerge = next.NoMerge && (current.NoMerge || m.reign.Config.Lanes.AllKeepNoMerge())
 	// A first split may be applied before this record, which must not pass for a forced one then.
 	maySplit := !current.ForcedOff() && m.image.Group(name).SplitPartitions() == nil
 	levels := next.Mode == lane.Off && !s.EndParks && (maySplit || m.reign.MayLevel(name))

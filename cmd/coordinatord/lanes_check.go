@@ -106,8 +106,8 @@ func labelledNotes(g *laneconfig.Group) []string {
 // noteLines returns the lines for a group's options and notes.
 func noteLines(g *laneconfig.Group) string {
 	var b strings.Builder
-	if !g.IsZero() {
-		b.WriteString(prefixed("options: ", optionWords(g.Options)) + "\n")
+	if o := g.Chosen(); !o.IsZero() {
+		b.WriteString(prefixed("options: ", optionWords(o)) + "\n")
 	}
 	if g.NoMergeByDefault {
 		b.WriteString("Groups of Kafka Connect merge only with --merge: a sink that stores its offsets would replay everything since the split.\n")
@@ -121,6 +121,9 @@ func noteLines(g *laneconfig.Group) string {
 // optionWords returns options as the flags of lanes enable.
 func optionWords(o lane.Options) string {
 	var words []string
+	if o.NoMerge {
+		words = append(words, "--no-merge")
+	}
 	if o.Force {
 		words = append(words, "--force")
 	}

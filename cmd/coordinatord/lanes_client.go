@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,21 +44,24 @@ func (c *laneClient) set(ctx context.Context, group string, update lane.Update) 
 	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return laneconfig.Group{}, err
 	}
-	configs := changedConfigs(&before, update)
-	msg, err := c.request(ctx, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, Configs: configs,
-	}}})
+	known := &before
+	if err != nil {
+		known = nil
+	}
+	keeps := update.Keep&lane.FieldNoMerge != 0
+	if keeps { // for a daemon of v0.5.0, which stores the mode as it is sent
+		update.Mode = lane.EnabledMode(before.Chosen().NoMerge)
+	}
+	err = c.alter(ctx, group, changedConfigs(known, update))
+	if keeps && errors.Is(err, errNoOptions) {
+		if known == nil {
+			return laneconfig.Group{}, errUnknownMode
+		}
+		update.Keep &^= lane.FieldNoMerge
+		err = c.alter(ctx, group, changedConfigs(known, update))
+	}
 	if err != nil {
 		return laneconfig.Group{}, err
-	}
-	results := msg.(*kmsg.IncrementalAlterConfigsResponse).Resources
-	switch {
-	case len(results) != 1:
-		return laneconfig.Group{}, errors.New("the daemon's response omits the group")
-	case results[0].ErrorCode == kerr.InvalidRequest.Code && len(configs) > 1:
-		return laneconfig.Group{}, errNoOptions
-	case results[0].ErrorCode != 0:
-		return laneconfig.Group{}, configError{results[0].ErrorCode, results[0].ErrorMessage}
 	}
 	g, err := c.status(ctx, group)
 	if err != nil {
@@ -66,17 +70,38 @@ func (c *laneClient) set(ctx context.Context, group string, update lane.Update) 
 	return g, nil
 }
 
-// changedConfigs returns the mode, and only the options that change: a daemon of v0.3.0 refuses the others.
-func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
-	after := laneconfig.Group{Mode: update.Mode.String(), Options: update.Apply(lane.Switch{Options: before.Options}).Options}
-	for _, name := range laneconfig.Writable {
-		old, _ := before.Config(name)
-		if value, _ := after.Config(name); value != old || name == laneconfig.Mode {
-			configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
-		}
+var errUnknownMode = errors.New("the daemon's release would drop --no-merge, and the user may not read whether the group has it: " +
+	"add --no-merge or --no-merge=false")
+
+func (c *laneClient) alter(ctx context.Context, group string, configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	msg, err := c.request(ctx, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, Configs: configs,
+	}}})
+	if err != nil {
+		return err
 	}
-	if update.EndParks {
-		configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: laneconfig.EndParks, Value: new("true")})
+	results := msg.(*kmsg.IncrementalAlterConfigsResponse).Resources
+	switch {
+	case len(results) != 1:
+		return errors.New("the daemon's response omits the group")
+	case results[0].ErrorCode == kerr.InvalidRequest.Code && len(configs) > 1:
+		return errNoOptions
+	case results[0].ErrorCode != 0:
+		return configError{results[0].ErrorCode, results[0].ErrorMessage}
+	}
+	return nil
+}
+
+// changedConfigs returns the mode and the options that an update names. If the state before it is known, it leaves out those that do
+// not change: a daemon of v0.3.0 refuses all options.
+func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+	for name, value := range laneconfig.Configs(update) {
+		if before != nil && name != laneconfig.Mode && slices.Contains(laneconfig.Writable, name) {
+			if old, _ := before.Config(name); old == value {
+				continue
+			}
+		}
+		configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
 	}
 	return configs
 }

@@ -100,7 +100,11 @@ func disabledText(g *laneconfig.Group) string {
 	case g.Split > 0 && !g.Levelling: // an older daemon reports no spread
 		repeats = "They resume at their slowest lane: any records that other lanes have processed beyond it will be delivered again."
 	}
-	return fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n%s\n", printable(g.Group), state, repeats, uncommittedRepeats)
+	text := fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n%s\n", printable(g.Group), state, repeats, uncommittedRepeats)
+	if !g.IsZero() {
+		text += prefixed("options for the next lanes enable: ", optionWords(g.Options)) + "\n"
+	}
+	return text
 }
 
 // awaitWhole polls a group whose lanes were switched off, until it has no split partition or ctx ends. A group without members is not

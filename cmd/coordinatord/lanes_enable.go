@@ -15,7 +15,7 @@ import (
 
 type enableFlags struct {
 	force, merge, noMerge bool
-	deadLetterTopics      []string // nil: the stored ones stay
+	deadLetterTopics      []string
 	parkAfter             time.Duration
 	given                 func(flag string) bool
 }
@@ -30,9 +30,10 @@ func (a *app) lanesEnableCommand() *cobra.Command {
 of lanes check. The user needs Kafka's ALTER_CONFIGS on the group (with brokers
 before Kafka 4.0, DELETE) and on each dead-letter topic.
 
-Each call sets --force, --merge and --no-merge anew. The dead-letter topics stay
-unless the call names some; --dead-letter-topic '' removes all. --park-after stays
-too. It must exceed the consumers' commit interval plus their longest poll.
+An option stays until a call names it, also after lanes disable. To end one, use
+--no-merge=false, --merge=false, --force=false, --dead-letter-topic '' or
+--park-after 0. That time must exceed the consumers' commit interval plus their
+longest poll.
 
 ` + laneEffects,
 		Args: oneLaneGroup,
@@ -79,17 +80,18 @@ func (f *enableFlags) update() (lane.Update, error) {
 	if err != nil {
 		return lane.Update{}, usagef("--dead-letter-topic: %w", err)
 	}
-	u := lane.Update{Mode: lane.On, Force: f.force, Merge: f.merge, DeadLetterTopics: topics}
-	if f.noMerge {
-		u.Mode = lane.NoMerge
+	u := lane.Update{Mode: lane.EnabledMode(f.noMerge), Force: f.force, Merge: f.merge, DeadLetterTopics: topics, ParkAfter: f.parkAfter}
+	for field, named := range map[lane.Fields]bool{
+		lane.FieldNoMerge:          f.given("no-merge") || f.merge, // each of the two ends the other
+		lane.FieldMerge:            f.given("merge") || f.noMerge,
+		lane.FieldForce:            f.given("force"),
+		lane.FieldDeadLetterTopics: f.given("dead-letter-topic"),
+		lane.FieldParkAfter:        f.given("park-after"),
+	} {
+		if !named {
+			u.Keep |= field
+		}
 	}
-	if f.deadLetterTopics == nil {
-		u.Keep = lane.FieldDeadLetterTopics
-	}
-	if !f.given("park-after") {
-		u.Keep |= lane.FieldParkAfter
-	}
-	u.ParkAfter = f.parkAfter
 	if err := u.Validate(); err != nil {
 		return lane.Update{}, usagef("--park-after: %w", err)
 	}

@@ -211,7 +211,7 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneGuard(&r)
 	case codec.KindLaneGuardStarts:
 		rec = readLaneGuardStarts(&r)
-	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch:
+	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch, codec.KindNoMergeSwitch:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:
 		rec = readParkUpdate(&r)

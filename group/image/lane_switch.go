@@ -65,6 +65,8 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 	switch {
 	case r.Options == nil:
 		kind = codec.KindLaneSwitch
+	case r.Options.NoMerge:
+		kind = codec.KindNoMergeSwitch
 	case r.Level:
 		kind = codec.KindLevelSwitch
 	case r.Options.ParkAfter != 0:
@@ -78,8 +80,11 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 			dst = codec.AppendString(dst, topic)
 		}
 	}
-	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch {
+	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch || kind == codec.KindNoMergeSwitch {
 		dst = codec.AppendVarint(dst, int64(r.Options.ParkAfter))
+	}
+	if kind == codec.KindNoMergeSwitch {
+		dst = appendFlag(dst, r.Level)
 	}
 	return dst
 }
@@ -91,10 +96,14 @@ func readLaneOptions(r *reader, kind byte) *LaneSwitch {
 		s.Options.DeadLetterTopics = append(s.Options.DeadLetterTopics, r.Name())
 	}
 	s.Level = kind == codec.KindLevelSwitch
-	if kind == codec.KindParkOptions || s.Level {
+	s.Options.NoMerge = kind == codec.KindNoMergeSwitch
+	if kind != codec.KindLaneOptions {
 		s.Options.ParkAfter = time.Duration(r.Varint())
 	}
-	if s.Options.Validate() != nil || kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || s.Level && s.Mode != lane.Off {
+	if s.Options.NoMerge {
+		s.Level = r.flag()
+	}
+	if s.Options.Validate() != nil || kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || (s.Level || s.Options.NoMerge) && s.Mode != lane.Off {
 		r.Fail(codec.ErrRange)
 	}
 	return s

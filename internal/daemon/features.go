@@ -15,7 +15,7 @@ func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature.Feature{
 		feature.Views, feature.ViewGrowth, feature.Advance, feature.Summaries, feature.Links, feature.Failover, feature.ShareGroups,
 		feature.Consumer, feature.Gate, feature.Racks, feature.Lanes, feature.Streams, feature.Origins, feature.Lanes2, feature.Homes,
-		feature.Scale, feature.Parks, feature.Positions,
+		feature.Scale, feature.Parks, feature.Positions, feature.NoMerge,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, feature.Transactions(level+1))

@@ -41,6 +41,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Lanes.Inspects = true
 	groups.Lanes.Upgraded = func() bool { return p.AllSupport(feature.Lanes2) }
 	groups.Lanes.Parks = func() bool { return p.AllSupport(feature.Parks) }
+	groups.Lanes.KeepsNoMerge = func() bool { return p.AllSupport(feature.NoMerge) }
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Ready = func() bool { return p.AllSupport(feature.Streams) }
 	groups.Streams.Layout = p.views.Layout

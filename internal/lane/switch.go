@@ -25,6 +25,8 @@ type Options struct {
 	Force bool `json:"force,omitempty"`
 	// Merge lets the mode On merge a group for which [MergesByDefault] is false.
 	Merge bool `json:"merge,omitempty"`
+	// NoMerge remembers the mode NoMerge while the mode is Off, for [FieldNoMerge]. [Update.Apply] derives it.
+	NoMerge bool `json:"no_merge,omitempty"`
 	// DeadLetterTopics get records that are addressed to the partition number of a lane. They are sorted and distinct, and shared
 	// between copies.
 	DeadLetterTopics []string `json:"dead_letter_topics,omitempty"`
@@ -36,7 +38,9 @@ type Options struct {
 func (o Options) IsZero() bool { return !o.Merge && o.fitMode() }
 
 // fitMode reports whether a mode can stand for the options.
-func (o Options) fitMode() bool { return !o.Force && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0 }
+func (o Options) fitMode() bool {
+	return !o.Force && !o.NoMerge && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0
+}
 
 // Validate returns an error unless the dead-letter topics are legal names, sorted, distinct, and at most [MaxDeadLetterTopics], and
 // ParkAfter is 0 or within its bounds.
@@ -101,6 +105,8 @@ const (
 	FieldMerge
 	FieldDeadLetterTopics
 	FieldParkAfter
+	// FieldNoMerge is the choice between the modes On and NoMerge. An update that keeps it switches lanes on as they last were.
+	FieldNoMerge
 
 	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics | FieldParkAfter
 )
@@ -113,13 +119,26 @@ type Update struct {
 	EndParks bool `json:"end_parks,omitempty"`
 }
 
+// EnabledMode returns the mode that switches lanes on, with or without merges.
+func EnabledMode(noMerge bool) Mode {
+	if noMerge {
+		return NoMerge
+	}
+	return On
+}
+
 // SetMode returns the update that changes only the mode.
 func SetMode(mode Mode) Update { return Update{Mode: mode, Keep: OptionFields} }
 
 // Apply returns the switch after the update. It shares no memory with the update.
 func (u Update) Apply(s Switch) Switch {
 	if u.Keep&FieldMode == 0 {
+		noMerge := s.Mode == NoMerge || s.NoMerge
 		s.Mode = u.Mode
+		s.NoMerge = noMerge && u.Mode == Off
+		if u.Mode.Enabled() && u.Keep&FieldNoMerge != 0 {
+			s.Mode = EnabledMode(noMerge)
+		}
 	}
 	if u.Keep&FieldForce == 0 {
 		s.Force = u.Force

@@ -45,7 +45,7 @@ func (cn *Conn) switchesLanes(r *kmsg.IncrementalAlterConfigsRequestResource) bo
 }
 
 func isLaneConfig(name string) bool {
-	return slices.Contains(laneconfig.Writable, name) || name == laneconfig.EndParks || name == laneconfig.ParkedKeys
+	return slices.Contains(laneconfig.Writable, name) || slices.Contains(laneconfig.Modifiers, name) || name == laneconfig.ParkedKeys
 }
 
 // switchLanes serves a resource for which switchesLanes holds. An error closes the client's connection.
@@ -78,7 +78,7 @@ func (cn *Conn) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequ
 		cn.cfg.Log.Info("a client has set the lane mode of a group", append(fields, zap.Stringer("mode", update.Mode))...)
 	}
 	for _, c := range r.Configs {
-		if c.Name != laneconfig.Mode && c.Name != laneconfig.EndParks {
+		if c.Name != laneconfig.Mode && !slices.Contains(laneconfig.Modifiers, c.Name) {
 			value, _ := (&laneconfig.Group{Options: update.Options}).Config(c.Name)
 			cn.cfg.Log.Info("a client has set a lane option of a group", append(fields, zap.String(c.Name, value))...)
 		}

@@ -79,6 +79,8 @@ type LaneConfig struct {
 	Upgraded func() bool
 	// Parks reports whether every daemon knows the records of parked keys; nil: they do.
 	Parks func() bool
+	// KeepsNoMerge reports whether every daemon knows the record of lanes that are off and remember no-merge; nil: they do.
+	KeepsNoMerge func() bool
 	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.
 	Inspects bool
 }
@@ -88,6 +90,11 @@ func (c *LaneConfig) AllUpgraded() bool { return c.Upgraded == nil || c.Upgraded
 
 // AllPark is the result of [LaneConfig.Parks].
 func (c *LaneConfig) AllPark() bool { return c.AllUpgraded() && (c.Parks == nil || c.Parks()) }
+
+// AllKeepNoMerge is the result of [LaneConfig.KeepsNoMerge].
+func (c *LaneConfig) AllKeepNoMerge() bool {
+	return c.AllUpgraded() && (c.KeepsNoMerge == nil || c.KeepsNoMerge())
+}
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
 const NewMemberJoinTimeout = 5 * time.Minute

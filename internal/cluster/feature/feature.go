@@ -55,6 +55,8 @@ const (
 	Parks Feature = "feature.parks"
 	// Positions: the records and peer messages that v0.4.0 lacks (docs/internals/format.md).
 	Positions Feature = "feature.positions"
+	// NoMerge: the record of lanes that are off and remember the mode no-merge.
+	NoMerge Feature = "feature.lanes.no-merge"
 )
 
 // Transactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that

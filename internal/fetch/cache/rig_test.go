@@ -279,12 +279,6 @@ func (r *rig) request(req Request, wait time.Duration) []response {
 	began, f := time.Now(), r.cache.Begin(req)
 	defer f.Release()
 	f.Await(r.t.Context(), began.Add(wait))
-	if f.Size() == 0 {
-		f.HideBacklog()
-		for _, p := range f.Parts {
-			require.LessOrEqual(r.t, max(p.High, p.LastStable), max(p.Offset, -1), "a response without batches names a watermark above its offset")
-		}
-	}
 	out := make([]response, len(f.Parts))
 	for i := range f.Parts {
 		p := &f.Parts[i]

@@ -43,7 +43,7 @@ func (f *cachedFetch) capCache(maxBytes int) int {
 	f.rotates = f.session.ID == 0
 	if f.rotates && f.lanes.count == 0 { // beside a lane all parts have their turns already
 		for i := range f.parts {
-			f.parts[i].Turn = f.conn.rotation.served[partitionKey{f.cached[i].Topic, f.parts[i].Partition}]
+			f.parts[i].Turn = f.conn.rotation.served[turnKey{f.cached[i].Topic, f.parts[i].Partition}]
 		}
 	}
 	return limit
@@ -72,18 +72,18 @@ func (f *cachedFetch) capBroker(req *kmsg.FetchRequest) (capped bool) {
 // caps, and may name its partitions in the same order each time.
 type rotation struct {
 	responses uint64
-	served    map[partitionKey]uint64 // the last response with records
+	served    map[turnKey]uint64 // the last response with records
 }
 
 // note takes a response that is about to be sent.
 func (r *rotation) note(f *cachedFetch) {
 	r.responses++
 	if r.served == nil || len(r.served) > maxTurns+len(f.session.Partitions) {
-		r.served = map[partitionKey]uint64{}
+		r.served = map[turnKey]uint64{}
 	}
 	for i := range f.parts {
 		if p := &f.parts[i]; p.HasRecords() {
-			r.served[partitionKey{f.cached[i].Topic, p.Partition}] = r.responses
+			r.served[turnKey{f.cached[i].Topic, p.Partition}] = r.responses
 		}
 	}
 	if f.fromBroker == nil {
@@ -93,7 +93,7 @@ func (r *rotation) note(f *cachedFetch) {
 		topic := session.TopicOf(t.Topic, t.TopicID)
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; len(p.RecordBatches) > 0 {
-				r.served[partitionKey{topic, p.Partition}] = r.responses
+				r.served[turnKey{topic, p.Partition}] = r.responses
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (r *rotation) order(topics []kmsg.FetchRequestTopic) (ordered []kmsg.FetchR
 	for i, t := range topics {
 		topic := session.TopicOf(t.Topic, t.TopicID)
 		for j := range t.Partitions {
-			places = append(places, place{i, j, r.served[partitionKey{topic, t.Partitions[j].Partition}]})
+			places = append(places, place{i, j, r.served[turnKey{topic, t.Partitions[j].Partition}]})
 		}
 	}
 	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(a.turn, b.turn) })
@@ -127,11 +127,11 @@ func (r *rotation) order(topics []kmsg.FetchRequestTopic) (ordered []kmsg.FetchR
 // asRequested arranges the topics of a capped response as they would be without the cap: sarama needs one entry for each topic, and Java
 // rejects a full response that lacks a partition. Unlike Kafka, the broker of coordinatord dev omits those beyond the limit.
 func asRequested(requested []kmsg.FetchRequestTopic, topics []kmsg.FetchResponseTopic) []kmsg.FetchResponseTopic {
-	results := make(map[partitionKey]*kmsg.FetchResponseTopicPartition)
+	results := make(map[turnKey]*kmsg.FetchResponseTopicPartition)
 	for _, t := range topics {
 		topic := session.TopicOf(t.Topic, t.TopicID)
 		for i := range t.Partitions {
-			results[partitionKey{topic, t.Partitions[i].Partition}] = &t.Partitions[i]
+			results[turnKey{topic, t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	omitted := kmsg.NewFetchResponseTopicPartition()
@@ -141,7 +141,7 @@ func asRequested(requested []kmsg.FetchRequestTopic, topics []kmsg.FetchResponse
 		topic, partitions := session.TopicOf(t.Topic, t.TopicID), make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
 		for j := range partitions {
 			omitted.Partition = t.Partitions[j].Partition
-			partitions[j] = *cmp.Or(results[partitionKey{topic, omitted.Partition}], &omitted)
+			partitions[j] = *cmp.Or(results[turnKey{topic, omitted.Partition}], &omitted)
 		}
 		arranged[i] = kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: partitions}
 	}

@@ -20,6 +20,8 @@ const (
 	ParkAfter = "coordinatord.lanes.park.after.ms"
 	// EndParks, true beside a change of the mode, switches lanes off by force; see [lane.Update]. It cannot be read.
 	EndParks = "coordinatord.lanes.end.parks"
+	// KeepNoMerge, true beside the mode on or no-merge, has the leader choose the one of the two that the group last had. It cannot be read.
+	KeepNoMerge = "coordinatord.lanes.keep.no.merge"
 	// Check is a [Report] in JSON. It is read-only, and returned only if it is requested by name.
 	Check = "coordinatord.lanes.check"
 	// Status is a [Group] in JSON. It is read-only, and returned only if it is requested by name.
@@ -62,6 +64,13 @@ type Group struct {
 	Use
 	lane.Options
 	NoMergeByDefault bool `json:"no_merge_by_default,omitempty"` // Mode is no-merge because of the group's name
+}
+
+// Chosen returns the options, with NoMerge also while an operator's mode no-merge is in force.
+func (g *Group) Chosen() lane.Options {
+	o := g.Options
+	o.NoMerge = o.NoMerge || g.Mode == lane.NoMerge.String() && !g.NoMergeByDefault
+	return o
 }
 
 // Use says how many consumers a group can keep busy.

@@ -14,30 +14,33 @@ import (
 // Writable are the configs that operators can set.
 var Writable = []string{Mode, Force, Merge, DeadLetterTopics, ParkAfter}
 
+// Modifiers are the configs that qualify a change of the [Mode], and are not stored.
+var Modifiers = []string{EndParks, KeepNoMerge}
+
 // NoChange returns an update that keeps every field.
 func NoChange() lane.Update { return lane.Update{Keep: lane.FieldMode | lane.OptionFields} }
 
-// Set adds the change of a [Writable] config, or [EndParks], to an update. A nil value deletes the config. After an error the update is not valid.
+// Set adds the change of a [Writable] config, or one of the [Modifiers], to an update. A nil value deletes the config. After an error the update is not valid.
 func Set(u *lane.Update, name string, value *string) (err error) {
-	var field lane.Fields
+	field := fields[name]
 	switch name {
 	case Mode:
-		field = lane.FieldMode
 		u.Mode, err = parseMode(value)
 	case Force:
-		field = lane.FieldForce
 		u.Force, err = parseBool(value)
 	case Merge:
-		field = lane.FieldMerge
 		u.Merge, err = parseBool(value)
 	case DeadLetterTopics:
-		field = lane.FieldDeadLetterTopics
 		u.DeadLetterTopics, err = parseTopics(value)
 	case ParkAfter:
-		field = lane.FieldParkAfter
 		u.ParkAfter, err = parseParkAfter(value)
 	case EndParks:
 		u.EndParks, err = parseBool(value)
+	case KeepNoMerge:
+		var keep bool
+		if keep, err = parseBool(value); keep {
+			u.Keep |= lane.FieldNoMerge
+		}
 	default:
 		return fmt.Errorf("%.250q is no config of lanes that can be set", name)
 	}
@@ -49,6 +52,29 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 	}
 	u.Keep &^= field
 	return nil
+}
+
+// fields has the field of each [Writable] config.
+var fields = map[string]lane.Fields{
+	Mode: lane.FieldMode, Force: lane.FieldForce, Merge: lane.FieldMerge, DeadLetterTopics: lane.FieldDeadLetterTopics, ParkAfter: lane.FieldParkAfter,
+}
+
+// Configs returns the names and values from which [Set] builds an update. Its mode must not be [lane.Default].
+func Configs(u lane.Update) map[string]string {
+	configs := make(map[string]string)
+	values := Group{Mode: u.Mode.String(), Options: u.Options}
+	for name, field := range fields {
+		if u.Keep&field == 0 {
+			configs[name], _ = values.Config(name)
+		}
+	}
+	if u.EndParks {
+		configs[EndParks] = "true"
+	}
+	if u.Keep&lane.FieldNoMerge != 0 {
+		configs[KeepNoMerge] = "true"
+	}
+	return configs
 }
 
 func parseMode(value *string) (lane.Mode, error) {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,17 +25,47 @@ func TestLanesOptions(t *testing.T) {
 	require.Equal(t, lane.Options{Force: true, DeadLetterTopics: topics},
 		enable("g", "--force", "--dead-letter-topic", "missing", "--dead-letter-topic", "failed,missing").Options)
 	d.awaitOutput("lanes disable g", "^Lanes are off")
-	require.Equal(t, lane.Options{DeadLetterTopics: topics}, enable("g").Options)
-	require.Zero(t, enable("g", "--dead-letter-topic", "").Options)
+	require.Equal(t, lane.Options{Force: true, DeadLetterTopics: topics}, enable("g").Options)
+	require.Zero(t, enable("g", "--force=false", "--dead-letter-topic", "").Options)
 
 	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge", NoMergeByDefault: true}, enable("connect-s"))
 	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "on", Merge: true}, enable("connect-s", "--merge"))
 	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge"}, enable("connect-s", "--no-merge"))
-	d.awaitOutput("lanes enable connect-s --force --dead-letter-topic failed", "merge only with --merge")
+	d.awaitOutput("lanes enable connect-s --no-merge=false --force --dead-letter-topic failed", "merge only with --merge")
 	d.awaitOutput("lanes list", `^connect-s +no-merge .* options: --force --dead-letter-topic=failed$`)
 
 	require.NoError(t, d.Stop())
 	require.Regexp(t, `connect-s +on +--force --dead-letter-topic=failed`, runCommand(t, nil, "inspect", "--data-dir", dir).stdout)
+}
+
+func TestLanesOptionStaysUntilItIsNamed(t *testing.T) {
+	t.Parallel()
+	args := append([]string{"dev", "--data-dir", t.TempDir()}, freePorts(t, 1).args()...)
+	d := start(t, args...)
+	options := func(command, want string) {
+		t.Helper()
+		_, got, _ := strings.Cut(d.says(exitOK, command, "^Lanes are on").stdout, "\noptions: ")
+		got, _, _ = strings.Cut(got, "\n")
+		require.Equal(t, want, got, command)
+	}
+	d.says(exitOK, "lanes enable g --no-merge --force", "without merging")
+	d.says(exitOK, "lanes enable g --park-after 1m", "without merging")
+	options("lanes enable g", "--no-merge --force --park-after=1m0s")
+
+	d.says(exitOK, "lanes disable g", "next lanes enable: --no-merge --force --park-after=1m0s")
+	d.says(exitOK, "lanes disable g --force", "next lanes enable: --no-merge")
+	require.NoError(t, d.Stop())
+	d = start(t, args...)
+	options("lanes enable g --force=false", "--no-merge --park-after=1m0s")
+	options("lanes enable g --merge=false --park-after 0", "--no-merge")
+	options("lanes enable g --no-merge=false", "")
+
+	options("lanes enable connect-s", "")
+	options("lanes enable connect-s --merge", "--merge")
+	options("lanes enable connect-s --force", "--force --merge")
+	options("lanes enable connect-s --no-merge", "--no-merge --force")
+	options("lanes enable connect-s --merge", "--force --merge")
+	options("lanes enable connect-s --merge=false", "--force")
 }
 
 func TestLanesCheck(t *testing.T) {

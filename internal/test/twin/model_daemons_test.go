@@ -262,9 +262,6 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	f := n.Begin(req)
 	f.Await(n.ctx, deadline)
 	defer f.Release()
-	if f.Size() == 0 {
-		f.HideBacklog()
-	}
 	time.Sleep(100*time.Microsecond + r.writing) // other reads may evict the response's segments meanwhile
 	responses := make([]response, len(parts))
 	for i, p := range parts {

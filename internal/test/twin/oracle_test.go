@@ -31,19 +31,6 @@ func (x *exchange) failed() bool {
 	return slices.ContainsFunc(x.responses, func(r response) bool { return r.code != 0 })
 }
 
-// checkWatermarks checks that a response without batches names no watermark above a fetch offset. Some clients would skip a record.
-func (x *exchange) checkWatermarks() error {
-	if slices.ContainsFunc(x.responses, func(r response) bool { return len(r.records) > 0 }) {
-		return nil
-	}
-	for i, p := range x.partitions {
-		if resp := &x.responses[i]; resp.code == 0 && max(resp.high, resp.stable) > p.offset {
-			return fmt.Errorf("no batch, and partition %d has the watermarks %d and %d above its offset %d", p.partition, resp.high, resp.stable, p.offset)
-		}
-	}
-	return nil
-}
-
 // verdict is a partition's response that the oracle has accepted.
 type verdict struct {
 	delivery
@@ -83,7 +70,7 @@ func (r *run) judge(x *exchange) []verdict {
 			r.differs("%v, partition %d from offset %d: %v", x.reader, p.partition, p.offset, err)
 		}
 	}
-	if err := errors.Join(x.checkWatermarks(), r.checkLimits(x, verdicts), r.checkWait(x, verdicts)); err != nil {
+	if err := errors.Join(r.checkLimits(x, verdicts), r.checkWait(x, verdicts)); err != nil {
 		r.differs("%v: %v", x.reader, err)
 	}
 	return verdicts
@@ -215,8 +202,6 @@ func (r *run) compare(x *exchange, i int, d delivery, l *ledger, leastEnd int64)
 		return nil, fmt.Errorf("the batches end at %d", d.next)
 	case d.next > max(limit, p.offset), resp.high > l.end, resp.stable > max(l.limit(true), r.logOf(p.partition).limit(true)):
 		return nil, fmt.Errorf("position %d, high watermark %d, last stable offset %d; the log has %d and %d", d.next, resp.high, resp.stable, l.end, l.limit(true))
-	case d.batches == 0 && told == p.offset && l.firstVisible(p.partition, max(told, l.start), min(leastEnd, limit), x.committed) == nil:
-		// The log of a reader that has had all its records ends at its offset.
 	case resp.high >= 0 && d.next >= told && told < leastEnd:
 		return nil, fmt.Errorf("the reader is told the end at %d, which is not the end that Kafka had when the request came", told)
 	case d.marked && x.software == "":

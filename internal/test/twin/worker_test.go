@@ -148,7 +148,7 @@ func (r *run) judgeRanges(x *exchange) []verdict {
 		}
 		verdicts[i].delivery = d
 	}
-	if err := errors.Join(x.checkWatermarks(), r.checkLimits(x, verdicts), r.checkFilteredWait(x, verdicts)); err != nil {
+	if err := errors.Join(r.checkLimits(x, verdicts), r.checkFilteredWait(x, verdicts)); err != nil {
 		r.differs("client %d: %v", x.id, err)
 	}
 	return verdicts
@@ -244,9 +244,6 @@ func checkRangeEnd(x *exchange, i int, d delivery, l *ledger) error {
 		return fmt.Errorf("position %d, high watermark %d; the log has %d and %d", d.next, resp.high, l.end, l.limit(true))
 	case x.lanes != nil && d.batches > 0 && !d.marked && d.next == told && l.firstOfLane(x.lanes[i], told, min(x.ends[i], l.limit(x.committed)), x.committed) == nil:
 		// The log of a lane ends with its last record.
-	case d.batches == 0 && told == p.offset && !slices.ContainsFunc(l.inRanges(x.rangesOf(i), max(told, l.start), min(x.ends[i], l.limit(x.committed))),
-		func(e entry) bool { return e.visible(x.committed) }):
-		// That of a reader that has had all its records ends at its offset.
 	case resp.high >= 0 && d.next >= told && told < min(x.ends[i], l.limit(x.committed)):
 		return fmt.Errorf("the client is told the end at %d, which is not the end that Kafka had when the request came", told)
 	}
