@@ -4,9 +4,10 @@
 #   kcat -b localhost:9192,localhost:9292,localhost:9392 -L
 #
 # The web page is at http://localhost:9191.
-# Clients on other machines need ADVERTISE_HOST, the name by which they reach this one.
-# Whoever reaches port 9190 of a daemon can read and change all groups: it is not published here, and COORDINATORD_PEER_INSECURE says that
-# the network of these containers is enough. Across machines take TLS instead: docs/reference/security.md.
+# This Kafka has no logins, so all ports are published on loopback only. For clients on other machines, set ADVERTISE_HOST to the name by
+# which they reach this one, and PUBLISH_ADDRESS to its address.
+# Whoever reaches port 9190 of a daemon can read and change all groups, and port 9191 shows them. The two variables that end in _INSECURE
+# say that the network of these containers is enough. Across machines take TLS and a token instead: docs/reference/security.md.
 
 x-kafka: &kafka
   image: apache/kafka:4.4.0
@@ -43,6 +44,7 @@ x-coordinatord-environment: &coordinatord-environment
   COORDINATORD_RAFT_LISTEN: :9190
   COORDINATORD_PEER_INSECURE: "true"
   COORDINATORD_HTTP: :9191
+  COORDINATORD_HTTP_INSECURE: "true"
   COORDINATORD_KAFKA_BROKERS: kafka-1:9092,kafka-2:9092,kafka-3:9092
   COORDINATORD_FIRST_BROKER_ID: 1
   COORDINATORD_ADVERTISE_HOST: ${ADVERTISE_HOST:-localhost}
@@ -81,7 +83,7 @@ services:
       COORDINATORD_NODE_ID: 1
       COORDINATORD_LISTEN: :9192
       COORDINATORD_BROKER_PORTS: 9193-9195
-    ports: ["9192-9195:9192-9195", "127.0.0.1:9191:9191"]
+    ports: ["${PUBLISH_ADDRESS:-127.0.0.1}:9192-9195:9192-9195", "127.0.0.1:9191:9191"]
     volumes: [coordinatord-1:/var/lib/coordinatord]
 
   coordinatord-2:
@@ -91,7 +93,7 @@ services:
       COORDINATORD_NODE_ID: 2
       COORDINATORD_LISTEN: :9292
       COORDINATORD_BROKER_PORTS: 9293-9295
-    ports: ["9292-9295:9292-9295"]
+    ports: ["${PUBLISH_ADDRESS:-127.0.0.1}:9292-9295:9292-9295"]
     volumes: [coordinatord-2:/var/lib/coordinatord]
 
   coordinatord-3:
@@ -101,7 +103,7 @@ services:
       COORDINATORD_NODE_ID: 3
       COORDINATORD_LISTEN: :9392
       COORDINATORD_BROKER_PORTS: 9393-9395
-    ports: ["9392-9395:9392-9395"]
+    ports: ["${PUBLISH_ADDRESS:-127.0.0.1}:9392-9395:9392-9395"]
     volumes: [coordinatord-3:/var/lib/coordinatord]
 
   prometheus:

@@ -51,21 +51,6 @@ type Identity struct {
 	// Voteless is set if this node may have lost acknowledged entries, or never was a member. It neither votes nor stands for election
 	// until a configuration lists it as a learner.
 	Voteless bool `json:"voteless,omitempty"`
-	// ClosedPorts is set if the directory was created by a release that restricts access to its ports by default. Deployments with an
-	// older directory may rely on unrestricted ports.
-	ClosedPorts bool `json:"closed_ports,omitempty"`
-}
-
-// ClosedPorts reports whether access to the ports of the node in dir, which may be new, is restricted by default; see [Identity].
-func ClosedPorts(dir string) bool {
-	id, err := readIdentity(dir)
-	return err != nil || id.ClosedPorts
-}
-
-// Used reports whether a node has begun to keep its state in dir. A directory that cannot be read is reported as used.
-func Used(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, metaFile))
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // directory is a locked data directory.
@@ -111,7 +96,7 @@ func (d *directory) identify(cfg *Config) error {
 		}
 		orDefault(&cfg.LogStore, LogStoreSegments)
 		d.id = Identity{
-			Format: logLayouts[cfg.LogStore].format, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: cfg.LogStore, Incarnation: rand.Text(), ClosedPorts: true,
+			Format: logLayouts[cfg.LogStore].format, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: cfg.LogStore, Incarnation: rand.Text(),
 		}
 		return d.write()
 	case err != nil:

@@ -54,7 +54,7 @@ func TestDirectoryRecordsCluster(t *testing.T) {
 	s, m := open(t, cfg)
 	id := s.Identity()
 	require.Len(t, id.Incarnation, 26)
-	require.Equal(t, Identity{Format: 2, NodeID: 1, LogStore: "segments", LogMade: true, Incarnation: id.Incarnation, ClosedPorts: true}, id)
+	require.Equal(t, Identity{Format: 2, NodeID: 1, LogStore: "segments", LogMade: true, Incarnation: id.Incarnation}, id)
 	require.Error(t, s.SetClusterID(""))
 	require.NoError(t, s.SetClusterID("kafka-a"))
 	require.NoError(t, s.SetClusterID("kafka-a"))
@@ -237,22 +237,4 @@ func TestReaderFallsBackToASnapshot(t *testing.T) {
 	}
 	_, err = OpenReader(f.cfg.Dir)
 	require.ErrorIs(t, err, ErrDamaged)
-}
-
-// TestClosedPorts: directories are told apart from those of programs that left their ports open.
-func TestClosedPorts(t *testing.T) {
-	cfg := testConfig(t, t.TempDir())
-	cfg.LogStore = LogStoreBBolt
-	require.True(t, ClosedPorts(cfg.Dir), "a new one")
-	s, _ := open(t, cfg)
-	require.NoError(t, s.Close(t.Context()))
-	require.True(t, ClosedPorts(cfg.Dir))
-
-	old := `{"format":1,"node_id":1,"log_store":"bbolt","log_made":true,"incarnation":"TJ6NSTDXYN4RDDLXNYJIQ2GHQA"}` // as commit 39f3347 wrote it
-	require.NoError(t, os.WriteFile(filepath.Join(cfg.Dir, metaFile), []byte(old), 0o640))
-	require.False(t, ClosedPorts(cfg.Dir))
-	s, _ = open(t, cfg)
-	require.NoError(t, s.SetClusterID("kafka"))
-	require.NoError(t, s.Close(t.Context()))
-	require.False(t, ClosedPorts(cfg.Dir), "not by being used")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 )
 
 // checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, those that it judges, and logging.
-var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-key-search", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-insecure", "tls-mode", "clients-insecure", "raft-listen", "peer-insecure", "data-dir", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
@@ -35,7 +36,8 @@ func (a *app) checkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check --kafka-brokers host:port,...",
 		Short: "Dial the brokers and all advertised addresses; exit 1 on errors",
-		Long: `Dials the brokers at their advertised listeners, and every address that the
+		Long: `Says whether this release starts with the settings, so run it before an upgrade.
+Dials the brokers at their advertised listeners, and every address that the
 daemon advertises to clients, which must lead to the daemon. With --cluster it
 also dials each node's peer port. Then it says whether these brokers and the
 daemon's ACLs allow lanes, views, the hand-over of groups, and transactions.
@@ -45,18 +47,16 @@ daemon runs. The result holds for the machine that check runs on. Settings of
 serve that are not listed below are accepted and ignored.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
-			d.config.DataDir = "unused" // validation requires it
+			d.config.DataDir = cmp.Or(d.config.DataDir, "unused") // validation requires it
 			cfg, err := d.validConfig()
 			if err != nil {
 				return err
 			}
 			var client *tls.Certificate
 			if certFile != "" || keyFile != "" {
-				pair, err := certs.NewPair(certFile, keyFile, true, nil)
-				if err != nil {
+				if client, _, err = certs.ReadPair(certFile, keyFile); err != nil {
 					return usagef("--check-tls-cert, --check-tls-key: a certificate and its key are needed: %w", err)
 				}
-				client = pair.Certificate()
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
@@ -68,7 +68,6 @@ serve that are not listed below are accepted and ignored.`,
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
 			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)
 			list = append(list, findingsOf(daemon.CheckViews(ctx, cfg), false)...)
-			list = append(list, findingsOf(daemon.CheckKeySearch(&cfg), false)...)
 			return a.printFindings(output, list)
 		}),
 	}

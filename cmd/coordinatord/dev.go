@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -11,19 +10,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/dev"
 	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // Defaults of dev.
 const (
 	devDataDir    = ".coordinatord"
-	devListen     = "localhost:9192"
 	devPartitions = 6
 )
 
 func (a *app) devCommand() *cobra.Command {
 	d := newDaemonFlags()
-	d.config.DataDir, d.config.Listen = devDataDir, devListen
+	d.config.DataDir = devDataDir
 	kafka := fakekafka.Config{Brokers: 1, DefaultPartitions: devPartitions}
 	cmd := &cobra.Command{
 		Use:   "dev",
@@ -40,20 +37,12 @@ other machines can connect only if you set --listen or --advertise-host.`,
 			if err != nil {
 				return err
 			}
-			open := false
-			if !cmd.Flags().Changed("listen") {
-				cfg.Listen, open = devListens(&cfg)
-			}
 			ignoreBrokenPipe()
 			log, queue := startLog(d.logFormat, d.logLevel, a.stderr)
 			defer queue.close()
 			cfg.LogDropped, cfg.Release = queue.dropped.Load, version()
 			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", explicitSettings(cmd.Flags())))
 			a.logWarnings(log)
-			if open {
-				log.Warn("DEV LISTENS ON ALL INTERFACES WITHOUT AUTHENTICATION, as it did when this data directory was created: set --listen "+devListen+
-					", or --listen "+cfg.Listen+" if that is intended", zap.String("listen", cfg.Listen))
-			}
 			return dev.Run(cmd.Context(), cfg, kafka, log, func(bootstrap string) error {
 				err := a.announce(bootstrap)
 				if err == nil && d.logFormat != "json" { // a JSON log must hold JSON only
@@ -69,18 +58,6 @@ other machines can connect only if you set --listen or --advertise-host.`,
 	fs.IntVar(&kafka.DefaultPartitions, "default-partitions", kafka.DefaultPartitions, "partitions of topics that are created on first use")
 	fs.IntVar(&kafka.Brokers, "brokers", kafka.Brokers, "number of brokers in the fake Kafka, with ids from 0")
 	return cmd
-}
-
-// devListens returns dev's default for --listen. It is loopback, unless --advertise-host is meant for other machines or the data
-// directory was created by a release that listened on all interfaces. open reports the latter case.
-func devListens(cfg *daemon.Config) (listen string, open bool) {
-	everywhere := daemon.DefaultConfig()
-	elsewhere := cfg.AdvertiseHost != everywhere.AdvertiseHost && !net.ParseIP(cfg.AdvertiseHost).IsLoopback()
-	open = !elsewhere && !raftstore.ClosedPorts(cfg.DataDir)
-	if elsewhere || open {
-		return everywhere.Listen, open
-	}
-	return cfg.Listen, false
 }
 
 func (d *daemonFlags) devConfig(kafka *fakekafka.Config) (daemon.Config, error) {

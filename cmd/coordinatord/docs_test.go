@@ -35,7 +35,7 @@ func TestReferenceOfSettings(t *testing.T) {
 		require.True(t, ok, "--%s has no row", name)
 		if strings.Contains(f.Usage, "(default ") {
 			require.Contains(t, f.Usage, "(default "+row, "--%s", name)
-		} else if f.DefValue != "" && name != "data-dir" && name != "listen" { // dev has others
+		} else if f.DefValue != "" && name != "data-dir" { // dev has another
 			require.Contains(t, []string{f.DefValue, "`" + f.DefValue + "`"}, row, "--%s", name)
 		}
 	}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -37,7 +39,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 
 	fs.Uint64Var(&c.NodeID, "node-id", c.NodeID, "Raft id of this daemon, at least 1")
 	fs.StringVar(&c.DataDir, "data-dir", c.DataDir, "directory for the daemon's state; only one daemon can use it at a time")
-	fs.StringVar(&c.Listen, "listen", c.Listen, "bootstrap listener for clients, host:port; without a host, all interfaces")
+	fs.StringVar(&c.Listen, "listen", c.Listen, "bootstrap listener for clients, host:port; without a host, all interfaces (default localhost:9192; :9192 if another host is advertised)")
 	fs.StringVar(&c.TLS.Cert, "tls-cert", "", "PEM file with the daemon's certificate chain; enables TLS on all client ports; reloaded when it changes")
 	fs.StringVar(&c.TLS.Key, "tls-key", "", "PEM file with the certificate's key")
 	fs.StringVar(&c.TLS.Mode, "tls-mode", c.TLS.Mode, "required, or optional to also accept plaintext clients on the same ports")
@@ -47,6 +49,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.StringVar(&c.TLS.ClientPrincipal, "tls-client-principal", c.TLS.ClientPrincipal, "source of a client's Kafka principal: login (SASL), or certificate, for which the daemon uses a delegation token or --kafka-tls-client-pairs")
 	fs.StringVar(&c.TLS.KeyPairs, "kafka-tls-client-pairs", "", "directory with the clients' key pairs, for brokers with only mutual TLS; reloaded when it changes")
 	fs.StringVar(&c.TLS.MappingRules, "tls-principal-mapping-rules", c.TLS.MappingRules, "maps certificate names to users, like Kafka's ssl.principal.mapping.rules: DEFAULT or RULE:pattern/replacement/[LU],...")
+	fs.BoolVar(&c.TLS.Insecure, "clients-insecure", false, "allow client ports off loopback without the TLS, or the certificate, that the daemon itself needs for Kafka")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", c.AdvertiseHost, "host advertised to clients for every port")
 	registerLoadBalancer(fs, &c.LoadBalancer)
 	fs.Var(&portsValue{&c.BrokerPorts}, "broker-ports", "one port per broker, all bound at startup: first-last")
@@ -65,6 +68,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.DurationVar(&c.RelayTimeout, "relay-timeout", c.RelayTimeout, "in a cluster: how long a group request waits for a leader before it fails with a retriable error")
 	fs.StringVar(&c.HTTP, "http", c.HTTP, "address of the HTTP API (/metrics, /livez, /readyz, /v1/...), host:port; empty disables it")
 	fs.StringVar(&c.HTTPAccess.TokenFile, "http-token-file", "", "file with the token that --http requires, except for /livez and /readyz; reloaded when it changes")
+	fs.BoolVar(&c.HTTPAccess.Insecure, "http-insecure", false, "allow --http without a token on an address other than loopback; anyone who reaches it can read all groups and search for keys")
 	fs.StringVar(&c.HTTPAccess.LagTokenFile, "http-lag-token-file", "", "file with a second token, which opens only /v1/groups/GROUP/lag, for autoscalers; reloaded when it changes")
 	fs.BoolVar(&c.HTTPAccess.KeySearch, "http-key-search", c.HTTPAccess.KeySearch, "let whois and the web page search a topic's records for a key; with false they need the key's partition")
 	fs.StringVar(&c.HTTPAccess.Cert, "http-tls-cert", "", "PEM file with the certificate chain of --http; reloaded when it changes")
@@ -157,6 +161,7 @@ func (d *daemonFlags) validConfig() (daemon.Config, error) {
 	if err := checkLogging(d.logFormat, d.logLevel); err != nil {
 		return daemon.Config{}, err
 	}
+	d.config.Listen = cmp.Or(d.config.Listen, d.config.DefaultListen())
 	d.config.GivenSettings = nil
 	for _, s := range setting.OfBrokers(&d.config.Group) {
 		if d.set != nil && d.set.Changed(s.Key) {

@@ -26,7 +26,10 @@ func (a *app) warnUnusedBlocks(flags *pflag.FlagSet) {
 		if strings.HasSuffix(f.Name, "tls-ca") {
 			_, _ = certs.NewAuthorities(path, warn)
 		} else if port, ok := strings.CutSuffix(f.Name, "tls-cert"); ok && flags.Lookup(port+"tls-key") != nil {
-			_, _ = certs.NewPair(path, flags.Lookup(port+"tls-key").Value.String(), true, warn)
+			_, unused, _ := certs.ReadPair(path, flags.Lookup(port+"tls-key").Value.String())
+			for _, warning := range unused {
+				warn(warning)
+			}
 		}
 	})
 }

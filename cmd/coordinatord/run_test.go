@@ -265,7 +265,7 @@ func TestPrecedence(t *testing.T) {
 	require.Equal(t, uint64(2), d.config.NodeID, "flag")
 	require.Equal(t, 30, d.config.Group.MaxSize, "environment")
 	require.Equal(t, "from-file", d.config.AdvertiseHost, "file")
-	require.Equal(t, ":9192", d.config.Listen, "default")
+	require.Equal(t, "127.0.0.1:9191", d.config.HTTP, "default")
 	require.Equal(t, []string{"a:1", "b:2"}, d.config.KafkaBrokers)
 	require.True(t, d.config.LeaderHints)
 	require.Equal(t, int64(7), d.config.Group.InitialRebalanceDelay.Milliseconds())

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"net"
 
-	"go.uber.org/zap"
-
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
@@ -47,7 +45,7 @@ func withHost(addr, host string) string {
 
 // RequestAddresses returns the [httpapi.Addresses], in JSON, of the daemon whose client port is at addr.
 func (s *Security) RequestAddresses(ctx context.Context, addr string) ([]byte, error) {
-	security, err := s.open(zap.NewNop(), true)
+	security, err := s.openForCommand()
 	if err != nil {
 		return nil, err
 	}

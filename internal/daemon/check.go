@@ -13,17 +13,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // Check dials every address that a running daemon with this configuration depends on, and returns its findings as sentences. client,
 // which may be nil, is presented to ports that request a certificate.
 func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Logger) []gateway.Finding {
-	var findings []gateway.Finding
-	if cfg.advertisesWildcard() {
-		findings = append(findings, gateway.Finding{Text: cfg.wildcardMessage("set --advertise-host to") + "."})
-	}
-	security, err := cfg.Security.open(log, raftstore.Used(cfg.DataDir))
+	findings := cfg.startFindings()
+	security, err := cfg.Security.open(log)
 	if err != nil {
 		return append(findings, gateway.Finding{Text: err.Error() + "."})
 	}
@@ -44,6 +40,21 @@ func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Lo
 		ServerCertificate: cfg.TLS.mutualTLSCertificate(),
 	}, cfg.advertisedAddress(cfg.Listen), log)...)
 	return append(findings, checkPeers(ctx, &cfg)...)
+}
+
+// startFindings says whether serve accepts these settings. It needs no running daemon, so it also holds before an upgrade.
+func (c *Config) startFindings() (findings []gateway.Finding) {
+	for _, refusal := range c.startRefusals() {
+		findings = append(findings, gateway.Finding{Text: fmt.Sprintf("The daemon will not start: %v.", refusal)})
+	}
+	if findings != nil {
+		return findings
+	}
+	reach := "which other machines can reach"
+	if loopback(c.Listen) {
+		reach = "which only its own machine or container can reach"
+	}
+	return []gateway.Finding{{OK: true, Text: fmt.Sprintf("The daemon accepts these settings, and listens for clients on %s, %s.", c.Listen, reach)}}
 }
 
 // mutualTLSCertificate returns the daemon's certificate in DER if clients must present one too, and nil otherwise.
@@ -91,7 +102,7 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 
 // CheckViews warns if Kafka creates topics automatically. It leaves an invalid configuration and an unreachable Kafka to [Check].
 func CheckViews(ctx context.Context, cfg Config) []gateway.Finding {
-	security, err := cfg.Security.open(zap.NewNop(), raftstore.Used(cfg.DataDir))
+	security, err := cfg.Security.open(zap.NewNop())
 	if err != nil {
 		return nil
 	}

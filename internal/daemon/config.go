@@ -18,7 +18,7 @@ type Config struct {
 	KafkaBrokers []string      // --kafka-brokers, host:port each; at least one
 	KafkaRefresh time.Duration // --kafka-refresh-interval, at least 100 ms
 
-	Listen        string    // --listen, host:port of the bootstrap listener; an empty host is every interface
+	Listen        string    // --listen, host:port of the bootstrap listener; an empty host is every interface. See DefaultListen.
 	AdvertiseHost string    // --advertise-host, the host advertised to clients, without a port
 	BrokerPorts   PortRange // --broker-ports
 	FirstBrokerID int32     // --first-broker-id, the broker id behind the first port of the range; AnyBrokerID: not given
@@ -127,7 +127,6 @@ func (r PortRange) Contains(port int) bool { return port >= int(r.First) && port
 func DefaultConfig() Config {
 	return Config{
 		NodeID:                1,
-		Listen:                ":9192",
 		Role:                  RoleVoter,
 		AdvertiseHost:         "localhost",
 		BrokerPorts:           PortRange{9193, 9224},

@@ -161,9 +161,6 @@ func (p *process) fail(err error) {
 
 // start starts the components in dependency order, and returns once the daemon serves.
 func (p *process) start(ctx context.Context) error {
-	if p.cfg.advertisesWildcard() {
-		p.log.Warn(p.cfg.wildcardMessage("set --advertise-host to"))
-	}
 	p.warnData()
 	registry := newRegistry(p.cfg.LogDropped)
 	p.cfg.registerExpiries(registry)
@@ -225,7 +222,7 @@ func (p *process) start(ctx context.Context) error {
 }
 
 func (p *process) startDirectory() error {
-	security, err := p.cfg.Security.open(p.log.Named("directory"), raftstore.Used(p.cfg.DataDir))
+	security, err := p.cfg.Security.open(p.log.Named("directory"))
 	if err != nil {
 		return err
 	}

@@ -36,13 +36,9 @@ func exposedData(dir string) (writable, readable string) {
 	return writable, readable
 }
 
-// warnData warns if other users can read or write the data directory.
+// warnData warns if other users can read the data directory.
 func (p *process) warnData() {
-	writable, readable := exposedData(p.cfg.DataDir)
-	if writable != "" {
-		p.log.Warn("OTHERS CAN CHANGE THE DATA DIRECTORY, and so all groups: chmod -R o-w it", zap.String("first", writable))
-	}
-	if readable != "" {
+	if _, readable := exposedData(p.cfg.DataDir); readable != "" {
 		p.log.Warn("others can read the data directory, with the names of groups and topics: chmod -R o-r it", zap.String("first", readable))
 	}
 }

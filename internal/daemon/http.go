@@ -21,6 +21,7 @@ type HTTPAccess struct {
 
 	LagTokenFile string // --http-lag-token-file; empty: lag needs the main token
 	KeySearch    bool   // --http-key-search
+	Insecure     bool   // --http-insecure: off loopback without a token
 }
 
 func (c *Config) validateHTTP() error {
@@ -53,7 +54,7 @@ func (a *HTTPAccess) open(log *zap.Logger) (opts httpapi.Options, err error) {
 		return opts, bad("the tokens must differ, or the one for lag opens everything", "http-lag-token-file", "http-token-file")
 	}
 	if a.Cert != "" {
-		pair, err := openPair(log, "http-tls", a.Cert, a.Key, false)
+		pair, err := openPair(log, "http-tls", a.Cert, a.Key)
 		if err != nil {
 			return opts, err
 		}
@@ -70,7 +71,7 @@ func openToken(log *zap.Logger, setting, path string) (func() string, error) {
 	if path == "" {
 		return nil, nil
 	}
-	secret, err := openSecret(log, setting, path, false)
+	secret, err := openSecret(log, setting, path)
 	if err != nil {
 		return nil, err
 	}
@@ -89,12 +90,7 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case loopback(p.cfg.HTTP):
-	case opts.Token == nil:
-		log.Warn("THE HTTP PORT IS NOT AUTHENTICATED, SO ANY HOST THAT REACHES IT CAN READ GROUPS, MEMBERS AND OFFSETS: set --http-token-file",
-			zap.String("http", p.cfg.HTTP))
-	case opts.TLS == nil:
+	if !loopback(p.cfg.HTTP) && opts.TLS == nil && !p.cfg.HTTPAccess.Insecure {
 		log.Warn("THE TOKEN FOR HTTP TRAVELS IN CLEAR TEXT: set --http-tls-cert and --http-tls-key", zap.String("http", p.cfg.HTTP))
 	}
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.HTTP)
@@ -110,10 +106,9 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	return nil
 }
 
-// openSecret reads the secret file of a setting, which is reloaded when it changes, and warns if other users can read it. For lax, see
-// openPair.
-func openSecret(log *zap.Logger, setting, path string, lax bool) (*certs.Secret, error) {
-	secret, err := certs.NewSecret(path, lax, logReload(log, path))
+// openSecret reads the secret file of a setting, which is reloaded when it changes, and warns if other users can read it.
+func openSecret(log *zap.Logger, setting, path string) (*certs.Secret, error) {
+	secret, err := certs.NewSecret(path, logReload(log, path))
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", setting, err)
 	}

@@ -45,7 +45,7 @@ func (c *Config) openKeyPairs(log *zap.Logger) (*keypairs.Directory, error) {
 	if c.TLS.KeyPairs == "" {
 		return nil, nil
 	}
-	own, err := certs.NewPair(c.Security.TLSCert, c.Security.TLSKey, false, nil)
+	own, err := certs.NewPair(c.Security.TLSCert, c.Security.TLSKey, nil)
 	if err != nil {
 		return nil, fmt.Errorf("--kafka-tls-cert, --kafka-tls-key: %w", err)
 	}

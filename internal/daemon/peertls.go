@@ -2,14 +2,13 @@ package daemon
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
-	"github.com/coordinatord/coordinatord/internal/cluster/peer"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // PeerTLS configures encryption and authentication of the connections between daemons.
@@ -39,8 +38,8 @@ func (t *PeerTLS) validate() error {
 	return nil
 }
 
-// open reads the files, which are read again when they change; nil without TLS. lax is that of openPair.
-func (t *PeerTLS) open(log *zap.Logger, lax bool) (func() *tls.Config, error) {
+// open reads the files, which are read again when they change; nil without TLS.
+func (t *PeerTLS) open(log *zap.Logger) (func() *tls.Config, error) {
 	if !t.Set() {
 		return nil, nil
 	}
@@ -48,35 +47,31 @@ func (t *PeerTLS) open(log *zap.Logger, lax bool) (func() *tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--peer-tls-ca: %w", err)
 	}
-	pair, err := openPair(log, "peer-tls", t.Cert, t.Key, lax)
+	pair, err := openPair(log, "peer-tls", t.Cert, t.Key)
 	if err != nil {
 		return nil, err
 	}
-	return func() *tls.Config {
-		pool := from.Pool()
-		return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool, ClientCAs: pool, Certificates: []tls.Certificate{*pair.Certificate()}}
-	}, nil
+	return func() *tls.Config { return peerConfig(from.Pool(), pair.Certificate()) }, nil
 }
 
-// ClientConfig is the configuration of an operator's command; nil without TLS.
+func peerConfig(authorities *x509.CertPool, own *tls.Certificate) *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities, ClientCAs: authorities, Certificates: []tls.Certificate{*own}}
+}
+
+// ClientConfig is the configuration of an operator's command, whose key may have any file mode; nil without TLS.
 func (t *PeerTLS) ClientConfig() (*tls.Config, error) {
-	if err := t.validate(); err != nil {
+	if err := t.validate(); err != nil || !t.Set() {
 		return nil, err
 	}
-	open, err := t.open(zap.NewNop(), true)
-	if err != nil || open == nil {
-		return nil, err
+	from, err := certs.NewAuthorities(t.CA, nil)
+	if err != nil {
+		return nil, fmt.Errorf("--peer-tls-ca: %w", err)
 	}
-	return open(), nil
-}
-
-// exposed reports whether the peer port is unauthenticated and reachable from other machines.
-func (c *Config) exposed() bool { return c.clustered() && !c.PeerTLS.Set() && !loopback(c.RaftListen) }
-
-// peerNames returns the certificate names that the peer port accepts. With a data directory from a release that did not check names,
-// other names are accepted too, until --peer-tls-names is set.
-func (p *process) peerNames() *peer.Names {
-	return &peer.Names{Known: p.knownPeers, Lax: len(p.cfg.PeerTLS.Names) == 0 && !raftstore.ClosedPorts(p.cfg.DataDir)}
+	own, _, err := certs.ReadPair(t.Cert, t.Key)
+	if err != nil {
+		return nil, fmt.Errorf("--peer-tls-cert, --peer-tls-key: %w", err)
+	}
+	return peerConfig(from.Pool(), own), nil
 }
 
 // knownPeers returns the hosts of the members and the other accepted names. all means that the members are known.

@@ -38,11 +38,11 @@ func TestPeerTLSFiles(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		dir := t.TempDir()
 		p := PeerTLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "cert")}
-		_, err := p.open(zap.NewNop(), false)
+		_, err := p.open(zap.NewNop())
 		require.ErrorContains(t, err, "--peer-tls-ca")
 		begun := time.Now().Add(-time.Hour)
 		writePair(t, &p, 1, begun)
-		c, err := p.open(zap.NewNop(), false)
+		c, err := p.open(zap.NewNop())
 		require.NoError(t, err)
 		serial := func() int64 { return c().Certificates[0].Leaf.SerialNumber.Int64() }
 		require.Equal(t, int64(1), serial())
@@ -50,15 +50,15 @@ func TestPeerTLSFiles(t *testing.T) {
 		bubble.Await(t, "the renewed certificate", func() bool { return serial() == 2 })
 
 		require.NoError(t, os.Chmod(p.Key, 0o666))
-		_, err = p.open(zap.NewNop(), false)
+		_, err = p.open(zap.NewNop())
 		require.ErrorContains(t, err, "--peer-tls-key: others can write ")
-		_, err = p.open(zap.NewNop(), true)
-		require.NoError(t, err, "a daemon in use goes on with it")
+		_, err = p.ClientConfig()
+		require.NoError(t, err, "a command takes it")
 
 		require.NoError(t, os.WriteFile(p.CA, []byte("no PEM"), 0o600))
-		_, err = p.open(zap.NewNop(), false)
+		_, err = p.open(zap.NewNop())
 		require.ErrorContains(t, err, "no certificate in PEM")
-		none, err := (&PeerTLS{}).open(zap.NewNop(), false)
+		none, err := (&PeerTLS{}).open(zap.NewNop())
 		require.NoError(t, err)
 		require.Nil(t, none)
 		half := PeerTLS{Cert: "c", CA: "a"}

@@ -15,9 +15,8 @@ import (
 // encrypted reports whether connections to Kafka use TLS.
 func (s *Security) encrypted() bool { return strings.HasSuffix(s.Protocol, "SSL") }
 
-// open reads the files, which are reloaded when they change. With lax, a secret that other users can write is accepted with a warning,
-// because earlier releases did not check file modes.
-func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
+// open reads the files, which are reloaded when they change.
+func (s *Security) open(log *zap.Logger) (gateway.Security, error) {
 	out := gateway.Security{
 		Protocol:   s.Protocol,
 		Mechanism:  s.Mechanism,
@@ -28,16 +27,13 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 		Extensions: s.OAuthExtensions,
 	}
 	if s.PasswordFile != "" {
-		password, err := openSecret(log, "kafka-sasl-password-file", s.PasswordFile, lax)
+		password, err := openSecret(log, "kafka-sasl-password-file", s.PasswordFile)
 		if err != nil {
 			return out, err
 		}
 		out.PasswordFrom = new(password.Value)
 	}
 	if s.OAuthTokenFile != "" { // it need not exist yet: the gateway reads it at every login
-		if err := certs.Guarded(s.OAuthTokenFile); err != nil && !lax {
-			return out, fmt.Errorf("--kafka-sasl-oauth-token-file: %w", err)
-		}
 		WarnExposed(log, "kafka-sasl-oauth-token-file", s.OAuthTokenFile)
 	}
 	if !s.encrypted() {
@@ -47,7 +43,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 	var from *certs.Authorities
 	var err error
 	if s.TLSCert != "" {
-		if pair, err = openPair(log, "kafka-tls", s.TLSCert, s.TLSKey, false); err != nil {
+		if pair, err = openPair(log, "kafka-tls", s.TLSCert, s.TLSKey); err != nil {
 			return out, err
 		}
 	}
@@ -70,9 +66,22 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 	return out, nil
 }
 
+// openForCommand is open for an operator's command, whose password file may have any mode.
+func (s *Security) openForCommand() (gateway.Security, error) {
+	read := *s
+	if s.PasswordFile != "" {
+		password, err := certs.ReadSecret(s.PasswordFile)
+		if err != nil {
+			return gateway.Security{}, fmt.Errorf("--kafka-sasl-password-file: %w", err)
+		}
+		read.Password, read.PasswordFile = password, ""
+	}
+	return read.open(zap.NewNop())
+}
+
 // ClientOptions returns the options with which a Kafka client connects and authenticates as the daemon does.
 func (s *Security) ClientOptions() ([]kgo.Opt, error) {
-	security, err := s.open(zap.NewNop(), true)
+	security, err := s.openForCommand()
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,8 @@ type ClientTLS struct {
 	ClientPrincipal string // --tls-client-principal: login, or certificate for clients that do not log in
 	MappingRules    string // --tls-principal-mapping-rules, in Kafka's syntax; with certificate
 	KeyPairs        string // --kafka-tls-client-pairs, a directory; empty: certificate uses delegation tokens
+
+	Insecure bool // --clients-insecure: off loopback with less than Kafka demands of the daemon
 }
 
 // The values of --tls-mode, --tls-min-version and --tls-client-auth.
@@ -102,7 +104,7 @@ func (t *ClientTLS) open(log *zap.Logger) (gateway.TLS, error) {
 	if t.Cert == "" {
 		return gateway.TLS{}, nil
 	}
-	pair, err := openPair(log, "tls", t.Cert, t.Key, false)
+	pair, err := openPair(log, "tls", t.Cert, t.Key)
 	if err != nil {
 		return gateway.TLS{}, err
 	}
@@ -125,10 +127,9 @@ func (t *ClientTLS) open(log *zap.Logger) (gateway.TLS, error) {
 	return gateway.TLS{Config: config, Optional: tlsModes[t.Mode]}, nil
 }
 
-// openPair reads the files of the flags --SETTINGS-cert and --SETTINGS-key, and warns if other users can read the key. With lax, a key
-// that they can write is also accepted with a warning.
-func openPair(log *zap.Logger, settings, cert, key string, lax bool) (*certs.Pair, error) {
-	pair, err := certs.NewPair(cert, key, lax, logReload(log, cert))
+// openPair reads the files of the flags --SETTINGS-cert and --SETTINGS-key, and warns if other users can read the key.
+func openPair(log *zap.Logger, settings, cert, key string) (*certs.Pair, error) {
+	pair, err := certs.NewPair(cert, key, logReload(log, cert))
 	if err != nil {
 		return nil, fmt.Errorf("--%[1]s-cert, --%[1]s-key: %[2]w", settings, err)
 	}
@@ -159,7 +160,7 @@ func (c *Config) registerExpiries(reg prometheus.Registerer) {
 		if f.cert == "" || registered[f.cert] {
 			continue
 		}
-		pair, err := certs.NewPair(f.cert, f.key, true, nil)
+		pair, err := certs.NewPair(f.cert, f.key, nil)
 		if err != nil {
 			continue // reported when its listener is opened
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // How long Kafka may take to create its internal topics.
@@ -49,7 +48,7 @@ func (p *process) probeMarkers() {
 // CheckTransactions checks that Kafka lets a daemon with this configuration serve the transactions of a transactional id in a group.
 // It leaves an invalid configuration and an unreachable Kafka to [Check].
 func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *zap.Logger) (findings []gateway.Finding) {
-	security, err := cfg.Security.open(zap.NewNop(), raftstore.Used(cfg.DataDir))
+	security, err := cfg.Security.open(zap.NewNop())
 	if err != nil || cfg.TransactionVersion == 0 {
 		return nil
 	}

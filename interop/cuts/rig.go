@@ -33,6 +33,7 @@ const (
 	bootstrapPort = ":9192"
 	httpPort      = ":9191"
 	peerPort      = ":9190"
+	httpToken     = "cuts"
 )
 
 // A rig is the network, Kafka, the daemons and the clients of a run.
@@ -139,6 +140,10 @@ func (r *rig) startDaemon(ctx context.Context, d *daemon) error {
 		return err
 	}
 	defer func() { _ = log.Close() }() // The child has its own.
+	tokenFile := filepath.Join(r.Dir, d.host.name+".token")
+	if err := os.WriteFile(tokenFile, []byte(httpToken), 0o600); err != nil {
+		return err
+	}
 	var voters []string
 	for id := 1; id <= hosts; id++ {
 		voters = append(voters, fmt.Sprint(id, "@", daemonHost(id).addr, peerPort))
@@ -147,7 +152,7 @@ func (r *rig) startDaemon(ctx context.Context, d *daemon) error {
 		r.Binaries[d.id-1], "serve", "--node-id", strconv.Itoa(d.id), "--data-dir", filepath.Join(r.Dir, d.host.name),
 		"--kafka-brokers", r.kafka.Bootstrap(), "--advertise-host", d.host.addr, "--cluster", strings.Join(voters, ","), "--peer-insecure",
 		"--listen", d.host.addr + bootstrapPort, "--http", d.host.addr + httpPort, "--raft-listen", d.host.addr + peerPort,
-		"--advertise-return-delay=1s", lab.NoInitialDelay, "--group.keyrange.rebalance.pause.ms=500",
+		"--http-token-file", tokenFile, "--advertise-return-delay=1s", lab.NoInitialDelay, "--group.keyrange.rebalance.pause.ms=500",
 	}, r.Args...)...)
 	if d.process, err = lab.StartDaemon(ctx, args[0], log, args[1:]...); err != nil {
 		return fmt.Errorf("%w; see %s", err, log.Name())
@@ -169,6 +174,7 @@ func (d *daemon) get(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	req.Header.Set("Authorization", "Bearer "+httpToken)
 	resp, err := web.Do(req)
 	if err != nil {
 		return nil, err

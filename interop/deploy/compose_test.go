@@ -88,6 +88,7 @@ func TestCompose(t *testing.T) {
 		var published []string
 		for _, port := range s.Ports {
 			require.Equal(t, fmt.Sprint(port.Target), port.Published)
+			require.Equal(t, "127.0.0.1", port.HostIP, "this Kafka has no logins")
 			published = append(published, port.Published)
 		}
 		first, last, _ := strings.Cut(brokers, "-")

@@ -25,8 +25,10 @@ rackLabel: ""
 brokerPorts: 32
 
 clients:
-  # Secret with tls.crt and tls.key, for TLS on the client ports.
+  # Secret with tls.crt and tls.key, for TLS on the client ports. The daemons need it if they reach Kafka with TLS.
   tlsSecret: ""
+  # Accept clients without the TLS, or the certificate, that the daemons need for Kafka, because something else provides it, such as a mesh.
+  insecure: false
   # One port for all brokers, such as "b{broker}.n{node}.kafka.example.com:443". It needs TLS. Each daemon's Service then has only that port.
   advertiseTemplate: ""
   # Networks of load balancers that send the PROXY protocol. No client may connect from them directly.
@@ -43,10 +45,13 @@ peer:
   insecure: false
 
 http:
-  # Secret with the key "token".
+  # Secret with the key "token". Empty: the chart makes NAME-http-token. Name your own where manifests are rendered without access to the
+  # cluster, as by `helm template` or Argo CD: each rendering would make a new token.
   tokenSecret: ""
-  # Another such Secret, whose token opens only the lag of groups, for autoscalers. It needs tokenSecret.
+  # Another such Secret, whose token opens only the lag of groups, for autoscalers. Empty: the chart makes NAME-lag-token.
   lagTokenSecret: ""
+  # Make no token: anyone who reaches the port can read all groups, and test whether a key is in a topic.
+  insecure: false
   # Secret with tls.crt and tls.key.
   tlsSecret: ""
 
@@ -66,7 +71,7 @@ service:
   externalTrafficPolicy: ""
   loadBalancerSourceRanges: []
 
-# For the Prometheus Operator. It uses the token and the ca.crt of the Secrets under `http`.
+# For the Prometheus Operator. It uses the token for HTTP, and the ca.crt of http.tlsSecret.
 serviceMonitor:
   enabled: false
   labels: {}
@@ -75,6 +80,11 @@ serviceMonitor:
   job: ""
   # A name in the certificate of http.tlsSecret. Empty: that of the bootstrap Service.
   serverName: ""
+
+keda:
+  # Namespaces with applications that KEDA scales on lag. Each gets the TriggerAuthentication NAME-lag, and a copy of the chart's token for
+  # lag. With http.lagTokenSecret, each needs a Secret of that name from you.
+  namespaces: []
 
 # Each daemon advertises POD.DOMAIN to clients. Empty: the name of its Service within the cluster.
 advertiseDomain: ""

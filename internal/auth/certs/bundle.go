@@ -130,12 +130,12 @@ func ReadWholePair(certPath, keyPath string) (*tls.Certificate, error) {
 	if chain.parseErr != nil {
 		return nil, chain.parseErr
 	}
-	pair, _, err := readPair(certPath, keyPath)
+	pair, _, err := ReadPair(certPath, keyPath)
 	return pair, err
 }
 
-// readPair returns the certificate of a key with its chain, and warnings about the other blocks of both files, which may be one.
-func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, err error) {
+// ReadPair returns the certificate of a key with its chain, and warnings about the other blocks of both files, which may be one.
+func ReadPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, err error) {
 	chain, err := readCertificates(certPath)
 	if err != nil {
 		return nil, nil, err

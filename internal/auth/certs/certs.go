@@ -106,17 +106,17 @@ func (f *file[T]) reloadIfChanged() {
 // Pair is a certificate with its key.
 type Pair struct{ file[*tls.Certificate] }
 
-// NewPair reads a certificate, with its chain in any order, and its key. A key that others can write is refused, unless lax is set.
-// report, which may be nil, is called with the error of a failed reload, with nil after the next successful one, and with an [ErrUnused]
-// for each ignored block.
-func NewPair(cert, key string, lax bool, report func(error)) (*Pair, error) {
+// NewPair reads a certificate, with its chain in any order, and its key. A key that others can write is refused. report, which may be
+// nil, is called with the error of a failed reload, with nil after the next successful one, and with an [ErrUnused] for each ignored
+// block.
+func NewPair(cert, key string, report func(error)) (*Pair, error) {
 	p := &Pair{}
 	p.paths, p.report = []string{cert, key}, report
 	p.read = func() (*tls.Certificate, error) {
-		if err := Guarded(key); err != nil && !lax {
+		if err := Guarded(key); err != nil {
 			return nil, err
 		}
-		c, unused, err := readPair(cert, key)
+		c, unused, err := ReadPair(cert, key)
 		p.warn(unused)
 		return c, err
 	}

@@ -45,7 +45,7 @@ func TestACertificateIsReadAgain(t *testing.T) {
 	write("one", "key", key)
 	link("one")
 	var report []error
-	p, err := NewPair(filepath.Join(dir, "now", "cert"), filepath.Join(dir, "now", "key"), false, func(err error) { report = append(report, err) })
+	p, err := NewPair(filepath.Join(dir, "now", "cert"), filepath.Join(dir, "now", "key"), func(err error) { report = append(report, err) })
 	require.NoError(t, err)
 	serial := func() int64 {
 		p.checkedAt = time.Time{}
@@ -113,16 +113,16 @@ func TestKeysThatOthersCanWrite(t *testing.T) {
 		write, read := Exposed(key)
 		require.Equal(t, open.write, write, mode)
 		require.Equal(t, open.read, read, mode)
-		_, err := NewPair(cert, key, true, nil)
+		_, _, err := ReadPair(cert, key)
 		require.NoError(t, err, mode)
-		if _, err = NewPair(cert, key, false, nil); open.write {
+		if _, err = NewPair(cert, key, nil); open.write {
 			require.ErrorContains(t, err, "others can write "+key)
 		} else {
 			require.NoError(t, err, mode)
 		}
 	}
 	require.NoError(t, os.Chmod(key, 0o600))
-	p, err := NewPair(cert, key, false, nil)
+	p, err := NewPair(cert, key, nil)
 	require.NoError(t, err)
 	before := p.Certificate()
 	c, k = issue()

@@ -74,7 +74,7 @@ func TestPEMAsPeopleSaveIt(t *testing.T) {
 			a, err := NewAuthorities(save(t, edit(s.ca)+edit(other.ca)), func(err error) { t.Error(err) })
 			require.NoError(t, err)
 			require.True(t, want.Equal(a.Pool()), "both CAs")
-			p, err := NewPair(save(t, edit(s.cert)+edit(s.ca)), save(t, edit(s.key)), false, func(err error) { t.Error(err) })
+			p, err := NewPair(save(t, edit(s.cert)+edit(s.ca)), save(t, edit(s.key)), func(err error) { t.Error(err) })
 			require.NoError(t, err)
 			require.Equal(t, [][]byte{der(s.cert), der(s.ca)}, p.Certificate().Certificate)
 		})
@@ -84,7 +84,7 @@ func TestPEMAsPeopleSaveIt(t *testing.T) {
 func TestTheCertificateOfTheKeyComesFirst(t *testing.T) {
 	s, other := newSample(t), newSample(t)
 	all := save(t, other.cert+s.ca+armour("EC PARAMETERS", []byte{6, 0})+s.key+s.cert+s.ca)
-	p, err := NewPair(all, all, false, func(err error) { t.Error(err) })
+	p, err := NewPair(all, all, func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	require.Equal(t, [][]byte{der(s.cert), der(s.ca), der(other.cert)}, p.Certificate().Certificate)
 	require.Equal(t, der(s.cert), p.Certificate().Leaf.Raw)
@@ -110,7 +110,7 @@ func TestUnusedBlocksAreReported(t *testing.T) {
 	tell := func(err error) { report = append(report, err.Error()) }
 	_, err := NewAuthorities(save(t, s.key+s.ca), tell)
 	require.NoError(t, err)
-	_, err = NewPair(save(t, s.cert), save(t, s.ca+s.cert+s.key), false, tell)
+	_, err = NewPair(save(t, s.cert), save(t, s.ca+s.cert+s.key), tell)
 	require.NoError(t, err)
 	require.Len(t, report, 2)
 	require.Regexp(t, "line 1: .*PRIVATE KEY is not used", report[0])
@@ -136,14 +136,14 @@ func TestNoBlockOfABundleIsSkipped(t *testing.T) {
 		"unknown":          {armour("PUBLIC KEY", []byte{1}), "PUBLIC KEY"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := NewPair(save(t, s.ca+c.text), save(t, s.key), false, nil)
+			_, err := NewPair(save(t, s.ca+c.text), save(t, s.key), nil)
 			require.ErrorContains(t, err, c.want, "it may be the key's certificate")
 			for _, text := range []string{c.text + s.cert, s.cert + c.text} {
 				path, report := save(t, text), []error(nil)
 				tell := func(err error) { report = append(report, err) }
 				_, err := NewAuthorities(path, tell)
 				require.NoError(t, err, "v0.2.0 starts with this file")
-				_, err = NewPair(path, save(t, s.key), false, tell)
+				_, err = NewPair(path, save(t, s.key), tell)
 				require.NoError(t, err)
 				require.Len(t, report, 2)
 				for _, warning := range report {
@@ -173,8 +173,8 @@ func TestOtherFormatsAreNamedWithTheirConversion(t *testing.T) {
 	} {
 		path := save(t, text)
 		_, asCA := NewAuthorities(path, nil)
-		_, asCert := NewPair(path, save(t, s.key), false, nil)
-		_, asKey := NewPair(save(t, s.cert), path, false, nil)
+		_, asCert := NewPair(path, save(t, s.key), nil)
+		_, asKey := NewPair(save(t, s.cert), path, nil)
 		for _, err := range []error{asCA, asCert, asKey} {
 			require.ErrorContains(t, err, path)
 			require.Regexp(t, want, err.Error())
@@ -184,7 +184,7 @@ func TestOtherFormatsAreNamedWithTheirConversion(t *testing.T) {
 
 func TestSecondKeyIsNamed(t *testing.T) {
 	s, report := newSample(t), []error(nil)
-	_, err := NewPair(save(t, s.cert), save(t, s.key+newSample(t).key), false, func(err error) { report = append(report, err) })
+	_, err := NewPair(save(t, s.cert), save(t, s.key+newSample(t).key), func(err error) { report = append(report, err) })
 	require.NoError(t, err)
 	require.Len(t, report, 1)
 	require.ErrorContains(t, report[0], "only the first private key")
@@ -202,7 +202,7 @@ func TestUnusableKeys(t *testing.T) {
 		other.key:                                "no certificate in .* belongs to the key",
 		s.cert:                                   "holds no private key",
 	} {
-		_, err := NewPair(save(t, s.cert), save(t, key), false, nil)
+		_, err := NewPair(save(t, s.cert), save(t, key), nil)
 		require.Error(t, err)
 		require.Regexp(t, want, err.Error())
 		require.NotContains(t, err.Error(), strings.Split(key, "\n")[1])

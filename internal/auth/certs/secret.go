@@ -12,12 +12,12 @@ const maxSecretBytes = 64 << 10
 // Secret is a password or a token that a file holds.
 type Secret struct{ file[string] }
 
-// NewSecret reads a secret; lax and report are as for [NewPair].
-func NewSecret(path string, lax bool, report func(error)) (*Secret, error) {
+// NewSecret reads a secret, unless others can write its file. report is as for [NewPair].
+func NewSecret(path string, report func(error)) (*Secret, error) {
 	s := &Secret{}
 	s.paths, s.report = []string{path}, report
 	s.read = func() (string, error) {
-		if err := Guarded(path); err != nil && !lax {
+		if err := Guarded(path); err != nil {
 			return "", err
 		}
 		return ReadSecret(path)

@@ -5,16 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"go.uber.org/zap"
 )
 
 // Names selects the certificates that the port accepts, as a CA often signs client certificates too.
 type Names struct {
 	// Known returns the hosts of the members, and the other permitted names. all is false while the members are not known.
 	Known func() (names []string, all bool)
-	// Lax accepts certificates without such a name, with a warning: clusters set up before names were checked may need them.
-	Lax bool
 }
 
 // checkCertificate decides whether a certificate that the CA has signed names a permitted peer.
@@ -28,12 +24,6 @@ func (p *Port) checkCertificate(c *Conn, kind Kind, cert *x509.Certificate) (Sta
 	}
 	reason := fmt.Sprintf("the certificate of %s names no member of the cluster; if it may change the cluster, --peer-tls-names takes its name", certificateName(cert))
 	switch {
-	case p.cfg.Names.Lax:
-		if from := hostOf(c.RemoteAddr()); p.refusals.allow(from, reason) {
-			p.cfg.Logger.Warn("A CERTIFICATE THAT NAMES NO MEMBER OPENS THE PORT FOR DAEMONS: set --peer-tls-names to the names permitted besides the members, "+
-				"and every other certificate of the authority is refused", zap.String("certificate", certificateName(cert)), zap.String("from", from))
-		}
-		return StatusOK, ""
 	case all:
 		return StatusName, reason
 	case kind == Admin:

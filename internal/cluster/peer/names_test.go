@@ -54,22 +54,3 @@ func TestNames(t *testing.T) {
 		p.awaitLog(t, "does not know the members")
 	})
 }
-
-// TestNamesOfOldClusters: where names were not looked at before, an unknown one is let in, and the log says what closes the port.
-func TestNamesOfOldClusters(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		ca := newAuthority(t)
-		p := port(t, 1, func(c *Config) {
-			own := ca.config(t)
-			c.TLS = func() *tls.Config { return own }
-			c.Names = &Names{Lax: true, Known: func() ([]string, bool) { return []string{"c2.example.com"}, true }}
-		})
-		for range 2 {
-			conn, err := (&Dialer{Network: network, TLS: ca.named(t, pkix.Name{CommonName: "ops"}, nil)}).Dial(t.Context(), Admin, p.Addr().String(), 1)
-			require.NoError(t, err)
-			require.False(t, conn.Unnamed())
-			require.NoError(t, conn.Close())
-		}
-		p.awaitLog(t, "--peer-tls-names")
-	})
-}

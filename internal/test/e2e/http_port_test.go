@@ -15,7 +15,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // getSecurely returns the body of a response from an HTTP port with TLS and a token.
@@ -85,16 +84,19 @@ func TestHTTPPort(t *testing.T) {
 	require.NotContains(t, d.stderr(), "WARN\thttp")
 }
 
-// TestHTTPPortOffLoopback: the log says what a daemon shows to everybody.
+// TestHTTPPortOffLoopback: HTTP leaves loopback only with a token, or where the operator says so.
 func TestHTTPPortOffLoopback(t *testing.T) {
 	t.Parallel()
 	p := freePorts(t, 1)
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("t"), 0o600))
 	args := append([]string{"dev", "--data-dir", t.TempDir()}, lab.WithFlags(p.args(), "--http", fmt.Sprintf(":%d", p.http))...)
-	d := start(t, args...)
-	d.logged("WARN.*THE HTTP PORT IS NOT AUTHENTICATED.*--http-token-file")
+	d := start(t, append(args, "--http-insecure")...)
+	require.Equal(t, exitOK, runCommand(t, nil, "groups", "list", "--http", fmt.Sprintf("127.0.0.1:%d", p.http)).code)
 	require.Equal(t, exitOK, d.terminate())
+	r := runCommand(t, nil, args...)
+	require.Equal(t, exitUsage, r.code, r.stderr)
+	require.Regexp(t, "--http: .*--http-token-file.*--http-insecure", r.stderr)
 	start(t, append(args, "--http-token-file", token)...).logged("WARN.*CLEAR TEXT.*--http-tls-cert")
 }
 
@@ -102,8 +104,7 @@ func TestHTTPPortOffLoopback(t *testing.T) {
 func TestDevOnLoopback(t *testing.T) {
 	t.Parallel()
 	p := freePorts(t, 1)
-	dir := t.TempDir()
-	d := start(t, append([]string{"dev", "--data-dir", dir}, lab.WithFlags(p.args(), "--listen", fmt.Sprintf("localhost:%d", p.listen))...)...)
+	d := start(t, append([]string{"dev", "--data-dir", t.TempDir()}, lab.WithFlags(p.args(), "--listen", fmt.Sprintf("localhost:%d", p.listen))...)...)
 	hosts := map[string]bool{"127.0.0.1": true, "127.0.0.2": false}
 	if ln, err := net.Listen("tcp", "[::1]:0"); err == nil {
 		require.NoError(t, ln.Close())
@@ -119,5 +120,4 @@ func TestDevOnLoopback(t *testing.T) {
 		}
 	}
 	require.Equal(t, exitOK, d.terminate())
-	require.True(t, raftstore.ClosedPorts(dir), "the next start is on loopback too")
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestModesOfTheDataDirectory: what a daemon keeps is not for others, a new directory that they can write is refused, and a daemon in use goes on
-// with a warning.
+// TestModesOfTheDataDirectory: what a daemon keeps is not for others, and a directory that they can write is refused, also one in use.
 func TestModesOfTheDataDirectory(t *testing.T) {
 	t.Parallel()
 	p, dir := freePorts(t, 1), filepath.Join(t.TempDir(), "data")
@@ -46,8 +45,11 @@ func TestModesOfTheDataDirectory(t *testing.T) {
 	}))
 
 	require.NoError(t, os.Chmod(dir, 0o777))
+	r = runCommand(t, nil, args...)
+	require.Equal(t, exitUsage, r.code, r.stderr)
+	require.Contains(t, r.stderr, "--data-dir: others can write "+dir)
+
+	require.NoError(t, os.Chmod(dir, 0o755))
 	require.NoError(t, os.Chmod(filepath.Join(dir, "brokers.json"), 0o644))
-	d = start(t, args...)
-	d.logged("WARN.*OTHERS CAN CHANGE THE DATA DIRECTORY.*" + dir)
-	d.logged("WARN.*others can read the data directory.*brokers.json")
+	start(t, args...).logged("WARN.*others can read the data directory.*brokers.json")
 }

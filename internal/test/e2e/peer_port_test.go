@@ -2,10 +2,7 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,8 +11,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
-// TestPeerPortOffLoopback: without TLS the port for daemons leaves loopback only where the operator says so. A data directory in use goes on
-// with a warning.
+// TestPeerPortOffLoopback: without TLS the port for daemons leaves loopback only where the operator says so, also with a data
+// directory in use.
 func TestPeerPortOffLoopback(t *testing.T) {
 	t.Parallel()
 	raft := freePort(t)
@@ -33,9 +30,9 @@ func TestPeerPortOffLoopback(t *testing.T) {
 
 	d := start(t, append(args, "--peer-insecure")...)
 	require.Equal(t, exitOK, d.terminate())
-	require.NotContains(t, d.stderr(), "PEER PORT IS NOT AUTHENTICATED")
-	d = start(t, args...)
-	d.logged("WARN.*PEER PORT IS NOT AUTHENTICATED.*--peer-insecure")
+	r = runCommand(t, nil, args...)
+	require.Equal(t, exitUsage, r.code, r.stderr)
+	require.Contains(t, r.stderr, "--peer-insecure")
 }
 
 // TestPeerPortWantsAMember: a certificate of the same authority that names no member does not open the port for daemons, and a node with a new
@@ -69,28 +66,9 @@ func TestPeerPortWantsAMember(t *testing.T) {
 	d.serving()
 
 	c.tls = client
-	for i, change := range []func(){
-		func() { c.node(1).Args = append(c.node(1).Args, "--peer-tls-names", "alice") },
-		func() { // a directory of a release that did not look at names
-			forget(t, c.node(2).Dir, "closed_ports")
-		},
-	} {
-		require.Equal(t, exitOK, c.node(i+1).terminate())
-		change()
-		c.start(i + 1)
-		c.awaitCommand(i+1, exitOK, "leader", "members")
-	}
-	c.node(2).logged("WARN.*OPENS THE PORT.*--peer-tls-names.*alice")
-	require.NotContains(t, c.node(1).stderr(), "OPENS THE PORT")
-}
-
-// forget takes a field that is true out of a data directory's meta, as if an older release had made the directory.
-func forget(t *testing.T, dir, field string) {
-	t.Helper()
-	meta := filepath.Join(dir, "meta")
-	text, err := os.ReadFile(meta)
-	require.NoError(t, err)
-	old := strings.Replace(string(text), `,"`+field+`":true`, "", 1)
-	require.NotEqual(t, string(text), old)
-	require.NoError(t, os.WriteFile(meta, []byte(old), 0o600))
+	require.Equal(t, exitOK, c.node(1).terminate())
+	c.node(1).Args = append(c.node(1).Args, "--peer-tls-names", "alice")
+	c.start(1)
+	c.awaitCommand(1, exitOK, "leader", "members")
+	require.Contains(t, c.command(2, "members").stderr, "--peer-tls-names")
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 func TestBadTenantSettings(t *testing.T) {
@@ -52,20 +51,17 @@ func TestHTTPForTenants(t *testing.T) {
 	require.Contains(t, r.stderr, "give the key's partition")
 }
 
-func TestWarningsOfRackAndKeySearch(t *testing.T) {
+func TestWarningOfARack(t *testing.T) {
 	t.Parallel()
-	const rack, search = `No broker is in the rack "us-east-1a".*"krack"`, "note  Key search is open"
+	const rack = `No broker is in the rack "us-east-1a".*"krack"`
 	p := freePorts(t, 1)
 	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--rack", "us-east-1a"}, p.args()...)...)
 	d.logged("WARN.*" + rack)
-	check := func(host string, flags ...string) string {
-		args := lab.WithFlags(p.args(), "--http", fmt.Sprint(host, ":", p.http))
-		r := runCommand(t, nil, slices.Concat([]string{"check", "--kafka-brokers", upstreamOf(d)}, args, flags)...)
+	check := func(rack string) string {
+		r := runCommand(t, nil, slices.Concat([]string{"check", "--kafka-brokers", upstreamOf(d), "--rack", rack}, p.args())...)
 		require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
 		return r.stdout
 	}
-	require.Regexp(t, "(?s)note  "+rack+".*"+search, check("", "--rack", "us-east-1a"))
-	for _, out := range []string{check("127.0.0.1", "--rack", "krack"), check("", "--http-key-search=false"), check("", "--http-token-file", "token")} {
-		require.NotRegexp(t, "No broker|"+search, out)
-	}
+	require.Regexp(t, "note  "+rack, check("us-east-1a"))
+	require.NotContains(t, check("krack"), "No broker")
 }

@@ -42,7 +42,10 @@ func TestValues(t *testing.T) {
 		"settings.listen=:9092": "settings.listen",
 		"settings.node-id=1":    "settings.node-id",
 		"settings.role=data":    "settings.role",
-		"http.lagTokenSecret=a": "needs another Secret",
+
+		"http.lagTokenSecret=a,http.tokenSecret=a": "needs another Secret",
+		"http.lagTokenSecret=a,http.insecure=true": "needs another Secret",
+		"keda.namespaces={a},http.insecure=true":   "needs a token for lag",
 
 		"clients.advertiseTemplate=kafka.example.com:443":     "advertiseTemplate",
 		"clients.advertiseTemplate=b{broker}.example.com:443": "needs clients.tlsSecret",
@@ -80,6 +83,7 @@ func TestInstall(t *testing.T) {
 	})
 
 	t.Run("upgrade", k.checkUpgrade)
+	t.Run("the chart's own tokens", k.checkOwnTokens)
 
 	pods := k.install(t, "coordinatord", "testdata/secure.yaml", 3+1)
 	for _, p := range pods {
@@ -91,7 +95,7 @@ func TestInstall(t *testing.T) {
 		}
 		k.checkService(t, p.Metadata.Name, p, 1, 9192, 9193, 9194, 9195)
 	}
-	bootstraps, targets := k.run(t, pods)
+	bootstraps, targets := k.run(t, pods, `(?m)^100 +data .* zone-a$`)
 	running, down := jobOf(t, "coordinatord"), jobOf(t, "old")
 	prometheus, api := startPrometheus(t, ca, token, []object{
 		{"labels": object{"job": running}, "targets": targets},
@@ -151,8 +155,9 @@ func (k controlPlane) checkService(t *testing.T, name string, p pod, pods int, p
 	}
 }
 
-// run starts the pods beside a stand-in for Kafka, waits for their probes, and returns their bootstrap and HTTP addresses.
-func (k controlPlane) run(t *testing.T, pods []pod) (bootstraps, targets []string) {
+// run starts the pods beside a stand-in for Kafka, waits for their probes and for a match of wantStatus in the output of status, and
+// returns their bootstrap and HTTP addresses.
+func (k controlPlane) run(t *testing.T, pods []pod, wantStatus string) (bootstraps, targets []string) {
 	binary, err := lab.Build(t.Context(), t.TempDir())
 	require.NoError(t, err)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "orders"))
@@ -189,8 +194,8 @@ func (k controlPlane) run(t *testing.T, pods []pod) (bootstraps, targets []strin
 	}
 	daemons[0].Await(t, func() error {
 		status, err := shells[0].Try(binary, "status")
-		if err == nil && !regexp.MustCompile(`(?m)^100 +data .* zone-a$`).MatchString(status) {
-			return fmt.Errorf("no data daemon in:\n%s", status)
+		if err == nil && !regexp.MustCompile(wantStatus).MatchString(status) {
+			return fmt.Errorf("no %s in:\n%s", wantStatus, status)
 		}
 		return err
 	})

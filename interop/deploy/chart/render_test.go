@@ -80,7 +80,11 @@ func TestDefaultsOfTheLastRelease(t *testing.T) {
 	chart := t.TempDir()
 	require.NoError(t, os.CopyFS(chart, os.DirFS(chartDir)))
 	shell.Write(t, chart, "values.yaml", shell.Read(t, "testdata/values-v0.5.0.yaml"))
-	manifest := render(t, chart, "a", "--set", "serviceMonitor.enabled=true")
-	require.Equal(t, render(t, chartDir, "a", "--set", "serviceMonitor.enabled=true"), manifest)
+	token := regexp.MustCompile(`token: ".{64}"`)
+	withoutTokens := func(chart string) string {
+		return token.ReplaceAllString(render(t, chart, "a", "--set", "serviceMonitor.enabled=true"), "")
+	}
+	manifest := withoutTokens(chart)
+	require.Equal(t, withoutTokens(chartDir), manifest)
 	require.Regexp(t, `"fsGroup":65532,.*"runAsUser":65532`, manifest)
 }

@@ -21,6 +21,30 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ (.Values.clients).advertiseTemplate | default "" | splitList ":" | last }}
 {{- end }}
 
+{{/*
+The Secret with the token for HTTP: the operator's, or else the one in tokens.yaml. Empty if HTTP is open, or the operator names a file.
+*/}}
+{{- define "coordinatord.tokenSecret" -}}
+{{- if .Values.http.tokenSecret }}
+  {{- .Values.http.tokenSecret }}
+{{- else if not (or .Values.http.insecure (hasKey .Values.settings "http-token-file")) }}
+  {{- include "coordinatord.name" . }}-http-token
+{{- end }}
+{{- end }}
+
+{{/* The same for the token that opens only lag. */}}
+{{- define "coordinatord.lagTokenSecret" -}}
+{{- $closed := or (include "coordinatord.tokenSecret" .) (hasKey .Values.settings "http-token-file") }}
+{{- if .Values.http.lagTokenSecret }}
+  {{- if or (not $closed) (eq .Values.http.lagTokenSecret (include "coordinatord.tokenSecret" .)) }}
+    {{- fail "http.lagTokenSecret needs another Secret as http.tokenSecret, which closes the other paths" }}
+  {{- end }}
+  {{- .Values.http.lagTokenSecret }}
+{{- else if and $closed (not (hasKey .Values.settings "http-lag-token-file")) }}
+  {{- include "coordinatord.name" . }}-lag-token
+{{- end }}
+{{- end }}
+
 {{/* The settings that all daemons share. */}}
 {{- define "coordinatord.settings" -}}
 {{- $name := include "coordinatord.name" . -}}
@@ -60,13 +84,16 @@ proxy-protocol-from: {{ toJson . }}
 {{- if (.Values.clients).keyPairSecrets }}
 kafka-tls-client-pairs: /etc/coordinatord/client-pairs
 {{- end }}
-{{- with .Values.http.tokenSecret }}
+{{- if (.Values.clients).insecure }}
+clients-insecure: true
+{{- end }}
+{{- if .Values.http.insecure }}
+http-insecure: true
+{{- end }}
+{{- with include "coordinatord.tokenSecret" . }}
 http-token-file: /etc/coordinatord/secrets/{{ . }}/token
 {{- end }}
-{{- with .Values.http.lagTokenSecret }}
-  {{- if or (eq . ($.Values.http.tokenSecret | default "")) (not (or $.Values.http.tokenSecret (hasKey $.Values.settings "http-token-file"))) }}
-    {{- fail "http.lagTokenSecret needs another Secret as http.tokenSecret, which closes the other paths" }}
-  {{- end }}
+{{- with include "coordinatord.lagTokenSecret" . }}
 http-lag-token-file: /etc/coordinatord/secrets/{{ . }}/token
 {{- end }}
 {{- with .Values.http.tlsSecret }}

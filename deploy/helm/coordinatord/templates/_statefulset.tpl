@@ -6,7 +6,7 @@ peers (the headless Service), configMap, checksum (of the settings), replicas, f
 {{- $set := . }}
 {{- with .root }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.http.tlsSecret) }}
-{{- $secrets := concat (list .Values.peer.tlsSecret .Values.http.tokenSecret .Values.http.tlsSecret (.Values.clients).tlsSecret .Values.http.lagTokenSecret) .Values.secrets | compact | uniq }}
+{{- $secrets := concat (list .Values.peer.tlsSecret (include "coordinatord.tokenSecret" .) .Values.http.tlsSecret (.Values.clients).tlsSecret (include "coordinatord.lagTokenSecret" .)) .Values.secrets | compact | uniq }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -17,7 +17,7 @@ spec:
         - {action: keep, sourceLabels: [__meta_kubernetes_service_name], regex: "{{ $name }}-peers|{{ include "coordinatord.dataName" . }}-peers"}
         # The alerts take each job for one cluster of daemons.
         - {action: replace, targetLabel: job, replacement: {{ .Values.serviceMonitor.job | default (printf "coordinatord/%s/%s" .Release.Namespace .Release.Name) | quote }}}
-      {{- with .Values.http.tokenSecret }}
+      {{- with include "coordinatord.tokenSecret" . }}
       authorization:
         credentials: {name: {{ quote . }}, key: token}
       {{- end }}

@@ -1,0 +1,3 @@
+replicas: 1
+brokerPorts: 3
+peer: {insecure: true}
