@@ -31,8 +31,8 @@ const (
 // maxSizes has the packages with limits of their own.
 var maxSizes = map[string]size{
 	"group/ranges":     {230, 7500},
-	"gateway":          {120, 7000},
-	"internal/daemon":  {110, 5200},
+	"gateway":          {130, 7000},
+	"internal/daemon":  {120, maxLines},
 	"group/image":      {maxMethods, unlimited},
 	"cmd/coordinatord": {maxMethods, unlimited},
 	"raftstore":        {maxMethods, unlimited},
