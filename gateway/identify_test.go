@@ -86,7 +86,7 @@ func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.
 func (e *entrance) connect(from, first string) net.Conn {
 	ln := Listen(e.t, FreeAddr(e.t))
 	go func() {
-		if accepted, err := ln.Accept(); err == nil {
+		if accepted, err := ln.Accept(); err == nil && e.srv.admit(connFrom{accepted, from}) {
 			e.srv.serve(e.t.Context(), connFrom{accepted, from}, -1)
 		}
 	}()
@@ -201,6 +201,19 @@ func TestConnectionsAreCountedBehindTheProxy(t *testing.T) {
 		synctest.Wait()
 		require.NotNil(t, e.request(e.connect(listedProxy, headerV2), name))
 		require.NotNil(t, e.request(e.connect(listedProxy, otherClient), name))
+	})
+}
+
+func TestConnectionsCountBeforeTheirProxyHeader(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
+		e := newEntrance(t, true)
+		e.srv.cfg.Limiter = connlimit.New(connlimit.Limits{Total: 1, PerIP: 1}, prometheus.NewRegistry(), e.srv.log)
+		silent := e.connect(listedProxy, "")
+		synctest.Wait()
+		require.Nil(t, e.request(e.connect(listedProxy, headerV2), "other.kafka.test"))
+		silent.Close()
+		synctest.Wait()
+		require.NotNil(t, e.request(e.connect(listedProxy, headerV2), "other.kafka.test"))
 	})
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/codec/proxyheader"
 )
 
 // listener accepts the clients of one port.
@@ -36,7 +38,9 @@ func (l *listener) accept() {
 		nc, err := l.ln.Accept()
 		if err == nil {
 			wait = 0
-			l.srv.done.Go(func() { l.srv.serve(l.stop, nc, l.broker) })
+			if l.srv.admit(nc) {
+				l.srv.done.Go(func() { l.srv.serve(l.stop, nc, l.broker) })
+			}
 			continue
 		}
 		if l.stop.Err() != nil || errors.Is(err, net.ErrClosed) {
@@ -50,6 +54,24 @@ func (l *listener) accept() {
 			return
 		}
 	}
+}
+
+// admit counts a connection that serve is to run, or closes it. It does so before the next one is accepted: connections that wait for a
+// goroutine or for their PROXY header take descriptors too.
+func (s *Server) admit(nc net.Conn) bool {
+	if s.cfg.Limiter.Admit(s.directAddr(nc), time.Now()) != nil {
+		_ = nc.Close()
+		return false
+	}
+	return true
+}
+
+// directAddr returns the address of a client; nil if a proxy will name it.
+func (s *Server) directAddr(nc net.Conn) net.Addr {
+	if s.cfg.Proxies != nil && proxyheader.Listed(*s.cfg.Proxies, nc.RemoteAddr()) {
+		return nil
+	}
+	return nc.RemoteAddr()
 }
 
 func (l *listener) close() {

@@ -20,7 +20,7 @@ const (
 	PerIPKey = "max.connections.per.ip"
 )
 
-// Unlimited is the default of both limits, as in Kafka.
+// Unlimited is the default of both limits, as in Kafka; but see [Limits.Within].
 const Unlimited = math.MaxInt32
 
 // logPause is the least time between two warnings about one limit. Refused clients retry many times a second.
@@ -50,8 +50,12 @@ type limit struct {
 	loggedAt time.Time
 }
 
-// New returns a Limiter, and registers its metrics.
+// New returns a Limiter within the process's limit on open files, and registers its metrics.
 func New(limits Limits, reg prometheus.Registerer, log *zap.Logger) *Limiter {
+	if files := OpenFiles(); limits != limits.Within(files) {
+		limits = limits.Within(files)
+		log.Info("the limit on open files bounds client connections", zap.Int("open_files", files), zap.Int32(TotalKey, limits.Total), zap.Int32(PerIPKey, limits.PerIP))
+	}
 	refused := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "coordinatord_connections_refused_total", Help: "Client connections that were closed at once, by the limit that they exceeded.",
 	}, []string{"limit"})
@@ -70,7 +74,8 @@ func New(limits Limits, reg prometheus.Registerer, log *zap.Logger) *Limiter {
 	return l
 }
 
-// Admit counts a client's connection until [Limiter.Release], or returns [ErrRefused].
+// Admit counts a client's connection until [Limiter.Release], or returns [ErrRefused]. A nil client is one whose address a proxy has yet
+// to name, and counts only towards the total.
 func (l *Limiter) Admit(client net.Addr, now time.Time) error {
 	if l == nil {
 		return nil
@@ -79,12 +84,29 @@ func (l *Limiter) Admit(client net.Addr, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.byIP[ip] >= l.perIP.value:
+	case client != nil && l.byIP[ip] >= l.perIP.value:
 		return l.refuse(&l.perIP, ip, now)
 	case l.open >= l.total.value:
 		return l.refuse(&l.total, ip, now)
 	}
 	l.open++
+	if client != nil {
+		l.byIP[ip]++
+	}
+	return nil
+}
+
+// Identify counts a connection that was admitted without an address for its client too. After [ErrRefused] it stays without one.
+func (l *Limiter) Identify(client net.Addr, now time.Time) error {
+	if l == nil {
+		return nil
+	}
+	ip := ipOf(client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byIP[ip] >= l.perIP.value {
+		return l.refuse(&l.perIP, ip, now)
+	}
 	l.byIP[ip]++
 	return nil
 }
@@ -98,6 +120,9 @@ func (l *Limiter) Release(client net.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open--
+	if client == nil {
+		return
+	}
 	l.byIP[ip]--
 	if l.byIP[ip] == 0 {
 		delete(l.byIP, ip)

@@ -1,0 +1,6 @@
+//go:build !unix
+
+package connlimit
+
+// OpenFiles returns the limit of this process.
+func OpenFiles() int { return Unlimited }
