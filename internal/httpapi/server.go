@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/httpapi/page"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
@@ -26,7 +27,6 @@ const (
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = MaxTargetBytes + 16<<10
 	maxBodyBytes   = 64 << 10
-	maxConnections = 256
 	requestTimeout = 10 * time.Second // for one request to a JSON endpoint
 	profileTimeout = 5 * time.Minute  // a CPU profile or trace takes as long as its request says
 )
@@ -105,7 +105,8 @@ func Serve(ln net.Listener, src Source, opts Options, log *zap.Logger) *Server {
 		http: &http.Server{
 			Protocols:         &version,
 			TLSConfig:         opts.TLS,
-			Handler:           Handler(src, opts, log),
+			Handler:           noteServing(Handler(src, opts, log)),
+			ConnContext:       withConn,
 			ReadHeaderTimeout: headerTimeout,
 			ReadTimeout:       readTimeout,
 			WriteTimeout:      writeTimeout,
@@ -117,7 +118,7 @@ func Serve(ln net.Listener, src Source, opts Options, log *zap.Logger) *Server {
 	}
 	go func() {
 		defer close(s.done)
-		ln, serve := limit(proxyListener{ln, opts.Proxies}, maxConnections, s.http.SetKeepAlivesEnabled), s.http.Serve
+		ln, serve := newLimitListener(proxyListener{ln, opts.Proxies}, connlimit.HTTPWithin(connlimit.OpenFiles())), s.http.Serve
 		if opts.TLS != nil {
 			serve = func(ln net.Listener) error { return s.http.ServeTLS(ln, "", "") }
 		}

@@ -94,7 +94,7 @@ func TestHealthChecksWithAProxyHeader(t *testing.T) {
 
 func TestLeakedConnectionsDoNotBlockProbes(t *testing.T) {
 	connect := serveLocally(t, Options{})
-	for i := range maxConnections + 10 {
+	for i := range 300 {
 		require.True(t, isReady(connect()), "connection %d", i)
 	}
 }
