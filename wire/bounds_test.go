@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/memory"
 )
 
 func TestIdleConnectionIsClosed(t *testing.T) {
@@ -163,32 +166,75 @@ func TestLargeRequestsShareTheirRoom(t *testing.T) {
 	})
 }
 
-// TestUnfinishedRequestsShareTheirRoom: clients that send large requests and not their ends do not fill the memory.
-func TestUnfinishedRequestsShareTheirRoom(t *testing.T) {
+// largeCommit returns the frame of a commit of about so many bytes.
+func largeCommit(size int) []byte {
+	commit := kmsg.NewPtrOffsetCommitRequest()
+	commit.Version, commit.Group = 8, "g"
+	filler := make([]byte, size)
+	for i := range filler {
+		filler[i] = byte(i % 251)
+	}
+	commit.UnknownTags.Set(99, filler)
+	return request(1, commit)
+}
+
+// Clients that send large requests and not their ends neither fill the memory nor delay others, also if no file can be written.
+func TestUnfinishedRequestsDelayNobody(t *testing.T) {
+	for name, files := range map[string]memory.Config{
+		"with files":    {SpillDir: t.TempDir()},
+		"too few files": {SpillDir: t.TempDir(), MaxFiles: 1},
+		"a full disk":   {SpillDir: t.TempDir(), Bytes: 100_000},
+		"no directory":  {SpillDir: filepath.Join(t.TempDir(), "missing")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t testing.TB) {
+				const limit = 12 << 20
+				budget := memory.NewBudget(files)
+				cfg := Config{MaxUnfinishedBytes: limit, Budget: budget, ProgressTimeout: patience}.Defaults()
+				frame := largeCommit(1_500_000)
+				served, resume := make(chan *Request), make(chan struct{})
+				for range 9 {
+					r := newRigAt(t, &cfg, newFakeUp())
+					go func() {
+						r.nc.Write(frame[:len(frame)-1])
+						<-resume
+						r.nc.Write(frame[len(frame)-1:])
+						served <- r.take()
+					}()
+					synctest.Wait()
+				}
+				require.LessOrEqual(t, budget.Stats().Held, int64(limit))
+				other, began := newRigAt(t, &cfg, newFakeUp()), time.Now()
+				other.write(largeCommit(150_000))
+				answer(other.take())
+				other.expect(1)
+				require.Zero(t, time.Since(began))
+
+				close(resume)
+				for range 9 {
+					req := <-served
+					require.True(t, bytes.HasSuffix(frame, req.Body) && len(req.Body) > 1_500_000)
+					answer(req)
+				}
+				synctest.Wait()
+				require.Zero(t, budget.Stats().Held+budget.Stats().Spilled)
+			})
+		})
+	}
+}
+
+func TestAnOrdinaryRequestPassesHugeOnes(t *testing.T) {
 	bubble(t, func(t testing.TB) {
-		cfg := Config{MaxHeldBytes: 200_000, MaxUnfinishedBytes: 200_000, ProgressTimeout: patience}.Defaults()
-		commit := kmsg.NewPtrOffsetCommitRequest()
-		commit.Version, commit.Group = 8, "g"
-		for range 6 {
-			topic := kmsg.NewOffsetCommitRequestTopic()
-			topic.Topic = string(bytes.Repeat([]byte{'t'}, 25_000))
-			topic.Partitions = append(topic.Partitions, kmsg.NewOffsetCommitRequestTopicPartition())
-			commit.Topics = append(commit.Topics, topic)
-		}
-		frame := request(1, commit)
-		a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
-		a.write(frame[:len(frame)-1])
-		beyond := int64(200_000 - (len(frame) - sizeLen) + 1)
-		require.False(t, cfg.unfinished.TryAcquire(beyond), "a holds the budget for all of its request")
-		b.write(frame)
+		cfg := Config{MaxLargeBytes: 8 << 20, ProgressTimeout: patience}.Defaults()
+		a, b, c := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
+		a.write(largeCommit(5 << 20))
+		first := a.take()
+		b.write(largeCommit(5 << 20))
 		b.idle()
-		a.write(frame[len(frame)-1:])
-		answer(a.take())
-		a.expect(1)
+		c.write(largeCommit(150_000))
+		answer(c.take())
+		answer(first)
 		answer(b.take())
-		b.expect(1)
-		synctest.Wait()
-		require.True(t, cfg.unfinished.TryAcquire(200_000), "the budget is not released")
 	})
 }
 

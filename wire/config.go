@@ -21,7 +21,8 @@ type Config struct {
 	// request may take twenty times the memory of its bytes, where it consists of many small elements. 32 MiB.
 	MaxLargeBytes int64
 	// MaxUnfinishedBytes bounds, over all connections, the bytes received so far of requests that are larger than 64 KiB, are held in
-	// memory and are not yet dispatched. 128 MiB.
+	// memory and are not yet dispatched. Half is for those that are still arriving, beyond which they move to temporary files. Of the
+	// whole ones, a single one may exceed the other half. 128 MiB.
 	MaxUnfinishedBytes int64
 	// Budget is the memory for the large messages of all connections. The bytes under MaxUnfinishedBytes count against it. 64 MiB.
 	Budget *memory.Budget
@@ -43,8 +44,9 @@ type Config struct {
 	// Log gets one line for each connection that is closed for a reason worth knowing.
 	Log *zap.Logger
 
-	large      *semaphore.Weighted // enforces MaxLargeBytes
-	unfinished *semaphore.Weighted // enforces MaxUnfinishedBytes
+	large    *room               // enforces MaxLargeBytes
+	arriving *semaphore.Weighted // enforces one half of MaxUnfinishedBytes
+	whole    *room               // enforces the other
 }
 
 // Metrics counts requests and bytes. Its methods are called on hot paths: they must not allocate or block.
@@ -70,11 +72,11 @@ func (c Config) Defaults() Config {
 	if c.MaxLargeBytes == 0 {
 		c.MaxLargeBytes = 32 << 20
 	}
-	c.large = semaphore.NewWeighted(max(c.MaxLargeBytes, int64(c.MaxHeldBytes)))
+	c.large = newRoom(c.MaxLargeBytes)
 	if c.MaxUnfinishedBytes == 0 {
 		c.MaxUnfinishedBytes = 128 << 20
 	}
-	c.unfinished = semaphore.NewWeighted(max(c.MaxUnfinishedBytes, int64(c.MaxHeldBytes)))
+	c.arriving, c.whole = semaphore.NewWeighted(c.MaxUnfinishedBytes/2), newRoom(c.MaxUnfinishedBytes/2)
 	if c.MaxInFlight == 0 {
 		c.MaxInFlight = 256
 	}

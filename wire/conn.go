@@ -25,7 +25,7 @@ type Conn struct {
 	host       string
 	rd         *Reader
 	wr         *Writer
-	unfinished int64  // bytes acquired of MaxUnfinishedBytes; owned by the reader
+	unfinished share  // of Config.whole, for the present request; owned by the reader
 	between    bool   // the reader is between two requests; owned by the reader
 	client     string // the client id that the requests carry; kept so that equal ones need no allocation
 
@@ -46,7 +46,7 @@ type Conn struct {
 	ended     bool  // the reader has ended: the writer ends once the queue is empty
 	closed    bool
 	cause     error  // why it was closed
-	stop      func() // ends acquireLarge's wait
+	stop      func() // ends acquire's wait
 
 	current       entry     // owned by the writer: the entry whose response is being written
 	producedAt    time.Time // owned by the writer: when it last forwarded a Produce response
@@ -113,7 +113,7 @@ func (c *Conn) Run() error {
 	c.mu.Lock() // responses may still arrive, from any goroutine
 	for ; c.queue.n > 0; c.queue.pop() {
 		e := c.queue.first()
-		c.releaseLarge(e.large, e.held)
+		e.large.release()
 		e.done()
 	}
 	c.mu.Unlock()

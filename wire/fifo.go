@@ -11,7 +11,7 @@ type entry struct {
 	parts  *Parts
 	leased *memory.Outgoing
 	held   int32 // bytes that stay in memory until the response is written
-	large  bool  // held counts against MaxLargeBytes
+	large  share // of MaxLargeBytes
 }
 
 // local reports whether Local answers the entry's request. Other entries with a req have their response from the start.

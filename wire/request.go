@@ -204,15 +204,15 @@ func (c *Conn) serve(h Header) error {
 		return fmt.Errorf("api key %d: %w", h.Key, err)
 	}
 	// A parked JoinGroup stays for minutes and may wait for other large ones, so it does not count against the budget.
-	large := len(body) > bufSize && h.Key != keyJoinGroup && h.Key != keySyncGroup
-	if large {
-		if err := c.acquireLarge(h); err != nil {
+	var large share
+	if len(body) > bufSize && h.Key != keyJoinGroup && h.Key != keySyncGroup {
+		if large, err = c.acquire(c.cfg.large, h); err != nil {
 			return err
 		}
 	}
 	msg, err := decode(h.Key, h.Version, body, c.cfg.FineCommits)
 	if err != nil {
-		c.releaseLarge(large, h.Size)
+		large.release()
 		return err
 	}
 	if string(clientID) != c.client {
@@ -223,7 +223,7 @@ func (c *Conn) serve(h Header) error {
 	s.Request.slot = &s.slot
 	permission, err := c.up.Permit(&s.Request)
 	if err != nil || permission.Resp != nil {
-		c.releaseLarge(large, h.Size)
+		large.release()
 		if err != nil {
 			return err
 		}
@@ -232,7 +232,7 @@ func (c *Conn) serve(h Header) error {
 	s.slot.unfinished = permission.Finish != nil
 	e := entry{Key: h.Key, Version: h.Version, Corr: h.Corr, req: &s.Request, held: h.Size, large: large}
 	if err := c.enqueue(e); err != nil {
-		c.releaseLarge(large, h.Size)
+		large.release()
 		return err
 	}
 	if c.up.Unsent() > 0 {
@@ -341,19 +341,12 @@ func (c *Conn) frame(h Header) ([]byte, error) {
 		return nil, unfinished(err)
 	}
 	c.rd.Discard(sizeLen)
-	var b []byte
-	for left := int(h.Size); left > 0; {
-		n := min(left, bufSize)
-		if h.Size > bufSize {
-			if err := c.acquireUnfinished(h, n); err != nil {
-				return nil, err
-			}
-		}
-		var err error
-		if b, err = c.rd.ReadFull(b, n); err != nil {
-			return nil, unfinished(err)
-		}
-		left -= n
+	if h.Size > bufSize {
+		return c.readLarge(h)
+	}
+	b, err := c.rd.ReadFull(nil, int(h.Size))
+	if err != nil {
+		return nil, unfinished(err)
 	}
 	return b, nil
 }

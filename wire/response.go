@@ -93,7 +93,7 @@ func (c *Conn) dequeue(e *entry) {
 	c.change.Signal()
 	c.leave()
 	c.mu.Unlock()
-	c.releaseLarge(e.large, e.held)
+	e.large.release()
 	e.done()
 	*e = entry{}
 }

@@ -1,7 +1,11 @@
 package daemon
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
+	"errors"
+	"hash/crc32"
 	"runtime/debug"
 	"sync/atomic"
 	"testing"
@@ -9,9 +13,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 func TestTheRuntimeLeavesRoomForTheCache(t *testing.T) {
@@ -29,6 +35,28 @@ func TestTheRuntimeLeavesRoomForTheCache(t *testing.T) {
 				require.Equal(t, limit, debug.SetMemoryLimit(-1))
 				held.Store(1)
 			}
+		})
+	}
+}
+
+func TestABatchMustFitIntoTheContainer(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "off")
+	var records bytes.Buffer
+	w, err := gzip.NewWriterLevel(&records, gzip.BestSpeed)
+	require.NoError(t, err)
+	_, err = w.Write(make([]byte, 17<<20))
+	require.NoError(t, errors.Join(err, w.Close()))
+	raw := kmsg.RecordBatch{Length: int32(49 + records.Len()), Magic: 2, Attributes: 1, NumRecords: 1, Records: records.Bytes()}
+	raw.CRC = int32(crc32.Checksum(raw.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
+	for limit, refused := range map[int64]bool{64 << 20: true, 72 << 20: false} {
+		synctest.Test(t, func(t *testing.T) {
+			keep := &Config{MemoryLimit: limit}
+			go keepMemoryLimit(t.Context(), keep, func() cache.Stats { return cache.Stats{} }, zap.NewNop())
+			synctest.Wait()
+			var s split.Splitter
+			s.Begin(split.Input{Records: raw.AppendTo(nil)})
+			_, err := s.Next()
+			require.Equal(t, refused, errors.Is(err, split.ErrTooLarge), "%v", err)
 		})
 	}
 }

@@ -32,6 +32,8 @@ type Config struct {
 	SpillDir string
 	// DiskReserve is the bytes that the files leave free on their disk.
 	DiskReserve int64
+	// MaxFiles bounds the number of these files; 0: no bound.
+	MaxFiles int32
 	// Log may be nil.
 	Log *zap.Logger
 }
@@ -41,6 +43,7 @@ type Budget struct {
 	cfg Config
 
 	spilled             atomic.Int64 // bytes in files
+	files               atomic.Int32
 	spills, spillErrors atomic.Uint64
 
 	mu        sync.Mutex // also guards the leases

@@ -26,10 +26,17 @@ type spillFile struct {
 
 // spill returns a file for size bytes that begins with pieces; nil if that fails.
 func (b *Budget) spill(size int, pieces ...[]byte) *spillFile {
-	f := &spillFile{budget: b, size: int64(size)}
+	return b.open(int64(size), int64(size), pieces)
+}
+
+// open returns a file that begins with pieces, and for which so many bytes are reserved; nil if that fails. The disk must have room for
+// the whole message.
+func (b *Budget) open(reserved, whole int64, pieces [][]byte) *spillFile {
+	f := &spillFile{budget: b, size: reserved}
+	files, bytes := b.files.Add(1), b.spilled.Add(reserved)
 	err := errSpillFull
-	if b.spilled.Add(f.size)/spillFactor <= b.cfg.Bytes {
-		err = f.create(pieces)
+	if (b.cfg.MaxFiles == 0 || files <= b.cfg.MaxFiles) && (reserved == 0 || bytes/spillFactor <= b.cfg.Bytes) {
+		err = f.create(whole, pieces)
 	}
 	if err != nil {
 		f.discard()
@@ -40,7 +47,7 @@ func (b *Budget) spill(size int, pieces ...[]byte) *spillFile {
 	return f
 }
 
-func (f *spillFile) create(pieces [][]byte) (err error) {
+func (f *spillFile) create(whole int64, pieces [][]byte) (err error) {
 	f.File, err = os.CreateTemp(f.budget.cfg.SpillDir, "response-*.tmp")
 	if err != nil {
 		return err
@@ -48,7 +55,7 @@ func (f *spillFile) create(pieces [][]byte) (err error) {
 	if err := os.Remove(f.Name()); err != nil {
 		return err
 	}
-	if free, known := freeBytes(f.File); known && free-f.size < f.budget.cfg.DiskReserve {
+	if free, known := freeBytes(f.File); known && free-whole < f.budget.cfg.DiskReserve {
 		return errDiskFull
 	}
 	w := bufio.NewWriter(f.File)
@@ -63,6 +70,7 @@ func (f *spillFile) discard() {
 	if f != nil {
 		_ = f.Close() // its content is not needed
 		f.budget.spilled.Add(-f.size)
+		f.budget.files.Add(-1)
 	}
 }
 
@@ -72,7 +80,7 @@ func (b *Budget) spillFailed(err error) {
 	defer b.mu.Unlock()
 	if time.Since(b.warnedAt) >= warnPause {
 		b.warnedAt = time.Now()
-		b.cfg.Log.Warn("cannot move the response for a slow client to a temporary file; it stays in memory, and other large responses may wait",
+		b.cfg.Log.Warn("cannot move the request or response of a slow client to a temporary file; it stays in memory, and other large ones may wait",
 			zap.String("directory", b.cfg.SpillDir), zap.Error(err))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -105,6 +106,9 @@ type entry struct {
 func (s *Splitter) Begin(in Input) {
 	if in.MaxBatch == 0 {
 		in.MaxBatch = MaxBatchBytes
+	}
+	if limit := int(processLimit.Load()); limit > 0 {
+		in.MaxBatch = min(in.MaxBatch, limit)
 	}
 	s.in = in
 	s.next = 0
@@ -273,6 +277,16 @@ const (
 
 	firstScratchBytes = 128 << 10
 )
+
+// processLimit is the bound of [LimitBatches]; 0: none.
+var processLimit atomic.Int64
+
+// LimitBatches lowers [Input.MaxBatch] for all splitters, down to [ScratchBytes], until the result is called. Like the limit on memory
+// from which it follows, it belongs to the process.
+func LimitBatches(bytes int64) (restore func()) {
+	before := processLimit.Swap(min(max(bytes, ScratchBytes), MaxBatchBytes))
+	return func() { processLimit.Store(before) }
+}
 
 // decompress returns the records of a batch. Their size is not known beforehand, so it tries larger and larger buffers. A batch that
 // needs more than the rest of the scratch buffer must come first in its chunk; otherwise the error is errNoSpace.
