@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
@@ -29,7 +30,7 @@ const (
 // subscriber is a connection's state of one member's regex subscription.
 type subscriber struct {
 	regex   string            // "": none
-	list    *kafka.TopicList  // the topic list in which the matches were found
+	list    *kafka.TopicList  // the topic list in which the matches were found; nil: none is known
 	matches []*aclcache.Grant // DESCRIBE on each matching topic
 	noted   topicregex.Note   // the last note that the coordinator has accepted
 	notedAt int64             // by the server's clock; 0: never
@@ -55,7 +56,13 @@ func (cn *Conn) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartbeat
 			s.regex = strings.Clone(*stated)
 		}
 	}
-	note, err := cn.match(s, first)
+	if refusal := cn.findMatches(s, first); refusal != "" {
+		delete(cn.subscribers, key)
+		return wire.Permission{Resp: &kmsg.ConsumerGroupHeartbeatResponse{
+			Version: msg.Version, ErrorCode: kerr.InvalidRegularExpression.Code, ErrorMessage: new(refusal),
+		}}, nil
+	}
+	note, err := cn.noteOf(s, first)
 	now := cn.cfg.Clock()
 	changed := note.Regex != "" && (note.Regex != s.noted.Regex || !slices.Equal(note.Topics, s.noted.Topics))
 	if err != nil || !first && !changed && time.Duration(now-s.notedAt) < noteInterval {
@@ -89,21 +96,31 @@ func (cn *Conn) learnRegex(key messages.Member, s *subscriber) func(kmsg.Respons
 	}
 }
 
-// match returns the topics of a member's regex. The note is empty while the topic list or a permission is unknown: an incomplete list
-// would revoke partitions from the member.
-func (cn *Conn) match(s *subscriber, wait bool) (topicregex.Note, error) {
+// findMatches brings the matches of a member's regex up to date, or returns why the regex is refused.
+func (cn *Conn) findMatches(s *subscriber, wait bool) (refusal string) {
 	if s.regex == "" {
-		return topicregex.Note{}, nil
+		return ""
 	}
 	list := cn.cfg.Metadata.TopicList(wait)
-	if list == nil {
-		return topicregex.Note{}, nil
+	if list == s.list {
+		return ""
 	}
-	if list != s.list {
-		s.list, s.matches = list, nil
-		for _, name := range topicregex.Match(s.regex, list.Names) {
-			s.matches = append(s.matches, cn.acls.Grant(acl.Topic, acl.Describe, name))
-		}
+	s.list, s.matches = list, nil
+	if list == nil {
+		return ""
+	}
+	names, refusal := topicregex.Match(s.regex, list.Names)
+	for _, name := range names {
+		s.matches = append(s.matches, cn.acls.Grant(acl.Topic, acl.Describe, name))
+	}
+	return refusal
+}
+
+// noteOf returns the topics of a member's regex. The note is empty while the topic list or a permission is unknown: an incomplete list
+// would revoke partitions from the member.
+func (cn *Conn) noteOf(s *subscriber, wait bool) (topicregex.Note, error) {
+	if s.list == nil {
+		return topicregex.Note{}, nil
 	}
 	enforced := cn.cfg.GroupACLs && (cn.upstream.HasLogin() || !cn.cfg.ACLs.NoAuthorizer())
 	if enforced {

@@ -45,7 +45,10 @@ func (cn *Conn) permitOwn(req *wire.Request) (wire.Permission, error) {
 	}
 	if msg, ok := req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 		p, err = cn.resolveRegex(req, msg)
-		return cn.client.AssignDecoys(req.ClientID, msg, p), err
+		if err != nil || p.Resp != nil {
+			return p, err
+		}
+		return cn.client.AssignDecoys(req.ClientID, msg, p), nil
 	}
 	merge := mergeOf(req.Msg)
 	if merge == nil || req.Msg.Key() != int16(kmsg.ListGroups) && !cn.hasShareGroups() {

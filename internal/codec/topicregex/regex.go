@@ -5,13 +5,14 @@ package topicregex
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"regexp/syntax"
 )
 
 const (
 	maxLength = 1<<15 - 1 // bytes, as of any string in Kafka's protocol
 	maxSize   = 100_000   // instructions: a short regex with counted repetitions compiles to millions
+	// The instructions that matching may visit: some for any list of names, and some for each byte of it.
+	baseSteps, stepsPerByte = 20_000_000, 500
 )
 
 // Check returns Kafka's message for a regex that does not compile, or "".
@@ -26,7 +27,11 @@ func Check(regex string) string {
 			code = bad.Code
 		}
 	}
-	// The message has to fit into a string of the protocol too.
+	return message(regex, code)
+}
+
+// message has to fit into a string of the protocol too.
+func message(regex string, code syntax.ErrorCode) string {
 	return fmt.Sprintf("SubscribedTopicRegex `%.4000s` is not a valid regular expression: %s.", regex, code)
 }
 
@@ -44,20 +49,25 @@ func size(re *syntax.Regexp) int {
 	return n
 }
 
-// Match returns the names that a regex matches as a whole, in their order; none if [Check] refuses the regex.
-func Match(regex string, names []string) (matched []string) {
-	if Check(regex) != "" {
-		return nil
+// Match returns the names that a regex matches as a whole, in their order. It returns the message for the client instead if [Check]
+// refuses the regex, or if it takes too many steps for these names.
+func Match(regex string, names []string) (matched []string, refusal string) {
+	if refusal = Check(regex); refusal != "" {
+		return nil, refusal
 	}
-	re, err := regexp.Compile(regex)
+	parsed, _ := syntax.Parse(regex, syntax.Perl) // as in Check
+	prog, err := syntax.Compile(parsed.Simplify())
 	if err != nil {
-		return nil
+		return nil, message(regex, syntax.ErrInternalError)
 	}
-	re.Longest() // anchors around the regex would become text after an open \Q
+	m, allowed := newMatcher(prog), baseSteps
 	for _, name := range names {
-		if at := re.FindStringIndex(name); at != nil && at[0] == 0 && at[1] == len(name) {
+		if m.matches(name) {
 			matched = append(matched, name)
 		}
+		if allowed += stepsPerByte * len(name); m.steps > allowed {
+			return nil, message(regex, "it is too costly to match")
+		}
 	}
-	return matched
+	return matched, ""
 }
