@@ -45,6 +45,7 @@ type topicCache struct {
 
 	batchMu  sync.Mutex
 	waiting  *topicBatch // collects while another batch is in flight; nil: none
+	large    *topicBatch // likewise, for the calls that need several requests
 	inFlight bool
 	closed   bool
 	running  sync.WaitGroup

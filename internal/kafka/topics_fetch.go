@@ -71,10 +71,14 @@ func (c *topicCache) join(names []string, ids [][16]byte) (*topicBatch, error) {
 	if c.closed {
 		return nil, errClosed
 	}
-	if c.waiting == nil {
-		c.waiting = &topicBatch{names: map[string]error{}, ids: map[[16]byte]error{}, done: make(chan struct{})}
+	next := &c.waiting
+	if len(names)+len(ids) > topicsPerRequest {
+		next = &c.large
 	}
-	batch := c.waiting
+	if *next == nil {
+		*next = &topicBatch{names: map[string]error{}, ids: map[[16]byte]error{}, done: make(chan struct{})}
+	}
+	batch := *next
 	for _, name := range names {
 		if LegalTopic(name) {
 			batch.names[strings.Clone(name)] = nil // It may point into a client's request, which the batch can outlive.
@@ -95,21 +99,30 @@ func (c *topicCache) join(names []string, ids [][16]byte) (*topicBatch, error) {
 // LegalTopic is [topicname.Legal].
 func LegalTopic(name string) bool { return topicname.Legal(name) }
 
-// run sends batches until none is waiting. The next batch collects while one is in flight, which batches without a timer.
+// run sends batches until none is waiting. The next batch collects while one is in flight, which batches without a timer. A large batch
+// lets the other one pass before each of its requests, since commits wait for that.
 func (c *topicCache) run() {
-	for {
-		c.batchMu.Lock()
-		batch := c.waiting
-		c.waiting = nil
-		if batch == nil {
-			c.inFlight = false
-			c.batchMu.Unlock()
-			return
-		}
-		c.batchMu.Unlock()
-		c.send(c.d.shutdown, batch)
-		close(batch.done)
+	sendWaiting := func() { c.send(c.take(&c.waiting), func() {}) }
+	for c.hasBatch() {
+		sendWaiting()
+		c.send(c.take(&c.large), sendWaiting)
 	}
+}
+
+// hasBatch reports whether a batch is waiting. If not, the caller has to end.
+func (c *topicCache) hasBatch() bool {
+	c.batchMu.Lock()
+	defer c.batchMu.Unlock()
+	c.inFlight = c.waiting != nil || c.large != nil
+	return c.inFlight
+}
+
+func (c *topicCache) take(next **topicBatch) *topicBatch {
+	c.batchMu.Lock()
+	defer c.batchMu.Unlock()
+	batch := *next
+	*next = nil
+	return batch
 }
 
 // refresh fetches all cached topics again, to detect new partitions, deletions and new ids.
@@ -127,28 +140,39 @@ func (c *topicCache) refresh(ctx context.Context) {
 	_ = c.fetch(ctx, slices.Compact(names), nil) // After an error the cached topics stay.
 }
 
-// send sends a batch in chunks, and updates the cache.
-func (c *topicCache) send(ctx context.Context, batch *topicBatch) {
-	ctx, cancel := context.WithTimeout(ctx, c.d.Patience(retryTimeout))
-	defer cancel()
-	for piece := range slices.Chunk(slices.Sorted(maps.Keys(batch.names)), topicsPerRequest) {
-		resp, err := c.d.metadata(ctx, c.d.ClientFor(forTopics), piece, nil)
+// send sends a batch, which may be nil, in chunks, and updates the cache. It calls between before each chunk.
+func (c *topicCache) send(batch *topicBatch, between func()) {
+	if batch == nil {
+		return
+	}
+	defer close(batch.done)
+	var failed error // the remaining chunks would each wait for the same timeout
+	request := func(names []string, ids [][16]byte) error {
+		if failed != nil {
+			return failed
+		}
+		between()
+		ctx, cancel := context.WithTimeout(c.d.shutdown, c.d.Patience(retryTimeout))
+		defer cancel()
+		resp, err := c.d.metadata(ctx, c.d.ClientFor(forTopics), names, ids)
 		if err == nil {
 			c.store(resp, batch)
-			continue
 		}
-		for _, name := range piece {
-			batch.names[name] = err
+		failed = err
+		return err
+	}
+	for piece := range slices.Chunk(slices.Sorted(maps.Keys(batch.names)), topicsPerRequest) {
+		if err := request(piece, nil); err != nil {
+			for _, name := range piece {
+				batch.names[name] = err
+			}
 		}
 	}
 	for piece := range slices.Chunk(slices.Collect(maps.Keys(batch.ids)), topicsPerRequest) {
-		resp, err := c.d.metadata(ctx, c.d.ClientFor(forTopics), nil, piece)
-		if err == nil {
-			c.store(resp, batch)
-			continue
-		}
-		for _, id := range piece {
-			batch.ids[id] = err
+		if err := request(nil, piece); err != nil {
+			for _, id := range piece {
+				batch.ids[id] = err
+			}
 		}
 	}
 }

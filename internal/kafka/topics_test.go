@@ -360,3 +360,32 @@ func TestTopicsOfImpossibleNames(t *testing.T) {
 		}
 	})
 }
+
+func TestALargeLookupTakesTurns(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "z"))
+		d := newDirectory(t, c, nil)
+		require.NoError(t, d.RefreshTopics(t.Context(), []string{"a"}, nil))
+		const each = 500 * time.Millisecond
+		c.ControlKey(int16(kmsg.Metadata), func(kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			c.SleepControl(func() { time.Sleep(each) })
+			return nil, nil, false
+		})
+		names := []string{"z"}
+		for i := range 30 * topicsPerRequest {
+			names = append(names, fmt.Sprint("unknown-", i))
+		}
+		large := make(chan error, 1)
+		go func() { large <- d.RefreshTopics(t.Context(), names, nil) }()
+		for range 3 {
+			bubble.Advance(each / 2)
+			began := time.Now()
+			require.NoError(t, d.RefreshTopics(t.Context(), []string{"a"}, nil))
+			require.Less(t, time.Since(began), 3*each)
+		}
+		require.NoError(t, <-large)
+		_, _, ok := d.LookupName("z")
+		require.True(t, ok)
+	})
+}

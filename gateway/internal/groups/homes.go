@@ -41,6 +41,9 @@ func (s *Service) Route(group string) transit.Route {
 // Permit routes and authorizes a group request. It sends the requests for Kafka's groups on the client's own broker connection, one at a
 // time, as Kafka would take them.
 func (cn *Conn) Permit(req *wire.Request) (wire.Permission, error) {
+	if refusal := cn.refuseOversized(req.Msg); refusal != nil {
+		return wire.Permission{Resp: refusal}, nil
+	}
 	cn.service.noteOffsetUses(req)
 	p, err := cn.permitAtHome(req)
 	if fetch, ok := req.Msg.(*kmsg.OffsetFetchRequest); ok && err == nil && fetch.RequireStable && cn.client.Library().StartsAtUnstable {

@@ -23,7 +23,7 @@ type Subscription struct {
 	Owned    []PartitionSet
 }
 
-// MaxTopics bounds the topics of a subscription that [ReadSubscription] accepts. Kafka has no such bound.
+// MaxTopics bounds the topics of a subscription in all group protocols. Kafka has no such bound.
 const MaxTopics = 100_000
 
 // ErrSubscription means that a subscription cannot be read.
@@ -64,6 +64,13 @@ func ReadRack(b []byte) string {
 	r.subscription(math.MaxInt32, math.MaxInt32)
 	r.int32() // the generation
 	return string(r.next(int(r.int16())))
+}
+
+// CountTopics returns the length of a subscription's list of topics without reading it; 0 if its bytes cannot hold so many.
+func CountTopics(b []byte) int {
+	r := reader{b: b}
+	r.int16()
+	return r.count(math.MaxInt32, 2)
 }
 
 // ReadTopics adds the topics of a subscription to a set, and reports whether they could be read. Like Kafka it reads nothing else.
