@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
@@ -101,6 +102,7 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	opts.Metrics, opts.Pprof = p.reporter.MetricsHandler(registry), p.cfg.Pprof
 	opts.Forward, opts.Addresses = p.forwardHTTP, p.addresses
 	opts.Proxies = p.cfg.LoadBalancer.Proxies
+	opts.MaxConnections = connlimit.HTTPWithin(connlimit.OpenFiles())
 	p.http = httpapi.Serve(ln, p.reporter, opts, log)
 	p.log.Info("serving HTTP", zap.Stringer("address", ln.Addr()), zap.Bool("tls", opts.TLS != nil), zap.Bool("token", opts.Token != nil))
 	return nil

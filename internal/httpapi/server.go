@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -14,7 +15,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/httpapi/page"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
@@ -27,6 +27,7 @@ const (
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = MaxTargetBytes + 16<<10
 	maxBodyBytes   = 64 << 10
+	maxConnections = 256
 	requestTimeout = 10 * time.Second // for one request to a JSON endpoint
 	profileTimeout = 5 * time.Minute  // a CPU profile or trace takes as long as its request says
 )
@@ -82,6 +83,8 @@ type Options struct {
 	NoKeySearch bool
 	// Proxies are the networks whose connections to [Serve] may begin with a PROXY header.
 	Proxies []netip.Prefix
+	// MaxConnections bounds the open connections of [Serve]. 256.
+	MaxConnections int
 	// Addresses serves GET /v1/addresses. May be nil.
 	Addresses func() Addresses
 	// Loopback means that the listener is on loopback. [Serve] detects that itself.
@@ -118,7 +121,7 @@ func Serve(ln net.Listener, src Source, opts Options, log *zap.Logger) *Server {
 	}
 	go func() {
 		defer close(s.done)
-		ln, serve := newLimitListener(proxyListener{ln, opts.Proxies}, connlimit.HTTPWithin(connlimit.OpenFiles())), s.http.Serve
+		ln, serve := newLimitListener(proxyListener{ln, opts.Proxies}, cmp.Or(opts.MaxConnections, maxConnections)), s.http.Serve
 		if opts.TLS != nil {
 			serve = func(ln net.Listener) error { return s.http.ServeTLS(ln, "", "") }
 		}

@@ -72,7 +72,7 @@ var allowed = map[string][]string{
 	"internal/kafka/pins":                {"internal/await", "internal/position"},
 	"internal/home":                      {"internal/plant"},
 	"internal/home/transit":              {"internal/await", "internal/codec/consumerproto", "internal/lane/whole", "wire/krframe"},
-	"internal/httpapi":                   {"internal/attention", "internal/codec/proxyheader", "internal/connlimit", "internal/httpapi/page", "internal/lane/laneconfig"},
+	"internal/httpapi":                   {"internal/attention", "internal/codec/proxyheader", "internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":              {},
 	"internal/daemon/setting":            {"group", "wire/krframe"},
 	"internal/auth/certs":                {},
