@@ -154,10 +154,17 @@ groups:
       - alert: CoordinatordRecordsDeletedUnread
         expr: >-
           sum by (job) (increase(coordinatord_lane_losses_total[15m])) > 0
+          or sum by (job) (increase(coordinatord_gaps_passed_total{records="lost"}[15m])) > 0
           or sum by (job) (increase(coordinatord_group_events_total{event=~"log start passed the frontier|parked records deleted"}[15m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: Kafka has deleted records that a group with lanes or workers had not processed. The leader's log names the group.
+          summary: Kafka has deleted records that a group with lanes, workers or a view had not processed. The daemons' logs name the group or the client.
+
+      - alert: CoordinatordGapPassed
+        expr: sum by (job) (increase(coordinatord_gaps_passed_total{records="unknown"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A consumer of a lane or a view went on at the log start, and Kafka may have deleted records that it had not read. The daemons' logs name the client.
 
       - alert: CoordinatordKeyParked
         expr: max by (job, group, topic) (coordinatord_parked_keys) > 0

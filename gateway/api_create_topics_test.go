@@ -223,7 +223,7 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 		only := declaration("orders", "2")
 		delete(only, view.ConfigFactor)
 		vague := declaration("orders", "2")
-		vague[view.ConfigFailOnDataLoss] = new("maybe")
+		vague[view.ConfigListed] = new("maybe")
 		more := declaration("orders", "2")
 		more["retention.ms"] = new("1")
 		for name, tt := range map[string]struct {
@@ -237,7 +237,7 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 			"factor 1":         {"v", -1, declaration("orders", "1"), kerr.InvalidConfig, "the factor 1 is below 2"},
 			"factor 100000":    {"v", -1, declaration("orders", "100000"), kerr.InvalidConfig, "3 partitions times 100000 are 300000, and a view has at most 10000"},
 			"no number":        {"v", -1, declaration("orders", "many"), kerr.InvalidConfig, `view.factor: "many" is not a 32-bit integer`},
-			"no boolean":       {"v", -1, vague, kerr.InvalidConfig, "view.fail.on.data.loss must be true or false"},
+			"no boolean":       {"v", -1, vague, kerr.InvalidConfig, "view.listed must be true or false"},
 			"no factor":        {"v", -1, only, kerr.InvalidConfig, "a view needs both settings"},
 			"another setting":  {"v", -1, more, kerr.InvalidConfig, "a view has no setting retention.ms"},
 			"other partitions": {"v", 7, declaration("orders", "2"), kerr.InvalidPartitions, "has 6, not 7"},
@@ -333,14 +333,14 @@ func TestAViewIsUpdated(t *testing.T) {
 		require.Equal(t, []int64{0, 0, 0}, own.begins())
 		require.Equal(t, "2x4,3x4", *updated.Configs[view.ConfigLayout].Value)
 		require.Equal(t, v.ID, [16]byte(updated.ID))
-		update[view.ConfigFailOnDataLoss] = new("TRUE")
+		update[view.ConfigListed] = new("TRUE")
 		updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
 		require.NoError(t, err, updated.ErrMessage)
 		require.Equal(t, v.ID, [16]byte(updated.ID))
 		update = map[string]*string{view.ConfigUpdate: new("true"), view.ConfigRenumber: new("true")}
 		updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
 		require.NoError(t, err, updated.ErrMessage)
-		require.Equal(t, &view.View{Name: v.Name, ID: [16]byte{0xff}, Topic: v.Topic, TopicID: v.TopicID, Partitions: 3, Factor: 4, FailOnDataLoss: true}, s.dir.Views().Named(v.Name))
+		require.Equal(t, &view.View{Name: v.Name, ID: [16]byte{0xff}, Topic: v.Topic, TopicID: v.TopicID, Partitions: 3, Factor: 4, Listed: true}, s.dir.Views().Named(v.Name))
 
 		own.fail(fmt.Errorf("%w: stop the members of group g first", view.ErrRead))
 		updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")

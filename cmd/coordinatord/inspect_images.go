@@ -75,15 +75,14 @@ type inspectView struct {
 	Partitions int32  `json:"partitions"` // the real topic's partition count
 	Factor     int32  `json:"factor"`
 
-	Layout         string `json:"layout"`
-	FailOnDataLoss bool   `json:"fail_on_data_loss"`
-	Listed         bool   `json:"listed"`
+	Layout string `json:"layout"`
+	Listed bool   `json:"listed"`
 }
 
 func inspectedViews(im *view.Image) []inspectView {
 	var out []inspectView
 	for _, v := range im.Views {
-		out = append(out, inspectView{v.Name, fmt.Sprintf("%x", v.ID), v.Topic, fmt.Sprintf("%x", v.TopicID), v.RealPartitions(), v.Factor, v.Layout(), v.FailOnDataLoss, v.Listed})
+		out = append(out, inspectView{v.Name, fmt.Sprintf("%x", v.ID), v.Topic, fmt.Sprintf("%x", v.TopicID), v.RealPartitions(), v.Factor, v.Layout(), v.Listed})
 	}
 	return out
 }
@@ -107,9 +106,9 @@ func viewsText(im *view.Image) string {
 }
 
 func (a *app) printInspectedViews(list []inspectView) error {
-	t := table{heading: []string{"VIEW", "ID", "TOPIC", "TOPIC-ID", "PARTITIONS", "FACTOR", "LAYOUT", "FAIL-ON-DATA-LOSS", "LISTED"}}
+	t := table{heading: []string{"VIEW", "ID", "TOPIC", "TOPIC-ID", "PARTITIONS", "FACTOR", "LAYOUT", "LISTED"}}
 	for _, v := range list {
-		t.add(v.View, v.ID, v.Topic, v.TopicID, v.Partitions, v.Factor, v.Layout, v.FailOnDataLoss, v.Listed)
+		t.add(v.View, v.ID, v.Topic, v.TopicID, v.Partitions, v.Factor, v.Layout, v.Listed)
 	}
 	return a.printTable(&t)
 }

@@ -204,9 +204,6 @@ func describeView(v *httpapi.View) string {
 	if v.Grown {
 		lines = append(lines, fmt.Sprintf("partitions were added to its topic (partitions x factor at each step: %s): %s", printable(v.Layout), view.GrowthCost))
 	}
-	if v.FailOnDataLoss {
-		lines = append(lines, "fails on data loss: a consumer below the log start offset gets OFFSET_OUT_OF_RANGE unless it is known that none of its records were deleted")
-	}
 	if v.Listed {
 		lines = append(lines, "listed: every client sees it in the list of topics, and "+patternRisk)
 	}

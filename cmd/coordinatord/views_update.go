@@ -11,32 +11,20 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// viewSettings are the boolean flags that views create and views update share.
-var viewSettings = []struct{ flag, config, usage string }{
-	{
-		"fail-on-data-loss", view.ConfigFailOnDataLoss,
-		"return OFFSET_OUT_OF_RANGE below the log start offset even if it is unknown whether the consumer has missed records",
-	},
-	{"listed", view.ConfigListed, "show the view in every client's list of topics; " + patternRisk},
-}
-
 // patternRisk is the consequence of listing a view.
 const patternRisk = "a pattern subscription that matches both the view and its topic reads every record twice"
 
+// registerViewSettings adds the flags that views create and views update share.
 func registerViewSettings(cmd *cobra.Command) {
-	for _, s := range viewSettings {
-		cmd.Flags().Bool(s.flag, false, s.usage)
-		_ = cmd.Flags().SetAnnotation(s.flag, commandLineOnly, []string{"yes"})
-	}
+	cmd.Flags().Bool("listed", false, "show the view in every client's list of topics; "+patternRisk)
+	_ = cmd.Flags().SetAnnotation("listed", commandLineOnly, []string{"yes"})
 }
 
-// changedViewSettings returns the topic configs for the [viewSettings] that are on the command line.
+// changedViewSettings returns the topic configs for the settings that are on the command line. The others stay as they are.
 func changedViewSettings(cmd *cobra.Command) map[string]*string {
 	configs := map[string]*string{}
-	for _, s := range viewSettings {
-		if f := cmd.Flags().Lookup(s.flag); f.Changed {
-			configs[s.config] = new(f.Value.String())
-		}
+	if f := cmd.Flags().Lookup("listed"); f.Changed {
+		configs[view.ConfigListed] = new(f.Value.String())
 	}
 	return configs
 }
@@ -56,8 +44,8 @@ func (a *app) viewsUpdateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update VIEW",
 		Short: "Change a view's settings, bind it to a recreated topic, or renumber it",
-		Long: `A view grows with its topic by itself, and needs no update for that. Its
-settings can be changed while it is read; --listed=false switches one off.
+		Long: `A view grows with its topic by itself, and needs no update for that. --listed
+and --listed=false also work while it is read. Without either, it stays as it is.
 
 A view stops when its topic is deleted and recreated. Stop its consumers, update
 it, and start them again: they start like groups without committed offsets.

@@ -10,29 +10,36 @@ import (
 // false if there is no such group. Fetch names no group. So if the client may be in several, the result is the highest of theirs. Its
 // cost grows with the number of groups.
 func (st *State) LanesReached(client Client, topic string, id TopicID, partition int32, lane keyrange.Range) (offset int64, ok bool) {
-	sameHost, anyHost := int64(-1), int64(-1) // behind a proxy, the connections of one client may come from several hosts
+	// Behind a proxy, the connections of one client may come from several hosts. A member may still fetch a lane that has been cut anew,
+	// and the image may have the client id of a static member's predecessor.
+	sameHost, anyHost, doubtful := int64(-1), int64(-1), int64(-1)
 	for _, im := range st.order {
 		if !im.IsRange() {
 			continue
 		}
 		p := im.Ranges.Partition(topic, id, partition)
-		if p == nil || p.LaneAt(lane.Lo) != lane {
+		if p == nil {
 			continue
 		}
 		high, _ := p.UnparkedFrontier().High(keyrange.Whole())
+		hasLane := p.LaneAt(lane.Lo) == lane
 		for i := range im.Members {
-			if im.Members[i].Client == client {
+			switch m := &im.Members[i]; {
+			case hasLane && m.Client == client:
 				sameHost = max(sameHost, high.Offset)
-			}
-			if im.Members[i].Client.ID == client.ID {
+			case hasLane && m.Client.ID == client.ID:
 				anyHost = max(anyHost, high.Offset)
+			case m.Client.ID == client.ID, hasLane && m.InstanceID != nil:
+				doubtful = max(doubtful, high.Offset)
 			}
 		}
 	}
-	if sameHost >= 0 {
-		return sameHost, true
+	for _, reached := range [...]int64{sameHost, anyHost, doubtful} {
+		if reached >= 0 {
+			return reached, true
+		}
 	}
-	return anyHost, anyHost >= 0
+	return -1, false
 }
 
 // LaneOffsets returns the lowest committed offset of some slots, in each group that has split their partition and has a member with a client

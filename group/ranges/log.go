@@ -32,7 +32,7 @@ type logState struct {
 	resets     []resetRange // since the log was last found intact
 
 	waiting stuck.FirstRecords
-	deleted map[keyrange.Range]deletedOffset // by lane; under the whole range if the log start has passed all
+	deleted map[keyrange.Range]int64 // offsets below the log start, by lane; under the whole range if it has passed all
 }
 
 func (l *logState) endPosition() keyrange.Position {

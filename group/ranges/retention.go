@@ -3,7 +3,6 @@ package ranges
 import (
 	"maps"
 	"strconv"
-	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -12,18 +11,7 @@ import (
 )
 
 // Records below the log start cannot be processed, so the frontier is raised to it. But a consumer of a group with lanes is to learn of
-// a loss as on Kafka, by OFFSET_OUT_OF_RANGE. Its offset therefore stays if the log start has passed all slots of the partition, and for a
-// while if a record of its lane is known to be lost.
-
-// lossShownFor is how long a lane with a lost record keeps its offset: the default of max.poll.interval.ms. After its reset, a member
-// commits nothing until the lane gets another record, and that must not pin the partition.
-const lossShownFor = 5 * time.Minute
-
-// deletedOffset is the committed offset of a lane that lies below the log start.
-type deletedOffset struct {
-	offset   int64
-	passesAt time.Duration // from then on the lane goes on at the log start
-}
+// a loss as on Kafka, by OFFSET_OUT_OF_RANGE. Its offset therefore stays if the log start has passed all slots of the partition.
 
 // passLogStart handles the part of a frontier that is below the log start offset. Parked slots are left to [Group.followParks].
 func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart int64) {
@@ -40,8 +28,8 @@ func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart 
 	}
 	switch {
 	case g.showsLoss(key, logStart):
-		if d, known := l.deleted[keyrange.Whole()]; !known || d.offset != low {
-			l.deleted = map[keyrange.Range]deletedOffset{keyrange.Whole(): {offset: low}}
+		if noted, known := l.deleted[keyrange.Whole()]; !known || noted != low {
+			l.deleted = map[keyrange.Range]int64{keyrange.Whole(): low}
 			g.noticeDeleted(key, low, logStart)
 		}
 	case g.onlyConsumers() && pi.Lanes != nil && g.LaneMode(g.Name).Enabled() && !g.lanes.Merges(key):
@@ -79,14 +67,14 @@ func (g *Group) passLanes(key layout.Key, pi *image.PartitionImage, l *logState)
 		return
 	}
 	if l.deleted == nil {
-		l.deleted = make(map[keyrange.Range]deletedOffset)
+		l.deleted = make(map[keyrange.Range]int64)
 	}
-	maps.DeleteFunc(l.deleted, func(r keyrange.Range, _ deletedOffset) bool { return pi.LaneAt(r.Lo) != r })
+	maps.DeleteFunc(l.deleted, func(r keyrange.Range, _ int64) bool { return pi.LaneAt(r.Lo) != r })
 	lowest := l.start
 	for r := range layout.UnparkedCut(pi) {
 		low, _ := pi.Frontier.Low(r)
 		b, atEnd, lookedUp := g.lanes.Watcher().BacklogOf(key, r)
-		switch d, known := l.deleted[r]; {
+		switch noted, known := l.deleted[r]; {
 		case low.Offset >= l.start || !lookedUp:
 		case g.passesDeleted(l, r, low.Offset) && b.From > low.Offset && !b.Lost: // searched from the log start
 			to := l.start
@@ -95,16 +83,12 @@ func (g *Group) passLanes(key layout.Key, pi *image.PartitionImage, l *logState)
 			}
 			if to > low.Offset {
 				g.raise(key, r, to)
-				l.deleted[r] = deletedOffset{offset: to}
+				l.deleted[r] = to
 			}
-		case b.From < low.Offset, b.From == low.Offset && known && d.offset == low.Offset:
+		case b.From < low.Offset, b.From == low.Offset && known && noted == low.Offset:
 		case b.From == low.Offset && b.Next.Offset > low.Offset+1: // it is advanced first
 		case b.Next.Offset < l.start:
-			d = deletedOffset{offset: low.Offset}
-			if b.Lost {
-				d.passesAt = g.Now + lossShownFor
-			}
-			l.deleted[r] = d
+			l.deleted[r] = low.Offset
 			lowest = min(lowest, low.Offset)
 		}
 	}
@@ -115,8 +99,8 @@ func (g *Group) passLanes(key layout.Key, pi *image.PartitionImage, l *logState)
 
 // passesDeleted reports whether a lane with a committed offset goes on at the log start.
 func (g *Group) passesDeleted(l *logState, r keyrange.Range, offset int64) bool {
-	d, known := l.deleted[r]
-	return known && r != keyrange.Whole() && d.offset == offset && g.Now >= d.passesAt
+	noted, known := l.deleted[r]
+	return known && r != keyrange.Whole() && noted == offset
 }
 
 // resetOffset returns the offset that a consumer's negative commit stands for. Kafka stores it, and the client then applies its reset

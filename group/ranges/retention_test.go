@@ -58,11 +58,14 @@ func TestOffsetsStayWhenTheLogStartHasPassedEveryLane(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestALaneWithLostRecordsWaitsForItsOwnerToLearnIt(t *testing.T) {
+func TestALaneWithLostRecordsGoesOnBesideOneInTheLog(t *testing.T) {
 	w, logStart := overtaken(t, 1, true)
-	require.Less(t, w.part(0).Frontier.LowWatermark().Offset, logStart-1)
-	w.run(6 * time.Minute)
-	require.GreaterOrEqual(t, w.part(0).Frontier.LowWatermark().Offset, logStart-1, "a member that has reset need never commit")
+	require.GreaterOrEqual(t, w.part(0).Frontier.LowWatermark().Offset, logStart-1)
+	for name, lane := range map[string]keyrange.Range{"its lane": w.part(0).LaneAt(0), "a lane of an earlier cut": {Hi: 7}} {
+		reached, ok := w.Leader.Image().LanesReached(w.consumers[0].client, "t", w.id, 0, lane)
+		require.True(t, ok, name)
+		require.GreaterOrEqual(t, reached, logStart, "so its member gets no OFFSET_OUT_OF_RANGE in %s", name)
+	}
 	require.Equal(t, 1, w.noticed(event.RecordsGone))
 }
 

@@ -2,7 +2,9 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -30,10 +32,13 @@ func (p *process) openCache(reg prometheus.Registerer, summaries func() *summary
 			return fmt.Errorf("cannot use --view-spill-dir: %w", err)
 		}
 	}
+	known := func(ctx context.Context, s fetch.Search) []fetch.NextRecord {
+		searches := []fetch.Search{s}
+		return slices.Concat(append(fetches.Search(ctx, p.Peers(), searches), p.cursors.Known(searches))...)
+	}
 	p.cache = cache.New(cache.Config{
 		Source: p.source, Watch: p.watch, Replicated: summaries, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
-		LaneLost: func(ctx context.Context, d *cache.Deletion) bool { return p.lanes.LaneLost(ctx, d) },
-		Spill:    p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
+		Known: known, GroupInLog: p.groupInLog, Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
 	served := func(ctx context.Context, log fetch.Log, epoch int32) int64 {
 		return p.lanes.ServedAnywhere(ctx, log, epoch)
@@ -44,6 +49,20 @@ func (p *process) openCache(reg prometheus.Registerer, summaries func() *summary
 	report.RegisterCache(reg, p.cache)
 	report.RegisterSource(reg, p.source)
 	return nil
+}
+
+// groupInLog is the GroupInLog of a [cache.Config].
+func (p *process) groupInLog(ctx context.Context, d *cache.Deletion) (bool, error) {
+	if d.OfLane() {
+		return p.lanes.GroupInLog(ctx, d)
+	}
+	if p.views.GroupInLog(d) {
+		return true, nil
+	}
+	if !p.lanes.CatchUp(ctx) {
+		return false, errors.New("this daemon may lack the newest members and commits")
+	}
+	return p.views.GroupInLog(d), nil
 }
 
 // closeCache ends the reads of the cache, if there is one, and empties its spill file.

@@ -97,7 +97,7 @@ func TestAnswers(t *testing.T) {
 		"cluster":        {target: "/v1/cluster", status: 200, want: `{"node_id":1,"leader_id":2,"term":7,"nodes":[]}`},
 		"kafka":          {target: "/v1/kafka", status: 200, want: `{"cluster_id":"c","reachable":false,"brokers":[],"error":"refused"}`},
 		"groups":         {target: "/v1/groups", status: 200, want: `{"groups":[{"group":"g","state":"Stable","type":"classic","protocol_type":"consumer"}]}`},
-		"views":          {target: "/v1/views", status: 200, want: `{"views":[{"view":"orders.x8","id":"i","topic":"orders","factor":8,"partitions":24,"serves":true,"topic_partitions":3,"layout":"3x8","grown":false,"fail_on_data_loss":false,"listed":false}]}`},
+		"views":          {target: "/v1/views", status: 200, want: `{"views":[{"view":"orders.x8","id":"i","topic":"orders","factor":8,"partitions":24,"serves":true,"topic_partitions":3,"layout":"3x8","grown":false,"listed":false}]}`},
 		"no views yet":   {src: fakeSource{err: errors.New("starting")}, target: "/v1/views", status: 503, want: `{"error":"the views are not known yet: the daemon is starting"}`},
 		"groups refused": {src: fakeSource{err: fmt.Errorf("%w: no leader", ErrUnavailable)}, target: "/v1/groups", status: 503, want: `{"error":"not available now: no leader"}`},
 		"groups broken":  {src: fakeSource{err: errors.New("broken")}, target: "/v1/groups", status: 500, want: `{"error":"broken"}`},

@@ -56,7 +56,6 @@ type View struct {
 	TopicPartitions int32    `json:"topic_partitions"` // that it shows
 	Layout          string   `json:"layout"`           // such as "3x8,5x8": the topic's partitions and the factor at first, and at each growth
 	Grown           bool     `json:"grown"`
-	FailOnDataLoss  bool     `json:"fail_on_data_loss"`
 	Listed          bool     `json:"listed"`             // in every client's list of topics
 	Warnings        []string `json:"warnings,omitempty"` // set only for a view that is serving
 

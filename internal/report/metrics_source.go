@@ -44,15 +44,22 @@ func RegisterCache(reg prometheus.Registerer, c *cache.Cache) {
 	counter := func(name, help string, value func() uint64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "coordinatord_view_" + name, Help: help}, func() float64 { return float64(value()) })
 	}
+	passed := func(records string, value func() uint64) prometheus.Collector {
+		return prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "coordinatord_gaps_passed_total", ConstLabels: prometheus.Labels{"records": records},
+			Help: "Positions from which a consumer of a lane or a view went on at the log start, although the deleted offsets had records for it, or may have had.",
+		}, func() float64 { return float64(value()) })
+	}
 	reg.MustRegister(
 		counter("read_bytes_total", "Bytes of records read from Kafka for views.", func() uint64 { return c.Stats().Read }),
 		counter("served_bytes_total", "Bytes of records served to readers of views.", func() uint64 { return c.Stats().Served }),
 		counter("broken_reads_total", "Reads that met a record batch which cannot be divided among the partitions of a view.", func() uint64 { return c.Stats().Broken }),
-		counter("unverified_gaps_total", "Positions below the log start from which a reader of a view went on although the deleted offsets may have had records for it.", func() uint64 { return c.Stats().Unverified }),
+		passed("lost", func() uint64 { return c.Stats().PassedLosses }),
+		passed("unknown", func() uint64 { return c.Stats().PassedDoubts }),
 		counter("spill_written_bytes_total", "Bytes of records written to --view-spill-dir.", func() uint64 { return c.Stats().SpillWritten }),
 		counter("spill_errors_total", "Failed reads and writes in --view-spill-dir.", func() uint64 { return c.Stats().SpillErrors }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "coordinatord_lane_losses_total", Help: "Positions at which a consumer got OFFSET_OUT_OF_RANGE, because records of its lane were deleted unread.",
+			Name: "coordinatord_lane_losses_total", Help: "Positions at which a consumer got OFFSET_OUT_OF_RANGE, because the log start has passed its lane and all others of its group.",
 		}, func() float64 { return float64(c.Stats().LaneLosses) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "coordinatord_view_spill_bytes", Help: "Bytes of --view-spill-dir that hold records now.",

@@ -24,8 +24,7 @@ type View struct {
 	// FormerCounts has the real partitions that are still divided by an earlier partition count. Only the view of a scaled application's
 	// input has any, and that is never stored.
 	FormerCounts map[int32]int32 `json:"-"`
-	// FailOnDataLoss answers a fetch below the log start with OFFSET_OUT_OF_RANGE unless the deleted offsets are known to have had no
-	// record of the virtual partition. Otherwise only a known loss is an error.
+	// FailOnDataLoss is a stored flag without effect, which nothing sets any more. Daemons up to v0.5.0 act on it.
 	FailOnDataLoss bool `json:",omitempty"`
 	// Listed puts the view into every client's list of all topics, where pattern subscriptions match it.
 	Listed bool `json:",omitempty"`
@@ -47,8 +46,6 @@ const (
 const (
 	ConfigOf     = "view.of"     // the real topic
 	ConfigFactor = "view.factor" // how many times as many partitions
-	// ConfigFailOnDataLoss is "true" or "false": see [View.FailOnDataLoss].
-	ConfigFailOnDataLoss = "view.fail.on.data.loss"
 	// ConfigListed is "true" or "false": see [View.Listed].
 	ConfigListed = "view.listed"
 	// ConfigUpdate says that a view of the name exists, and is to be changed.

@@ -56,6 +56,7 @@ var sick = map[string]string{
 	"CoordinatordSpillsFail":           `coordinatord_client_buffer_spill_errors_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordLogLinesDropped":      `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":      `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,
+	"CoordinatordGapPassed":            `coordinatord_gaps_passed_total{job="coordinatord",instance="a",records="unknown"} 0+1x400`,
 	"CoordinatordRecordsDeletedUnread": `coordinatord_lane_losses_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordIsolated": `coordinatord_isolated{job="coordinatord",instance="a"} 1x400
   coordinatord_leading{job="coordinatord",instance="b"} 1x400`,

@@ -3,12 +3,16 @@ package lanelogs
 import (
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -131,4 +135,35 @@ func TestDeletedUnreadRecordsAreAnError(t *testing.T) {
 	r.join(g, 2)
 	r.awaitStderr(g, "Offset out of range")
 	assert.Empty(t, g.deliveries())
+}
+
+// One member is frozen while retention passes its lane. A reset to the log end would skip the records that Kafka still has.
+func TestASlowLaneGoesOnAtTheLogStart(t *testing.T) {
+	t.Parallel()
+	r := startRig(t, testbed.Options{})
+	r.split(2, []driver{{client: "kcat", args: []string{"-X", "auto.offset.reset=latest", "-X", "session.timeout.ms=120000"}}}, "--no-merge")
+	g := r.groups[0]
+	require.NoError(t, g.members[0].Signal(syscall.SIGSTOP))
+	awaitOtherLane := func(records []*kgo.Record) {
+		r.Await("the other lane has read on", func(c *assert.CollectT) {
+			require.True(c, slices.ContainsFunc(g.deliveries(), func(d delivery) bool { return d.offset >= records[len(records)-spread].Offset }))
+		})
+	}
+	awaitOtherLane(r.write("prefetched", spread, 2)) // they answer the fetch that the frozen member has sent
+	awaitOtherLane(r.write("deleted", spread, 5))
+	kept := r.write("kept", spread, 5)
+	awaitOtherLane(kept)
+	client, delivered := testbed.NewClient(t, r.Daemons.Bootstrap()), g.deliveries()
+	other := []int32{delivered[len(delivered)-1].number}
+	r.Await("the other lane has committed", func(c *assert.CollectT) {
+		req := &kmsg.OffsetFetchRequest{Group: g.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: r.Topic, Partitions: other}}}
+		resp, err := req.RequestWith(t.Context(), client)
+		require.NoError(c, err)
+		require.Greater(c, resp.Topics[0].Partitions[0].Offset, kept[0].Offset)
+	})
+	r.DeleteRecords(kept[0].Offset)
+	lab.Pause(t.Context(), cache.MaxStale)
+	require.NoError(t, g.members[0].Signal(syscall.SIGCONT))
+	r.expect(kept)
+	assert.Positive(t, r.Metric(`coordinatord_gaps_passed_total{records="lost"}`))
 }

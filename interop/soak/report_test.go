@@ -111,7 +111,7 @@ func (r *run) watchFindings(ctx context.Context) {
 // alerting matches the samples on which a rule of deploy/alerts.yml fires, as far as one sample tells.
 var alerting = regexp.MustCompile(`(?m)^coordinatord_(kafka_reachable 0|mirror_delay_seconds ([6-9]\d|\d{3}).*|(` + strings.Join([]string{
 	"raft_voteless", "raft_unpromoted", "isolated", "kafka_brokers_cut_off", "lag_unknown", "views_stopped", "view_refused_batches", "parked_keys",
-	"lane_findings", "lane_losses_total", "groups_on_both_sides", "groups_waiting", "dropped_log_lines_total",
+	"lane_findings", "lane_losses_total", "gaps_passed_total", "groups_on_both_sides", "groups_waiting", "dropped_log_lines_total",
 }, "|") + `)(\{.*\})? [1-9].*)$`)
 
 func (r *run) awaitNoAlerts() {

@@ -98,11 +98,14 @@ func (r *rig) java(offsets []int64, settings ...string) *reader {
 	return r.start("java", exec.Command(program[0], slices.Concat(program[1:], []string{r.view, list, "bootstrap.servers=" + r.Daemons.Bootstrap()}, settings)...))
 }
 
+// recordFormat makes kcat print the lines of package member.
+const recordFormat = `{"event":"record","partition":%p,"offset":%o,"key":"%k"}\n`
+
 // kcat starts kcat as a consumer without a group.
 func (r *rig) kcat(args ...string) *reader {
 	r.T.Helper()
 	return r.start("kcat", exec.Command("kcat", append([]string{
-		"-C", "-u", "-b", r.Daemons.Bootstrap(), "-t", r.view, "-f", `{"event":"record","partition":%p,"offset":%o,"key":"%k"}\n`,
+		"-C", "-u", "-b", r.Daemons.Bootstrap(), "-t", r.view, "-f", recordFormat,
 	}, args...)...))
 }
 

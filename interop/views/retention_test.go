@@ -1,14 +1,17 @@
 package views
 
 import (
+	"os/exec"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // Seven of eight virtual partitions fall silent, their readers have had all records, and retention passes their positions. The daemon that
@@ -23,10 +26,8 @@ func TestRetentionPassesSilentPartitions(t *testing.T) {
 		"restart": {setup{factor: 8}, "read_uncommitted", [][]string{
 			{"aiokafka"}, {"kafkajs"}, {"kafka-go"}, {"kcat", "-X", "client.software.name=my-service", "-X", "auto.offset.reset=latest"},
 		}},
-		"fail-on-data-loss": {
-			setup{factor: 8, viewArgs: []string{"--fail-on-data-loss"}}, "read_committed", [][]string{{"aiokafka", "--isolation", "read_committed"}},
-		},
-		"failover": {setup{factor: 8, daemons: 3}, "read_committed", [][]string{{"kafkajs"}}},
+		"read_committed": {setup{factor: 8}, "read_committed", [][]string{{"aiokafka", "--isolation", "read_committed"}}},
+		"failover":       {setup{factor: 8, daemons: 3}, "read_committed", [][]string{{"kafkajs"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +68,7 @@ func TestRetentionPassesSilentPartitions(t *testing.T) {
 			for _, rd := range readers {
 				assert.Empty(t, without(rd.keys(), keysOf(slices.Concat(early, late))), "%s has handed a marker to its application", rd.name)
 			}
-			assert.Zero(t, r.Metric(unverifiedGaps))
+			assert.Zero(t, r.passedGaps())
 		})
 	}
 }
@@ -99,7 +100,7 @@ func TestUnreadDeletedRecordsAreAnError(t *testing.T) {
 
 	r.strictKcat("1", "9").requireOutOfRange()
 	assert.Equal(t, keysOf(late), r.strictKcat("1", "10").all(), "the reader that has had the last record")
-	assert.Zero(t, r.Metric(unverifiedGaps))
+	assert.Zero(t, r.passedGaps())
 }
 
 func TestRecordsThatNoDaemonHasRead(t *testing.T) {
@@ -107,15 +108,71 @@ func TestRecordsThatNoDaemonHasRead(t *testing.T) {
 	r := startRig(t, setup{factor: 2})
 	r.write(20, 10)
 	r.DeleteRecords(r.End)
-	late := r.write(10, 10, 1)
-
-	assert.Equal(t, keysOf(late), r.strictKcat("1", "5").all())
-	assert.EqualValues(t, 1, r.Metric(unverifiedGaps))
-	assert.Equal(t, 1, strings.Count(r.Daemons.Nodes[0].Log.String(), "goes on at the log start"), "lines in the log")
-
-	r.views("update", r.view, "--fail-on-data-loss")
+	r.write(10, 10, 1)
 	r.strictKcat("1", "5").requireOutOfRange()
-	assert.EqualValues(t, 1, r.Metric(unverifiedGaps))
+	assert.Zero(t, r.passedGaps())
+}
+
+// onOneAndThreeDaemons runs a test on a view with two virtual partitions.
+func onOneAndThreeDaemons(t *testing.T, test func(*testing.T, *rig)) {
+	t.Parallel()
+	for name, daemons := range map[string]int{"one daemon": 1, "a cluster": 3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, startRig(t, setup{factor: 2, daemons: daemons}))
+		})
+	}
+}
+
+// commit gives a group an offset for each virtual partition.
+func (r *rig) commit(group string, offsets ...int64) {
+	r.T.Helper()
+	var all kadm.Offsets
+	for p, offset := range offsets {
+		all.AddOffset(r.view, int32(p), offset, -1)
+	}
+	admin := r.DaemonAdmin()
+	r.Await("the group has offsets", func(c *assert.CollectT) { require.NoError(c, admin.CommitAllOffsets(r.T.Context(), group, all)) })
+}
+
+// member starts kcat as a member of a group.
+func (r *rig) member(group, reset string) *reader {
+	r.T.Helper()
+	return r.start(group, exec.Command("kcat", "-u", "-b", r.Daemons.Bootstrap(), "-X", "auto.offset.reset="+reset, "-f", recordFormat, "-G", group, r.view))
+}
+
+// A namesake with the same client id has read on, and must not hide the loss.
+func TestAStoppedGroupLearnsOfDeletedRecords(t *testing.T) {
+	onOneAndThreeDaemons(t, func(t *testing.T, r *rig) {
+		r.write(20, 10)
+		stopped := r.End
+		r.write(500, 10)
+		r.DeleteRecords(r.End)
+		r.commit(r.GroupID("stopped"), stopped, stopped)
+		r.commit(r.GroupID("namesake"), r.End, r.End)
+		r.awaitRecords(r.write(10, 10), r.member(r.GroupID("namesake"), "error"))
+
+		r.member(r.GroupID("stopped"), "error").requireOutOfRange()
+		assert.Zero(t, r.passedGaps())
+	})
+}
+
+// The daemons know of the loss, since they have read the log for the virtual partition 0.
+func TestASlowVirtualPartitionGoesOnAtTheLogStart(t *testing.T) {
+	onOneAndThreeDaemons(t, func(t *testing.T, r *rig) {
+		r.write(250, 10, 1)
+		r.write(250, 10, 0)
+		start := r.End
+		kept := r.write(250, 10, 1)
+		r.write(1, 10, 0)
+		require.Len(t, r.kcat("-p", "0", "-o", "0", "-e").all(), 251)
+		r.DeleteRecords(start)
+		lab.Pause(t.Context(), cache.MaxStale)
+		r.commit(r.GroupID("g"), r.End, 0)
+
+		r.awaitRecords(kept, r.member(r.GroupID("g"), "latest"))
+		assert.EqualValues(t, 1, r.Metric(`coordinatord_gaps_passed_total{records="lost"}`))
+	})
 }
 
 // strictKcat reads a partition from an offset to its end, and fails at an offset out of range.

@@ -15,8 +15,6 @@ import (
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-const unverifiedGaps = "coordinatord_view_unverified_gaps_total"
-
 func TestMain(m *testing.M) {
 	testbed.Main(m, realkafka.Options{Properties: testbed.Properties(nil)})
 }
@@ -89,4 +87,9 @@ func (r *rig) lag(t require.TestingT, admin *kadm.Client, group string) (lag int
 func (r *rig) awaitNoLag(admin *kadm.Client, group string) {
 	r.T.Helper()
 	r.Await("the lag of "+group+" is 0", func(c *assert.CollectT) { require.Zero(c, r.lag(c, admin, group)) })
+}
+
+// passedGaps returns how often the daemons have let a reader go on at the log start without a proof that it has missed nothing.
+func (r *rig) passedGaps() int64 {
+	return r.Metric(`coordinatord_gaps_passed_total{records="lost"}`) + r.Metric(`coordinatord_gaps_passed_total{records="unknown"}`)
 }

@@ -58,7 +58,7 @@ func (cn *Conn) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, erro
 }
 
 func isViewConfig(c kmsg.CreateTopicsRequestTopicConfig) bool {
-	return slices.Contains([]string{view.ConfigOf, view.ConfigFactor, view.ConfigFailOnDataLoss, view.ConfigListed, view.ConfigUpdate}, c.Name)
+	return slices.Contains([]string{view.ConfigOf, view.ConfigFactor, view.ConfigListed, view.ConfigUpdate}, c.Name)
 }
 
 func declaresView(t *kmsg.CreateTopicsRequestTopic) bool {
@@ -202,12 +202,6 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewC
 				return nil, refusef(kerr.InvalidConfig, "%s: %q is not a 32-bit integer", c.Name, value)
 			}
 			v.Factor = int32(n)
-		case view.ConfigFailOnDataLoss:
-			var refused *refusal
-			v.FailOnDataLoss, refused = boolSetting(c)
-			if refused != nil {
-				return nil, refused
-			}
 		case view.ConfigListed:
 			var refused *refusal
 			v.Listed, refused = boolSetting(c)

@@ -132,7 +132,6 @@ func viewConfigs(v *view.View) []kmsg.DescribeConfigsResponseResourceConfig {
 	return []kmsg.DescribeConfigsResponseResourceConfig{
 		setting(view.ConfigOf, v.Topic, kmsg.ConfigTypeString),
 		setting(view.ConfigFactor, strconv.Itoa(int(v.Factor)), kmsg.ConfigTypeInt),
-		setting(view.ConfigFailOnDataLoss, strconv.FormatBool(v.FailOnDataLoss), kmsg.ConfigTypeBoolean),
 		setting(view.ConfigListed, strconv.FormatBool(v.Listed), kmsg.ConfigTypeBoolean),
 		setting(view.ConfigLayout, v.Layout(), kmsg.ConfigTypeString),
 		setting(view.ConfigTopicID, view.IDText(v.TopicID), kmsg.ConfigTypeString),

@@ -107,13 +107,11 @@ func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*vie
 		case view.ConfigUpdate:
 		case view.ConfigRenumber:
 			c.renumber, refused = boolSetting(setting)
-		case view.ConfigFailOnDataLoss:
-			c.FailOnDataLoss, refused = boolSetting(setting)
 		case view.ConfigListed:
 			c.Listed, refused = boolSetting(setting)
 		default:
-			refused = refusef(kerr.InvalidConfig, "%s takes only %s, %s and %s: a view keeps its topic and its factor",
-				view.ConfigUpdate, view.ConfigRenumber, view.ConfigFailOnDataLoss, view.ConfigListed)
+			refused = refusef(kerr.InvalidConfig, "%s takes only %s and %s: a view keeps its topic and its factor",
+				view.ConfigUpdate, view.ConfigRenumber, view.ConfigListed)
 		}
 		if refused != nil {
 			return nil, refused

@@ -88,6 +88,7 @@ func TestDeletedRecordsAreNotServed(t *testing.T) {
 		require.Equal(r.t, span(65, 100), r.fetch(0, 65).offsets)
 
 		r.crash() // nothing says any more that records were lost
+		r.cache.cfg.GroupInLog = groupInLog(true)
 		got := r.fetch(0, 62)
 		require.Equal(r.t, span(65, 100), got.offsets, "Kafka sends the batch whole in which the log starts")
 		require.Equal(r.t, int64(65), got.LogStart)

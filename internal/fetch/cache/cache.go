@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
@@ -24,8 +25,11 @@ type Config struct {
 	Watch *watch.Watch
 	// Replicated returns the newest replicated summaries without blocking; see [Cache.Publish]. nil: there are none.
 	Replicated func() *summary.Image
-	// LaneLost reports whether the reader of a lane gets OFFSET_OUT_OF_RANGE. It may block. nil: only if this cache knows of a lost record.
-	LaneLost func(ctx context.Context, d *Deletion) bool
+	// Known returns what the leader's searches and the other daemons know of a search's one cursor. It may block. nil: nothing.
+	Known func(ctx context.Context, s fetch.Search) []fetch.NextRecord
+	// GroupInLog reports whether the reader's group has another lane or virtual partition of the same partition inside the log. It may
+	// block. After an error the client has to fetch again. nil: there are no groups.
+	GroupInLog func(ctx context.Context, d *Deletion) (bool, error)
 	// CacheBytes bounds the memory of the cached records. 256 MiB.
 	CacheBytes int64
 	// ReadBytes is the most that one read of a log requests. 2 MiB.
@@ -51,7 +55,7 @@ type Cache struct {
 	evictedAt       atomic.Int64  // how soon the most urgent segment that the last eviction dropped was due
 	spilledOverhead atomic.Int64  // bytes of memory that spilled segments take
 
-	read, served, broken, unverified, laneLosses, spillWritten, spillErrors atomic.Uint64 // see Stats
+	read, served, broken, passedLosses, passedDoubts, laneLosses, spillWritten, spillErrors atomic.Uint64 // see Stats
 
 	inFlight  *semaphore.Weighted  // bytes of reads below the end of a log
 	splitters chan *split.Splitter // the idle ones; their number leaves processors and memory for the rest of the daemon
@@ -82,6 +86,12 @@ func New(cfg Config) *Cache {
 	if cfg.Replicated == nil {
 		none := new(summary.Image)
 		cfg.Replicated = func() *summary.Image { return none }
+	}
+	if cfg.Known == nil {
+		cfg.Known = func(context.Context, fetch.Search) []fetch.NextRecord { return nil }
+	}
+	if cfg.GroupInLog == nil {
+		cfg.GroupInLog = func(context.Context, *Deletion) (bool, error) { return false, nil }
 	}
 	c := &Cache{
 		cfg: cfg, arena: newArena(cfg.CacheBytes), logs: make(map[key]*logCache), warned: make(map[string]time.Time),
@@ -136,10 +146,10 @@ type Stats struct {
 	Served uint64 // bytes of records in responses
 	Held   int64  // bytes of memory that the cache takes now
 	Broken uint64 // reads that met a batch that cannot be divided
-	// Unverified counts the positions below the log start from which readers went on although the deleted offsets may have had records
-	// for them.
-	Unverified uint64
-	LaneLosses uint64 // positions at which the reader of a lane got OFFSET_OUT_OF_RANGE
+	// PassedLosses and PassedDoubts count the positions from which readers went on at the log start, although the deleted offsets had
+	// records for them, or may have had.
+	PassedLosses, PassedDoubts uint64
+	LaneLosses                 uint64 // positions at which the reader of a lane got OFFSET_OUT_OF_RANGE
 
 	SpillHeld    int64  // bytes of the spill file that are in use now
 	SpillWritten uint64 // bytes
@@ -149,9 +159,9 @@ type Stats struct {
 // Stats returns the present values.
 func (c *Cache) Stats() Stats {
 	return Stats{
-		Read: c.read.Load(), Served: c.served.Load(), Held: c.arena.held(), Broken: c.broken.Load(), Unverified: c.unverified.Load(),
-		LaneLosses: c.laneLosses.Load(),
-		SpillHeld:  c.cfg.Spill.held(), SpillWritten: c.spillWritten.Load(), SpillErrors: c.spillErrors.Load(),
+		Read: c.read.Load(), Served: c.served.Load(), Held: c.arena.held(), Broken: c.broken.Load(),
+		PassedLosses: c.passedLosses.Load(), PassedDoubts: c.passedDoubts.Load(), LaneLosses: c.laneLosses.Load(),
+		SpillHeld: c.cfg.Spill.held(), SpillWritten: c.spillWritten.Load(), SpillErrors: c.spillErrors.Load(),
 	}
 }
 
@@ -194,13 +204,4 @@ func (c *Cache) warningDue(subject string) bool {
 		c.warned[subject] = time.Now()
 	}
 	return !warned
-}
-
-// passedUnverified reports a reader that goes on at the log start and may have lost records.
-func (c *Cache) passedUnverified(p *Part, deleted summary.Span) {
-	c.unverified.Add(1)
-	if c.warningDue(p.Topic) {
-		c.cfg.Log.Warn("a consumer of a view goes on at the log start; it is not known whether the deleted offsets had records for it",
-			zap.String("view", p.Topic), zap.Int32("partition", p.Partition), zap.Int64("offset", deleted.From), zap.Int64("log_start", deleted.To))
-	}
 }

@@ -14,10 +14,9 @@ import (
 // NoEnd is the [Lane.End] of a lane that is served up to the end of its log.
 const NoEnd = math.MaxInt64
 
-// Lane makes a [Part] with one key range a partition of a plain consumer. Below the log start it is served from there, unless it has lost
-// records (lane_retention.go). Beyond the end it waits for the coordinator, which revokes the lanes of a truncated log.
+// Lane makes a [Part] with one key range a partition of a plain consumer. Beyond the end of the log it waits for the coordinator, which
+// revokes the lanes of a truncated log.
 type Lane struct {
-	Client Client
 	// End withholds the records and markers from this offset on.
 	End int64
 	// MaxRecords bounds the records of the result; at least 1.
@@ -31,9 +30,9 @@ type Lane struct {
 type laneState struct {
 	empty emptyRanges
 	// shrinks is the factor by which the next selection may be expected to shrink when it is encoded; below 1: not known.
-	shrinks   float64
-	unread    map[uint64]unread // by reader
-	deletions map[deletionKey]*deletion
+	shrinks float64
+	unread  map[uint64]unread // by reader
+	gaps    gaps
 }
 
 func (s *laneState) expectedShrinking(limit limits) float64 {

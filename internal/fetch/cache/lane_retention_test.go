@@ -27,21 +27,37 @@ func TestALaneWhoseUnreadRecordsAreDeletedIsOutOfRange(t *testing.T) {
 		require.True(r.t, r.next(Effort{}, 1, fetch.Slots(laneOf(1)))[0].Lost)
 		require.Equal(r.t, []int64{9, 11}, r.fetchLanes(NoMarker, r.lanePart(1, 9))[0].offsets, "after its reset")
 
-		r.cache.cfg.LaneLost = func(context.Context, *Deletion) bool { return true }
 		require.Equal(r.t, []int64{13}, r.fetchLanes(NoMarker, r.lanePart(3, 3))[0].offsets, "it is known to have lost nothing")
+	})
+}
+
+func TestASlowLaneGoesOnBesideOneInsideTheLog(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.cache.cfg.GroupInLog = groupInLog(true)
+		r.writeLanes(1, 1, 2)
+		r.fetchLanes(NoMarker, r.lanePart(1, 0), r.lanePart(2, 0))
+		r.writeLanes(3, 1, 2)
+		r.fetchLanes(NoMarker, r.lanePart(2, 2))
+		r.trim(5)
+		time.Sleep(2 * MaxStale)
+		for range 3 {
+			require.Equal(r.t, []int64{6}, r.fetchLanes(NoMarker, r.lanePart(1, 1))[0].offsets, "a reset to the end would skip it")
+		}
+		require.EqualValues(r.t, 1, r.cache.Stats().PassedLosses)
+		require.Zero(r.t, r.cache.Stats().LaneLosses)
 	})
 }
 
 func TestUnknownDeletionsAreJudgedForEachClient(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		asked := 0
-		r.cache.cfg.LaneLost = func(_ context.Context, d *Deletion) bool {
+		r.cache.cfg.GroupInLog = func(_ context.Context, d *Deletion) (bool, error) {
 			asked++
-			return d.Client.ID == "behind"
+			return d.Client.ID != "behind", nil
 		}
 		fetchAs := func(client string) response {
 			p := r.lanePart(1, 3)
-			p.Lane.Client.ID = client
+			p.Client.ID = client
 			return r.fetchLanes(NoMarker, p)[0]
 		}
 		r.writeLanes(20, 2)
@@ -61,7 +77,6 @@ func TestALaneThatWasSentAllItsRecordsHasLostNone(t *testing.T) {
 	for name, meanwhile := range map[string]int64{"after its last record": 0, "while it processes them": 3} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 0, func(r *rig) {
-				r.cache.cfg.LaneLost = func(context.Context, *Deletion) bool { return true }
 				r.writeLanes(1, 1, 2)
 				r.fetchLanes(NoMarker, r.lanePart(1, 0), r.lanePart(2, 0))
 				for i := range meanwhile {

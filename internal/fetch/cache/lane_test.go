@@ -65,12 +65,12 @@ func TestALaneHasTheMarkerOfItsClient(t *testing.T) {
 	})
 }
 
-func TestALaneOutsideItsLogGoesOnUnlessALossIsKnown(t *testing.T) {
+func TestALaneOutsideItsLog(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		r.writeLanes(10, 1, 2)
 		r.trim(15)
 		got := r.fetchLanes(NoMarker, r.lanePart(1, 3))[0]
-		require.Equal(r.t, []any{int16(0), []int64{16, 18}}, []any{got.Code, got.offsets}, "below the log start")
+		require.Equal(r.t, codeOutOfRange, got.Code, "below the log start, without a proof or a group")
 
 		got = r.fetchLanes(EmptyBatch, r.lanePart(1, 50))[0]
 		require.Equal(r.t, []any{int16(0), 0, int64(20), true}, []any{got.Code, got.Size, got.High, got.took >= maxWait}, "beyond the end")

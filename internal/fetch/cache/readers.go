@@ -51,8 +51,7 @@ func (r *reader) active(now time.Time) bool { return now.Sub(r.at) < minSilence+
 
 // readers is the consumers of one bucket.
 type readers struct {
-	list       []reader
-	unverified int64 // one more than the last fetch offset that was counted in Stats.Unverified
+	list []reader
 }
 
 // track notes the position of a part's reader after a take.

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -17,7 +18,7 @@ func silentSince(r *rig) {
 	require.Len(r.t, got, 10)
 }
 
-// TestRetentionPassesASilentPartition: the view fails on every doubt, so the reader goes on only by what the daemons know.
+// TestRetentionPassesASilentPartition: the reader has no group, so it goes on only by what the daemons know.
 func TestRetentionPassesASilentPartition(t *testing.T) {
 	for name, meanwhile := range map[string]func(r *rig){
 		"nothing":               func(r *rig) { r.trim(110) },
@@ -36,7 +37,6 @@ func TestRetentionPassesASilentPartition(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 0, func(r *rig) {
-				r.view.FailOnDataLoss = true
 				silentSince(r)
 				meanwhile(r)
 				r.produce(2, 0)
@@ -44,7 +44,7 @@ func TestRetentionPassesASilentPartition(t *testing.T) {
 				require.Equal(r.t, []int64{110, 111}, r.fetch(0, 10).offsets)
 				require.Equal(r.t, codeOutOfRange, r.fetch(0, 9).Code, "an unread record was deleted")
 				require.Equal(r.t, codeOutOfRange, r.fetch(1, 50).Code)
-				require.Zero(r.t, r.cache.Stats().Unverified)
+				require.Zero(r.t, r.cache.Stats().PassedDoubts)
 			})
 		})
 	}
@@ -56,18 +56,66 @@ func TestDeletedOffsetsThatNoDaemonHasRead(t *testing.T) {
 		r.restart()
 		r.produce(10, 1)
 		r.trim(115)
-		for range 3 {
-			require.Zero(r.t, r.fetch(0, 10).Code)
-		}
-		require.Zero(r.t, r.fetch(2, 0).Code)
-		require.Equal(r.t, uint64(2), r.cache.Stats().Unverified, "one for each position")
-		require.Equal(r.t, 1, r.lines.Len(), "one line for the view")
-		require.Equal(r.t, int64(10), r.nextOfBucket(Effort{}, 0, 10).Offset, "a committed offset stays")
-
 		r.produce(1, 0)
-		require.Equal(r.t, []int64{120}, r.fetch(0, 10).offsets)
-		r.view.FailOnDataLoss = true
 		require.Equal(r.t, codeOutOfRange, r.fetch(0, 10).Code)
+		require.Equal(r.t, int64(10), r.nextOfBucket(Effort{}, 0, 10).Offset, "a committed offset stays")
+	})
+}
+
+func TestAGapIsPassedBesideAGroupInsideTheLog(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.cache.cfg.GroupInLog = groupInLog(true)
+		silentSince(r)
+		r.trim(50)
+		time.Sleep(MaxStale)
+		for range 3 {
+			require.Equal(r.t, span(50, 110), r.fetch(1, 20).offsets)
+		}
+		r.crash()
+		r.cache.cfg.GroupInLog = groupInLog(true)
+		r.produce(1, 0)
+		for range 3 {
+			require.Equal(r.t, []int64{110}, r.fetch(0, 10).offsets)
+		}
+		r.trim(60)
+		time.Sleep(MaxStale)
+		require.Equal(r.t, []int64{110}, r.fetch(0, 10).offsets)
+		require.EqualValues(r.t, 1, r.cache.Stats().PassedDoubts, "the offsets after the gap are proved empty")
+		require.Equal(r.t, 1, r.lines.FilterMessageSnippet("records were deleted before it read them").Len())
+		require.Equal(r.t, 1, r.lines.FilterMessageSnippet("it is not known whether").Len())
+		require.Equal(r.t, int64(10), r.nextOfBucket(Effort{}, 0, 10).Offset, "a reader that went on proves nothing")
+	})
+}
+
+func groupInLog(inLog bool) func(context.Context, *Deletion) (bool, error) {
+	return func(context.Context, *Deletion) (bool, error) { return inLog, nil }
+}
+
+func TestAnotherDaemonProvesAGapEmpty(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(20, 1)
+		r.produce(1, 0)
+		r.trim(20)
+		for _, epoch := range []int32{0, 7} {
+			r.crash()
+			r.cache.cfg.Known = func(context.Context, fetch.Search) []fetch.NextRecord {
+				return []fetch.NextRecord{{Offset: 20, Epoch: epoch, Found: true}}
+			}
+			require.Equal(r.t, epoch == 0, r.fetch(0, 0).Code == 0, "only what it has read from the present leader counts")
+			require.Zero(r.t, r.cache.Stats().PassedDoubts)
+		}
+	})
+}
+
+func TestAGapWaitsWhileTheGroupIsNotKnown(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(20, 0)
+		r.trim(15)
+		r.cache.cfg.GroupInLog = func(context.Context, *Deletion) (bool, error) { return true, context.DeadlineExceeded }
+		require.Equal(r.t, codeNotLeader, r.fetch(0, 10).Code)
+		r.cache.cfg.GroupInLog = groupInLog(true)
+		time.Sleep(failedFor)
+		require.Equal(r.t, span(15, 20), r.fetch(0, 10).offsets)
 	})
 }
 
@@ -85,8 +133,8 @@ func TestSummariesOfATruncatedLog(t *testing.T) {
 					r.restart()
 				}
 				r.trim(100)
-				require.Zero(r.t, r.fetch(1, 0).Code, "its records were those of the old log")
-				r.view.FailOnDataLoss = true
+				require.Equal(r.t, codeOutOfRange, r.fetch(1, 0).Code)
+				require.Equal(r.t, 1, r.lines.FilterMessageSnippet("it is not known whether").Len(), "its records were those of the old log")
 				require.Equal(r.t, codeOutOfRange, r.fetch(0, 10).Code, "it had no records in the old log only")
 			})
 		})
@@ -117,7 +165,6 @@ func TestSummariesOfAShrunkenLog(t *testing.T) {
 					r.imageMu.Unlock()
 					r.publish()
 				}
-				r.view.FailOnDataLoss = true
 				silentSince(r)
 				meanwhile(r)
 				time.Sleep(time.Minute)

@@ -268,7 +268,7 @@ type response struct {
 const maxWait = 5 * time.Second
 
 func (r *rig) part(partition int32, offset int64) Part {
-	return Part{Topic: r.view.Name, Bucket: r.view.Bucket(partition), FailOnDataLoss: r.view.FailOnDataLoss, Partition: partition, Offset: offset, LeaderEpoch: -1, MaxBytes: 1 << 20}
+	return Part{Topic: r.view.Name, Bucket: r.view.Bucket(partition), Partition: partition, Offset: offset, LeaderEpoch: -1, MaxBytes: 1 << 20}
 }
 
 func (r *rig) request(req Request, wait time.Duration) []response {

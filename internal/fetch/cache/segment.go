@@ -100,6 +100,7 @@ func (c *Cache) unpin(s *segment) {
 type bucket struct {
 	segments []*segment // ascending and disjoint
 	empty    emptyRanges
+	gaps     gaps
 }
 
 // search returns the index of the first segment that ends after an offset.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -23,11 +22,11 @@ type Part struct {
 	Blank bool
 	// Turn orders the parts when they take their records: the lowest goes first, and of equal ones the lowest lane or the first of the request.
 	Turn uint64
-	// FailOnDataLoss refuses an offset below the log start unless the deleted offsets are known to have had no record of the bucket.
-	FailOnDataLoss bool
-	Offset         int64
-	LeaderEpoch    int32 // that the client knows; -1: none
-	MaxBytes       int32
+	// Client has sent the fetch. A filtered part needs none.
+	Client      Client
+	Offset      int64
+	LeaderEpoch int32 // that the client knows; -1: none
+	MaxBytes    int32
 	// Optional allows a response to omit the part while it has no records, which spares a request for the end of the log.
 	Optional bool
 	// Refused is Kafka's code for a part that is not to be read. Then the fields above do not count.
@@ -126,15 +125,12 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 	if p.scannedIn == b {
 		p.reached = p.scanned
 	}
-	p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached)
 	switch {
-	case p.Lane != nil && !l.passDeletedLane(f, p, now):
+	case !l.passDeleted(f, p, now):
 		return true
 	case p.Lane != nil:
 		l.collectLane(p, limit, now)
 		l.noteUnread(f.Reader, p, now)
-	case p.reached.offset < b.logStart && !l.passDeleted(f, p, now):
-		return true
 	default:
 		l.collect(p, limit, now)
 	}
@@ -302,30 +298,4 @@ func (p *Part) add(s *segment, size int, after int64) {
 	p.Size += size
 	p.after = after
 	p.reached = position{after, -1}
-}
-
-// passDeleted decides on a fetch below the log start. It moves p.reached there and returns true, or the part has an error or waits.
-func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
-	if l.key.indexed() { // there are no summaries of key ranges
-		p.Code = codeOutOfRange
-		return false
-	}
-	deleted, start := summary.Span{From: p.reached.offset, To: l.bounds.logStart}, position{l.bounds.logStart, -1}
-	b, r := &l.buckets[p.Bucket.Index], &l.readers[p.Bucket.Index]
-	verdict, t := l.judge(l.key.Committed, p.Bucket.Index, deleted, now)
-	switch {
-	case t != nil:
-		p.Code = p.verify(t, f.signal)
-		return false
-	case verdict == summary.Empty:
-		b.empty.add(emptyRange{deleted.From, start})
-	case verdict == summary.HasRecords || p.FailOnDataLoss:
-		p.Code = codeOutOfRange
-		return false
-	case r.unverified != p.Offset+1: // a client without markers repeats the fetch until it gets a record
-		r.unverified = p.Offset + 1
-		l.cache.passedUnverified(p, deleted)
-	}
-	p.reached = b.empty.skip(start)
-	return true
 }

@@ -148,7 +148,6 @@ func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16,
 	}
 	part.Topic = t.name
 	part.Bucket = fetch.Bucket{Log: log}
-	part.FailOnDataLoss = true
 	return true
 }
 

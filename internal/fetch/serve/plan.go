@@ -79,13 +79,13 @@ func (f *cachedFetch) plan() error {
 	f.lanes = lanePlan{}
 	now := time.Now()
 	mayOmit := session.Incremental(f.req) && f.req.MinBytes > 0 && f.req.MaxWaitMillis >= minOptionalWait
-	rack := f.remoteRack()
+	rack, client := f.remoteRack(), cache.Client(f.conn.client.Sender(f.clientID))
 	var lastDirect unique.Handle[session.Topic]
 	for _, p := range f.session.Partitions {
 		t, r := f.topics[p.Topic], &p.Request
 		part := cache.Part{
 			Partition: r.Partition, Offset: r.FetchOffset, LeaderEpoch: r.CurrentLeaderEpoch, MaxBytes: r.PartitionMaxBytes,
-			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now),
+			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now), Client: client,
 		}
 		c := cachedPartition{Partition: p}
 		target := f.conn.resolve(t.numbering, r.Partition)
@@ -127,7 +127,7 @@ func (f *cachedFetch) plan() error {
 // viewPart completes the part of a virtual partition. denied is the error code of the client's ACLs.
 func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, bucket fetch.Bucket, denied int16) {
 	v := t.view
-	part.Topic, part.FailOnDataLoss = v.Name, v.FailOnDataLoss
+	part.Topic = v.Name
 	switch {
 	case f.req.Version < versionFetchBatches:
 		part.Refused = kerr.UnsupportedForMessageFormat.Code

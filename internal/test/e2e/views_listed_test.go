@@ -23,9 +23,10 @@ func TestListedView(t *testing.T) {
 		listed bool
 	}{
 		{nil, true},
-		{[]string{"--fail-on-data-loss"}, true},
+		{[]string{"--renumber"}, true},
 		{[]string{"--listed=false"}, false},
-		{[]string{"--listed", "--fail-on-data-loss=false"}, true},
+		{nil, false},
+		{[]string{"--listed"}, true},
 	} {
 		r = d.views(append([]string{"update", "orders.x8"}, step.flags...)...)
 		require.Equal(t, exitOK, r.code, r.stderr)

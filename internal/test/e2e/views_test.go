@@ -22,7 +22,7 @@ func TestViewsCommands(t *testing.T) {
 	d := startDev(t, "--topics", "orders:3,other:1")
 	views := d.views
 	require.Equal(t, result{stdout: "orders.x8 shows orders with 24 partitions.\n"}, views("create", "orders.x8", "--of", "orders", "--factor", "8"))
-	r := views("create", "orders.x2", "--of", "orders", "--factor", "2", "--fail-on-data-loss", "--output", "json")
+	r := views("create", "orders.x2", "--of", "orders", "--factor", "2", "--output", "json")
 	require.JSONEq(t, `{"view":"orders.x2","topic":"orders","factor":2,"partitions":6,"listed":false}`, r.stdout, r.stderr)
 
 	produce(t, d.Bootstrap, "orders", 0, 10)
@@ -35,16 +35,6 @@ func TestViewsCommands(t *testing.T) {
 	var described []httpapi.View
 	require.NoError(t, json.Unmarshal([]byte(views("describe", "orders.x2", "--output", "json").stdout), &described))
 	require.Equal(t, int32(6), described[0].Partitions)
-	require.True(t, described[0].FailOnDataLoss)
-	for _, step := range []struct {
-		flags []string
-		fails bool
-	}{{nil, true}, {[]string{"--fail-on-data-loss=false"}, false}, {[]string{"--fail-on-data-loss"}, true}} {
-		require.Equal(t, exitOK, views(append([]string{"update", "orders.x2"}, step.flags...)...).code)
-		r = views("describe", "orders.x2")
-		require.Contains(t, r.stdout, described[0].ID)
-		require.Equal(t, step.fails, strings.Contains(r.stdout, "fails on data loss"), step.flags)
-	}
 
 	r = views("delete", "orders", "ghost", "orders.x8")
 	require.Equal(t, exitFailed, r.code)
@@ -74,7 +64,7 @@ func TestViewsCommands(t *testing.T) {
 	}
 	d.Kill()
 	r = runCommand(t, nil, "inspect", "--data-dir", d.Dir)
-	require.Regexp(t, `(?m)^orders.x2 .* 3 +2 +3x2 +true +false$`, r.stdout, r.stderr)
+	require.Regexp(t, `(?m)^orders.x2 .* 3 +2 +3x2 +false$`, r.stdout, r.stderr)
 }
 
 // TestViewsUpdate: a view whose topic has grown is renumbered without a loss; of a topic that was created anew groups

@@ -43,21 +43,19 @@ func TestKafka(t *testing.T) {
 	d := &realDaemons{t: t, wire: w, Cluster: lab.StartForTest(t, lab.Options{
 		Bin: *daemonFlag, Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{"--view-cache-bytes", fmt.Sprint(smallestCache)},
 	})}
-	await(t, "create the view", func() error { return d.createView(lenientView, l.factor, nil) })
-	err := d.createView(strictView, l.factor, map[string]string{"view.fail.on.data.loss": "true"})
-	if *daemonFlag == "" {
-		require.NoError(t, err)
-	} else if err != nil {
-		t.Logf("this daemon has no views that fail on data loss: %v", err)
+	for _, name := range []string{lenientView, strictView} {
+		await(t, "create the view", func() error { return d.createView(name, l.factor) })
 	}
 	r := &run{
 		t: t, kafka: kafka, daemons: d, layout: l, tally: newTally(),
-		budgeted: true, strict: err == nil, largeBatch: 900_000, cache: smallestCache,
+		budgeted: true, largeBatch: 900_000, cache: smallestCache,
 		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond},
 		pauses: []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 1100 * time.Millisecond},
 		idle:   11 * time.Second, replication: 10 * time.Second, recovery: 30 * time.Second,
 	}
-	r.tally.rates[allowLaneGoesOn] *= 4 // twice the model's lanes, and no reader has a group whose lanes the log start could pass
+	// There are twice the model's lanes, and most readers have no group that would spare them the error.
+	r.tally.rates[allowLaneFails] = 4 * (allowedRates[allowLaneFails] + allowedRates[allowLaneGoesOn])
+	r.tally.rates[allowDoubtFails] *= 4
 	defer func() { t.Logf("seed %d: %v", *seedFlag, r.tally) }()
 	r.play(generate(*seedFlag, *disruptionsFlag, 80))
 	r.tally.checkAllowances(t)
@@ -83,13 +81,10 @@ func (d *realDaemons) port(c client, broker int32) endpoint {
 	return endpoint{fmt.Sprintf("127.0.0.1:%d", port+int(broker)-1), c.software}
 }
 
-func (d *realDaemons) createView(name string, factor int32, settings map[string]string) error {
+func (d *realDaemons) createView(name string, factor int32) error {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "view.of", Value: new(topicName)}, {Name: "view.factor", Value: new(fmt.Sprint(factor))},
 	}}
-	for key, value := range settings {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
 	resp, err := ask[*kmsg.CreateTopicsResponse](d.wire, d.bootstrap(client{}), &kmsg.CreateTopicsRequest{
 		Version: 7, TimeoutMillis: int32(requestTimeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{topic},
 	})
@@ -266,8 +261,8 @@ func (d *realDaemons) replace(n *lab.Node) {
 	command("promote", fmt.Sprint(n.ID), "--wait")
 }
 
-// unverified is 0 for a daemon without the metric, which then has no allowance for doubt.
-func (d *realDaemons) unverified(daemon int) uint64 {
-	count, _ := d.Nodes[daemon].Metric(d.t.Context(), "coordinatord_view_unverified_gaps_total")
-	return uint64(count)
+func (d *realDaemons) passedGaps(daemon int) uint64 {
+	lost, _ := d.Nodes[daemon].Metric(d.t.Context(), `coordinatord_gaps_passed_total{records="lost"}`)
+	unknown, _ := d.Nodes[daemon].Metric(d.t.Context(), `coordinatord_gaps_passed_total{records="unknown"}`)
+	return uint64(lost + unknown)
 }

@@ -28,8 +28,7 @@ type laneCursor struct {
 	basis  int32 // as in cursor
 }
 
-// newLaneReaders covers markers and isolation levels. The model also has readers for which the log start has passed every lane of
-// their group whenever the daemon asks; they name the strict view.
+// newLaneReaders covers markers and isolation levels. Beside real daemons no reader has a group inside the log, so all name the strict view.
 func newLaneReaders(lanes []lane, model bool) []*laneReader {
 	readers := make([]*laneReader, 8)
 	for i := range readers {
@@ -37,7 +36,7 @@ func newLaneReaders(lanes []lane, model bool) []*laneReader {
 		if i&2 != 0 {
 			rd.software = []string{"apache-kafka-java", "librdkafka"}[i/4]
 		}
-		if i&4 != 0 && model {
+		if i&4 != 0 || !model {
 			rd.view = strictView
 		}
 		for _, l := range lanes {
@@ -139,15 +138,15 @@ func (r *run) compareLane(x *exchange, i int, d delivery, l *ledger) (allowed []
 	switch failed := resp.code != 0; {
 	case failed && (resp.code != codeOutOfRange || p.offset >= l.start):
 		return nil, fmt.Errorf("error %d in the log [%d, %d)", resp.code, l.start, l.end)
+	case failed && x.view == lenientView:
+		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, although the group is inside the log at %d", l.start)
 	case failed && missed != nil:
 		r.tally.seen[eventLaneLoss]++
 		return nil, nil
 	case failed && len(l.inRanges(x.rangesOf(i), p.offset, l.start)) > 0:
 		return []allowance{allowInvisibleDeleted}, nil
-	case failed && x.view == strictView:
-		return []allowance{allowLaneFails}, nil
 	case failed:
-		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, and no record of the lane was deleted up to the log start %d", l.start)
+		return []allowance{allowLaneFails}, nil
 	case d.batches == 0 && (resp.high < 0 || p.offset > l.end): // beyond the end a lane waits for its coordinator
 		return []allowance{allowNothingYet}, nil
 	case missed != nil && resp.high < 0 && d.next <= missed.offset:

@@ -66,7 +66,7 @@ type modelDaemon struct {
 func startModelDaemons(t *testing.T, kafka *modelCluster, cfg modelConfig, total *tally) *modelDaemons {
 	v := view.View{Name: lenientView, ID: [16]byte{1}, Topic: topicName, Partitions: int32(len(kafka.layout.reals)), Factor: kafka.layout.factor}
 	strict := v
-	strict.Name, strict.ID, strict.FailOnDataLoss = strictView, [16]byte{2}, true
+	strict.Name, strict.ID = strictView, [16]byte{2}
 	d := &modelDaemons{
 		t: t, kafka: kafka, cfg: cfg, views: new(view.Image).With(v).With(strict), summaries: new(summary.Image),
 		groups: modelGroups{state: image.New(nil)},
@@ -110,7 +110,7 @@ func (d *modelDaemons) start(daemon int) {
 	}
 	n.watch = watch.New(n.source)
 	cfg.Watch = n.watch
-	cfg.LaneLost = func(_ context.Context, d *cache.Deletion) bool { return d.Client.ID == strictView }
+	cfg.GroupInLog = func(_ context.Context, d *cache.Deletion) (bool, error) { return d.Topic == lenientView, nil }
 	n.Cache = cache.New(cfg)
 	n.cursors = cursors.New(cursors.Config{Watch: n.watch, Next: n.Next, MayCompact: n.source.MayCompact, Peers: d.searchPeers})
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -227,16 +227,16 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	n, v := d.nodes[r.daemon].Load(), d.image().Named(r.view)
 	parts := make([]cache.Part, len(r.partitions))
 	for i, p := range r.partitions {
-		parts[i] = cache.Part{Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes, Optional: r.optional, Ranges: r.ranges}
+		parts[i] = cache.Part{Topic: r.view, Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes, Optional: r.optional, Ranges: r.ranges}
 		switch {
 		case r.lanes != nil:
 			parts[i].Bucket.Log = fetch.Log{Topic: topicName, Partition: p.partition}
 			parts[i].Partition, parts[i].Ranges = r.lanes[i].number, r.rangesOf(i)
-			parts[i].Lane = &cache.Lane{Client: cache.Client{ID: r.view}, End: cache.NoEnd, MaxRecords: r.laneRecords}
+			parts[i].Lane = &cache.Lane{End: cache.NoEnd, MaxRecords: r.laneRecords}
 		case r.ranges != nil:
-			parts[i].Bucket.Log, parts[i].FailOnDataLoss = fetch.Log{Topic: topicName, Partition: p.partition}, true
+			parts[i].Bucket.Log = fetch.Log{Topic: topicName, Partition: p.partition}
 		default:
-			parts[i].Bucket, parts[i].FailOnDataLoss = v.Bucket(p.partition), v.FailOnDataLoss
+			parts[i].Bucket = v.Bucket(p.partition)
 		}
 		// The gateway compares the client's epoch with its Metadata first.
 		switch known := n.source.LeaderEpoch(parts[i].Bucket.Log); {
@@ -303,6 +303,7 @@ func (d *modelDaemons) epochEnd(c client, _, partition, current, epoch int32) (o
 	return offset, code
 }
 
-func (d *modelDaemons) unverified(daemon int) uint64 {
-	return d.nodes[daemon].Load().Stats().Unverified
+func (d *modelDaemons) passedGaps(daemon int) uint64 {
+	stats := d.nodes[daemon].Load().Stats()
+	return stats.PassedLosses + stats.PassedDoubts
 }

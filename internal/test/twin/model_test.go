@@ -60,7 +60,7 @@ func newModelRun(t *testing.T, l *layout, cfg modelConfig, total *tally) *run {
 	kafka := newModelCluster(l)
 	return &run{
 		t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg, total), layout: l, tally: total,
-		exact: true, strict: true, largeBatch: 24 << 10, cache: int(cfg.CacheBytes),
+		exact: true, largeBatch: 24 << 10, cache: int(cfg.CacheBytes),
 		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second},
 		pauses: []time.Duration{time.Millisecond, 100 * time.Millisecond, 600 * time.Millisecond, 1100 * time.Millisecond, 6 * time.Second, 61 * time.Second},
 		idle:   11 * time.Second, replication: 3 * time.Second, recovery: time.Millisecond,

@@ -19,7 +19,7 @@ type exchange struct {
 	reader     *reader
 	sent       time.Time
 	ends       []int64 // of each partition's log when the request was sent
-	unverified uint64  // the daemon's count before the request
+	passedGaps uint64  // the daemon's count before the request
 	changed    time.Time
 	took       time.Duration
 	responses  []response
@@ -47,7 +47,7 @@ func (r *run) begin(rd *reader, req *request, changing bool) *exchange {
 		x.ends, deleted = append(x.ends, h.limit(req.committed)), deleted || p.offset < h.deleted
 	}
 	if deleted {
-		x.unverified = r.daemons.unverified(req.daemon)
+		x.passedGaps = r.daemons.passedGaps(req.daemon)
 	}
 	return x
 }
@@ -272,33 +272,34 @@ func (r *run) compareDeleted(x *exchange, i int, d delivery, l *ledger) ([]allow
 	}) {
 		return []allowance{allowInvisibleDeleted}, nil
 	}
+	strict := r.exact && x.view == strictView
 	uncounted := !r.gaps[gap{x.daemon, x.committed, p.partition, p.offset}] && d.batches > 0
 	switch {
 	case missed != nil && !failed && x.responses[i].high < 0 && d.next <= missed.offset:
 		return []allowance{allowNothingYet}, nil
+	case failed && r.exact && x.view == lenientView && missed != nil:
+		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, although the group is inside the log at %d", l.start)
 	case missed != nil && failed:
 		r.tally.seen[eventLoss]++
 		return nil, nil
 	case missed == nil && !failed:
 		r.tally.seen[eventNoLoss]++
 		return nil, nil
-	case failed && x.view == lenientView:
+	case failed && r.exact && x.view == lenientView:
 		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, and no record of the partition was deleted up to the log start %d", l.start)
 	case failed && r.mustKnowEmpty(x, p, l):
 		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, and the daemons have read that the partition has no record up to the log start %d", l.start)
 	case failed:
 		return []allowance{allowDoubtFails}, nil
-	case missed.offset < r.logOf(p.partition).undeleted && (x.view == strictView || uncounted):
+	case missed.offset < r.logOf(p.partition).undeleted && (strict || uncounted):
 		return []allowance{allowDoubtRewritten}, nil
-	case x.view == strictView:
-		return nil, fmt.Errorf("no error from a view that fails on data loss, and the record at %d was deleted unread", missed.offset)
-	case r.mustKnowLoss(x, p, l):
-		return nil, fmt.Errorf("no error, and the daemons have read records from %d on that were deleted unread", missed.offset)
+	case strict:
+		return nil, fmt.Errorf("no error for a group outside the log, and the record at %d was deleted unread", missed.offset)
 	}
 	if uncounted {
 		return nil, fmt.Errorf("the record at %d was deleted unread, and there is neither an error nor a count of the gap", missed.offset)
 	}
-	return []allowance{allowDoubtGoesOn}, nil
+	return []allowance{allowGroupGoesOn}, nil
 }
 
 // accept notes the consequences of a response that shows the present log.

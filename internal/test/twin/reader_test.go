@@ -41,14 +41,14 @@ type cursor struct {
 	commit *commit
 }
 
-func newReaders(strict bool) []*reader {
+func newReaders() []*reader {
 	readers := make([]*reader, readerCount)
 	for i := range readers {
 		rd := &reader{id: uint64(i), daemon: i % daemonCount, view: lenientView, committed: i&1 != 0, epochs: i&2 != 0, toLatest: i%3 == 0}
 		if i&4 != 0 {
 			rd.software = []string{"apache-kafka-java", "librdkafka"}[i/2%2]
 		}
-		if i&8 != 0 && strict {
+		if i&8 != 0 {
 			rd.view = strictView
 		}
 		rd.name, readers[i] = fmt.Sprintf("reader-%d", i), rd

@@ -23,7 +23,7 @@ func (r *run) noteRead(x *exchange, partition int32, from, to int64) {
 	}
 }
 
-// gap is a position below the log start that a daemon has counted as unverified. It does so once, for all readers.
+// gap is a position below the log start that a daemon has counted as passed without a proof. It does so once, for all readers.
 type gap struct {
 	daemon    int
 	committed bool
@@ -34,7 +34,7 @@ type gap struct {
 // noteGaps notes the positions for which the daemon's count may have risen during a fetch.
 func (r *run) noteGaps(x *exchange) {
 	deleted := slices.DeleteFunc(slices.Clone(x.partitions), func(p requestPartition) bool { return p.offset >= r.logOf(p.partition).deleted })
-	if len(deleted) > 0 && r.daemons.unverified(x.daemon) > x.unverified {
+	if len(deleted) > 0 && r.daemons.passedGaps(x.daemon) > x.passedGaps {
 		for _, p := range deleted {
 			r.gaps[gap{x.daemon, x.committed, p.partition, p.offset}] = true
 		}
@@ -109,11 +109,4 @@ func (r *run) wasRead(x *exchange, partition int32, from, to int64) bool {
 func (r *run) mustKnowEmpty(x *exchange, p requestPartition, l *ledger) bool {
 	later := l.between(p.partition, p.offset, l.end)
 	return !slices.ContainsFunc(later, func(e entry) bool { return !e.aborted || !x.committed }) && r.wasRead(x, p.partition, p.offset, l.start)
-}
-
-// mustKnowLoss tells whether the daemons must know that a virtual partition had a record there. It is demanded of the last record.
-func (r *run) mustKnowLoss(x *exchange, p requestPartition, l *ledger) bool {
-	later := l.between(p.partition, p.offset, l.end)
-	last := later[len(later)-1]
-	return last.offset < l.start && last.visible(x.committed) && r.wasRead(x, p.partition, last.offset, last.offset+1)
 }

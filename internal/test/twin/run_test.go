@@ -48,7 +48,7 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 // play applies the operations to empty topics, and fails the test at the first difference.
 func (r *run) play(ops []op) {
 	r.reads, r.gaps = map[int32][]read{}, map[gap]bool{}
-	r.readers, r.workers = newReaders(r.strict), newWorkers()
+	r.readers, r.workers = newReaders(), newWorkers()
 	r.laneReaders = newLaneReaders(r.daemons.split(len(r.layout.reals)), r.exact)
 	r.noteLeaders()
 	for _, o := range ops {

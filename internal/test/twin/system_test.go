@@ -8,10 +8,12 @@ import (
 
 // The topics and views of a run.
 const (
-	topicName   = "orders"
-	twinName    = "twin"
+	topicName = "orders"
+	twinName  = "twin"
+	// In the model, the group of a reader of lenientView always has another part of the partition inside the log, and that of strictView
+	// never. Real daemons go by the commits that the readers happen to have made.
 	lenientView = "orders.view"
-	strictView  = "orders.strict" // fails on data loss
+	strictView  = "orders.strict"
 )
 
 const daemonCount = 3
@@ -129,8 +131,8 @@ type daemons interface {
 	committed(c client, group string, partitions []int32) map[int32]position
 	// restart ends a daemon and starts it again; how is opRestart, opKill, opReplace or opKillAll.
 	restart(daemon int, how kind)
-	// unverified returns how many gaps a daemon has let readers pass in doubt since it started.
-	unverified(daemon int) uint64
+	// passedGaps returns how many gaps a daemon has let readers pass without a proof since it started.
+	passedGaps(daemon int) uint64
 }
 
 // form has the numbers in which the two forms of the test differ.
@@ -138,8 +140,6 @@ type form struct {
 	budgeted bool // partitions take turns in a fetch that exceeds the memory for responses
 	// exact says that time is virtual, so the oracle also has upper bounds for waits.
 	exact bool
-	// strict says that there is a view that fails on data loss.
-	strict bool
 	// largeBatch and cache are in bytes.
 	largeBatch, cache int
 	waits             []time.Duration // choices for fetch.max.wait.ms

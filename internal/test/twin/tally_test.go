@@ -29,12 +29,12 @@ const (
 	// Chunks of the cache live for a minute.
 	allowLateCompaction allowance = "records that compaction erased at most a minute ago"
 
-	// The daemon cannot know whether deleted offsets that it never read had records of the reader. No consumer gets such records, and
-	// a plain one with auto.offset.reset=earliest goes on at the log start too. Only the error differs.
-	allowDoubtGoesOn allowance = "doubt: unread records were deleted; the reader goes on, and the metric counts it"
-	allowDoubtFails  allowance = "doubt: no unread record was deleted; the view that fails on data loss fails"
-	allowLaneGoesOn  allowance = "doubt: unread records of a lane were deleted; it goes on, since the log start has not passed every lane"
-	allowLaneFails   allowance = "doubt: no unread record of a lane was deleted; it fails, since the log start has passed every lane"
+	// Kafka would go on delivering to a group with a part of the partition inside the log. No consumer gets the deleted records.
+	allowGroupGoesOn allowance = "unread records were deleted; the reader's group is inside the log, so it goes on, and the metric counts it"
+	allowLaneGoesOn  allowance = "unread records of a lane were deleted; it goes on, since the log start has not passed every lane"
+	// The daemon cannot know whether deleted offsets that it never read had records of the reader.
+	allowDoubtFails allowance = "doubt: no unread record was deleted; the reader fails, since its group is outside the log"
+	allowLaneFails  allowance = "doubt: no unread record of a lane was deleted; it fails, since the log start has passed every lane"
 	// Nor can it, or a plain consumer, find a truncation once Kafka has deleted the offset at which the logs parted. These records are
 	// deleted too.
 	allowDoubtTruncated allowance = "doubt: the reader's own commit passes records that were written after a truncation and are deleted"
@@ -56,7 +56,7 @@ const (
 // allowance shows as its count.
 var allowedRates = map[allowance]int{
 	allowLateEpoch: 4, allowLateStart: 16, allowLateMarker: 1, allowAddedAtStart: 10, allowLateCompaction: 60,
-	allowDoubtGoesOn: 360, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
+	allowGroupGoesOn: 360, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
 	allowSharedStable: 550, allowBlindTruncation: 70,
 	allowConcurrent: 3, allowInvisibleDeleted: 28, allowRetry: 25, allowNothingYet: 850, allowShortResponse: 35,
 }

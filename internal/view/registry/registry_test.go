@@ -308,11 +308,11 @@ func TestGrowthAndSettings(t *testing.T) {
 		require.ErrorIs(t, r.Grow(t.Context(), first, make([]int64, view.MaxPartitions)), view.ErrFull)
 
 		set := *first
-		set.FailOnDataLoss = true
+		set.Listed = true
 		require.NoError(t, r.Update(t.Context(), set, make([]int64, 3)))
 		now := r.Image().Named("v")
 		require.Nil(t, r.Image().Grown)
-		require.True(t, now.FailOnDataLoss)
+		require.True(t, now.Listed)
 		require.Equal(t, first.ID, now.ID)
 		require.Equal(t, "3x8,5x8,6x8", now.Layout())
 
@@ -337,8 +337,6 @@ func TestGrowthAndSettingsWaitForAllDaemons(t *testing.T) {
 		require.NoError(t, r.Create(t.Context(), orders("v")))
 		v := r.Image().Named("v")
 		require.NoError(t, r.Update(t.Context(), *v, make([]int64, 3)), "there is nothing to do")
-		set, other := *v, orders("w")
-		set.FailOnDataLoss, other.FailOnDataLoss = true, true
 		listed, otherListed := *v, orders("w")
 		listed.Listed, otherListed.Listed, otherListed.ID = true, true, newID()
 		r.cfg.Pass = func(context.Context, Change) error { return nil }
@@ -348,8 +346,6 @@ func TestGrowthAndSettingsWaitForAllDaemons(t *testing.T) {
 			r.Decide(t.Context(), Change{Create: &otherListed}),
 			r.Decide(t.Context(), Change{Amend: &Amendment{Name: "v", Listed: new(true)}, ID: v.ID}),
 			r.Grow(t.Context(), v, make([]int64, 4)),
-			r.Update(t.Context(), set, nil),
-			r.Create(t.Context(), other),
 			r.Decide(t.Context(), Change{Amend: &Amendment{Name: "v", Starts: make([]int64, 4)}, ID: v.ID}),
 		} {
 			require.ErrorIs(t, err, view.ErrBehind)

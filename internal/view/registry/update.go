@@ -12,9 +12,8 @@ import (
 type Amendment struct {
 	Name string `json:"name"`
 	// Starts has an entry for each partition of the topic: the log start of those that the view does not show yet.
-	Starts         []int64 `json:"starts"`
-	FailOnDataLoss *bool   `json:"fail_on_data_loss,omitempty"` // nil: unchanged
-	Listed         *bool   `json:"listed,omitempty"`            // nil: unchanged
+	Starts []int64 `json:"starts"`
+	Listed *bool   `json:"listed,omitempty"` // nil: unchanged
 }
 
 // Update changes a view to v, and returns once every reachable daemon has the change. starts has the log start of each partition of the
@@ -32,15 +31,12 @@ func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) erro
 		return r.pass(ctx, Change{Update: &v, Starts: starts, ID: before.ID})
 	}
 	a := &Amendment{Name: v.Name, Starts: starts}
-	if v.FailOnDataLoss != before.FailOnDataLoss {
-		a.FailOnDataLoss = &v.FailOnDataLoss
-	}
 	if v.Listed != before.Listed {
 		a.Listed = &v.Listed
 	}
 	// An amendment without effect goes to the leader too, which waits for daemons that lack an earlier growth. During an upgrade from
 	// v0.2.0 it would be refused, and no view has grown.
-	noEffect := a.FailOnDataLoss == nil && a.Listed == nil && v.ID == before.ID && len(starts) <= int(before.RealPartitions())
+	noEffect := a.Listed == nil && v.ID == before.ID && len(starts) <= int(before.RealPartitions())
 	if noEffect && errors.Is(r.mayExtend(r.Image()), view.ErrBehind) {
 		return nil
 	}
@@ -65,14 +61,11 @@ func amend(im *view.Image, id [16]byte, a *Amendment) (*view.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.FailOnDataLoss != nil {
-		v.FailOnDataLoss = *a.FailOnDataLoss
-	}
 	if a.Listed != nil {
 		v.Listed = *a.Listed
 	}
 	grown := v.Size() > before.Size()
-	if !grown && v.FailOnDataLoss == before.FailOnDataLoss && v.Listed == before.Listed {
+	if !grown && v.Listed == before.Listed {
 		return im, nil
 	}
 	next := im.With(v)

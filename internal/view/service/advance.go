@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/starts"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -17,7 +18,7 @@ import (
 
 // NewAdvancer returns the advancer of the offsets of views. It is used only once the daemon has its loop.
 func (svc *Service) NewAdvancer() *coordinator.Advancer {
-	return &coordinator.Advancer{
+	svc.advancer = &coordinator.Advancer{
 		Views:          svc.cfg.Directory.Views,
 		Read:           func(read func(*image.State)) { svc.node.Loop().ReadImage(read) },
 		Ready:          func() bool { return svc.node.Leads() && svc.node.AllSupport(feature.Origins) },
@@ -43,6 +44,14 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 				zap.String("reason", "their real partition has a commit, and the daemon does not know where the group began"))
 		},
 	}
+	return svc.advancer
+}
+
+// GroupInLog is [coordinator.Advancer.GroupInLog], by the commits that this daemon has applied.
+func (svc *Service) GroupInLog(d *cache.Deletion) bool {
+	return svc.advancer.GroupInLog(coordinator.ViewFetch{
+		ClientID: d.Client.ID, View: d.Topic, Partition: d.Partition, Offset: d.Offset, LogStart: d.LogStart,
+	})
 }
 
 // inquire is the Inquire of a [starts.Book].

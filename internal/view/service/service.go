@@ -60,6 +60,7 @@ type Service struct {
 
 	node       Node
 	cfg        Config
+	advancer   *coordinator.Advancer
 	publishing sync.Mutex // held while summaries are published
 	full       sync.Once  // warns of summary.MaxBytes
 }

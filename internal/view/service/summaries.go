@@ -105,7 +105,7 @@ func (svc *Service) mergeSummaries(ctx context.Context, updates []*summary.Summa
 		next, dropped := now.With(updates, svc.allViews().Divides())
 		if dropped > 0 {
 			svc.full.Do(func() {
-				svc.cfg.Logger.Warn("the summaries of views' logs exceed their limit; after a restart some readers below the log start count as unverified",
+				svc.cfg.Logger.Warn("the summaries of views' logs exceed their limit; after a restart some gaps below the log start cannot be proved empty",
 					zap.Int("limit_bytes", summary.MaxBytes), zap.Int("dropped", dropped))
 			})
 		}

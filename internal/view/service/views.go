@@ -47,7 +47,7 @@ func (svc *Service) viewStates() []httpapi.View {
 		v := &im.Views[i]
 		out[i] = httpapi.View{
 			View: v.Name, ID: view.IDText(v.ID), Topic: v.Topic, Factor: v.Factor, Partitions: v.Size(), Serves: true,
-			TopicPartitions: v.RealPartitions(), Layout: v.Layout(), Grown: v.Growths != nil, FailOnDataLoss: v.FailOnDataLoss, Listed: v.Listed,
+			TopicPartitions: v.RealPartitions(), Layout: v.Layout(), Grown: v.Growths != nil, Listed: v.Listed,
 		}
 		if err := directory.ViewState(v); err != nil {
 			out[i].Serves, out[i].Problem = false, err.Error()

@@ -1,0 +1,57 @@
+package coordinator
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// commitAt commits a virtual partition as the member, or without one.
+func (w *quietWorld) commitAt(partition int32, offset int64) {
+	generation := w.generation
+	if w.id == "" {
+		generation = -1
+	}
+	require.Zero(w.t, commitCode(w.t, w.send(commitRequest("g", w.id, generation, orders.Name, partition, offset), 8)))
+}
+
+// inLog asks about a fetch of the virtual partition 1 in a log that starts at 300.
+func (w *quietWorld) inLog(clientID string, offset int64) bool {
+	return w.advancer.GroupInLog(ViewFetch{ClientID: clientID, View: orders.Name, Partition: 1, Offset: offset, LogStart: 300})
+}
+
+func TestWhetherTheGroupOfAFetchIsInsideTheLog(t *testing.T) {
+	quietTest(t, "a member", func(t *testing.T, w *quietWorld) {
+		require.False(t, w.inLog("client", 100), "there is no group")
+		w.join()
+		w.commitAt(1, 100)
+		w.commitAt(0, 298)
+		require.False(t, w.inLog("client", 100), "the log start has passed all commits")
+		w.commitAt(0, 299)
+		require.True(t, w.inLog("client", 100), "some clients commit their last processed offset")
+		require.True(t, w.inLog("client", 150), "it has fetched beyond its commit")
+		require.False(t, w.inLog("client", 99), "it has sought there, or is a namesake of another group")
+		require.False(t, w.inLog("stranger", 150))
+	})
+	quietTest(t, "a consumer that assigns partitions itself", func(t *testing.T, w *quietWorld) {
+		w.high = 400
+		w.records = []int64{200}
+		w.commitAt(1, 100)
+		w.commitAt(0, 400)
+		require.True(t, w.inLog("any", 100))
+		require.False(t, w.inLog("any", 150))
+		w.rounds(2)
+		require.True(t, w.inLog("any", int64(w.told("any", 1))), "its offset has been advanced")
+		require.True(t, w.inLog("any", 100))
+		require.False(t, w.inLog("any", 250))
+	})
+	quietTest(t, "the daemon has advanced a stopped group", func(t *testing.T, w *quietWorld) {
+		w.high, w.records = 400, nil
+		w.commitAt(0, 100)
+		w.commitAt(1, 100)
+		w.rounds(2)
+		require.Equal(t, 400, w.offsetFor("tool"))
+		w.join()
+		require.False(t, w.inLog("client", 100))
+	})
+}
