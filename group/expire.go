@@ -54,13 +54,14 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 		return nil, 0, 0
 	}
 	retention := m.reign.Config.OffsetsRetention.Milliseconds()
+	var sharedTime int64 // of the topic that is being checked
 	isExpired := func(o *image.Offsets, p image.Offset) bool {
 		if _, expire := o.Extra(p); expire >= 0 {
 			return m.reign.Wall >= expire
 		}
 		base := since
 		if base < 0 {
-			base = p.CommitTime
+			base = max(p.CommitTime, sharedTime)
 		}
 		return m.reign.Wall-base >= retention
 	}
@@ -71,6 +72,7 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 		if topicsInUse.Has(name) {
 			continue
 		}
+		sharedTime = lastCommitInView(same)
 		if set := expiredPartitions(same, isExpired); len(set) > 0 {
 			out = append(out, image.PartitionSet{Topic: name, Partitions: set})
 			count += len(set)
@@ -84,6 +86,22 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 		}
 	}
 	return out, count, newest
+}
+
+// lastCommitInView returns the time of the last commit among the offsets of a view, and 0 for those of a topic. On Kafka the commit of a
+// busy key renews that of the quiet ones, so they expire together. Only a view has advanced offsets, and a quiet partition always gets one.
+func lastCommitInView(same []*image.Offsets) (last int64) {
+	advanced := false
+	for _, o := range same {
+		o.Each(func(_ int32, p image.Offset) {
+			last = max(last, p.CommitTime)
+			advanced = advanced || o.Advance(p) != nil
+		})
+	}
+	if !advanced {
+		return 0
+	}
+	return last
 }
 
 // expiredPartitions lists the partitions of one topic name whose offsets have expired under every topic id.

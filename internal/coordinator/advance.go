@@ -38,7 +38,7 @@ type Advancer struct {
 	Now         func() time.Time
 	// LookUp is [cursor.Loop.LookUp].
 	LookUp func(context.Context, []cursor.Query) []cursor.Result
-	// Starts finds where groups have begun; without it, gaps are not filled. StartUnknown reports that a member gets the log start instead.
+	// Starts finds where groups have begun; without it, gaps are not filled. StartUnknown reports that a gap gets the log start instead.
 	Starts       *starts.Book
 	StartUnknown func(group, view string)
 	// StoresStarts reports whether every daemon knows [image.ViewStarts]. ProposeStarts replicates them without waiting.
@@ -103,8 +103,8 @@ func offsetIn(offsets *image.Offsets, partition int32) viewOffset {
 	return viewOffset{stored: keyrange.Position{Offset: o.Offset, LeaderEpoch: o.Epoch}, advance: offsets.Advance(o)}
 }
 
-// offsetsOfViews lists the offsets of views in all but range groups. A group whose members are, or were, assigned the whole view is also
-// listed for the partitions of which it has no offset.
+// offsetsOfViews lists the offsets of views in all but range groups, and the gaps beside them. A group whose members are, or were, assigned
+// the whole view is also listed for the other partitions of which it has no offset.
 func (a *Advancer) offsetsOfViews(st *image.State, views groupViews) (all []groupOffset) {
 	for _, im := range st.Groups() {
 		for _, offsets := range im.Topics {
@@ -116,11 +116,11 @@ func (a *Advancer) offsetsOfViews(st *image.State, views groupViews) (all []grou
 			reals := sync.OnceValue(func() realPartitions { return a.realPartitionsOf(st, views, im, v, offsets) })
 			for partition := range v.Size() {
 				o := offsetIn(offsets, partition)
-				missing := whole && o.stored == noOffset
+				missing := o.stored == noOffset
 				if missing && a.Starts != nil {
 					o.gap = reals().gapAt(partition)
 				}
-				if o.stored.Offset >= 0 || missing {
+				if o.stored.Offset >= 0 || missing && whole || o.gap != nil && !o.gap.positioned {
 					all = append(all, groupOffset{groupPartition{im.Name, v.ID, partition}, o, v})
 				}
 			}
@@ -176,6 +176,7 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 		for i, index := range indexes {
 			offsets[i] = idle[index]
 		}
+		a.reportDoubts(offsets, results, (*gap).isSettled)
 		a.propose(views, offsets, results, viewOffset.move)
 	}
 }

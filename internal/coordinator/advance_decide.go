@@ -114,8 +114,7 @@ func (o viewOffset) move(r *cursor.Result) (image.RestedPartition, bool) {
 	commit := o.commit()
 	next := r.Next[0]
 	b := r.Bounds
-	// In doubt the log start would show as lag, so it is stored only if no record follows, or when a member needs an offset.
-	if o.gap != nil && (o.gap.known || !next.Found && next.Offset >= b.High && b.High > 0) {
+	if o.gap != nil && (o.gap.isSettled() || !next.Found && next.Offset >= b.High && b.High > 0) {
 		return o.fill(r)
 	}
 	// Without a record below its level a task never commits, and would hold its partition for good.

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -28,12 +29,13 @@ type VerifiedOffsets struct {
 	indexes  map[groupPartition]int // into offsets and results
 	offsets  []groupOffset
 	results  []cursor.Result
+	unstable map[groupPartition]bool // see undecided
 }
 
-// Verify checks the advanced offsets of an OffsetFetch request, and fills the gaps that a member asks for. It blocks for up to three
+// Verify checks the advanced offsets of an OffsetFetch request, and fills the gaps that it asks for. It blocks for up to three
 // seconds, and only if there are any. It is safe for concurrent use.
 func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender image.Client) *VerifiedOffsets {
-	out := &VerifiedOffsets{advancer: a, groups: groups, indexes: make(map[groupPartition]int)}
+	out := &VerifiedOffsets{advancer: a, groups: groups, indexes: make(map[groupPartition]int), unstable: make(map[groupPartition]bool)}
 	views := a.views()
 	var logs []fetch.Log
 	list := func(o groupOffset) {
@@ -64,6 +66,9 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender
 			for i := 0; g.All && i < len(im.Topics); i++ {
 				if v := views.find(im.Name, im.Topics[i].Topic.Name); v != nil && v.ID == im.Topics[i].ID {
 					im.Topics[i].Each(func(partition int32, _ image.Offset) { add(im.Name, v, im.Topics[i], partition) })
+					for _, o := range a.gapsFor(st, im, views, image.PartitionSet{Topic: v.Name, Partitions: partitionsOf(v)}, nil) {
+						list(o)
+					}
 				}
 			}
 			for _, t := range g.Topics {
@@ -75,8 +80,12 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender
 			}
 		}
 		for t, partitions := range asked {
-			for _, o := range a.gapsFor(st, t.group, views, image.PartitionSet{Topic: t.topic, Partitions: partitions}, sender.ID) {
+			for _, o := range a.gapsFor(st, t.group, views, image.PartitionSet{Topic: t.topic, Partitions: partitions}, &sender.ID) {
 				list(o)
+			}
+			v := views.find(t.group.Name, t.topic)
+			for _, partition := range undecided(t.group, v, partitions) {
+				out.unstable[groupPartition{t.group.Name, v.ID, partition}] = true
 			}
 		}
 	})
@@ -91,7 +100,7 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender
 	defer cancel()
 	a.findStarts(ctx, withGaps(out.offsets), out.offsets)
 	out.results = a.LookUp(ctx, queries)
-	out.reportDoubts()
+	a.reportDoubts(out.offsets, out.results, func(*gap) bool { return true })
 	a.propose(views, out.offsets, out.results, func(o viewOffset, r *cursor.Result) (image.RestedPartition, bool) {
 		if o.gap != nil {
 			return o.fill(r)
@@ -99,6 +108,14 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender
 		return o.takeBack(r) // by the next round, a shrunken log may have regrown
 	})
 	return out
+}
+
+func partitionsOf(v *view.View) []int32 {
+	all := make([]int32, v.Size())
+	for i := range all {
+		all[i] = int32(i)
+	}
+	return all
 }
 
 // offsetsOfView returns the offsets that a group, which may be nil, has of the view with a name; nil if there are none.
@@ -119,7 +136,7 @@ func (f *VerifiedOffsets) Rewrite(st *image.State, result event.FetchResult, sen
 	views, requesters := f.advancer.views(), make(map[*image.Offsets]requester)
 	for i, g := range result.Groups {
 		im := st.Group(g.Group)
-		for _, t := range g.Topics {
+		for k, t := range g.Topics {
 			v, offsets := offsetsOfView(views, im, t.Topic)
 			if offsets == nil {
 				continue
@@ -144,6 +161,39 @@ func (f *VerifiedOffsets) Rewrite(st *image.State, result event.FetchResult, sen
 					result.Groups[i].Code, result.Groups[i].Topics = image.CoordinatorLoadInProgress, nil
 				}
 			}
+			if f.groups[i].All {
+				g.Topics[k].Partitions = f.listGaps(t.Partitions, g.Group, v, offsets)
+			}
+		}
+	}
+}
+
+// listGaps completes a group's stored offsets of a view by the gaps that this request has filled.
+func (f *VerifiedOffsets) listGaps(stored []event.FetchedPartition, group string, v *view.View, offsets *image.Offsets) []event.FetchedPartition {
+	for partition := range v.Size() {
+		k := groupPartition{group, v.ID, partition}
+		if o := offsetIn(offsets, partition); o.stored == noOffset {
+			if at, _ := f.fetched(k, o, exactRequester); at.Offset >= 0 {
+				stored = append(stored, event.FetchedPartition{Partition: partition, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch})
+			}
+		}
+	}
+	slices.SortFunc(stored, func(a, b event.FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	return stored
+}
+
+// hideUndecided makes a request for stable offsets wait for the transaction that has the first commit of a real partition (KIP-447). Its
+// other virtual partitions would otherwise follow auto.offset.reset, and skip the records since the group's start.
+func (f *VerifiedOffsets) hideUndecided(result event.FetchResult) {
+	views := f.advancer.views()
+	for _, g := range result.Groups {
+		for _, t := range g.Topics {
+			v := views.find(g.Group, t.Topic)
+			for i := 0; v != nil && i < len(t.Partitions); i++ {
+				if p := &t.Partitions[i]; p.Offset < 0 && p.Code == image.None && f.unstable[groupPartition{g.Group, v.ID, p.Partition}] {
+					p.Code = image.UnstableOffsetCommit
+				}
+			}
 		}
 	}
 }
@@ -154,7 +204,7 @@ func (f *VerifiedOffsets) fetched(k groupPartition, now viewOffset, by requester
 	case !ok || f.offsets[i].commit() != now.commit() || f.offsets[i].stored.Offset > now.stored.Offset:
 		return now.unverified(), true
 	case f.offsets[i].gap != nil:
-		return f.offsets[i].forGap(&f.results[i])
+		return f.offsets[i].forGap(&f.results[i], by)
 	default:
 		return f.offsets[i].fetched(&f.results[i], by), true
 	}
@@ -194,7 +244,7 @@ func (l *Loop) verifyAdvances(r *Request, sender image.Client) {
 		return g.All || slices.ContainsFunc(g.Topics, func(t image.PartitionSet) bool { return views.find(g.Group, t.Topic) != nil })
 	}
 	if ev, ok := r.Event(0).(event.Fetch); ok && slices.ContainsFunc(ev.Groups, namesView) {
-		r.Request = &verifiedFetch{r.Request, l.core, sender, a.Verify(l.ctx, ev.Groups, sender)}
+		r.Request = &verifiedFetch{r.Request, l.core, sender, a.Verify(l.ctx, ev.Groups, sender), ev.RequireStable}
 	}
 }
 
@@ -204,12 +254,16 @@ type verifiedFetch struct {
 	core     *Core
 	sender   image.Client
 	verified *VerifiedOffsets
+	stable   bool
 }
 
 // Answer implements protocol.Request.
 func (f *verifiedFetch) Answer(res event.Result) kmsg.Response {
 	if result, ok := res.(event.FetchResult); ok {
 		f.verified.Rewrite(f.core.m.Image(), result, f.sender)
+		if f.stable {
+			f.verified.hideUndecided(result)
+		}
 	}
 	return f.Request.Answer(res)
 }

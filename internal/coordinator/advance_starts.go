@@ -14,7 +14,9 @@ import (
 
 // On Kafka one commit covers all keys of a partition. In a view most clients commit only the virtual partitions that have had records, and
 // auto.offset.reset=latest would skip the later records of the others. So once a real partition has a commit, its virtual partitions
-// without an offset get the one at which the group began there, or in doubt the log start.
+// without an offset get the one at which the group began there, or in doubt the log start. It does not matter who has committed.
+//
+// The next rounds store these offsets, and so does an OffsetFetch that comes sooner, so no client sees a real partition with only some.
 
 // gap is a virtual partition without an offset whose real partition has a commit.
 type gap struct {
@@ -25,9 +27,14 @@ type gap struct {
 	// inherits says that the real partition has commits under another name. Its keys began there, each at its own position, so the
 	// fetches of the others do not tell its start.
 	inherits bool
+	// positioned says that these commits give it a position, which OffsetFetch returns for a partition without an offset.
+	positioned bool
 }
 
 func (g *gap) isKnown() bool { return g != nil && g.known }
+
+// isSettled reports whether the gap may be filled without a member that asks for it. The log start must not replace a position.
+func (g *gap) isSettled() bool { return g.known || !g.positioned }
 
 // findStarts looks at the wanted real partitions, and gives the gaps among offsets their starts. It returns those that are certain.
 // A frozen daemon delays it by a second.
@@ -74,7 +81,7 @@ func (o viewOffset) fill(r *cursor.Result) (image.RestedPartition, bool) {
 	return m, true
 }
 
-// realPartitions tells the state of the real partitions of a view that a group reads whole.
+// realPartitions tells the state of the real partitions of a view that a group reads.
 type realPartitions struct {
 	group   string
 	of      *view.View
@@ -127,7 +134,7 @@ func (all realPartitions) gapAt(virtual int32) *gap {
 	if ok && at.unstable {
 		return nil
 	}
-	g.inherits = true
+	g.inherits, g.positioned = true, ok
 	if ok && at.known && all.running {
 		g.start.Offset, g.known = at.Offset, true
 	}
@@ -178,30 +185,33 @@ func hasCommit(im *image.Group, v *view.View, partition int32) bool {
 	return false
 }
 
-// gapsFor returns the gaps among the partitions of a view that a member asks for, and notes that it begins the others without an offset.
-func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, asked image.PartitionSet, clientID string) (gaps []groupOffset) {
+// gapsFor returns the gaps among the partitions of a view that a client asks for; nil for clientID stands for a listing of all offsets.
+// It notes that a member begins the others without an offset.
+func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, asked image.PartitionSet, clientID *string) (gaps []groupOffset) {
 	v := views.find(im.Name, asked.Topic)
-	// The image may have the client id of a static member's predecessor.
-	isMember := func(m image.MemberImage) bool { return m.Client.ID == clientID || m.InstanceID != nil }
-	if a.Starts == nil || v == nil || !slices.ContainsFunc(im.Members, isMember) {
+	if a.Starts == nil || v == nil {
 		return nil
 	}
 	offsets := im.PlainOffsets(v.Name, v.ID)
 	missing := slices.DeleteFunc(slices.Clone(asked.Partitions), func(partition int32) bool {
 		return !v.Has(partition) || offsets != nil && offsetIn(offsets, partition).stored != noOffset
 	})
-	if len(missing) == 0 || !im.WholeTopics().Has(v.Name) {
+	if len(missing) == 0 {
 		return nil
 	}
+	// The image may have the client id of a static member's predecessor.
+	isSender := func(m image.MemberImage) bool { return m.Client.ID == *clientID || m.InstanceID != nil }
+	member := clientID != nil && slices.ContainsFunc(im.Members, isSender) && im.WholeTopics().Has(v.Name)
 	a.resumeStartsOf(im, views)
 	all := a.realPartitionsOf(st, views, im, v, offsets)
 	holders := sync.OnceValue(func() map[int32][]starts.Reader { return holdersOf(st, im, v) })
 	for _, partition := range missing {
-		if g := all.gapAt(partition); g != nil {
+		switch g := all.gapAt(partition); {
+		case g != nil && (member || !g.positioned):
 			gaps = append(gaps, groupOffset{groupPartition{im.Name, v.ID, partition}, viewOffset{stored: noOffset, gap: g}, v})
-		} else {
+		case member:
 			k := all.key(partition)
-			a.Starts.Told(k, starts.Reader{ClientID: clientID, Number: partition}, func() []starts.Reader { return holders()[k.Partition] })
+			a.Starts.Told(k, starts.Reader{ClientID: *clientID, Number: partition}, func() []starts.Reader { return holders()[k.Partition] })
 		}
 	}
 	return gaps
@@ -218,24 +228,43 @@ func holdersOf(st *image.State, im *image.Group, v *view.View) map[int32][]start
 	return holders
 }
 
-// reportDoubts reports each view in which a member gets the log start for a gap.
-func (f *VerifiedOffsets) reportDoubts() {
+// undecided returns those partitions of a view whose real partition has no commit but that of an open transaction.
+func undecided(im *image.Group, v *view.View, partitions []int32) []int32 {
+	if v == nil || len(im.Staged) == 0 {
+		return nil
+	}
+	first := make(map[int32]bool)
+	for _, staged := range im.Staged {
+		for _, p := range staged.Partitions {
+			if p.Topic != v.Name || !v.Has(p.Partition) {
+				continue
+			}
+			if _, seen := first[v.Real(p.Partition)]; !seen {
+				first[v.Real(p.Partition)] = !hasCommit(im, v, v.Real(p.Partition))
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(partitions), func(partition int32) bool { return !v.Has(partition) || !first[v.Real(partition)] })
+}
+
+// reportDoubts reports each view in which a gap gets the log start.
+func (a *Advancer) reportDoubts(offsets []groupOffset, results []cursor.Result, filled func(*gap) bool) {
 	reported := make(map[groupPartition]bool)
-	for i, o := range f.offsets {
+	for i, o := range offsets {
 		k := groupPartition{group: o.group, view: o.view}
-		if o.gap != nil && !o.gap.known && f.results[i].Code == 0 && !reported[k] {
+		if o.gap != nil && !o.gap.known && filled(o.gap) && results[i].Code == 0 && !reported[k] {
 			reported[k] = true
-			f.advancer.StartUnknown(o.group, o.of.Name)
+			a.StartUnknown(o.group, o.of.Name)
 		}
 	}
 }
 
-// forGap returns the offset that a member gets for a gap. False: it has to ask again, since without an offset it might skip records.
-func (o viewOffset) forGap(r *cursor.Result) (keyrange.Position, bool) {
+// forGap returns the offset that a requester gets for a gap. False: it has to ask again, since without an offset it might skip records.
+func (o viewOffset) forGap(r *cursor.Result, by requester) (keyrange.Position, bool) {
 	switch code := image.Code(r.Code); {
 	case code == image.None:
 		m, _ := o.fill(r)
-		return viewOffset{stored: keyrange.Position{Offset: m.To, LeaderEpoch: m.LeaderEpoch}, advance: &m.Advance}.fetched(r, memberRequester), true
+		return viewOffset{stored: keyrange.Position{Offset: m.To, LeaderEpoch: m.LeaderEpoch}, advance: &m.Advance}.fetched(r, by), true
 	case o.gap.known:
 		return keyrange.Position{Offset: o.gap.from(), LeaderEpoch: keyrange.NoLeaderEpoch}, true
 	default: // a log that is denied or gone must not hold up the member's other topics

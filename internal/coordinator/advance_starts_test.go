@@ -18,6 +18,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/starts"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // quietWorld has the group g on a view of one real partition, and two daemons. The log begins at 10. Each virtual partition has a record
@@ -325,8 +326,6 @@ func TestTheStartOfAVirtualPartitionSkipsNoRecord(t *testing.T) {
 			w.begin(200, 0, 1)
 			doubt(w)
 			w.commitOne()
-			w.rounds(2)
-			require.Equal(t, -1, w.told("monitor", 1))
 			w.hanging = true
 			require.Equal(t, -int(image.CoordinatorLoadInProgress), w.restart(), "the log start is not known")
 			w.hanging = false
@@ -353,7 +352,7 @@ func TestTheStartOfAVirtualPartitionSkipsNoRecord(t *testing.T) {
 	})
 	quietTest(t, "an operator deletes a part of it", func(t *testing.T, w *quietWorld) {
 		deleted(w, 1)
-		require.Equal(t, 10, w.told("client", 1))
+		require.Equal(t, 49, w.told("client", 1), "before its first record")
 	})
 }
 
@@ -397,5 +396,86 @@ func TestAGapBeginsAtItsPositionUnderAnotherName(t *testing.T) {
 		w.commitOne()
 		require.InDelta(t, 200, w.told("client", 1), 1)
 		require.Zero(t, w.doubts)
+	})
+}
+
+func (w *quietWorld) storedOffsets() (count int) {
+	w.loop.ReadImage(func(st *image.State) {
+		if offsets := st.Group("g").PlainOffsets(orders.Name, orders.ID); offsets != nil {
+			offsets.Each(func(int32, image.Offset) { count++ })
+		}
+	})
+	return count
+}
+
+// stable returns the virtual partition 1 in a request for stable offsets.
+func (w *quietWorld) stable() kmsg.OffsetFetchResponseGroupTopicPartition {
+	req := &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{
+		{Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: orders.Name, Partitions: []int32{1}}}},
+	}}
+	return get[*kmsg.OffsetFetchResponse](w.t, w.send(req, 8)).Groups[0].Topics[0].Partitions[0]
+}
+
+func TestARealPartitionHasOffsetsForAllOrNone(t *testing.T) {
+	all := int(orders.Partitions)
+	quietTest(t, "a consumer that assigns partitions itself restarts", func(t *testing.T, w *quietWorld) {
+		require.Equal(t, -1, w.told("any", 1))
+		w.commitAt(0, 200)
+		w.hanging = true
+		require.Equal(t, -int(image.CoordinatorLoadInProgress), w.told("any", 1), "the log start is not known")
+		w.hanging = false
+		require.Equal(t, 10, w.told("any", 1))
+		require.Equal(t, 1, w.doubts)
+	})
+	quietTest(t, "a tool lists the offsets", func(t *testing.T, w *quietWorld) {
+		w.commitAt(2, 200)
+		listed := get[*kmsg.OffsetFetchResponse](t, w.send(&kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g"}}}, 8))
+		var offsets []int64
+		for _, p := range listed.Groups[0].Topics[0].Partitions {
+			offsets = append(offsets, p.Offset)
+		}
+		require.Equal(t, []int64{10, 10, 200, 10, 10, 10}, offsets)
+	})
+	quietTest(t, "nobody asks", func(t *testing.T, w *quietWorld) {
+		w.commitAt(0, 200)
+		w.rounds(2)
+		require.Equal(t, all, w.storedOffsets())
+		require.Positive(t, w.doubts)
+	})
+	quietTest(t, "a member's start is known to a monitor too", func(t *testing.T, w *quietWorld) {
+		w.begin(200, 0, 1, 2)
+		w.commitOne()
+		require.Equal(t, 199, w.told("monitor", 1))
+	})
+	for verdict, want := range map[image.Verdict]int64{image.TxnCommitted: 10, image.TxnAborted: -1} {
+		quietTest(t, "a transaction has the first commit", func(t *testing.T, w *quietWorld) {
+			txn := image.Txn{TransactionalID: "tx", ProducerID: 1}
+			stage := &image.TxnStage{Txn: txn, Commit: image.RangeCommit{Group: "g", Guard: image.Guard{Simple: true}, CommitTime: 1, MaxSteps: 1}}
+			stage.Commit.Topics = []image.RangeTopic{{Name: orders.Name, ID: orders.ID, Partitions: []image.RangePartition{
+				{Form: image.CommitPlain, Position: keyrange.Position{Offset: 200, LeaderEpoch: -1}, Verbatim: true},
+			}}}
+			require.NoError(t, w.loop.Replicate(t.Context(), []image.Record{stage})[0])
+			require.EqualValues(t, image.UnstableOffsetCommit, w.stable().ErrorCode)
+			require.Equal(t, -1, w.told("any", 1), "it does not ask for stable offsets")
+			require.NoError(t, w.loop.Replicate(t.Context(), []image.Record{&image.TxnEnd{Decisions: []image.Decision{{Txn: txn, Verdict: verdict}}}})[0])
+			got := w.stable()
+			require.Equal(t, []int64{0, want}, []int64{int64(got.ErrorCode), got.Offset})
+		})
+	}
+	quietTest(t, "they expire together", func(t *testing.T, w *quietWorld) {
+		const days = 24 * time.Hour
+		pass := func(d time.Duration) {
+			w.clock.advance(d)
+			synctest.Wait()
+		}
+		w.commitAt(1, 100)
+		w.commitAt(0, 150)
+		w.rounds(2)
+		pass(5 * days)
+		w.commitAt(0, 200)
+		pass(5 * days)
+		require.Equal(t, all, w.storedOffsets(), "the quiet ones would begin at the log start again")
+		pass(5 * days)
+		require.Equal(t, -1, w.told("any", 1))
 	})
 }

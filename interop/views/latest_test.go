@@ -53,6 +53,20 @@ func TestLatestBeginsWhereTheGroupBegan(t *testing.T) {
 	}
 }
 
+// librdkafka's default is latest. It commits one of eight virtual partitions, and all get records while it is stopped.
+func TestAConsumerThatAssignsItselfSkipsNoRecord(t *testing.T) {
+	t.Parallel()
+	r := startRig(t, setup{factor: 8})
+	stored := []string{"-X", "group.id=" + r.GroupID("g"), "-o", "stored", "-e"}
+	first := r.write(10, 10, 0)
+	require.Equal(t, keysOf(first), r.kcat(append(stored, "-p", "0", "-X", "auto.offset.reset=earliest")...).all())
+
+	late := r.write(500, 10)
+	read := r.kcat(stored...).all()
+	require.Equal(t, len(late), len(read))
+	require.ElementsMatch(t, keysOf(late), read)
+}
+
 func (r *rig) latestMember() *kgo.Client {
 	return testbed.NewClient(r.T, r.Daemons.Bootstrap(), kgo.ConsumerGroup(r.GroupID("latest")), kgo.ConsumeTopics(r.view),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit())
