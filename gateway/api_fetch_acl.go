@@ -15,20 +15,16 @@ func (u fetchClient) DeniedTopics(names []string) (map[string]int16, error) {
 		return nil, messages.ErrLostLogin
 	}
 	u.collectProbes()
-	open := u.acls.UncachedReads(names)
-	if open == nil {
-		return nil, nil
+	unreadable, err := u.acls.Unreadable(names)
+	if unreadable == nil {
+		return nil, err
 	}
-	verdicts, err := u.acls.Verdicts(acl.Topic, acl.Read, open)
-	codes := make(map[string]int16)
-	for i, v := range verdicts {
-		switch v {
-		case acl.Allowed:
-		case acl.Denied:
-			codes[open[i]] = kerr.TopicAuthorizationFailed.Code
-		case acl.Unknown, acl.Hidden:
-			codes[open[i]] = errcode.NotLeader
+	codes := make(map[string]int16, len(unreadable))
+	for name, verdict := range unreadable {
+		codes[name] = errcode.NotLeader
+		if verdict == acl.Denied {
+			codes[name] = kerr.TopicAuthorizationFailed.Code
 		}
 	}
-	return codes, err
+	return codes, nil
 }

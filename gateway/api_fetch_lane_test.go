@@ -350,7 +350,7 @@ func TestNoneOfManyLanesStarves(t *testing.T) {
 	}
 }
 
-func newLanesACLStand(t *testing.T, daemonUser string) (*stand, *fetchedLanes) {
+func newLanesACLStand(t *testing.T, daemonUser string, changes ...func(*gateway.Config)) (*stand, *fetchedLanes) {
 	user := func(name string, op kmsg.ACLOperation) kfake.Opt {
 		return kfake.User("PLAIN", name, "p", kfake.ACL{
 			Resource: kmsg.ACLResourceTypeTopic, Name: "orders", Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: op, Allow: true,
@@ -360,7 +360,13 @@ func newLanesACLStand(t *testing.T, daemonUser string) (*stand, *fetchedLanes) {
 		user("reader", kmsg.ACLOperationRead), user("describer", kmsg.ACLOperationDescribe), kfake.User("PLAIN", "nobody", "p"))
 	require.NoError(t, cluster.MoveTopicPartition("orders", 0, 1))
 	lanes := new(fetchedLanes)
-	s := newStandAt(t, cluster.ListenAddrs(), 2, localFunc(echo), func(c *gateway.Config) { c.SASL, c.Lanes = true, lanes },
+	configure := func(c *gateway.Config) {
+		c.SASL, c.Lanes = true, lanes
+		for _, change := range changes {
+			change(c)
+		}
+	}
+	s := newStandAt(t, cluster.ListenAddrs(), 2, localFunc(echo), configure,
 		gateway.Security{Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", Username: daemonUser, Password: "p"})
 	s.cluster, s.access = cluster, []kgo.Opt{login}
 	waitForVersions(t, s)

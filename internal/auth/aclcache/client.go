@@ -109,17 +109,6 @@ func (c *Client) mayRead(kind acl.Kind, name string, now int64) bool {
 	return true
 }
 
-// UncachedReads returns the topics on which READ is not cached as granted, each once.
-func (c *Client) UncachedReads(topics []string) (uncached []string) {
-	now := c.cache.cfg.Clock()
-	for _, name := range topics {
-		if !slices.Contains(uncached, name) && !c.mayRead(acl.Topic, name, now) {
-			uncached = append(uncached, name)
-		}
-	}
-	return uncached
-}
-
 // Prefetch probes a permission in the background, unless its verdict is cached.
 func (c *Client) Prefetch(kind acl.Kind, op acl.Operation, name string) {
 	now := c.cache.cfg.Clock()
@@ -142,12 +131,7 @@ func (c *Client) Verdicts(kind acl.Kind, op acl.Operation, names []string) ([]ac
 		}
 	}
 	if open != nil {
-		if err := c.probeAndWait(open); err != nil {
-			return nil, err
-		}
-	}
-	if open = slices.DeleteFunc(open, func(g *Grant) bool { return !g.awaitsFetch() }); len(open) > 0 {
-		if err := c.probeAndWait(open); err != nil {
+		if err := c.awaitVerdicts(open); err != nil {
 			return nil, err
 		}
 	}
@@ -174,6 +158,17 @@ func (c *Client) Refresh(grants []*Grant, wait bool) error {
 		return c.probeAndWait(due)
 	default:
 		c.renew(now, due...)
+	}
+	return nil
+}
+
+// awaitVerdicts probes permissions of one kind, and a second time those of topics that turn out to be hidden. It reuses the slice.
+func (c *Client) awaitVerdicts(grants []*Grant) error {
+	if err := c.probeAndWait(grants); err != nil {
+		return err
+	}
+	if hidden := slices.DeleteFunc(grants, func(g *Grant) bool { return !g.awaitsFetch() }); len(hidden) > 0 {
+		return c.probeAndWait(hidden)
 	}
 	return nil
 }

@@ -87,6 +87,9 @@ func (g *Grant) last(since int64) acl.Verdict {
 	return acl.Unknown
 }
 
+// askedAt returns when the probe of the last verdict was sent, by Config.Clock.
+func (g *Grant) askedAt() int64 { return g.state.Load() >> 1 }
+
 // awaitsFetch reports whether the last probe has only found that the topic is hidden.
 func (g *Grant) awaitsFetch() bool {
 	return g.hidden.Load() && g.state.Load() == 0 && g.probedAt.Load() == 0

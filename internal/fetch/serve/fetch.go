@@ -35,6 +35,7 @@ type cachedFetch struct {
 	levelling bool // a part may end before its log
 
 	topics     map[unique.Handle[session.Topic]]fetchTopic
+	rights     rights
 	failed     map[fetch.Log]bool // filtered partitions that the cache could not serve
 	unfiltered int                // filtered partitions in direct
 
@@ -118,7 +119,7 @@ func (f *cachedFetch) read(maxBytes int) error {
 		c.reader = c.service.readers.Add(1)
 	}
 	marker, lacks := c.client.Format(f.req.Version)
-	for { // each repetition gives the broker at least one more partition, or follows a new hold or leader epoch
+	for { // each repetition gives the broker at least one more partition, or follows a new hold, leader epoch or ACL
 		if err := f.plan(); err != nil {
 			return err
 		}
@@ -136,7 +137,11 @@ func (f *cachedFetch) read(maxBytes int) error {
 		if err != nil {
 			return err
 		}
-		if !diverted && !f.lanesOutdated() {
+		revoked, err := f.revoked()
+		if err != nil {
+			return err
+		}
+		if !diverted && !revoked && !f.lanesOutdated() {
 			return nil
 		}
 		f.discard()

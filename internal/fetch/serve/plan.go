@@ -68,7 +68,7 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 
 // plan divides the session's partitions between the cache and the broker, and keeps their order.
 func (f *cachedFetch) plan() error {
-	denied, err := f.conn.client.DeniedTopics(f.resolveTopics())
+	denied, err := f.authorize(f.resolveTopics())
 	if err != nil {
 		return err
 	}
