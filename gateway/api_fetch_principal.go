@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// loginPrincipal is the user whose quota applies to a connection. Kafka has no request that returns it, so it is read from the first
+// loginPrincipal is the user whose quota and ACLs by host apply to a connection. Kafka has no request that returns it, so it is read from the first
 // message of the first login. The broker closes the connection unless it accepts that login, and refuses a later one as another user.
 // Any other message could carry a name that the broker has not verified.
 type loginPrincipal struct {
 	mechanism string
 	final     bool
 	name      string // empty: not known
+	byToken   bool   // Kafka takes the user from a token, so name may be another
 }
 
 // maxPrincipal bounds the length of a name that is kept.
@@ -31,6 +32,7 @@ func (p *loginPrincipal) observe(msg kmsg.Request) {
 		if !p.final {
 			name := principalIn(p.mechanism, string(req.SASLAuthBytes))
 			p.name, p.final = strings.Clone(name[:min(len(name), maxPrincipal)]), true
+			p.byToken = p.mechanism == "OAUTHBEARER" || p.mechanism != "PLAIN" && strings.Contains(string(req.SASLAuthBytes), ",tokenauth=")
 		}
 	}
 }

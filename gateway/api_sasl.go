@@ -72,6 +72,13 @@ func (l *login) begun() bool {
 	return l.state != loginNone
 }
 
+// done reports whether the broker has accepted the client.
+func (l *login) done() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state == loginDone
+}
+
 // inspect reads the client's part of the exchange.
 func (l *login) inspect(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
@@ -194,7 +201,13 @@ func (u *upstream) inspectSASL(h wire.Header, body []byte) (wire.Verdict, error)
 	return u.login.inspect(h, body)
 }
 
-func (u *upstream) editSASL(s wire.Slot, body []byte) ([]byte, error) { return u.login.learn(s, body) }
+func (u *upstream) editSASL(s wire.Slot, body []byte) ([]byte, error) {
+	body, err := u.login.learn(s, body)
+	if err != nil {
+		return nil, err
+	}
+	return u.explainRefusal(s, body)
+}
 
 // refuseLogin rejects SASL from a client that is authenticated by its certificate, as Kafka does on a listener without SASL.
 func refuseLogin(h wire.Header, body []byte) (wire.Verdict, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway/internal/admin"
 	"github.com/coordinatord/coordinatord/gateway/internal/catalog"
 	"github.com/coordinatord/coordinatord/gateway/internal/groups"
+	"github.com/coordinatord/coordinatord/internal/auth/hostacl"
 	"github.com/coordinatord/coordinatord/internal/auth/keypairs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -38,6 +39,8 @@ type Config struct {
 	KeyPairs *keypairs.Directory
 	// Rights configures ACLs for groups. The zero value enforces none.
 	Rights Rights
+	// HostACLs has the ACLs by which clients are refused for their address. nil: none is.
+	HostACLs *hostacl.Watcher
 	// Wire holds the bounds of client connections.
 	Wire wire.Config
 	// DialTimeout bounds the dialling of a broker. 3 s.

@@ -18,7 +18,7 @@ import (
 )
 
 // checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, those that it judges, and logging.
-var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-insecure", "tls-mode", "clients-insecure", "raft-listen", "peer-insecure", "data-dir", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-insecure", "tls-mode", "clients-insecure", "raft-listen", "peer-insecure", "data-dir", "assume-no-host-acls", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
@@ -62,6 +62,8 @@ serve that are not listed below are accepted and ignored.`,
 			defer cancel()
 			log := newLogger(d.logFormat, d.logLevel, a.stderr)
 			list := findingsOf(daemon.Check(ctx, cfg, client, log), true)
+			wrong, notes := daemon.CheckHostACLs(ctx, &cfg)
+			list = slices.Concat(list, findingsOf(wrong, true), findingsOf(notes, false))
 			list = append(list, findingsOf(daemon.CheckMigration(ctx, &cfg), cfg.Migration.Required())...)
 			list = append(list, findingsOf(daemon.CheckDefaultMirror(ctx, &cfg), false)...)
 			list = append(list, findingsOf(daemon.CheckFeatures(ctx, cfg, group), false)...)

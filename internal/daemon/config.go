@@ -52,6 +52,7 @@ type Config struct {
 
 	GroupAuthorization gateway.RightsMode // --group-authorization: kafka, log or off
 	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 checks with Kafka each time
+	AssumeNoHostACLs   bool               // --assume-no-host-acls
 
 	Group                 group.Config
 	GivenSettings         []string      // the keys of the settings that the operator has set, which do not follow the brokers

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/auth/hostacl"
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
@@ -79,7 +80,8 @@ type process struct {
 	joinAddrs        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
 	server           atomic.Pointer[gateway.Server]
 	httpAddr         atomic.Pointer[string]
-	serves           bool // start has succeeded
+	serves           bool             // start has succeeded
+	hostACLs         *hostacl.Watcher // nil: the operator has said that there are none
 	nodes            *cluster.Registry
 	source           *source.Source
 	watch            *watch.Watch
@@ -181,6 +183,9 @@ func (p *process) start(ctx context.Context) error {
 	p.enter(waitingForKafka)
 	clusterID, reachable, err := p.findKafka(ctx)
 	if err != nil {
+		return err
+	}
+	if err := p.watchHostACLs(ctx, reachable); err != nil {
 		return err
 	}
 	if err := p.openPeers(ctx); err != nil {

@@ -158,6 +158,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Proxies:   &p.cfg.LoadBalancer.Proxies,
 		Principal: p.cfg.TLS.principal(),
 		KeyPairs:  pairs,
+		HostACLs:  p.hostACLs,
 
 		Rights: gateway.Rights{Mode: p.cfg.GroupAuthorization, Cache: p.cfg.AuthorizationCache},
 		Wire: wire.Config{

@@ -135,6 +135,9 @@ func (b *Bed) addTopic(o Options) {
 func (b *Bed) startDaemons(o Options) {
 	t := b.T
 	t.Helper()
+	if o.DaemonUser != "" {
+		b.letReadACLs(o.DaemonUser)
+	}
 	daemons := lab.Options{
 		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: b.Kafka.Brokers()[0].ID,
 		Args: slices.Concat([]string{lab.NoInitialDelay}, o.Args, b.loginFlags(cmp.Or(o.DaemonUser, b.user))), Stopped: true, Faults: o.Faults, Dir: o.Dir,

@@ -3,6 +3,7 @@ package testbed
 import (
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
@@ -60,6 +61,25 @@ func Allow(t *testing.T, kafka *realkafka.Cluster, user string, op kmsg.ACLOpera
 	resp, err := req.RequestWith(t.Context(), NewClient(t, kafka.Bootstrap(), Login(SuperUser)))
 	require.NoError(t, err)
 	require.Zero(t, resp.Results[0].ErrorCode)
+}
+
+// letReadACLs grants a user the one right without which a daemon does not start, and waits until each broker knows of it.
+func (b *Bed) letReadACLs(user string) {
+	t := b.T
+	t.Helper()
+	Allow(t, b.Kafka, user, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, "kafka-cluster")
+	admin := NewClient(t, b.Kafka.Bootstrap(), Login(SuperUser))
+	req := kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeCluster, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: new("User:" + user),
+		Operation: kmsg.ACLOperationDescribe, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}
+	for _, broker := range b.Kafka.Brokers() {
+		lab.Await(t, func(a *lab.Attempt) {
+			resp, err := req.RequestWith(t.Context(), admin.Broker(int(broker.ID)))
+			require.NoError(a, err)
+			require.NotEmpty(a, resp.Resources)
+		})
+	}
 }
 
 // As returns a bed whose commands and new clients log in as another user.

@@ -217,7 +217,7 @@ func TestMigrationWithACLs(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, client.ProduceSync(testContext(t), &kgo.Record{Topic: "t"}).FirstErr())
 	kafka.commit("g", "t", 1)
-	args := serveBeside(t, addr, append(as("gateway"), "--adopt-offsets", "--mirror-offsets")...)
+	args := serveBeside(t, addr, append(as("gateway"), "--adopt-offsets", "--mirror-offsets", "--assume-no-host-acls")...)
 	d := start(t, args...)
 	grant := func(acl *kadm.ACLBuilder, op kadm.ACLOperation, thenCheckSays string) {
 		_, err := kafka.CreateACLs(testContext(t), acl.Allow("User:gateway").Operations(op).ResourcePatternType(kadm.ACLPatternLiteral))
