@@ -40,12 +40,8 @@ func (l *logCache) rests(f *Fetch, p *Part) bool {
 		return false
 	}
 	at := position{p.Offset, -1}
-	switch {
-	case f.Marker != NoMarker || p.Filtered():
-	case p.Lane != nil:
-		at = l.skipEmpty(l.lane(p.Ranges[0]), at)
-	default:
-		at = l.buckets[p.Bucket.Index].empty.skip(at)
+	if f.Marker == NoMarker && !p.Filtered() {
+		at = l.skipEmptyOf(p, at)
 	}
 	return at.offset == l.bounds.end
 }

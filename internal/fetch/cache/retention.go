@@ -78,14 +78,8 @@ func (all *gaps) of(p *Part) *gap {
 
 // passDeleted moves p.reached to the log start or beyond and returns true, or the part has an error or waits.
 func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
-	b, start := &l.buckets[p.Bucket.Index], l.bounds.logStart
-	selector, judged, skip := p.Bucket.Selector(), &b.gaps, b.empty.skip
-	if p.Lane != nil {
-		state := l.lane(p.Ranges[0])
-		selector, judged = fetch.Slots(p.Ranges[0]), &state.gaps
-		skip = func(at position) position { return l.skipEmpty(state, at) }
-	}
-	p.reached = skip(p.reached)
+	start := l.bounds.logStart
+	p.reached = l.skipEmptyOf(p, p.reached)
 	switch {
 	case p.reached.offset >= start:
 		return true
@@ -93,8 +87,13 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 		p.Code = codeOutOfRange
 		return false
 	}
+	b := &l.buckets[p.Bucket.Index]
+	selector, judged := p.Bucket.Selector(), &b.gaps
+	if p.Lane != nil {
+		selector, judged = fetch.Slots(p.Ranges[0]), &l.lane(p.Ranges[0]).gaps
+	}
 	g := judged.of(p)
-	at := skip(position{max(p.reached.offset, g.passed), -1})
+	at := l.skipEmptyOf(p, position{max(p.reached.offset, g.passed), -1})
 	if deleted := (summary.Span{From: at.offset, To: start}); deleted.From < deleted.To {
 		verdict, t := l.judgeDeleted(selector, l.key.Committed, deleted, now)
 		switch {
@@ -103,7 +102,7 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 			return false
 		case verdict == summary.Empty:
 			b.empty.add(emptyRange{deleted.From, position{start, -1}})
-			at = skip(position{start, -1})
+			at = l.skipEmptyOf(p, position{start, -1})
 		case now.Sub(g.lost) < lossHolds:
 			p.Code = codeOutOfRange
 			return false
@@ -121,6 +120,14 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 	}
 	p.reached = at
 	return true
+}
+
+// skipEmptyOf returns the first position at or after at where a part may have, or may have had, a record.
+func (l *logCache) skipEmptyOf(p *Part, at position) position {
+	if p.Lane != nil {
+		return l.skipEmpty(l.lane(p.Ranges[0]), at)
+	}
+	return l.buckets[p.Bucket.Index].empty.skip(at)
 }
 
 func (l *logCache) deletionOf(p *Part, from fetch.Cursor) *Deletion {

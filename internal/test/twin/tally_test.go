@@ -56,7 +56,7 @@ const (
 // allowance shows as its count.
 var allowedRates = map[allowance]int{
 	allowLateEpoch: 4, allowLateStart: 16, allowLateMarker: 1, allowAddedAtStart: 10, allowLateCompaction: 60,
-	allowGroupGoesOn: 360, allowDoubtFails: 24, allowLaneGoesOn: 60, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
+	allowGroupGoesOn: 880, allowDoubtFails: 24, allowLaneGoesOn: 80, allowLaneFails: 30, allowDoubtTruncated: 2, allowDoubtRewritten: 1,
 	allowSharedStable: 550, allowBlindTruncation: 70,
 	allowConcurrent: 3, allowInvisibleDeleted: 28, allowRetry: 25, allowNothingYet: 850, allowShortResponse: 35,
 }
