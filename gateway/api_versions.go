@@ -212,6 +212,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	if errors.Is(err, ErrNoVersions) {
 		return wire.Verdict{Pass: true}, nil
 	}
+	u.noteSoftware(h.ClientID, req)
 	return wire.Verdict{Body: encoded}, err
 }
 

@@ -32,6 +32,11 @@ func (u *upstream) Connect(h wire.Header, hasResponse bool) error {
 	if u.fallback && apiOf(h.Key).brokerLocal {
 		return errFallbackBroker
 	}
+	if !hasResponse && u.pending.Load() == 0 {
+		if err := u.awaitIntroduction(); err != nil {
+			return err
+		}
+	}
 	if hasResponse {
 		u.unacked = false
 		u.sent++
@@ -167,7 +172,20 @@ func (u *upstream) dialTo(addr string) (net.Conn, error) {
 	return u.srv.dials.dial(ctx, addr)
 }
 
+// adopt makes nc the client's broker connection.
 func (u *upstream) adopt(nc net.Conn, addr string, fallback bool) error {
+	if err := u.attach(nc, addr, fallback); err != nil {
+		return err
+	}
+	if err := u.introduce(); err != nil || u.login == nil {
+		return err
+	}
+	// Over TLS, a broker leaves a SaslHandshake that follows at once in its buffer for 300 ms. And a client for which the daemon has logged
+	// in may never send the broker a request.
+	return u.awaitIntroduction()
+}
+
+func (u *upstream) attach(nc net.Conn, addr string, fallback bool) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.closed {

@@ -40,6 +40,9 @@ func (u *upstream) Receive(s wire.Slot, w *wire.Writer) error {
 // awaitResponse waits for the response to s and returns its size, without consuming it. It first reads the probe responses that precede
 // it.
 func (u *upstream) awaitResponse(s wire.Slot) (size int32, err error) {
+	if err := u.skipIntroduction(0); err != nil {
+		return 0, err
+	}
 	for a := u.nextProbe(); a != nil; a = u.nextProbe() {
 		if err := u.readProbe(a, 0); err != nil {
 			return 0, err
