@@ -176,8 +176,13 @@ interop-worker-releases: ## part: workers of the last release against this daemo
 
 .PHONY: interop-exactly-once
 interop-exactly-once: KILLS = 200
-interop-exactly-once: ## part: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, few kills; ROWS=lanes: only some groups)
-	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS)) -rows '$(ROWS)'
+interop-exactly-once: TRANSACTIONS = auto
+interop-exactly-once: ## part: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, few kills; ROWS=lanes: only some groups; TRANSACTIONS=1: that transaction version)
+	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS)) -rows '$(ROWS)' -transaction-version $(TRANSACTIONS) -skip TestUpgrade
+
+.PHONY: interop-txn-upgrade
+interop-txn-upgrade: ## part: running transactional applications of five client libraries follow an upgrade from v0.5.0 to transaction version 2
+	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 30m -run TestUpgrade
 
 .PHONY: interop-franz
 interop-franz: ## part: franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)

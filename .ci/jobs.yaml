@@ -78,6 +78,8 @@ jobs:
   - {name: interop-autoscaling,  tier: full, timeout: 15m, command: make interop-autoscaling, tools: *clients}
   - {name: interop-worker,       tier: full, timeout: 15m, command: make interop-worker, tools: *clients}
   - {name: interop-txn-topic,    tier: full, timeout: 15m, command: make interop-exactly-once KILLS=80 ROWS=on-topic, tools: *clients}
+  - {name: interop-txn-level1,   tier: full, timeout: 15m, command: make interop-exactly-once KILLS=80 ROWS=on-topic TRANSACTIONS=1, tools: *clients}
+  - {name: interop-txn-upgrade,  tier: full, timeout: 15m, command: make interop-txn-upgrade, tools: *clients}
   - {name: interop-txn-view,     tier: full, timeout: 15m, command: make interop-exactly-once KILLS=60 ROWS=on-view, tools: *clients}
   - {name: interop-txn-lanes,    tier: full, timeout: 15m, command: make interop-exactly-once KILLS=60 ROWS=on-lanes, tools: *clients}
   - {name: interop-franz,        tier: full, timeout: 15m, command: make interop-franz, tools: *kafka}

@@ -205,6 +205,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
 	u.client.Identify(req)
+	u.toldTxnLevel = u.srv.dir.transactionLevel()
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}

@@ -68,7 +68,8 @@ serve that are not listed below are accepted and ignored.`,
 			list = append(list, findingsOf(daemon.CheckDefaultMirror(ctx, &cfg), false)...)
 			list = append(list, findingsOf(daemon.CheckFeatures(ctx, cfg, group), false)...)
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
-			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)
+			transactions, version := daemon.CheckTransactions(ctx, cfg, transactionalID, group, log)
+			list = slices.Concat(list, findingsOf(transactions, wanted), findingsOf(version, false))
 			list = append(list, findingsOf(daemon.CheckViews(ctx, cfg), false)...)
 			return a.printFindings(output, list)
 		}),

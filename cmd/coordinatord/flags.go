@@ -97,7 +97,8 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
 	fs.Int32Var(&c.Connections.Total, "max.connections", c.Connections.Total, "most client connections of this daemon, over all ports; further ones are closed at once")
 	fs.Int32Var(&c.Connections.PerIP, "max.connections.per.ip", c.Connections.PerIP, "most connections from one client address, which a PROXY header may name, over all ports")
-	fs.Int32Var(&c.TransactionVersion, "transaction-version", c.TransactionVersion, "highest transaction.version offered to clients, 1 or 2; 0 turns transactional offset commits off")
+	fs.Var(&transactionVersionValue{&c.TransactionVersion}, "transaction-version",
+		"highest transaction.version offered to clients: 1, 2, or auto for the brokers' if the daemon has the rights; 0 turns transactional offset commits off")
 	fs.Var(setting.Bytes(&c.ClientBufferBytes), "client-buffer-bytes", "memory for the large responses of all clients together; 0: a quarter of --view-cache-bytes, and at least 16 MiB")
 	fs.Var(setting.Bytes(&c.ViewCacheBytes), "view-cache-bytes", "size of the record cache for views; unless it is set, at most a quarter of the container's memory limit")
 	fs.StringVar(&c.ViewCompression, "view-compression", c.ViewCompression, "codec of the batches that views and filtered fetches send: producer (the codec that they have in Kafka), or none, which saves processor time and sends more bytes")

@@ -1,13 +1,44 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
+
+// transactionVersionValue is auto, or a level.
+type transactionVersionValue struct{ level *int32 }
+
+func (v *transactionVersionValue) String() string {
+	switch {
+	case v.level == nil:
+		return ""
+	case *v.level == daemon.AutoTransactionVersion:
+		return "auto"
+	}
+	return strconv.Itoa(int(*v.level))
+}
+
+func (v *transactionVersionValue) Set(s string) error {
+	if s == "auto" {
+		*v.level = daemon.AutoTransactionVersion
+		return nil
+	}
+	level, err := strconv.ParseInt(s, 0, 32)
+	if err != nil || level < 0 {
+		return errors.New("must be auto, 0, 1 or 2")
+	}
+	*v.level = int32(level)
+	return nil
+}
+
+func (v *transactionVersionValue) Type() string { return "level" }
 
 // printStaged prints the offsets of undecided transactions, if there are any.
 func (a *app) printStaged(staged []httpapi.StagedOffset) error {

@@ -67,7 +67,7 @@ type Config struct {
 	ViewSeparateOffsets   bool          // --view-separate-offsets
 	ViewSpillDir          string        // --view-spill-dir; empty: none
 	ViewSpillBytes        int64         // --view-spill-bytes, at least 16 MiB
-	TransactionVersion    int32         // --transaction-version: 1 or 2; 0 hides TxnOffsetCommit
+	TransactionVersion    int32         // --transaction-version: AutoTransactionVersion, 1 or 2; 0 hides TxnOffsetCommit
 	StopTimeout           time.Duration // --stop-timeout: how long a stop waits for requests that are in flight
 
 	Release    string        // this program's version, announced to the other daemons
@@ -154,7 +154,7 @@ func DefaultConfig() Config {
 		ViewCacheBytes:        256 << 20,
 		ViewCompression:       compressionProducer,
 		ViewSpillBytes:        10 << 30,
-		TransactionVersion:    1,
+		TransactionVersion:    AutoTransactionVersion,
 		StopTimeout:           10 * time.Second,
 	}
 }

@@ -105,6 +105,8 @@ type process struct {
 
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
+	// ownTxnLevel is the transaction.version that this daemon announces; see versionChoice.
+	ownTxnLevel atomic.Int32
 
 	consumers     atomic.Bool // the consumer protocol was offered at the last check
 	streams       atomic.Bool // likewise for the streams protocol
@@ -135,6 +137,7 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 		led:   make(chan struct{}), failed: make(chan error, 1), metadataChanged: make(chan struct{}, 1), draining: make(chan struct{}),
 	}
 	p.advertiser.self, p.reach.announce = cfg.NodeID, make(chan struct{}, 1)
+	p.ownTxnLevel.Store(cfg.firstTransactionVersion())
 	p.followPatterns(&nodes.Image{})
 	p.nodes = p.newNodes()
 	p.migration.cfg = &p.cfg
@@ -218,6 +221,7 @@ func (p *process) start(ctx context.Context) error {
 		p.scaling.ReadWitnesses(p.ctx)
 	}
 	p.workers.Go(func() { p.scaling.WatchWitnesses(p.ctx) })
+	(&versionChoice{process: p}).start(ctx, reachable)
 	if err := p.startServer(ctx, registry); err != nil {
 		return err
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// features returns the features that a daemon with this configuration announces.
-func (c *Config) features() (settings []nodes.Setting) {
+// features returns the features that a daemon announces while it serves a transaction.version.
+func features(transactionVersion int32) (settings []nodes.Setting) {
 	all := []feature.Feature{
 		feature.Views, feature.ViewGrowth, feature.Advance, feature.Summaries, feature.Links, feature.Failover, feature.ShareGroups,
 		feature.Consumer, feature.Gate, feature.Racks, feature.Lanes, feature.Streams, feature.Origins, feature.Lanes2, feature.Homes,
 		feature.Scale, feature.Parks, feature.Positions, feature.NoMerge,
 	}
-	for level := range int16(c.TransactionVersion) {
+	for level := range int16(transactionVersion) {
 		all = append(all, feature.Transactions(level+1))
 	}
 	for _, f := range all {

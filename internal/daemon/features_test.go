@@ -12,7 +12,7 @@ import (
 
 func TestAJoiningNodeWithdrawsNoAPI(t *testing.T) {
 	const old, upgraded, unannounced = 1, 2, 3 // node ids
-	im := &nodes.Image{Nodes: []nodes.Node{{ID: old}, {ID: upgraded, Settings: new(Config).features()}}}
+	im := &nodes.Image{Nodes: []nodes.Node{{ID: old}, {ID: upgraded, Settings: features(0)}}}
 	for name, c := range map[string]struct {
 		other      raftstore.Member
 		last, want bool
@@ -30,7 +30,7 @@ func TestAJoiningNodeWithdrawsNoAPI(t *testing.T) {
 func TestSupportIsThatOfTheLowestMember(t *testing.T) {
 	older, current := raftstore.Member{ID: 1}, raftstore.Member{ID: 2, Voter: true}
 	newLearner, newVoter := raftstore.Member{ID: 3}, raftstore.Member{ID: 4, Voter: true}
-	im := &nodes.Image{Nodes: []nodes.Node{{ID: older.ID}, {ID: current.ID, Settings: new(Config).features()}}}
+	im := &nodes.Image{Nodes: []nodes.Node{{ID: older.ID}, {ID: current.ID, Settings: features(0)}}}
 	require.Equal(t, feature.Supported, feature.Gate.SupportBy(im, current), "a node that was removed does not count")
 	require.Equal(t, feature.LearnerPending, feature.Gate.SupportBy(im, newLearner, current))
 	require.Equal(t, feature.VoterPending, feature.Gate.SupportBy(im, newVoter, newLearner, current))
@@ -43,7 +43,7 @@ func TestSupportIsThatOfTheLowestMember(t *testing.T) {
 
 // Older releases look for these keys, and for this value.
 func TestFeatureKeysDoNotChange(t *testing.T) {
-	announced := (&Config{TransactionVersion: 2}).features()
+	announced := features(2)
 	for _, key := range []string{
 		"views", "view-growth", "offset-rest", "summaries", "links", "failover", "share-groups", "consumer-protocol",
 		"transaction-gate", "transactions.1", "transactions.2",

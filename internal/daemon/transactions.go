@@ -17,7 +17,7 @@ const maxTransactionVersion = 2
 
 // transactionVersion returns the transaction.version that Kafka and every daemon serve; 0: TxnOffsetCommit is hidden.
 func (p *process) transactionVersion() int16 {
-	level := min(int16(p.cfg.TransactionVersion), kafkaTransactionVersion(p.directory))
+	level := min(int16(p.ownTxnLevel.Load()), kafkaTransactionVersion(p.directory))
 	if !p.cfg.clustered() {
 		return level
 	}

@@ -27,7 +27,7 @@ var errOldKafka = errors.New("the brokers lack DescribeTransactions, which came 
 
 // probeMarkers logs once, after the start, if the daemon cannot read transaction markers. It retries while Kafka is unreachable.
 func (p *process) probeMarkers() {
-	for p.cfg.TransactionVersion > 0 && p.ctx.Err() == nil {
+	for p.cfg.TransactionVersion != 0 && p.ctx.Err() == nil {
 		if kafkaTransactionVersion(p.directory) == 0 {
 			p.log.Warn("transactional offset commits are not offered: " + errOldKafka.Error())
 			return
@@ -46,23 +46,24 @@ func (p *process) probeMarkers() {
 }
 
 // CheckTransactions checks that Kafka lets a daemon with this configuration serve the transactions of a transactional id in a group.
-// It leaves an invalid configuration and an unreachable Kafka to [Check].
-func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *zap.Logger) (findings []gateway.Finding) {
+// It leaves an invalid configuration and an unreachable Kafka to [Check]. The choice of --transaction-version auto is returned apart,
+// because transactions work with either version.
+func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *zap.Logger) (findings, choice []gateway.Finding) {
 	security, err := cfg.Security.open(zap.NewNop())
 	if err != nil || cfg.TransactionVersion == 0 {
-		return nil
+		return nil, nil
 	}
 	directory, err := kafka.NewDirectory(kafka.DirectoryConfig{Seeds: cfg.KafkaBrokers, Ports: kafka.Ports(cfg.ports()), Security: kafka.Security(security)}, log)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	defer directory.Close()
 	if _, err := directory.RefreshBrokers(ctx); err != nil {
-		return nil
+		return nil, nil
 	}
 	versions, _ := kadm.NewClient(directory.Client()).ApiVersions(ctx) // the probes report a failure
 	if missing := missingAPIs(versions, apiTransactions); missing != nil {
-		return []gateway.Finding{{Text: "Transactions: no; " + missing[0] + "."}}
+		return []gateway.Finding{{Text: "Transactions: no; " + missing[0] + "."}}, nil
 	}
 	from := source.New(directory, source.Config{Log: log})
 	defer from.Close()
@@ -80,7 +81,10 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 	if findings[0].OK && findings[1].OK {
 		findings = append(findings, gateway.Finding{OK: true, Text: "Transactions: yes."})
 	}
-	return findings
+	if cfg.TransactionVersion == AutoTransactionVersion {
+		choice = append(choice, versionFinding(proveVersion2(ctx, directory, brokers, cfg.GroupAuthorization)))
+	}
+	return findings, choice
 }
 
 // probeFinding runs a probe, which retries until its context ends. On a Kafka that has had no transaction, the probe itself causes the

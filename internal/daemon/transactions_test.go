@@ -13,7 +13,7 @@ func TestCommonTransactionVersion(t *testing.T) {
 	const old, first, second, unannounced = 0, 1, 2, 3 // node ids
 	im := new(nodes.Image)
 	for level := range int32(3) {
-		im.Nodes = append(im.Nodes, nodes.Node{ID: uint64(level), Settings: (&Config{TransactionVersion: level}).features()})
+		im.Nodes = append(im.Nodes, nodes.Node{ID: uint64(level), Settings: features(level)})
 	}
 	for name, c := range map[string]struct {
 		other      raftstore.Member

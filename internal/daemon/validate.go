@@ -316,8 +316,8 @@ func (c *Config) validateLimits() error {
 		return bad(err.Error(), "connections.max.idle.ms")
 	}
 	switch {
-	case c.TransactionVersion < 0 || c.TransactionVersion > maxTransactionVersion:
-		return bad(fmt.Sprintf("%d is not 0, 1 or 2", c.TransactionVersion), "transaction-version")
+	case c.TransactionVersion < AutoTransactionVersion || c.TransactionVersion > maxTransactionVersion:
+		return bad(fmt.Sprintf("%d is not auto, 0, 1 or 2", c.TransactionVersion), "transaction-version")
 	case c.ViewCacheBytes < minViewCache:
 		return bad(fmt.Sprintf("%d bytes hold too few records for readers to share them; it must be at least %d", c.ViewCacheBytes, minViewCache), "view-cache-bytes")
 	case c.ClientBufferBytes != 0 && c.ClientBufferBytes < minClientBuffer:

@@ -83,6 +83,6 @@ func freshSequences(add adder) {
 		if err != nil {
 			s.stop("%v", err)
 		}
-		s.DivergesAs("D13", "the newest TxnOffsetCommit", "6", "4", strconv.Itoa(int(newest)))
+		s.Observe("the newest TxnOffsetCommit", strconv.Itoa(int(newest)), "6")
 	})
 }

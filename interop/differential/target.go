@@ -19,7 +19,6 @@ type Profile string
 
 const (
 	// Plain has no initial rebalance delay, sessions from 100 ms to 60 s and at most four members in a group.
-	// Its daemons alone run with --transaction-version 2, and so offer every version that Kafka does.
 	Plain Profile = "plain"
 	// Fresh is like Plain, but Kafka has no __consumer_offsets when the daemon starts.
 	Fresh Profile = "fresh"
@@ -87,9 +86,6 @@ func (p Profile) flags() []string {
 	if p != Slow {
 		out = append(out, "--group.consumer.rebalance.heartbeat.interval.ms=0", "--group.consumer.static.rejoin.enable=false",
 			"--group.streams.rebalance.heartbeat.interval.ms=0")
-	}
-	if p == Plain {
-		out = append(out, "--transaction-version=2")
 	}
 	return out
 }

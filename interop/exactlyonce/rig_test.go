@@ -55,7 +55,7 @@ type rig struct {
 	clientKills atomic.Int64
 }
 
-func startRig(t *testing.T, brokers int) *rig {
+func startRig(t *testing.T, brokers int, edit func(*testbed.Options)) *rig {
 	t.Helper()
 	g := &rig{dir: testbed.LogDir(t), offers: make(chan transaction)}
 	for i := range keyCount {
@@ -67,10 +67,12 @@ func startRig(t *testing.T, brokers int) *rig {
 	if brokers > 1 {
 		kafka = testbed.StartKafka(t, realkafka.Options{Brokers: brokers, Dir: filepath.Join(g.dir, "kafka"), Properties: brokerProperties})
 	}
-	g.Bed = testbed.Start(t, testbed.Options{
+	options := testbed.Options{
 		Kafka: kafka, Name: topic, Topic: testbed.Topic{Partitions: partitions}, Daemons: 3, Dir: filepath.Join(g.dir, "daemons"),
-		Args: []string{"--group.keyrange.rebalance.pause.ms=500", "--transaction-version=" + *version, "--lanes-groups=.*-on-" + lanes},
-	})
+		Args: []string{"--group.keyrange.rebalance.pause.ms=500", "--lanes-groups=.*-on-" + lanes},
+	}
+	edit(&options)
+	g.Bed = testbed.Start(t, options)
 	g.Direct = g.client()
 	g.CreateTopic(lanes, testbed.Topic{})
 	g.Await("the view is created", func(c *assert.CollectT) { g.Command(c, "views", "create", view, "--of", topic, "--factor", "2") })

@@ -24,7 +24,7 @@ var (
 	kills   = flag.Int("kills", 200, "kill at least this many clients, daemons and brokers in all; ignored with -short")
 	only    = flag.String("rows", "", "a regular expression of the rows to run, such as lanes or java-on-view")
 	seed    = flag.Uint64("seed", 1, "seed of the delays of kills")
-	version = flag.String("transaction-version", "1", "the daemons' --transaction-version")
+	version = flag.String("transaction-version", "auto", "the daemons' --transaction-version")
 )
 
 // A library is a client library with its driver.
@@ -100,7 +100,7 @@ func TestExactlyOnceUnderKills(t *testing.T) {
 		size, daemons, brokers = 1, tally{planned: 2}, tally{}
 	}
 	drivers := libraries(t)
-	g := startRig(t, size)
+	g := startRig(t, size, func(o *testbed.Options) { o.Args = append(o.Args, "--transaction-version="+*version) })
 	ctx, fail := context.WithCancelCause(t.Context())
 	defer fail(nil)
 	g.fail = fail

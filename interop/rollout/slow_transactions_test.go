@@ -52,7 +52,7 @@ func (c *tally) transform(ctx context.Context, output string, options ...kgo.Opt
 	return nil
 }
 
-// transactionVersion1 makes a client use the protocol that the daemon offers by default.
+// transactionVersion1 makes a client use the protocol with the most round trips.
 func transactionVersion1() kgo.Opt {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
@@ -78,11 +78,11 @@ func TestTransactionsAtASlowBroker(t *testing.T) {
 	for name, c := range tallies {
 		route := []kgo.Opt{kgo.SeedBrokers(strings.Split(b.Daemons.Bootstrap(), ",")...)}
 		if name == "direct" {
-			route = []kgo.Opt{kgo.SeedBrokers(proxy.Listener.Advertised), transactionVersion1()}
+			route = []kgo.Opt{kgo.SeedBrokers(proxy.Listener.Advertised)}
 		}
 		for i := range 2 * groups {
 			id, group := fmt.Sprint(name, "/", i), fmt.Sprint(name, "-", i%groups)
-			own := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(b.Topic), kgo.TransactionalID(id)}
+			own := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(b.Topic), kgo.TransactionalID(id), transactionVersion1()}
 			running.Go(func() { assert.NoError(t, c.transform(ctx, output, append(own, route...)...), id) })
 		}
 	}

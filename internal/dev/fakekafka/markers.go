@@ -17,15 +17,28 @@ import (
 
 const requestTimeout = 10 * time.Second
 
+// safeDowngrade is an upgrade type of UpdateFeatures.
+const safeDowngrade = 2
+
 // WriteMarkers makes a kfake cluster write transaction markers into __consumer_offsets and report the outcome of transactions, as
 // Kafka does. By itself kfake has no such topic, and reports every ended transaction as Empty. client must be a client of the cluster
-// that lives as long as the cluster. The markers have the epochs of transaction.version 1.
+// that lives as long as the cluster. The markers have the epochs of transaction.version 1, so the cluster is lowered to that.
 func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(client.Context(), requestTimeout)
 	defer cancel()
 	_, err := kadm.NewClient(client).CreateTopic(ctx, 1, -1, map[string]*string{"kfake.is_internal": new("true")}, txn.OffsetsTopic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("the fake Kafka cannot create %s: %w", txn.OffsetsTopic, err)
+	}
+	lower := kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: safeDowngrade},
+	}}
+	resp, err := lower.RequestWith(ctx, client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("the fake Kafka cannot lower its transaction.version: %w", err)
 	}
 	partitions := int32(len(cluster.PartitionInfos(txn.OffsetsTopic)))
 	cluster.ControlKey(int16(kmsg.AddOffsetsToTxn), func(req kmsg.Request) (kmsg.Response, error, bool) {
