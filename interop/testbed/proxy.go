@@ -14,14 +14,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A Proxy makes one listener of a broker slow. Like a broker, it takes the requests of a connection one at a time.
 type Proxy struct {
-	Listener realkafka.Listener // for the broker's options; clients connect to Advertised
-	delay    atomic.Int64       // nanoseconds
-	cut      atomic.Bool
-	down     atomic.Bool
+	Listener   realkafka.Listener // for the broker's options; clients connect to Advertised
+	delay      atomic.Int64       // nanoseconds
+	fetchDelay atomic.Int64       // likewise
+	cut        atomic.Bool
+	down       atomic.Bool
 }
 
 // StartProxy starts a proxy without a delay, which ends with the test.
@@ -53,6 +55,9 @@ func StartProxy(t *testing.T) *Proxy {
 // SetDelay sets how long each further request is held.
 func (p *Proxy) SetDelay(d time.Duration) { p.delay.Store(int64(d)) }
 
+// SetFetchDelay sets how much longer each further Fetch is held, as by a slow disk.
+func (p *Proxy) SetFetchDelay(d time.Duration) { p.fetchDelay.Store(int64(d)) }
+
 // SetCut holds all further requests until it is called with false. Connections stay open, and the held requests arrive late.
 func (p *Proxy) SetCut(cut bool) { p.cut.Store(cut) }
 
@@ -74,18 +79,21 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 		_ = client.Close()
 	})
 	for {
-		var size [4]byte
-		if _, err := io.ReadFull(client, size[:]); err != nil || p.down.Load() {
+		var start [6]byte // the size and the API key
+		if _, err := io.ReadFull(client, start[:]); err != nil || p.down.Load() {
 			return
 		}
 		lab.Pause(ctx, time.Duration(p.delay.Load()))
+		if int16(binary.BigEndian.Uint16(start[4:])) == kmsg.Fetch.Int16() {
+			lab.Pause(ctx, time.Duration(p.fetchDelay.Load()))
+		}
 		for p.cut.Load() && ctx.Err() == nil {
 			lab.Pause(ctx, Interval)
 		}
-		if _, err := broker.Write(size[:]); err != nil {
+		if _, err := broker.Write(start[:]); err != nil {
 			return
 		}
-		if _, err := io.CopyN(broker, client, int64(binary.BigEndian.Uint32(size[:]))); err != nil {
+		if _, err := io.CopyN(broker, client, int64(binary.BigEndian.Uint32(start[:]))-2); err != nil {
 			return
 		}
 	}
