@@ -48,7 +48,7 @@ func TestABatchMustFitIntoTheContainer(t *testing.T) {
 	require.NoError(t, errors.Join(err, w.Close()))
 	raw := kmsg.RecordBatch{Length: int32(49 + records.Len()), Magic: 2, Attributes: 1, NumRecords: 1, Records: records.Bytes()}
 	raw.CRC = int32(crc32.Checksum(raw.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
-	for limit, refused := range map[int64]bool{64 << 20: true, 72 << 20: false} {
+	for limit, refused := range map[int64]bool{96 << 20: true, 108 << 20: false} {
 		synctest.Test(t, func(t *testing.T) {
 			keep := &Config{MemoryLimit: limit}
 			go keepMemoryLimit(t.Context(), keep, func() cache.Stats { return cache.Stats{} }, zap.NewNop())

@@ -19,9 +19,9 @@ func BudgetFor(cache int64) int64 { return max(cache/4, leastBytes) }
 // CacheWithin returns the most bytes that the cache takes by default in a container with a limit.
 func CacheWithin(limit int64) int64 { return max(limit/4, leastBytes) }
 
-// BatchWithin returns the most uncompressed bytes of a record batch that fit into a container with a limit. While a batch is divided, its
-// records are in memory twice.
-func BatchWithin(limit int64) int64 { return limit / 4 }
+// BatchWithin returns the most uncompressed bytes of a record batch that fit into a container with a limit. A batch of one record is in memory
+// four times at worst: decompressed, cached, encoded for a client, and as garbage.
+func BatchWithin(limit int64) int64 { return limit / 6 }
 
 // RuntimeLimit returns the Go runtime's part of a container's limit, in bytes. The cache lies outside the heap, and a tenth is left to the
 // program's text and to the kernel. The floor keeps the collector from running all the time beside a cache that is too large.
