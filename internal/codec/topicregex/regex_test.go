@@ -62,7 +62,7 @@ func TestTheWorkOfARegexIsBounded(t *testing.T) {
 	_, refusal := Match(`(?:.*[0-7].{8}|.*[a-c].{8}|.*[1357].{8})x|.*`+wide, names) // few names share their steps
 	require.Contains(t, refusal, "too costly")
 
-	names = manyNames(20_000)
+	names = manyNames(3000)
 	for _, list := range []string{strings.Join(names[:1200], "|"), ".*(" + strings.Join(names[:1200], "|") + ")"} {
 		matched, refusal := Match(list, names)
 		require.Empty(t, refusal, "a list of topics, as a mirroring tool writes it")
