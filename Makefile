@@ -292,8 +292,8 @@ interop-flights: ## part: 336,776 real flights: three groups of three clients, t
 	cd interop && $(GO) run ./cmd/flights
 
 .PHONY: bench
-bench: ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows; TRACE=DIR keeps logs and timelines)
-	$(GO) run ./internal/test/bench -out bench.txt $(if $(ROWS),-only '^($(ROWS))$$') $(if $(TRACE),-trace '$(TRACE)')
+bench: ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows; TRACE=DIR keeps logs and timelines; ACLS=1: the broker has an authorizer)
+	$(GO) run ./internal/test/bench -out bench.txt $(if $(ACLS),-acls) $(if $(ROWS),-only '^($(ROWS))$$') $(if $(TRACE),-trace '$(TRACE)')
 
 .PHONY: bench-conditions
 bench-conditions: ## kafka: views at scale, judged by counts: bytes read from Kafka, connections to the broker, peak memory (a short form of make bench ROWS=views)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,8 +20,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
+// options are the flags that change the measurements.
+type options struct {
+	quick  bool
+	shrink int    // divides the topics, caches and durations of the rows of views
+	trace  string // the directory for logs and timelines; "": none are kept
+	acls   bool   // the shared broker has an authorizer
+}
+
 // env is what the measurements share: one real broker, the daemon's binary, and the table.
 type env struct {
+	options
 	dir       string
 	bin       string
 	cluster   *realkafka.Cluster
@@ -30,18 +40,15 @@ type env struct {
 	ports     *realkafka.Ports
 	authority *testca.Authority
 	table     table
-	quick     bool
 	topics    int    // how many were made for speed
-	shrink    int    // divides the topics, caches and durations of the rows of views
-	trace     string // the directory for logs and timelines; "": none are kept
 	measuring string // the name of the current measurement
 
 	filledTopics map[topicShape]*filledTopic
 	closers      []func()
 }
 
-func newEnv(ctx context.Context, quick bool, shrink int, trace string) (*env, error) {
-	e := &env{quick: quick, shrink: shrink, trace: trace, filledTopics: map[topicShape]*filledTopic{}}
+func newEnv(ctx context.Context, o options) (*env, error) {
+	e := &env{options: o, filledTopics: map[topicShape]*filledTopic{}}
 	if err := e.open(ctx); err != nil {
 		e.close()
 		return nil, err
@@ -73,16 +80,20 @@ func (e *env) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	properties := map[string]string{
+		"group.initial.rebalance.delay.ms": "0",
+		"group.max.session.timeout.ms":     "1800000",
+		"auto.create.topics.enable":        "false",
+	}
+	if e.acls {
+		maps.Copy(properties, withAuthorizer)
+	}
 	e.say("starting Kafka")
 	e.cluster, err = realkafka.Start(ctx, realkafka.Options{
-		Measured:  e.shrink == 1, // counts need no optimising compiler
-		Keystore:  broker.Both,
-		Listeners: []realkafka.Listener{{Name: "PUMPED", Addr: e.pumped, Advertised: e.pumpAt}},
-		Properties: map[string]string{
-			"group.initial.rebalance.delay.ms": "0",
-			"group.max.session.timeout.ms":     "1800000",
-			"auto.create.topics.enable":        "false",
-		},
+		Measured:   e.shrink == 1, // counts need no optimising compiler
+		Keystore:   broker.Both,
+		Listeners:  []realkafka.Listener{{Name: "PUMPED", Addr: e.pumped, Advertised: e.pumpAt}},
+		Properties: properties,
 	})
 	if err != nil {
 		return err

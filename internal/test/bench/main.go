@@ -22,17 +22,19 @@ func main() {
 		return
 	}
 	only := flag.String("only", ".", "run the measurements whose name matches this regular expression")
-	quick := flag.Bool("quick", false, "short runs, to try the benchmark itself: the figures mean nothing")
 	out := flag.String("out", "", "also write the table to this file")
-	shrink := flag.Int("shrink", 1, "divide the topics, caches and durations of the rows of views by this, from 1 to 10")
-	trace := flag.String("trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
+	var o options
+	flag.BoolVar(&o.quick, "quick", false, "short runs, to try the benchmark itself: the figures mean nothing")
+	flag.IntVar(&o.shrink, "shrink", 1, "divide the topics, caches and durations of the rows of views by this, from 1 to 10")
+	flag.StringVar(&o.trace, "trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
+	flag.BoolVar(&o.acls, "acls", false, "give the shared broker an authorizer, so that the daemon checks the rights of each client")
 	flag.Parse()
-	if *shrink < 1 || *shrink > 10 {
+	if o.shrink < 1 || o.shrink > 10 {
 		fmt.Fprintln(os.Stderr, "bench: -shrink is a number from 1 to 10")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	held, err := run(ctx, *only, *quick, *shrink, *out, *trace)
+	held, err := run(ctx, *only, *out, o)
 	stop()
 	switch {
 	case err != nil:
@@ -155,12 +157,12 @@ func selected(match *regexp.Regexp, name string) bool {
 	return match.MatchString(name)
 }
 
-func run(ctx context.Context, only string, quick bool, shrink int, out, trace string) (held bool, err error) {
+func run(ctx context.Context, only, out string, o options) (held bool, err error) {
 	match, err := regexp.Compile(only)
 	if err != nil {
 		return false, err
 	}
-	e, err := newEnv(ctx, quick, shrink, trace)
+	e, err := newEnv(ctx, o)
 	if err != nil {
 		return false, err
 	}

@@ -8,13 +8,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
+// withAuthorizer has the properties of a broker that checks each request, and allows all.
+var withAuthorizer = map[string]string{
+	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	"super.users":           "User:ANONYMOUS",
+}
+
 // rights compares commits of clients whose rights are asked for with those of clients that may do everything, beside a Kafka of its own,
 // which has an authorizer.
 func rights(ctx context.Context, e *env) error {
-	done, err := e.another(ctx, realkafka.Options{Heap: "512m", Properties: map[string]string{
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"super.users":           "User:ANONYMOUS",
-	}})
+	done, err := e.another(ctx, realkafka.Options{Heap: "512m", Properties: withAuthorizer})
 	if err != nil {
 		return err
 	}
