@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
@@ -35,6 +36,7 @@ func (o obstacle) Error() string { return string(o) }
 
 const (
 	errBrokersBelow2 obstacle = "the brokers' own transaction.version is below 2"
+	errHiddenACLs    obstacle = "the brokers lack DescribeAcls, so the daemon cannot prove its rights"
 	errLendsRights   obstacle = "with this --group-authorization, clients could use the daemon's rights on the transactions of others"
 )
 
@@ -52,9 +54,12 @@ func proveVersion2(ctx context.Context, directory *kafka.Directory, brokers *txn
 	if !slices.ContainsFunc(versions.FinalizedFeatures, isVersion2) {
 		return errBrokersBelow2
 	}
+	if !kversion.FromApiVersionsResponse(versions).HasKey(kmsg.DescribeACLs.Int16()) { // a hosted service may have rights of its own
+		return errHiddenACLs
+	}
 	rules, err := brokers.Rules(ctx)
 	switch {
-	case errors.Is(err, txn.ErrNoAuthorizer):
+	case errors.Is(err, kafka.ErrNoAuthorizer):
 		return nil
 	case mode != gateway.RightsKafka && (err == nil || txn.Denied(err)):
 		return errLendsRights

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -21,46 +20,29 @@ type Rules struct {
 	broker      int32 // whose ACLs these are
 }
 
-// ErrNoAuthorizer says that Kafka permits everything to everybody.
-var ErrNoAuthorizer = errors.New("the brokers have no authorizer")
-
-// Rules reads the ACLs on transactional ids and groups. Its error may be [ErrNoAuthorizer] or a [MissingACL].
+// Rules reads the ACLs on transactional ids and groups. Its error may be [kafka.ErrNoAuthorizer] or a [MissingACL].
 func (b *Brokers) Rules(ctx context.Context) (rules Rules, err error) {
 	brokers := b.dir.Table().IDs()
 	if len(brokers) == 0 {
 		return rules, kafka.ErrUnknownBroker
 	}
 	rules.broker = brokers[rand.IntN(len(brokers))] // random, so that a retry avoids a dead broker
-	if rules.ids, err = b.representatives(ctx, rules.broker, kmsg.ACLResourceTypeTransactionalId); err != nil {
-		return rules, err
-	}
-	rules.groups, err = b.representatives(ctx, rules.broker, kmsg.ACLResourceTypeGroup)
-	return rules, err
-}
-
-func (b *Brokers) representatives(ctx context.Context, broker int32, kind kmsg.ACLResourceType) ([]string, error) {
-	msg, err := b.source.Request(ctx, broker, &kmsg.DescribeACLsRequest{
-		ResourceType: kind, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	})
+	acls, err := kafka.ReadACLs(ctx, b.dir.Client().Broker(int(rules.broker)))
 	if err != nil {
-		return nil, err
+		return rules, needs(err, kerr.ClusterAuthorizationFailed, "DESCRIBE on the cluster,", "to read the ACLs")
 	}
-	resp := msg.(*kmsg.DescribeACLsResponse)
-	switch err := kerr.ErrorForCode(resp.ErrorCode); {
-	case errors.Is(err, kerr.SecurityDisabled):
-		return nil, ErrNoAuthorizer
-	case err != nil:
-		return nil, needs(fmt.Errorf("cannot read the ACLs: %w", err), kerr.ClusterAuthorizationFailed, "DESCRIBE on the cluster,", "to read the ACLs")
-	}
-	return representatives(resp.Resources), nil
+	rules.ids = representatives(acls, kmsg.ACLResourceTypeTransactionalId)
+	rules.groups = representatives(acls, kmsg.ACLResourceTypeGroup)
+	return rules, nil
 }
 
 // representatives returns a name that only the wildcard matches, each literal name, and for each prefix a name that no longer pattern
 // matches.
-func representatives(resources []kmsg.DescribeACLsResponseResource) []string {
-	patterns := make([]string, len(resources))
-	for i := range resources {
-		patterns[i] = resources[i].ResourceName
+func representatives(acls []kafka.ACL, kind kmsg.ACLResourceType) []string {
+	acls = slices.DeleteFunc(slices.Clone(acls), func(a kafka.ACL) bool { return a.Resource != kind })
+	patterns := make([]string, len(acls))
+	for i := range acls {
+		patterns[i] = acls[i].Name
 	}
 	slices.Sort(patterns)
 	// beyond appends a character with which no pattern continues the prefix.
@@ -73,15 +55,16 @@ func representatives(resources []kmsg.DescribeACLsResponseResource) []string {
 		}
 	}
 	names := []string{beyond("")}
-	for _, r := range resources {
+	for _, a := range acls {
 		switch {
-		case r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed:
-			names = append(names, beyond(r.ResourceName))
-		case r.ResourceName != "*":
-			names = append(names, r.ResourceName)
+		case a.Prefixed:
+			names = append(names, beyond(a.Name))
+		case a.Name != "*":
+			names = append(names, a.Name)
 		}
 	}
-	return names
+	slices.Sort(names[1:]) // the wildcard stays first: without a right on it, one request settles the matter
+	return slices.Compact(names)
 }
 
 // ProveAdding returns nil if the daemon may add every group to the transactions of every transactional id, and else as a rule a
