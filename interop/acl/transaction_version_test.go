@@ -95,6 +95,13 @@ func TestTheBrokersTransactionVersionNeedsProof(t *testing.T) {
 	require.NoError(t, err)
 	start := func(t *testing.T, o testbed.Options) versionBed {
 		o.Kafka, o.Authority, o.User = cluster, authority, super
+		if user := o.DaemonUser; user == "least" || user == "blind" { // the test bed would let a DaemonUser read the ACLs
+			o.DaemonUser = ""
+			o.Args = append(o.Args, "--assume-no-host-acls")
+			o.Prepare = func(n *lab.Node) {
+				n.SetArgs(lab.WithFlags(n.Args, "--kafka-sasl-username", user, "--kafka-sasl-password", user))
+			}
+		}
 		return versionBed{testbed.Start(t, o), authority}
 	}
 
