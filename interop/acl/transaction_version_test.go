@@ -39,7 +39,8 @@ func versionUsers() []user {
 		{"entitled", all},
 		{"app", []rule{
 			allow(topic, "*", kmsg.ACLOperationAll),
-			{kind: ids, name: "app-", pattern: prefix, op: kmsg.ACLOperationWrite}, {kind: group, name: "app-", pattern: prefix, op: kmsg.ACLOperationRead},
+			{kind: ids, name: "app-", pattern: prefix, op: kmsg.ACLOperationWrite},
+			{kind: group, name: "app-", pattern: prefix, op: kmsg.ACLOperationRead},
 		}},
 	}
 }
@@ -128,7 +129,9 @@ func TestTheBrokersTransactionVersionNeedsProof(t *testing.T) {
 				require.Regexp(t, `ok +Transaction version: 2`, string(out))
 				return
 			}
-			b.Await("the reason", func(a *assert.CollectT) { require.Regexp(a, "clients get transaction.version 1.*"+c.reason, n.Log.Tail(200)) })
+			b.Await("the reason", func(a *assert.CollectT) {
+				require.Regexp(a, "clients get transaction.version 1.*"+c.reason, n.Log.Tail(200))
+			})
 			require.Equal(t, int16(1), b.offered(t, n))
 			require.Regexp(t, `note +Transaction version: 1.*`+c.reason, string(out))
 		})
