@@ -95,7 +95,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.DurationVar(&c.StopTimeout, "stop-timeout", c.StopTimeout, "time limit of a graceful shutdown: for requests in flight and, in a cluster, for clients to move to other daemons")
 
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
-	fs.Int32Var(&c.Connections.Total, "max.connections", c.Connections.Total, "most client connections of this daemon, over all ports; further ones are closed at once")
+	fs.Int32Var(&c.Connections.Total, "max.connections", c.Connections.Total, "most client connections of this daemon, over all ports; further ones are closed at once. By default, as many as the limit on open files allows")
 	fs.Int32Var(&c.Connections.PerIP, "max.connections.per.ip", c.Connections.PerIP, "most connections from one client address, which a PROXY header may name, over all ports")
 	fs.Var(&transactionVersionValue{&c.TransactionVersion}, "transaction-version",
 		"highest transaction.version offered to clients: 1, 2, or auto for the brokers' if the daemon has the rights; 0 turns transactional offset commits off")

@@ -14,8 +14,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-func limit(ln net.Listener, most int, _ func(bool)) net.Listener { return newLimitListener(ln, most) }
-
 func TestSlowClientsDelayNoProbe(t *testing.T) {
 	const slowRequest = "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	for name, sent := range map[string]string{

@@ -250,7 +250,7 @@ func TestConnectionLimit(t *testing.T) {
 		network := new(bubble.Network)
 		inner, err := network.Listen(t.Context(), "tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		ln := limit(inner, 1, func(bool) {})
+		ln := newLimitListener(inner, 1)
 		accepted := make(chan net.Conn, 2)
 		done := make(chan struct{})
 		go func() {
