@@ -70,14 +70,7 @@ func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
 	if workers || lanes && g.Lanes.ParkAfter != 0 {
 		return lines
 	}
-	enable := "  coordinatord lanes enable --group " + group + " --park-after 1m"
-	if lanes && g.Lanes.Mode == lane.NoMerge.String() { // each call sets these anew
-		enable += " --no-merge"
-	}
-	if lanes && !g.Lanes.IsZero() {
-		enable += " " + optionWords(g.Lanes.Options)
-	}
-	return append(lines, "Or let the daemon find it:", enable)
+	return append(lines, "Or let the daemon find it:", "  coordinatord lanes enable --group "+group+" --park-after 1m")
 }
 
 func probeLines(g *laneconfig.Group) []string {

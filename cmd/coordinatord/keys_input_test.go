@@ -112,7 +112,7 @@ func TestDescribeNamesAStallAndASuspect(t *testing.T) {
 	require.Regexp(t, `(?s)^stalled: t/2 at offset 7, for 1m1s\n.*lanes enable.*keys park.*--park-after 1m\n$`, text())
 	require.Contains(t, text(), `keys park --group 'it'\''s $HOME' --topic t --partition 2 `)
 	g.Lanes = &laneconfig.Group{Mode: "no-merge", Force: true}
-	require.Contains(t, text(), "--park-after 1m --no-merge --force\n")
+	require.Contains(t, text(), "--park-after 1m\n")
 	g.Lanes.ParkAfter = lane.MinParkAfter
 	g.Lanes.Probe = &lane.Probe{Failures: 2, Suspect: &lane.Suspect{Topic: "t", Partition: 2, Offset: 9}}
 	require.Regexp(t, `OFFSET\nprobe: .*2 failed trials\nsuspect: t/2 at offset 9,`, text())
