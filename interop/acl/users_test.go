@@ -37,6 +37,9 @@ var (
 	verifies  = []rule{transacts, {topic, "__consumer_offsets", literal, kmsg.ACLOperationRead, false, ""}, {group, own, literal, kmsg.ACLOperationRead, false, ""}}
 )
 
+// findsItsAddress lets the daemon see that the host of the user elsewhere is not its own.
+var findsItsAddress = rule{group, "coordinatord-address-", prefix, kmsg.ACLOperationAll, false, ""}
+
 // users are one for each kind of permission that Kafka tells apart. super is the one who may do everything.
 var users = []user{
 	{name: "nobody"},
@@ -61,7 +64,7 @@ var users = []user{
 	{name: "topiconly", rules: []rule{{topic, "*", literal, kmsg.ACLOperationAll, false, ""}}},
 	{name: "overseer", rules: []rule{{kmsg.ACLResourceTypeCluster, "kafka-cluster", literal, kmsg.ACLOperationDescribe, false, ""}}},
 	{name: "elsewhere", rules: []rule{{group, own, literal, kmsg.ACLOperationAll, false, "10.1.1.1"}, {topic, orders, literal, kmsg.ACLOperationAll, false, "10.1.1.1"}}},
-	{name: gateway, rules: append([]rule{{topic, "*", literal, kmsg.ACLOperationDescribe, false, ""}}, verifies...)},
+	{name: gateway, rules: append([]rule{{topic, "*", literal, kmsg.ACLOperationDescribe, false, ""}, findsItsAddress}, verifies...)},
 	{name: super},
 }
 
