@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -78,9 +79,7 @@ func awaitHost(ctx context.Context, admin *kadm.Client, group string) (string, e
 		if members := described[group].Members; len(members) > 0 {
 			return members[0].ClientHost, nil
 		}
-		select {
-		case <-time.After(addressPoll):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, addressPoll) {
 			return "", context.Cause(ctx)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -58,12 +59,7 @@ func (w *Watcher) Await(ctx context.Context) (*Rules, error) {
 
 // Run refreshes the rules until ctx ends. While Kafka is down the last ones stay in force.
 func (w *Watcher) Run(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(w.pause):
-		case <-ctx.Done():
-			return
-		}
+	for await.Sleep(ctx, w.pause) {
 		before := w.Rules()
 		switch err := w.Refresh(ctx); {
 		case errors.Is(err, ErrForbidden) && w.Rules() != before:

@@ -88,7 +88,7 @@ var allowed = map[string][]string{
 	"internal/dev/fakekafka":             {"internal/coordinator/txn", "internal/kafka"},
 	"internal/view":                      {"internal/codec", "internal/fetch", "internal/plant"},
 	"internal/auth/acl":                  {"internal/codec/streamsproto"},
-	"internal/auth/hostacl":              {"internal/kafka"},
+	"internal/auth/hostacl":              {"internal/await", "internal/kafka"},
 	"internal/auth/aclcache":             {"internal/auth/acl", "internal/kafka", "wire"},
 	"internal/auth/keypairs":             {"internal/auth/certs", "internal/auth/principal"},
 	"internal/auth/principal":            {},
