@@ -75,7 +75,7 @@ func (b *Bed) letReadACLs(user string) {
 	}
 	for _, broker := range b.Kafka.Brokers() {
 		lab.Await(t, func(a *lab.Attempt) {
-			resp, err := req.RequestWith(t.Context(), admin.Broker(int(broker.ID)))
+			resp, err := req.RequestWith(t.Context(), admin.Broker(broker.ID))
 			require.NoError(a, err)
 			require.NotEmpty(a, resp.Resources)
 		})

@@ -63,7 +63,7 @@ func TestAConsumerThatAssignsItselfSkipsNoRecord(t *testing.T) {
 
 	late := r.write(500, 10)
 	read := r.kcat(stored...).all()
-	require.Equal(t, len(late), len(read))
+	require.Len(t, read, len(late))
 	require.ElementsMatch(t, keysOf(late), read)
 }
 

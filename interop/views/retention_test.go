@@ -5,13 +5,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // Seven of eight virtual partitions fall silent, their readers have had all records, and retention passes their positions. The daemon that
