@@ -33,7 +33,7 @@ func fetchLane(t *testing.T, n *lab.Node, number int32, offset int64) (result er
 		require.NotEmpty(ct, resp.Topics)
 		got := resp.Topics[0].Partitions[0]
 		result = kerr.ErrorForCode(got.ErrorCode)
-		require.True(ct, got.ErrorCode == kerr.OffsetOutOfRange.Code || got.LogStartOffset > offset, "%+v", got)
+		require.True(ct, got.ErrorCode == kerr.OffsetOutOfRange.Code || got.ErrorCode == kerr.NotLeaderForPartition.Code || got.LogStartOffset > offset, "%+v", got)
 	})
 	return result
 }
@@ -101,11 +101,19 @@ func TestOutdatedCommitsOfAFollowerDoNotPutALaneOutOfRange(t *testing.T) {
 
 	heal := c.CutOff(follower)
 	start := deleteBelow(awaitCommit(write(1)))
-	require.NoError(t, fetchLane(t, follower, quiet.Load(), position))
+	require.ErrorIs(t, fetchLane(t, follower, quiet.Load(), position), kerr.NotLeaderForPartition, "it can tell neither way, so the client tries again")
 
 	heal()
 	require.NoError(t, c.CatchUp(t.Context(), follower))
+	judged := func(offset int64) (err error) {
+		lab.Await(t, func(a *lab.Attempt) {
+			err = fetchLane(t, follower, quiet.Load(), offset)
+			require.NotErrorIs(a, err, kerr.NotLeaderForPartition)
+		})
+		return err
+	}
+	require.NoError(t, judged(position))
 	stuck.Store(true)
 	deleteBelow(write(64))
-	require.ErrorIs(t, fetchLane(t, follower, quiet.Load(), start), kerr.OffsetOutOfRange, "a real loss")
+	require.ErrorIs(t, judged(start), kerr.OffsetOutOfRange, "a real loss")
 }
