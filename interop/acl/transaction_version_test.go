@@ -187,3 +187,20 @@ func TestTheBrokersTransactionVersionNeedsProof(t *testing.T) {
 		require.Equal(t, int16(2), single.offered(t, n))
 	})
 }
+
+// With allow.everyone.if.no.acl.found, the first ACL on a transactional id closes it to the daemon.
+func TestMissingACLsAreNoProof(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts a broker of its own")
+	}
+	cluster, authority := testbed.StartSecured(t, kafkaOptions(true), gateway, "app")
+	b := versionBed{testbed.Start(t, testbed.Options{Kafka: cluster, Authority: authority, User: gateway}), authority}
+	n := b.Daemons.Nodes[0]
+	b.Await("the reason", func(a *assert.CollectT) {
+		require.Regexp(a, "clients get transaction.version 1.*allow.everyone.if.no.acl.found", n.Log.Tail(200))
+	})
+	testbed.Allow(t, cluster, gateway, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, "billing")
+	testbed.Allow(t, cluster, "app", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, "billing")
+	b.transacts("billing")
+	require.Equal(t, int16(1), b.offered(t, n))
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +18,7 @@ import (
 // for all, whichever principal and host Kafka takes the daemon for, and whether or not it is a super user.
 type Rules struct {
 	ids, groups []string
+	wildcards   bool  // both types have an ACL for all names, so no name is without one
 	broker      int32 // whose ACLs these are
 }
 
@@ -33,6 +35,10 @@ func (b *Brokers) Rules(ctx context.Context) (rules Rules, err error) {
 	}
 	rules.ids = representatives(acls, kmsg.ACLResourceTypeTransactionalId)
 	rules.groups = representatives(acls, kmsg.ACLResourceTypeGroup)
+	hasWildcard := func(kind kmsg.ACLResourceType) bool {
+		return slices.ContainsFunc(acls, func(a kafka.ACL) bool { return a.Resource == kind && a.Name == "*" && !a.Prefixed })
+	}
+	rules.wildcards = hasWildcard(kmsg.ACLResourceTypeTransactionalId) && hasWildcard(kmsg.ACLResourceTypeGroup)
 	return rules, nil
 }
 
@@ -87,5 +93,24 @@ func (b *Brokers) ProveAdding(ctx context.Context, rules Rules) error {
 			return fmt.Errorf("AddOffsetsToTxn without a producer got the error code %d", code)
 		}
 	}
-	return nil
+	if rules.wildcards {
+		return nil
+	}
+	return b.proveSuperUser(ctx, rules.broker)
+}
+
+// proveSuperUser tells why Kafka has permitted names without any ACL. If it does so for everybody, the first ACL that an application gets
+// would take the right from the daemon. A broker hides the value of that setting, but lists it if it is set.
+func (b *Brokers) proveSuperUser(ctx context.Context, broker int32) error {
+	const setting = "allow.everyone.if.no.acl.found"
+	msg, err := b.source.Request(ctx, broker, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(broker)), ConfigNames: []string{setting},
+	}}})
+	if err != nil {
+		return err
+	}
+	if described := msg.(*kmsg.DescribeConfigsResponse).Resources; len(described) == 1 && described[0].ErrorCode == 0 && len(described[0].Configs) == 0 {
+		return nil
+	}
+	return MissingACL("WRITE on the transactional id * and READ on the group *, because " + setting + " may give it rights only until an application gets an ACL")
 }
