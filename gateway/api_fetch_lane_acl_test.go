@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,9 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // An authorization error would stop a Java application, which gets the whole partition a moment later.
@@ -120,5 +123,43 @@ func TestABusyConsumerCostsTwoProbesASecond(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		require.InDelta(t, 10, probes.Load(), 1)
+	})
+}
+
+// Clients without a login share the probes of the daemon, which may ask any broker.
+func TestABrokerThatHangsStopsNoRecordsOfAnother(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		brake, lanes := new(bubble.Brake), new(fetchedLanes)
+		var listeners int
+		cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"), kfake.ListenFn(func(_, addr string) (net.Listener, error) {
+			listeners++
+			if listeners == 1 {
+				return brake.Listener(gateway.Listen(t, addr)), nil
+			}
+			return gateway.Listen(t, addr), nil
+		}))
+		require.NoError(t, err)
+		t.Cleanup(cluster.Close)
+		require.NoError(t, cluster.MoveTopicPartition("orders", 0, 1))
+		s := newStandAt(t, cluster.ListenAddrs(), 2, localFunc(echo), func(c *gateway.Config) {
+			lanes.install(c)
+			c.Rights.Cache = 30 * time.Second
+		})
+		s.cluster = cluster
+		lanes.cut(s, "orders", 0, 2)
+		s.writeKeys("orders", 0, lanes.key(100))
+		f := s.fetcher()
+		require.NotEmpty(t, f.fetch(at{"orders", 100, 0})["orders-100"].RecordBatches)
+
+		const hang = 20 * time.Second
+		brake.Set(hang)
+		defer time.Sleep(hang)
+		defer brake.Set(0)
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			asked := time.Now()
+			require.NotEmpty(t, f.fetch(at{"orders", 100, 0})["orders-100"].RecordBatches)
+			require.Less(t, time.Since(asked), time.Second)
+		}
 	})
 }

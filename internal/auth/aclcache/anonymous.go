@@ -22,8 +22,9 @@ type anonymous struct {
 	// authorizerOff is Allowed while Kafka has no authorizer. Then everything is permitted, and nothing else is probed.
 	authorizerOff Grant
 
-	probing chan struct{} // a lock, held during a probe; not a mutex, so that testing/synctest sees its waiters as blocked
-	retryAt atomic.Int64  // no probe is sent before this time of Config.Clock, because the last one failed
+	probing  chan struct{} // a lock, held during a probe; not a mutex, so that testing/synctest sees its waiters as blocked
+	quickest int32         // the broker that has responded last; guarded by probing
+	retryAt  atomic.Int64  // no probe is sent before this time of Config.Clock, because the last one failed
 
 	mu       sync.Mutex
 	verdicts map[permission]*Grant
@@ -93,38 +94,85 @@ func (a *anonymous) probe(grants []*Grant) {
 	if len(grants) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, a.cfg.Metadata.Patience(kafka.RequestTimeout))
-	defer cancel()
-	if grants[0] == &a.authorizerOff {
-		v, err := a.probeAuthorizer(ctx)
-		if err != nil {
-			a.retryAt.Store(a.cfg.Clock() + int64(probeBackoff))
-			return
-		}
-		a.authorizerOff.Record(v, now)
+	verdicts, ok := a.askAny(grants)
+	if !ok {
+		a.retryAt.Store(a.cfg.Clock() + int64(probeBackoff))
 		return
 	}
-	for _, q := range probesFor(a.cfg.Metadata, grants, -1) {
-		resp, err := a.request(ctx, q.Req)
-		if err != nil {
-			a.retryAt.Store(a.cfg.Clock() + int64(probeBackoff))
-			return
-		}
-		for i, v := range q.Verdicts(resp) {
-			q.grants[i].Record(v, now)
-		}
+	for g, v := range verdicts {
+		g.Record(v, now)
 	}
 }
 
+// askNextAfter is how long a broker has to respond before the next one is asked too. It is well below the time between the renewal of a
+// verdict on records and its end, so that a broker that hangs does not stop the records of the others.
+const askNextAfter = recordsTTL / 5
+
+// askAny returns the verdicts of the first broker that responds: any can authorize. It begins with the one that did so last time. A
+// request that is overtaken runs on, since to cancel it would close a connection that others use.
+func (a *anonymous) askAny(grants []*Grant) (map[*Grant]acl.Verdict, bool) {
+	type outcome struct {
+		broker   int32
+		verdicts map[*Grant]acl.Verdict
+		err      error
+	}
+	brokers := a.cfg.Metadata.Table().IDs()
+	first := max(slices.Index(brokers, a.quickest), 0)
+	outcomes := make(chan outcome, len(brokers))
+	for asked, failed := 0, 0; failed < len(brokers); {
+		var impatient <-chan time.Time
+		if asked < len(brokers) {
+			broker := brokers[(first+asked)%len(brokers)]
+			asked++
+			a.cfg.Go(func() {
+				verdicts, err := a.ask(broker, grants)
+				outcomes <- outcome{broker, verdicts, err}
+			})
+			impatient = time.After(a.cfg.Metadata.Patience(askNextAfter))
+		}
+		select {
+		case o := <-outcomes:
+			if o.err == nil {
+				a.quickest = o.broker
+				return o.verdicts, true
+			}
+			failed++
+		case <-impatient:
+		}
+	}
+	return nil, false
+}
+
+// ask returns one broker's verdicts on permissions of one kind.
+func (a *anonymous) ask(broker int32, grants []*Grant) (map[*Grant]acl.Verdict, error) {
+	ctx, cancel := context.WithTimeout(a.ctx, a.cfg.Metadata.Patience(kafka.RequestTimeout))
+	defer cancel()
+	if grants[0] == &a.authorizerOff {
+		v, err := a.probeAuthorizer(ctx, broker)
+		return map[*Grant]acl.Verdict{grants[0]: v}, err
+	}
+	verdicts := make(map[*Grant]acl.Verdict, len(grants))
+	for _, q := range probesFor(a.cfg.Metadata, grants, -1) {
+		resp, err := a.request(ctx, broker, q.Req)
+		if err != nil {
+			return nil, err
+		}
+		for i, v := range q.Verdicts(resp) {
+			verdicts[q.grants[i]] = v
+		}
+	}
+	return verdicts, nil
+}
+
 // probeAuthorizer describes the ACLs of an unused principal. Without an authorizer, Kafka responds with SECURITY_DISABLED.
-func (a *anonymous) probeAuthorizer(ctx context.Context) (acl.Verdict, error) {
+func (a *anonymous) probeAuthorizer(ctx context.Context, broker int32) (acl.Verdict, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	principal := "User:" + kafka.SoftwareName + "-asks"
 	req.Principal = &principal
 	req.ResourceType = kmsg.ACLResourceTypeGroup
 	req.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := a.request(ctx, req)
+	resp, err := a.request(ctx, broker, req)
 	if err != nil {
 		return acl.Unknown, err
 	}
@@ -134,16 +182,12 @@ func (a *anonymous) probeAuthorizer(ctx context.Context) (acl.Verdict, error) {
 	return acl.Denied, nil
 }
 
-// request tries one broker after another, without a coordinator lookup: any broker can authorize. Each broker gets two attempts, because
-// a closed connection is detected only by using it.
-func (a *anonymous) request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	err = kafka.ErrUnknownBroker
-	for _, id := range a.cfg.Metadata.Table().IDs() {
-		for range 2 {
-			if resp, err = a.cfg.Metadata.ClientFor(kafka.ForACLs).Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
-				return resp, err
-			}
-		}
+// request makes two attempts, because a closed connection is detected only by using it.
+func (a *anonymous) request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	to := a.cfg.Metadata.ClientFor(kafka.ForACLs).Broker(int(broker))
+	resp, err := to.Request(ctx, req)
+	if err != nil && ctx.Err() == nil {
+		return to.Request(ctx, req)
 	}
-	return nil, err
+	return resp, err
 }
