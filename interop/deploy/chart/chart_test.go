@@ -43,6 +43,8 @@ func TestValues(t *testing.T) {
 		"settings.node-id=1":    "settings.node-id",
 		"settings.role=data":    "settings.role",
 
+		"settings.kafka-security-protocol=SASL_SSL": "either clients.tlsSecret or clients.insecure",
+
 		"http.lagTokenSecret=a,http.tokenSecret=a": "needs another Secret",
 		"http.lagTokenSecret=a,http.insecure=true": "needs another Secret",
 		"keda.namespaces={a},http.insecure=true":   "needs a token for lag",

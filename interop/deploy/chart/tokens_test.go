@@ -49,13 +49,14 @@ func TestTokensGoToPrometheusAndKEDA(t *testing.T) {
 
 func TestTheChartMakesOnlyMissingTokens(t *testing.T) {
 	for values, want := range map[string]int{
-		"http.insecure=true":                        0,
-		"http.tokenSecret=a,http.lagTokenSecret=b":  0,
-		"http.tokenSecret=a":                        1,
-		"http.lagTokenSecret=b":                     1,
-		"settings.http-token-file=/run/token":       1,
-		"settings.http-lag-token-file=/run/lag":     1,
-		"clients.insecure=true,http.insecure=false": 2,
+		"http.insecure=true":                       0,
+		"http.tokenSecret=a,http.lagTokenSecret=b": 0,
+		"http.tokenSecret=a":                       1,
+		"http.lagTokenSecret=b":                    1,
+		"settings.http-token-file=/run/token":      1,
+		"settings.http-lag-token-file=/run/lag":    1,
+
+		"clients.insecure=true,settings.kafka-security-protocol=SSL": 2,
 	} {
 		manifest := render(t, chartDir, "a", "--set", values)
 		require.Equal(t, want, strings.Count(manifest, "kind: Secret"), values)

@@ -84,6 +84,14 @@ proxy-protocol-from: {{ toJson . }}
 {{- if (.Values.clients).keyPairSecrets }}
 kafka-tls-client-pairs: /etc/coordinatord/client-pairs
 {{- end }}
+{{- /* The daemon would refuse this too, but only once the first pod has been replaced. */}}
+{{- $clients := or (.Values.clients).tlsSecret (.Values.clients).insecure (hasKey .Values.settings "tls-cert") (hasKey .Values.settings "clients-insecure") }}
+{{- range .Values.extraEnv }}
+  {{- $clients = or $clients (has .name (list "COORDINATORD_TLS_CERT" "COORDINATORD_CLIENTS_INSECURE")) }}
+{{- end }}
+{{- if and (get .Values.settings "kafka-security-protocol" | toString | hasSuffix "SSL") (not $clients) }}
+  {{- fail "set either clients.tlsSecret or clients.insecure=true: the daemons reach Kafka with TLS, and would serve its records in clear text" }}
+{{- end }}
 {{- if (.Values.clients).insecure }}
 clients-insecure: true
 {{- end }}
