@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -56,7 +58,7 @@ func (u *upstream) explainRefusal(s wire.Slot, body []byte) ([]byte, error) {
 		return body, nil
 	}
 	refusal := watcher.Rules().Admit(u.hostClient())
-	if refusal == nil {
+	if refusal == nil || errors.Is(refusal, hostacl.ErrOwnAddress) { // a failed login would end a Java application
 		return body, nil
 	}
 	u.srv.wire.Log.Warn("refused a client's login", zap.String("user", u.User()), zap.Error(refusal))

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/hostacl"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -47,13 +48,18 @@ func CheckHostACLs(ctx context.Context, cfg *Config) (wrong, notes []gateway.Fin
 	acls, err := kafka.ReadACLs(ctx, client)
 	byHost := hostacl.NamingHosts(acls)
 	switch {
-	case errors.Is(err, kerr.ClusterAuthorizationFailed) && !cfg.AssumeNoHostACLs:
+	case errors.Is(err, kafka.ErrACLsWithheld) && !cfg.AssumeNoHostACLs:
 		return []gateway.Finding{{Text: fmt.Sprintf("The daemon will not start: %v.", hostacl.ErrForbidden)}}, nil
 	case len(byHost) == 0:
 		return nil, nil
 	case cfg.AssumeNoHostACLs:
 		return []gateway.Finding{{Text: fmt.Sprintf("Clients can get around the ACLs that name a host (%d), such as %q: remove --%s.", len(byHost), byHost[0], hostacl.Flag)}}, nil
 	}
-	return nil, []gateway.Finding{{Text: fmt.Sprintf("Some ACLs name a host (%d), such as %q. Kafka sees the daemon's address, so the daemon refuses "+
+	if slices.ContainsFunc(byHost, func(a kafka.ACL) bool { return !a.Deny }) {
+		if may, err := (migrate.Client{Client: client}).MayJoin(ctx, hostacl.AddressGroups+"check"); err == nil && !may {
+			wrong = []gateway.Finding{{Text: fmt.Sprintf("Clients will be refused: %v.", hostacl.ErrOwnAddress)}}
+		}
+	}
+	return wrong, []gateway.Finding{{Text: fmt.Sprintf("Some ACLs name a host (%d), such as %q. Kafka sees the daemon's address, so the daemon refuses "+
 		"each client that has fewer rights at its own.", len(byHost), byHost[0])}}
 }

@@ -25,7 +25,10 @@ type ACL struct {
 // ErrNoAuthorizer means that Kafka has no ACLs, and permits everything.
 var ErrNoAuthorizer = errors.New("the brokers have no authorizer")
 
-// ReadACLs returns all ACLs, sorted. Without DESCRIBE on the cluster the error is [kerr.ClusterAuthorizationFailed].
+// ErrACLsWithheld means that Kafka has an authorizer, and will not list its ACLs. Some authorizers cannot.
+var ErrACLsWithheld = errors.New("the brokers do not list their ACLs")
+
+// ReadACLs returns all ACLs, sorted. Without DESCRIBE on the cluster, [ErrACLsWithheld] comes with [kerr.ClusterAuthorizationFailed].
 func ReadACLs(ctx context.Context, client kmsg.Requestor) ([]ACL, error) {
 	req := kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
@@ -38,6 +41,8 @@ func ReadACLs(ctx context.Context, client kmsg.Requestor) ([]ACL, error) {
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled), err != nil && resp == nil && lacksACLs(ctx, client):
 		return nil, ErrNoAuthorizer
+	case err != nil && resp != nil && !kerr.IsRetriable(err):
+		return nil, fmt.Errorf("%w: %w", ErrACLsWithheld, err)
 	case err != nil:
 		return nil, fmt.Errorf("describe the ACLs: %w", err)
 	}

@@ -21,7 +21,8 @@ func checkVerdicts(t *testing.T, node *lab.Node) {
 		args := lab.WithFlags(slices.Concat(node.Args[1:], []string{"--adopt-offsets=auto"}), "--kafka-sasl-username", user, "--kafka-sasl-password", user, "--check-group", own, "--transaction-version", "0")
 		out, err := exec.CommandContext(t.Context(), node.Bin, append([]string{"check"}, args...)...).CombinedOutput()
 		require.Error(t, err, "%s: %s", user, out)
-		require.Regexp(t, `(?s)WRONG The daemon will not start: the daemon's user may not read Kafka's ACLs.*\n1 of \d+ wrong`, string(out), user)
+		require.Contains(t, string(out), "WRONG The daemon will not start: the daemon cannot read Kafka's ACLs", user)
+		require.Regexp(t, `\n1 of \d+ wrong`, string(out), user)
 		require.Regexp(t, want, string(out), user)
 	}
 }

@@ -220,8 +220,12 @@ func (s strict) hosts(t *testing.T) {
 
 	require.Contains(t, s.run(t, "check"), "note  Some ACLs name a host (4)")
 	require.Contains(t, s.run(t, "check", "--assume-no-host-acls"), "WRONG Clients can get around")
+	testbed.Allow(t, s.Kafka, "reader", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, "kafka-cluster")
+	lab.Await(t, func(a *lab.Attempt) {
+		require.Regexp(a, "WRONG Clients will be refused: .*coordinatord-address-", s.run(t, "check", "--kafka-sasl-username=reader", "--kafka-sasl-password=reader"))
+	})
 	blind := []string{"--kafka-sasl-username=nobody", "--kafka-sasl-password=nobody", "--http="}
-	const remedy = "grant it DESCRIBE on the cluster, or set --assume-no-host-acls"
+	const remedy = "grant its user DESCRIBE on the cluster, or set --assume-no-host-acls"
 	require.Regexp(t, "WRONG The daemon will not start: .*"+remedy, s.run(t, "check", blind...))
 	require.Contains(t, s.run(t, "serve", blind...), remedy)
 }

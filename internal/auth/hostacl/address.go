@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// addressGroups is the prefix of the groups by which the daemon finds its address.
-	addressGroups = "coordinatord-address-"
+	// AddressGroups is the prefix of the groups by which the daemon finds its address.
+	AddressGroups = "coordinatord-address-"
 	// addressSession is the clients' default, and so within the limits of all brokers.
 	addressSession = 45 * time.Second
 	addressPoll    = 20 * time.Millisecond
@@ -36,7 +36,7 @@ func (w *Watcher) ownAddress(ctx context.Context) (netip.Addr, error) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, w.kafka.Patience(kafka.RequestTimeout))
 	defer cancel()
-	group, admin := addressGroups+rand.Text(), kadm.NewClient(client)
+	group, admin := AddressGroups+rand.Text(), kadm.NewClient(client)
 
 	// The member is listed at once, long before the initial rebalance delay lets its join end.
 	joining, endJoin := context.WithCancelCause(ctx)

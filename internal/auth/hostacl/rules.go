@@ -27,9 +27,14 @@ import (
 // Flag is the setting by which the operator says that no ACL names a host.
 const Flag = "assume-no-host-acls"
 
-// ErrForbidden means that Kafka has an authorizer, whose ACLs the daemon may not read.
-var ErrForbidden = errors.New("the daemon's user may not read Kafka's ACLs, so clients could get around those that name a host: " +
-	"grant it DESCRIBE on the cluster, or set --" + Flag + " if no ACL names a host")
+// ErrForbidden means that Kafka has an authorizer, which does not show the daemon its ACLs.
+var ErrForbidden = errors.New("the daemon cannot read Kafka's ACLs, so clients could get around those that name a host: " +
+	"grant its user DESCRIBE on the cluster, or set --" + Flag + " if no ACL names a host")
+
+// ErrOwnAddress means that a client is refused only because an ACL that allows a host may be one for the daemon. That can pass by itself,
+// so the client should try again.
+var ErrOwnAddress = errors.New("an ACL allows a host, and the daemon does not know whether Kafka sees it at that address: " +
+	"its user needs READ on the groups with the prefix " + AddressGroups + " to find out")
 
 const (
 	wildcard   = "*"
@@ -72,13 +77,17 @@ func newRules(acls []kafka.ACL, daemon netip.Addr) *Rules {
 func (r *Rules) Forbidden() bool { return r.forbidden }
 
 // Admit returns the reason for which a client must not use the daemon, or nil. The reason may be shown to the client.
-func (r *Rules) Admit(c Client) error {
+func (r *Rules) Admit(c Client) (doubt error) {
 	principal := userPrefix + c.User
 	if c.User == "" || c.Claimed && r.of[principal] == nil {
 		principal = ""
 	}
 	for _, a := range r.byHost {
 		if !mayApply(a, principal) || !r.favours(a, c.Addr, principal) {
+			continue
+		}
+		if !a.Deny && !r.daemon.IsValid() {
+			doubt = ErrOwnAddress
 			continue
 		}
 		if a.Principal != principal && a.Principal != everybody { // the names of other users are not for this client
@@ -88,7 +97,7 @@ func (r *Rules) Admit(c Client) error {
 		return fmt.Errorf("the ACL %q restricts this client at %s, and Kafka cannot enforce it through coordinatord: "+
 			"connect to Kafka itself, or give the client the same rights at its own address as at the daemon's", a.String(), c.Addr)
 	}
-	return nil
+	return doubt
 }
 
 // mayApply reports whether an ACL can concern a principal, which is empty if it is not known. Other authorizers also have principals

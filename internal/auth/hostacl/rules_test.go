@@ -57,7 +57,7 @@ func TestAdmit(t *testing.T) {
 
 func TestDoubtCountsAgainstTheClient(t *testing.T) {
 	addr := netip.MustParseAddr(clientHost)
-	require.Error(t, newRules(parse(t, "allow User:alice read orders OTHER"), netip.Addr{}).Admit(Client{Addr: addr, User: "alice"}), "it may be the daemon's address")
+	require.ErrorIs(t, newRules(parse(t, "allow User:alice read orders OTHER"), netip.Addr{}).Admit(Client{Addr: addr, User: "alice"}), ErrOwnAddress)
 
 	rules := newRules(parse(t, "deny User:bob read orders CLIENT; allow User:alice read orders *"), netip.MustParseAddr(daemonHost))
 	require.NoError(t, rules.Admit(Client{Addr: addr, User: "alice", Claimed: true}))

@@ -80,7 +80,7 @@ func (w *Watcher) Refresh(ctx context.Context) error {
 	switch {
 	case errors.Is(err, kafka.ErrNoAuthorizer):
 		w.pause = maxPause
-	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+	case errors.Is(err, kafka.ErrACLsWithheld):
 		w.forbid()
 		return ErrForbidden
 	case err != nil:
@@ -120,7 +120,7 @@ func (w *Watcher) follow(ctx context.Context, acls []kafka.ACL) {
 		// A new address of the daemon needs new ACLs, and so does the right to find it out.
 		found, err := w.ownAddress(ctx)
 		if err != nil && changed {
-			w.log.Warn("cannot find out at which address Kafka sees the daemon; unless it was known before, each ACL that allows a host counts as one for the daemon's",
+			w.log.Warn("cannot find out at which address Kafka sees the daemon",
 				zap.Error(err))
 		}
 		w.addressDue = err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed)

@@ -32,7 +32,7 @@ func TestACLsByHost(t *testing.T) {
 
 	r := runCommand(t, nil, args...)
 	require.Equal(t, exitFailed, r.code, r.stderr)
-	require.Contains(t, r.stderr, "grant it DESCRIBE on the cluster, or set --assume-no-host-acls")
+	require.Contains(t, r.stderr, "grant its user DESCRIBE on the cluster, or set --assume-no-host-acls")
 	require.Equal(t, exitOK, start(t, append(args, "--assume-no-host-acls")...).terminate())
 
 	mayRead := kadm.NewACLs().Allow("User:daemon").AllowHosts("*").Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe)
@@ -57,6 +57,20 @@ func TestACLsByHost(t *testing.T) {
 	d.logged("WARN.*closed a client's connection.*DENY User:alice READ on the TOPIC orders from 127.0.0.2")
 	require.NoError(t, ask(other))
 
+	// A client that is refused only for want of the daemon's own address must try again, not give up.
+	monitor := kadm.NewACLs().Allow("User:*").AllowHosts("127.0.0.9").Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe)
+	_, err = admin.CreateACLs(testContext(t), monitor)
+	require.NoError(t, err)
+	lab.Await(t, func(a *lab.Attempt) {
+		err := ask(aliceAt("127.0.0.1"))
+		require.Error(a, err)
+		require.NotErrorIs(t, err, kerr.SaslAuthenticationFailed)
+	})
+	d.logged("WARN.*closed a client's connection.*READ on the groups with the prefix coordinatord-address-")
+	_, err = admin.DeleteACLs(testContext(t), monitor)
+	require.NoError(t, err)
+	lab.Await(t, func(a *lab.Attempt) { require.NoError(a, ask(other)) })
+
 	_, err = admin.DeleteACLs(testContext(t), mayRead)
 	require.NoError(t, err)
 	d.logged("ERROR.*new clients are refused")
@@ -65,4 +79,22 @@ func TestACLsByHost(t *testing.T) {
 	_, err = admin.CreateACLs(testContext(t), mayRead)
 	require.NoError(t, err)
 	lab.Await(t, func(a *lab.Attempt) { require.NoError(a, ask(aliceAt("127.0.0.1"))) })
+}
+
+// Some authorizers decide by policies that are no ACLs, and fail when they are asked for a list.
+func TestAnAuthorizerThatListsNoACLs(t *testing.T) {
+	t.Parallel()
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(kafka.Close)
+	kafka.ControlKey(kmsg.DescribeACLs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		kafka.KeepControl()
+		return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: kerr.UnknownServerError.Code}, nil, true
+	})
+	args := append([]string{"--data-dir", t.TempDir(), "--kafka-brokers", kafka.ListenAddrs()[0]}, freePorts(t, 1).args()...)
+	for _, command := range []string{"serve", "check"} {
+		r := runCommand(t, nil, append([]string{command}, args...)...)
+		require.Equal(t, exitFailed, r.code)
+		require.Contains(t, r.stdout+r.stderr, "set --assume-no-host-acls")
+	}
 }
