@@ -16,36 +16,75 @@ type ViewFetch struct {
 	LogStart  int64
 }
 
+// likelihood is how well a group fits a fetch, which names none.
+type likelihood uint8
+
+const (
+	excluded likelihood = iota
+	// possible: nothing speaks against the group, but the client id or the offset is not known.
+	possible
+	// likely: the fetch resumes at the group's offset, or is beyond it and has a member's client id. Neither outranks the other, since
+	// the positions of all readers of a virtual partition follow the same records.
+	likely
+	// evident: the fetch resumes at the group's offset, and has a member's client id.
+	evident
+)
+
 // GroupInLog reports whether the group that has sent a fetch has reached the log in another virtual partition of the same real partition.
-// A fetch names no group, so any that may have sent it counts. It is safe for concurrent use, also on a follower, and its cost grows with
-// the number of groups.
+// Any of the groups that fit the fetch best counts. It is safe for concurrent use, also on a follower, and its cost grows with the number
+// of groups.
 func (a *Advancer) GroupInLog(f ViewFetch) (inLog bool) {
 	views := a.views()
 	a.Read(func(st *image.State) {
-		inLog = slices.ContainsFunc(st.Groups(), func(im *image.Group) bool {
+		best := possible
+		for _, im := range st.Groups() {
 			v, offsets := offsetsOfView(views, im, f.View)
-			return offsets != nil && v.Has(f.Partition) && f.mayBeOf(im, offsetIn(offsets, f.Partition)) && f.hasSiblingInLog(v, offsets)
-		})
+			if offsets == nil || !v.Has(f.Partition) {
+				continue
+			}
+			switch fit := f.likelihoodOf(st, im, offsetIn(offsets, f.Partition)); {
+			case fit > best:
+				best, inLog = fit, f.hasSiblingInLog(v, offsets)
+			case fit == best:
+				inLog = inLog || f.hasSiblingInLog(v, offsets)
+			}
+		}
 	})
 	return inLog
 }
 
-// mayBeOf reports whether a group with an offset may have sent the fetch. A consumer below its own commit has sought there, and gets the
-// error from Kafka too. That also tells apart the groups that share a client id, if only one of them is behind.
-func (f ViewFetch) mayBeOf(im *image.Group, own viewOffset) bool {
-	if f.Offset < own.commit().Offset {
-		return false
-	}
-	// The image may have the client id of a static member's predecessor.
-	if slices.ContainsFunc(im.Members, func(m image.MemberImage) bool { return m.Client.ID == f.ClientID || m.InstanceID != nil }) {
-		return true
-	}
-	// A consumer that assigns partitions itself is known only by its offset: one that it has committed or was told, or the next.
+// likelihoodOf judges a group with its offset of the fetched partition.
+func (f ViewFetch) likelihoodOf(st *image.State, im *image.Group, own viewOffset) likelihood {
+	// A consumer below its group's commit or start has sought there, and gets the error from Kafka too.
 	lowest := own.stored.Offset
 	if own.advance != nil {
-		lowest = own.advance.Origin.Offset - 1
+		lowest = max(own.commit().Offset, own.advance.Origin.Offset-1)
 	}
-	return own.stored.Offset >= 0 && lowest <= f.Offset && f.Offset <= own.stored.Offset+1
+	if f.Offset < lowest {
+		return excluded
+	}
+	stored := own.stored.Offset >= 0
+	resumes := stored && f.Offset <= own.stored.Offset+1 // at an offset that it has committed or was told, or the next
+	named := slices.ContainsFunc(im.Members, func(m image.MemberImage) bool { return m.Client.ID == f.ClientID })
+	switch {
+	case resumes && named:
+		return evident
+	case resumes, stored && named:
+		return likely
+	case named, f.isOfStaticMember(st, im):
+		return possible
+	case len(im.Members) == 0 && own.commit().Offset >= 0: // a consumer that assigns itself this partition may be beyond its commit
+		return possible
+	}
+	return excluded
+}
+
+// isOfStaticMember reports whether a static member holds the fetched partition. The image may have the client id of its predecessor.
+func (f ViewFetch) isOfStaticMember(st *image.State, im *image.Group) (held bool) {
+	st.EachHeld(im, func(member int, topic string, partition, _ int32) {
+		held = held || topic == f.View && partition == f.Partition && im.Members[member].InstanceID != nil
+	})
+	return held
 }
 
 // hasSiblingInLog goes by the clients' commits. The daemon also advances the quiet partitions of a group that has stopped, whose one
