@@ -30,7 +30,7 @@ func overtaken(t *testing.T, stopped int, lossKnown bool) (w *laneWorld, logStar
 }
 
 func (w *laneWorld) lanesReached(client image.Client) (int64, bool) {
-	return w.Leader.Image().LanesReached(client, "t", w.id, 0, w.part(0).LaneAt(0))
+	return w.Leader.Image().LanesReached(client, "t", w.id, 0, w.part(0).LaneAt(0), w.logOf("t", 0)[0])
 }
 
 func TestLaneOffsetsAreThoseOfTheClientsGroups(t *testing.T) {
@@ -62,7 +62,7 @@ func TestALaneWithLostRecordsGoesOnBesideOneInTheLog(t *testing.T) {
 	w, logStart := overtaken(t, 1, true)
 	require.GreaterOrEqual(t, w.part(0).Frontier.LowWatermark().Offset, logStart-1)
 	for name, lane := range map[string]keyrange.Range{"its lane": w.part(0).LaneAt(0), "a lane of an earlier cut": {Hi: 7}} {
-		reached, ok := w.Leader.Image().LanesReached(w.consumers[0].client, "t", w.id, 0, lane)
+		reached, ok := w.Leader.Image().LanesReached(w.consumers[0].client, "t", w.id, 0, lane, logStart)
 		require.True(t, ok, name)
 		require.GreaterOrEqual(t, reached, logStart, "so its member gets no OFFSET_OUT_OF_RANGE in %s", name)
 	}

@@ -60,7 +60,7 @@ func (svc *Service) servePassed(ctx context.Context, req passedRequest) (passedR
 // That is so for a client without a group, too.
 func (svc *Service) lanesPassed(d *cache.Deletion) (passed bool) {
 	svc.node.Loop().ReadImage(func(st *image.State) {
-		reached, ok := st.LanesReached(image.Client(d.Client), d.Log.Topic, d.Log.TopicID, d.Log.Partition, d.Cursors[0].Slots)
+		reached, ok := st.LanesReached(image.Client(d.Client), d.Log.Topic, d.Log.TopicID, d.Log.Partition, d.Cursors[0].Slots, d.LogStart)
 		passed = !ok || reached+1 < d.LogStart // some clients commit the offset of their last processed record
 	})
 	return passed
