@@ -26,6 +26,7 @@ func TestRetentionPassesASilentPartition(t *testing.T) {
 		"a restart":             func(r *rig) { r.trim(110); r.restart() },
 		"a failover":            func(r *rig) { r.publish(); r.crash(); r.trim(110) },
 		"an election":           func(r *rig) { r.elect(110); r.trim(100); r.restart() },
+		"an election and a deletion that no daemon sees": func(r *rig) { r.restart(); r.elect(110); r.trim(110) },
 		"an election that only the Raft leader sees": func(r *rig) {
 			r.restart()
 			for _, step := range []func(){func() { r.elect(110) }, func() { r.trim(110) }, func() { r.elect(110) }} {

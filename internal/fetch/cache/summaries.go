@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/plant"
@@ -175,11 +176,18 @@ func (s *summaries) unchangedBelow(ctx context.Context, sum *summary.Summary, ep
 		return 0, v.Code
 	case v.Epoch != epoch:
 		return 0, codeNotLeader
-	case v.Uncertain:
+	case v.Uncertain && (v.Truncated || !s.startsAt(sum.Log, seen.Offset)):
 		return min(v.At, sum.LogStart), 0 // deleted offsets are rewritten only by a leader that has missed the deletion
 	default:
 		return v.At, 0
 	}
+}
+
+// startsAt reports whether a log begins exactly at the end of its summary. Kafka has then forgotten the former epochs, but would let a
+// consumer go on that has read up to there. Only a truncated log that has regrown and was deleted up to that very offset had other records.
+func (s *summaries) startsAt(log fetch.Log, end int64) bool {
+	b, ok := s.watch.Known(log)
+	return ok && b.Start == end
 }
 
 // judge reports whether readers of an isolation level had records of a bucket at deleted offsets, or returns the task that has to end
