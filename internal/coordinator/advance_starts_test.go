@@ -426,14 +426,15 @@ func TestTheStartOfAConsumerThatAssignsItself(t *testing.T) {
 		before func(*quietWorld)
 		want   int
 	}{
-		"it commits at once":        {func(w *quietWorld) { assign(w, 0, 200) }, 199},
-		"it commits much later":     {func(w *quietWorld) { assign(w, 0, 200); w.rounds(30) }, 199},
-		"another has begun sooner":  {func(w *quietWorld) { assign(w, 1, 150); w.rounds(3); assign(w, 0, 200) }, 149},
-		"an election":               {func(w *quietWorld) { assign(w, 0, 200); w.elect() }, 10},
-		"a restart of its daemon":   {func(w *quietWorld) { assign(w, 0, 200); w.restartDaemon(); w.read(1, 210, 0) }, 10},
-		"one from before a leader":  {func(w *quietWorld) { assign(w, 1, 150); w.elect(); assign(w, 0, 200) }, 10},
-		"one that has not asked":    {func(w *quietWorld) { assign(w, 0, 200); w.read(0, 150, 1) }, 10},
-		"a monitor with a namesake": {func(w *quietWorld) { w.read(0, 200, 0); time.Sleep(time.Second / 2); w.told("client", 0) }, 10},
+		"it commits at once":             {func(w *quietWorld) { assign(w, 0, 200) }, 199},
+		"it commits much later":          {func(w *quietWorld) { assign(w, 0, 200); w.rounds(30) }, 199},
+		"another has begun sooner":       {func(w *quietWorld) { assign(w, 1, 150); w.rounds(3); assign(w, 0, 200) }, 149},
+		"the next may not have earliest": {func(w *quietWorld) { assign(w, 0, 10) }, 10},
+		"an election":                    {func(w *quietWorld) { assign(w, 0, 200); w.elect() }, 10},
+		"a restart of its daemon":        {func(w *quietWorld) { assign(w, 0, 200); w.restartDaemon(); w.read(1, 210, 0) }, 10},
+		"one from before a leader":       {func(w *quietWorld) { assign(w, 1, 150); w.elect(); assign(w, 0, 200) }, 10},
+		"one that has not asked":         {func(w *quietWorld) { assign(w, 0, 200); w.read(0, 150, 1) }, 10},
+		"a monitor with a namesake":      {func(w *quietWorld) { w.read(0, 200, 0); time.Sleep(time.Second / 2); w.told("client", 0) }, 10},
 	} {
 		quietTest(t, name, func(t *testing.T, w *quietWorld) {
 			c.before(w)

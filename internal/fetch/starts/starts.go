@@ -295,6 +295,9 @@ func (p *page) start(now time.Time) (s Start, certain bool) {
 		return s, false
 	}
 	s = Start{Offset: lowest, Earliest: p.listed.FromStart(lowest), Stored: lowest == p.stored, Assigned: p.assigned}
+	if p.assigned && p.listed.Start { // the next consumer may have another reset policy, so it needs the log start as an offset
+		return s, false
+	}
 	// The reader that has asked for the log start may be one that has yet to fetch.
 	return s, !p.lost && lowest != none && (s.Earliest || !waiting || !p.listed.Start)
 }
