@@ -142,7 +142,7 @@ func (a *Advancer) Round() (queries []cursor.Query, take func([]int, []cursor.Re
 			wanted = a.wantedStarts(st, all)
 		})
 	} else if a.Starts != nil {
-		a.Starts.Keep(func(starts.Key, bool) bool { return false }) // it would miss what another leader tells the members
+		a.Starts.Keep(func(starts.Key) bool { return false }) // it would miss what another leader tells the members
 	}
 	a.storeStarts(stored, a.findStarts(context.Background(), wanted, all))
 	a.commits = make(map[groupPartition]int64, len(all))

@@ -59,10 +59,7 @@ func (a *Advancer) Verify(ctx context.Context, groups []event.FetchGroup, sender
 		asked := make(map[groupTopic][]int32)
 		for _, g := range groups {
 			im := st.Group(g.Group)
-			if im == nil { // a group without members exists only from its first commit
-				im = &image.Group{Name: g.Group}
-			}
-			if listed[g.Group] {
+			if im == nil || listed[g.Group] {
 				continue
 			}
 			listed[g.Group] = g.All

@@ -161,14 +161,12 @@ func (a *Advancer) wantedStarts(st *image.State, offsets []groupOffset) map[star
 		return nil
 	}
 	wanted, views := withGaps(offsets), a.views()
-	a.Starts.Keep(func(k starts.Key, assigned bool) bool {
+	a.Starts.Keep(func(k starts.Key) bool {
 		im, v := st.Group(k.Group), views.find(k.Group, k.View)
 		switch {
 		case wanted[k]:
 			return true
-		case v == nil || v.ID != k.ID || v.Size() != k.Size || hasCommit(im, v, k.Partition):
-			return false
-		case !assigned && (im == nil || !awaited(im)):
+		case im == nil || v == nil || v.ID != k.ID || v.Size() != k.Size || !awaited(im) || hasCommit(im, v, k.Partition):
 			return false
 		}
 		wanted[k] = false
@@ -188,7 +186,7 @@ func hasCommit(im *image.Group, v *view.View, partition int32) bool {
 }
 
 // gapsFor returns the gaps among the partitions of a view that a client asks for; nil for clientID stands for a listing of all offsets.
-// It notes that a consumer begins the others without an offset.
+// It notes that a member begins the others without an offset.
 func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, asked image.PartitionSet, clientID *string) (gaps []groupOffset) {
 	v := views.find(im.Name, asked.Topic)
 	if a.Starts == nil || v == nil {
@@ -208,32 +206,15 @@ func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, a
 	all := a.realPartitionsOf(st, views, im, v, offsets)
 	holders := sync.OnceValue(func() map[int32][]starts.Reader { return holdersOf(st, im, v) })
 	for _, partition := range missing {
-		k := all.key(partition)
-		if len(im.Members) > 0 {
-			a.Starts.Joined(k)
-		}
 		switch g := all.gapAt(partition); {
 		case g != nil && (member || !g.positioned):
 			gaps = append(gaps, groupOffset{groupPartition{im.Name, v.ID, partition}, viewOffset{stored: noOffset, gap: g}, v})
 		case member:
+			k := all.key(partition)
 			a.Starts.Told(k, starts.Reader{ClientID: *clientID, Number: partition}, func() []starts.Reader { return holders()[k.Partition] })
-		case g == nil && clientID != nil && !awaited(im):
-			r := starts.Reader{ClientID: *clientID, Number: partition}
-			a.Starts.ToldAssigned(k, r, func() []starts.Reader { return namesakesOf(r, v) })
 		}
 	}
 	return gaps
-}
-
-// namesakesOf returns a reader's client id in all virtual partitions of its real partition. If one of these has fetched without being
-// told, it may have begun sooner, under a former leader or at an offset of its own.
-func namesakesOf(r starts.Reader, v *view.View) []starts.Reader {
-	partition := v.Real(r.Number)
-	all := make([]starts.Reader, v.RuleOf(partition).Factor)
-	for bucket := range all {
-		all[bucket] = starts.Reader{ClientID: r.ClientID, Number: v.Virtual(partition, int32(bucket))}
-	}
-	return all
 }
 
 // holdersOf returns the readers of a view by real partition.

@@ -416,41 +416,6 @@ func (w *quietWorld) stable() kmsg.OffsetFetchResponseGroupTopicPartition {
 	return get[*kmsg.OffsetFetchResponse](w.t, w.send(req, 8)).Groups[0].Topics[0].Partitions[0]
 }
 
-func TestTheStartOfAConsumerThatAssignsItself(t *testing.T) {
-	assign := func(w *quietWorld, partition int32, offset int64) {
-		time.Sleep(time.Second)
-		require.Equal(w.t, -1, w.told("client", partition))
-		w.read(1, offset, partition)
-	}
-	for name, c := range map[string]struct {
-		before func(*quietWorld)
-		want   int
-	}{
-		"it commits at once":             {func(w *quietWorld) { assign(w, 0, 200) }, 199},
-		"it commits much later":          {func(w *quietWorld) { assign(w, 0, 200); w.rounds(30) }, 199},
-		"another has begun sooner":       {func(w *quietWorld) { assign(w, 1, 150); w.rounds(3); assign(w, 0, 200) }, 149},
-		"the next may not have earliest": {func(w *quietWorld) { assign(w, 0, 10) }, 10},
-		"an election":                    {func(w *quietWorld) { assign(w, 0, 200); w.elect() }, 10},
-		"a restart of its daemon":        {func(w *quietWorld) { assign(w, 0, 200); w.restartDaemon(); w.read(1, 210, 0) }, 10},
-		"one from before a leader":       {func(w *quietWorld) { assign(w, 1, 150); w.elect(); assign(w, 0, 200) }, 10},
-		"one that has not asked":         {func(w *quietWorld) { assign(w, 0, 200); w.read(0, 150, 1) }, 10},
-		"a monitor with a namesake":      {func(w *quietWorld) { w.read(0, 200, 0); time.Sleep(time.Second / 2); w.told("client", 0) }, 10},
-	} {
-		quietTest(t, name, func(t *testing.T, w *quietWorld) {
-			c.before(w)
-			w.commitAt(0, 220)
-			w.high = 600
-			require.Equal(t, c.want, w.told("second", 1))
-		})
-	}
-	quietTest(t, "members begin anew", func(t *testing.T, w *quietWorld) {
-		assign(w, 0, 150)
-		w.begin(200, 0, 1, 2)
-		w.commitOne()
-		require.Equal(t, 199, w.restart())
-	})
-}
-
 func TestARealPartitionHasOffsetsForAllOrNone(t *testing.T) {
 	all := int(orders.Partitions)
 	quietTest(t, "a consumer that assigns partitions itself restarts", func(t *testing.T, w *quietWorld) {

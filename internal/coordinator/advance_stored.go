@@ -43,9 +43,6 @@ func (a *Advancer) storeStarts(stored map[string][]image.ViewStart, found map[st
 		byGroup[group] = nil
 	}
 	for k, s := range found {
-		if s.Assigned { // its group may not exist, and members must not resume it
-			continue
-		}
 		byGroup[k.Group] = append(byGroup[k.Group], image.ViewStart{View: k.View, ID: k.ID, Partition: k.Partition, Offset: s.Offset, Earliest: s.Earliest})
 	}
 	var records []*image.ViewStarts

@@ -7,6 +7,7 @@ package starts
 
 import (
 	"context"
+	"maps"
 	"math"
 	"sync"
 	"time"
@@ -21,10 +22,6 @@ const (
 	slack = time.Second
 	// maxReaders bounds the readers of a real partition beyond those that held it at first: a crash loop may bring ever new client ids.
 	maxReaders = 1024
-	// maxAssigned bounds the readers of all groups without members: any client may ask for the offsets of any name.
-	maxAssigned = 10_000
-	// assignedFor is how long the first commit of a group without members is awaited. Nothing says when its consumers have stopped.
-	assignedFor = 24 * time.Hour
 
 	none = math.MaxInt64
 )
@@ -50,8 +47,6 @@ type Start struct {
 	Earliest bool
 	// Stored says that it was found before an election or a growth, and so may lack a later seek.
 	Stored bool
-	// Assigned says that it is the start of consumers that assign partitions themselves.
-	Assigned bool
 }
 
 // Book is the leader's knowledge of starts. It is safe for concurrent use.
@@ -62,8 +57,6 @@ type Book struct {
 
 	mu    sync.Mutex
 	pages map[Key]*page
-	// assigned counts the readers of the assigned pages. Between two calls of Keep it may be too high.
-	assigned int
 }
 
 // page has the evidence of one real partition.
@@ -74,8 +67,6 @@ type page struct {
 	listed  readers.Listed
 	lost    bool  // the start cannot be found any more
 	stored  int64 // the start of the readers that were told before the page; none: they are among readers
-	// assigned says that its readers are no members, but assign partitions themselves or only look at the offsets.
-	assigned bool
 }
 
 type evidence struct {
@@ -111,41 +102,6 @@ func (b *Book) open(k Key) *page {
 func (b *Book) Told(k Key, r Reader, holders func() []Reader) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.told(k, r, holders)
-}
-
-// ToldAssigned is Told in a group without members. Nobody knows its holders, so others returns those that there may be.
-func (b *Book) ToldAssigned(k Key, r Reader, others func() []Reader) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	before := 0
-	switch p := b.pages[k]; {
-	case p != nil && p.assigned:
-		before = len(p.readers)
-		if b.assigned >= maxAssigned && p.readers[r] == nil {
-			p.room = 0
-		}
-	case b.assigned >= maxAssigned:
-		delete(b.pages, k)
-		return
-	default: // the members have stopped without a commit
-		delete(b.pages, k)
-	}
-	p := b.told(k, r, others)
-	p.assigned = true
-	b.assigned += len(p.readers) - before
-}
-
-// Joined notes that a group has members, which do not begin where consumers without membership did.
-func (b *Book) Joined(k Key) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if p := b.pages[k]; p != nil && p.assigned {
-		delete(b.pages, k)
-	}
-}
-
-func (b *Book) told(k Key, r Reader, holders func() []Reader) *page {
 	p, now := b.pages[k], b.Now()
 	fresh := evidence{checked: now, first: none, older: none}
 	if p == nil {
@@ -160,29 +116,19 @@ func (b *Book) told(k Key, r Reader, holders func() []Reader) *page {
 	if p.readers[r] == nil {
 		if p.room == 0 {
 			p.lost = true
-			return p
+			return
 		}
 		p.room--
 		p.readers[r] = new(fresh)
 	}
 	p.readers[r].told = true
-	return p
 }
 
-// Keep forgets all real partitions but the wanted ones. assigned says that consumers without membership may yet commit there.
-func (b *Book) Keep(wanted func(k Key, assigned bool) bool) {
+// Keep forgets all real partitions but the wanted ones.
+func (b *Book) Keep(wanted func(Key) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	now := b.Now()
-	b.assigned = 0
-	for k, p := range b.pages {
-		switch {
-		case !wanted(k, p.assigned && now.Sub(p.since) < assignedFor):
-			delete(b.pages, k)
-		case p.assigned:
-			b.assigned += len(p.readers)
-		}
-	}
+	maps.DeleteFunc(b.pages, func(k Key, _ *page) bool { return !wanted(k) })
 }
 
 type question struct {
@@ -280,24 +226,18 @@ func (q question) take(replies []*readers.Reply, index int, all bool) (complete 
 
 // start returns the start by the evidence up to a time.
 func (p *page) start(now time.Time) (s Start, certain bool) {
-	lowest, waiting, fetched := p.stored, false, false
+	lowest, waiting := p.stored, false
 	for _, e := range p.readers {
 		switch {
 		case e.first != none:
-			lowest, fetched = min(lowest, e.first), true
+			lowest = min(lowest, e.first)
 		case e.checked.Before(now), e.inherited && !e.told:
 			return s, false
 		default:
 			lowest, waiting = min(lowest, e.older), true
 		}
 	}
-	if p.assigned && !fetched { // those who have asked may all be monitors
-		return s, false
-	}
-	s = Start{Offset: lowest, Earliest: p.listed.FromStart(lowest), Stored: lowest == p.stored, Assigned: p.assigned}
-	if p.assigned && p.listed.Start { // the next consumer may have another reset policy, so it needs the log start as an offset
-		return s, false
-	}
+	s = Start{Offset: lowest, Earliest: p.listed.FromStart(lowest), Stored: lowest == p.stored}
 	// The reader that has asked for the log start may be one that has yet to fetch.
 	return s, !p.lost && lowest != none && (s.Earliest || !waiting || !p.listed.Start)
 }
