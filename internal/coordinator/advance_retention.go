@@ -43,6 +43,10 @@ func (a *Advancer) GroupInLog(f ViewFetch) (inLog bool) {
 				continue
 			}
 			switch fit := f.likelihoodOf(st, im, offsetIn(offsets, f.Partition)); {
+			case fit == likely && len(im.Members) == 0 && f.hasSiblingInLog(v, offsets):
+				// It has no client id that could make it evident, so no other group may outrank it.
+				inLog = true
+				return
 			case fit > best:
 				best, inLog = fit, f.hasSiblingInLog(v, offsets)
 			case fit == best:
@@ -60,12 +64,16 @@ func (f ViewFetch) likelihoodOf(st *image.State, im *image.Group, own viewOffset
 	if own.advance != nil {
 		lowest = max(own.commit().Offset, own.advance.Origin.Offset-1)
 	}
+	named := slices.ContainsFunc(im.Members, func(m image.MemberImage) bool { return m.Client.ID == f.ClientID })
 	if f.Offset < lowest {
+		// A start that retention had passed by the group's first commit was stored as the log start.
+		if a := own.advance; named && a != nil && a.Begun() && a.Origin.Offset <= f.LogStart {
+			return possible
+		}
 		return excluded
 	}
 	stored := own.stored.Offset >= 0
 	resumes := stored && f.Offset <= own.stored.Offset+1 // at an offset that it has committed or was told, or the next
-	named := slices.ContainsFunc(im.Members, func(m image.MemberImage) bool { return m.Client.ID == f.ClientID })
 	switch {
 	case resumes && named:
 		return evident

@@ -37,7 +37,7 @@ func (w *quietWorld) makeStatic() {
 func TestAHealthyGroupHidesNoLossOfAnother(t *testing.T) {
 	quietTest(t, "it has begun later", func(t *testing.T, w *quietWorld) {
 		w.high = 400
-		w.begin(300, 0, 1, 2)
+		w.begin(350, 0, 1, 2)
 		w.commitAt(0, 400)
 		w.stoppedAt(100)
 		require.False(t, w.inLog("client", 100), "its start is not stored yet")
@@ -94,6 +94,23 @@ func TestWhetherTheGroupOfAFetchIsInsideTheLog(t *testing.T) {
 		require.True(t, w.inLog("any", 250))
 		w.stoppedAt(250)
 		require.False(t, w.inLog("any", 250), "another group resumes there")
+	})
+	quietTest(t, "retention has passed a member's start before its first commit", func(t *testing.T, w *quietWorld) {
+		w.high = 400
+		w.begin(300, 0, 1, 2) // an earlier start is stored as the log start
+		w.commitAt(0, 400)
+		w.rounds(2)
+		require.True(t, w.inLog("client", 100))
+		require.False(t, w.inLog("stranger", 100))
+	})
+	quietTest(t, "a consumer that assigns partitions itself has a namesake that is stuck", func(t *testing.T, w *quietWorld) {
+		w.join()
+		w.commitAt(0, 100)
+		w.commitAt(1, 100)
+		for partition, offset := range []int64{400, 100} {
+			require.Zero(t, commitCode(t, w.send(commitRequest("assigned", "", -1, orders.Name, int32(partition), offset), 8)))
+		}
+		require.True(t, w.inLog("client", 100))
 	})
 	quietTest(t, "the daemon has advanced a stopped group", func(t *testing.T, w *quietWorld) {
 		w.high, w.records = 400, nil

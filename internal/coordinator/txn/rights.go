@@ -112,5 +112,6 @@ func (b *Brokers) proveSuperUser(ctx context.Context, broker int32) error {
 	if described := msg.(*kmsg.DescribeConfigsResponse).Resources; len(described) == 1 && described[0].ErrorCode == 0 && len(described[0].Configs) == 0 {
 		return nil
 	}
-	return MissingACL("WRITE on the transactional id * and READ on the group *, because " + setting + " may give it rights only until an application gets an ACL")
+	return MissingACL("WRITE on the transactional id * and READ on the group *, because its rights may come from " + setting +
+		" (if that is false, set --transaction-version 2)")
 }
