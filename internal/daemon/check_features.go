@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
@@ -45,11 +44,7 @@ func missingAPIs(brokers kadm.BrokersApiVersions, apis ...brokerAPI) (missing []
 // CheckFeatures says whether the brokers and the ACLs of the daemon's user allow lanes, views and the hand-over of a group. It changes no
 // group or topic, and leaves an invalid configuration and an unreachable Kafka to [Check].
 func CheckFeatures(ctx context.Context, cfg Config, group string) []gateway.Finding {
-	login, err := cfg.Security.ClientOptions()
-	if err != nil {
-		return nil
-	}
-	client, err := kgo.NewClient(append(login, kgo.SeedBrokers(cfg.KafkaBrokers...))...)
+	client, err := cfg.ownClient()
 	if err != nil {
 		return nil
 	}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/hostacl"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
@@ -34,11 +32,7 @@ func (p *process) watchHostACLs(ctx context.Context, kafkaReachable bool) error 
 // CheckHostACLs returns what keeps the daemon from enforcing the ACLs that name a host, and notes on those that it enforces. It leaves an
 // invalid configuration and an unreachable Kafka to [Check].
 func CheckHostACLs(ctx context.Context, cfg *Config) (wrong, notes []gateway.Finding) {
-	login, err := cfg.Security.ClientOptions()
-	if err != nil {
-		return nil, nil
-	}
-	client, err := kgo.NewClient(append(login, kgo.SeedBrokers(cfg.KafkaBrokers...))...)
+	client, err := cfg.ownClient()
 	if err != nil {
 		return nil, nil
 	}

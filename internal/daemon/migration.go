@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
@@ -174,11 +172,7 @@ func CheckMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 }
 
 func missingACLs(ctx context.Context, cfg *Config, mirror bool) ([]string, error) {
-	login, err := cfg.Security.ClientOptions()
-	if err != nil {
-		return nil, err
-	}
-	client, err := kgo.NewClient(append(login, kgo.SeedBrokers(cfg.KafkaBrokers...))...)
+	client, err := cfg.ownClient()
 	if err != nil {
 		return nil, err
 	}

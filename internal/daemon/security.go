@@ -87,3 +87,12 @@ func (s *Security) ClientOptions() ([]kgo.Opt, error) {
 	}
 	return security.ClientOptions()
 }
+
+// ownClient returns a client of Kafka with the daemon's login, for a check.
+func (c *Config) ownClient() (*kgo.Client, error) {
+	login, err := c.Security.ClientOptions()
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(append(login, kgo.SeedBrokers(c.KafkaBrokers...))...)
+}
