@@ -23,7 +23,6 @@ var judges = []string{"group/internal/grouptest", "internal/test/groupsim", "int
 
 const door = "group/kinds.go"
 
-// TestOnlyTheDoorKnowsTheKinds holds whatever the table of allowed imports says.
 func TestOnlyTheDoorKnowsTheKinds(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, file := range p.GoFiles {

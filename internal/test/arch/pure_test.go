@@ -28,7 +28,11 @@ var forbiddenCalls = map[string][]string{
 const mapOrderMark = "order is not seen"
 
 func TestPurePackagesHoldNoGoroutineChannelClockOrMapOrder(t *testing.T) {
-	for _, name := range pure {
+	for _, p := range packages(t) {
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		if !isPure(name) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			findings := impurities(t, filepath.Join("..", "..", "..", filepath.FromSlash(name)))
 			for _, f := range findings {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rules of this file hold whatever the table of allowed imports says, and cover indirect imports too.
+// The rules of this file cover indirect imports too.
 
 const (
 	binary    = "cmd/coordinatord"
