@@ -11,65 +11,105 @@ import (
 	"go.uber.org/zap"
 )
 
-// Conn is the loop of one client connection: a goroutine that reads requests and hands each to the broker or to Local, and one that
-// writes the responses in request order.
+// This file runs one client connection from its start to its end. Kafka promises responses in the order of the requests. Here they come
+// from three sources, each at its own pace: the broker ([Upstream]), the group coordinator ([Local]), and the gateway itself. So each
+// request takes a place in one queue, and responses are written only from the head of that queue.
+//
+// For example, a client sends a Fetch with correlation id 1, and then an OffsetCommit with id 2. The Fetch is forwarded, and the broker
+// holds it for 500 ms. The commit goes to Local without waiting, and is answered after 2 ms. Its response stays in the second place of the
+// queue while the writer waits for the broker. At 500 ms the client gets response 1, and then response 2.
+//
+// Two goroutines do the work, the *reader* and the *writer*:
+//
+//  1. [Conn.Run] starts the writer, and itself becomes the reader (readRequests, in request.go).
+//  2. The reader routes a request, takes a place for it (enqueue), and hands it to the broker or to Local, or responds itself. A Produce
+//     with acks=0 has no response, and takes no place.
+//  3. The writer (writeResponses, in response.go) waits for the response at the head of the queue, writes it, and frees the place.
+//  4. When the reader ends, Run lets the writer finish the queue. The writer then closes both sockets, and Run frees what is left.
+//
+// A connection ends in one of these ways:
+//
+//   - The client stops sending, or a request causes an error. The outstanding responses get [Config.DrainTimeout], 5 s by default.
+//   - [Conn.Drain] stops the reader at once, as at a shutdown. The outstanding responses get as long as the caller allows.
+//   - [Conn.Leave] goes on serving until a moment at which nothing is outstanding, so that no request is cut off.
+//   - [Conn.Close], or an error of the writer, closes both sockets at once. Outstanding responses are lost.
+//
+// The invariants are:
+//
+//   - A request has its place before it is handed on, so the queue is in request order whichever response is ready first. A client fails on
+//     a response with an unexpected correlation id.
+//   - The queue is bounded, by default to 256 requests and 16 MiB. When it is full the reader waits, and further requests stay in the
+//     socket. Otherwise a client that reads no responses could fill the daemon's memory.
+//   - Before the reader waits for the client or for a place, it flushes the requests that are buffered for the broker (beforeWait,
+//     enqueue). Otherwise the writer would wait for the response to a request that the broker has never received.
+//   - The memory that an entry holds is released even if its response is never written. It counts against budgets that all connections
+//     share, so a leak would in the end stall them all.
+//
+// The reader owns rd and the sending side of the upstream. The writer owns wr and the receiving side. Conn.mu guards the queue, the
+// responses in it, and the flags that end the connection, and is not held while either goroutine reads or writes a socket. Local may
+// respond from any goroutine: it only stores the response and wakes the writer, so a slow client never delays the coordinator.
+
+// Conn serves one client connection. One goroutine reads the requests and hands each to the broker or to [Local]. Another writes the
+// responses in request order.
 type Conn struct {
 	cfg        *Config
 	nc         net.Conn
 	up         AuthorizingUpstream
-	peeker     Peeker        // up, or nil
-	produces   ProducePeeker // likewise
+	peeker     Peeker        // up, if it implements this interface; otherwise nil
+	produces   ProducePeeker // up, if it implements this interface; otherwise nil
 	local      Local
 	broker     int32
-	peer       net.Addr // the client's
-	host       string
+	peer       net.Addr // the client's address
+	host       string   // peer in Kafka's form, such as "/127.0.0.1"
 	rd         *Reader
 	wr         *Writer
-	unfinished share  // of Config.whole, for the present request; owned by the reader
-	between    bool   // the reader is between two requests; owned by the reader
-	client     string // the client id that the requests carry; kept so that equal ones need no allocation
+	unfinished share  // the memory reserved for a large request until it is handed on; owned by the reader
+	between    bool   // no byte of the next request has been seen yet; owned by the reader
+	client     string // the latest client id, kept so that an equal one needs no allocation; owned by the reader
 
-	hungUp    func() bool // may be nil
-	takenAt   time.Time   // when the present request was begun; owned by the reader
-	heldUntil time.Time   // see noteHeld; likewise
+	hungUp    func() bool // see [Conn.SetHungUp]; may be nil
+	takenAt   time.Time   // when the reader began to handle the present request; owned by the reader
+	heldUntil time.Time   // when a slow request last held up the reader (abandoned.go); owned by the reader
 
 	mu        sync.Mutex
-	change    sync.Cond // wakes the reader: an entry was removed, or the connection closed
-	ready     sync.Cond // wakes the writer: the first response is ready, or the connection closed
-	queue     fifo
-	own       int   // entries of Local in the queue
-	served    bool  // Local has had at least one request
-	exclusive bool  // one of them blocks other local requests until its response is written
-	held      int64 // bytes of requests that the queue keeps in memory
-	idle      bool  // the reader waits for the next request; only it writes this
-	leaving   bool  // close the connection as soon as it is idle
-	ended     bool  // the reader has ended: the writer ends once the queue is empty
+	change    sync.Cond // wakes the reader: an entry was removed, a response awaits its Finish, or the connection closed
+	ready     sync.Cond // wakes the writer: the first response is ready, the reader has ended, or the connection closed
+	queue     fifo      // one entry for each response that has yet to be written, in request order
+	own       int       // how many entries of the queue are requests for Local
+	served    bool      // see [Conn.Served]
+	exclusive bool      // the queue has a request for Local that is not pipelined, so further ones for Local wait
+	held      int64     // the bytes of requests and responses that the queue keeps in memory
+	idle      bool      // the reader waits for a new request; only the reader writes this, so it may read it without mu
+	leaving   bool      // Leave was called
+	ended     bool      // the reader has ended, so the writer ends once the queue is empty
 	closed    bool
-	cause     error  // why it was closed
-	stop      func() // ends acquire's wait
+	cause     error  // the reason given to the first call of close; nil after an orderly end
+	stop      func() // cancels the reader's wait for memory in acquire; may be nil
 
 	current       entry     // owned by the writer: the entry whose response is being written
 	producedAt    time.Time // owned by the writer: when it last forwarded a Produce response
-	reportedBytes [2]uint64 // bytes in and out already reported to the metrics
+	reportedBytes [2]uint64 // the bytes already reported to the metrics: [0] in, by the reader; [1] out, by the writer
 }
 
 // errClosing ends a wait because the connection was closed; Conn.cause has the reason.
 var errClosing = errors.New("the connection is closed")
 
-// NewConn returns the loop of nc, which Run drives. broker is the id of the broker whose port nc came in on, -1 for the
-// bootstrap port. cfg has passed through [Config.Defaults]. Unless up is an [AuthorizingUpstream], every request is permitted.
+// NewConn returns a Conn for nc, which does nothing until [Conn.Run]. broker is the id of the broker whose port the client came to, or -1
+// for the bootstrap port. cfg must be a result of [Config.Defaults]. Unless up is an [AuthorizingUpstream], every request is permitted.
 func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *Conn {
 	authorizing, ok := up.(AuthorizingUpstream)
 	if !ok {
 		authorizing = permitAll{up}
 	}
 	c := NewAuthorizedConn(cfg, nc, broker, authorizing, local)
-	c.peeker, _ = up.(Peeker) // permitAll hides it
+	// The wrapper permitAll hides the optional interfaces of up, so they are taken from up itself.
+	c.peeker, _ = up.(Peeker)
 	c.produces, _ = up.(ProducePeeker)
 	return c
 }
 
-// NewAuthorizedConn is [NewConn] for callers that depend on authorization: an upstream without Permit does not compile.
+// NewAuthorizedConn is [NewConn] for callers that depend on authorization. With it, an upstream that lacks Permit is a compile error;
+// NewConn would silently permit every request.
 func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
 	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker}
 	c.SetPeer(nc.RemoteAddr())
@@ -81,7 +121,8 @@ func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUps
 	return c
 }
 
-// Run serves the connection until it ends and closes it. It returns the reason, nil for a client that has closed it.
+// Run serves the connection until it ends, and closes it. It returns the reason, which is nil if the client has closed the connection or
+// was idle for too long, or if Drain, Leave or Close has ended it without a further error.
 func (c *Conn) Run() error {
 	written := make(chan struct{})
 	go func() {
@@ -91,26 +132,32 @@ func (c *Conn) Run() error {
 		c.close(err)
 	}()
 	err := c.readRequests()
+	// After Drain the client has not left: it still waits for its responses, so Local must not give up its requests.
 	if l, ok := c.local.(Leaver); ok && !errors.Is(err, errInterrupted) {
 		l.Left()
 	}
-	// EOF may directly follow the last requests, in which case no wait has flushed them to the broker.
+	// Requests for the broker are flushed when the reader waits. If EOF directly follows the last of them, it has not waited.
 	unsent := c.up.Flush()
+	// These are the orderly ends of the reader. They are errors only if the last requests could not be sent.
 	if errors.Is(err, io.EOF) || errors.Is(err, errInterrupted) || errors.Is(err, errIdle) {
 		err = unsent
 	}
 	c.mu.Lock()
 	c.ended = true
 	if c.closed {
-		err = c.cause // the reader's error is only a consequence
-	} else if c.queue.n > 0 && !c.rd.interrupted.Load() { // after Drain the client still waits, and the caller sets the limit
+		err = c.cause // the close came first, and the reader's error is only its consequence
+	} else if c.queue.n > 0 && !c.rd.interrupted.Load() {
+		// The client may be gone, so the outstanding responses get a time limit. After Drain the client still waits for them, and it is the
+		// caller of Drain that sets the limit.
 		t := time.AfterFunc(c.cfg.DrainTimeout, func() { c.close(errDrain) })
 		defer t.Stop()
 	}
 	c.ready.Signal()
 	c.mu.Unlock()
 	<-written
-	c.mu.Lock() // responses may still arrive, from any goroutine
+	// Release the memory of the entries that were never written. Both goroutines are done, but the lock is still needed, because Local may
+	// yet respond from any goroutine.
+	c.mu.Lock()
 	for ; c.queue.n > 0; c.queue.pop() {
 		e := c.queue.first()
 		e.large.release()
@@ -131,14 +178,14 @@ func (c *Conn) Run() error {
 
 var errDrain = errors.New("timed out writing the last responses")
 
-// Drain stops reading; the connection ends when all requests read so far are answered, or at Close. It may be called from any
-// goroutine.
+// Drain stops reading requests. The connection ends when all that were read so far are answered, or at [Conn.Close]. It may be called from
+// any goroutine.
 func (c *Conn) Drain() { c.rd.Interrupt() }
 
 // Broker returns the id of the broker whose port the client came to, -1 for the bootstrap port.
 func (c *Conn) Broker() int32 { return c.broker }
 
-// Served reports whether the connection has carried a request for Local.
+// Served reports whether the connection has ever carried a request for Local, as that of a group member to its coordinator does.
 func (c *Conn) Served() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,7 +201,8 @@ func (c *Conn) Leave() {
 	c.leave()
 }
 
-// leave has the reader check whether the connection is idle: an unread request may have arrived. The caller holds mu.
+// leave wakes the reader if Leave was called and the connection seems idle. It does not close the connection itself, because a request may
+// have arrived that the reader has yet to see. The reader decides, in beforeWait. The caller holds mu.
 func (c *Conn) leave() {
 	if c.leaving && c.idle && c.queue.n == 0 {
 		c.rd.Wake()
@@ -164,6 +212,8 @@ func (c *Conn) leave() {
 // Close ends the connection at once. It may be called from any goroutine.
 func (c *Conn) Close() { c.close(errClosing) }
 
+// close closes both sockets, and wakes the reader and the writer if they wait for the queue or for memory. Only the first call has an
+// effect, so the first cause is the one that is kept.
 func (c *Conn) close(cause error) {
 	c.mu.Lock()
 	if c.closed {
@@ -177,13 +227,15 @@ func (c *Conn) close(cause error) {
 	c.change.Broadcast()
 	c.ready.Broadcast()
 	c.mu.Unlock()
-	_ = c.nc.Close() // nothing to do about an error; the peer sees the close
+	_ = c.nc.Close() // the connection is given up, whether or not this fails
 	c.up.Close()
 }
 
-// beforeWait runs before the reader blocks, and flushes the buffered requests to the broker.
+// beforeWait runs on the reader before it waits for bytes from the client. It flushes the buffered requests to the broker, or returns
+// errIdle if the connection is idle after Leave.
 func (c *Conn) beforeWait() error {
 	c.count()
+	// A wait in the middle of a request does not count as idle, because ending there would cut the request off.
 	if c.between && c.rd.Buffered() == 0 {
 		c.mu.Lock()
 		c.idle = true
@@ -199,7 +251,8 @@ func (c *Conn) beforeWait() error {
 // errIdle ends an idle connection after Leave.
 var errIdle = errors.New("the connection is idle")
 
-// awake is called when the reader's wait for the next request has ended, by a request or by leave.
+// awake runs on the reader when its wait for a new request has ended. It clears idle, after which leave no longer wakes the reader. It then
+// undoes any wake-up that leave has caused, which would otherwise interrupt the reading of the request.
 func (c *Conn) awake() error {
 	if !c.idle {
 		return nil
@@ -210,14 +263,14 @@ func (c *Conn) awake() error {
 	return c.rd.Calm()
 }
 
-// count hands the bytes since the last call to the metrics; it is called by the reader.
+// count reports the bytes that were read since its last call to the metrics. Only the reader calls it.
 func (c *Conn) count() {
 	in := c.rd.Total()
 	c.cfg.Metrics.Bytes(int(in-c.reportedBytes[0]), 0)
 	c.reportedBytes[0] = in
 }
 
-// LogEnd logs a connection that ended with an error. An ordinary disconnect is logged at debug level only.
+// LogEnd logs the result of [Conn.Run] if that is an error. The usual ways in which a client disappears are logged at debug level only.
 func (c *Conn) LogEnd(err error) {
 	if err == nil {
 		return
