@@ -18,18 +18,61 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
+// This file carries out "streams scale": it gives a Kafka Streams application more tasks, under the same application.id. Each task restores
+// its state from its own partition of a changelog, so most entries must move to new partitions. The application runs during most of that,
+// and the command may be killed at any point.
+//
+// For example, an application has 2 input partitions, and is scaled by a factor of 4 to 8 tasks. Its changelog grows from 2 to 8
+// partitions. The keys of partition 1 now belong to the tasks 1, 3, 5 and 7. An entry of task 1 stays where it is. An entry of task 5 is
+// copied to partition 5 while the application runs. Then the application is paused, and the last changes are copied. The original in
+// partition 1 gets a tombstone, and the application resumes with 8 tasks.
+//
+// Progress is stored in two places. The daemons replicate the application's *record* ([scale.App]), whose phase tells them whether members
+// get tasks. The *journal*, a topic in Kafka, says how far each changelog has been copied or cleaned. [Scaling.Run] first commits offsets
+// for running tasks whose partitions are still empty (commitStarts). Each attempt then takes these steps, in run:
+//
+//  1. takeOver fences any earlier command, and reads the record and the journal again.
+//  2. prepare stores the phase Copying, writes the journal, and grows the changelogs.
+//  3. copyAhead copies in rounds, until little is left for the pause.
+//  4. warmUp stores Warming, in which the members of a streams group (KIP-1071) restore their future tasks ahead of time.
+//  5. drain stores Draining, in which members give up their tasks. The pause begins here.
+//  6. cutOver copies the rest, and stores Cut with the end offsets of the old partitions. This is the *cutover*.
+//  7. finish stores Copied, writes the tombstones, stores Shown, from which on the new factor holds, and at last stores Open.
+//
+// A command that finds the record past the cutover goes from step 1 to checkCopies, and on to step 7.
+//
+// The invariants are:
+//
+//   - Before the cutover, the command writes nothing to the old partitions. So the scaling can be given up: by abandon, or by the leader if
+//     the command has not renewed its lease for 20 s. After the cutover it can only be finished, and in Cut and Copied the application
+//     stays down until a command does so. If it went back, the old tasks could run on state that is partly deleted.
+//   - Copies and tombstones are committed in one transaction with the journal that accounts for them. Otherwise a resumed command could not
+//     tell which of them exist.
+//   - The changelogs grow only after every daemon hides the new partitions from the application. Kafka Streams fails if an internal topic
+//     has another number of partitions than it expects.
+//   - The cutover is stored only when the group is drained, no transaction is open in a changelog, and all of it has been read. An entry
+//     that was written later would not reach its new task.
+//   - Nothing is copied once the journal has the stage Deleting. The originals may be gone by then, so a second copy would lack their
+//     entries.
+//
+// All steps run on the caller's goroutine, so a Scaling has no lock. Beside them, attempt (scale_failover.go) runs a goroutine that renews
+// the lease, and a timer that cancels an attempt which stalls after the cutover. Two commands are kept apart by their common transactional
+// id, and by the record's sequence number, on which each change is a compare-and-set.
+
 const (
-	// drainTimeout outlasts the default session of a dead instance and its transaction.
+	// drainTimeout is how long the command waits for the application to stop writing. An instance may have died, so it is longer than the
+	// default timeouts of that instance's session and of its open transaction.
 	drainTimeout          = 2 * time.Minute
 	drainPoll, warmUpPoll = 50 * time.Millisecond, 500 * time.Millisecond
-	// The pause begins after a round of copying as short as shortRound, one that is hardly shorter than the last, or maxRounds.
+	// copyAhead stops after a round of copying that took less than shortRound, and after maxRounds at the latest.
 	shortRound, maxRounds = time.Second, 5
 	abandonTimeout        = 5 * time.Second
 )
 
-// Run scales the application. After an error before the cutover the application runs as it did, and after a later one it waits; the error
-// says which. A new [Application.Plan] and Run go on from there.
+// Run scales the application. After an error before the cutover, the application runs as it did before. After a later one it may be down
+// until the scaling is finished. The error says which is the case. A new [Application.Plan] and Run go on from there.
 func (s *Scaling) Run(ctx context.Context) (err error) {
+	// The application has the requested factor already, so at most the settings in its record change.
 	if !s.Begins() && !s.pastCutover() {
 		return inOrder(ctx, s.acceptLate, s.changeScope)
 	}
@@ -38,6 +81,8 @@ func (s *Scaling) Run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	// Only a scaling that is past its cutover is attempted again, since the application is down meanwhile (see mayResume). Each attempt may
+	// stall for twice as long as the one before.
 	for n := range maxAttempts {
 		err = s.attempt(ctx, firstPatience<<n)
 		if err == nil {
@@ -50,7 +95,9 @@ func (s *Scaling) Run(ctx context.Context) (err error) {
 	return s.abandon(ctx, err)
 }
 
+// run takes the steps of one attempt, from wherever the record and the journal say that the scaling stands.
 func (s *Scaling) run(ctx context.Context) error {
+	// takeOver may find that another command has finished the scaling, which leaves nothing to do.
 	if err := s.takeOver(ctx); err != nil || !s.Begins() && !s.pastCutover() {
 		return err
 	}
@@ -71,7 +118,7 @@ func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 	return nil
 }
 
-// advance stores and reports a phase.
+// advance stores a phase in the record, and reports it to the observer. It also brings the measured length of the pause up to date.
 func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
 	if err := s.enter(ctx, phase); err != nil {
 		return err
@@ -84,18 +131,22 @@ func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
 	return nil
 }
 
-// acceptLate stores the consent for a later release of an application that has its factor.
+// acceptLate stores --accept-late-records for an application that has its factor already. The daemons then let a later release add windows
+// behind a repartition topic.
 func (s *Scaling) acceptLate(ctx context.Context) error {
 	if !s.request.AcceptLate || s.App.AcceptsLate {
 		return nil
 	}
+	// enter reads the record back. The leader leaves the flag out while any daemon is too old to read it.
 	if err := s.enter(ctx, scale.Open); err != nil || s.App.AcceptsLate {
 		return err
 	}
 	return errors.New("it has the factor, but the consent for later releases is stored only once every daemon is upgraded")
 }
 
-// changeScope changes the client ids and future sources of an application that has its factor. The phase Copying waits for all daemons.
+// changeScope updates the record of an application that has its factor already: the client ids by which the daemons recognize it, and the
+// source topics that are announced for a later release. It copies nothing. It passes through the phase Copying only because storing that
+// phase waits until every daemon has the new record.
 func (s *Scaling) changeScope(ctx context.Context) (err error) {
 	s.wanted.ClientIDs = s.clientIDs()
 	s.wanted.Inputs, err = s.announcedInputs()
@@ -108,10 +159,15 @@ func (s *Scaling) changeScope(ctx context.Context) (err error) {
 	return s.enter(ctx, scale.Open)
 }
 
-// takeOver fences any earlier command. Only a record and a journal that are read after that can be relied on.
+// takeOver fences any earlier command, and then reads the record and the journal again. Until it is fenced, that command could still
+// commit, so what the plan has read may be outdated. If it is, takeOver plans again.
 func (s *Scaling) takeOver(ctx context.Context) error {
+	// An application without state has no journal, and its scaling writes no records, so there is no writer to fence.
 	if len(s.stores()) > 0 || s.journal != nil {
 		err := retry(ctx, func() error {
+			// InitProducerId bumps the epoch of the transactional id that all commands for this application share, and aborts a transaction
+			// that is still open. The journal can be read once the marker of that transaction has been written, so both are retried until
+			// then.
 			_, _, err := s.writer.Producer.ProducerID(ctx)
 			if errors.Is(err, kerr.ConcurrentTransactions) {
 				return logread.ErrOpenTransaction
@@ -132,16 +188,19 @@ func (s *Scaling) takeOver(ctx context.Context) error {
 	}
 	s.snapshot = found
 	deleted := func(t *Topic) bool { return found.journal.Store(t.Name) == nil }
-	if found.pastCutover() && found.App.Note == s.token && !slices.ContainsFunc(s.stores(), deleted) { // an earlier attempt of this run
+	// An earlier attempt of this same run has stored the cutover, so the plan still holds, unless a changelog was deleted since.
+	if found.pastCutover() && found.App.Note == s.token && !slices.ContainsFunc(s.stores(), deleted) {
 		return nil
 	}
+	// Nothing has changed since the plan.
 	if sequenceOf(found.App) == sequenceOf(planned.App) && reflect.DeepEqual(found.journal, planned.journal) {
 		return nil
 	}
 	return s.plan(ctx)
 }
 
-// prepare grows the changelogs, once the daemons hide the new partitions and the journal accounts for them.
+// prepare grows the changelogs, which Kafka cannot undo. So it first repeats the checks of the plan, has every daemon hide the new
+// partitions (the phase Copying), and commits a journal that accounts for them. It also raises the retention of the changelogs (hold).
 func (s *Scaling) prepare(ctx context.Context) error {
 	if err := inOrder(ctx, s.unchanged, s.examine, s.openJournal, s.createJournal); err != nil {
 		return err
@@ -164,10 +223,12 @@ func (s *Scaling) prepare(ctx context.Context) error {
 	return nil
 }
 
-// unchanged fails if the application has other topics than were planned, as after a deployment.
+// unchanged fails if the application's topology or topics differ from those of the plan, as after the deployment of a new release. It
+// repeats the discovery on a copy of s.
 func (s *Scaling) unchanged(ctx context.Context) (err error) {
 	now := *s
-	now.App = s.move.Record // this run's own record proves nothing
+	// The discovery starts from the record that the plan has read. The present one was made from the plan, and would only confirm it.
+	now.App = s.move.Record
 	now.details, err = s.listTopics(ctx)
 	if err != nil {
 		return err
@@ -182,7 +243,7 @@ func (s *Scaling) unchanged(ctx context.Context) (err error) {
 	return errors.Join(now.refusals...)
 }
 
-// catchUp checks and copies the entries that were committed since its last call.
+// catchUp checks and copies the entries that the application has committed to its changelogs since the last call.
 func (s *Scaling) catchUp(ctx context.Context) error {
 	if err := s.examine(ctx); err != nil {
 		return err
@@ -195,6 +256,9 @@ func (s *Scaling) catchUp(ctx context.Context) error {
 	return s.copyStores(ctx)
 }
 
+// copyAhead copies while the application runs, to keep the pause short. Each round copies what was written during the one before. It stops
+// when a round is short, or is not at least a quarter shorter than the last: the application then writes almost as fast as the command
+// copies, and further rounds would gain little.
 func (s *Scaling) copyAhead(ctx context.Context) error {
 	var previous time.Duration
 	for round := range maxRounds {
@@ -209,10 +273,14 @@ func (s *Scaling) copyAhead(ctx context.Context) error {
 	return nil
 }
 
+// warmsUp reports whether there is a warm-up. It needs a running application with state, and a streams group (KIP-1071). Only such a group
+// has a topology here, and has its tasks assigned by the daemon.
 func (s *Scaling) warmsUp() bool {
 	return s.move.topology != nil && s.Members > 0 && len(s.stores()) > 0 && s.request.WarmUpTimeout > 0
 }
 
+// warmUp waits until the members have restored their future tasks, and keeps the copy up to date meanwhile. Its timeout is no error: tasks
+// that are still cold restore the rest of their state after the pause.
 func (s *Scaling) warmUp(ctx context.Context) error {
 	if !s.warmsUp() {
 		return nil
@@ -232,7 +300,7 @@ func (s *Scaling) warmUp(ctx context.Context) error {
 	return nil
 }
 
-// drain pauses the application, and ends with the cutover.
+// drain pauses the application, and repeats cutOver until that no longer has to wait, or drainTimeout has passed.
 func (s *Scaling) drain(ctx context.Context) error {
 	s.pausedAt = time.Now()
 	if err := s.advance(ctx, scale.Draining); err != nil {
@@ -253,7 +321,11 @@ func (s *Scaling) drain(ctx context.Context) error {
 	}
 }
 
-// cutOver copies the tails before it stores the phase, so that the application can still go on if one of their entries is refused.
+// cutOver copies the last entries and stores the phase Cut. It returns [scale.ErrWaiting] while the application may still write, or a
+// daemon has not acknowledged the pause.
+//
+// It copies before it stores the phase. One of the last entries may be a reason to refuse the scaling, and until the cutover the
+// application can still go on as it was.
 func (s *Scaling) cutOver(ctx context.Context) error {
 	if s.Undrained != "" {
 		return fmt.Errorf("%w: %s", scale.ErrWaiting, s.Undrained)
@@ -270,8 +342,10 @@ func (s *Scaling) cutOver(ctx context.Context) error {
 		case err != nil:
 			return err
 		case p.Truncated(logs) || t.settings.deleted && p.Expired(logs):
+			// A partition has lost its end, as in an unclean election, or retention has deleted a copy or an entry that was not yet read.
 			return errLostRecords(t)
 		case logread.Remaining(logs[:p.Before], p.Read) > 0:
+			// The old partitions have grown since catchUp read them.
 			return fmt.Errorf("%w: %s is still written to", scale.ErrWaiting, t.Name)
 		}
 		s.wanted.Changelog(t.Name).Ends = slices.Clone(p.Read)
@@ -279,8 +353,10 @@ func (s *Scaling) cutOver(ctx context.Context) error {
 	return s.advance(ctx, scale.Cut)
 }
 
-// checkCopies makes sure that the new partitions are as an earlier command left them after the cutover.
+// checkCopies is for an attempt that resumes after the cutover. It makes sure that the copies are as the journal describes them, before
+// their originals are deleted.
 func (s *Scaling) checkCopies(ctx context.Context) error {
+	// In the phase Shown the tombstones are all written, and the application may already have written to the new partitions.
 	if !s.App.Phase.AwaitsCommand() {
 		return nil
 	}
@@ -294,6 +370,8 @@ func (s *Scaling) checkCopies(ctx context.Context) error {
 			return fmt.Errorf("%s has lost records since the cutover: %w", t.Name, errRestored)
 		}
 		for v, cutover := range s.App.Changelog(t.Name).Ends {
+			// The copy must have been read up to exactly the cutover in the record, apart from offsets that retention has deleted. If not,
+			// the record and the journal disagree, as after a restore of the daemons. In later stages Read tracks the tombstones instead.
 			if s.journal.Stage == journal.Copying && (p.Read[v] > cutover || max(p.Read[v], logs[v].Start) < cutover) {
 				return fmt.Errorf("the copy of %s does not end at the cutover: %w", t.Name, errRestored)
 			}
@@ -305,7 +383,8 @@ func (s *Scaling) checkCopies(ctx context.Context) error {
 	return nil
 }
 
-// finish leads from the cutover, or a later phase, to the end.
+// finish leads from the cutover, or a later phase, to Open. It does the work of each phase before it stores the next, so a command that
+// resumes may meet work that is done already. The journal's stage tells it so.
 func (s *Scaling) finish(ctx context.Context) error {
 	for s.App.Phase != scale.Open {
 		work, next := s.noteShown, scale.Open
@@ -325,6 +404,8 @@ func (s *Scaling) finish(ctx context.Context) error {
 	return nil
 }
 
+// endCopy is the work of the phase Cut. It commits the stage Deleting, after which nothing is copied again. It sets the journal's read
+// positions back to 0, because the pass that writes the tombstones reads the old partitions from their start.
 func (s *Scaling) endCopy(ctx context.Context) error {
 	for _, t := range s.stores() {
 		clear(s.journal.Stores[t.Name].Read)
@@ -332,6 +413,9 @@ func (s *Scaling) endCopy(ctx context.Context) error {
 	return s.commitStage(ctx, journal.Deleting)
 }
 
+// writeTombstones is the work of the phase Copied. It deletes the moved entries from the old partitions, unless there is no state or an
+// earlier attempt has finished that. First it creates the witness topic ([fence.Witness]), from which a daemon that is restored from an
+// older backup learns that the state has moved.
 func (s *Scaling) writeTombstones(ctx context.Context) error {
 	if err := s.create(ctx, fence.Witness(s.name, s.App.Target), execute); err != nil || s.journal == nil || s.journal.Stage != journal.Deleting {
 		return err
@@ -339,25 +423,31 @@ func (s *Scaling) writeTombstones(ctx context.Context) error {
 	return s.deleteMoved(ctx)
 }
 
+// noteShown is the work of the phase Shown. It notes in the journal that the application may run on the new partitions from now on.
 func (s *Scaling) noteShown(ctx context.Context) error {
-	if s.journal == nil || s.journal.Stage != journal.Moved { // an earlier command has noted it
+	if s.journal == nil || s.journal.Stage != journal.Moved { // there is no state, or an earlier attempt has noted it
 		return nil
 	}
 	return s.commitStage(ctx, journal.Shown)
 }
 
-// abandon lets the application go on at once if it can, and adds its state to the cause.
+// abandon ends a run that has failed. Before the cutover it lets the application go on at once. It returns the cause, with a sentence for
+// the operator on whether the application runs and what to do next.
 func (s *Scaling) abandon(ctx context.Context, cause error) error {
+	// Another command may be at work, so this one must leave the record alone.
 	if fenced(cause) {
 		return fmt.Errorf("%w\nThis command was fenced: another one has taken over, or it has stood still for %v. Unless one runs, run it again", cause, logwrite.TransactionTimeout)
 	}
+	// The cause may be that the operator has interrupted the command, which has cancelled ctx.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
+	// Only a record that this run has stored is reopened, and only before the cutover.
 	if s.App != nil && s.App.Note == s.token && s.App.Phase.Leased() {
-		_ = s.enter(ctx, scale.Open) // otherwise the lease ends
+		_ = s.enter(ctx, scale.Open) // if this fails, the leader does the same when the lease ends
 	}
 	switch now, err := s.status(ctx); {
 	case errors.Is(cause, errRestored):
+		// This error has its own advice, and running the command again would not help.
 		return cause
 	case err != nil:
 		return fmt.Errorf("%w\nThe application may be paused: run the same command again", cause)
