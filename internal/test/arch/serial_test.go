@@ -4,9 +4,8 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
+	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,11 +19,10 @@ var starters = []string{"Go", "TryGo", "Parallel", "RunParallel", "AfterFunc"}
 // TestSerialPackagesStartNoGoroutine: make test has the race detector leave out some packages. There is nothing for it to find
 // as long as neither they nor their tests start a goroutine.
 func TestSerialPackagesStartNoGoroutine(t *testing.T) {
-	makefile, err := os.ReadFile("../../../Makefile")
+	out, err := exec.Command("make", "-s", "-C", "../../..", "serial-packages").Output()
 	require.NoError(t, err)
-	line := regexp.MustCompile(`(?m)^SERIAL = (.*)$`).FindSubmatch(makefile)
-	require.NotNil(t, line)
-	for dir := range strings.FieldsSeq(string(line[1])) {
+	require.Contains(t, string(out), "./keyrange")
+	for dir := range strings.FieldsSeq(string(out)) {
 		found := goroutines(t, filepath.Join("../../..", dir))
 		require.Empty(t, found, "take %s out of SERIAL in the Makefile", dir)
 	}

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -28,7 +29,8 @@ var noSuites = []string{
 type project struct {
 	table
 	makefile string
-	rules    map[string]string // by target: its prerequisites and recipe
+	text     string            // of the table
+	rules    map[string]string // by target: its prerequisites and command
 	sources  map[string]string // by path: test files and main.go
 }
 
@@ -40,12 +42,18 @@ func readProject(t *testing.T) project {
 		require.NoError(t, err)
 		return string(text)
 	}
-	jobs, err := parseTable([]byte(read(tablePath)))
+	parsed, err := parseTable([]byte(read(tablePath)))
 	require.NoError(t, err)
-	p := project{table: jobs, makefile: read("Makefile"), rules: map[string]string{}, sources: map[string]string{}}
+	p := project{table: parsed, makefile: read("Makefile"), text: read(tablePath), rules: map[string]string{}, sources: map[string]string{}}
 	for _, m := range regexp.MustCompile(`(?m)^([a-z][a-z -]*):([^#\n]*).*((?:\n\t.*)*)`).FindAllStringSubmatch(p.makefile, -1) {
-		for target := range strings.FieldsSeq(m[1]) {
-			p.rules[target] += "\n$(MAKE)" + m[2] + m[3]
+		for name := range strings.FieldsSeq(m[1]) {
+			p.rules[name] += "\nmake" + m[2] + strings.ReplaceAll(m[3], "$(MAKE)", "make")
+		}
+	}
+	for _, of := range p.Targets {
+		if of.Run != "" {
+			// "./views" in the directory interop becomes "interop/views".
+			p.rules[of.Name] = strings.ReplaceAll(of.Run+"\n", " .", " "+path.Join(".", of.Dir))
 		}
 	}
 	require.NoError(t, fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
@@ -75,39 +83,34 @@ func (p project) reach(jobs ...job) (rules map[string]string, text string) {
 		for _, word := range groups(`[ ,]([a-z][a-z-]*)`, line) {
 			if p.rules[word] != "" && rules[word] == "" {
 				rules[word] = p.rules[word]
-				visit(strings.Join(groups(`\$\(MAKE\)(.*)`, rules[word]), " "))
+				visit(strings.Join(groups(`\bmake( .*)`, rules[word]), " "))
 			}
 		}
 	}
 	for _, j := range jobs {
-		visit(j.Command)
+		visit(j.command)
 	}
 	return rules, strings.Join(slices.Collect(maps.Values(rules)), "\n")
 }
 
-// runs reports whether recipes name a directory.
-func runs(recipes, dir string) bool {
-	for _, module := range []string{"interop/deploy", "interop"} {
-		if rest, ok := strings.CutPrefix(dir, module+"/"); ok {
-			return regexp.MustCompile(`(?m)cd ` + dir + ` &&|cd ` + module + ` &&.* \./` + rest + `( |$)`).MatchString(recipes)
-		}
-	}
-	return slices.Contains(strings.Fields(recipes), "./"+dir)
+// runs reports whether commands name a directory, by its path from the root.
+func runs(commands, dir string) bool {
+	return slices.ContainsFunc(strings.Fields(commands), func(word string) bool { return strings.TrimPrefix(word, "./") == dir })
 }
 
 // omitted returns the targets, packages and files that no job runs in its full form. make test and make test-long find the main
 // module's packages by themselves, but not their tests behind a build tag or a variable.
 func (p project) omitted() (names []string) {
-	rules, recipes := p.reach(slices.DeleteFunc(slices.Clone(p.Jobs), func(j job) bool { return strings.Contains(j.Command, "=quick") })...)
-	for _, target := range groups(`^([a-z-]+):.*## `, p.makefile) {
-		if rules[target] == "" && !slices.Contains(noSuites, target) {
-			names = append(names, "make "+target)
+	rules, commands := p.reach(slices.DeleteFunc(p.jobs(), func(j job) bool { return strings.Contains(j.command, "=quick") })...)
+	for _, name := range groups(`^(?:  - name: )?([a-z-]+).*## `, p.makefile+p.text) {
+		if rules[name] == "" && !slices.Contains(noSuites, name) {
+			names = append(names, "make "+name)
 		}
 	}
-	withLine := func(word string) string { return strings.Join(groups(`^(.*`+word+`.*)$`, recipes), "\n") }
+	withLine := func(word string) string { return strings.Join(groups(`^(.*`+word+`.*)$`, commands), "\n") }
 	for name, text := range p.sources {
 		dir := path.Dir(name)
-		if strings.HasPrefix(dir, "interop/") && (strings.HasSuffix(name, "_test.go") || strings.Contains(dir, "/cmd/")) && !runs(recipes, dir) {
+		if strings.HasPrefix(dir, "interop/") && (strings.HasSuffix(name, "_test.go") || strings.Contains(dir, "/cmd/")) && !runs(commands, dir) {
 			names = append(names, dir)
 		}
 		if rest, ok := strings.CutPrefix(text, "//go:build "); ok {
@@ -130,34 +133,45 @@ func TestEverySuiteIsInAJob(t *testing.T) {
 
 	p.sources["interop/new/new_test.go"] = "package new"
 	p.sources["wire/new_test.go"] = "//go:build new\n"
-	p.Jobs = slices.DeleteFunc(p.Jobs, func(j job) bool { return j.Name == "interop-views" })
+	p.Targets = slices.DeleteFunc(p.Targets, func(of target) bool { return of.Name == "interop-views" })
 	require.Equal(t, []string{"interop/new", "interop/views", "make interop-views", "wire/new_test.go"}, p.omitted(), "the check can fail")
 }
 
 func TestJobsNameRealTargetsAndTests(t *testing.T) {
 	p := readProject(t)
-	for _, j := range p.Jobs {
-		rules, recipes := p.reach(j)
-		for _, target := range groups(` ([a-z][a-z-]*)`, j.Command) {
-			assert.True(t, target == "make" || rules[target] != "", "%s: no target %s", j.Name, target)
+	for _, j := range p.jobs() {
+		rules, commands := p.reach(j)
+		for _, name := range groups(` ([a-z][a-z-]*)`, j.command) {
+			assert.True(t, name == "make" || rules[name] != "", "%s: no target %s", j.Name, name)
 		}
-		for _, variable := range groups(`^(SHARD|PART)=`, j.Command) {
-			assert.Contains(t, recipes, variable, "%s: its target ignores the variable", j.Name)
+		for _, variable := range groups(`^(SHARD|PART)=`, j.command) {
+			assert.Contains(t, commands, variable, "%s: its target ignores the variable", j.Name)
 		}
-		for _, test := range groups(`(Test\w+)`, j.Command) {
+		for _, test := range groups(`(Test\w+)`, j.command) {
 			found := false
 			for name, text := range p.sources {
-				found = found || strings.Contains(text, "func "+test) && runs(recipes, path.Dir(name))
+				found = found || strings.Contains(text, "func "+test) && runs(commands, path.Dir(name))
 			}
 			assert.True(t, found, "%s: no test %s", j.Name, test)
 		}
 	}
 }
 
-func TestEveryVariableOfTheMakefileIsHashed(t *testing.T) {
+func TestEveryVariableIsHashed(t *testing.T) {
 	p := readProject(t)
-	known := slices.Concat(p.Variables, groups(`^([A-Z_]+) :?=`, p.makefile), []string{"MAKE", "MAKEFILE_LIST"})
-	require.Subset(t, known, groups(`\$[($]([A-Z_]+)\b`, p.makefile), "a narrowed run would count as a full one")
+	known := slices.Concat(p.Variables, groups(`^([A-Z_]+) :?=`, p.makefile), []string{"MAKE", "PWD", "CHROMIUM"})
+	require.Subset(t, known, groups(`\$[({]*([A-Z_]+)\b`, p.makefile+p.text), "a narrowed run would count as a full one")
+}
+
+// The commands of the full tier run seldom, so a slip in one should show before that.
+func TestEveryCommandIsValidBash(t *testing.T) {
+	p := readProject(t)
+	for _, name := range groups(`^  - name: (\S+)`, p.text) {
+		script, err := p.script(name)
+		require.NoError(t, err)
+		out, err := exec.Command("bash", "-n", "-c", script).CombinedOutput()
+		assert.NoError(t, err, "%s: %s", name, out)
+	}
 }
 
 // A test that reads a page must be repeated when only that page changes.
@@ -172,9 +186,9 @@ func TestReadersOfPagesAreRepeated(t *testing.T) {
 		dir := path.Dir(name)
 		for _, m := range reads.FindAllStringSubmatch(text, -1) {
 			inDocsCheck := runs(groups(`^WITH_DOCS_TESTS = (.*)`, p.makefile)[0], dir) && slices.ContainsFunc(groups(`^func (Test\w+)`, text), selected.MatchString)
-			inOwnJob := slices.ContainsFunc(p.Jobs, func(j job) bool {
-				_, recipes := p.reach(j)
-				return j.Docs == m[1] && runs(recipes, dir)
+			inOwnJob := slices.ContainsFunc(p.jobs(), func(j job) bool {
+				_, commands := p.reach(j)
+				return j.docs == m[1] && runs(commands, dir)
 			})
 			assert.True(t, inDocsCheck || inOwnJob, "%s reads %s: add it to make docs-check, or name the page in its job", name, m[1])
 		}

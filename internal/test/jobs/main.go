@@ -1,27 +1,38 @@
 // Command jobs runs the jobs of .ci/jobs.yaml, from the root of a checkout. It keeps their results under the hash of the code, and repeats
 // only those that have not passed. It exits 0 if all chosen jobs have passed, and otherwise 1.
+//
+// A job calls make, and make calls this command again with -run, which runs the command that the table has for the target.
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
+// jobTimeout bounds the work that an interruption can cost. A longer job needs shards or parts.
+const jobTimeout = 15 * time.Minute
+
 type options struct {
+	target        string
 	tier, pattern string
+	timeout       time.Duration
 	again, list   bool
 }
 
 func main() {
 	var o options
+	flag.StringVar(&o.target, "run", "", "run no job, but the command of this target; make does that")
 	flag.StringVar(&o.tier, "tier", "", "only the jobs of this tier: gate or full")
 	flag.StringVar(&o.pattern, "jobs", "", "only the jobs whose whole name matches this regular expression")
 	flag.BoolVar(&o.again, "again", false, "also repeat jobs that have passed")
@@ -45,6 +56,9 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if o.target != "" {
+		return execTarget(t, o.target)
+	}
 	jobs, err := t.choose(o.tier, o.pattern)
 	if err != nil {
 		return err
@@ -62,7 +76,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	defer lock.Close()
-	r := &runner{table: t, tree: files, out: out}
+	r := &runner{table: t, tree: files, timeout: cmp.Or(o.timeout, jobTimeout), out: out}
 	defer r.stopKafka()
 	var verdicts []verdict
 	for i, j := range jobs {
@@ -85,13 +99,26 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	return report(out, jobs, verdicts)
 }
 
+// execTarget replaces this process with the command of a target, which thus gets make's signals and terminal.
+func execTarget(t table, name string) error {
+	script, err := t.script(name)
+	if err != nil {
+		return err
+	}
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(bash, []string{"bash", "-eo", "pipefail", "-c", script, name}, os.Environ())
+}
+
 func list(out io.Writer, jobs []job, files tree) error {
 	for _, j := range jobs {
 		h, err := readHistory(files.dir(j))
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%-30s %s  %-7s  %s\n", j.Name, j.Tier, h.verdict().status, j.Command)
+		fmt.Fprintf(out, "%-30s %s  %-7s  %s\n", j.Name, j.Tier, h.verdict().status, j.command)
 	}
 	return nil
 }

@@ -57,10 +57,10 @@ func digest(lines []string) string {
 // dir returns the directory of a job's results and logs. It changes with each input of the job.
 func (t tree) dir(j job) string {
 	dir := filepath.Join(resultsDir, t.code, j.Name)
-	if j.Docs == "" {
+	if j.docs == "" {
 		return dir
 	}
-	pages := slices.DeleteFunc(slices.Clone(t.docs), func(line string) bool { return j.Docs != "all" && !strings.HasPrefix(line, j.Docs+" ") })
+	pages := slices.DeleteFunc(slices.Clone(t.docs), func(line string) bool { return j.docs != "all" && !strings.HasPrefix(line, j.docs+" ") })
 	return filepath.Join(dir, digest(pages))
 }
 

@@ -33,10 +33,11 @@ var noiseLine = regexp.MustCompile(`^ok\s|^\s*--- PASS|^\s+\S+\.go:\d+$`)
 
 // A runner runs one job at a time: on a small machine, suites side by side starve each other's brokers.
 type runner struct {
-	table table
-	tree  tree
-	out   io.Writer
-	kafka *realkafka.Cluster // shared by consecutive jobs; nil if none runs
+	table   table
+	tree    tree
+	timeout time.Duration // of each job
+	out     io.Writer
+	kafka   *realkafka.Cluster // shared by consecutive jobs; nil if none runs
 }
 
 // run runs a job and records the attempt. An error ends the whole run, and records nothing.
@@ -50,7 +51,7 @@ func (r *runner) run(ctx context.Context, j job, h history) (verdict, error) {
 		return verdict{}, err
 	}
 	a := attempt{Began: time.Now(), Log: filepath.Join(dir, fmt.Sprint(len(h)+1, ".log"))}
-	fmt.Fprintf(r.out, "    %s > %s\n", j.Command, a.Log)
+	fmt.Fprintf(r.out, "    %s > %s\n", j.command, a.Log)
 	failure := r.execute(ctx, j, a.Log)
 	a.Seconds = time.Since(a.Began).Seconds()
 	if ctx.Err() != nil {
@@ -84,13 +85,13 @@ func (r *runner) execute(ctx context.Context, j job, logPath string) error {
 		return err
 	}
 	defer log.Close()
-	ctx, cancel := context.WithTimeoutCause(ctx, j.Timeout, fmt.Errorf("timed out after %v", j.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, fmt.Errorf("timed out after %v", r.timeout))
 	defer cancel()
 	broker, err := r.brokerFor(ctx, j)
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("bash", "-euo", "pipefail", "-c", j.Command)
+	cmd := exec.Command("bash", "-euo", "pipefail", "-c", j.command)
 	// An inherited make -i would turn failures into passes.
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=", realkafka.SharedVariable+"="+broker)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -106,7 +107,7 @@ func (r *runner) execute(ctx context.Context, j job, logPath string) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-time.After(time.Minute):
-			fmt.Fprintf(r.out, "    %d of at most %.0f minutes\n", minutes, j.Timeout.Minutes())
+			fmt.Fprintf(r.out, "    %d of at most %.0f minutes\n", minutes, r.timeout.Minutes())
 		}
 	}
 }

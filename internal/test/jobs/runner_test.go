@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -9,22 +10,38 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// checkout enters a new repository with a job for each row. The rows' commands leave their traces in .cache, which git ignores.
-func checkout(t *testing.T, rows ...string) {
+// A row is a target of the table with one job, and its command.
+type row struct{ name, command, target, job string }
+
+// traced returns a row whose command leaves its name in .cache/ran.
+func traced(name, command string) row {
+	return row{name: name, command: "echo " + name + " >>.cache/ran; " + command}
+}
+
+func (r row) with(fields string) row {
+	r.target = fields
+	return r
+}
+
+// checkout enters a new repository with these rows. Their commands leave their traces in .cache, which git ignores.
+func checkout(t *testing.T, rows ...row) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	require.NoError(t, exec.Command("git", "init").Run())
 	write(t, ".gitignore", ".cache")
 	write(t, ".cache/ran", "")
-	write(t, tablePath, "variables: [ROWS]\ntools: {tool: test -e .cache/tool}\njobs:\n- {tier: full, "+strings.Join(rows, "}\n- {tier: full, ")+"}\n")
-}
-
-func row(name, command string) string {
-	return "name: " + name + ", timeout: 15m, command: 'echo " + name + " >>.cache/ran; " + command + "'"
+	var table, makefile strings.Builder
+	for _, r := range rows {
+		fmt.Fprintf(&table, "- {name: %s, jobs: [{tier: full, %s}], %s}\n", r.name, r.job, r.target)
+		fmt.Fprintf(&makefile, "%s:\n\t@%s\n", r.name, r.command)
+	}
+	write(t, tablePath, "variables: [ROWS]\ntools: {tool: test -e .cache/tool}\ntargets:\n"+table.String())
+	write(t, "Makefile", makefile.String())
 }
 
 func write(t *testing.T, path, text string) {
@@ -50,7 +67,7 @@ func verify(t *testing.T, o options, wantRan, wantError string) string {
 }
 
 func TestOnlyFailedJobsAreRepeated(t *testing.T) {
-	checkout(t, row("a", "true"), row("b", "cat .cache/mended | cat"), row("c", "true"))
+	checkout(t, traced("a", "true"), traced("b", "cat .cache/mended"), traced("c", "true"))
 	out := verify(t, options{}, "a b c", "not passed: b")
 	require.Contains(t, out, "1| cat: .cache/mended")
 	require.Contains(t, out, "\n2 passed, 1 failed\n")
@@ -66,7 +83,7 @@ func TestOnlyFailedJobsAreRepeated(t *testing.T) {
 }
 
 func TestResultsBelongToTheirInputs(t *testing.T) {
-	checkout(t, row("code", "true"), row("page", "true")+", docs: page.md", row("links", "true")+", docs: all")
+	checkout(t, traced("code", "true"), traced("page", "true").with("docs: page.md"), traced("links", "true").with("docs: all"))
 	verify(t, options{}, "code page links", "")
 	write(t, "README.md", "new")
 	verify(t, options{}, "links", "")
@@ -83,7 +100,7 @@ func TestResultsBelongToTheirInputs(t *testing.T) {
 }
 
 func TestAChangeDuringAJobVoidsItsResult(t *testing.T) {
-	checkout(t, row("a", "touch main.go"))
+	checkout(t, traced("a", "touch main.go"))
 	for range 2 {
 		verify(t, options{}, "a", "files changed")
 		require.NoError(t, os.Remove("main.go"))
@@ -100,19 +117,19 @@ func TestAnExcerptSpendsNoLinesOnPassesAndCallers(t *testing.T) {
 }
 
 func TestAMissingToolIsNoPass(t *testing.T) {
-	checkout(t, row("a", "true")+", tools: [git, tool]", row("b", "true")+", tools: [no-such-program]")
+	checkout(t, traced("a", "true").with("tools: [git, tool]"), traced("b", "true").with("tools: [no-such-program]"))
 	require.Contains(t, verify(t, options{}, "", "not passed: a, b"), "needs tool;")
 	write(t, ".cache/tool", "")
 	require.NotContains(t, verify(t, options{}, "a", "not passed: b"), "flaky")
 }
 
 func TestATimeoutIsAFailure(t *testing.T) {
-	checkout(t, "name: a, timeout: 10ms, command: sleep 3600", row("b", "true"))
-	require.Contains(t, verify(t, options{}, "b", "not passed: a"), "timed out after 10ms")
+	checkout(t, row{name: "a", command: "sleep 3600"}, row{name: "b", command: "sleep 3600"})
+	require.Contains(t, verify(t, options{timeout: 10 * time.Millisecond}, "", "not passed: a, b"), "timed out after 10ms")
 }
 
 func TestAnInterruptedRunEndsItsProcessesAndResumes(t *testing.T) {
-	checkout(t, row("a", "true"), row("b", "test -e .cache/resumed || sleep 3600 >.cache/pipe & wait"), row("c", "true"))
+	checkout(t, traced("a", "true"), traced("b", "test -e .cache/resumed || sleep 3600 >.cache/pipe & wait"), traced("c", "true"))
 	require.NoError(t, syscall.Mkfifo(".cache/pipe", 0o600))
 	ctx, interrupt := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -130,24 +147,21 @@ func TestAnInterruptedRunEndsItsProcessesAndResumes(t *testing.T) {
 }
 
 func TestShardsAndPartsLeaveNothingOut(t *testing.T) {
-	checkout(t, "name: a, timeout: 1m, shards: 2, command: printenv SHARD >>.cache/ran",
-		"name: b, timeout: 1m, parts: [TestA|TestB, TestC], command: printenv PART >>.cache/ran")
+	checkout(t, row{name: "a", job: "shards: 2", command: "printenv SHARD >>.cache/ran"},
+		row{name: "b", job: "parts: [TestA|TestB, TestC]", command: "printenv PART >>.cache/ran"})
 	verify(t, options{pattern: "a.2"}, "2/2", "")
 	verify(t, options{pattern: "a|b"}, "1/2 -run=^(TestA|TestB) -run=^(TestC) -skip=^(TestA|TestB|TestC)", "")
 }
 
 func TestBadTablesAreRefused(t *testing.T) {
 	for rows, want := range map[string]string{
-		"{name: ../a, tier: gate, timeout: 1m, command: x}":                     "the name",
-		"{name: a, tier: night, timeout: 1m, command: x}":                       "the tier",
-		"{name: a, tier: gate, timeout: 1m}":                                    "the command",
-		"{name: a, tier: gate, command: x}":                                     "timeout",
-		"{name: a, tier: gate, timeout: 16m, command: x}":                       "timeout",
-		"{name: a, tier: gate, timeout: 1m, command: x, tool: [y]}":             "field tool",
-		"{name: a, tier: gate, timeout: 1m, command: x, shards: 2, parts: [T]}": "shards, or parts",
-		"&a {name: a, tier: gate, timeout: 1m, command: x}, *a":                 "two jobs",
+		"{name: ../a, tier: gate}":            "the name",
+		"{tier: night}":                       "the tier",
+		"{tier: gate, tool: [y]}":             "field tool",
+		"{tier: gate, shards: 2, parts: [T]}": "shards, or parts",
+		"{tier: gate}, {tier: full}":          "two jobs",
 	} {
-		_, err := parseTable([]byte("jobs: [" + rows + "]"))
+		_, err := parseTable([]byte("targets: [{name: a, jobs: [" + rows + "]}]"))
 		require.ErrorContains(t, err, want, rows)
 	}
 }
