@@ -16,7 +16,7 @@ const (
 	Copying               // the application runs; the command grows the changelogs and copies ahead
 	Warming               // as Copying, and members restore the future tasks
 	Draining              // members give up their tasks
-	Cut                   // the cutover: the changelogs have ended, and the command copies their tails; from here only forward
+	Cut                   // the cutover: the changelogs have ended, and their tails are copied; from here only forward
 	Copied                // the command writes tombstones
 	Shown                 // the new factor holds; the change to Open waits for the daemons
 )

@@ -45,8 +45,8 @@ import (
 //   - claimed rises before the commit is sent, since the coordinator may store it although no response arrives. [Scheduler.Apply] would
 //     otherwise take this member's own commit for that of another owner, and restart the range.
 //   - A response changes only ranges that still have the lease under which they were committed. It says nothing about a later grant.
-//   - Reset stays on until a commit that was made after the latest truncation is accepted in full. Otherwise the coordinator could keep a
-//     position of the lost log, and the next owner would skip the new records below it.
+//   - Reset stays on until commits that were made after the latest truncation have been accepted for all held ranges. Otherwise the
+//     coordinator could keep a position of the lost log, and the next owner would skip the new records below it.
 //
 // The scheduler has no goroutine or lock. Package engine calls it under Engine.mu, which is not held during step 4. So handlers finish, and
 // logs may be truncated, while a commit is in flight.
@@ -57,7 +57,8 @@ type Commit struct {
 	Ranges []keyrange.CommitRange // ascending, not overlapping
 	Loads  []keyrange.SlotLoad    // the loads of the busiest slots
 
-	truncations int // Partition.truncations when the commit was made, so that Acked can notice a later truncation
+	truncations int    // Partition.truncations when the commit was made, so that Acked can notice a later truncation
+	rest        uint32 // the first slot that did not fit into the commit; 0 if all did
 }
 
 // CommitOptions select the content of a commit.
@@ -95,7 +96,12 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 				}
 			}
 		}
-		for _, st := range p.report(now, o) {
+		steps := p.report(now, o)
+		// A reset of more steps than fit into one commit goes on where the last one ended.
+		if i := slices.IndexFunc(steps, func(st step) bool { return st.r.Hi >= p.resetFrom }); i > 0 {
+			steps = steps[i:]
+		}
+		for _, st := range steps {
 			low, _ := p.acked.Low(st.r)
 			// The coordinator has this position already. A release must be sent all the same, and so must a reset, which is meant to lower
 			// it.
@@ -117,7 +123,8 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 		}
 		// The protocol limits the ranges of one partition. The rest is left for the next commit, so it is not being released yet.
 		if len(c.Ranges) > krframe.MaxRanges {
-			for _, hr := range p.cut(keyrange.Range{Lo: c.Ranges[krframe.MaxRanges].Range.Lo, Hi: math.MaxUint32}) {
+			c.rest = c.Ranges[krframe.MaxRanges].Range.Lo
+			for _, hr := range p.cut(keyrange.Range{Lo: c.rest, Hi: math.MaxUint32}) {
 				hr.releasing = false
 			}
 			c.Ranges = c.Ranges[:krframe.MaxRanges]
@@ -256,8 +263,9 @@ func (sc *Scheduler) Acked(c *Commit, answers []Answer) Changes {
 		// The log was truncated while the commit was in flight, so the loop above may have raised acked to positions of the lost log.
 		// Truncated has lowered claimed, and acked follows it. reset stays as it is, so that the next commit takes those positions back.
 		p.acked.LowerTo(&p.claimed)
-	} else if taken {
-		p.reset = false
+	} else if taken && p.reset {
+		p.resetFrom = c.rest
+		p.reset = c.rest > 0
 	}
 	p.mergeHeld()
 	return out
@@ -339,6 +347,7 @@ func (sc *Scheduler) Unknown(c *Commit) {
 func (sc *Scheduler) Truncated(p *Partition, to keyrange.Position) []*Task {
 	var gone []*Task
 	p.truncations++
+	p.resetFrom = 0
 	p.discard(keyrange.Whole(), to.Offset)
 	for slot, q := range p.queues {
 		first, _ := slices.BinarySearchFunc(q.entries, to.Offset, func(e entry, o int64) int { return cmp.Compare(e.rec.Offset, o) })

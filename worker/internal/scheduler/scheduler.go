@@ -94,6 +94,7 @@ type Partition struct {
 	claimed         keyrange.Frontier // slot → the highest position that this member has sent in a commit, or was granted
 	acked           keyrange.Frontier // slot → the position that the coordinator has acknowledged
 	reset           bool              // the log was truncated: the next commit may lower positions
+	resetFrom       uint32            // with reset: the slots below this one have had their reset, in a commit that was too small for all
 	truncations     int               // only grows
 	queues          map[uint32]*slotQueue
 	outputs         []output      // the output of processed records that no commit has passed yet
