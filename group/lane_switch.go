@@ -57,9 +57,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 	next.NoMerge = next.NoMerge && (current.NoMerge || m.reign.Config.Lanes.AllKeepNoMerge())
 	// A first split may be applied before this record, which must not pass for a forced one then.
 	maySplit := !current.ForcedOff() && m.image.Group(name).SplitPartitions() == nil
-	levels := next.Mode == lane.Off && !s.EndParks && (maySplit || m.reign.MayLevel(name))
-	next.Level = levels && (current.Level || m.reign.Config.AllKnowPositions())
-	oldMode, fitsOldFormat := next.AsMode(name)
+	next.Level = next.Mode == lane.Off && !s.EndParks && (maySplit || m.reign.MayLevel(name))
 	group, cfg := m.reign.NewGroup(name), &m.reign.Config
 	refusal := event.SetLanesResult{Code: image.InvalidConfig}
 	switch why, invalid := unfitForLanes(&group), next.Validate(); {
@@ -69,25 +67,14 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = "the lane mode is not known"
 	case invalid != nil:
 		refusal.Message = invalid.Error()
-	case cfg.Lanes.Ready == nil || cfg.Assign == nil:
+	case !cfg.Lanes.Enabled || cfg.Assign == nil:
 		refusal.Message = "this coordinator has no lanes"
-	case !cfg.Lanes.Ready():
-		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "lanes need a release that knows them on every daemon"}
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
 	case m.endsParks(name, next.Mode) && !s.EndParks:
 		refusal.Message = parksText(group.Image.Parked())
-	case levels && !next.Level && group.Image.LaneSpread() > 0:
-		refusal.Message = fmt.Sprintf("the wait for the slowest lane needs v0.5.0 or later on every daemon; without it up to %d records repeat: "+
-			"finish the upgrade, or use --force", group.Image.LaneSpread())
-	case next.ParkAfter > 0 && current.ParkAfter == 0 && !cfg.Lanes.AllPark():
-		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}
-	case cfg.Lanes.AllUpgraded() || next.Level || !current.IsModeOnly(name): // stored options show that all daemons know them
-		return image.NewLaneSwitch(name, next), event.SetLanesResult{}
-	case fitsOldFormat:
-		return &image.LaneSwitch{Group: name, Mode: oldMode}, event.SetLanesResult{}
 	default:
-		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "the options of lanes need a release after v0.3.0 on every daemon"}
+		return image.NewLaneSwitch(name, next), event.SetLanesResult{}
 	}
 	return nil, refusal
 }

@@ -40,13 +40,13 @@ func (m *Machine) lanesChanged(name string) {
 
 // considerLanes converts a stable classic group or a consumer group that has lanes switched on, if it needs them.
 func (m *Machine) considerLanes(g *loadedGroup) {
-	if _, converted := g.Kind.(laneKind); m.reign.Config.Lanes.Ready == nil || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
+	if _, converted := g.Kind.(laneKind); !m.reign.Config.Lanes.Enabled || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
 		g.State == kind.StatePreparing || g.State == kind.StateCompleting || m.reign.Now < g.lanesRetryAt {
 		return
 	}
 	if !m.reign.LaneMode(g.Name).Enabled() {
 		if m.LanesOn(g.Name) {
-			m.reconsiderLanes(g) // an older daemon has yet to be upgraded
+			m.reconsiderLanes(g) // a hand-over keeps them off for now
 		} else {
 			m.endParks(g.Name, "the group has no lanes", isRevoking)
 		}

@@ -64,7 +64,7 @@ func (l *leveller) list() {
 func (l *leveller) mayChange(group string) bool {
 	home, link := l.reign.Durable.Home(group), l.reign.Durable.Link(group)
 	release := l.reign.Releases[group]
-	return l.reign.Config.AllKnowPositions() && (home == nil || !home.Phase.AtKafka()) &&
+	return (home == nil || !home.Phase.AtKafka()) &&
 		(link == nil || link.Terms.Claim != image.ClaimNone) && (release == nil || !release.Closed)
 }
 

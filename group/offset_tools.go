@@ -74,7 +74,7 @@ func (g *loadedGroup) hasTool() bool {
 // commitForTool moves all lanes of the partitions. A classic member's commit would leave those that are ahead of it. It returns false for
 // a commit that the classic group has to handle.
 func (g *loadedGroup) commitForTool(c *event.Commit) bool {
-	if !g.hasTool() || !g.Config.Lanes.AllUpgraded() || c.Ranges != nil || c.Compact != nil || c.MemberID != g.Image.Members[0].MemberID {
+	if !g.hasTool() || c.Ranges != nil || c.Compact != nil || c.MemberID != g.Image.Members[0].MemberID {
 		return false
 	}
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}

@@ -14,7 +14,7 @@ import (
 // keeps its task. For the second an operator must decide: kept, such a source could not be joined with a divided input, and the group leader
 // would fail.
 func (g *Group) newSources(app *scale.App) (kept, undecided []string) {
-	if !app.Scaled() || !g.Config.AllKnowPositions() {
+	if !app.Scaled() {
 		return nil, nil
 	}
 	var single, missing []string

@@ -86,17 +86,9 @@ type Commit struct {
 	// Ends are the log end offsets, in the same order. Only commits with frames and commits of range groups need them. Nil: none was looked
 	// up.
 	Ends []int64
-	// Room is ignored.
-	//
-	// Deprecated: The record of a commit allocates its own memory.
-	Room []image.RangePartition
 	// Compact replaces Topics, Ranges and Ends in the usual commit of a range member (protocol.FineCommit). No partition has
 	// metadata, loads or a release, and each has ranges. These are the topics as the record will have them, with [image.RangeTopic.Compact].
 	Compact []image.RangeTopic
-	// Fine replaces Ranges and Ends by partitions of the fine form, topics one after another.
-	//
-	// Deprecated: Use Compact, which is faster.
-	Fine []image.RangePartition
 }
 
 // FetchGroup is one group of an OffsetFetch request.

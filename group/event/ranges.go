@@ -51,26 +51,19 @@ type PartitionRanges struct {
 	LogEnd   keyrange.Position      // with Lane: the last high watermark that the daemon has seen, and its leader's epoch; zero: none
 }
 
-// Expand turns Compact or Fine into Topics, Ranges and Ends, for code that knows the general form only.
+// Expand turns Compact into Topics, Ranges and Ends, for code that knows the general form only.
 func (c *Commit) Expand() {
 	for i := range c.Compact {
 		from := &c.Compact[i]
 		fine, topic := from.Expanded(), image.OffsetTopic{Name: from.Name, ID: from.ID}
 		for j := range fine {
 			topic.Partitions = append(topic.Partitions, image.OffsetPartition{Partition: fine[j].Partition, LeaderEpoch: -1, Offset: -1})
+			c.Ranges = append(c.Ranges, PartitionRanges{Form: image.CommitFine, Entries: fine[j].Entries})
+			c.Ends = append(c.Ends, fine[j].End)
 		}
 		c.Topics = append(c.Topics, topic)
-		c.expand(fine)
 	}
-	c.expand(c.Fine)
-	c.Compact, c.Fine = nil, nil
-}
-
-func (c *Commit) expand(fine []image.RangePartition) {
-	for i := range fine {
-		c.Ranges = append(c.Ranges, PartitionRanges{Form: image.CommitFine, Entries: fine[i].Entries})
-		c.Ends = append(c.Ends, fine[i].End)
-	}
+	c.Compact = nil
 }
 
 // Ask is a ListOffsets request for one partition. The response comes as [OffsetsListed].

@@ -9,16 +9,12 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-func TestCompactAndFineExpandAlike(t *testing.T) {
+func TestACompactCommitExpandsOnce(t *testing.T) {
 	entry := keyrange.CommitRange{Range: keyrange.Whole(), Lease: 3, Position: keyrange.Position{Offset: 7}}
 	topics := []image.OffsetTopic{{Name: "t", Partitions: []image.OffsetPartition{{Partition: 2, LeaderEpoch: -1, Offset: -1}}}}
 	want := Commit{Topics: topics, Ranges: []PartitionRanges{{Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}}, Ends: []int64{9}}
-	for _, c := range []Commit{
-		{Compact: []image.RangeTopic{{Name: "t", Compact: []image.CompactRange{{CommitRange: entry, End: 9, Partition: 2, Count: 1}}}}},
-		{Topics: topics, Fine: []image.RangePartition{{Partition: 2, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}, End: 9}}},
-	} {
-		c.Expand()
-		c.Expand()
-		require.Equal(t, want, c)
-	}
+	c := Commit{Compact: []image.RangeTopic{{Name: "t", Compact: []image.CompactRange{{CommitRange: entry, End: 9, Partition: 2, Count: 1}}}}}
+	c.Expand()
+	c.Expand()
+	require.Equal(t, want, c)
 }

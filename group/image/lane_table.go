@@ -14,20 +14,6 @@ import (
 // under that id. The state keeps the table, which must not be changed afterwards.
 type LaneTable struct{ *lane.Table }
 
-// HeldAt returns the lowest offset from which any of a client's lanes of a partition gets no records at the time now, in Unix milliseconds.
-//
-// Deprecated: a hold may stop some lanes only. Use the method of the embedded table.
-func (r LaneTable) HeldAt(c lane.Client, partition int32, now int64) (offset int64, held bool) {
-	if r.Table == nil {
-		return 0, false
-	}
-	all := lane.Table{Holds: slices.Clone(r.Holds)}
-	for i := range all.Holds {
-		all.Holds[i].Ranges = nil
-	}
-	return all.HeldAt(c, lane.Lane{Partition: partition}, now)
-}
-
 // LaneDiff has the effect of the [LaneTable] that it leads to. It is also stale if that table is not valid.
 type LaneDiff struct{ *lane.Diff }
 

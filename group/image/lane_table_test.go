@@ -17,7 +17,7 @@ func TestADifferenceDoesNotGrowWithItsTable(t *testing.T) {
 	next := &lane.Table{Topic: "t", ID: id, Sequence: 1, Partitions: 1, First: 100}
 	for i := range uint32(100) {
 		client, slot := lane.Client{ID: fmt.Sprint(i)}, keyrange.Range{Lo: i, Hi: i}
-		numbering := next.Numbering("g", false)
+		numbering := next.Numbering("g")
 		numbering.Enter(next, []lane.Lane{{Range: slot}})
 		next.Show(client, 128)
 		next.Scope[0].Count++

@@ -135,16 +135,6 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	return news || len(g.logChanges) > 0
 }
 
-// BacklogFound takes one result.
-//
-// Deprecated: use [Group.BacklogsFound].
-func (g *Group) BacklogFound(b *event.Backlog) { g.BacklogsFound([]event.Backlog{*b}) }
-
-// EpochEndFound does nothing: the group no longer asks for the end of an epoch.
-//
-// Deprecated: truncations come with [event.Backlog.Evidence].
-func (*Group) EpochEndFound(*event.EpochEnd) {}
-
 // askForProfile has a partition sampled while any piece of it is late.
 func (g *Group) askForProfile(b *event.Backlog, pi *image.PartitionImage) {
 	key := layout.KeyOf(pi)

@@ -83,18 +83,6 @@ func TestTheLastCommitOfALaneIsEvidence(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
-func TestAnEmptyPartitionStaysWholeBesideAnOlderDaemon(t *testing.T) {
-	w := newLaneWorld(t)
-	w.rate, w.mixed = 0, true
-	w.add(2)
-	w.silence(true)
-	w.run(10 * time.Second)
-	w.requireWhole()
-	w.mixed = false
-	w.run(10 * time.Second)
-	require.Equal(t, 2, w.working())
-}
-
 func TestAWorkerWaitsForTheFirstVerdictOfASlowBroker(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	a, b := w.worker("a"), w.worker("b")

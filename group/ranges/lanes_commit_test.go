@@ -218,14 +218,6 @@ func TestALaneKeepsMetadataWithItsExactOffset(t *testing.T) {
 	}
 }
 
-func TestLanesKeepNoMetadataBesideAnOlderDaemon(t *testing.T) {
-	w := splitWorld(t, 2)
-	w.mixed = true
-	w.metadata = func(int64) string { return "m" }
-	w.run(2 * time.Second)
-	require.Empty(t, w.fetched(100).Metadata)
-}
-
 func TestOnlyARetryPostponesASplit(t *testing.T) {
 	for name, tc := range map[string]struct {
 		unfinished        int64 // offsets; 50 are a second

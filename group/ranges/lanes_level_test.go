@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
@@ -251,18 +250,6 @@ func TestAReturnOfTransactionsWaitsAtAParkedKey(t *testing.T) {
 	w.awaitWhole()
 	require.Zero(t, w.finish())
 	require.True(t, w.returnStep(event.ReleaseMerge).Merged)
-}
-
-func TestDisableNeedsForceBesideAnOlderDaemon(t *testing.T) {
-	w := newLaneWorld(t, func(c *group.Config) { c.Positions = func() bool { return false } })
-	w.add(2)
-	w.run(15 * time.Second)
-	w.rate, w.slowKey = 40, 7
-	w.run(10 * time.Second)
-	require.Regexp(t, `up to \d+ records repeat.*--force`, w.setMode(lane.Off).Message)
-	w.forceOff()
-	w.run(10 * time.Second)
-	w.requireWhole()
 }
 
 // holdFirstSplit runs until the record that grants the first lane is proposed, and leaves it in flight.

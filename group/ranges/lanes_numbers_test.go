@@ -163,7 +163,7 @@ func TestAnEmptyPoolDoesNotEndSplitting(t *testing.T) {
 	w := newLaneWorld(t)
 	full := &lane.Table{Topic: "t", ID: w.id, Sequence: 1, Partitions: 1, First: 100}
 	full.Add([]lane.Numbered{{Number: 20_099}})
-	require.True(t, full.Numbering(w.group, false).Exhausted())
+	require.True(t, full.Numbering(w.group).Exhausted())
 	w.Land(event.Proposal{Record: &image.LaneTable{Table: full}})
 	w.add(4)
 	w.run(20 * time.Second)
@@ -187,26 +187,16 @@ func TestOrdinarySplittingLeavesThePoolAlone(t *testing.T) {
 	}
 }
 
-func TestTablesKeepTheOldFormatUntilTheLastDaemonIsUpgraded(t *testing.T) {
+func TestTheSerialNumbersOfAnOlderReleaseStayInUse(t *testing.T) {
 	w := newLaneWorld(t)
-	w.mixed = true
+	low, high := lane.Halves(keyrange.Whole())
+	serial := []lane.Lane{{Range: high}, {Range: low}}
+	w.Land(event.Proposal{Record: &image.LaneTable{Table: &lane.Table{Topic: "t", ID: w.id, Sequence: 1, Partitions: 1, First: 100, Lanes: serial}}})
 	w.add(2)
 	w.run(15 * time.Second)
-	w.keep(1)
-	for range 150 {
-		w.run(laneStep)
-		require.False(t, w.table().Extended())
-	}
-	w.requireWhole()
-	serial := w.table().Lanes
-	require.Len(t, serial, 2)
-
-	w.mixed = false
-	w.add(3)
-	w.run(15 * time.Second)
-	w.mixed = true // a new daemon has yet to announce itself
-	w.add(4)
-	w.run(15 * time.Second)
+	require.Equal(t, map[int32]lane.Lane{100: serial[0], 101: serial[1]}, w.heldLanes())
+	w.add(6)
+	w.run(30 * time.Second)
 	require.Equal(t, 8, w.working())
 	require.Equal(t, serial, w.table().Lanes)
 	require.Zero(t, w.finish())

@@ -53,7 +53,7 @@ func (pc *plainCommit) noteRewind(e *plainEntry) {
 		return
 	}
 	for _, r := range pc.takeBack(e) {
-		if g.Config.AllKnowPositions() && !slices.Contains(e.pi.Rewound, r) {
+		if !slices.Contains(e.pi.Rewound, r) {
 			change := layout.ChangeOf(image.ChangeReplay, e.Key, r.Range, 0, 0)
 			change.Until, change.Position = r.From, keyrange.Position{Offset: r.To, LeaderEpoch: keyrange.NoLeaderEpoch}
 			g.logChanges = append(g.logChanges, change)

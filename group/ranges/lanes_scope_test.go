@@ -42,11 +42,14 @@ func TestTheReachFollowsTheProducers(t *testing.T) {
 	}
 }
 
-func TestAScopedClientFromAMixedClusterIsNeverNarrowed(t *testing.T) {
+func TestAScopedClientOfAnOlderReleaseIsNeverNarrowed(t *testing.T) {
 	w := newGuardWorld(t, "g", application{})
-	w.mixed = true
 	w.split()
-	w.mixed = false
+	old := w.table().Successor()
+	for i := range old.Scope {
+		old.Scope[i].Reach = 0
+	}
+	w.Land(event.Proposal{Record: &image.LaneTable{Table: old}})
 	w.start(1, w.app)
 	w.run(10 * time.Second)
 	require.Zero(t, w.consumers[0].reach())

@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-func TestOptionsWaitForTheLastDaemon(t *testing.T) {
+func TestASwitchWithoutOptionsKeepsItsMeaning(t *testing.T) {
 	const sink = "connect-sink"
 	w := newLaneWorld(t)
 	enable := func(o lane.Options) image.Code {
@@ -25,15 +25,7 @@ func TestOptionsWaitForTheLastDaemon(t *testing.T) {
 		return w.replies[req].(event.CheckLanesResult).Lanes.Mode
 	}
 
-	w.mixed = true
-	require.Equal(t, image.UnsupportedVersion, enable(lane.Options{Force: true}))
-	require.Equal(t, image.UnsupportedVersion, enable(lane.Options{DeadLetterTopics: []string{"d"}}))
-	enable(lane.Options{})
-	require.Equal(t, &image.LaneSwitch{Group: sink, Mode: lane.NoMerge}, stored())
-	enable(lane.Options{Merge: true})
-	require.Equal(t, &image.LaneSwitch{Group: sink, Mode: lane.On}, stored())
-
-	w.mixed = false
+	w.Land(event.Proposal{Record: &image.LaneSwitch{Group: sink, Mode: lane.On}})
 	require.Equal(t, lane.On, mode(), "a switch of v0.3.0 keeps its meaning")
 	enable(lane.Options{})
 	require.Equal(t, lane.NoMerge, mode())

@@ -50,9 +50,9 @@ type laneWorld struct {
 	lastProcessed bool          // the consumers commit the offset of their last record, and resume after the committed one
 	commitEpoch   int32         // the leader epoch of all commits
 	validates     bool          // the consumers validate a fetched offset by its leader epoch
-	mixed         bool          // a daemon cannot split a partition without a commit
-	unordered     bool          // a record may overtake one that was skipped
-	joins         int
+
+	unordered bool // a record may overtake one that was skipped
+	joins     int
 
 	metadata   func(offset int64) string // of commits; nil: none
 	unfinished int64                     // how far commits stay behind
@@ -84,9 +84,8 @@ type plainConsumer struct {
 func newLaneWorld(t testing.TB, options ...func(*group.Config)) *laneWorld {
 	t.Helper()
 	cfg := rangeConfig()
-	cfg.Lanes.Ready = func() bool { return true }
+	cfg.Lanes.Enabled = true
 	w := &laneWorld{topics: []string{"t"}, refresh: lane.RefreshOnDemand, rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
-	cfg.Lanes.Upgraded = func() bool { return !w.mixed }
 	for _, option := range options {
 		option(&cfg)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 )
@@ -62,20 +61,6 @@ func TestAResetToNoOffsetIsRefusedBesideAParkedKey(t *testing.T) {
 	before := w.Leader.Hash()
 	require.Equal(t, image.InvalidRequest, w.resetByAdmin(-1))
 	require.Equal(t, before, w.Leader.Hash())
-}
-
-func TestAResetPassesNoParkedRecordDuringAnUpgrade(t *testing.T) {
-	w := newLaneWorld(t, func(c *group.Config) { c.Positions = func() bool { return false } })
-	w.add(1)
-	w.run(10 * time.Second)
-	w.park(badKey)
-	w.run(20 * time.Second)
-	w.keep(0)
-	end := int64(len(w.keys))
-	require.Equal(t, image.InvalidRequest, w.resetByAdmin(end))
-	require.Zero(t, w.resetAtKafka(end))
-	w.requireWaiting(badKey)
-	require.Zero(t, w.resetByAdmin(0))
 }
 
 func TestTheAdminClientOfKafkajsSparesParkedRecords(t *testing.T) {

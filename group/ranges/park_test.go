@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
@@ -52,14 +51,8 @@ func (w *rangeWorld) requireRestorable() {
 }
 
 func TestParksAreRefusedWithAReason(t *testing.T) {
-	upgraded := false
-	w := newLaneWorld(t, func(c *group.Config) { c.Lanes.Parks = func() bool { return upgraded } })
+	w := newLaneWorld(t)
 	park := event.ChangePark{Op: image.OpPark, Slot: 1}
-	w.requireRefusal(park, "every daemon")
-	req := w.Request("lanes")
-	w.do(event.SetLanes{Req: req, Group: w.group, Mode: lane.On, Options: &lane.Options{ParkAfter: time.Minute}})
-	require.Equal(t, image.UnsupportedVersion, w.replies[req].(event.SetLanesResult).Code)
-	upgraded = true
 	w.requireRefusal(park, "no such group")
 	w.add(1)
 	w.requireRefusal(park, "reset-offsets")

@@ -98,15 +98,4 @@ func TestAResetByANegativeCommitGoesOnAtTheLogStart(t *testing.T) {
 			require.LessOrEqual(t, low.Offset, w.next(l.Range, logStart))
 		}
 	}
-
-	w = splitWorld(t, 2)
-	w.keep(1)
-	w.run(30 * time.Second)
-	w.requireWhole()
-	w.mixed = true // an older daemon cannot store a negative offset
-	c, before := w.consumers[0], w.committed(0)
-	c.commitOffsets(map[int32]int64{0: -1})
-	require.Equal(t, before, w.committed(0), "no record is skipped")
-	c.commitOffsets(map[int32]int64{0: -2})
-	require.Zero(t, w.committed(0))
 }

@@ -35,7 +35,7 @@ type workerBalance struct {
 
 // balancesWorkers reports whether a group has only workers, all with the same topics, and is to be divided by work.
 func (g *Group) balancesWorkers() bool {
-	return g.Config.Lanes.Ready != nil && len(g.workers) > 1 && !g.Config.SplitByCounts &&
+	return g.Config.Lanes.Enabled && len(g.workers) > 1 && !g.Config.SplitByCounts &&
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Plain || !slices.Equal(mb.Topics, g.Members[0].Topics) })
 }
 

@@ -27,7 +27,7 @@ func TestWorkersShareABacklogByTheirRates(t *testing.T) {
 	for _, byCounts := range []bool{false, true} {
 		cfg := rangeConfig()
 		cfg.SplitByCounts = byCounts
-		cfg.Lanes.Ready = func() bool { return true }
+		cfg.Lanes.Enabled = true
 		w := newRangeWorld(t, cfg, 2)
 		*w.logOf("t", 0), *w.logOf("t", 1) = [2]int64{0, 40_000}, [2]int64{}
 		clients := []*client{w.worker("a"), w.worker("b")}
@@ -63,7 +63,7 @@ func TestWorkersShareABacklogByTheirRates(t *testing.T) {
 func TestABacklogInAHotSlotLimitsTheWorkersOfUse(t *testing.T) {
 	for _, othersKeepUp := range []bool{true, false} {
 		cfg := rangeConfig()
-		cfg.Lanes.Ready = func() bool { return true }
+		cfg.Lanes.Enabled = true
 		w, a, b := pair(t, cfg)
 		w.logOf("t", 0)[1] = 40_000
 		hot := keyrange.SlotLoad{Slot: a.entries(0, 0, false, all)[0].Range.Lo + 12345, PerMille: 1000}

@@ -90,15 +90,6 @@ func TestATopologyMayFailOnceItsSourcesExist(t *testing.T) {
 	w.shows("NotReady 2 2")
 }
 
-func TestNoRecordIsWrittenBeforeEveryDaemonKnowsIt(t *testing.T) {
-	ready := false
-	w := newWorld(t, func(c *group.Config) { c.Streams.Ready = func() bool { return ready } })
-	a := w.thread("a").join("15 Streams groups need a release that knows them on every daemon.")
-	require.Nil(t, w.Leader.Image().Group("g"))
-	ready = true
-	a.join("e=2 {a0 a1}")
-}
-
 func TestAFollowerAsksForARetry(t *testing.T) {
 	w := newWorld(t)
 	w.TakeEffects(w.Leader.Resign())

@@ -10,14 +10,12 @@ import (
 // consumer group, and is then dispatched again.
 func Convert(g *kind.Group, h *event.StreamsHeartbeat) {
 	var refusal *kind.Refusal
-	switch ready := g.Config.Streams.Ready; {
+	switch {
 	case g.Busy:
 		g.EnqueueStreams(h)
 		return
 	case h.Epoch != event.EpochJoin || g.Image.IsConsumer() || g.State != kind.StateEmpty || g.Image != nil && len(g.Image.Members) > 0:
 		refusal = kind.Refusef(image.GroupIDNotFound, "Group %s is not a streams group.", g.Name)
-	case ready != nil && !ready():
-		refusal = kind.Refusef(image.CoordinatorNotAvailable, "Streams groups need a release that knows them on every daemon.")
 	default:
 		refusal = checkFirstJoin(g.Reign, h)
 	}

@@ -91,7 +91,7 @@ func TestConsumerGroupsAndStreamsGroupsRefuseEachOther(t *testing.T) {
 
 func TestAStreamsGroupGetsNoLanes(t *testing.T) {
 	w := newWorld(t, func(c *group.Config) {
-		c.Lanes.Ready, c.Lanes.Groups = func() bool { return true }, func(string) bool { return true }
+		c.Lanes.Enabled, c.Lanes.Groups = true, func(string) bool { return true }
 	})
 	w.pair(nil, nil)
 	w.thread("c").join("e=4 {}")

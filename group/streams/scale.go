@@ -52,7 +52,7 @@ func resolveFor(r *kind.Reign, app *scale.App, t *topology.Topology) *resolution
 		case !isNew(name):
 			return false
 		case found == 0:
-			return createsWhole(r, app, name) || t.StatesSize(name)
+			return createsWhole(app, name) || t.StatesSize(name)
 		default:
 			return sized == nil || sized.Partitions[name] != found*app.Factor
 		}
@@ -61,8 +61,8 @@ func resolveFor(r *kind.Reign, app *scale.App, t *topology.Topology) *resolution
 
 // createsWhole reports whether a missing repartition topic gets a real partition for each task, as from a classic group leader. Its
 // producers may then choose any task: a foreign-key join responds to the number of the task that has asked.
-func createsWhole(r *kind.Reign, app *scale.App, name string) bool {
-	return scale.IsRepartitionTopic(app.Name, name) && r.Config.AllKnowPositions()
+func createsWhole(app *scale.App, name string) bool {
+	return scale.IsRepartitionTopic(app.Name, name)
 }
 
 // shownTopic gives the factor to the inputs in scaled, which is sorted, even before the record lists them.
@@ -95,7 +95,7 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 	}
 	for i := 0; res.plan != nil && i < len(res.plan.Create); i++ {
 		missing := &res.plan.Create[i]
-		if _, ok := slices.BinarySearch(scaled, missing.Name); ok && !app.Parted && !createsWhole(r, app, missing.Name) {
+		if _, ok := slices.BinarySearch(scaled, missing.Name); ok && !app.Parted && !createsWhole(app, missing.Name) {
 			missing.Partitions = max(missing.Partitions/app.Factor, 1)
 		} else {
 			missing.Partitions = app.SizeToCreate(missing.Name, missing.Partitions)
@@ -106,7 +106,7 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 
 func hasParts(r *kind.Reign, app *scale.App, t *topology.Topology) bool {
 	found := func(name string) topology.Topic { return topology.Topic{Partitions: partitionCount(r, name)} }
-	return app.Scaled() && (app.Parted || r.Config.AllKnowPositions() && parts.Begins(app, t, found))
+	return app.Scaled() && (app.Parted || parts.Begins(app, t, found))
 }
 
 // resolveParts sets the plan of an application whose sub-topologies have factors of their own.
@@ -143,7 +143,7 @@ func followsNewOnlyPartition(r *kind.Reign, app *scale.App, t *topology.Topology
 
 // lateWindows returns a missing changelog that needs an operator's consent, or "". The plan may be nil.
 func lateWindows(r *kind.Reign, app *scale.App, t *topology.Topology, plan *topology.Plan) string {
-	if plan == nil || !app.Scaled() || !r.Config.AllKnowPositions() {
+	if plan == nil || !app.Scaled() {
 		return ""
 	}
 	for i := range t.Subtopologies {

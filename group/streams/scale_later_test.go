@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
@@ -41,14 +40,6 @@ func TestALaterRepartitionTopicHasAPartitionForEachTask(t *testing.T) {
 	require.ErrorIs(t, w.Leader.CheckScale(next), scale.ErrRefused)
 	next.Inputs = append([]scale.Input{{Topic: regrouped, ID: image.TopicID{15: 5}, Partitions: 4, Base: 2}}, next.Inputs...)
 	require.NoError(t, w.Leader.CheckScale(next))
-}
-
-func TestALaterRepartitionTopicIsDividedWhileADaemonCannotServeItWhole(t *testing.T) {
-	w := newWorld(t, func(c *group.Config) { c.Positions = func() bool { return false } })
-	w.enter(scale.Draining)
-	w.finish()
-	w.counts[regrouped] = 0
-	require.EqualValues(t, 2, w.thread("a").join("e=2 {} status 3", with(regroups(regrouped))).last.Missing[0].Partitions)
 }
 
 func TestARepartitionTopicFromBeforeTheScalingGetsTheFactorBesideALaterOne(t *testing.T) {

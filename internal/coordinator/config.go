@@ -39,7 +39,7 @@ type Config struct {
 	// StreamsConfig is the same for a streams group, but returns nil only while the values are not known.
 	StreamsConfig func(group string, fresh bool) *event.StreamsConfig
 
-	// Lanes serves the lookups of lanes. It is required if Group.Lanes.Ready is set.
+	// Lanes serves the lookups of lanes. It is required if Group.Lanes.Enabled is set.
 	Lanes LaneSource
 	// Inspector is needed if the machine's lanes are configured to inspect members.
 	Inspector Inspector

@@ -19,7 +19,7 @@ const (
 	MaxNumbers = 60_000
 	// MaxPartitions is the size of the largest topic whose quarters all have fixed numbers.
 	MaxPartitions = 4096
-	// MaxSerialNumbers is [MaxNumbers] while lanes are numbered serially, for a daemon of v0.3.0.
+	// MaxSerialNumbers bounds the numbers of [Table.Lanes], which only v0.3.0 gave out, one after another.
 	MaxSerialNumbers = 10_000
 
 	fixedPerHundred = 75
@@ -38,7 +38,7 @@ var bases = [...]int32{100, 400, 2_000, 10_000}
 // FirstFor returns the lowest lane number of a topic. The gap lets a topic of up to 2,500 partitions grow fourfold without reaching a lane.
 // The result is at least [MaxNumbers] if the topic is too large for lanes.
 func FirstFor(partitions int32) int32 {
-	wanted := SerialFirstFor(partitions)
+	wanted := int32(min(max(int64(bases[0]), 4*int64(partitions)), math.MaxInt32))
 	for _, base := range bases {
 		if base >= wanted {
 			return base
@@ -48,11 +48,6 @@ func FirstFor(partitions int32) int32 {
 		return bases[len(bases)-1]
 	}
 	return max(wanted, MaxNumbers)
-}
-
-// SerialFirstFor is [FirstFor] for serial numbers.
-func SerialFirstFor(partitions int32) int32 {
-	return int32(min(max(int64(bases[0]), 4*int64(partitions)), math.MaxInt32))
 }
 
 // InPool reports whether a number of [Table.Numbered] was given on demand, so that another data directory may give it to another lane.
@@ -101,20 +96,15 @@ func Fixed(l Lane, floor int32) (number int32, ok bool) {
 // Numbering finds the numbers of one group's lanes, and foretells those of new ones. A copy counts on by itself.
 type Numbering struct {
 	known     map[Lane]int32 // never changed
-	serial    bool
-	floor     int32 // no new number is lower
-	next, end int32 // the unused part of the pool, or of the serial numbers
-	odd       int   // the lanes of the table that are no halves
+	floor     int32          // no new number is lower
+	next, end int32          // the unused part of the pool
+	odd       int            // the lanes of the table that are no halves
 }
 
-// Numbering returns the numbering of a group in a table that is not nil. With serial, new lanes get the numbers of [Table.Lanes]. Its cost
-// grows with the table.
-func (t *Table) Numbering(group string, serial bool) Numbering {
-	n := Numbering{known: t.Numbers(group), serial: serial, floor: max(t.FirstOf(group), t.Next()), end: MaxSerialNumbers}
+// Numbering returns the numbering of a group in a table that is not nil. Its cost grows with the table.
+func (t *Table) Numbering(group string) Numbering {
+	n := Numbering{known: t.Numbers(group), floor: max(t.FirstOf(group), t.Next())}
 	n.next = n.floor
-	if serial {
-		return n
-	}
 	n.end = roundUp(min(n.floor, MaxNumbers-poolSpan), 100) + poolSpan
 	for _, e := range t.Numbered {
 		if InPool(e.Number) {
@@ -136,7 +126,7 @@ func (n Numbering) Known(l Lane) (int32, bool) {
 // Pooled reports whether a lane has no fixed number, although others have.
 func (n Numbering) Pooled(l Lane) bool {
 	_, fixed := Fixed(l, n.floor)
-	return !n.serial && !fixed
+	return !fixed
 }
 
 // Exhausted reports whether only fixed numbers are left.
@@ -147,16 +137,11 @@ func (n *Numbering) Take(l Lane) int32 {
 	if number, ok := n.known[l]; ok {
 		return number
 	}
-	if _, isHalf := Depth(l.Range); n.serial && !isHalf {
-		return MaxNumbers
+	if number, ok := Fixed(l, n.floor); ok {
+		return number
 	}
-	if !n.serial {
-		if number, ok := Fixed(l, n.floor); ok {
-			return number
-		}
-		for n.next < n.end && !InPool(n.next) {
-			n.next++
-		}
+	for n.next < n.end && !InPool(n.next) {
+		n.next++
 	}
 	if n.Exhausted() {
 		return MaxNumbers
@@ -180,7 +165,7 @@ func (n Numbering) FitsPark(partition int32, ranges []keyrange.Range, limit int3
 // another lane, since applications store it; only a key that is parked in the same lane again takes none.
 func (t *Table) ParksLeft() int {
 	const numbersPerPark = 3
-	n := t.Numbering("", false)
+	n := t.Numbering("")
 	pool := int(n.end-n.next) * (100 - fixedPerHundred) / 100
 	return max(0, min(maxOdd-n.odd, pool)) / numbersPerPark
 }
@@ -215,22 +200,8 @@ func (n *Numbering) Enter(next *Table, lanes []Lane) (highest int32, added bool)
 			numbered = append(numbered, Numbered{number, l})
 		}
 	}
-	if n.serial {
-		for _, e := range numbered {
-			next.Lanes = append(next.Lanes, e.Lane)
-		}
-	} else {
-		next.Add(numbered)
-	}
+	next.Add(numbered)
 	return highest, len(numbered) > 0
-}
-
-// Limit returns the highest [ScopedClient.Count] that the table can store.
-func (n Numbering) Limit() int32 {
-	if n.serial {
-		return MaxSerialNumbers
-	}
-	return MaxNumbers
 }
 
 // maxHeadroom bounds the numbers that a client is shown beyond those that its group needs.
@@ -239,10 +210,7 @@ const maxHeadroom = 512
 // Count returns the [ScopedClient.Count] for a group whose numbers go up to highest; 0 if the topic can have no lanes. It leaves room for
 // further splits: clients take seconds to learn of a higher count, and that of a producer cannot rise.
 func (n Numbering) Count(highest, partitions int32) int32 {
-	switch {
-	case n.serial:
-		return min(CountFor(max(highest, n.floor, n.next-1)), MaxSerialNumbers)
-	case n.floor >= MaxNumbers:
+	if n.floor >= MaxNumbers {
 		return 0
 	}
 	lastQuarter, _ := Fixed(Lane{partitions - 1, keyrange.Range{Lo: 3 << 30, Hi: math.MaxUint32}}, n.floor)

@@ -14,7 +14,7 @@ func TestParksLeftForetellsTheEndOfNumbers(t *testing.T) {
 	foretold, parks := NewTables(nil).ParksLeft(), 0
 	for slot := uint32(1001); ; slot += 1000 {
 		ranges := []keyrange.Range{{Hi: slot - 1}, {Lo: slot, Hi: slot}, {Lo: slot + 1, Hi: math.MaxUint32}}
-		n := table.Numbering("g", false)
+		n := table.Numbering("g")
 		if !n.FitsPark(0, ranges, MaxNumbers) {
 			break
 		}

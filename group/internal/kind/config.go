@@ -61,40 +61,28 @@ type Config struct {
 	IsView func(topic string) bool
 	// TopicOfView returns the topic that a view shows, or "" for another name; nil: not known. It must not block.
 	TopicOfView func(name string) string
-	// Positions reports whether every daemon knows the records that v0.4.0 lacks; nil: they do. It must not block.
-	Positions func() bool
-}
 
-// AllKnowPositions is the result of [Config.Positions].
-func (c *Config) AllKnowPositions() bool { return c.Positions == nil || c.Positions() }
+	Positions func() bool // ignored; it goes with its wiring in package daemon
+}
 
 // LaneConfig holds the settings of lanes. Its functions must not block.
 type LaneConfig struct {
-	Ready   func() bool             // whether every daemon knows the records of lanes; nil: no group gets lanes
+	Enabled bool                    // the machine's owner answers [event.LaneLookups]; otherwise no group gets lanes
 	Groups  func(group string) bool // group.lanes.groups: the groups that have lanes unless their own mode says otherwise; nil: none
 	AnyHost bool                    // group.lanes.scope=client-id: a member's client id is shown lanes from any host
 	// AllRequests is group.lanes.shown.to=all: producers with a member's client id are shown lanes too.
 	AllRequests bool
-	// Upgraded reports whether every daemon knows the records of lanes that v0.3.0 lacks; nil: they do.
-	Upgraded func() bool
-	// Parks reports whether every daemon knows the records of parked keys; nil: they do.
-	Parks func() bool
 	// KeepsNoMerge reports whether every daemon knows the record of lanes that are off and remember no-merge; nil: they do.
 	KeepsNoMerge func() bool
 	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.
 	Inspects bool
+
+	// These are never called, and go with their wiring in package daemon. Until then, a Ready that is set means Enabled.
+	Ready, Upgraded, Parks func() bool
 }
-
-// AllUpgraded is the result of [LaneConfig.Upgraded].
-func (c *LaneConfig) AllUpgraded() bool { return c.Upgraded == nil || c.Upgraded() }
-
-// AllPark is the result of [LaneConfig.Parks].
-func (c *LaneConfig) AllPark() bool { return c.AllUpgraded() && (c.Parks == nil || c.Parks()) }
 
 // AllKeepNoMerge is the result of [LaneConfig.KeepsNoMerge].
-func (c *LaneConfig) AllKeepNoMerge() bool {
-	return c.AllUpgraded() && (c.KeepsNoMerge == nil || c.KeepsNoMerge())
-}
+func (c *LaneConfig) AllKeepNoMerge() bool { return c.KeepsNoMerge == nil || c.KeepsNoMerge() }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
 const NewMemberJoinTimeout = 5 * time.Minute

@@ -15,8 +15,9 @@ type StreamsConfig struct {
 	Warmups            int           // num.warmup.replicas; 0: a task moves at once, as in Kafka
 	AcceptableLag      int           // acceptable.recovery.lag, in records
 
-	Ready  func() bool               // whether every daemon knows the records of streams groups; nil: yes
 	Layout func(topic string) string // the config view.layout of a view, "" for any other topic; nil: there are no views
+
+	Ready func() bool // ignored; it goes with its wiring in package daemon
 }
 
 // The heartbeat and assignment intervals are those of consumer groups.

@@ -43,19 +43,12 @@ func (t *TopicLanes) nextFirst() int32 {
 	if table.NextFirst != 0 || t.inKafka() <= table.First {
 		return table.NextFirst
 	}
-	return max(table.Next(), t.firstFor(t.inKafka()))
-}
-
-func (t *TopicLanes) firstFor(partitions int32) int32 {
-	if t.Serial() {
-		return lane.SerialFirstFor(partitions)
-	}
-	return lane.FirstFor(partitions)
+	return max(table.Next(), lane.FirstFor(t.inKafka()))
 }
 
 // move lets a group use the new numbers, once it holds no lane.
 func (t *TopicLanes) move(group string) {
-	if t.Serial() || t.nextFirst() == 0 || t.tables.reign.Durable.Group(group).HoldsLanes(t.name) {
+	if t.nextFirst() == 0 || t.tables.reign.Durable.Group(group).HoldsLanes(t.name) {
 		return
 	}
 	next := t.successor()

@@ -56,21 +56,14 @@ func (t *TopicLanes) Activity(c lane.Client) (signs lane.Signs, hiddenAt time.Du
 }
 
 // narrows reports whether new scoped clients are [lane.Narrow].
-func (t *TopicLanes) narrows() bool { return !t.Serial() && !t.tables.reign.Config.Lanes.AllRequests }
+func (t *TopicLanes) narrows() bool { return !t.tables.reign.Config.Lanes.AllRequests }
 
 // show adds a surveyed client to the scope of a successor, or raises its count.
 func (t *TopicLanes) show(next *lane.Table, c lane.Client, count int32) {
-	if next.CountOf(c) == 0 && t.narrows() && len(next.Lanes) <= t.serialLanes() { // a record with serial numbers has no reach
+	if next.CountOf(c) == 0 && t.narrows() {
 		next.ScopeEntry(c).Reach = t.dueReach(c, lane.Narrow)
 	}
 	next.Show(c, count)
-}
-
-func (t *TopicLanes) serialLanes() int {
-	if table := t.Table(); table != nil {
-		return len(table.Lanes)
-	}
-	return 0
 }
 
 // dueReach returns the reach that a scoped client should have. One that is not narrow stays so, or the count of its producers would fall.
@@ -156,7 +149,7 @@ func (t *TopicLanes) Poll(named []string, urgent bool) {
 	if urgent {
 		pause = urgentPollPause
 	}
-	if table == nil || t.Serial() || s.polling || s.polled && r.Now-s.polledAt < pause {
+	if table == nil || s.polling || s.polled && r.Now-s.polledAt < pause {
 		return
 	}
 	s.polling = true

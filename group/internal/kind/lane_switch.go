@@ -39,7 +39,7 @@ func (r *Reign) Levels(group string) bool {
 // MayLevel reports whether a group has lanes that a merge would wait for. It has none after an operator has switched them off by force,
 // or while it falls back: those lanes do not advance.
 func (r *Reign) MayLevel(group string) bool {
-	if r.Durable.LaneSwitch(group).ForcedOff() || r.Durable.Group(group).SplitPartitions() == nil || r.Config.Lanes.Ready == nil {
+	if r.Durable.LaneSwitch(group).ForcedOff() || r.Durable.Group(group).SplitPartitions() == nil || !r.Config.Lanes.Enabled {
 		return false
 	}
 	return r.LaneOptions(group).Force ||
@@ -49,11 +49,11 @@ func (r *Reign) MayLevel(group string) bool {
 func (r *Reign) chosenLaneMode(group string) lane.Mode {
 	c := &r.Config.Lanes
 	switch mode := r.Durable.LaneMode(group); {
-	case c.Ready == nil || r.Config.Assign == nil:
+	case !c.Enabled || r.Config.Assign == nil:
 	case mode != lane.Default:
 		return mode
-	case c.Groups != nil && c.Groups(group) && (r.Durable.LaneChanges() > 0 || c.Ready()):
-		return lane.On // a stored table shows that all daemons know lanes, even while a new one has yet to announce itself
+	case c.Groups != nil && c.Groups(group):
+		return lane.On
 	}
 	return lane.Off
 }

@@ -56,7 +56,7 @@ func (g *Group) StorePositions(ps image.Positions) {
 
 // KeepsPositions reports whether the group may store positions now. During a hand-over only its driver does.
 func (g *Group) KeepsPositions() bool {
-	return g.Config.Lanes.Inspects && !g.Durable.HandsOver(g.Name) && g.Config.Lanes.AllUpgraded() && g.Config.AllKnowPositions()
+	return g.Config.Lanes.Inspects && !g.Durable.HandsOver(g.Name)
 }
 
 // PositionOf returns the best knowledge of a whole partition without a commit, not secured. Its Start is -1 if there is none.

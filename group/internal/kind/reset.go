@@ -15,7 +15,7 @@ func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
 	if im == nil || im.Ranges == nil && !r.LaneMode(im.Name).Enabled() { // no park exists, or is in flight
 		return true
 	}
-	c.Reset = r.Config.AllKnowPositions()
+	c.Reset = true
 	n := event.Notice{Kind: event.ParkSpared, Group: im.Name, Generation: im.Generation}
 	for i := range c.Topics {
 		t := &c.Topics[i]
@@ -27,17 +27,12 @@ func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
 			n.Count++
 			n.Subject = event.AboutPartition(t.Name, at.Partition).At(lowest)
 			n.Reason = fmt.Sprintf("%s-%d: records of parked keys wait from offset %d on, and ", t.Name, at.Partition, lowest)
-			switch {
-			case at.Offset < 0:
+			if at.Offset < 0 {
 				n.Reason += "a negative offset could pass them; name an offset of the log"
-			case !c.Reset:
-				n.Reason += fmt.Sprintf("the other keys cannot be moved to offset %d until every daemon is upgraded", at.Offset)
-			default:
-				n.Reason += fmt.Sprintf("only the other keys move to offset %d", at.Offset)
-				continue
+				r.Notice(n)
+				return false
 			}
-			r.Notice(n)
-			return false
+			n.Reason += fmt.Sprintf("only the other keys move to offset %d", at.Offset)
 		}
 	}
 	if n.Count > 0 {

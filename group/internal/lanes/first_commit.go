@@ -57,7 +57,7 @@ func (pl *Planner) expectLanes(ts *topicSet) {
 	}
 	for _, copartitions := range groupBy(ts.copartitions, func(cp *copartitioned) string { return cp.keys[0].Topic }) {
 		t := pl.Tables.Of(copartitions[0].keys[0].Topic)
-		if !copartitions[0].crowded || t.Serial() {
+		if !copartitions[0].crowded {
 			continue
 		}
 		numbering := t.Numbering(pl.Name)

@@ -287,7 +287,7 @@ func (mg *merger) completeMerge(m *merge, cp *copartitioned) {
 			mg.levelLanes(key, pi)
 		case !mg.Image.Uncommitted(pi):
 			repeated = mg.levelLanes(key, pi)
-		case fallsBack && mg.Config.Lanes.AllUpgraded() && !mg.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
+		case fallsBack && !mg.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
 			mg.host.QueueChange(layout.ChangeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
 		if pi := mg.partitionOf(key); pi.HasParks() && cp.mustMerge == "" {

@@ -59,7 +59,7 @@ func (pl *Planner) reconcileOpenings() {
 	for _, pi := range pl.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		if pi.Lanes == nil && pi.Owners.Len() == 0 && pl.openings[key] == nil && splits(key) && !pl.Image.Uncommitted(pi) &&
-			pl.watchdog.memory.State != guard.Trusted && pl.Config.Lanes.AllUpgraded() {
+			pl.watchdog.memory.State != guard.Trusted {
 			pl.openings[key] = &opening{since: pl.Now, heldAt: pl.Now, end: max(0, pl.host.Log(key).End), resuming: resumes && !sparesResumption(pl, pi)}
 		}
 		if o := pl.openings[key]; o != nil {
@@ -161,7 +161,7 @@ func (o *opening) holds(pl *Planner, key layout.Key, scoped []lane.Client) (hold
 	if ofLanes.Ranges != nil {
 		holds = append(holds, ofLanes)
 	}
-	if o.resumer != nil && pl.Config.AllKnowPositions() {
+	if o.resumer != nil {
 		holds = append(holds, lane.Hold{
 			Group: pl.Name, Partition: key.Partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: ofLanes.Until,
 			Clients: []lane.Client{pl.LaneClient(o.resumer.Client)},

@@ -25,12 +25,12 @@ func (pl *Planner) forcesLanes(key layout.Key) bool {
 }
 
 func needsCut(g *kind.Group, pi *image.PartitionImage) bool {
-	return pi.HasParks() || skippedIn(g, pi, keyrange.Whole()) != nil
+	return pi.HasParks() || skippedIn(pi, keyrange.Whole()) != nil
 }
 
 // skippedIn returns the slots within r that a skip has moved before they were lanes, of a partition that may be nil. A member would begin
 // at the offset of their neighbours, and get the skipped records after all.
-func skippedIn(g *kind.Group, pi *image.PartitionImage, r keyrange.Range) (slots []image.Park) {
+func skippedIn(pi *image.PartitionImage, r keyrange.Range) (slots []image.Park) {
 	if pi == nil {
 		return nil
 	}
@@ -38,7 +38,7 @@ func skippedIn(g *kind.Group, pi *image.PartitionImage, r keyrange.Range) (slots
 		if step.Size() > 1 || at.LeaderEpoch != keyrange.NoLeaderEpoch || !pi.FreeIn(step) {
 			continue
 		}
-		if low, _ := pi.Frontier.Low(pi.LaneAt(step.Lo)); low.Offset < at.Offset && g.Config.Lanes.AllPark() {
+		if low, _ := pi.Frontier.Low(pi.LaneAt(step.Lo)); low.Offset < at.Offset {
 			slots = append(slots, image.Park{Slot: step.Lo})
 		}
 	}
@@ -133,7 +133,7 @@ func (g *common) parksOf(cp *copartitioned, r keyrange.Range) (parks []image.Par
 	for _, key := range cp.keys {
 		parks = append(parks, g.partitionOf(key).ParksIn(r)...)
 		if cp.forced {
-			parks = append(parks, skippedIn(g.Group, g.partitionOf(key), r)...)
+			parks = append(parks, skippedIn(g.partitionOf(key), r)...)
 		}
 	}
 	slices.SortFunc(parks, func(a, b image.Park) int { return cmp.Compare(a.Slot, b.Slot) })

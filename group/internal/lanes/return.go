@@ -14,7 +14,7 @@ func (g *common) returnsParked(cp *copartitioned) bool {
 
 // markTransactional stores with a split partition that the group commits in transactions. A return needs that after the last member has left.
 func (pl *Planner) markTransactional(key layout.Key, pi *image.PartitionImage) {
-	if pl.transacts && pi.Lanes != nil && !pi.Lanes.Transactional && pl.Config.AllKnowPositions() {
+	if pl.transacts && pi.Lanes != nil && !pi.Lanes.Transactional {
 		pl.host.QueueChange(layout.ChangeOf(image.ChangeTransactional, key, keyrange.Whole(), 0, 0))
 	}
 }

@@ -78,7 +78,7 @@ func cohortsOf(st *image.State, subscribers []subscriber) (cohorts []*cohort, co
 // needsLanes reports whether a group of these members has to be a range group for the sake of lanes. A member that has been shown lanes
 // must not become a classic leader: it would assign them beside their whole partition. complete is as for cohortsOf.
 func needsLanes(g *kind.Group, subscribers []subscriber, enabled bool) (needs, complete bool) {
-	if g.Config.Lanes.Ready == nil || !enabled && g.Durable.LaneChanges() == 0 {
+	if !g.Config.Lanes.Enabled || !enabled && g.Durable.LaneChanges() == 0 {
 		return false, true
 	}
 	for _, s := range subscribers {

@@ -118,7 +118,7 @@ func (ws *Watcher) TakeAccess(b *event.Backlog) (news bool) {
 // takeBacklogs stores the next record of each lane. There is no news while all lanes rest at the end of the log.
 func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Backlog) (news bool) {
 	uncommitted := ws.Image.Uncommitted(pi)
-	empty := uncommitted && (b.Start == b.End.Offset || ws.nothingToRead(pi, w, b.End.Offset)) && (pi.Lanes != nil || ws.Config.Lanes.AllUpgraded() && !ws.mayElect())
+	empty := uncommitted && (b.Start == b.End.Offset || ws.nothingToRead(pi, w, b.End.Offset)) && (pi.Lanes != nil || !ws.mayElect())
 	if len(w.ends) == 0 || uncommitted != w.uncommitted || empty != w.empty {
 		w.uncommitted, w.empty = uncommitted, empty
 		ws.host.Replan()

@@ -128,9 +128,10 @@ func (wd *Watchdog) storeMemory() {
 		wd.unstored = true
 		wd.host.Replan()
 	}
-	if wd.unstored && wd.Config.Lanes.AllUpgraded() {
+	if wd.unstored {
 		wd.unstored = false
-		wd.Propose(memoryRecord(wd.Group, &wd.memory), &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
+		record := &image.LaneGuard{Group: wd.Name, Memory: wd.memory.Clone()}
+		wd.Propose(record, &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
 	}
 }
 

@@ -174,7 +174,7 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 		}
 		k.StorePositions(next)
 	case !likeKafka && mayWait && slices.ContainsFunc(exposed, func(e exposure) bool { return e.atRisk }):
-		result, reason = inDoubt, "waits until all daemons are upgraded, since a partition has no commit"
+		result, reason = inDoubt, "waits for the end of the hand-over, since a partition has no commit"
 	}
 	return result, reason
 }

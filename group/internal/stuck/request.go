@@ -59,8 +59,6 @@ func refusePark(format string, args ...any) event.ChangeParkResult {
 func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause image.ParkCause) ([]image.ParkChange, event.ChangeParkResult) {
 	t := g.Durable.Topic(c.Topic)
 	switch {
-	case !g.Config.Lanes.AllPark() && !g.Image.HasParks(): // a stored park shows that all daemons know them
-		return nil, event.ChangeParkResult{Code: image.UnsupportedVersion, Message: "parked keys need a release after v0.3.0 on every daemon"}
 	case g.Image == nil:
 		return nil, event.ChangeParkResult{Code: image.GroupIDNotFound, Message: "the daemons have no such group"}
 	case g.Releases[g.Name] != nil && (c.Op == image.OpPark || !g.Releases[g.Name].Waits): // a return may wait for the end of a park

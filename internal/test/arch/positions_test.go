@@ -22,7 +22,7 @@ var movesPosition = regexp.MustCompile(
 
 // movesNone has the paths of clients, tests and aliases, and of code that builds such a request only to check a client's rights.
 var movesNone = []string{
-	"examples/", "gateway/acl.go", "group/internal/grouptest/", "group/moved_", "internal/auth/", "internal/dev/", "internal/test/", "interop/", "worker/",
+	"examples/", "gateway/acl.go", "group/internal/grouptest/", "internal/auth/", "internal/dev/", "internal/test/", "interop/", "worker/",
 }
 
 var goFile = regexp.MustCompile("`([\\w/]+\\.go)`")

@@ -22,7 +22,6 @@ type LaneSetting struct {
 	Caches     bool          // consumers read Metadata only when it is five seconds old
 	Latest     bool          // auto.offset.reset
 	Lag        time.Duration // mean time after which a daemon has applied a table
-	UpgradedAt time.Duration // until then a daemon runs v0.3.0
 	ParkAfter  time.Duration // 0: no probes
 
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.

@@ -73,8 +73,7 @@ func (l *laneWorld) stalledLane() string {
 	memory := l.w.cluster.observer.Image().LaneGuard(groupName)
 	pace := memory.Pace
 	s := &l.w.ep.Setting.Lanes
-	// Before the upgrade a trial is not stored, so the next leader or member cannot tell an advance from a commit.
-	mayOnlyWarn := l.mode() == lane.NoMerge || s.NoFetches%1000 != 0 || s.UpgradedAt > 0
+	mayOnlyWarn := l.mode() == lane.NoMerge || s.NoFetches%1000 != 0
 	mayOnlyWarn = mayOnlyWarn || l.w.ep.has(OpSkip) // a merge would deliver skipped records
 	if pace.StoodStill || mayOnlyWarn && (l.hasWarning(lane.CauseUnfetched) || l.hasWarning(lane.CauseUncommitted)) {
 		return ""

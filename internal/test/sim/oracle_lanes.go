@@ -20,7 +20,6 @@ func (l *laneWorld) rebalanced(what string) { l.movedAt, l.moved = l.w.now, what
 // applied judges a record, after [oracle.applied]. active says whether the group was a range group before it.
 func (l *laneWorld) applied(rec image.Record, active bool) {
 	w := l.w
-	l.checkFormat(rec)
 	l.publish()
 	if !active || !w.oracle.active {
 		l.classicAt = w.now
@@ -83,16 +82,6 @@ func (l *laneWorld) onlyOutsiders(t *topic) bool {
 		i := now.MemberIndex(m.MemberID)
 		return !produces && (i < 0 || slices.Contains(now.TopicsOf(i), t.name))
 	})
-}
-
-// checkFormat judges that a daemon of v0.3.0 gets no record at which it would exit.
-func (l *laneWorld) checkFormat(rec image.Record) {
-	const lastKnown = 29
-	if w := l.w; w.now < w.ep.Setting.Lanes.UpgradedAt {
-		if kind := image.AppendRecord(nil, rec)[1]; kind > lastKnown {
-			w.fail("format: a record of kind %d comes before the upgrade", kind)
-		}
-	}
 }
 
 // checkTable judges a table against the one that it replaces, which may be nil.

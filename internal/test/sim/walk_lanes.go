@@ -140,9 +140,6 @@ func walkLanes(seed uint64) *Episode {
 			ep.Ops = append(ep.Ops, on)
 		}
 	}
-	if upgrade := newDice(seed, 31); upgrade.chance(150) {
-		s.Lanes.UpgradedAt = ep.Ops[upgrade.below(len(ep.Ops))].At
-	}
 	return ep
 }
 

@@ -251,9 +251,7 @@ func (w *world) config() group.Config {
 	}
 	if s.Lanes.On {
 		cfg.Consumer.SessionTimeout = s.Session
-		cfg.Lanes = group.LaneConfig{Inspects: true, Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}
-		cfg.Lanes.Upgraded = func() bool { return w.now >= s.Lanes.UpgradedAt }
-		cfg.Positions = cfg.Lanes.Upgraded
+		cfg.Lanes = group.LaneConfig{Inspects: true, Enabled: true, Groups: func(string) bool { return s.Lanes.BySetting }}
 	}
 	return cfg
 }
