@@ -7,9 +7,9 @@ import (
 )
 
 // Compression is most of the cost of a view or a lane. The usual LZ4 encoder takes every match of four bytes, and numbers in text have many
-// of those by chance. This one looks for six bytes, at every fourth position, and extends a match in both directions. On JSON and log lines
-// it takes 0.4 to 0.9 of the time for about as few bytes (BenchmarkLZ4), and the consumer has fewer sequences to decode. Prose gains
-// nothing.
+// of those by chance. This one looks for six bytes, at every fourth position, and extends a match in both directions. Against pierrec/lz4 it
+// takes about 0.8 of the processor time on JSON, 0.5 on records of fields, the same on prose, and 4.5 times as much on random bytes
+// (BenchmarkLZ4). On text its output is up to 14 % larger, and the consumer has fewer sequences to decode.
 
 const (
 	lz4TableBits = 13
