@@ -2,7 +2,7 @@
 // and the checksums of all. Run it through `make release`.
 //
 // The output depends only on the source, the version, the date of the commit and the Go toolchain. That is why the archives are written
-// with the standard library: tar, gzip and dpkg-deb differ between machines.
+// with the standard library: tar, gzip and dpkg-deb differ between machines, and a tool such as GoReleaser between its versions.
 package main
 
 import (
