@@ -36,8 +36,11 @@ func (u *upstream) checkHost(h wire.Header) (err error) {
 	case rules.Forbidden() && u.admittedBy == nil:
 		return hostacl.ErrForbidden
 	}
+	if err := rules.Admit(u.hostClient()); err != nil {
+		return err
+	}
 	u.admittedBy = rules
-	return rules.Admit(u.hostClient())
+	return nil
 }
 
 // servedWithoutKafka reports whether a request may pass at a daemon that has started while Kafka is down, and so knows no ACLs. Such a
