@@ -134,7 +134,7 @@ targets:
   - name: selftest-ranges ## part: plant faults in range groups and transactions
     run: |
       each_plant 'lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant
-        release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored' \
+        release_after_return delayed_omission plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored' \
         planted_sim ./internal/test/sim/cmd/sim -steps 3000000
   - name: selftest-lanes ## part: plant faults in lanes, parked keys and probes
     run: |

@@ -24,10 +24,22 @@ func (w script) txnCommitOf(a args) *event.TxnCommit {
 	return c
 }
 
-// marker plays a line like "marker commit pid=1 at=7": the leader has read this marker.
+// marker plays a line like "marker commit pid=1 at=7": Kafka has ended the producer's last transaction with a floor up to 7. The
+// outcomes of its earlier ones are lost.
 func (w script) marker(a args) {
-	m := image.Marker{Offset: int64(a.number("at", 0)), ProducerID: int64(a.number("pid", 1)), Commit: a.word(1) == "commit"}
-	decisions := image.Decide(w.Leader.Image().Transactions(), func(image.Txn) []image.Marker { return []image.Marker{m} })
+	ended := slices.DeleteFunc(w.Leader.Image().Transactions(), func(t image.Txn) bool {
+		return t.ProducerID != int64(a.number("pid", 1)) || t.Floor > int64(a.number("at", 0))
+	})
+	var decisions []image.Decision
+	for _, t := range ended {
+		d := image.Decision{Txn: t, Verdict: image.TxnAborted}
+		if slices.ContainsFunc(ended, func(other image.Txn) bool { return other.Start > t.Start }) {
+			d.Verdict = image.TxnUnknown
+		} else if a.word(1) == "commit" {
+			d.Verdict = image.TxnCommitted
+		}
+		decisions = append(decisions, d)
+	}
 	w.Step(event.TxnsEnded{Decisions: decisions})
 }
 

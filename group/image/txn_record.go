@@ -6,23 +6,29 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Txn identifies a Kafka transaction that was verified as open, and locates its future marker.
+// Txn identifies a Kafka transaction that was verified as open.
 type Txn struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
 	EpochGrows      bool  // transaction.version 2: the marker has a higher epoch
 	Partition       int32 // the group's partition of __consumer_offsets
-	Floor           int64 // the end offset of that partition while the transaction was open; earlier markers belong to earlier transactions. Or NoFloor.
+	Floor           int64 // see NoFloor; in records of older releases it may be the end offset of that partition while the transaction was open
 	Start           int64 // Kafka's start time in Unix milliseconds, which distinguishes transactions of one epoch; 0 with EpochGrows and a floor
 }
 
-// NoFloor returns the floor of offsets that no marker decides. It is negative and grows with index, the last log index that the leader
+// NoFloor returns the Floor under which offsets are staged. It is negative and grows with index, the last log index that the leader
 // has applied when it stages them. So a verdict never names offsets that were staged after Kafka was asked for it.
 func NoFloor(index uint64) int64 { return math.MinInt64 + int64(index&math.MaxInt64) }
 
-// HasFloor reports whether a marker may decide the transaction.
+// HasFloor reports whether Floor is an offset, as older releases wrote it.
 func (t Txn) HasFloor() bool { return t.Floor >= 0 }
+
+// succeeds reports whether t is a later transaction of the same producer. Within an epoch, start and floor have to agree on that.
+func (t Txn) succeeds(other Txn) bool {
+	return t.ProducerID == other.ProducerID && (t.ProducerEpoch > other.ProducerEpoch ||
+		t.ProducerEpoch == other.ProducerEpoch && t.Start > other.Start && t.Floor >= other.Floor)
+}
 
 // TxnStage stores offsets that count only if their transaction commits. It is accepted or refused as a whole. A Simple guard passes in any
 // classic group, with members too. Range members use the fine form, without Release and Reset; all others the plain form.

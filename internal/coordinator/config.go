@@ -23,7 +23,7 @@ type Config struct {
 	// transaction.version that every daemon serves. Without both, TxnOffsetCommit gets COORDINATOR_NOT_AVAILABLE.
 	Transactions       txn.Kafka
 	TransactionVersion func() int16
-	// Gated reports whether every daemon holds EndTxn and InitProducerId with a [txn.Gate]. It must not block. nil: no.
+	// Gated has no effect.
 	Gated func() bool
 
 	// Metrics is the result of [NewMetrics].
@@ -72,9 +72,6 @@ func (c *Config) setDefaults() {
 	}
 	if c.Transactions == nil || c.TransactionVersion == nil {
 		c.TransactionVersion = func() int16 { return 0 }
-	}
-	if c.Gated == nil {
-		c.Gated = func() bool { return false }
 	}
 	if c.StreamsConfig == nil {
 		unset := event.UnsetStreamsConfig()

@@ -21,7 +21,7 @@ type transactions struct {
 func (l *Loop) startTransactions() {
 	wake := func(time.Time) { l.txns.due = true }
 	l.txns.Tracker = txn.New(l.ctx, txn.Config{
-		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Gated: l.cfg.Gated, Clock: l.cfg.Clock, Logger: l.cfg.Logger,
+		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Clock: l.cfg.Clock, Logger: l.cfg.Logger,
 		Wake: func() { l.do(wake) }, Failed: l.cfg.Metrics.txns.failed.Inc,
 	})
 	if l.cfg.Transactions != nil {
@@ -67,7 +67,7 @@ func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
 }
 
 // decideTransactions proposes the verdicts that are known. It runs on the loop, so the image has every transaction whose commit was
-// acknowledged before a marker was read.
+// acknowledged before Kafka was asked.
 func (l *Loop) decideTransactions(now time.Time) {
 	state := l.core.m.Image()
 	if !l.core.leading || !l.txns.due && l.txns.changes == state.StagedChanges() || l.cfg.Transactions == nil {

@@ -28,7 +28,6 @@ const (
 	EndTxnTrusted = false // takes Kafka's answer to EndTxn for the verdict on all that its producer had staged before
 	EndTxnUnheld  = false // passes EndTxn and InitProducerId without waiting for the verdict
 	StartIgnored  = false // takes a transaction of the same epoch for the staged one
-	OlderMarker   = false // lets a marker below the floor decide staged offsets
 	PlainUndone   = false // lets staged offsets replace a commit that was received later
 	StagedLost    = false // drops staged offsets at an election
 )

@@ -29,7 +29,6 @@ var (
 	EndTxnTrusted = named("end_txn_trusted")
 	EndTxnUnheld  = named("end_txn_unheld")
 	StartIgnored  = named("start_ignored")
-	OlderMarker   = named("older_marker")
 	PlainUndone   = named("plain_undone")
 	StagedLost    = named("staged_lost")
 

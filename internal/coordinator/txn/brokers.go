@@ -95,7 +95,7 @@ func (b *Brokers) End(ctx context.Context, partition int32) (int64, error) {
 }
 
 // Read implements [Kafka].
-func (b *Brokers) Read(ctx context.Context, partition int32, offset int64, wait bool) ([]image.Marker, int64, error) {
+func (b *Brokers) Read(ctx context.Context, partition int32, offset int64, wait bool) ([]int64, int64, error) {
 	if _, err := b.Partitions(ctx); err != nil {
 		return nil, offset, err
 	}

@@ -63,7 +63,7 @@ func TestT2MissingTopicIsCreatedByALookup(t *testing.T) {
 	})
 }
 
-func TestR14FloorIsAskedWithTheLeaderEpoch(t *testing.T) {
+func TestR14LogEndIsAskedWithTheLeaderEpoch(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		cluster, b := startBrokers(t, 2)
 		require.NoError(t, cluster.CreateTopic(OffsetsTopic, 1, nil))

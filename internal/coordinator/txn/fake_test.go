@@ -3,7 +3,6 @@ package txn_test
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,8 +23,8 @@ type fakeKafka struct {
 	mu      sync.Mutex
 	changed chan struct{}
 	status  txn.Status
-	clock   int64 // the start of the last transaction
-	markers []image.Marker
+	clock   int64   // the start of the last transaction
+	markers []int64 // their offsets
 	end     int64
 	reading int // calls of Read under way
 
@@ -79,7 +78,7 @@ func (k *fakeKafka) finish(e ending) {
 		}
 		for _, written := range []bool{!e.skip, e.repeat} {
 			if written {
-				k.markers = append(k.markers, image.Marker{Offset: k.end, ProducerID: producerID, ProducerEpoch: k.status.ProducerEpoch, Commit: e.commit})
+				k.markers = append(k.markers, k.end)
 				k.end++
 			}
 		}
@@ -113,7 +112,7 @@ func (k *fakeKafka) End(context.Context, int32) (int64, error) {
 	return k.end - k.staleBy, cmp.Or(k.away, k.leaderless)
 }
 
-func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) ([]image.Marker, int64, error) {
+func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) ([]int64, int64, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if changed := k.changed; wait && (k.delayed || offset == k.end) {
@@ -133,7 +132,13 @@ func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) 
 	case offset > k.end:
 		return nil, offset, kerr.OffsetOutOfRange
 	}
-	return slices.DeleteFunc(slices.Clone(k.markers), func(m image.Marker) bool { return m.Offset < offset }), k.end, nil
+	var producers []int64
+	for _, at := range k.markers {
+		if at >= offset {
+			producers = append(producers, producerID)
+		}
+	}
+	return producers, k.end, nil
 }
 
 func (k *fakeKafka) Describe(ctx context.Context, id string, broker int32) (txn.Status, error) {

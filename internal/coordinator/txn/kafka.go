@@ -23,8 +23,8 @@ type Kafka interface {
 	Partitions(ctx context.Context) (int32, error)
 	// End returns the high watermark of a partition of [OffsetsTopic].
 	End(ctx context.Context, partition int32) (int64, error)
-	// Read returns all markers in [offset, next). With wait it blocks for a while at the end of the log.
-	Read(ctx context.Context, partition int32, offset int64, wait bool) (markers []image.Marker, next int64, err error)
+	// Read returns the producer id of each marker in [offset, next). With wait it blocks for a while at the end of the log.
+	Read(ctx context.Context, partition int32, offset int64, wait bool) (producers []int64, next int64, err error)
 	// Describe returns the latest transaction of a transactional id. broker is the coordinator that the producer uses; all brokers are
 	// queried if that is not the cached coordinator.
 	Describe(ctx context.Context, id string, broker int32) (Status, error)

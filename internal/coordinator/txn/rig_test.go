@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -30,8 +30,6 @@ type rig struct {
 	kafka *fakeKafka
 	logs  *observer.ObservedLogs
 	nodes [2]*node
-
-	ungated atomic.Bool // a daemon of the cluster has no gate
 
 	mu      sync.Mutex
 	cut     bool  // gates do not reach the leader
@@ -53,35 +51,16 @@ type node struct {
 
 const relayTimeout = 5 * time.Second
 
-// run tests a cluster in which every daemon has a gate.
 func run(t *testing.T, test func(r *rig, k *fakeKafka)) {
-	t.Helper()
-	runCluster(t, false, test)
-}
-
-// runMixed tests a cluster with an older release, in which offsets have a floor.
-func runMixed(t *testing.T, test func(r *rig, k *fakeKafka)) {
-	t.Helper()
-	runCluster(t, true, test)
-}
-
-func runBoth(t *testing.T, test func(r *rig, k *fakeKafka)) {
-	t.Helper()
-	t.Run("gated", func(t *testing.T) { run(t, test) })
-	t.Run("mixed", func(t *testing.T) { runMixed(t, test) })
-}
-
-func runCluster(t *testing.T, ungated bool, test func(r *rig, k *fakeKafka)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		r := &rig{T: t, kafka: newFakeKafka(), logs: logs}
-		r.ungated.Store(ungated)
 		for i := range r.nodes {
 			n := &node{rig: r, metrics: prometheus.NewRegistry()}
 			n.loop = coordinator.New(coordinator.Config{
 				Group: group.DefaultConfig(), Topics: oneTopic{}, Offsets: oneTopic{}, Logger: zap.New(core), Metrics: coordinator.NewMetrics(n.metrics),
-				Transactions: r.kafka, TransactionVersion: func() int16 { return 2 }, Gated: func() bool { return !r.ungated.Load() },
+				Transactions: r.kafka, TransactionVersion: func() int16 { return 2 },
 			})
 			n.gate = txn.NewGate(txn.GateConfig{
 				Kafka: r.kafka, Clock: coordinator.SystemClock{}, Offered: func() bool { return true }, History: n.loop.TxnHistory, Settle: r.settle, Timeout: relayTimeout,
@@ -237,6 +216,17 @@ func (r *rig) stage(offset int64) {
 	r.Helper()
 	r.kafka.begin()
 	r.answers(0, commitOf(4, 0, offset))
+}
+
+// stageUnder stages an offset by a record that this release would not write.
+func (r *rig) stageUnder(name image.Txn, offset int64) {
+	r.Helper()
+	require.NoError(r, r.leader.Propose(0, image.AppendRecord(nil, &image.TxnStage{Txn: name, Commit: image.RangeCommit{
+		Group: "g", Guard: image.Guard{Generation: -1, Simple: true}, MaxSteps: 1, Topics: []image.RangeTopic{{
+			Name: input.Name, ID: input.ID,
+			Partitions: []image.RangePartition{{Form: image.CommitPlain, Position: keyrange.Position{Offset: offset}, Verbatim: true}},
+		}},
+	}})))
 }
 
 // What an OffsetFetch with require_stable may give instead of an offset.

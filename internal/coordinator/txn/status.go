@@ -87,7 +87,7 @@ func (s *Status) Outcome(t image.Txn) Outcome {
 	sameID, raised := s.ProducerID == t.ProducerID, int(s.ProducerEpoch)-int(t.ProducerEpoch)
 	var same bool
 	switch {
-	case t.Start == 0: // transaction.version 2 with a floor
+	case t.Start == 0: // an older release has staged it with a floor, at transaction.version 2
 		same = sameID && (raised == 0 && s.open() || raised == 1 && !s.open())
 	case sameID:
 		same = (s.Start == t.Start || plant.StartIgnored) && (raised == 0 || raised == 1)

@@ -80,12 +80,10 @@ func validID(id string) bool { return id != "" && len(id) <= math.MaxInt16 && ut
 // Admit returns the Txn under which to stage the offsets; index is the last applied log index. It returns false if the transaction has
 // ended since it was verified, or may have: its offsets would override later commits. Admit does not wait for Kafka.
 func (t *Tracker) Admit(v Verified, index uint64) (image.Txn, bool) {
-	if t.outdated(v.txn) {
+	if t.seenEnded(v.txn) {
 		return image.Txn{}, false
 	}
-	if !v.txn.HasFloor() {
-		v.txn.Floor = image.NoFloor(index)
-	}
+	v.txn.Floor = image.NoFloor(index)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if last, _ := t.admitted.get(v.txn.TransactionalID); last.txn == v.txn && last.broker != v.broker {
@@ -98,23 +96,6 @@ func (t *Tracker) Admit(v Verified, index uint64) (image.Txn, bool) {
 	return v.txn, true
 }
 
-func (t *Tracker) outdated(txn image.Txn) bool {
-	if t.seenEnded(txn) {
-		return true
-	}
-	if !txn.HasFloor() {
-		return false
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := t.readers[txn.Partition]
-	if r == nil || r.from > txn.Floor {
-		return true
-	}
-	markers := r.markers[txn.ProducerID]
-	return len(image.Decide([]image.Txn{txn}, func(image.Txn) []image.Marker { return markers[below(markers, txn.Floor):] })) > 0
-}
-
 // seenEnded reports whether an earlier response of Kafka showed the end of a transaction.
 func (t *Tracker) seenEnded(txn image.Txn) bool {
 	last, seen := t.lastObservation(txn.TransactionalID)
@@ -125,16 +106,6 @@ func (t *Tracker) seenEnded(txn image.Txn) bool {
 	return outcome == Committed || outcome == Aborted || outcome == Overwritten
 }
 
-// needsFloor reports whether markers may have to decide the transaction, or one before it.
-func (t *Tracker) needsFloor(id string) bool {
-	for txn := range t.trackedOf(id) {
-		if txn.HasFloor() {
-			return true
-		}
-	}
-	return !t.gated()
-}
-
 // verify completes v.
 func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCommitRequest) (refusal *kerr.Error, err error) {
 	txn := &v.txn
@@ -142,15 +113,7 @@ func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCo
 	if err != nil {
 		return nil, err
 	}
-	txn.Partition, txn.Floor = PartitionOf(req.Group, partitions), image.NoFloor(0)
-	if t.needsFloor(txn.TransactionalID) { // before the check: after it, the floor could lie above the marker
-		read := t.position(txn.Partition) // a deposed leader of the partition may report an older end
-		end, err := t.cfg.Kafka.End(ctx, txn.Partition)
-		if err != nil {
-			return nil, err
-		}
-		txn.Floor = max(end, read)
-	}
+	txn.Partition = PartitionOf(req.Group, partitions)
 	// The cached coordinator may be deposed, so all brokers are queried before a refusal. The exception is the moment in which the markers
 	// of the last transaction are written.
 	last, seen := t.lastObservation(txn.TransactionalID)
@@ -161,10 +124,7 @@ func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCo
 	if !seen || refusal != nil && !usual || errors.Is(err, errStale) {
 		refusal, err = t.check(ctx, v, req, AllBrokers)
 	}
-	if refusal != nil || err != nil || !txn.HasFloor() {
-		return refusal, err
-	}
-	return nil, t.awaitReader(ctx, txn)
+	return refusal, err
 }
 
 // check adds the group to a transaction of version 2, and finds the start time of the transaction.
@@ -174,8 +134,7 @@ func (t *Tracker) check(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCom
 		if broker == AllBrokers {
 			_, _ = t.describe(ctx, txn.TransactionalID, AllBrokers) // finds the coordinator; AddGroup reports any error
 		}
-		// With a floor the start stays 0, as v0.2.0 writes it: that release compares the starts within an epoch.
-		if refusal, err = t.addGroup(ctx, txn, req.Group); refusal != nil || err != nil || txn.HasFloor() {
+		if refusal, err = t.addGroup(ctx, txn, req.Group); refusal != nil || err != nil {
 			return refusal, err
 		}
 		broker = AnyBroker

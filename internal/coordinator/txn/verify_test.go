@@ -14,7 +14,7 @@ import (
 
 func TestRefusalsInEveryVersion(t *testing.T) {
 	type request = *kmsg.TxnOffsetCommitRequest
-	runBoth(t, func(r *rig, k *fakeKafka) {
+	run(t, func(r *rig, k *fakeKafka) {
 		for version := range int16(7) {
 			unknownTopic, unknownGroup := int16(3), int16(22)
 			if version == 6 {
@@ -52,7 +52,7 @@ func TestRefusalsInEveryVersion(t *testing.T) {
 }
 
 func TestT17OldVersionsAreNotToldThatTheCoordinatorLoads(t *testing.T) {
-	runBoth(t, func(r *rig, k *fakeKafka) {
+	run(t, func(r *rig, k *fakeKafka) {
 		k.begin()
 		for version, code := range []int16{15, 15, 14} {
 			require.Equal(r, code, r.nodes[1].send(commitOf(int16(version), 0, 10)).code())
@@ -61,7 +61,7 @@ func TestT17OldVersionsAreNotToldThatTheCoordinatorLoads(t *testing.T) {
 }
 
 func TestProducerVanishes(t *testing.T) {
-	runBoth(t, func(r *rig, k *fakeKafka) {
+	run(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		pass(15 * time.Minute)
 		r.shows(unstable)
@@ -77,7 +77,7 @@ func TestProducerVanishes(t *testing.T) {
 }
 
 func TestKafkaIsAwayBetweenStagingAndMarker(t *testing.T) {
-	runBoth(t, func(r *rig, k *fakeKafka) {
+	run(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() { k.away = io.EOF })
 		r.answers(15, commitOf(4, 0, 11))
@@ -85,21 +85,20 @@ func TestKafkaIsAwayBetweenStagingAndMarker(t *testing.T) {
 		pass(5 * time.Minute)
 		r.shows(unstable)
 		k.change(func() { k.away = nil })
-		pass(6 * time.Second)
+		pass(twoPolls)
 		r.shows(10)
 	})
 }
 
-func TestNothingIsStagedWhileMarkersCannotBeRead(t *testing.T) {
-	runMixed(t, func(r *rig, k *fakeKafka) {
+func TestVerdictNeedsNoMarkers(t *testing.T) {
+	run(t, func(r *rig, k *fakeKafka) {
 		k.change(func() { k.unreadable = txn.MissingACL("READ") })
-		k.begin()
-		r.answers(15, commitOf(4, 0, 10))
-		r.shows(none)
-		require.Contains(r, r.warnings(), "needs READ")
-		k.change(func() { k.unreadable = nil })
-		pass(time.Second)
 		r.stage(10)
+		pass(twoPolls)
+		require.Contains(r, r.warnings(), "needs READ")
+		k.finish(ending{commit: true})
+		pass(time.Second)
+		r.shows(10)
 	})
 }
 

@@ -12,9 +12,9 @@ import (
 
 // The watch polls Kafka for the transactions that end without a gate: those that time out, and those whose producer or gateway has died.
 const (
-	watchAfter = time.Second
-	watchEvery = 5 * time.Second
-	maxPolling = 1024
+	watchEvery  = time.Second
+	pollTimeout = 5 * time.Second
+	maxPolling  = 1024
 	// staleTimeout is how long all brokers may report a stale status before the outcome is considered lost. An expired transactional id and a
 	// broker's clock that has stepped back look like a deposed coordinator.
 	staleTimeout = 30 * time.Second
@@ -23,7 +23,7 @@ const (
 // watch polls for the transactions that are due. The lock is held.
 func (t *Tracker) watch(now time.Time) {
 	for txn, s := range t.staged {
-		if s.polling || !s.needsPoll(txn) || now.Before(s.pollAt) || t.polling == maxPolling || t.ctx.Err() != nil {
+		if _, known := s.verdict(); known || s.polling || now.Before(s.pollAt) || t.polling == maxPolling || t.ctx.Err() != nil {
 			continue
 		}
 		s.polling, s.pollAt = true, now.Add(watchEvery)
@@ -41,34 +41,30 @@ func (t *Tracker) watch(now time.Time) {
 	}
 }
 
-// inspect requests the outcome of a transaction. If it is open, its markers are read from now on, since they trigger the next poll. If the
-// outcome is overwritten, the log end offset bounds the search for the marker.
+// inspect requests the outcome of a transaction. If it is open, its partition is read from now on, so that its marker triggers the next poll.
 func (t *Tracker) inspect(txn image.Txn, s *tracked) error {
-	ctx, cancel := context.WithTimeout(t.ctx, watchEvery)
+	ctx, cancel := context.WithTimeout(t.ctx, pollTimeout)
 	defer cancel()
 	if _, err := t.poll(ctx, t.trackedOf(txn.TransactionalID), txn.TransactionalID, AllBrokers); err != nil {
 		return err
 	}
 	t.mu.Lock()
-	listen := !txn.HasFloor() && s.outcome == Open && t.readers[txn.Partition] == nil
-	bound := s.outcome == Overwritten && s.needsPoll(txn)
+	listen := s.outcome == Open && t.readers[txn.Partition] == nil
 	t.mu.Unlock()
-	if !listen && !bound {
+	if !listen {
 		return nil
 	}
 	if _, err := t.cfg.Kafka.Partitions(ctx); err != nil { // the topic may have been deleted
 		return err
 	}
-	end, err := t.cfg.Kafka.End(ctx, txn.Partition) // after Describe, so above the marker of a transaction that is overwritten
+	end, err := t.cfg.Kafka.End(ctx, txn.Partition)
 	if err != nil {
 		return err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if bound {
-		s.end = end
-	} else if t.staged[txn] == s {
-		t.follow(txn.Partition, end, t.cfg.Clock.Now())
+	if t.staged[txn] == s {
+		t.follow(txn.Partition, end)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ type producer struct {
 	epochGrows bool     // transaction.version 2
 	owner      *process // has called InitProducerId last; the others are fenced
 	last       *transaction
-	markers    []image.Marker
+	markers    []marker
 	claimant   *process // has sent InitProducerId last
 	empty      bool     // InitProducerId has overwritten the outcome of last
 
@@ -208,11 +208,11 @@ func (k *txnCoordinator) finish(t *transaction, commit, forced bool) {
 	} else {
 		w.stats.add(TxnAborted)
 	}
-	marker := image.Marker{ProducerID: pr.id, ProducerEpoch: pr.epoch, Commit: commit}
-	w.soon(w.now+k.dice.around(2*w.ep.Setting.Delay), func() { k.writeMarkers(t, marker) })
+	m := marker{ProducerID: pr.id, ProducerEpoch: pr.epoch, Commit: commit}
+	w.soon(w.now+k.dice.around(2*w.ep.Setting.Delay), func() { k.writeMarkers(t, m) })
 }
 
-func (k *txnCoordinator) writeMarkers(t *transaction, m image.Marker) {
+func (k *txnCoordinator) writeMarkers(t *transaction, m marker) {
 	copies := 1
 	switch {
 	case !k.w.faults():

@@ -52,7 +52,7 @@ func (c *cluster) deliverTxn(ev *event.TxnCommit) {
 			ev.Txn.Floor = image.NoFloor(c.index)
 			c.w.oracle.named(ev.Txn, t)
 			c.step(ev)
-		case len(image.Decide([]image.Txn{ev.Txn}, c.markersSince(ev.Txn.Floor))) > 0:
+		case len(decideByMarkers([]image.Txn{ev.Txn}, c.markersSince(ev.Txn.Floor))) > 0:
 			refuse(image.CoordinatorNotAvailable)
 		default:
 			c.step(ev)
@@ -61,8 +61,8 @@ func (c *cluster) deliverTxn(ev *event.TxnCommit) {
 }
 
 // markersSince lists the markers that were read from an offset on.
-func (c *cluster) markersSince(from int64) func(image.Txn) []image.Marker {
-	return func(t image.Txn) (read []image.Marker) {
+func (c *cluster) markersSince(from int64) func(image.Txn) []marker {
+	return func(t image.Txn) (read []marker) {
 		for _, m := range c.w.txns.producers[t.ProducerID].markers {
 			if m.Offset >= from && m.Offset < c.reader.position {
 				read = append(read, m)
@@ -99,7 +99,7 @@ func (c *cluster) readMarkers() {
 	for _, name := range staged {
 		lowest = min(lowest, name.Floor)
 	}
-	decisions := image.Decide(staged, c.markersSince(lowest))
+	decisions := decideByMarkers(staged, c.markersSince(lowest))
 	c.step(event.TxnsEnded{Decisions: append(decisions, c.describeOverdue(staged, decisions)...)})
 }
 
