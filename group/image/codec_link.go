@@ -1,6 +1,7 @@
 package image
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/coordinatord/coordinatord/internal/codec"
@@ -67,7 +68,7 @@ func readLink(r *reader) *Link {
 		Mirrored: flags&linkMirrored != 0, Deleted: flags&linkDeleted != 0, Drop: flags&linkDrop != 0,
 	}
 	n := r.Count(minLinkedTopicBytes)
-	if rest, ok := cutPrefix(r.Src, []byte(lookedMark)); ok && n > 0 {
+	if rest, ok := bytes.CutPrefix(r.Src, []byte(lookedMark)); ok && n > 0 {
 		l.Looked, r.Src = true, rest
 		n--
 	}

@@ -1,6 +1,8 @@
 package image
 
 import (
+	"bytes"
+
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
@@ -48,15 +50,8 @@ func cutLinkTerms(src []byte) (LinkTerms, []byte) {
 	r.Byte() // the length of the name and its zero byte, which the comparison checks
 	r.Byte()
 	t := LinkTerms{Claim: Claim(r.Byte()), CopiedCommit: r.Varint(), RetainedSince: r.Varint()}
-	if rest, ok := cutPrefix(src, appendLinkTerms(nil, t)); ok && t != (LinkTerms{}) {
+	if rest, ok := bytes.CutPrefix(src, appendLinkTerms(nil, t)); ok && t != (LinkTerms{}) {
 		return t, rest
 	}
 	return LinkTerms{}, src
-}
-
-func cutPrefix(src, prefix []byte) (rest []byte, found bool) {
-	if len(src) < len(prefix) || string(src[:len(prefix)]) != string(prefix) {
-		return src, false
-	}
-	return src[len(prefix):], true
 }

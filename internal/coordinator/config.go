@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -68,7 +69,7 @@ func (c *Config) setDefaults() {
 		c.Clock = SystemClock{}
 	}
 	if c.FreshID == nil {
-		c.FreshID = randomUUID
+		c.FreshID = func() string { return uuid.NewV4().String() }
 	}
 	if c.Transactions == nil || c.TransactionVersion == nil {
 		c.TransactionVersion = func() int16 { return 0 }

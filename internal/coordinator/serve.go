@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"sync"
 	"time"
 
@@ -116,22 +114,4 @@ func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 		lookups.Put(q)
 	}
 	return ok
-}
-
-// randomUUID makes a version 4 UUID.
-func randomUUID() string {
-	var b [16]byte
-	rand.Read(b[:]) // never fails (crypto/rand)
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	var s [36]byte
-	hex.Encode(s[0:8], b[0:4])
-	hex.Encode(s[9:13], b[4:6])
-	hex.Encode(s[14:18], b[6:8])
-	hex.Encode(s[19:23], b[8:10])
-	hex.Encode(s[24:36], b[10:16])
-	s[8] = '-'
-	s[13] = '-'
-	s[18] = '-'
-	s[23] = '-'
-	return string(s[:])
 }

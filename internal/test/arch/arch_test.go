@@ -43,7 +43,7 @@ func within(name string, dirs ...string) bool {
 
 // pureImports is all that the pure packages may import from outside the module.
 var pureImports = []string{
-	"cmp", "encoding/binary", "errors", "fmt", "hash", "hash/fnv", "iter", "maps", "math", "math/bits", "slices", "strconv", "strings", "time",
+	"bytes", "cmp", "encoding/binary", "errors", "fmt", "hash", "hash/fnv", "iter", "maps", "math", "math/bits", "slices", "strconv", "strings", "time",
 }
 
 // pureImportsOf adds to pureImports for one package.
