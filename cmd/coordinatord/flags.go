@@ -113,6 +113,9 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	for _, s := range setting.Group(&c.Group) {
 		fs.Var(s.Value, s.Key, s.Usage)
 	}
+	for _, name := range setting.Tuning {
+		fs.Lookup(name).Hidden = true
+	}
 }
 
 // registerKafka adds the flags for the connections to Kafka.

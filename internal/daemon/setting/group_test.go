@@ -28,6 +28,9 @@ func TestDocsHaveTheTable(t *testing.T) {
 	require.NoError(t, err)
 	row := regexp.MustCompile("(?m)^\\| `--((?:group|offsets?)\\.[a-z.]+)` \\| `?([\\w-]+)`? \\|")
 	defaults, documented := texts(group.DefaultConfig()), map[string]string{}
+	for _, key := range Tuning {
+		delete(defaults, key)
+	}
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
