@@ -99,7 +99,7 @@ func TestOffsetCommitOfWhatDoesNotExist(t *testing.T) {
 		if v >= 10 {
 			unknown = image.UnknownTopicID
 		}
-		req := translate(t, in, v).(TopicRequest)
+		req := translate(t, in, v)
 		ev := req.Event(reqID).(*event.Commit)
 		require.Len(t, ev.Topics, 2)
 		require.Len(t, ev.Topics[0].Partitions, 2)
@@ -109,7 +109,7 @@ func TestOffsetCommitOfWhatDoesNotExist(t *testing.T) {
 			named(v, ghost, 3, unknown), named(v, audit, 0, 27),
 		}, commitCodes(resp))
 
-		names, ids := req.Missing(topics{orders, audit})
+		names, ids := questionOf(req, false).Missing(topics{orders, audit})
 		if v >= 10 {
 			require.Empty(t, names)
 			require.Equal(t, []image.TopicID{orders.ID, absent}, ids, "a partition beyond the count may be new")
@@ -142,7 +142,7 @@ func TestOffsetCommitWhileKafkaCannotBeAsked(t *testing.T) {
 	eachVersion(t, 2, 10, func(t *testing.T, v int16) {
 		req, err := New(overWire(t, in, v), client, freshID)
 		require.NoError(t, err)
-		req.(TopicRequest).Resolve(topics{orders}, image.CoordinatorNotAvailable)
+		resolve(req, topics{orders}, image.CoordinatorNotAvailable)
 		require.Len(t, req.Event(reqID).(*event.Commit).Topics, 1)
 		require.Equal(t, []code{
 			named(v, orders, 9, 15), named(v, orders, 0, 0), named(v, Topic{Name: "new", ID: absent}, 1, 15),
@@ -161,10 +161,10 @@ func TestTheZeroTopicIDIsUnknownWithoutAsking(t *testing.T) {
 		}}, 10), client, freshID)
 		require.NoError(t, err)
 		for _, req := range []Request{commit, fetch} {
-			names, ids := req.(TopicRequest).Missing(topics{old})
+			names, ids := questionOf(req, false).Missing(topics{old})
 			require.Empty(t, names)
 			require.Empty(t, ids)
-			req.(TopicRequest).Resolve(topics{old}, absent)
+			resolve(req, topics{old}, absent)
 		}
 		require.Nil(t, commit.Event(reqID))
 		require.Equal(t, []code{{code: 100}}, commitCodes(answered[*kmsg.OffsetCommitResponse](t, commit.Answer(nil))))
@@ -303,9 +303,9 @@ func TestOffsetFetchByIDWhileKafkaCannotBeAsked(t *testing.T) {
 	}}
 	req, err := New(overWire(t, in, 10), client, freshID)
 	require.NoError(t, err)
-	_, ids := req.(TopicRequest).Missing(topics{orders})
+	_, ids := questionOf(req, false).Missing(topics{orders})
 	require.Equal(t, []image.TopicID{absent}, ids)
-	req.(TopicRequest).Resolve(topics{orders}, image.CoordinatorNotAvailable)
+	resolve(req, topics{orders}, image.CoordinatorNotAvailable)
 	require.Nil(t, req.Event(reqID))
 	resp := answered[*kmsg.OffsetFetchResponse](t, req.Answer(nil))
 	require.EqualValues(t, 16, resp.Groups[0].ErrorCode, "retriable, and known to every consumer")
@@ -337,7 +337,7 @@ func TestOffsetDelete(t *testing.T) {
 
 	lost, err := New(overWire(t, in, 0), client, freshID)
 	require.NoError(t, err)
-	lost.(TopicRequest).Resolve(topics{orders}, image.CoordinatorNotAvailable)
+	resolve(lost, topics{orders}, image.CoordinatorNotAvailable)
 	require.Nil(t, lost.Event(reqID))
 	require.EqualValues(t, 15, answered[*kmsg.OffsetDeleteResponse](t, lost.Answer(nil)).ErrorCode)
 }
@@ -357,10 +357,10 @@ func BenchmarkOffsetCommitTranslation(b *testing.B) {
 			b.Fatal(err)
 		}
 		req := newOffsetCommit(msg.(*kmsg.OffsetCommitRequest))
-		if names, ids := req.Missing(known); names != nil || ids != nil {
+		if names, ids := questionOf(req, false).Missing(known); names != nil || ids != nil {
 			b.Fatal("missing")
 		}
-		req.Resolve(known, image.None)
+		resolve(req, known, image.None)
 		req.Event(1)
 		req.Answer(res)
 	}
@@ -378,11 +378,10 @@ func TestTopicsThatHaveAged(t *testing.T) {
 		msg     kmsg.Request
 		version int16
 	}{{commit, 8}, {commit, 10}, {single, 7}, {batched, 8}, {batched, 10}} {
-		req := translate(t, tc.msg, tc.version).(NamingRequest)
-		question := questionOf(req.(Questioner), false)
+		req := translate(t, tc.msg, tc.version)
+		question := questionOf(req, false)
 		fresh := func(name string) bool { return name == "orders" }
 		names, ids := question.Stale(known, fresh)
-		require.Equal(t, names, req.Aged(fresh))
 		if tc.version < 10 {
 			require.Equal(t, []string{"audit"}, names)
 			require.Nil(t, ids)

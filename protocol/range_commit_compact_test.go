@@ -64,19 +64,21 @@ func TestFineCommitIsRefusedOnEachPartitionBeforeItIsAccepted(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func TestFineCommitServesTheDeprecatedInterfaces(t *testing.T) {
+func TestFineCommitWithoutALookupOfEndsTakesTheGeneralForm(t *testing.T) {
 	in := commitOfRanges(1, 2)
 	in.Topics[0].Partitions[1].Partition = 99
-	req, got := resolvedMessage(t, decodedFine(t, in).(FineCommit), true)
-	general, want := resolvedMessage(t, overWire(t, in, in.Version), true)
-	require.NotNil(t, got)
+	accept := func(msg kmsg.Request) (Request, *event.Commit) {
+		req, err := New(msg, client, freshID)
+		require.NoError(t, err)
+		names, _ := questionOf(req, true).Missing(topics{orders})
+		require.Equal(t, []string{orders.Name}, names)
+		req.(Questioner).Accept(Answer{Topics: topics{orders, audit}})
+		return req, req.Event(reqID).(*event.Commit)
+	}
+	req, got := accept(decodedFine(t, in).(FineCommit))
+	general, want := accept(overWire(t, in, in.Version))
 	require.Equal(t, want.Ranges, got.Ranges)
 	require.Equal(t, general.Answer(&event.CommitResult{}), req.Answer(&event.CommitResult{}))
-
-	unresolved, err := New(decodedFine(t, in), client, freshID)
-	require.NoError(t, err)
-	names, _ := unresolved.(TopicRequest).Missing(topics{orders})
-	require.Equal(t, []string{orders.Name}, names)
 }
 
 func TestFineCommitHasTheLimitOfRanges(t *testing.T) {

@@ -32,7 +32,7 @@ func tagged(p kmsg.OffsetCommitRequestTopicPartition, frame []byte) kmsg.OffsetC
 }
 
 // resolved is a commit of a group that is, or is not, a range group, decoded by wire.Decode.
-func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared bool) (EndsRequest, *event.Commit) {
+func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared bool) (Request, *event.Commit) {
 	t.Helper()
 	in.SetVersion(version)
 	msg, err := wire.Decode(in.Key(), version, in.AppendTo(nil))
@@ -40,18 +40,22 @@ func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared 
 	return resolvedMessage(t, msg, shared)
 }
 
-func resolvedMessage(t *testing.T, msg kmsg.Request, shared bool) (EndsRequest, *event.Commit) {
+// endAhead is how far the log end of a partition lies beyond its highest committed offset.
+const endAhead = 1000
+
+func resolvedMessage(t *testing.T, msg kmsg.Request, shared bool) (Request, *event.Commit) {
 	t.Helper()
 	req, err := New(msg, client, freshID)
 	require.NoError(t, err)
-	e := req.(EndsRequest)
-	require.Equal(t, "g", e.Group())
-	if shared {
-		e.Shared()
-	}
-	e.Resolve(topics{orders, audit}, image.None)
-	ev, _ := e.Event(reqID).(*event.Commit)
-	return e, ev
+	questionOf(req, shared)
+	req.(Questioner).Accept(Answer{Topics: topics{orders, audit}, Ends: func(group string, _ []image.OffsetTopic, offsets []int64) {
+		require.Equal(t, "g", group)
+		for i := range offsets {
+			offsets[i] += endAhead
+		}
+	}})
+	ev, _ := req.Event(reqID).(*event.Commit)
+	return req, ev
 }
 
 func TestRangeCommit(t *testing.T) {
@@ -87,22 +91,10 @@ func TestRangeCommit(t *testing.T) {
 				Form: image.CommitCoarse, Worker: "w1", Applied: 33, Position: keyrange.Position{Offset: 50, LeaderEpoch: 4},
 			}, ev.Ranges[3])
 
-			type end struct {
-				topic     string
-				id        image.TopicID
-				partition int32
-				reach     int64
-			}
-			var ends []end
-			req.Reaches(func(topic string, id image.TopicID, partition int32, reach int64) {
-				ends = append(ends, end{topic, id, partition, reach})
-			})
-			if !shared {
-				require.Empty(t, ends)
+			if shared {
+				require.Equal(t, []int64{70 + endAhead, 101 + endAhead, -1 + endAhead, 50 + endAhead}, ev.Ends)
 			} else {
-				require.Equal(t, []end{{"orders", orders.ID, 0, 70}, {"orders", orders.ID, 1, 101}, {"orders", orders.ID, 2, -1}, {"audit", audit.ID, 0, 50}}, ends)
-				req.SetEnds([]int64{1, 2, 3, 4})
-				require.Equal(t, []int64{1, 2, 3, 4}, ev.Ends)
+				require.Nil(t, ev.Ends)
 			}
 
 			resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{
@@ -157,15 +149,9 @@ func TestRangeCommitInMetadata(t *testing.T) {
 
 // TestPlainCommitOfASharedGroup: its end is asked for, too.
 func TestPlainCommitOfASharedGroup(t *testing.T) {
-	req, ev := resolved(t, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(orders, 2)}}, 8, true)
+	_, ev := resolved(t, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(orders, 2)}}, 8, true)
 	require.Nil(t, ev.Ranges)
-	n := 0
-	req.Reaches(func(_ string, _ image.TopicID, partition int32, reach int64) {
-		require.EqualValues(t, 2, partition)
-		require.EqualValues(t, 102, reach)
-		n++
-	})
-	require.Equal(t, 1, n)
+	require.Equal(t, []int64{102 + endAhead}, ev.Ends)
 }
 
 func TestRangeCommitCuts(t *testing.T) {
@@ -210,7 +196,7 @@ func TestTenThousandRanges(t *testing.T) {
 	}
 	req, err := New(overWire(t, in, 8), client, freshID)
 	require.NoError(t, err)
-	req.(TopicRequest).Resolve(topics{big}, image.None)
+	resolve(req, topics{big}, image.None)
 	ev := req.Event(reqID).(*event.Commit)
 	var refused [][]image.RefusedRange
 	for _, r := range ev.Ranges {
@@ -279,8 +265,8 @@ func BenchmarkRangeCommitTranslation(b *testing.B) {
 					b.Fatal(err)
 				}
 				req := newFramedCommit(msg.(FramedCommit))
-				req.Shared()
-				req.Resolve(known, image.None)
+				questionOf(req, true)
+				req.Accept(Answer{Topics: known})
 				if req.Event(1).(*event.Commit).Ranges == nil {
 					b.Fatal("no ranges")
 				}

@@ -66,7 +66,7 @@ func TestRangeMemberJoins(t *testing.T) {
 				},
 			}, ev.Range)
 
-			names, ids := req.(TopicRequest).Missing(topics{orders})
+			names, ids := questionOf(req, false).Missing(topics{orders})
 			require.Equal(t, []string{"audit"}, names)
 			require.Nil(t, ids)
 			var told []string
@@ -120,11 +120,11 @@ func TestPlainMemberJoins(t *testing.T) {
 				require.ElementsMatch(t, tc.want.Owned, ev.Subscription.Owned)
 			}
 			// Topics are the members' own business, unless the group is a range group.
-			names, _ := req.(TopicRequest).Missing(topics{})
+			names, _ := questionOf(req, false).Missing(topics{})
 			require.Empty(t, names)
-			req.(SharedRequest).Shared()
-			require.Equal(t, "g", req.(SharedRequest).Group())
-			names, _ = req.(TopicRequest).Missing(topics{})
+			q := new(Question)
+			req.(Questioner).Question(q, func(group string) bool { return group == "g" })
+			names, _ = q.Missing(topics{})
 			if tc.want == nil {
 				require.Empty(t, names)
 			} else {

@@ -57,10 +57,23 @@ func translate(t *testing.T, in kmsg.Request, version int16) Request {
 	t.Helper()
 	req, err := New(overWire(t, in, version), client, freshID)
 	require.NoError(t, err)
-	if tr, ok := req.(TopicRequest); ok {
-		tr.Resolve(topics{orders, audit}, image.None)
+	if _, ok := req.(Questioner); ok {
+		resolve(req, topics{orders, audit}, image.None)
 	}
 	return req
+}
+
+// questionOf returns the lookup that a request needs if its group is, or is not, a range group.
+func questionOf(req Request, isRange bool) *Question {
+	q := new(Question)
+	req.(Questioner).Question(q, func(string) bool { return isRange })
+	return q
+}
+
+// resolve answers the question of a request that is not for a range group.
+func resolve(req Request, known Lookup, absent image.Code) {
+	questionOf(req, false)
+	req.(Questioner).Accept(Answer{Topics: known, Absent: absent})
 }
 
 // answered sends a response through its byte form.
