@@ -421,7 +421,7 @@ targets:
   - name: rolling ## kafka: upgrade three daemons one after another from v0.5.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
     tools: *clients
     dir: interop
-    run: go run ./cmd/rolling ${FROM:+-from "$FROM"}
+    run: go test -count=1 -timeout 20m ./cmd/rolling && go run ./cmd/rolling ${FROM:+-from "$FROM"}
     jobs: [{tier: full}]
   - name: demo-streams ## demos: a running Kafka Streams application goes from 1 task to 8 on one partition of a real Apache Kafka; about a minute
     tools: *kafka

@@ -299,7 +299,7 @@ func TestAnonymousClientsShareCachedPermissions(t *testing.T) {
 		kept := s.srv.KnownRights()
 		require.JSONEq(t, `{"format":1,"unguarded":false,"allowed":[{"kind":"group","operation":"READ","name":"g"}]}`, string(kept))
 
-		brokers := s.dir.Snapshot()
+		brokers := s.dir.Known().Snapshot()
 		g.close()
 		later := restart(t, brokers, kept, keep)
 		require.Zero(t, dialRaw(t, later).beat(1))
@@ -315,7 +315,7 @@ func restart(t *testing.T, brokers, kept []byte, edit func(*gateway.Config)) str
 	first := freePorts(t, 2)
 	ports := gateway.Ports{Host: "127.0.0.1", First: first + 1, Last: first + 1}
 	dir := gateway.OpenDirectory(t, gateway.DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: ports}, zap.NewNop())
-	require.NoError(t, dir.Restore(brokers))
+	require.NoError(t, dir.Known().Restore(brokers))
 	cfg := gateway.Config{Listen: "127.0.0.1:0", Ports: ports}
 	edit(&cfg)
 	srv := gateway.OpenServer(t, cfg, dir, gateway.Always(localFunc(echo)), zap.NewNop())
@@ -346,7 +346,7 @@ func TestNoStoredPermissionsAllowEverything(t *testing.T) {
 		g := newGuard(t)
 		keep := func(c *gateway.Config) { c.Rights = gateway.Rights{Mode: gateway.RightsKafka, Cache: time.Hour} }
 		s := newStandAt(t, []string{g.addr()}, 1, localFunc(echo), keep)
-		brokers := s.dir.Snapshot()
+		brokers := s.dir.Known().Snapshot()
 		g.close()
 		require.Zero(t, dialRaw(t, restart(t, brokers, nil, keep)).beat(1), "it has kept nothing, and let everybody do everything")
 	})

@@ -48,11 +48,11 @@ func (o *ownViews) Create(_ context.Context, v view.View) error {
 	if o.err != nil {
 		return o.err
 	}
-	v.ID = [16]byte{0xfe, byte(len(o.dir.Views().Views))}
-	if err := o.dir.Views().Admits(&v); err != nil {
+	v.ID = [16]byte{0xfe, byte(len(o.dir.Known().Views().Views))}
+	if err := o.dir.Known().Views().Admits(&v); err != nil {
 		return err
 	}
-	o.dir.SetViews(o.dir.Views().With(v))
+	o.dir.Known().SetViews(o.dir.Known().Views().With(v))
 	return nil
 }
 
@@ -66,17 +66,17 @@ func (o *ownViews) Update(_ context.Context, v view.View, starts []int64) error 
 	if v.ID == ([16]byte{}) {
 		v.ID = [16]byte{0xff}
 	}
-	o.dir.SetViews(o.dir.Views().With(v))
+	o.dir.Known().SetViews(o.dir.Known().Views().With(v))
 	return nil
 }
 
 func (o *ownViews) Delete(_ context.Context, name string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.dir.Views().Named(name) == nil {
+	if o.dir.Known().Views().Named(name) == nil {
 		return fmt.Errorf("%w: %s", view.ErrUnknown, name)
 	}
-	o.dir.SetViews(o.dir.Views().Without(name))
+	o.dir.Known().SetViews(o.dir.Known().Views().Without(name))
 	return nil
 }
 
@@ -128,7 +128,7 @@ func TestAViewIsDeclaredAsATopic(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, deleted["orders.x4"].Err)
 		require.ErrorIs(t, deleted["ghost"].Err, kerr.UnknownTopicOrPartition)
-		require.Empty(t, s.dir.Views().Views)
+		require.Empty(t, s.dir.Known().Views().Views)
 		topics, err = admin.ListTopics(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, []string{"orders"}, topics.Names(), "Kafka has had no topic for the view")
@@ -162,7 +162,7 @@ func TestAViewIsDeclaredBesideTopics(t *testing.T) {
 			for _, made := range resp.Topics {
 				require.Zero(t, made.ErrorCode, "%s: %v", made.Topic, made.ErrorMessage)
 			}
-			require.NotNil(t, s.dir.Views().Named(topic+".x2"))
+			require.NotNil(t, s.dir.Known().Views().Named(topic+".x2"))
 		}
 	})
 }
@@ -218,7 +218,7 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 			return resp, nil, true
 		})
 		s.show("orders.x4", "orders", 3, 4)
-		before := s.dir.Views()
+		before := s.dir.Known().Views()
 		admin := kadm.NewClient(s.client())
 		only := declaration("orders", "2")
 		delete(only, view.ConfigFactor)
@@ -254,7 +254,7 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 			require.Contains(t, made.ErrMessage, tt.says, name)
 		}
 		for err, code := range map[error]error{
-			view.ErrBehind: kerr.UnsupportedVersion, view.ErrNoLeader: kerr.RequestTimedOut, context.DeadlineExceeded: kerr.RequestTimedOut,
+			view.ErrNoLeader: kerr.RequestTimedOut, context.DeadlineExceeded: kerr.RequestTimedOut,
 		} {
 			own.fail(err)
 			made, got := admin.CreateTopic(t.Context(), -1, -1, declaration("orders", "2"), "v")
@@ -265,7 +265,7 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 		checked, err := admin.ValidateCreateTopics(t.Context(), -1, -1, declaration("orders", "2"), "v")
 		require.NoError(t, err)
 		require.NoError(t, checked["v"].Err)
-		require.Same(t, before, s.dir.Views())
+		require.Same(t, before, s.dir.Known().Views())
 		topics, err := admin.ListTopics(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, "orders other", strings.Join(topics.Names(), " "))
@@ -278,7 +278,7 @@ func TestNothingIsHalfDoneWithoutKafka(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, _ := newViewStand(t, kfake.SeedTopics(1, "orders"))
 		s.show("orders.x2", "orders", 1, 2)
-		before := s.dir.Views()
+		before := s.dir.Known().Views()
 		c := dialRaw(t, s.port(0))
 		c.ask(0, kmsg.NewPtrApiVersionsRequest()) // as clients begin
 		s.cluster.Close()
@@ -307,7 +307,7 @@ func TestNothingIsHalfDoneWithoutKafka(t *testing.T) {
 		remove.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new("orders.x2")}}
 		removed := c.ask(3, remove).(*kmsg.DeleteTopicsResponse)
 		require.Equal(t, silent, *removed.Topics[0].ErrorMessage)
-		require.Same(t, before, s.dir.Views())
+		require.Same(t, before, s.dir.Known().Views())
 	})
 }
 
@@ -321,8 +321,8 @@ func TestAViewIsUpdated(t *testing.T) {
 		require.NoError(t, s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("v")}).FirstErr())
 		_, err := admin.UpdatePartitions(t.Context(), 3, "orders")
 		require.NoError(t, err)
-		require.NoError(t, s.dir.AskTopics(t.Context(), []string{"orders"}, nil))
-		require.NoError(t, s.dir.ViewState(v))
+		require.NoError(t, s.dir.Known().RefreshTopics(t.Context(), []string{"orders"}, nil))
+		require.NoError(t, s.dir.Known().ViewState(v))
 		checked, err := admin.ValidateCreateTopics(t.Context(), -1, -1, update, "orders.x4")
 		require.NoError(t, err)
 		require.NoError(t, checked["orders.x4"].Err)
@@ -340,7 +340,7 @@ func TestAViewIsUpdated(t *testing.T) {
 		update = map[string]*string{view.ConfigUpdate: new("true"), view.ConfigRenumber: new("true")}
 		updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
 		require.NoError(t, err, updated.ErrMessage)
-		require.Equal(t, &view.View{Name: v.Name, ID: [16]byte{0xff}, Topic: v.Topic, TopicID: v.TopicID, Partitions: 3, Factor: 4, Listed: true}, s.dir.Views().Named(v.Name))
+		require.Equal(t, &view.View{Name: v.Name, ID: [16]byte{0xff}, Topic: v.Topic, TopicID: v.TopicID, Partitions: 3, Factor: 4, Listed: true}, s.dir.Known().Views().Named(v.Name))
 
 		own.fail(fmt.Errorf("%w: stop the members of group g first", view.ErrRead))
 		updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
@@ -365,9 +365,9 @@ func TestATopicOfAViewsName(t *testing.T) {
 		direct := s.direct()
 		_, err := kadm.NewClient(direct).CreateTopic(t.Context(), 5, 1, nil, "orders.x2")
 		require.NoError(t, err)
-		s.dir.SetViews(s.dir.Views()) // has it look at the names
+		s.dir.Known().SetViews(s.dir.Known().Views()) // has it look at the names
 		bubble.Await(t, "the state of the view", func() bool { return s.dir.Known().HasStray(v) })
-		require.NoError(t, s.dir.ViewState(v))
+		require.NoError(t, s.dir.Known().ViewState(v))
 		all, err := kadm.NewClient(s.client()).ListTopicsWithInternal(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, []string{"orders"}, all.Names())

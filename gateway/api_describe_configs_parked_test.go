@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
-type twoParkedGroups struct{ gateway.LaneSwitch }
+type twoParkedGroups struct{ gateway.LaneAdmin }
 
 func (twoParkedGroups) ParkedGroups(context.Context) (laneconfig.ParkedGroups, error) {
 	return laneconfig.ParkedGroups{Keys: map[string]int{"hidden": 1, "visible": 1}}, nil

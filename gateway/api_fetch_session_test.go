@@ -215,7 +215,7 @@ func TestSessionsOfDaemonAndBrokerStayApart(t *testing.T) {
 		require.Equal(t, notFound, f.do(req).ErrorCode, "without a view the client returns to the broker")
 		require.Zero(t, s.srv.FetchStats().Sessions)
 
-		s.dir.SetViews(s.dir.Views().Without(v.Name))
+		s.dir.Known().SetViews(s.dir.Known().Views().Without(v.Name))
 		require.Equal(t, notFound, stranger(5).ErrorCode, "also while requests are streamed")
 		require.Zero(t, stranger(0, at{"other", 0, 0}).ErrorCode)
 		require.NotEmpty(t, atBroker())
@@ -238,9 +238,9 @@ func TestASessionFollowsItsViews(t *testing.T) {
 		s.write("orders", 0, keyIn(v, 2), 10)
 		bubble.Await(t, "its record", func() bool { return recordsIn(t, f.fetch()["orders.x2-2"].RecordBatches) == 1 })
 
-		s.dir.SetViews(s.dir.Views().Without(v.Name))
+		s.dir.Known().SetViews(s.dir.Known().Views().Without(v.Name))
 		require.Equal(t, kerr.UnknownTopicOrPartition.Code, f.fetch()["orders.x2-2"].ErrorCode)
-		s.dir.SetViews(s.dir.Views().Without(kept.Name))
+		s.dir.Known().SetViews(s.dir.Known().Views().Without(kept.Name))
 		require.Equal(t, kerr.FetchSessionIDNotFound.Code, f.do(f.request()).ErrorCode)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway/internal/errcode"
 	"github.com/coordinatord/coordinatord/gateway/internal/messages"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 func TestFindCoordinatorShapes(t *testing.T) {
@@ -28,7 +29,7 @@ func TestFindCoordinatorShapes(t *testing.T) {
 		seen := kmsg.NewPtrFindCoordinatorResponse()
 		require.NoError(t, messages.Decode(seen, version, body))
 
-		id, ok := d.Table().Coordinator("g1")
+		id, ok := d.Known().Table().Coordinator("g1")
 		require.True(t, ok)
 		if version < 4 {
 			require.Zero(t, seen.ErrorCode)
@@ -44,8 +45,8 @@ func TestFindCoordinatorShapes(t *testing.T) {
 		require.Len(t, seen.Coordinators, 4)
 		for i, c := range seen.Coordinators {
 			require.Equal(t, req.CoordinatorKeys[i], c.Key)
-			id, _ := d.Table().Coordinator(c.Key)
-			host, port, _ := d.Table().Advertised(id)
+			id, _ := d.Known().Table().Coordinator(c.Key)
+			host, port, _ := d.Known().Table().Advertised(id)
 			require.Equal(t, [3]any{id, host, port}, [3]any{c.NodeID, c.Host, c.Port})
 			require.Zero(t, c.ErrorCode)
 			require.Empty(t, *c.ErrorMessage)
@@ -101,7 +102,7 @@ func TestClientsForgetALostAddress(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	lookUp := func(version int16, reachable bool, millis ...int) (codes []int16) {
 		setBrokers(t, d, 0)
-		d.Advertise(Advertised{Reachable: func(int32) bool { return reachable }})
+		d.Known().Advertise(kafka.Advertised{Reachable: func(int32) bool { return reachable }})
 		l, begin := &upstream{srv: &Server{dir: d}}, time.Now()
 		for _, ms := range millis {
 			req := kmsg.NewPtrFindCoordinatorRequest()

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -28,8 +28,8 @@ func (s *stand) topicID(topic string) [16]byte {
 func (s *stand) show(name, topic string, partitions, factor int32) *view.View {
 	s.t.Helper()
 	v := view.View{Name: name, ID: [16]byte{0xfe, byte(len(name))}, Topic: topic, TopicID: s.topicID(topic), Partitions: partitions, Factor: factor}
-	s.dir.SetViews(s.dir.Views().With(v))
-	bubble.Await(s.t, "the state of the view", func() bool { return s.dir.ViewState(&v) == nil })
+	s.dir.Known().SetViews(s.dir.Known().Views().With(v))
+	bubble.Await(s.t, "the state of the view", func() bool { return s.dir.Known().ViewState(&v) == nil })
 	return &v
 }
 
@@ -105,7 +105,7 @@ func TestListedViewsAreInEveryListOfTopics(t *testing.T) {
 		listed := *s.show("orders.x2", "orders", 1, 2)
 		listed.Listed = true
 		orphan := view.View{Name: "ghost.x2", ID: [16]byte{1}, Topic: "ghost", Partitions: 1, Factor: 2, Listed: true}
-		s.dir.SetViews(s.dir.Views().With(listed).With(orphan))
+		s.dir.Known().SetViews(s.dir.Known().Views().With(listed).With(orphan))
 
 		c := dialRaw(t, s.port(0))
 		for version := int16(1); version <= 13; version++ {
@@ -176,7 +176,7 @@ func TestOffsetsOfAViewAreThoseOfItsTopic(t *testing.T) {
 		require.Equal(t, int64(4), ends.Topics[0].Partitions[1].EndOffset)
 		require.Equal(t, int16(3), ends.Topics[0].Partitions[2].ErrorCode)
 
-		answers := s.dir.ListOffsets(t.Context(), []gateway.OffsetAsk{{Topic: "orders.x3", Partition: 3, At: -1}, {Topic: "orders.x3", Partition: 6, At: -1}})
+		answers := s.dir.Known().ListOffsets(t.Context(), []kafka.OffsetRequest{{Topic: "orders.x3", Partition: 3, At: -1}, {Topic: "orders.x3", Partition: 6, At: -1}})
 		require.NoError(t, answers[0].Err)
 		require.Equal(t, int64(4), answers[0].Offset)
 		require.Error(t, answers[1].Err)
@@ -198,12 +198,12 @@ func TestAViewStopsWhenItsTopicIsAnother(t *testing.T) {
 		_, err = admin.CreateTopics(ctx, 1, 1, nil, "goes", "ccc")
 		require.NoError(t, err)
 		require.NoError(t, direct.ProduceSync(ctx, &kgo.Record{Topic: "ccc"}).FirstErr())
-		require.NoError(t, s.dir.AskTopics(ctx, []string{"a", "bb"}, nil))
-		require.ErrorContains(t, s.dir.ViewState(views[0]), "no room")
-		require.ErrorContains(t, s.dir.ViewState(views[1]), "created anew")
-		s.dir.SetViews(s.dir.Views()) // has it look at the names, too
-		bubble.Await(t, "the state of the view", func() bool { return s.dir.ViewState(views[2]) != nil })
-		require.ErrorContains(t, s.dir.ViewState(views[2]), "a topic of the view's name has appeared")
+		require.NoError(t, s.dir.Known().RefreshTopics(ctx, []string{"a", "bb"}, nil))
+		require.ErrorContains(t, s.dir.Known().ViewState(views[0]), "no room")
+		require.ErrorContains(t, s.dir.Known().ViewState(views[1]), "created anew")
+		s.dir.Known().SetViews(s.dir.Known().Views()) // has it look at the names, too
+		bubble.Await(t, "the state of the view", func() bool { return s.dir.Known().ViewState(views[2]) != nil })
+		require.ErrorContains(t, s.dir.Known().ViewState(views[2]), "a topic of the view's name has appeared")
 		c := dialRaw(t, s.port(0))
 		resp := c.ask(1, newMetadata("a", "bb", "ccc")).(*kmsg.MetadataResponse)
 		for i, topic := range resp.Topics {
@@ -216,12 +216,12 @@ func TestAViewStopsWhenItsTopicIsAnother(t *testing.T) {
 		}
 		_, err = admin.DeleteTopics(ctx, "ccc")
 		require.NoError(t, err)
-		s.dir.SetViews(s.dir.Views())
-		bubble.Await(t, "the state of the view", func() bool { return s.dir.ViewState(views[2]) == nil })
+		s.dir.Known().SetViews(s.dir.Known().Views())
+		bubble.Await(t, "the state of the view", func() bool { return s.dir.Known().ViewState(views[2]) == nil })
 	})
 }
 
-// TestAViewServesWhileItsSizeIsNotItsTopics: one has yet to grow, as when an older daemon holds the record back; the other has grown, and
+// TestAViewServesWhileItsSizeIsNotItsTopics: one has yet to grow, as when no leader is known; the other has grown, and
 // the broker lags.
 func TestAViewServesWhileItsSizeIsNotItsTopics(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestAViewServesWhileItsSizeIsNotItsTopics(t *testing.T) {
 		s.show("behind", "orders", 1, 2)
 		ahead, err := s.show("ahead", "orders", 2, 2).Grow(3)
 		require.NoError(t, err)
-		s.dir.SetViews(s.dir.Views().With(ahead))
+		s.dir.Known().SetViews(s.dir.Known().Views().With(ahead))
 		var leaders [][]int32
 		for _, topic := range dialRaw(t, s.port(0)).ask(1, newMetadata("behind", "ahead")).(*kmsg.MetadataResponse).Topics {
 			var of []int32

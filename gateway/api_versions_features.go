@@ -18,8 +18,8 @@ const (
 )
 
 // hidesFeature reports whether a feature of the brokers is left out. The daemon has a group.version and a streams.version of its own.
-func (d *Directory) hidesFeature(name string) bool {
-	return name == featureGroup || name == featureStreams || name == "share.version" && !d.passesShareGroups()
+func hidesFeature(name string) bool {
+	return name == featureGroup || name == featureStreams
 }
 
 // setFeatures puts the features into a response: the levels that all known brokers support, and the finalized levels with the highest
@@ -39,7 +39,7 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 	}
 	resp.FinalizedFeaturesEpoch = newest.FinalizedFeaturesEpoch
 	for _, f := range newest.FinalizedFeatures {
-		if d.hidesFeature(f.Name) {
+		if hidesFeature(f.Name) {
 			continue
 		}
 		if f.Name == featureTransaction {
@@ -68,7 +68,7 @@ func (d *Directory) commonFeatures(responses []*kmsg.ApiVersionsResponse, transa
 	var out []kmsg.ApiVersionsResponseSupportedFeature
 next:
 	for _, f := range responses[0].SupportedFeatures {
-		if d.hidesFeature(f.Name) || f.Name == featureKeyRange || f.Name == krframe.FeatureFilter {
+		if hidesFeature(f.Name) || f.Name == featureKeyRange || f.Name == krframe.FeatureFilter {
 			continue
 		}
 		for _, other := range responses[1:] {

@@ -123,10 +123,11 @@ func TestAPIVersionsKeys(t *testing.T) {
 			24: {0, 5},
 			57: {0, 2},
 			60: {0, 2},
+			78: {1, 2},
 		} {
 			require.Equal(t, want, keys[key], "key %d", key)
 		}
-		for _, key := range []int16{27, 76, 78, 92, 93, 250} {
+		for _, key := range []int16{27, 93, 250} {
 			require.NotContains(t, keys, key)
 		}
 		if version >= 1 {
@@ -178,7 +179,6 @@ func TestAPIVersionsOfTransactions(t *testing.T) {
 
 func TestAPIVersionsOfShareGroups(t *testing.T) {
 	d := idleDirectory(t, testPorts)
-	d.cfg.ShareGroups = func() bool { return true }
 	resp := edit(t, d, kafka44(4), 1)
 	require.Equal(t, [2]int16{1, 2}, keysOf(resp)[int16(kmsg.ShareFetch)])
 	require.NotContains(t, keysOf(resp), int16(kmsg.StreamsGroupHeartbeat))
@@ -199,12 +199,13 @@ func TestAPIVersionsFeatures(t *testing.T) {
 	require.Equal(t, int64(42), resp.FinalizedFeaturesEpoch)
 	require.Equal(t, map[string][2]int16{
 		"kraft.version": {0, 1}, "metadata.version": {7, 33}, "transaction.version": {0, 1}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1},
+		"share.version": {0, 2},
 	}, supported(resp))
 	finalized := map[string][2]int16{}
 	for _, f := range resp.FinalizedFeatures {
 		finalized[f.Name] = [2]int16{f.MinVersionLevel, f.MaxVersionLevel}
 	}
-	require.Equal(t, map[string][2]int16{"kraft.version": {1, 1}, "metadata.version": {33, 33}, "transaction.version": {1, 1}}, finalized)
+	require.Equal(t, map[string][2]int16{"kraft.version": {1, 1}, "metadata.version": {33, 33}, "transaction.version": {1, 1}, "share.version": {2, 2}}, finalized)
 
 	// Version 3 leaves out what has a lowest level of 0, and does not make the cache forget it.
 	require.Equal(t, map[string][2]int16{"metadata.version": {7, 33}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1}}, supported(edit(t, d, kafka44(3), 1)))
@@ -223,11 +224,11 @@ func TestAPIVersionsFeatures(t *testing.T) {
 	setBrokers(t, d, 1, 2)
 	a := edit(t, d, older, 2)
 	b := edit(t, d, kafka44(4), 1)
-	want := map[string][2]int16{"metadata.version": {7, 30}, "transaction.version": {0, 1}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1}}
+	want := map[string][2]int16{"metadata.version": {7, 30}, "transaction.version": {0, 1}, "share.version": {0, 2}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1}}
 	for _, resp := range []*kmsg.ApiVersionsResponse{a, b} {
 		require.Equal(t, want, supported(resp))
 		require.Equal(t, int64(42), resp.FinalizedFeaturesEpoch)
-		require.Len(t, resp.FinalizedFeatures, 3)
+		require.Len(t, resp.FinalizedFeatures, 4)
 	}
 }
 

@@ -45,7 +45,6 @@ type api struct {
 	refuse func(u *upstream, msg kmsg.Request) (wire.Verdict, error)
 
 	scoped      bool // also inspected for the clients of a scaled application
-	share       bool // offered only while share groups are passed through
 	discovery   bool // clients send this after a lost connection, so the response must not name a dead daemon
 	brokerLocal bool // the request is about the broker that receives it, so it must not go to a fallback broker
 	beforeLogin bool // a client may send the request before it has logged in
@@ -102,14 +101,14 @@ func init() {
 		kmsg.DeleteGroups:         {maxVersion: 3, brokerLocal: true},
 		kmsg.StreamsGroupDescribe: {maxVersion: 1, brokerLocal: true},
 
-		kmsg.ShareGroupHeartbeat:       {maxVersion: 1, share: true, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
-		kmsg.AlterShareGroupOffsets:    {maxVersion: 0, share: true, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
-		kmsg.DeleteShareGroupOffsets:   {maxVersion: 0, share: true, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
-		kmsg.ShareGroupDescribe:        {maxVersion: 1, share: true, editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
-		kmsg.DescribeShareGroupOffsets: {maxVersion: 1, share: true, editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.ShareGroupHeartbeat:       {maxVersion: 1, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.AlterShareGroupOffsets:    {maxVersion: 0, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.DeleteShareGroupOffsets:   {maxVersion: 0, inspectIf: always, inspect: inGroups((*groups.Conn).ShareGroup), editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.ShareGroupDescribe:        {maxVersion: 1, editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
+		kmsg.DescribeShareGroupOffsets: {maxVersion: 1, editIf: always, edit: inGroups((*groups.Conn).NoteMisdirected)},
 		// A member has one share session per broker. At a fallback broker, these two would disturb the session that it has there.
-		kmsg.ShareFetch:       {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: inGroups((*groups.Conn).ShareFetch)},
-		kmsg.ShareAcknowledge: {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
+		kmsg.ShareFetch:       {maxVersion: 2, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: inGroups((*groups.Conn).ShareFetch)},
+		kmsg.ShareAcknowledge: {maxVersion: 2, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
 
 		kmsg.InitProducerID:      {maxVersion: 5, inspectIf: withGate, inspect: (*upstream).gateInitProducerID, refuse: refuseInitProducerID},
 		kmsg.AddOffsetsToTxn:     {maxVersion: anyVersion, refuse: refuseAddOffsetsToTxn},
@@ -154,7 +153,7 @@ func (u *upstream) meets(c condition) bool {
 
 // forwardedVersions narrows a broker's versions of an API to the versions that clients are offered. False: none.
 func (d *Directory) forwardedVersions(key, brokerMin, brokerMax int16) (minVersion, maxVersion int16, ok bool) {
-	if wire.ClassOf(key) != wire.Passed || apiOf(key).share && !d.passesShareGroups() {
+	if wire.ClassOf(key) != wire.Passed {
 		return 0, 0, false
 	}
 	limits := wire.PassedVersions(key, d.cfg.LeaderHints)

@@ -23,7 +23,7 @@ func decodedAPIs() map[int16]int16 {
 // TestNoVersionIsOfferedThatIsNotRead: a broker of a later release must not have clients send what cannot be decoded, which would cost them
 // their connection, or what names a view in a new place.
 func TestNoVersionIsOfferedThatIsNotRead(t *testing.T) {
-	d := &Directory{cfg: DirectoryConfig{ShareGroups: func() bool { return true }}}
+	d := &Directory{}
 	for key := range int16(len(apis)) {
 		if apiOf(key).inspect == nil || wire.ClassOf(key) == wire.Own {
 			continue

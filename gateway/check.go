@@ -223,7 +223,7 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 		}
 	}
 	delete(own, keyTxnOffsetCommit)   // its versions depend on the settings of all daemons
-	delete(own, keyConsumerHeartbeat) // hidden during an upgrade
+	delete(own, keyConsumerHeartbeat) // hidden while Kafka lacks topic ids
 	delete(own, keyConsumerDescribe)
 	delete(own, keyStreamsHeartbeat)
 	delete(own, keyStreamsDescribe)

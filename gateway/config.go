@@ -69,7 +69,7 @@ type Config struct {
 	// ScaleAdmin serves the group config of streams scale. nil: it is forwarded to Kafka.
 	ScaleAdmin ScaleAdmin
 	// LaneSwitch serves the group configs of lanes. nil: they are forwarded to Kafka, which rejects them.
-	LaneSwitch LaneSwitch
+	LaneSwitch LaneAdmin
 	// Truncations withholds lanes after an unclean election. It must be set if both Cache and Lanes are.
 	Truncations *truncation.Guard
 	// Readers notes how clients fetch. May be nil.
@@ -94,14 +94,8 @@ type Scaling = catalog.Scaling
 // Views changes the views of all daemons.
 type Views = admin.Views
 
-// LaneSwitch sets and reads the lane modes of groups at the leader.
-type LaneSwitch = admin.LaneSwitch
-
-// LaneAdmin is a [LaneSwitch] that also knows the options of lanes, and checks groups.
+// LaneAdmin reads and changes the lanes and the parked keys of groups, at the leader.
 type LaneAdmin = admin.LaneAdmin
-
-// KeyAdmin is a [LaneSwitch] that also parks keys.
-type KeyAdmin = admin.KeyAdmin
 
 // ScaleAdmin reads and changes the records of scaled Kafka Streams applications at the leader.
 type ScaleAdmin = admin.ScaleAdmin

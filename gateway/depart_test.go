@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // TestDepartingClientsGoElsewhere: while a client produces, its gateway is told to have it go to another one. No request fails,
@@ -39,7 +39,7 @@ func TestDepartingClientsGoElsewhere(t *testing.T) {
 		}()
 		require.NoError(t, client.PollFetches(ctx).Err())
 
-		a.dir.Advertise(gateway.Advertised{Address: func(id int32) (host string, port int32, ok bool) {
+		a.dir.Known().Advertise(kafka.Advertised{Address: func(id int32) (host string, port int32, ok bool) {
 			port, ok = b.ports.Port(id)
 			return b.ports.Host, port, ok
 		}})

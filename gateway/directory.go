@@ -51,8 +51,6 @@ type DirectoryConfig struct {
 	Ports Ports
 	// LeaderHints offers Fetch above version 15 (KIP-951), whose responses must then be buffered to rewrite the addresses in them.
 	LeaderHints bool
-	// ShareGroups reports whether share groups are passed through now; nil: never. It is called from any goroutine.
-	ShareGroups func() bool
 	// KeyRangeVersion is the highest keyrange.version that ApiVersions offers; 0 offers none.
 	KeyRangeVersion int16
 	// TransactionVersion returns the highest transaction.version that is offered now: with 1 TxnOffsetCommit is served up to

@@ -33,7 +33,7 @@ func newDirectory(t *testing.T, seeds []string, edit func(*DirectoryConfig)) *Di
 	}
 	d := OpenDirectory(t, cfg, zaptest.NewLogger(t))
 	d.Start(t.Context())
-	_, err := d.Cluster(testContext(t))
+	_, err := d.Known().Cluster(testContext(t))
 	require.NoError(t, err)
 	return d
 }
@@ -71,7 +71,7 @@ func setBrokers(t *testing.T, d *Directory, ids ...int32) {
 	for _, id := range ids {
 		brokers = append(brokers, fmt.Sprintf(`{"id":%d,"host":"real","port":9092}`, id))
 	}
-	require.NoError(t, d.Restore(fmt.Appendf(nil, `{"format":1,"cluster_id":"abc","controller":%d,"brokers":[%s]}`, ids[0], strings.Join(brokers, ","))))
+	require.NoError(t, d.Known().Restore(fmt.Appendf(nil, `{"format":1,"cluster_id":"abc","controller":%d,"brokers":[%s]}`, ids[0], strings.Join(brokers, ","))))
 }
 
 // TestDirectoryLooksWhenAnswersHaveNews rewrites an answer that names a broker that the table does not have.
@@ -84,7 +84,7 @@ func TestDirectoryLooksWhenAnswersHaveNews(t *testing.T) {
 		require.NoError(t, err)
 		_, err = d.Rewrite(keyMetadata, 12, metadataBody(t, own, "t"))
 		require.NoError(t, err)
-		addr, err := d.Wait(testContext(t), 5) // The interval of looks is 30 s, the hold 5 s.
+		addr, err := d.Known().Wait(testContext(t), 5) // The interval of looks is 30 s, the hold 5 s.
 		require.NoError(t, err)
 		require.NotEmpty(t, addr)
 	})
@@ -111,7 +111,7 @@ func TestDirectoryConcurrent(t *testing.T) {
 	InBubble(t, func(t *testing.T) {
 		c := NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(2, "t"))
 		d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Refresh = time.Millisecond })
-		body := metadataBody(t, d.Client(), "t")
+		body := metadataBody(t, d.Known().Client(), "t")
 		versions := kafka44(4).AppendTo(nil)
 		ctx := testContext(t)
 		eventually(t, d, func() bool { _, err := d.APIVersions(4, -1); return err == nil })
@@ -120,11 +120,11 @@ func TestDirectoryConcurrent(t *testing.T) {
 			func() error { _, err := d.Rewrite(keyMetadata, 12, body); return err },
 			func() error { _, err := d.EditAPIVersions(4, versions, 1); return err },
 			func() error { _, err := d.APIVersions(4, -1); return err },
-			func() error { _, err := d.Bootstrap(ctx); return err },
-			func() error { _, err := d.Wait(ctx, 1); return err },
-			func() error { d.Failed("127.0.0.1:1"); d.Table().Coordinator("g"); return nil },
-			func() error { return d.AskTopics(ctx, []string{"t"}, nil) },
-			func() error { d.Snapshot(); d.LookupName("t"); return nil },
+			func() error { _, err := d.Known().Bootstrap(ctx); return err },
+			func() error { _, err := d.Known().Wait(ctx, 1); return err },
+			func() error { d.Known().Failed("127.0.0.1:1"); d.Known().Table().Coordinator("g"); return nil },
+			func() error { return d.Known().RefreshTopics(ctx, []string{"t"}, nil) },
+			func() error { d.Known().Snapshot(); d.Known().LookupName("t"); return nil },
 			func() error {
 				d.LocalMetadata(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}})
 				return nil
@@ -145,9 +145,9 @@ func TestDirectoryConcurrent(t *testing.T) {
 		for range 3 {
 			_, _, err := c.AddNode(9, 0)
 			require.NoError(t, err)
-			eventually(t, d, func() bool { return len(d.Table().IDs()) == 3 })
+			eventually(t, d, func() bool { return len(d.Known().Table().IDs()) == 3 })
 			require.NoError(t, c.RemoveNode(9))
-			eventually(t, d, func() bool { return len(d.Table().IDs()) == 2 })
+			eventually(t, d, func() bool { return len(d.Known().Table().IDs()) == 2 })
 		}
 		workers.Wait()
 	})
@@ -161,10 +161,10 @@ func TestDirectoryNoPort(t *testing.T) {
 		cfg := DirectoryConfig{Seeds: c.ListenAddrs(), Ports: Ports{Host: "gateway.test", First: 9000, Last: 9000}}
 		d := OpenDirectory(t, cfg, zap.New(core))
 		d.Start(t.Context())
-		_, err := d.Cluster(testContext(t))
+		_, err := d.Known().Cluster(testContext(t))
 		require.NoError(t, err)
 		for range 3 {
-			body := metadataBody(t, d.Client(), "t")
+			body := metadataBody(t, d.Known().Client(), "t")
 			got, err := d.Rewrite(keyMetadata, 12, body)
 			require.NoError(t, err)
 			resp := kmsg.NewPtrMetadataResponse()
@@ -180,7 +180,7 @@ func TestDirectoryNoPort(t *testing.T) {
 				}
 			}
 		}
-		require.Equal(t, []int32{0}, d.Table().IDs())
+		require.Equal(t, []int32{0}, d.Known().Table().IDs())
 		require.Equal(t, 1, logs.FilterMessageSnippet("some brokers have no port on this daemon").Len())
 	})
 }
@@ -204,18 +204,18 @@ func TestSnapshotRestoresEverything(t *testing.T) {
 		c := NewCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"), kfake.SeedTopics(6, "orders", "payments"))
 		d := newDirectory(t, c.ListenAddrs(), nil)
 		eventually(t, d, func() bool { return len(d.metadata.AllVersions()) == 3 })
-		require.NoError(t, d.AskTopics(testContext(t), []string{"orders", "payments"}, nil))
-		kept := d.Snapshot()
+		require.NoError(t, d.Known().RefreshTopics(testContext(t), []string{"orders", "payments"}, nil))
+		kept := d.Known().Snapshot()
 		require.NotEmpty(t, kept)
 		c.Close()
 
 		again := idleDirectory(t, testPorts)
-		require.Nil(t, again.Snapshot())
-		require.NoError(t, again.Restore(kept))
-		require.Equal(t, d.Table(), again.Table())
-		require.Equal(t, d.Table().IDs(), again.Table().IDs())
-		require.Equal(t, "abc", again.Table().ClusterID())
-		require.Equal(t, string(kept), string(again.Snapshot()))
+		require.Nil(t, again.Known().Snapshot())
+		require.NoError(t, again.Known().Restore(kept))
+		require.Equal(t, d.Known().Table(), again.Known().Table())
+		require.Equal(t, d.Known().Table().IDs(), again.Known().Table().IDs())
+		require.Equal(t, "abc", again.Known().Table().ClusterID())
+		require.Equal(t, string(kept), string(again.Known().Snapshot()))
 		for broker := int32(-1); broker < 3; broker++ {
 			want, err := d.APIVersions(4, broker)
 			require.NoError(t, err)
@@ -224,10 +224,10 @@ func TestSnapshotRestoresEverything(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, want, got)
 		}
-		id, n, ok := again.LookupName("orders")
+		id, n, ok := again.Known().LookupName("orders")
 		require.True(t, ok)
 		require.Equal(t, int32(6), n)
-		name, _, ok := again.LookupID(id)
+		name, _, ok := again.Known().LookupID(id)
 		require.True(t, ok)
 		require.Equal(t, "orders", name)
 	})
@@ -239,7 +239,7 @@ func TestLocalMetadata(t *testing.T) {
 		c := NewCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"), kfake.SeedTopics(6, "orders", "payments"))
 		for _, ports := range []Ports{testPorts, {Host: "g", First: 1, Last: 2, FirstID: 1}} {
 			d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Ports = ports })
-			require.NoError(t, d.AskTopics(testContext(t), []string{"orders", "payments"}, nil))
+			require.NoError(t, d.Known().RefreshTopics(testContext(t), []string{"orders", "payments"}, nil))
 			for version := int16(1); version <= 13; version++ {
 				req := kmsg.NewPtrMetadataRequest()
 				req.Version = version
@@ -248,7 +248,7 @@ func TestLocalMetadata(t *testing.T) {
 					topic.Topic = &name
 					req.Topics = append(req.Topics, topic)
 				}
-				resp, err := req.RequestWith(testContext(t), d.Client())
+				resp, err := req.RequestWith(testContext(t), d.Known().Client())
 				require.NoError(t, err)
 				resp.Version = version
 				body, err := d.Rewrite(keyMetadata, version, resp.AppendTo(nil))
@@ -270,7 +270,7 @@ func TestLocalMetadata(t *testing.T) {
 				require.ElementsMatch(t, want.Topics, got.Topics)
 			}
 
-			id, _, _ := d.LookupName("orders")
+			id, _, _ := d.Known().LookupName("orders")
 			byID := kmsg.NewPtrMetadataRequest()
 			byID.Version = 12
 			byID.Topics = []kmsg.MetadataRequestTopic{{TopicID: id}}

@@ -38,7 +38,5 @@ func (u *upstream) checkOffered(key int16) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("api key %d is not served until every daemon knows the %s protocol and Kafka has topic ids", key, protocol)
+	return fmt.Errorf("api key %d is not served until Kafka has topic ids, which the %s protocol needs", key, protocol)
 }
-
-func (d *Directory) passesShareGroups() bool { return d.cfg.ShareGroups != nil && d.cfg.ShareGroups() }

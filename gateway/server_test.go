@@ -38,7 +38,7 @@ type stand struct {
 	ports   gateway.Ports
 	access  []kgo.Opt // what a client of the cluster needs
 
-	shareGroups, streamsGroups, consumerGroups atomic.Bool
+	streamsGroups, consumerGroups atomic.Bool
 }
 
 var inBubble = gateway.InBubble
@@ -60,7 +60,7 @@ func newStandAt(t testing.TB, seeds []string, n int, local wire.Local, edit func
 	first := freePorts(t, n+1)
 	s := &stand{t: t, ports: gateway.Ports{Host: "127.0.0.1", First: first + 1, Last: first + int32(n)}}
 	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
-	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, ShareGroups: s.shareGroups.Load, StreamsProtocol: s.streamsGroups.Load}
+	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, StreamsProtocol: s.streamsGroups.Load}
 	dirCfg.ConsumerProtocol = s.consumerGroups.Load
 	dirCfg.JoinedGroups = func([]string) map[string]bool { return map[string]bool{"own": true} }
 	if len(security) > 0 {
@@ -80,7 +80,7 @@ func newStandAt(t testing.TB, seeds []string, n int, local wire.Local, edit func
 	require.NoError(t, s.srv.Start())
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	_, err := s.dir.Cluster(ctx)
+	_, err := s.dir.Known().Cluster(ctx)
 	require.NoError(t, err)
 	if !gateway.OnTCP(t) {
 		synctest.Wait() // for the rest of the first refresh

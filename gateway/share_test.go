@@ -40,7 +40,6 @@ func oneGroup(r *wire.Request) {
 
 func newShareStand(t *testing.T, brokers int) *stand {
 	s := newStand(t, brokers, localFunc(oneGroup), nil, kfake.SeedTopics(1, "t"))
-	s.shareGroups.Store(true)
 	waitForVersions(t, s)
 	return s
 }
@@ -80,15 +79,12 @@ func (c *rawClient) list(req *kmsg.ListGroupsRequest) (names []string) {
 	return names
 }
 
-func TestShareAPIsAreOfferedOnceAllDaemonsHaveThem(t *testing.T) {
+func TestShareAPIsAreOffered(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newShareStand(t, 1)
-		for _, on := range []bool{false, true} {
-			s.shareGroups.Store(on)
-			keys := dialRaw(t, s.port(0)).ask(1, newAPIVersions(3)).(*kmsg.ApiVersionsResponse).ApiKeys
-			for _, key := range []int16{76, 77, 78, 79, 90, 91, 92} {
-				require.Equal(t, on, slices.ContainsFunc(keys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key }), key)
-			}
+		keys := dialRaw(t, s.port(0)).ask(1, newAPIVersions(3)).(*kmsg.ApiVersionsResponse).ApiKeys
+		for _, key := range []int16{76, 77, 78, 79, 90, 91, 92} {
+			require.True(t, slices.ContainsFunc(keys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key }), key)
 		}
 	})
 }
@@ -203,7 +199,6 @@ func TestShareGroupsOfASilentBrokerAreLeftOut(t *testing.T) {
 				g := &guard{}
 				b := newFakeBroker(t, func(nc net.Conn, f frame) bool { return f.h.Key != int16(kmsg.ListGroups) && g.answer(nc, f) })
 				s := newStandAt(t, []string{b.addr()}, 1, localFunc(oneGroup), func(c *gateway.Config) { c.SASL = login })
-				s.shareGroups.Store(true)
 				waitForVersions(t, s)
 				c := dialRaw(t, s.port(0))
 				if login {
@@ -256,7 +251,6 @@ func TestShareGroupsKeepKafkasACLs(t *testing.T) {
 		s := newSASLStand(t, localFunc(oneGroup), kfake.EnableACLs(), kfake.User("PLAIN", "alice", "secret", kfake.ACL{
 			Resource: kmsg.ACLResourceTypeGroup, Name: "visible", Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationDescribe, Allow: true,
 		}))
-		s.shareGroups.Store(true)
 		s.access = []kgo.Opt{kgo.SASL(plain.Auth{User: "u", Pass: "p"}.AsMechanism())}
 		s.joinOnKafka("visible", "hidden")
 		c := dialRaw(t, s.port(0)).login(1)

@@ -173,7 +173,6 @@ func TestRefusedEvenIfSent(t *testing.T) {
 		for name, req := range map[string]kmsg.Request{
 			"ConsumerGroupHeartbeat": kmsg.NewPtrConsumerGroupHeartbeatRequest(),
 			"TxnOffsetCommit":        kmsg.NewPtrTxnOffsetCommitRequest(),
-			"ShareFetch":             kmsg.NewPtrShareFetchRequest(),
 			"WriteTxnMarkers":        kmsg.NewPtrWriteTxnMarkersRequest(),
 			"Fetch 16":               newFetch(16, "t"),
 			"OffsetCommit 1":         &kmsg.OffsetCommitRequest{Version: 1},
@@ -253,7 +252,7 @@ func TestListGroupsOfEveryBrokerNamesEachGroupOnce(t *testing.T) {
 		for id := range int32(3) {
 			for _, g := range dialRaw(t, s.port(id)).ask(1, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse).Groups {
 				seen[g.Group]++
-				want, ok := s.dir.Table().Coordinator(g.Group)
+				want, ok := s.dir.Known().Table().Coordinator(g.Group)
 				require.True(t, ok)
 				require.Equal(t, want, id)
 			}

@@ -52,6 +52,7 @@ serve that are not listed below are accepted and ignored.`,
 			if err != nil {
 				return err
 			}
+			cfg.Release = version()
 			var client *tls.Certificate
 			if certFile != "" || keyFile != "" {
 				if client, _, err = certs.ReadPair(certFile, keyFile); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,9 +162,20 @@ func (a *app) printMembers(output format, m *admin.Members) error {
 		err = a.printJSON(m)
 	} else if _, err = fmt.Fprintf(a.stdout, "leader %d, term %d\n", m.Leader, m.Term); err == nil {
 		err = a.printTable(&t)
+		for _, n := range m.Nodes {
+			err = cmp.Or(err, a.printRefusal(n.Refused))
+		}
 	}
 	if err == nil && dead {
 		return errReported
+	}
+	return err
+}
+
+// printRefusal prints why a node of the table above is refused, if it is.
+func (a *app) printRefusal(reason string) (err error) {
+	if reason != "" {
+		_, err = fmt.Fprintf(a.stdout, "refused: %s\n", printable(reason))
 	}
 	return err
 }

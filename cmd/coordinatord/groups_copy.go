@@ -281,7 +281,7 @@ func (f *copyFlags) importOne(ctx context.Context, copier *migrate.Copier, group
 	if spared > 0 {
 		report.Warning = sparedText(spared)
 	}
-	return report, explainSpared(err, spared)
+	return report, err
 }
 
 func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {

@@ -149,7 +149,7 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	keys := (&laneClient{&f.clientFlags, client}).keysForNote(ctx, group)
 	spared := noteSpared(moves, keys.Keys)
 	if f.execute {
-		if err := commitMoves(ctx, admin, group, moves, spared); err != nil {
+		if err := commitMoves(ctx, admin, group, moves); err != nil {
 			return err
 		}
 	}
@@ -340,7 +340,7 @@ func parseTime(s string) (time.Time, error) {
 	return time.Time{}, usagef("--to-datetime: %q is not a time such as 2026-01-31T15:04:05Z", s)
 }
 
-func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []move, spared int) error {
+func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []move) error {
 	offsets := make(kadm.Offsets)
 	for _, m := range moves {
 		offsets.AddOffset(m.Topic, m.Partition, m.New, -1)
@@ -350,7 +350,7 @@ func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []
 		err = resps.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("cannot commit the new offsets of group %s: %s", printable(group), groupError(explainSpared(rootCause(err), spared)))
+		return fmt.Errorf("cannot commit the new offsets of group %s: %s", printable(group), groupError(rootCause(err)))
 	}
 	return nil
 }

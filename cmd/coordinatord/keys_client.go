@@ -16,7 +16,7 @@ import (
 
 const keysPoll = 250 * time.Millisecond
 
-var errNoKeys = errors.New("the server at --bootstrap is Kafka itself, or a daemon of a release without parked keys: name a daemon, and upgrade all of them")
+var errNoKeys = errors.New("the server at --bootstrap is Kafka itself, or a daemon of a release without parked keys: name a daemon")
 
 // keyClient is one run of a keys command.
 type keyClient struct {

@@ -14,8 +14,8 @@ import (
 // parkedKeys lists the parked keys of a group for a command that concerns them only in passing.
 func (c *laneClient) parkedKeys(ctx context.Context, group string) (list laneconfig.Keys, err error) {
 	err = c.keyConfig(ctx, group, laneconfig.ParkedKeys, &list)
-	// A user who may not list the keys can neither switch lanes nor read offsets, and is told so next. An older daemon leaves the request to Kafka.
-	for _, none := range []error{errNoKeys, kerr.GroupIDNotFound, kerr.UnsupportedVersion, kerr.GroupAuthorizationFailed} {
+	// A user who may not list the keys can neither switch lanes nor read offsets, and is told so next. Kafka itself has no parked keys.
+	for _, none := range []error{errNoKeys, kerr.GroupIDNotFound, kerr.GroupAuthorizationFailed} {
 		if errors.Is(err, none) {
 			return list, nil
 		}
@@ -49,14 +49,6 @@ func countSpared(keys []laneconfig.ParkedKey, topic string, partition int32, off
 func sparedText(keys int) string {
 	return fmt.Sprintf("the records of %s keep waiting, and the committed offset stays at the first of them; keys skip --all drops them",
 		plural(keys, "parked key"))
-}
-
-// explainSpared adds the cause to the daemon's refusal of offsets that lie beyond so many parked keys.
-func explainSpared(err error, keys int) error {
-	if keys == 0 || !errors.Is(err, kerr.InvalidRequest) {
-		return err
-	}
-	return errors.New("the offsets lie beyond parked records, which only upgraded daemons can spare: upgrade all of them, or use keys retry or keys skip first")
 }
 
 // noteSpared marks the moves that leave parked keys behind, and returns the number of those.

@@ -22,7 +22,7 @@ type laneClient struct {
 	client *kgo.Client
 }
 
-// request sends a request to the first daemon of --bootstrap that responds. Metadata could lead to a daemon of an older release.
+// request sends a request to the first daemon of --bootstrap that responds. During an upgrade, Metadata could lead to another release.
 func (c *laneClient) request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	for _, seed := range c.client.SeedBrokers() {
 		if resp, err = seed.Request(ctx, req); err == nil {
@@ -93,7 +93,7 @@ func (c *laneClient) alter(ctx context.Context, group string, configs []kmsg.Inc
 }
 
 // changedConfigs returns the mode and the options that an update names. If the state before it is known, it leaves out those that do
-// not change: a daemon of v0.3.0 refuses all options.
+// not change, since setting a dead-letter topic needs a permission on it.
 func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
 	for name, value := range laneconfig.Configs(update) {
 		if before != nil && name != laneconfig.Mode && slices.Contains(laneconfig.Writable, name) {
@@ -106,7 +106,7 @@ func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kms
 	return configs
 }
 
-var errNoCheck = errors.New("the server at --bootstrap is Kafka itself, or it or its leader runs a release without lanes check")
+var errNoCheck = errors.New("the server at --bootstrap is Kafka itself, or a daemon of a release without lanes check")
 
 func (c *laneClient) check(ctx context.Context, group string) (report laneReport, err error) {
 	msg, err := c.request(ctx, describeGroupConfig(group, laneconfig.Check))

@@ -75,11 +75,7 @@ func (a *app) disableLanes(ctx context.Context, client *laneClient, group string
 	}
 	update := lane.SetMode(lane.Off)
 	update.EndParks = force
-	g, err := client.set(ctx, group, update)
-	if errors.Is(err, errNoOptions) { // v0.3.0 always merges by force
-		return client.set(ctx, group, lane.SetMode(lane.Off))
-	}
-	return g, err
+	return client.set(ctx, group, update)
 }
 
 // uncommittedRepeats qualifies each count: the daemon sees commits, and not how far members have processed.
@@ -97,8 +93,6 @@ func disabledText(g *laneconfig.Group) string {
 			plural(int(g.Spread), "committed record"))
 	case g.Repeated+g.Spread > 0:
 		repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated+g.Spread), "committed record"))
-	case g.Split > 0 && !g.Levelling: // an older daemon reports no spread
-		repeats = "They resume at their slowest lane: any records that other lanes have processed beyond it will be delivered again."
 	}
 	text := fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n%s\n", printable(g.Group), state, repeats, uncommittedRepeats)
 	if !g.IsZero() {

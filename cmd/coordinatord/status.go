@@ -70,18 +70,6 @@ func (a *app) status(ctx context.Context, c *clientFlags, short bool, connection
 	if report.Ready {
 		report.GroupsByState = needs.GroupsByState
 	}
-	if report.Ready && report.GroupsByState == nil { // an older release does not count them
-		var groups httpapi.Groups
-		if err := c.get(ctx, "/v1/groups", &groups); err != nil {
-			return err
-		}
-		report.GroupsByState = make(map[string]int)
-		for _, g := range groups.Groups {
-			if g.Home != httpapi.HomeKafka {
-				report.GroupsByState[g.State]++
-			}
-		}
-	}
 	if err := a.printStatus(c.output, &report); err != nil {
 		return err
 	}
@@ -164,6 +152,11 @@ func (a *app) printDaemon(r *statusReport) error {
 	}
 	if err := a.printTable(&nodes); err != nil {
 		return err
+	}
+	for _, n := range r.Nodes {
+		if err := a.printRefusal(n.Refused); err != nil {
+			return err
+		}
 	}
 	if r.GroupsByState == nil {
 		return nil

@@ -22,9 +22,6 @@ func (c *clientFlags) attention(ctx context.Context, cluster *httpapi.Cluster) (
 			return a
 		}
 		cause = err.Error()
-		if strings.HasSuffix(cause, httpapi.AttentionPath) {
-			cause = "the daemon runs an older release, which has no such list"
-		}
 	}
 	return httpapi.Attention{Items: []attention.Item{}, Unknown: []string{cause}}
 }

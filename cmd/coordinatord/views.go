@@ -100,7 +100,7 @@ func (a *app) createView(ctx context.Context, c *clientFlags, name, topic string
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	admin.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
-	maps.DeleteFunc(settings, func(_ string, value *string) bool { return *value == "false" }) // the default, and v0.2.0 refuses any setting
+	maps.DeleteFunc(settings, func(_ string, value *string) bool { return *value == "false" }) // the default
 	settings[view.ConfigOf], settings[view.ConfigFactor] = &topic, new(strconv.Itoa(int(factor)))
 	created, err := admin.CreateTopic(ctx, -1, -1, settings, name)
 	if err != nil {
@@ -199,8 +199,7 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 // describeView returns a summary line for a view, and an indented line for each setting or warning.
 func describeView(v *httpapi.View) string {
 	lines := []string{fmt.Sprintf("view %s (%s): the topic %s with %s instead of %d, %s", printable(v.View), v.ID, printable(v.Topic),
-		plural(int(v.Partitions), "partition"), cmp.Or(v.TopicPartitions, v.Partitions/v.Factor), // v0.2.0 omits TopicPartitions
-		viewState(v))}
+		plural(int(v.Partitions), "partition"), v.TopicPartitions, viewState(v))}
 	if v.Grown {
 		lines = append(lines, fmt.Sprintf("partitions were added to its topic (partitions x factor at each step: %s): %s", printable(v.Layout), view.GrowthCost))
 	}

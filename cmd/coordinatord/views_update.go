@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +65,6 @@ give those a new view of another name instead.`,
 				}
 			}
 			settings := changedViewSettings(cmd)
-			// A daemon of v0.2.0 would always renumber. It refuses the second setting, which prevents that.
 			settings[view.ConfigUpdate], settings[view.ConfigRenumber] = new("true"), new(strconv.FormatBool(renumber))
 			return a.updateView(ctx, &c, args[0], settings)
 		}),
@@ -87,9 +85,6 @@ func (a *app) updateView(ctx context.Context, c *clientFlags, name string, setti
 	defer admin.Close()
 	admin.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
 	updated, err := admin.CreateTopic(ctx, -1, -1, settings, name)
-	if strings.HasPrefix(updated.ErrMessage, view.ConfigUpdate+" stands alone") {
-		updated.ErrMessage = "the daemon runs v0.2.0, which would renumber it: upgrade the daemon first"
-	}
 	if err != nil {
 		return fmt.Errorf("cannot update the view %s: %w", printable(name), c.topicError(updated.ErrMessage, err))
 	}

@@ -34,7 +34,7 @@ func TestOnlyABrokerThatAnswersAnotherNodeIsLost(t *testing.T) {
 	}{
 		{"a cut", period(4.5, 0), map[int32]nodes.Period{0: period(600, 0.4)}, true},
 		{"a short cut", period(2.5, 0), map[int32]nodes.Period{0: period(600, 0.4)}, false},
-		{"down for all, or an older release", period(600, 0), nil, false},
+		{"down for all", period(600, 0), nil, false},
 		{"the other's last probe still waits", period(4.5, 0), map[int32]nodes.Period{0: period(600, 3.5)}, false},
 		{"back for all, and this node's probe began before", period(600, 0), map[int32]nodes.Period{0: period(2, 0)}, false},
 		{"slow for all, and the other has had a late answer", period(60, 0), map[int32]nodes.Period{0: period(1, 0)}, false},

@@ -41,8 +41,7 @@ type Advancer struct {
 	// Starts finds where groups have begun; without it, gaps are not filled. StartUnknown reports that a gap gets the log start instead.
 	Starts       *starts.Book
 	StartUnknown func(group, view string)
-	// StoresStarts reports whether every daemon knows [image.ViewStarts]. ProposeStarts replicates them without waiting.
-	StoresStarts  func() bool
+	// ProposeStarts replicates where groups have begun, without waiting.
 	ProposeStarts func([]*image.ViewStarts)
 	// SeparateOffsets keeps a group's offsets under the names of a topic apart, in place of one position in all of them.
 	SeparateOffsets bool

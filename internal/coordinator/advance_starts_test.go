@@ -36,7 +36,6 @@ func quietTest(t *testing.T, name string, test func(*testing.T, *quietWorld)) {
 		w := &quietWorld{viewWorld: newViewWorld(t), daemons: [2]*readers.Registry{{}, {}}}
 		w.start, w.high, w.records = 10, 200, []int64{50, 500}
 		w.advancer.StartUnknown = func(string, string) { w.doubts++ }
-		w.advancer.StoresStarts = func() bool { return true }
 		w.advancer.ProposeStarts = w.loop.StoreStarts
 		w.elect()
 		test(t, w)
@@ -277,11 +276,6 @@ func TestTheStartOfAViewOutlastsItsLeader(t *testing.T) {
 		w.begin(215, 0, 1, 2)
 		w.commitOne()
 		require.Equal(t, 214, w.restart())
-	})
-	quietTest(t, "a daemon does not know the record", func(t *testing.T, w *quietWorld) {
-		w.advancer.StoresStarts = func() bool { return false }
-		begun(w)
-		require.Empty(t, w.storedStarts())
 	})
 }
 

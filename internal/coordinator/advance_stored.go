@@ -55,7 +55,7 @@ func (a *Advancer) storeStarts(stored map[string][]image.ViewStart, found map[st
 			records = append(records, &image.ViewStarts{Group: group, Starts: list})
 		}
 	}
-	if records != nil && a.Ready() && a.StoresStarts() {
+	if records != nil && a.Ready() {
 		a.ProposeStarts(records)
 	}
 }

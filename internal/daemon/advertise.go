@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -114,15 +113,10 @@ func (a *advertiser) publish() {
 	}
 	im, silent := a.image, a.silent
 	racks := brokerRacks(im, a.directory.Table())
-	var next kafka.Advertised
-	if feature.Failover.AnnouncedByAll(im) {
-		im = im.Anticipate(a.ended, a.directory.Table().IDs(), racks)
-		next.Stale = im.Stale
-		next.Serving = im.Serving
-		next.Check = a.check
-		if len(silent) > 0 {
-			next.Serving = nil // an alias might lead to a silent daemon
-		}
+	im = im.Anticipate(a.ended, a.directory.Table().IDs(), racks)
+	next := kafka.Advertised{Stale: im.Stale, Serving: im.Serving, Check: a.check}
+	if len(silent) > 0 {
+		next.Serving = nil // an alias might lead to a silent daemon
 	}
 	// An isolated daemon must not advertise itself for a broker that it cannot reach either. It advertises the placement that a leader
 	// elsewhere would have made without it.
@@ -144,7 +138,7 @@ func (a *advertiser) publish() {
 		if !ok {
 			return "", 0, false
 		}
-		return im.Address(&n, id)
+		return n.Address(id)
 	}
 	if anyRack(im) && len(silent) == 0 && a.isolation == nil { // otherwise clients are not given the placement
 		next.Rack = func(id int32) string { n, _ := im.Advertiser(id); return n.Rack() }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -72,7 +73,7 @@ func (t *ClientTLS) mutualTLSCertificate() []byte {
 // peerTimeout bounds a request to another daemon.
 const peerTimeout = 5 * time.Second
 
-// checkPeers dials the peer port of every node of --cluster, including this one.
+// checkPeers dials the peer port of every node of --cluster, including this one, and names those that are too old for this release.
 func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 	if len(cfg.Cluster) == 0 {
 		return nil
@@ -87,12 +88,19 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 			defer cancel()
-			c, err := (&peer.Dialer{TLS: encrypted}).Dial(ctx, peer.Admin, p.Addr, p.ID)
+			dialer := &peer.Dialer{TLS: encrypted}
+			c, err := dialer.Dial(ctx, peer.Admin, p.Addr, p.ID)
 			if err != nil {
 				findings[i] = gateway.Finding{Text: fmt.Sprintf("node %d at %s: %v", p.ID, p.Addr, err)}
 				return
 			}
 			_ = c.Close()
+			if report, err := (&admin.Client{Dial: dialer, Addr: p.Addr, ID: p.ID}).Node(ctx); err == nil {
+				if refusal := admin.TooOld(&report.Node, cfg.Release); refusal != nil {
+					findings[i] = gateway.Finding{Text: refusal.Error()}
+					return
+				}
+			}
 			findings[i] = gateway.Finding{OK: true, Text: fmt.Sprintf("node %d responds at %s", p.ID, p.Addr)}
 		})
 	}

@@ -106,11 +106,8 @@ type process struct {
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
 	// ownTxnLevel is the transaction.version that this daemon announces; see versionChoice.
-	ownTxnLevel atomic.Int32
-
-	consumers     atomic.Bool // the consumer protocol was offered at the last check
-	streams       atomic.Bool // likewise for the streams protocol
-	announcements sync.Once   // see awaitAnnouncements
+	ownTxnLevel   atomic.Int32
+	announcements sync.Once // see awaitAnnouncements
 
 	leads  atomic.Bool
 	once   sync.Once
@@ -239,14 +236,13 @@ func (p *process) startDirectory() error {
 		Seeds:              p.cfg.KafkaBrokers,
 		Ports:              p.cfg.ports(),
 		LeaderHints:        p.cfg.LeaderHints,
-		ShareGroups:        p.passesShareGroups,
 		KeyRangeVersion:    krframe.Version,
 		Security:           security,
 		Addresses:          p.addressesForClients,
 		Refresh:            p.cfg.KafkaRefresh,
 		TransactionVersion: p.transactionVersion,
-		ConsumerProtocol:   p.consumerProtocol,
-		StreamsProtocol:    p.streamsProtocol,
+		ConsumerProtocol:   p.kafkaHasTopicIDs,
+		StreamsProtocol:    p.kafkaHasTopicIDs,
 		JoinedGroups:       p.joinedGroups,
 		OnChange: func() {
 			select {

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 )
 
@@ -36,10 +35,10 @@ func (p *process) probe(id uint64) *peer.Probe {
 
 // checkPeers pings the other daemons, and stops advertising those whose process has ended.
 func (p *process) checkPeers() {
-	im, _ := p.nodes.Image()
-	if p.store.Load() == nil || !feature.Failover.AnnouncedByAll(im) {
+	if p.store.Load() == nil {
 		return
 	}
+	im, _ := p.nodes.Image()
 	ctx, cancel := context.WithTimeout(p.ctx, pingTimeout)
 	defer cancel()
 	// If the leader still advertises the daemon after this time, the leader can reach it, and a firewall rejects only this daemon's

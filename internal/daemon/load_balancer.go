@@ -54,9 +54,8 @@ func (c *Config) advertisedAddress(bound string) string {
 }
 
 func (c *Config) templateSettings() []nodes.Setting {
-	settings := []nodes.Setting{{Key: nodes.KnowsTemplates, Value: "1"}}
 	if t := c.LoadBalancer.Template; t != "" {
-		settings = append(settings, nodes.TemplateSetting(t.ForNode(c.NodeID)))
+		return []nodes.Setting{nodes.TemplateSetting(t.ForNode(c.NodeID))}
 	}
-	return settings
+	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
@@ -56,7 +55,7 @@ const (
 	settingAuto   = "adopt-offsets.auto"
 	settingMirror = "mirror-offsets"
 	// settingMirrorAuto counts only once all daemons announce it.
-	settingMirrorAuto feature.Feature = "mirror-offsets.auto"
+	settingMirrorAuto = "mirror-offsets.auto"
 )
 
 func (c *Config) migrationSettings() (s []nodes.Setting) {
@@ -68,7 +67,7 @@ func (c *Config) migrationSettings() (s []nodes.Setting) {
 	case AdoptNever:
 	}
 	if c.mirrorsByDefault() {
-		s = append(s, nodes.Setting{Key: string(settingMirrorAuto), Value: "true"})
+		s = append(s, nodes.Setting{Key: settingMirrorAuto, Value: "true"})
 	}
 	if c.Migration.Mirror == MirrorAlways {
 		s = append(s, nodes.Setting{Key: settingMirror, Value: "true"})
@@ -94,7 +93,7 @@ func (m *migration) follow(im *nodes.Image) {
 	m.othersAdopt.Store(announced(settingAdopt))
 	m.othersMirror.Store(announced(settingMirror))
 	m.othersAuto.Store(announced(settingAuto))
-	m.allMirrorAuto.Store(len(im.Nodes) > 0 && settingMirrorAuto.AnnouncedByAll(im))
+	m.allMirrorAuto.Store(len(im.Nodes) > 0 && im.AllHave(settingMirrorAuto))
 }
 
 // MustAdopt reports whether a daemon has an explicit --adopt-offsets.

@@ -38,6 +38,18 @@ func (p *process) Announcements() *nodes.Image {
 	return im
 }
 
+// Membership returns the announcements and the members of the Raft configuration; no members until the log is open.
+func (p *process) Membership() (im *nodes.Image, members []raftstore.Member) {
+	im, _ = p.nodes.Image()
+	if store := p.store.Load(); store != nil {
+		members = store.Members()
+	}
+	return im, members
+}
+
+// Refusal returns why this daemon has lately refused another one; empty if it has not.
+func (p *process) Refusal(id uint64) string { return p.admin.Refusal(id) }
+
 // HasLeader reports whether a leader is known. The log must be open.
 func (p *process) HasLeader() bool {
 	id, _ := p.store.Load().Leader()

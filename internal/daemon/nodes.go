@@ -60,7 +60,7 @@ func (p *process) followNodes(im *nodes.Image) {
 func (p *process) self() nodes.Node {
 	_, port, _ := net.SplitHostPort(p.bootstrap())
 	bootstrap, _ := strconv.ParseUint(port, 10, 16)
-	ports, settings := p.cfg.ports(), append(p.cfg.GroupSettings(), features(p.ownTxnLevel.Load())...)
+	ports, settings := p.cfg.ports(), append(p.cfg.GroupSettings(), nodes.VersionSettings(int16(p.ownTxnLevel.Load()))...)
 	if ports.Shared {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}

@@ -59,11 +59,11 @@ func TestPeerMessagesDoNotChange(t *testing.T) {
 	require.Eventually(t, func() bool { return p.peers.Load() != nil }, time.Minute, 10*time.Millisecond)
 	schemas := p.admin.Schemas()
 	codes := map[string]map[string]error{
-		"lane-switch": {"invalid": laneconfig.ErrRefused, "behind": laneconfig.ErrBehind},
+		"lane-switch": {"invalid": laneconfig.ErrRefused},
 		"scale":       {"invalid": scale.ErrRefused, "stale": scale.ErrStale, "waiting": scale.ErrWaiting},
 		"views": {
 			"exists": view.ErrExists, "unknown": view.ErrUnknown, "invalid": view.ErrInvalid, "full": view.ErrFull, "read": view.ErrRead,
-			"behind": view.ErrBehind, "noleader": view.ErrNoLeader,
+			"noleader": view.ErrNoLeader,
 		},
 	}
 	opField := regexp.MustCompile(`^\{"op":"([^"]+)",?`)
@@ -87,8 +87,8 @@ func requireKeepsFields(t *testing.T, message reflect.Type, text string) {
 	require.JSONEq(t, text, string(encoded))
 }
 
-// startFounder starts the first daemon of a new cluster. The other voters never respond, so only a lone voter opens its log.
-func startFounder(t *testing.T, voters uint64) *process {
+// founderConfig configures the first daemon of a new cluster. The other voters never respond.
+func founderConfig(t *testing.T, voters uint64) Config {
 	t.Helper()
 	brokers, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
@@ -110,7 +110,13 @@ func startFounder(t *testing.T, voters uint64) *process {
 	port := uint16(free.Addr().(*net.TCPAddr).Port)
 	cfg.BrokerPorts = PortRange{port, port}
 	free.Close()
-	p, started := newProcess(cfg, zap.NewNop()), make(chan error)
+	return cfg
+}
+
+// startFounder starts the daemon of founderConfig. Only a lone voter opens its log.
+func startFounder(t *testing.T, voters uint64) *process {
+	t.Helper()
+	p, started := newProcess(founderConfig(t, voters), zap.NewNop()), make(chan error)
 	go func() { started <- p.start(t.Context()) }()
 	t.Cleanup(func() {
 		err := <-started

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -47,9 +46,9 @@ func (c *Config) roleSettings() (settings []nodes.Setting) {
 	return settings
 }
 
-// brokerRacks returns the racks that the placement follows. There are none while a daemon would anticipate a placement without them.
+// brokerRacks returns the racks that the placement follows; none if no daemon has a rack.
 func brokerRacks(im *nodes.Image, brokers *kafka.Table) nodes.Racks {
-	if !anyRack(im) || !feature.Racks.AnnouncedByAll(im) {
+	if !anyRack(im) {
 		return nil
 	}
 	return brokers.Racks()

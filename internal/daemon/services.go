@@ -17,12 +17,6 @@ import (
 	viewservice "github.com/coordinatord/coordinatord/internal/view/service"
 )
 
-// The gateway finds these by type assertion.
-var (
-	_ gateway.LaneAdmin = (*laneservice.Service)(nil)
-	_ gateway.KeyAdmin  = (*laneservice.Service)(nil)
-)
-
 func (p *process) newReporter() *report.Reporter {
 	return report.New(p, report.Config{
 		Bootstrap: p.bootstrap, Reasons: p.Reasons, Directory: p.sharedDirectory.Load, LaneGroups: p.laneGroups.match, Adopts: p.migration.Adopts,

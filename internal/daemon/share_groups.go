@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/cluster/relay"
 )
@@ -20,16 +19,6 @@ const (
 	redirectSpacing = 100 * time.Millisecond
 	redirectTimeout = 2 * time.Second
 )
-
-// passesShareGroups reports whether share groups are offered. A joining node counts only once it has announced itself, because a
-// withdrawn API is fatal to Java's consumer.
-func (p *process) passesShareGroups() bool {
-	if !p.cfg.clustered() {
-		return true
-	}
-	im, _ := p.nodes.Image()
-	return feature.ShareGroups.AnnouncedByAll(im)
-}
 
 // spreadRedirects sends this daemon's redirects to the others, since a client's next lookup may reach any daemon.
 func (p *process) spreadRedirects(port *peer.Port) {

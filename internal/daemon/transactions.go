@@ -2,11 +2,11 @@ package daemon
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -31,11 +31,48 @@ func (p *process) transactionVersion() int16 {
 }
 
 // commonTransactionVersion returns the highest level that the members allow to be offered; last is the previous result.
-func commonTransactionVersion(im *nodes.Image, members []raftstore.Member, last int16) (level int16) {
-	for level < maxTransactionVersion && feature.Transactions(level+1).SupportBy(im, members...).Offers(last > level) {
-		level++
+//
+// A node that is joining must not withdraw an API, which is fatal to Java clients. So until it has announced itself, a learner does not
+// count, and a voter only keeps the level from rising.
+func commonTransactionVersion(im *nodes.Image, members []raftstore.Member, last int16) int16 {
+	if len(members) == 0 { // the log is not open yet
+		return last
+	}
+	level := int16(maxTransactionVersion)
+	for _, m := range members {
+		if n, announced := im.Node(m.ID); announced {
+			level = min(level, n.TransactionVersion())
+		} else if m.Voter {
+			level = min(level, last)
+		}
 	}
 	return level
+}
+
+// firstAnnouncementsTimeout is how long the first clients of a daemon wait for the voters' announcements.
+const firstAnnouncementsTimeout = 2 * time.Second
+
+// awaitAnnouncements delays the first ApiVersions responses until all voters have announced themselves. That matters just after the
+// first start of a cluster, because a client keeps the versions that it gets first.
+func (p *process) awaitAnnouncements() {
+	store := p.store.Load()
+	if store == nil {
+		return
+	}
+	p.announcements.Do(func() {
+		for timeout := time.After(firstAnnouncementsTimeout); ; {
+			im, changed := p.nodes.Image()
+			pending := func(m raftstore.Member) bool { _, announced := im.Node(m.ID); return m.Voter && !announced }
+			if len(im.Nodes) > 0 && !slices.ContainsFunc(store.Members(), pending) {
+				return
+			}
+			select {
+			case <-changed:
+			case <-timeout:
+				return
+			}
+		}
+	})
 }
 
 // kafkaTransactionVersion returns the highest level that the brokers support: 1 needs DescribeTransactions (Kafka 3.0), and 2 the

@@ -17,7 +17,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -136,7 +136,8 @@ func (c *versionChoice) clusterOffers2(ctx context.Context) bool {
 	for {
 		im, changed := c.nodes.Image()
 		if len(im.Nodes) > 0 || !joins {
-			return len(im.Nodes) > 0 && feature.Transactions(maxTransactionVersion).AnnouncedByAll(im)
+			below2 := func(n nodes.Node) bool { return n.TransactionVersion() < maxTransactionVersion }
+			return len(im.Nodes) > 0 && !slices.ContainsFunc(im.Nodes, below2)
 		}
 		select {
 		case <-changed:

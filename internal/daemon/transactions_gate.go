@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/wire"
@@ -17,10 +16,9 @@ import (
 
 const gateWarnEvery = 30 * time.Second
 
-// gate is a [txn.Gate] that is bypassed while an older release could be the leader.
+// gate is a [txn.Gate] that logs its timeouts.
 type gate struct {
 	*txn.Gate
-	p   *process
 	log *zap.Logger
 }
 
@@ -32,32 +30,20 @@ func (p *process) newGate() gateway.TransactionGate {
 	if timeout <= 0 { // only a cluster has to set it
 		timeout = DefaultConfig().RelayTimeout
 	}
-	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
+	return gate{log: log, Gate: txn.NewGate(txn.GateConfig{
 		Kafka: p.txns, Clock: coordinator.SystemClock{}, Alone: !p.cfg.clustered(),
 		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.awaitOutcome, LeavesGroups: p.migration.leavesGroups,
 		Offered: func() bool { return p.transactionVersion() > 0 }, Isolated: func() bool { return p.directory.Table().Isolated() },
 	})}
 }
 
-// off reports whether a member has announced itself without a gate. A joining member does not count: it cannot lead, and the
-// offsets that are staged without a floor depend on the gates.
-func (g gate) off() bool { return g.p.support(feature.Gate) == feature.Unsupported }
-
 // EndTxn implements gateway.TransactionGate.
 func (g gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {
-	if g.off() {
-		forward()
-		return true
-	}
 	return g.report(id, g.Gate.EndTxn(ctx, id, commit, broker, forward))
 }
 
 // InitProducerID implements gateway.TransactionGate.
 func (g gate) InitProducerID(ctx context.Context, id string, broker int32, forward func()) bool {
-	if g.off() {
-		forward()
-		return true
-	}
 	return g.report(id, g.Gate.InitProducerID(ctx, id, broker, forward))
 }
 

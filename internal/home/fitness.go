@@ -62,7 +62,7 @@ func (m *Machine) noteInspection() (compared bool) {
 	compared = !m.settled.IsZero() && !f.last.At.Before(m.settled) && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool {
 		return m.result.Sightings[member.ID].Since.After(f.last.At)
 	})
-	// A gateway of an older release notes no commits.
+	// Nothing is known about the commits of a member that no gateway has noted.
 	watched := compared && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool { return m.result.Sightings[member.ID].Since.IsZero() })
 	before := make(map[Partition]int64)
 	for _, c := range f.last.Commits {

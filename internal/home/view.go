@@ -8,7 +8,7 @@ type View struct {
 	Enabled  bool // homes are switched on; otherwise the records that remain are wound down
 	Selected bool // the operator wants the daemon to coordinate the group
 	Mirrored bool // so are the groups that began on the daemon
-	Marks    bool // all daemons know [Record.Mark], which the driver then gives to each new stay
+	Marks    bool // the driver gives each new stay a [Record.Mark]
 	Guard    Guard
 	Own      Group // the daemon's group; its members are those that may have an assignment
 	Stored   bool  // the daemon has the group

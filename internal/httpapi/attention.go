@@ -67,18 +67,11 @@ func (h *handlers) attention(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	a, err := h.attentionCache.get(ctx, h.src)
-	if err == nil {
-		write(w, http.StatusOK, Attention{a.First(limit), a.GroupsByState})
+	if err != nil {
+		h.fail(w, r, err)
 		return
 	}
-	switch status, body, err := h.forwardToLeader(r, err); {
-	case err != nil:
-		h.refuse(w, r, err)
-	case status == http.StatusNotFound:
-		h.refuse(w, r, fmt.Errorf("%w: the leader runs an older release, which has no such list", ErrUnavailable))
-	default:
-		writeJSON(w, status, body)
-	}
+	write(w, http.StatusOK, Attention{a.First(limit), a.GroupsByState})
 }
 
 func (h *handlers) parkedGroups(w http.ResponseWriter, r *http.Request) {

@@ -36,12 +36,3 @@ func TestAttentionOfManyGroupsIsReused(t *testing.T) {
 		require.Equal(t, http.StatusServiceUnavailable, do(h, "GET", AttentionPath).Code)
 	})
 }
-
-func TestAttentionIsNotKnownUnderAnOlderLeader(t *testing.T) {
-	follower := Handler(&fakeSource{err: ErrUnavailable}, Options{Forward: func(context.Context, string) (int, []byte, error) {
-		return http.StatusNotFound, []byte(`{}`), nil
-	}}, zap.NewNop())
-	w := do(follower, "GET", AttentionPath)
-	require.Equal(t, http.StatusServiceUnavailable, w.Code)
-	require.Contains(t, w.Body.String(), "the leader runs an older release")
-}

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -57,26 +56,7 @@ func (h *handlers) pageOfGroups(w http.ResponseWriter, r *http.Request, q groups
 	defer cancel()
 	p := newPager(q)
 	err := h.src.EachGroup(ctx, p.add)
-	if err == nil {
-		write(w, http.StatusOK, p.page())
-		return
-	}
-	status, body, err := h.forwardToLeader(r, err)
-	if err != nil {
-		h.refuse(w, r, err)
-		return
-	}
-	var leaders Groups
-	if status != http.StatusOK || json.Unmarshal(body, &leaders) != nil || leaders.Page != nil {
-		writeJSON(w, status, body)
-		return
-	}
-	// A leader of v0.2.0 ignores the parameters and sends all groups.
-	p = newPager(q)
-	for _, g := range leaders.Groups {
-		p.add(g)
-	}
-	write(w, http.StatusOK, p.page())
+	h.respond(w, r, p.page(), err)
 }
 
 // groupsQuery selects a page of groups.

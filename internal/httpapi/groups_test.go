@@ -126,19 +126,14 @@ func TestInvalidPageParameters(t *testing.T) {
 	}
 }
 
-func TestFollowerPagesForAnOlderLeader(t *testing.T) {
+func TestAFollowerGetsItsPageFromTheLeader(t *testing.T) {
 	_, src := randomGroups(30)
 	leader := Handler(src, Options{}, zap.NewNop())
-	for _, ignoresQuery := range []bool{false, true} {
-		follower := Handler(&fakeSource{err: ErrUnavailable}, Options{Forward: func(_ context.Context, target string) (int, []byte, error) {
-			if ignoresQuery {
-				target = "/v1/groups"
-			}
-			w := do(leader, "GET", target)
-			return w.Code, w.Body.Bytes(), nil
-		}}, zap.NewNop())
-		require.Equal(t, getGroups(t, leader, "limit=5&contains=audit"), getGroups(t, follower, "limit=5&contains=audit"))
-	}
+	follower := Handler(&fakeSource{err: ErrUnavailable}, Options{Forward: func(_ context.Context, target string) (int, []byte, error) {
+		w := do(leader, "GET", target)
+		return w.Code, w.Body.Bytes(), nil
+	}}, zap.NewNop())
+	require.Equal(t, getGroups(t, leader, "limit=5&contains=audit"), getGroups(t, follower, "limit=5&contains=audit"))
 }
 
 func TestPageDoesNotHoldAllGroups(t *testing.T) {

@@ -2,7 +2,7 @@ package httpapi
 
 // GroupHome says which side coordinates a group.
 type GroupHome struct {
-	Home string `json:"home,omitempty"` // absent: from a leader of v0.3.0
+	Home string `json:"home,omitempty"`
 	// Phase is taking-over, guarded, returning, unguarded, or one of the constants; absent: the group just runs at its home.
 	Phase  string `json:"phase,omitempty"`
 	Reason string `json:"home_reason,omitempty"` // for people

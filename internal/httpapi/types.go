@@ -36,6 +36,8 @@ type Node struct {
 	// Data and Rack are its --role data and its --rack.
 	Data bool   `json:"data,omitempty"`
 	Rack string `json:"rack,omitempty"`
+	// Refused says why the responding daemon has lately refused this one, which runs too old a release.
+	Refused string `json:"refused,omitempty"`
 }
 
 // Views is the response to GET /v1/views, by name.

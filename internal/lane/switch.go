@@ -87,14 +87,6 @@ func (s Switch) IsModeOnly(group string) bool {
 	return s.fitMode() && s.Merge == ModeOnly(group, s.Mode).Merge
 }
 
-// AsMode returns the mode with which v0.3.0 splits and merges as the switch asks. ok is false if the switch has other options.
-func (s Switch) AsMode(group string) (mode Mode, ok bool) {
-	if s.Mode == On && !s.Merge && !MergesByDefault(group) {
-		s.Mode = NoMerge
-	}
-	return s.Mode, s.fitMode()
-}
-
 // Fields is a set of the fields of a [Switch]. Its values are sent between daemons.
 type Fields uint8
 

@@ -34,6 +34,7 @@ type Node interface {
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
 	Announcements() *nodes.Image
+	Refusal(id uint64) string // why the daemon has lately refused another one
 }
 
 // Config has what is known when HTTP starts.
@@ -112,7 +113,7 @@ func (rep *Reporter) Cluster() httpapi.Cluster {
 	}
 	im := rep.node.Announcements()
 	for _, m := range store.Members() {
-		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter}
+		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter, Refused: rep.node.Refusal(m.ID)}
 		if report, ok := im.Node(m.ID); ok {
 			n.Bootstrap = net.JoinHostPort(report.Host, strconv.Itoa(int(report.Bootstrap)))
 			n.Brokers, n.Draining = im.Brokers(m.ID), report.Draining

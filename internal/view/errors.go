@@ -9,6 +9,5 @@ var (
 	ErrInvalid  = errors.New("invalid view")
 	ErrFull     = errors.New("the view has no room for the new partitions of its topic")
 	ErrRead     = errors.New("the view is being read")
-	ErrBehind   = errors.New("not every daemon of the cluster supports views yet")
 	ErrNoLeader = errors.New("the cluster has no leader")
 )

@@ -44,31 +44,8 @@ func (f *front) awaitNames() {
 	f.awaitAddress(f.Daemons.Nodes, highBroker, f.address(`b100-n\d`))
 }
 
-func TestNamesWaitForTheLastUpgrade(t *testing.T) {
-	released, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
-	require.NoError(t, err)
-	f := start(t, released)
-	old := f.Daemons.Nodes[daemons-1]
-	require.NoError(t, old.Stop()) // its brokers move to the others
-	require.NoError(t, old.Start(t.Context()))
-	holder, err := f.Daemons.Advertised(t.Context(), lowBroker)
-	require.NoError(t, err)
-	require.NotEqual(t, old.ID, holder.ID, "the old daemon has to advertise one with a template")
-	for _, leader := range []*lab.Node{old, holder} {
-		require.NoError(t, f.Daemons.Transfer(t.Context(), leader))
-		f.awaitAddress(f.Daemons.Nodes, lowBroker, `127\.0\.0\.1:\d+`)
-		f.awaitAddress(f.Daemons.Others(old), highBroker, f.address(`b100-n[12]`)) // the old daemon has no port for it
-	}
-
-	require.NoError(t, old.Stop())
-	old.Bin = testbed.Binary()
-	f.configure(old)
-	require.NoError(t, old.Start(t.Context()))
-	f.awaitNames()
-}
-
 func TestCheckThroughHAProxy(t *testing.T) {
-	f := start(t, "")
+	f := start(t)
 	f.startHAProxy()
 	out, err := f.asClient(exec.Command(testbed.Binary(), append([]string{"check"}, f.Daemons.Nodes[1].Args[1:]...)...)).CombinedOutput()
 	require.NoError(t, err, "%s", out)

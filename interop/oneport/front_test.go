@@ -42,7 +42,7 @@ type front struct {
 }
 
 // start runs the daemons. The last one is oldBinary unless that is empty; it gets none of the flags for one port.
-func start(t *testing.T, oldBinary string) *front {
+func start(t *testing.T) *front {
 	ports, err := realkafka.ReservePorts(1)
 	require.NoError(t, err)
 	t.Cleanup(ports.Release)
@@ -56,11 +56,7 @@ func start(t *testing.T, oldBinary string) *front {
 			cert, err := ca.IssueFor(fmt.Sprint("n", n.ID), "*"+domain, "127.0.0.1")
 			require.NoError(t, err)
 			n.SetArgs(lab.WithFlags(n.Args, "--first-broker-id", "", "--tls-cert", cert.Cert, "--tls-key", cert.Key))
-			if oldBinary != "" && n.ID == daemons {
-				n.Bin = oldBinary
-			} else {
-				f.configure(n)
-			}
+			f.configure(n)
 		},
 	})
 	return f

@@ -35,7 +35,7 @@ func TestLanesThroughOnePort(t *testing.T) {
 
 func useLanes(t *testing.T, client *suite.Client) {
 	require.NoError(t, suite.Install(t.Context(), []*suite.Client{client}))
-	f := start(t, "")
+	f := start(t)
 	f.startHAProxy()
 	f.awaitNames()
 	topics, err := f.Admin().ListTopics(t.Context(), f.Topic)

@@ -34,8 +34,6 @@ func TestMishaps(t *testing.T) {
 		{story: "mirrored", app: plain(librdkafka, cooperative), args: []string{"--mirror-offsets"}, play: beginsOnDaemon},
 		{story: "daemons-lost", app: plain(franz, cooperative), daemons: 1, play: daemonsLost},
 		{story: "no-quorum", app: plain(franz, eager), daemons: 3, args: []string{"--coordinate-groups=other"}, play: noQuorum},
-		{story: "old-follower", app: plain(librdkafka, eager), daemons: 3, prepare: withOldDaemon, play: mixedCluster(1)},
-		{story: "old-leader", app: plain(franz, eager), daemons: 3, args: []string{"--adopt-offsets"}, prepare: withOldDaemon, play: mixedCluster(0)},
 		{story: "quiet-partition", app: plain(librdkafka, cooperative), play: firstRecordsInTakeover},
 		{story: "quiet-partition", app: plain(franz, consumer), play: firstRecordsInTakeover},
 		{story: "quiet-partition", app: plain(java, cooperative), play: firstRecordsInTakeover},
@@ -183,40 +181,6 @@ func (d *deployment) leader() *lab.Node {
 	leader, err := d.Daemons.Leader(d.T.Context())
 	require.NoError(d.T, err)
 	return leader
-}
-
-func withOldDaemon(t *testing.T, _ *deployment, o *testbed.Options) {
-	bin, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
-	require.NoError(t, err)
-	o.Prepare = func(n *lab.Node) {
-		if n.ID == 1 {
-			n.Bin = bin
-		}
-	}
-}
-
-// mixedCluster deploys while the first daemon knows no homes, so that new pods may have to wait. Then it upgrades that daemon.
-func mixedCluster(leader int) func(*deployment) {
-	return func(d *deployment) {
-		require.NoError(d.T, d.Daemons.Transfer(d.T.Context(), d.Daemons.Nodes[leader]))
-		d.begin(kafka)
-		for range replicas {
-			d.start(daemon)
-			time.Sleep(5 * time.Second) // for it to do harm
-			d.awaitProgress()
-			d.stop(d.pods[0])
-		}
-		d.awaitWork()
-		end := d.outage("the old daemon is upgraded")
-		old := d.Daemons.Nodes[0]
-		require.NoError(d.T, old.Stop())
-		old.Bin = testbed.Binary()
-		require.NoError(d.T, old.Start(d.T.Context()))
-		d.awaitHome(daemon)
-		d.awaitWork()
-		end()
-		d.roll(kafka)
-	}
 }
 
 func staysUntilEmpty(d *deployment) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -134,23 +133,6 @@ func TestRefusedCircumstances(t *testing.T) {
 		a.changesNothing(func() { a.scale(2) })
 		a.ends()
 	})
-}
-
-func TestRefusedBesideAnOlderDaemon(t *testing.T) {
-	t.Parallel()
-	old, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
-	require.NoError(t, err)
-	r := newRow(t, count, testbed.Options{Daemons: 3, Prepare: func(n *lab.Node) {
-		if n.ID == 3 {
-			n.Bin = old
-		}
-	}})
-	a := r.application("count", streamsProtocol, steady).run(1)
-	for _, leader := range r.Daemons.Nodes[1:] {
-		require.NoError(t, r.Daemons.Transfer(t.Context(), leader))
-		a.runsWith(partitions)
-		a.refuses("(?i)upgrade|older", a.scaleArgs(2)...)
-	}
 }
 
 // An operator who lacks any one of the documented rights is refused before anything changes.

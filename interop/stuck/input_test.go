@@ -27,7 +27,6 @@ func inputRows() []row {
 		{story: "input-no-lanes", play: withoutLanes, app: cheap},
 		{story: "input-no-commit", play: withoutCommit, app: cheap},
 		{story: "input-acls", play: permissions, app: cheap, prepare: secured},
-		{story: "input-old-daemon", play: oldDaemon, app: cheap, prepare: withOldDaemon},
 	}
 }
 
@@ -196,33 +195,4 @@ func permissions(d *deployment) {
 	_, err = d.runOn(d.As(operator), d.byKey("skip", badKey)...)
 	require.NoError(d.T, err)
 	d.awaitLog("skipped.*by user .*" + operator)
-}
-
-func withOldDaemon(t *testing.T, _ *deployment, o *testbed.Options) {
-	released, err := lab.BeforeHomes.Build(t.Context(), t.TempDir())
-	require.NoError(t, err)
-	o.Prepare = func(n *lab.Node) {
-		if n.ID == 1 {
-			n.Bin = released
-		}
-	}
-}
-
-func oldDaemon(d *deployment) {
-	const advice = "(?i)upgrade|release"
-	d.begin()
-	d.poison(d.bad(badKey), goodBefore)
-	for _, leader := range d.Daemons.Nodes[:2] {
-		require.NoError(d.T, d.Daemons.Transfer(d.T.Context(), leader))
-		d.refused(advice, d.byKey("park", badKey)...)
-		d.refused(advice, "lanes", "enable", d.group, probing)
-	}
-	old := d.Daemons.Nodes[0]
-	require.True(d.T, old.Running())
-	require.NoError(d.T, old.Stop())
-	old.Bin = testbed.Binary()
-	require.NoError(d.T, old.Start(d.T.Context()))
-	d.eventually(d.byKey("park", badKey)...)
-	d.awaitFlow(badKey)
-	d.release(badKey)
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -19,19 +18,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
-// LaneSwitch sets and reads the lane modes of groups at the leader.
-type LaneSwitch interface {
-	// SetLanes stores the mode of a group, which need not exist. After an error that wraps none of package laneconfig, the outcome is
-	// unknown.
-	SetLanes(ctx context.Context, group string, mode lane.Mode) error
-	ListLanes(ctx context.Context) (laneconfig.Groups, error)
-}
-
-// LaneAdmin is a [LaneSwitch] that also knows the options of lanes, and checks groups. With another one, options are refused.
+// LaneAdmin reads and changes the lanes and the parked keys of groups, at the leader.
 type LaneAdmin interface {
-	LaneSwitch
-	// UpdateLanes is SetLanes for any fields of the switch.
+	KeyAdmin
+	// UpdateLanes changes the switch of a group, which need not exist. After any error but [laneconfig.ErrRefused], the outcome is
+	// unknown.
 	UpdateLanes(ctx context.Context, group string, update lane.Update) error
+	ListLanes(ctx context.Context) (laneconfig.Groups, error)
 	CheckLanes(ctx context.Context, group string) (laneconfig.Report, error)
 }
 
@@ -65,11 +58,9 @@ func (cn *Conn) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequ
 	}
 	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
-	switch err := updateLanes(ctx, cn.cfg.LaneSwitch, r.ResourceName, update); {
+	switch err := cn.cfg.LaneSwitch.UpdateLanes(ctx, r.ResourceName, update); {
 	case errors.Is(err, laneconfig.ErrRefused):
 		return refusef(kerr.InvalidConfig, "%v", err), nil
-	case errors.Is(err, laneconfig.ErrBehind):
-		return refusef(kerr.UnsupportedVersion, "%v", err), nil
 	case err != nil:
 		return refusef(kerr.RequestTimedOut, "the mode may or may not be stored: %v", err), nil
 	}
@@ -84,16 +75,6 @@ func (cn *Conn) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequ
 		}
 	}
 	return nil, nil
-}
-
-func updateLanes(ctx context.Context, s LaneSwitch, group string, update lane.Update) error {
-	if update.Keep == lane.OptionFields && !update.EndParks {
-		return s.SetLanes(ctx, group, update.Mode)
-	}
-	if admin, ok := s.(LaneAdmin); ok {
-		return admin.UpdateLanes(ctx, group, update)
-	}
-	return fmt.Errorf("%w with options at this gateway", laneconfig.ErrRefused)
 }
 
 func requestedUpdate(r *kmsg.IncrementalAlterConfigsRequestResource) (lane.Update, *refusal) {

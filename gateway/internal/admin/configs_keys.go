@@ -15,8 +15,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
-// KeyAdmin is a [LaneSwitch] that also parks keys. After any error but a [laneconfig.KeyError], the outcome of a change is unknown.
+// KeyAdmin is the part of a [LaneAdmin] for parked keys. After any error but a [laneconfig.KeyError], the outcome of a change is unknown.
 type KeyAdmin interface {
+	ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error)
 	ListKeys(ctx context.Context, group string) (laneconfig.Keys, error)
 	// FindKey returns at least one result, or an error.
 	FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.PartitionSlots, error)
@@ -131,13 +132,9 @@ func (cn *Conn) mayChangeKey(clientID, group string, c *laneconfig.KeyChange) (*
 }
 
 func (cn *Conn) askKeyAdmin(ask func(context.Context, KeyAdmin) error) *refusal {
-	admin, ok := cn.cfg.LaneSwitch.(KeyAdmin)
-	if !ok {
-		return refusef(kerr.UnsupportedVersion, "this gateway cannot park keys")
-	}
 	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
-	err := ask(ctx, admin)
+	err := ask(ctx, cn.cfg.LaneSwitch)
 	if refused, ok := errors.AsType[*laneconfig.KeyError](err); ok {
 		return &refusal{refused.Code, refused.Message}
 	}

@@ -39,7 +39,7 @@ type Config struct {
 
 	// These reach the leader. If one is nil, its requests are forwarded to Kafka.
 	Views      Views
-	LaneSwitch LaneSwitch
+	LaneSwitch LaneAdmin
 	ScaleAdmin ScaleAdmin
 }
 

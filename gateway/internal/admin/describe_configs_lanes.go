@@ -2,7 +2,6 @@ package admin
 
 import (
 	"encoding/json"
-	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -104,21 +103,17 @@ func (cn *Conn) describeLanes(clientID string, r *kmsg.DescribeConfigsRequestRes
 	return all, nil
 }
 
-// addLaneCheck adds [laneconfig.Check] to a group that the client may describe, unless the leader's release has no checks.
+// addLaneCheck adds [laneconfig.Check] to a group that the client may describe.
 func (cn *Conn) addLaneCheck(r *kmsg.DescribeConfigsResponseResource) {
-	admin, ok := cn.cfg.LaneSwitch.(LaneAdmin)
-	if !ok {
-		return
-	}
 	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
-	switch report, err := admin.CheckLanes(ctx, r.ResourceName); {
-	case err == nil:
-		r.Configs = append(r.Configs, jsonConfig(laneconfig.Check, report))
-	case !errors.Is(err, laneconfig.ErrBehind):
+	report, err := cn.cfg.LaneSwitch.CheckLanes(ctx, r.ResourceName)
+	if err != nil {
 		r.ErrorCode = kerr.RequestTimedOut.Code
 		r.ErrorMessage = new(err.Error())
+		return
 	}
+	r.Configs = append(r.Configs, jsonConfig(laneconfig.Check, report))
 }
 
 // requestedLanes returns the group that a resource names or, for [laneconfig.List], all that the client may describe.

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -12,27 +10,15 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
-// parkedLister is a [LaneSwitch] that serves [laneconfig.ParkedList].
-type parkedLister interface {
-	ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error)
-}
-
 func listsParked(r *kmsg.DescribeConfigsRequestResource) bool {
 	return r.ResourceName == "" && slices.Equal(r.ConfigNames, []string{laneconfig.ParkedList})
 }
 
 // groupsWithParks returns the names of the groups with parked keys that the client may describe. An error closes its connection.
 func (cn *Conn) groupsWithParks(clientID string) ([]laneconfig.Group, *refusal, error) {
-	lister, ok := cn.cfg.LaneSwitch.(parkedLister)
-	if !ok {
-		return nil, refusef(kerr.InvalidRequest, "this gateway cannot list parked keys"), nil
-	}
 	ctx, cancel := cn.upstream.WithTimeout(laneSwitchTimeout)
 	defer cancel()
-	parked, err := lister.ParkedGroups(ctx)
-	if errors.Is(err, laneconfig.ErrBehind) {
-		return nil, refusef(kerr.InvalidRequest, "%v", err), nil
-	}
+	parked, err := cn.cfg.LaneSwitch.ParkedGroups(ctx)
 	if err != nil {
 		return nil, refusef(kerr.RequestTimedOut, "%v", err), nil
 	}

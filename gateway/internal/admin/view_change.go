@@ -45,8 +45,6 @@ func changeRefusal(err error) *refusal {
 		code = kerr.InvalidPartitions
 	case errors.Is(err, view.ErrRead):
 		code = kerr.GroupSubscribedToTopic
-	case errors.Is(err, view.ErrBehind):
-		code = kerr.UnsupportedVersion
 	}
 	return refusef(code, "%v", err)
 }

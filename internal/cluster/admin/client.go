@@ -45,8 +45,12 @@ type Client struct {
 
 // ClientOf returns a client of a member. It tries all known addresses: after a move the Raft configuration may have the old one.
 func ClientOf(dial Dial, store *raftstore.Store, id uint64) *Client {
+	return clientAt(dial, id, store.Addresses(id))
+}
+
+func clientAt(dial Dial, id uint64, addrs []string) *Client {
 	c := &Client{Dial: dial, ID: id}
-	if addrs := store.Addresses(id); len(addrs) > 0 {
+	if len(addrs) > 0 {
 		c.Addr, c.others = addrs[0], addrs[1:]
 	}
 	return c

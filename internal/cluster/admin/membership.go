@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -78,6 +80,8 @@ type Member struct {
 	Voteless bool `json:"voteless,omitempty"`
 	// Data is set for a node that has announced --role data.
 	Data bool `json:"data,omitempty"`
+	// Refused says why the leader refuses a node that runs too old a release.
+	Refused string `json:"refused,omitempty"`
 }
 
 func (s *Server) handleMembership() {
@@ -142,7 +146,8 @@ func (s *Server) remove(ctx context.Context, t target) (None, error) {
 	return None{}, codedError{response{CodeNoLeader, fmt.Sprintf("node %d has handed leadership over", s.NodeID)}}
 }
 
-// checkNewcomer makes sure that the right node responds at the address, with an empty directory. Adding it would overwrite its state.
+// checkNewcomer makes sure that the right node responds at the address, with an empty directory, since adding it would
+// overwrite its state, and that its release is not too old.
 func (s *Server) checkNewcomer(ctx context.Context, store *raftstore.Store, req target) error {
 	for _, m := range store.Members() {
 		if m.ID == req.ID {
@@ -155,6 +160,9 @@ func (s *Server) checkNewcomer(ctx context.Context, store *raftstore.Store, req 
 	}
 	if !st.Empty && !st.Voteless {
 		return fmt.Errorf("node %d is not added: its data directory holds the state of a cluster (members %s); start it with an empty one and --join", req.ID, st.Members)
+	}
+	if refusal, old := errors.AsType[*peer.RefusedError](s.Screen(ctx, req.ID, []string{req.Addr})); old {
+		return fmt.Errorf("node %d is not added: %w", req.ID, refusal)
 	}
 	return nil
 }
@@ -195,7 +203,11 @@ func (s *Server) members(ctx context.Context, _ None) (membersResponse, error) {
 		if n.Silent >= 0 {
 			silent = n.Silent.Milliseconds()
 		}
-		m.Nodes = append(m.Nodes, Member{ID: n.ID, Raft: n.Addr, Voter: n.Voter, Alive: n.Alive, SilentMs: silent, LastIndex: n.LastIndex, Data: s.isData(n.ID)})
+		member := Member{ID: n.ID, Raft: n.Addr, Voter: n.Voter, Alive: n.Alive, SilentMs: silent, LastIndex: n.LastIndex, Data: s.isData(n.ID)}
+		if !n.Alive {
+			member.Refused = s.Refusal(n.ID)
+		}
+		m.Nodes = append(m.Nodes, member)
 	}
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -121,9 +120,6 @@ func (op Op[Req, Resp]) serve(ctx context.Context, s *Server, head request, req 
 		return op.toLeader(ctx, s, req, head.Forwarded)
 	}
 	resp, err := op.call(ctx, s, req)
-	if errors.Is(err, ErrUnknown) {
-		return resp, s.unknown(op.Name)
-	}
 	return resp, outcome(err, op.Codes)
 }
 

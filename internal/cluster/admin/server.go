@@ -27,6 +27,8 @@ type Server struct {
 	NodeID uint64
 	Dial   Dial // nil: a single node
 	Logger *zap.Logger
+	// Release is this daemon's, for the refusal of an old one.
+	Release string
 
 	// Self returns the node's report about itself.
 	Self func() nodes.Report
@@ -40,6 +42,7 @@ type Server struct {
 	handlers map[string]handler // by name; fixed once the server serves
 	founding atomic.Pointer[raftstore.Standing]
 	store    atomic.Pointer[raftstore.Store]
+	refusals refusals
 }
 
 // NewServer returns a server that has the operations of membership. [Op.Handle] adds others.
@@ -123,9 +126,6 @@ func (s *Server) unknown(op string) response {
 	}
 	return response{codeRefused, fmt.Sprintf("node %d does not know the request %q", s.NodeID, op)}
 }
-
-// ErrUnknown from a receiver's handler makes it respond as if it did not have the operation.
-var ErrUnknown = errors.New("unknown request")
 
 // codedError is a handler's error that names its own code.
 type codedError struct{ r response }

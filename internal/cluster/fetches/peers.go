@@ -35,12 +35,12 @@ func (svc *Service) serveReaders(_ context.Context, req readersRequest) (readers
 
 func (svc *Service) serveInquiry(_ context.Context, req inquiryRequest) (inquiryResponse, error) {
 	if req.Inquiry == nil {
-		return inquiryResponse{}, admin.ErrUnknown
+		return inquiryResponse{}, admin.ErrMalformed
 	}
 	return inquiryResponse{svc.ownReply(req.Inquiry)}, nil
 }
 
-// readersAt returns how clients fetch at the node, in the order of the queries; nil after an error, and from a node before v0.4.0.
+// readersAt returns how clients fetch at the node, in the order of the queries; nil after an error.
 func readersAt(ctx context.Context, c *admin.Client, queries []readers.Query) []readers.Report {
 	return readers.InBatches(queries, func(batch []readers.Query) []readers.Report {
 		r, err := opReaders.At(ctx, c, readersRequest{batch})
@@ -51,7 +51,7 @@ func readersAt(ctx context.Context, c *admin.Client, queries []readers.Query) []
 	})
 }
 
-// inquireAt returns the node's reply to an inquiry; nil after an error, and from a node before v0.4.0.
+// inquireAt returns the node's reply to an inquiry; nil after an error.
 func inquireAt(ctx context.Context, c *admin.Client, in *readers.Inquiry) *readers.Reply {
 	sent := time.Now()
 	reply := in.InParts(func(part *readers.Inquiry) *readers.Reply {

@@ -15,19 +15,11 @@ const peerSearchTimeout = cursor.Interval / 2
 var opSearch = admin.Op[searchRequest, searchResponse]{Name: "look", Place: admin.EarlyReceiver}
 
 type searchRequest struct {
-	Searches    []fetch.Search `json:"searches,omitempty"`
-	ViewOffsets []viewOffset   `json:"places,omitempty"`
+	Searches []fetch.Search `json:"searches,omitempty"`
 }
 
 type searchResponse struct {
 	Next []fetch.NextRecord `json:"seen,omitempty"`
-}
-
-// viewOffset is an offset in a virtual partition. Leaders before v0.4.0 send these in place of searches.
-type viewOffset struct {
-	ID        [16]byte `json:"id"` // of the view
-	Partition int32    `json:"partition"`
-	Offset    int64    `json:"offset"`
 }
 
 // maxCursors bounds the cursors of one request. Each takes under 600 bytes of a frame, with the longest name of a topic.
@@ -40,8 +32,7 @@ func Search(ctx context.Context, peers []*admin.Client, searches []fetch.Search)
 	return admin.AtAll(peers, func(c *admin.Client) []fetch.NextRecord { return searchAt(ctx, c, searches) })()
 }
 
-// searchAt returns the next records that the node knows without a read, in the order of all cursors. The results end at the first error; a
-// node before v0.4.0 has none.
+// searchAt returns the next records that the node knows without a read, in the order of all cursors. The results end at the first error.
 func searchAt(ctx context.Context, c *admin.Client, searches []fetch.Search) (all []fetch.NextRecord) {
 	var part []fetch.Search
 	cursors := 0
@@ -67,15 +58,7 @@ func searchAt(ctx context.Context, c *admin.Client, searches []fetch.Search) (al
 	return all
 }
 
-// serveSearch responds in the order of all cursors, and then of the offsets.
+// serveSearch responds in the order of all cursors.
 func (svc *Service) serveSearch(_ context.Context, req searchRequest) (searchResponse, error) {
-	views, searches := svc.cfg.Directory.Views(), req.Searches
-	for _, at := range req.ViewOffsets {
-		var b fetch.Bucket // no log is cached under this name
-		if v := views.WithID(at.ID); v != nil && v.Has(at.Partition) {
-			b = v.Bucket(at.Partition)
-		}
-		searches = append(searches, fetch.Search{Log: b.Log, Cursors: []fetch.Cursor{{Selector: b.Selector(), From: at.Offset}}})
-	}
-	return searchResponse{svc.cfg.Cursors.Known(searches)}, nil
+	return searchResponse{svc.cfg.Cursors.Known(req.Searches)}, nil
 }

@@ -2,14 +2,12 @@ package fetches
 
 import (
 	"context"
-	"encoding/json"
 	"math"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/peertest"
@@ -36,21 +34,5 @@ func TestASearchOfAnySizeFitsIntoFrames(t *testing.T) {
 			searches = append(searches, fetch.Search{Log: fetch.Log{Topic: strings.Repeat("t", 249)}, Committed: true, Cursors: cursors})
 		}
 		require.Equal(t, known(searches), searchAt(t.Context(), c, searches))
-	})
-}
-
-func TestTheSearchOfAnOlderLeaderIsAnswered(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		s, c := peertest.Connect(t)
-		var offsets []viewOffset
-		opSearch.Handle(s, func(_ context.Context, req searchRequest) (searchResponse, error) {
-			offsets = req.ViewOffsets
-			return searchResponse{[]fetch.NextRecord{{Offset: 9, Epoch: 2, BatchEpoch: 1, Found: true}}}, nil
-		})
-		older := admin.Op[json.RawMessage, json.RawMessage]{Name: "look"}
-		body, err := older.At(t.Context(), c, []byte(`{"places":[{"view":"v","id":[7],"partition":3,"offset":5}]}`))
-		require.NoError(t, err)
-		require.Equal(t, []viewOffset{{ID: [16]byte{7}, Partition: 3, Offset: 5}}, offsets)
-		require.JSONEq(t, `{"seen":[{"to":9,"epoch":2,"batch_epoch":1,"more":true}]}`, string(body))
 	})
 }

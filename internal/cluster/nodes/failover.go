@@ -37,7 +37,7 @@ func (im *Image) Serving(broker int32) iter.Seq2[string, int32] {
 	return func(yield func(string, int32) bool) {
 		for i := range im.Nodes {
 			n := &im.Nodes[i]
-			if host, port, ok := im.Address(n, broker); ok && n.servesBroker(broker) && !yield(host, port) {
+			if host, port, ok := n.Address(broker); ok && n.servesBroker(broker) && !yield(host, port) {
 				return
 			}
 		}
@@ -48,12 +48,12 @@ func (im *Image) Serving(broker int32) iter.Seq2[string, int32] {
 // none does. It is for a node whose image may be outdated.
 func (im *Image) Others(self uint64, broker int32) iter.Seq2[string, int32] {
 	own, _ := im.Node(self)
-	others := slices.DeleteFunc(slices.Clone(im.Nodes), func(n Node) bool { _, _, ok := im.Address(&n, broker); return !ok || n.SameAddresses(&own) })
+	others := slices.DeleteFunc(slices.Clone(im.Nodes), func(n Node) bool { _, _, ok := n.Address(broker); return !ok || n.SameAddresses(&own) })
 	all := !slices.ContainsFunc(others, func(n Node) bool { return n.servesBroker(broker) })
 	return func(yield func(string, int32) bool) {
 		for i := range others {
 			n := &others[i]
-			if host, port, _ := im.Address(n, broker); (all || n.servesBroker(broker)) && !yield(host, port) {
+			if host, port, _ := n.Address(broker); (all || n.servesBroker(broker)) && !yield(host, port) {
 				return
 			}
 		}

@@ -23,7 +23,7 @@ func TestACommonAddressIsNeverStale(t *testing.T) {
 	require.False(t, im.Stale(0))
 }
 
-func TestOneOlderNodeHoldsAFeatureBack(t *testing.T) {
+func TestOneNodeWithoutASettingIsNotAll(t *testing.T) {
 	newer := node(1)
 	newer.Settings = []Setting{{"feature", "1"}}
 	im := (&Image{}).With(newer)

@@ -31,7 +31,7 @@ type Report struct {
 	Node
 	Sequence uint64 `json:"sequence"` // the sequence of its newest image of the nodes, by which it advertises addresses
 	Views    uint64 `json:"views"`    // the sequence of its newest image of the views
-	// Answered has, by broker id, the latest period in which the broker has responded to each probe promptly. Older releases have none.
+	// Answered has, by broker id, the latest period in which the broker has responded to each probe promptly.
 	Answered map[int32]Period `json:"answered,omitempty"`
 }
 
@@ -42,7 +42,6 @@ type Setting struct {
 }
 
 // SharedPorts is the key of the setting by which a node says that the broker ids beyond its range begin again at its first port.
-// It is among the settings, where older releases ignore it.
 const SharedPorts = "broker-ports.shared"
 
 // sharesPorts reports whether ids beyond the range begin again at the first port.

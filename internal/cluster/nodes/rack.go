@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A node announces its rack and its role among its settings, which older releases ignore. The rack is part of the key, because nodes must
+// A node announces its rack and its role among its settings. The rack is part of the key, because nodes must
 // agree on the value of a key that they share.
 const (
 	rackPrefix = "rack."

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A node announces the brokers that it must not be advertised for among its settings, where older releases ignore them. The
+// A node announces the brokers that it must not be advertised for among its settings. The
 // broker id is part of the key, because nodes must agree on the value of a key that they share.
 const (
 	unreachablePrefix = "unreachable."
@@ -34,7 +34,7 @@ func (n *Node) findSetting(key string) (int, bool) {
 	return slices.BinarySearchFunc(n.Settings, key, func(s Setting, key string) int { return cmp.Compare(s.Key, key) })
 }
 
-// ReachesAll reports whether the node has announced no broker as unreachable. Older releases never announce one.
+// ReachesAll reports whether the node has announced no broker as unreachable.
 func (n *Node) ReachesAll() bool {
 	i, _ := n.findSetting(unreachablePrefix)
 	return i == len(n.Settings) || !strings.HasPrefix(n.Settings[i].Key, unreachablePrefix)

@@ -44,7 +44,7 @@ func ports(seq func(func(string, int32) bool)) map[int32]bool {
 	return found
 }
 
-// A difference would end the daemon, also under a leader of an older release.
+// A difference would end the daemon.
 func TestUnreachableBrokersAreAValidAnnouncement(t *testing.T) {
 	known := brokers(1000)
 	for _, from := range [][]int32{{1}, {1, 2}, known[:maxUnreachable], known[:999], known} {

@@ -2,9 +2,6 @@ package nodes
 
 import "github.com/coordinatord/coordinatord/internal/codec/servername"
 
-// KnowsTemplates is the key of the setting by which a node says that it can advertise the templates of other nodes.
-const KnowsTemplates = "feature.address-templates"
-
 // Like a rack, the template is part of its setting's key.
 const templatePrefix = "template."
 
@@ -17,12 +14,9 @@ func (n *Node) template() servername.Template {
 	return servername.Template(n.keySuffix(templatePrefix))
 }
 
-// Address returns the address that is advertised for a broker id at a node; false if the node has none.
-//
-// A daemon that knows no templates advertises the node's broker port. As long as there is one, all do so, because clients reconnect for
-// ever when an id has two addresses.
-func (im *Image) Address(n *Node, broker int32) (host string, port int32, ok bool) {
-	if t := n.template(); t != "" && (im.AllHave(KnowsTemplates) || !im.hasPort(n, broker)) {
+// Address returns the address that is advertised for a broker id at the node; false if it has none.
+func (n *Node) Address(broker int32) (host string, port int32, ok bool) {
+	if t := n.template(); t != "" {
 		return t.Address(broker)
 	}
 	at, ok := n.Port(broker)

@@ -11,11 +11,11 @@ import (
 
 func named(id uint64, template servername.Template) Node {
 	n := node(id)
-	n.Settings = []Setting{{KnowsTemplates, "1"}, TemplateSetting(template.ForNode(id))}
+	n.Settings = []Setting{TemplateSetting(template.ForNode(id))}
 	return n
 }
 
-func TestTemplatesWaitForOlderNodes(t *testing.T) {
+func TestANodeIsAdvertisedByItsTemplate(t *testing.T) {
 	const template = "b{broker}-n{node}.test:443"
 	one, two := named(1, template), named(2, template)
 	require.Empty(t, Differences(&one, &two))
@@ -23,10 +23,6 @@ func TestTemplatesWaitForOlderNodes(t *testing.T) {
 	im := (&Image{}).With(one).With(two)
 	require.Equal(t, map[string]int32{"b0-n1.test": 443, "b0-n2.test": 443}, maps.Collect(im.Serving(0)))
 	require.Equal(t, map[string]int32{"b5000-n2.test": 443}, maps.Collect(im.Others(1, 5000)))
-
-	host, port, _ := im.With(node(3)).Address(&one, 0)
-	require.Equal(t, one.Host, host)
-	require.Equal(t, int32(one.FirstPort), port)
 }
 
 func TestATemplateWithoutTheNodeIsACommonAddress(t *testing.T) {

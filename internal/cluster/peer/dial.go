@@ -11,6 +11,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 )
 
 // RefusedError is the refusal of a handshake.
@@ -71,7 +73,7 @@ func (d *Dialer) handshake(ctx context.Context, raw net.Conn, kind Kind, addr st
 		}
 		conn = t
 	}
-	h := hello{low: lowestVersion, high: highestVersion, kind: kind, from: d.NodeID, to: id, cluster: d.ClusterID}
+	h := hello{low: version.Minimum, high: version.Current, kind: kind, from: d.NodeID, to: id, cluster: d.ClusterID}
 	if _, err := conn.Write(h.bytes()); err != nil {
 		return nil, fmt.Errorf("the handshake with %s was not finished: %w", addr, err)
 	}
@@ -82,7 +84,7 @@ func (d *Dialer) handshake(ctx context.Context, raw net.Conn, kind Kind, addr st
 	switch {
 	case w.status != StatusOK:
 		return nil, &RefusedError{Status: w.status, Node: w.node, Reason: fmt.Sprintf("%s refuses: %s", addr, w.reason)}
-	case w.version < lowestVersion || w.version > highestVersion:
+	case w.version < version.Minimum || w.version > version.Current:
 		return nil, &RefusedError{StatusVersion, w.node, fmt.Sprintf("%s chose version %d of the daemons' protocol, which was not offered", addr, w.version)}
 	case id != 0 && w.node != id:
 		return nil, &RefusedError{StatusNode, w.node, fmt.Sprintf("node %d answers at %s, and node %d was expected there", w.node, addr, id)}
@@ -93,7 +95,7 @@ func (d *Dialer) handshake(ctx context.Context, raw net.Conn, kind Kind, addr st
 		return nil, context.Cause(ctx)
 	}
 	_ = raw.SetDeadline(time.Time{})
-	return &Conn{Conn: conn, peer: w.node, cluster: w.cluster}, nil
+	return &Conn{Conn: conn, peer: w.node, version: w.version, cluster: w.cluster}, nil
 }
 
 // explainDisconnect turns a timeout or disconnect during the handshake into a readable error.

@@ -9,6 +9,7 @@
 //	welcome  magic "CDPR" 4, version 1, status 1, node id 8, length of the cluster name 1, length of the reason 2,
 //	         cluster name, reason
 //
+// The versions are those of package version, and the welcome has the highest that both sides speak.
 // The cluster name is Kafka's cluster.id, or empty while that is unknown. A status other than 0 is a refusal with a reason, after
 // which the connection is closed. No length from an unauthenticated peer sizes an allocation: both strings fit into fixed buffers.
 //

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 )
 
 // Kind is the purpose of a connection.
@@ -37,12 +39,6 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// The supported versions of the peer protocol.
-const (
-	lowestVersion  = 1
-	highestVersion = 1
-)
-
 // Limits of the handshake's fields.
 const (
 	maxName   = 255 // bytes of a cluster name
@@ -71,7 +67,7 @@ const (
 
 // hello is the dialling side's part of the handshake.
 type hello struct {
-	low, high uint8
+	low, high version.Version
 	kind      Kind
 	shard     uint16
 	from, to  uint64
@@ -80,7 +76,7 @@ type hello struct {
 
 func (h *hello) bytes() []byte {
 	b := []byte(magic)
-	b = append(b, h.low, h.high, byte(h.kind), 0)
+	b = append(b, byte(h.low), byte(h.high), byte(h.kind), 0)
 	b = binary.BigEndian.AppendUint16(b, h.shard)
 	b = binary.BigEndian.AppendUint64(b, h.from)
 	b = binary.BigEndian.AppendUint64(b, h.to)
@@ -106,7 +102,7 @@ func readHello(r io.Reader) (*hello, error) {
 	}
 	b := buf[len(magic):]
 	h := &hello{
-		low: b[0], high: b[1], kind: Kind(b[2]), shard: binary.BigEndian.Uint16(b[4:]),
+		low: version.Version(b[0]), high: version.Version(b[1]), kind: Kind(b[2]), shard: binary.BigEndian.Uint16(b[4:]),
 		from: binary.BigEndian.Uint64(b[6:]), to: binary.BigEndian.Uint64(b[14:]),
 	}
 	name := buf[helloHead : helloHead+int(b[22])]
@@ -132,7 +128,7 @@ func guessProtocol(b []byte) string {
 
 // welcome is the accepting side's response to a hello.
 type welcome struct {
-	version uint8
+	version version.Version
 	status  Status
 	node    uint64
 	cluster string
@@ -142,7 +138,7 @@ type welcome struct {
 func (w *welcome) bytes() []byte {
 	cluster, reason := w.cluster[:min(len(w.cluster), maxName)], w.reason[:min(len(w.reason), maxReason)]
 	b := []byte(magic)
-	b = append(b, w.version, byte(w.status))
+	b = append(b, byte(w.version), byte(w.status))
 	b = binary.BigEndian.AppendUint64(b, w.node)
 	b = append(b, byte(len(cluster)))
 	b = binary.BigEndian.AppendUint16(b, uint16(len(reason)))
@@ -162,7 +158,7 @@ func readWelcome(r io.Reader) (*welcome, error) {
 		return nil, err
 	}
 	b := buf[len(magic):]
-	w := &welcome{version: b[0], status: Status(b[1]), node: binary.BigEndian.Uint64(b[2:])}
+	w := &welcome{version: version.Version(b[0]), status: Status(b[1]), node: binary.BigEndian.Uint64(b[2:])}
 	cluster, reason := int(b[10]), int(binary.BigEndian.Uint16(b[11:]))
 	if reason > maxReason {
 		return nil, fmt.Errorf("%w (a reason of %d bytes)", errNotDaemon, reason)

@@ -167,7 +167,7 @@ func TestDialRefuses(t *testing.T) {
 	}{
 		"another node":  {(&welcome{version: 1, node: 3}).bytes(), "node 3 answers at"},
 		"another Kafka": {(&welcome{version: 1, node: 2, cluster: "other"}).bytes(), `beside Kafka cluster "other"`},
-		"newer":         {(&welcome{version: 2, node: 2}).bytes(), "chose version 2"},
+		"newer":         {(&welcome{version: 9, node: 2}).bytes(), "chose version 9"},
 		"nothing":       {nil, "closed the connection"},
 		"half":          {(&welcome{version: 1, node: 2, cluster: "kafka"}).bytes()[:12], "closed the connection"},
 		"HTTP":          {[]byte("HTTP/1.1 400 Bad Request\r\n\r\n"), "does not answer as a daemon's --raft-listen"},
@@ -196,7 +196,7 @@ func TestStrangers(t *testing.T) {
 		"a TLS client":    {"\x16\x03\x01\x02\x00\x01\x00", "wants TLS"},
 		"the old magic":   {"\xcd\x01\x00\x00", "begins with cd010000"},
 		"an older daemon": {string((&hello{low: 0, high: 0, kind: Admin, from: 1}).bytes()), "speaks versions 0 to 0"},
-		"a newer daemon":  {string((&hello{low: 2, high: 4, kind: Admin, from: 1}).bytes()), "speaks versions 2 to 4"},
+		"a newer daemon":  {string((&hello{low: 8, high: 9, kind: Admin, from: 1}).bytes()), "speaks versions 8 to 9"},
 		"another shard":   {string((&hello{low: 1, high: 1, kind: Admin, from: 1, shard: 7}).bytes()), "asks for shard 7"},
 		"a cut":           {"CDPR\x01\x01", "in the middle of the handshake"},
 		"a cut name":      {string((&hello{low: 1, high: 1, kind: Admin, from: 1, cluster: "kafka"}).bytes()[:helloHead+2]), "in the middle of the handshake"},

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 )
 
 // Config configures a Port.
@@ -27,6 +29,10 @@ type Config struct {
 	Names   *Names      // the accepted certificate names, with TLS; nil: any certificate of the CA
 	Logger  *zap.Logger // nil: none
 	Network Network     // nil: TCP
+
+	// Screen decides on the other side of a Raft connection whose handshake leaves open whether that is older than [version.Minimum].
+	// addr is empty if the other side has dialled. A [*RefusedError] refuses the connection. nil: all are accepted.
+	Screen func(ctx context.Context, node uint64, addr string) error
 }
 
 const (
@@ -41,6 +47,7 @@ type Conn struct {
 	net.Conn
 	port    *Port // nil on the dialling side
 	peer    uint64
+	version version.Version // the highest that both sides speak
 	cluster string
 	unnamed bool
 }
@@ -219,8 +226,8 @@ func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 	if err != nil {
 		return nil, nil, explainDisconnect(err)
 	}
-	c := &Conn{Conn: conn, port: p, peer: h.from, cluster: h.cluster}
-	w := welcome{version: highestVersion, node: p.cfg.NodeID}
+	c := &Conn{Conn: conn, port: p, peer: h.from, version: min(h.high, version.Current), cluster: h.cluster}
+	w := welcome{version: c.version, node: p.cfg.NodeID}
 	w.status, w.reason = p.checkCertificate(c, h.kind, shown)
 	if w.status == StatusOK {
 		w.cluster = p.cfg.ClusterID()
@@ -229,6 +236,14 @@ func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 	var handle func(*Conn)
 	if w.status == StatusOK {
 		handle, w.status, w.reason = p.admit(c, h.kind)
+	}
+	if w.status == StatusOK && h.kind == Raft {
+		// A daemon that cannot be asked is let in: its address may be unknown or out of date, and this node sends records and requests
+		// for votes only on connections that it has dialled.
+		if refused, ok := errors.AsType[*RefusedError](p.screen(p.ctx, c, "")); ok {
+			p.untrack(c)
+			w.status, w.reason = refused.Status, refused.Reason
+		}
 	}
 	if _, err := conn.Write(w.bytes()); err != nil {
 		_ = c.Close()
@@ -248,9 +263,9 @@ func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 // checkHello accepts or refuses a handshake.
 func (p *Port) checkHello(h *hello, cluster string) (Status, string) {
 	switch {
-	case h.low > highestVersion || h.high < lowestVersion:
+	case h.low > version.Current || h.high < version.Minimum:
 		return StatusVersion, fmt.Sprintf("node %d speaks versions %d to %d of the daemons' protocol, and node %d speaks %d to %d",
-			h.from, h.low, h.high, p.cfg.NodeID, lowestVersion, highestVersion)
+			h.from, h.low, h.high, p.cfg.NodeID, version.Minimum, version.Current)
 	case h.to != 0 && h.to != p.cfg.NodeID:
 		return StatusNode, fmt.Sprintf("node %d looks for node %d, and this is node %d: an address in --cluster belongs to another node", h.from, h.to, p.cfg.NodeID)
 	case h.from == p.cfg.NodeID:
@@ -263,6 +278,14 @@ func (p *Port) checkHello(h *hello, cluster string) (Status, string) {
 		return StatusKind, fmt.Sprintf("node %d asks for shard %d, and there is only shard 0", h.from, h.shard)
 	}
 	return StatusOK, ""
+}
+
+// screen calls [Config.Screen] if it must. Every release up to v0.5.0 speaks version 1.
+func (p *Port) screen(ctx context.Context, c *Conn, addr string) error {
+	if c.version > version.V1 || p.cfg.Screen == nil {
+		return nil
+	}
+	return p.cfg.Screen(ctx, c.peer, addr)
 }
 
 // admit registers an accepted connection.

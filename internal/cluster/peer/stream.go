@@ -95,7 +95,14 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 		if refused, ok := errors.AsType[*RefusedError](err); ok && !refused.Temporary() && s.port.refusals.allow(addr, err.Error()) {
 			s.port.cfg.Logger.Error("cannot connect to another node: " + err.Error())
 		}
-		return c, err
+		if err != nil {
+			return nil, err
+		}
+		if err := s.port.screen(ctx, c, addr); err != nil {
+			_ = c.Close()
+			return nil, err
+		}
+		return c, nil
 	})
 	if err != nil {
 		return nil, err

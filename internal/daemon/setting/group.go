@@ -25,7 +25,7 @@ const (
 	splitBy      = "group.keyrange.split.by"
 )
 
-// Announced reports whether a daemon tells the others its value. A leader of v0.4.0 refuses any difference in an announced setting.
+// Announced reports whether a daemon tells the others its value. The daemons never compare the other settings.
 func (s Setting) Announced() bool {
 	return s.Key != laneScope && s.Key != lanesShownTo && s.Key != splitBy
 }

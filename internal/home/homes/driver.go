@@ -30,8 +30,8 @@ type Config struct {
 	Directory *kafka.Directory
 	Logger    *zap.Logger
 	Metrics   prometheus.Registerer
-	// Enabled and Mirrors report whether homes are on and all groups are mirrored, and Upgraded whether all daemons know the record.
-	Enabled, Mirrors, Upgraded func() bool
+	// Enabled and Mirrors report whether homes are on and all groups are mirrored.
+	Enabled, Mirrors func() bool
 	// Selected reports whether the operator wants the daemon to coordinate a group.
 	Selected func(group string) bool
 	// QueryMembers returns the gateways' notes of members, by group.
@@ -40,8 +40,6 @@ type Config struct {
 	Limits func() home.Limits
 	// Starts returns the evidence of each partition without a commit.
 	Starts func(ctx context.Context, q StartQuery) ([]Start, error)
-	// Positions reports whether all daemons know the record of positions.
-	Positions func() bool
 }
 
 // Driver is safe for concurrent use after [Driver.Attach].
@@ -154,7 +152,7 @@ func (d *Driver) runTerm(ctx context.Context) {
 }
 
 // guardsAll reports whether groups without a record get a guard member.
-func (d *Driver) guardsAll() bool { return d.cfg.Mirrors() && d.cfg.Enabled() && d.cfg.Upgraded() }
+func (d *Driver) guardsAll() bool { return d.cfg.Mirrors() && d.cfg.Enabled() }
 
 func (d *Driver) scan() {
 	all, enabled := d.guardsAll(), d.cfg.Enabled()
@@ -233,7 +231,7 @@ func (d *Driver) Adopted(group string) {
 
 // mayReplace reports whether a request may replace a record. In the other phases only the machine does.
 func (d *Driver) mayReplace(r home.Record) bool {
-	return (r.Phase == home.None || r.Phase == home.Unguarded) && d.cfg.Enabled() && d.cfg.Upgraded()
+	return (r.Phase == home.None || r.Phase == home.Unguarded) && d.cfg.Enabled()
 }
 
 // Guard is for [migrate.Config]. Until Kafka's offsets are copied it hides the guard member, through which the mirror would overwrite them.

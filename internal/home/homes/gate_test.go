@@ -1,7 +1,9 @@
 package homes
 
 import (
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -26,11 +28,13 @@ func TestAJoinIsNeverAdmittedToAnEmptyGroupThatThenCloses(t *testing.T) {
 
 				join := func() bool { return l.admitJoin(r.group, &kmsg.JoinGroupRequest{Group: r.group}) }
 				admitted := joinsFirst && join()
-				l.cfg.Positions = func() bool { // called just before the record is proposed
-					admitted = admitted || join()
-					return true
-				}
-				r.performUnlessJoined(ctx, view, closing)
+				l.log.hold(true)
+				var closed sync.WaitGroup
+				closed.Go(func() { r.performUnlessJoined(ctx, view, closing) })
+				synctest.Wait() // the record is proposed, if at all
+				admitted = admitted || join()
+				l.log.hold(false)
+				closed.Wait()
 
 				require.Equal(t, joinsFirst, admitted)
 				require.Equal(t, !joinsFirst, l.loop.Home(r.group).Phase == home.Returning)

@@ -13,15 +13,15 @@ import (
 
 // owner is for [guardmember.Config].
 func (d *Driver) owner(group string) guardmember.Owner {
-	return ownerOf(d.loop.Home(group), d.cfg.Positions(), time.Now())
+	return ownerOf(d.loop.Home(group), time.Now())
 }
 
-// ownerOf takes a guard member without a mark for the group's own only while the record accounts for one. marks is [home.View.Marks].
-func ownerOf(r home.Record, marks bool, now time.Time) guardmember.Owner {
+// ownerOf takes a guard member without a mark for the group's own only while the record accounts for one.
+func ownerOf(r home.Record, now time.Time) guardmember.Owner {
 	leaving := r.Phase != home.None && now.Sub(time.UnixMilli(int64(r.Epoch))) < guardmember.DefaultSession
 	return guardmember.Owner{
 		Mark:     r.Mark,
-		Unmarked: r.Phase.HasGuard() || r.Mark == 0 && (!marks || r.Phase == home.TakingOver || leaving),
+		Unmarked: r.Phase.HasGuard() || r.Mark == 0 && (r.Phase == home.TakingOver || leaving),
 	}
 }
 
@@ -31,7 +31,7 @@ func (d *Driver) Owns(group, memberID string) bool { return d.pool.Owns(group, m
 // marked gives a record its mark, unless the group may have a guard member without one.
 func (d *Driver) marked(old, next home.Record) home.Record {
 	mayHaveGuard := old.Phase.HasGuard() || old.Phase == home.TakingOver || next.Phase.HasGuard()
-	if next.Mark == 0 && next.Phase != home.None && !mayHaveGuard && d.cfg.Positions() {
+	if next.Mark == 0 && next.Phase != home.None && !mayHaveGuard {
 		next.Mark = uint64(time.Now().UnixNano())
 	}
 	return next

@@ -14,20 +14,19 @@ func TestWhoseGuardMemberItIs(t *testing.T) {
 	const unmarked, marked = "coordinatord-guard-1f", "coordinatord-guard.71-1f"
 	now := time.Unix(3600, 0)
 	for name, c := range map[string]struct {
-		record      home.Record
-		member      string
-		mixed, ours bool
+		record home.Record
+		member string
+		ours   bool
 	}{
-		"the same mark":                  {home.Record{Phase: home.OnKafka, Mark: 71}, marked, false, true},
-		"another mark":                   {home.Record{Phase: home.Guarded, Mark: 7}, marked, false, false},
-		"a mark, and none in the record": {home.Record{Phase: home.Guarded}, marked, true, false},
-		"no record":                      {home.Record{}, unmarked, false, false},
-		"guarded before the upgrade":     {home.Record{Phase: home.Guarded}, unmarked, false, true},
-		"and has just returned":          {home.Record{Phase: home.OnKafka, Epoch: uint64(now.UnixMilli())}, unmarked, false, true},
-		"and has returned long ago":      {home.Record{Phase: home.OnKafka}, unmarked, false, false},
-		"during the upgrade":             {home.Record{Phase: home.Unguarded}, unmarked, true, true},
+		"the same mark":                  {home.Record{Phase: home.OnKafka, Mark: 71}, marked, true},
+		"another mark":                   {home.Record{Phase: home.Guarded, Mark: 7}, marked, false},
+		"a mark, and none in the record": {home.Record{Phase: home.Guarded}, marked, false},
+		"no record":                      {home.Record{}, unmarked, false},
+		"guarded before the upgrade":     {home.Record{Phase: home.Guarded}, unmarked, true},
+		"and has just returned":          {home.Record{Phase: home.OnKafka, Epoch: uint64(now.UnixMilli())}, unmarked, true},
+		"and has returned long ago":      {home.Record{Phase: home.OnKafka}, unmarked, false},
 	} {
-		assert.Equal(t, c.ours, ownerOf(c.record, !c.mixed, now).Owns(c.member), name)
+		assert.Equal(t, c.ours, ownerOf(c.record, now).Owns(c.member), name)
 	}
 }
 

@@ -71,9 +71,6 @@ func (r *runner) secure(ctx context.Context, spec home.Spec, members []string) e
 	if err != nil || len(starts) == 0 {
 		return err
 	}
-	if !r.cfg.Positions() {
-		return errors.New("the takeover waits until all daemons are upgraded, since a partition has no commit")
-	}
 	ps := image.Positions{Awaited: int32(len(members))}
 	for _, s := range starts {
 		if pin, ok := pins[s.Partition]; ok {
@@ -130,8 +127,6 @@ func (r *runner) carryPositions(ctx context.Context, old home.Record, next home.
 		r.revoked = members > 0
 	}
 	switch {
-	case !r.cfg.Positions():
-		return nil, nil
 	case next == home.Returning && r.revoked: // the starts must outlast their members, and Kafka may not respond
 		ps.Awaited = max(ps.Awaited, int32(members))
 		for i := range ps.List {
@@ -197,10 +192,7 @@ func (r *runner) pin(ctx context.Context, record home.Record) error {
 			r.reportDoubt(p, doubt)
 		}
 	}
-	switch {
-	case !r.cfg.Positions(): // v0.4.0 knows only commits
-		return cmp.Or(r.commit(ctx, offsetsOf(ps, func(int64) string { return "" }).ByTopic()), err)
-	case slices.EqualFunc(ps.List, stored.List, func(a, b image.Position) bool { return image.ComparePositions(a, b) == 0 && a.Resume == b.Resume }):
+	if slices.EqualFunc(ps.List, stored.List, func(a, b image.Position) bool { return image.ComparePositions(a, b) == 0 && a.Resume == b.Resume }) {
 		return err
 	}
 	return cmp.Or(r.storePositions(ctx, ps), err)

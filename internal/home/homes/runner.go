@@ -186,7 +186,7 @@ func (r *runner) observe(ctx context.Context) (v *home.View) {
 	if parked {
 		v.Own.Bound, v.Own.Parked = cmp.Or(v.Own.Bound, "it has parked keys, which a return would deliver"), true
 	}
-	v.Marks = v.Record.Mark != 0 || r.cfg.Positions()
+	v.Marks = true
 	v.Guard = home.Guard(r.pool.Status(r.group))
 	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
 		r.pool.Update(r.group, guardSpec(r.own.Spec))

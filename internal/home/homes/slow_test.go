@@ -116,7 +116,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	loop.Lead(1)
 	yes := func() bool { return true }
 	l.Driver, err = New(Config{
-		Directory: directory, Logger: log, Metrics: prometheus.NewRegistry(), Mirrors: yes, Positions: yes,
+		Directory: directory, Logger: log, Metrics: prometheus.NewRegistry(), Mirrors: yes,
 		Starts: func(ctx context.Context, q StartQuery) ([]Start, error) {
 			return nil, directory.RefreshTopics(ctx, q.Spec.Topics, nil)
 		},
@@ -125,7 +125,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	t.Cleanup(l.Close)
 	l.Attach(loop, migrate.New(migrate.Config{
 		Directory: directory, Clock: coordinator.SystemClock{}, Adopts: yes, Mirrors: yes, FollowsAll: yes, Guard: l.Guard, Owns: l.Owns,
-		Upgraded: func() error { return nil }, AtKafka: func(string) bool { return false }, Retention: func() time.Duration { return time.Hour },
+		AtKafka: func(string) bool { return false }, Retention: func() time.Duration { return time.Hour },
 		Interval: time.Second, Metrics: prometheus.NewRegistry(), Logger: log,
 	}).Mirror(loop))
 	go l.mirror.Run(ctx)

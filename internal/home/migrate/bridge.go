@@ -30,8 +30,6 @@ type Config struct {
 	OnKafka func(group string) bool
 	// Adopted is called when a group has taken Kafka's offsets in order to start. It may block.
 	Adopted func(group string)
-	// Upgraded returns an error while a daemon of the cluster does not support the Link record.
-	Upgraded func() error
 	// Guard returns the guard member of a group whose home is the daemon. Such a group is mirrored whatever Mirrors says. It runs on the
 	// loop, and must not block. Nil: no group has one.
 	Guard func(group string) (guardmember.Identity, bool)

@@ -85,11 +85,11 @@ func (b *Bridge) endClaimOnce(ctx context.Context, group string) error {
 	next.Deleted = false
 	carryOver(own, b.covered(own), next)
 	next.Terms.Claim, next.Terms.CopiedCommit = image.ClaimNone, own.LastCommit
-	return b.link(ctx, next)
+	return b.replicateOne(ctx, next)
 }
 
 // EndClaim asks the daemon for [Bridge.NoteCopy]. The request is a commit by a member that no group has. So it needs the rights of a
-// commit in topic, which must exist, and changes nothing at Kafka or at an older daemon.
+// commit in topic, which must exist, and changes nothing at Kafka.
 func (c Client) EndClaim(ctx context.Context, group, topic string, id image.TopicID) error {
 	sender := guardmember.Identity{MemberID: coordinator.CopierMemberID, Generation: math.MaxInt32}
 	err := c.CommitAs(ctx, group, sender, Offsets{{Topic: topic}: {LeaderEpoch: -1, TopicID: id}})

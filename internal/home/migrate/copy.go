@@ -135,8 +135,8 @@ func (c *Copier) daemon() Side {
 	return c.From
 }
 
-// refuseScaled refuses an application that is scaled in place: its state fits only the daemon's offsets. An older daemon has none, and a
-// copy needs no right to the group's configs.
+// refuseScaled refuses an application that is scaled in place: its state fits only the daemon's offsets. A copy needs no right
+// to the group's configs.
 func (c *Copier) refuseScaled(ctx context.Context, group string) error {
 	if status, _ := (scaleclient.Client{Daemon: c.daemon().Client.Client}).Status(ctx, group); status.App != nil {
 		return errors.New("the application is scaled in place: coordinatord streams export takes it to Kafka")

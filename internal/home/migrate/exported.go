@@ -40,7 +40,7 @@ func (b *Bridge) rebaseOnCopy(ctx context.Context, group string) error {
 		return onKafka.Err
 	}
 	if next := withCopied(own, b.covered(own), onKafka.Offsets); !sameLink(own.Link, next) {
-		return b.link(ctx, next)
+		return b.replicateOne(ctx, next)
 	}
 	return nil
 }

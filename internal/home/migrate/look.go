@@ -168,10 +168,10 @@ func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Grou
 		return nil
 	case g.Known() || len(onKafka.Offsets) > 0:
 		return l.take(ctx, g, onKafka)
-	case l.use == coordinator.ToCommit && l.cfg.Upgraded() == nil: // it shares the commit's sync; the patrol replaces a lost link
+	case l.use == coordinator.ToCommit: // it shares the commit's sync; the patrol replaces a lost link
 		l.loop.Propose(&image.Link{Group: g.Name, Sequence: 1, Looked: true})
 	case l.use.Joins():
-		return l.link(ctx, &image.Link{Group: g.Name, Sequence: 1, Looked: true})
+		return l.replicateOne(ctx, &image.Link{Group: g.Name, Sequence: 1, Looked: true})
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafk
 		return err
 	}
 	if g.Known() && !hasBaseline(own.Link) {
-		if err := l.link(ctx, runningOnKafka(own, onKafka.Offsets)); err != nil {
+		if err := l.replicateOne(ctx, runningOnKafka(own, onKafka.Offsets)); err != nil {
 			return err
 		}
 	}
@@ -231,7 +231,7 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 	// A commit on Kafka that a later look finds may be older than this request, and must not undo it.
 	next := successor(g.Name, g.Link)
 	next.Looked = false
-	return l.link(ctx, next)
+	return l.replicateOne(ctx, next)
 }
 
 // needsKafkasOffsets reports whether a request would miss offsets of a known group that only Kafka still has.
@@ -301,7 +301,7 @@ func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka *Group)
 	if sameLink(own.Link, next) {
 		return nil
 	}
-	return l.link(ctx, next)
+	return l.replicateOne(ctx, next)
 }
 
 // unaffected reports whether a look that began with an earlier link has nothing to do. The mirror changes the link of a busy group often.
@@ -316,23 +316,11 @@ func (l *look) store(ctx context.Context, own *coordinator.LinkedGroup, topics [
 		adoption.CommitTime = own.Link.Terms.CopiedCommit
 	}
 	var record image.Record = adoption.Commit()
-	switch err := l.cfg.Upgraded(); {
-	case own.Exists || own.Link != nil:
-	case err == nil:
+	if !own.Exists && own.Link == nil {
 		record, own.Link = adoption, &image.Link{Group: own.Name, Sequence: 1}
-	case l.cfg.MustAdopt():
-		return err
 	}
 	l.loop.SeeTopics(topics)
 	return l.replicateOne(ctx, record)
-}
-
-// link stores a link, unless a daemon of the cluster would not know the record.
-func (b *Bridge) link(ctx context.Context, link *image.Link) error {
-	if b.cfg.Upgraded() == nil {
-		return b.replicateOne(ctx, link)
-	}
-	return nil
 }
 
 func (b *Bridge) linked(ctx context.Context, group string) (*coordinator.LinkedGroup, error) {

@@ -128,10 +128,6 @@ func (m *Mirror) round(ctx context.Context) {
 			m.pending[name] = now
 		}
 	}
-	if err := m.cfg.Upgraded(); err != nil && len(m.pending) > 0 {
-		m.warnings.Warn("adoption and the mirror wait for an upgrade", zap.Error(err))
-		return
-	}
 	due := slices.DeleteFunc(slices.Sorted(maps.Keys(m.pending)), func(name string) bool {
 		_, held := m.guardOf(name)
 		return m.denied[name] && !held

@@ -103,7 +103,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 			standings[g.Name] = g
 		}
 	}
-	if outdated == nil || b.cfg.Upgraded() != nil {
+	if outdated == nil {
 		return marked
 	}
 	groups, _ := b.loop.Linked(ctx, outdated) // after any error, the next patrol tries again

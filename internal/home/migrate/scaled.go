@@ -89,7 +89,7 @@ func (l *look) takeReset(ctx context.Context, g coordinator.Standing, app *scale
 			}
 		}
 	}
-	return l.link(ctx, rebased(own, left, false))
+	return l.replicateOne(ctx, rebased(own, left, false))
 }
 
 // byTask gives the offset of each real partition to all its tasks.

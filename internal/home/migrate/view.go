@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,9 +35,7 @@ func (c Client) View(ctx context.Context, name string) (v *view.View, starts []i
 	if topic == name {
 		return view.Whole(name, int32(len(starts))), starts, nil
 	}
-	if settings[view.ConfigLayout] == "" {
-		v, err = ungrownView(ctx, admin, name, settings)
-	} else if err = sameTopic(ctx, admin, topic, settings[view.ConfigTopicID]); err == nil {
+	if err = sameTopic(ctx, admin, topic, settings[view.ConfigTopicID]); err == nil {
 		v, err = view.ParseLayout(settings[view.ConfigLayout])
 	}
 	if err != nil {
@@ -91,17 +88,4 @@ func sameTopic(ctx context.Context, admin *kadm.Client, topic, id string) error 
 		return fmt.Errorf("the view's topic %s %w", topic, ErrRecreated)
 	}
 	return nil
-}
-
-// ungrownView returns a view of a v0.2.0 daemon, which reports no layout. There a view serves only while its topic is unchanged.
-func ungrownView(ctx context.Context, admin *kadm.Client, name string, settings map[string]string) (*view.View, error) {
-	starts, err := logStarts(ctx, admin, name)
-	if err != nil {
-		return nil, err
-	}
-	factor, err := strconv.Atoi(settings[view.ConfigFactor])
-	if err != nil || factor < view.MinFactor || factor > len(starts) {
-		return nil, errors.New("the view's factor does not match its partition count")
-	}
-	return &view.View{Partitions: int32(len(starts) / factor), Factor: int32(factor)}, nil
 }

@@ -18,8 +18,7 @@ type transitResponse struct {
 	Transit [][]transit.Member `json:"transit,omitempty"`
 }
 
-// transitAt returns the members that use the node's gateway, in the order of the groups. After an error, and from a node before v0.4.0,
-// the result is shorter than groups.
+// transitAt returns the members that use the node's gateway, in the order of the groups. After an error, the result is shorter than groups.
 func transitAt(ctx context.Context, c *admin.Client, groups []string) (members [][]transit.Member) {
 	for len(members) < len(groups) {
 		r, err := opTransit.At(ctx, c, transitRequest{fitting(groups[len(members):])})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
@@ -81,7 +80,7 @@ func (svc *Service) withoutRecord(group string) transit.Route {
 	if _, announced := im.Node(svc.node.ID()); !announced { // the replica of a new node may still lack the group
 		return transit.Route{Unknown: true}
 	}
-	return transit.Route{Kafka: feature.Homes.AnnouncedByAll(im)} // an older daemon takes every group
+	return transit.Route{Kafka: true}
 }
 
 // DeletesCopy implements gateway.Homes. Operators delete the copy that a move back leaves, and Kafka's group must survive that. The link

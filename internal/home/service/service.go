@@ -2,9 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,7 +10,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -33,8 +29,6 @@ type Node interface {
 	HasLeader() bool
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
-	AllSupport(feature.Feature) bool
-	MembersWithout(feature.Feature) []string
 	Announcements() *nodes.Image
 	Membership() (*nodes.Image, []raftstore.Member)
 	Peers() []*admin.Client // the other daemons, except those known to be down
@@ -98,12 +92,10 @@ func (svc *Service) Open(metrics prometheus.Registerer) (_ *migrate.Bridge, err 
 		Metrics:      metrics,
 		Enabled:      svc.cfg.Settings.Adopts,
 		Mirrors:      svc.cfg.Settings.MirrorsAll,
-		Upgraded:     func() bool { return svc.node.AllSupport(feature.Homes) },
 		Selected:     svc.Takes,
 		QueryMembers: svc.queryMembers,
 		Limits:       svc.limits,
 		Starts:       svc.startOffsets,
-		Positions:    func() bool { return svc.node.AllSupport(feature.Positions) },
 	})
 	if err != nil {
 		return nil, err
@@ -135,21 +127,9 @@ func (svc *Service) newBridge(metrics prometheus.Registerer) *migrate.Bridge {
 		Adopted:    svc.driver.Adopted,
 		AtKafka:    func(group string) bool { return svc.node.Loop().Home(group).Phase.AtKafka() },
 		Retention:  func() time.Duration { return svc.cfg.GroupConfig().OffsetsRetention },
-		Upgraded: func() error {
-			if !svc.node.Clustered() {
-				return nil
-			}
-			if svc.node.Store() == nil {
-				return errors.New("the daemon is starting")
-			}
-			if outdated := svc.node.MembersWithout(feature.Links); len(outdated) > 0 {
-				return fmt.Errorf("%s must run this release first", strings.Join(outdated, " and "))
-			}
-			return nil
-		},
-		Interval: svc.cfg.MirrorInterval,
-		Metrics:  metrics,
-		Logger:   svc.cfg.Logger.Named("migration"),
+		Interval:   svc.cfg.MirrorInterval,
+		Metrics:    metrics,
+		Logger:     svc.cfg.Logger.Named("migration"),
 	})
 }
 

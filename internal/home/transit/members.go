@@ -27,7 +27,7 @@ type Member struct {
 	Age time.Duration `json:"age"`
 	// Joined is the time since it last joined Kafka's group without partitions; 0: that was not seen.
 	Joined time.Duration `json:"joined,omitempty"`
-	// Noted is the time since its first request at this gateway; 0 from a release that notes no commits.
+	// Noted is the time since its first request at this gateway.
 	Noted time.Duration `json:"noted,omitempty"`
 	// Session is the session timeout of a classic member; 0: not known.
 	Session time.Duration `json:"session,omitempty"`

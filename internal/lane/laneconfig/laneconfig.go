@@ -33,11 +33,8 @@ const (
 	ParkedList = "coordinatord.parked.list"
 )
 
-// The errors after which a mode is certainly not stored.
-var (
-	ErrRefused = errors.New("the group cannot have lanes")
-	ErrBehind  = errors.New("lanes need every daemon of the cluster to know them")
-)
+// ErrRefused is the error after which a mode is certainly not stored.
+var ErrRefused = errors.New("the group cannot have lanes")
 
 // Group is the state of a group's lanes, as the commands and the HTTP API show it.
 type Group struct {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
@@ -30,9 +29,8 @@ const (
 
 // Inspect implements coordinator.Inspector.
 func (svc *Service) Inspect(ctx context.Context, asked time.Time, all []event.Inspection) {
-	// A daemon of v0.3.0 checks no permissions, and its members must keep their lanes.
 	server, serves := svc.cfg.Gateway()
-	skipsACLs := !svc.node.AllSupport(feature.Lanes2) || serves && !server.ClientsHaveOwnACLs()
+	skipsACLs := serves && !server.ClientsHaveOwnACLs()
 	replies := svc.cfg.Fetches.Inquire(ctx, svc.inquiryOf(all, skipsACLs, time.Since(asked)+fetches.Timeout))
 	if svc.cfg.Fetches.ReadGroups(ctx, nil) != nil {
 		replies = []*readers.Reply{nil}

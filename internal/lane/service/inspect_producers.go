@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -16,7 +15,7 @@ const maxProducerChecks = 100
 // checkProducers predicts how producers with a member's client id will fare, for the clients that are not shown lanes yet.
 func (svc *Service) checkProducers(ctx context.Context, holdings []event.Holding) (findings []lane.Finding, unseen []string) {
 	tables, _ := svc.node.Loop().LaneTables()
-	narrow := !svc.cfg.Group.Lanes.AllRequests && svc.node.AllSupport(feature.Lanes2)
+	narrow := !svc.cfg.Group.Lanes.AllRequests
 	var surveys []*event.Survey
 	for i := range holdings {
 		h := &holdings[i]

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
@@ -41,37 +39,21 @@ func refuseKeys(code image.Code, format string, args ...any) error {
 	return &laneconfig.KeyError{Code: int16(code), Message: fmt.Sprintf(format, args...)}
 }
 
-// canPark refuses a cluster with an older daemon, and a group whose home is Kafka.
+// canPark refuses a group whose home is Kafka.
 func (svc *Service) canPark(group string) error {
-	if outdated := svc.node.MembersWithout(feature.Parks); outdated != nil {
-		return refuseKeys(image.UnsupportedVersion, "parked keys need every daemon of the cluster to know them: upgrade or remove %s first", strings.Join(outdated, " and "))
-	}
 	if svc.cfg.Homes.StoredRoute(group).Kafka {
 		return refuseKeys(image.GroupIDNotFound, "the group's home is Kafka, which parks no keys; groups describe says why")
 	}
 	return nil
 }
 
-// canChange makes the checks that an older leader would omit. Otherwise they are the leader's: a follower learns of a takeover later
-// than the command that waits for it.
-func (svc *Service) canChange(group string, op laneconfig.KeyOp) error {
-	outdated := svc.node.MembersWithout(feature.Positions)
-	switch {
-	case outdated == nil:
-		return nil
-	case op != laneconfig.Take:
-		return svc.canPark(group)
-	}
-	return refuseKeys(image.UnsupportedVersion, "the daemons do not have the group, and cannot take it from Kafka: upgrade or remove %s first", strings.Join(outdated, " and "))
-}
-
-// ListKeys implements gateway.KeyAdmin.
+// ListKeys implements gateway.LaneAdmin.
 func (svc *Service) ListKeys(ctx context.Context, group string) (laneconfig.Keys, error) {
 	list, err := svc.cfg.Reports.ParkedKeys(ctx, group)
 	if errors.Is(err, httpapi.ErrUnavailable) && svc.node.Clustered() {
 		err = svc.askLeader(ctx, httpapi.GroupPath(group)+"/keys", &list)
 	}
-	if !errors.Is(err, httpapi.ErrNotFound) && !errors.Is(err, laneconfig.ErrBehind) {
+	if !errors.Is(err, httpapi.ErrNotFound) {
 		return list, err
 	}
 	if err := svc.canPark(group); err != nil {
@@ -80,7 +62,7 @@ func (svc *Service) ListKeys(ctx context.Context, group string) (laneconfig.Keys
 	return list, refuseKeys(image.GroupIDNotFound, "there is no group %.250s", group)
 }
 
-// FindKey implements gateway.KeyAdmin, from this node's replica.
+// FindKey implements gateway.LaneAdmin, from this node's replica.
 func (svc *Service) FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.PartitionSlots, error) {
 	id, partitions, err := svc.LookUpTopic(ctx, q.Topic)
 	switch {
@@ -147,11 +129,8 @@ func (svc *Service) searchKey(ctx context.Context, group string, q *laneconfig.K
 	return places, nil
 }
 
-// ChangeKey implements gateway.KeyAdmin.
+// ChangeKey implements gateway.LaneAdmin.
 func (svc *Service) ChangeKey(ctx context.Context, group, user string, c laneconfig.KeyChange) error {
-	if err := svc.canChange(group, c.Op); err != nil {
-		return err
-	}
 	r, err := opKeyChange.AtLeader(ctx, svc.cfg.Admin, keyRequest{&keyChange{group, user, c}})
 	if r.Refusal != nil {
 		return r.Refusal

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -37,8 +36,6 @@ type Node interface {
 	HasLeader() bool
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
-	AllSupport(feature.Feature) bool
-	MembersWithout(feature.Feature) []string
 	Membership() (*nodes.Image, []raftstore.Member)
 	ClientOf(id uint64) *admin.Client
 	Peers() []*admin.Client // the other daemons, except those known to be down
@@ -89,7 +86,7 @@ type Config struct {
 	Logger      *zap.Logger
 }
 
-// Service implements gateway.LaneAdmin and gateway.KeyAdmin on any node, and the loop's LaneSource and Inspector on the leader.
+// Service implements gateway.LaneAdmin on any node, and the loop's LaneSource and Inspector on the leader.
 type Service struct {
 	node    Node
 	cfg     Config

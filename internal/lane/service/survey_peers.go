@@ -59,9 +59,9 @@ type PartitionEpoch struct {
 type Surveyed struct {
 	// Producers has the indexes of the clients from which the daemon has lately passed on a Produce request for the topic.
 	Producers []int `json:"producers,omitempty"`
-	// Refreshes is parallel to the clients, or empty from v0.3.0.
+	// Refreshes is parallel to the clients.
 	Refreshes []lane.Refresh `json:"refreshes,omitempty"`
-	// Activity is parallel to the clients, or empty from v0.3.0.
+	// Activity is parallel to the clients.
 	Activity []lane.Activity `json:"activity,omitempty"`
 	// Served is the highest offset up to which the daemon has served lanes from batches of the epoch or an earlier one; 0: none.
 	Served int64 `json:"served,omitempty"`

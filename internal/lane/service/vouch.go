@@ -34,7 +34,7 @@ type vouchResponse struct {
 // Vouches is the Vouches of a [truncation.Config].
 func (svc *Service) Vouches(ctx context.Context, c *truncation.Claim) bool {
 	req := vouchRequest{Log: c.Log, Epoch: c.Epoch, AgeMs: c.Age.Milliseconds(), ClientID: []byte(c.Reader.Client.ID), Slots: c.Reader.Slots, Offset: c.Offset}
-	r, _ := opVouch.AtLeader(ctx, svc.cfg.Admin, req) // a leader of v0.4.0 refuses the request
+	r, _ := opVouch.AtLeader(ctx, svc.cfg.Admin, req) // after an error nobody has vouched
 	return r.Vouched
 }
 

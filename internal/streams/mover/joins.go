@@ -156,14 +156,11 @@ func (c *classifier) responsesFor(t *Topic) *Topic {
 	return nil
 }
 
-// refuseJoins has the refusals that depend on the daemons and on the version of Kafka Streams.
+// refuseJoins has the refusals that depend on the version of Kafka Streams.
 func (s *Scaling) refuseJoins() error {
 	var all []error
 	for i := range s.topics {
 		t := &s.topics[i]
-		if t.hasResponses() && !s.KnowsParts {
-			all = append(all, errors.New("it has a foreign-key join, for which every daemon must be upgraded first"))
-		}
 		// The streams protocol is younger than the fix.
 		if t.hasSubscriptions() && t.before() == 1 && !t.evidence.Join.Inner && s.move.topology == nil && !s.request.AcceptUnordered {
 			refusal := missingFlag("--accept-unordered", "the foreign-key join with the store %s may be a left join, and its responses would lose their order. "+

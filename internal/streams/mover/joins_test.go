@@ -96,14 +96,11 @@ func TestAJoinWithoutEvidenceNeedsDeclarations(t *testing.T) {
 	a.scales(2)
 }
 
-func TestAJoinNeedsUpgradedDaemonsAndConsent(t *testing.T) {
+func TestAJoinNeedsConsent(t *testing.T) {
 	a := newStopped(t, 1)
 	a.joinsByForeignKey(a.subscribed(leftJoin, orderKey, nameKey, 1))
 	a.refuses(2, "may be a left join")
 	a.request.AcceptUnordered = true
-	a.outdated = true
-	a.refuses(2, "every daemon must be upgraded")
-	a.outdated = false
 	a.has("hourly", Window, windowsBy(orderKey))
 	a.refuses(2, "its tasks may read app-"+responses)
 	a.request.AcceptLate = true

@@ -3,7 +3,6 @@ package mover
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,8 +14,6 @@ import (
 )
 
 // This file decides which sub-topologies keep their tasks. Their topics are in the record, and the rest of the command does not see them.
-
-var errNoParts = errors.New("every daemon must know how to keep a sub-topology: upgrade them first")
 
 // changelogOf returns the entry of a changelog with its present tasks. A kept one may have been grown with its input, as on Kafka.
 func (s *Scaling) changelogOf(t *Topic) scale.Changelog {
@@ -133,9 +130,6 @@ func (s *Scaling) refuseChoice(keep []string) error {
 		return fmt.Errorf("keep leaves nothing to scale: the tasks of all its inputs (%s) would stay as they are%s", strings.Join(s.wanted.KeptInputs(), ", "),
 			cmp.Or(s.protocolHint(), ". Only a sub-topology without a kept topic can scale, and a repartition() in the application begins a new one"))
 	}
-	if !s.KnowsParts && (s.App == nil || !s.App.Parted) {
-		return errNoParts
-	}
 	return s.unproven(scaled)
 }
 
@@ -176,8 +170,6 @@ func (s *Scaling) announcedInputs() ([]scale.Input, error) {
 		switch in, d, keep := s.App.Input(name), s.details[name], s.request.Inputs[name] == Keep; {
 		case len(d.Partitions) == 0 || scale.IsInternalTopic(s.name, name):
 			return nil, fmt.Errorf("--input names %q, which is no source topic that this user may describe", name)
-		case in == nil && keep && !s.KnowsParts:
-			return nil, errNoParts
 		case in == nil && keep:
 			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Kept: 1})
 		case in == nil && s.move.topology == nil && slices.Contains(s.Inputs, name):

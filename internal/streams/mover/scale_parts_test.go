@@ -107,7 +107,8 @@ func TestKeepsThatMakeNoSense(t *testing.T) {
 	a.refuses(2, `no topic "app-none-changelog"`)
 	a.declared.Stores = nil
 	a.outdated = true
-	a.refuses(2, "upgrade them first")
+	a.refuses(2, "upgrade all of them first")
+	a.outdated = false
 	a.request.Inputs["orders"] = Keep
 	a.refuses(2, "leaves nothing to scale")
 	a.stored = nil

@@ -94,6 +94,9 @@ func (s *Scaling) Begins() bool { return !s.pastCutover() && s.request.Factor !=
 func (s *snapshot) pastCutover() bool { return s.App != nil && s.App.Phase >= scale.Cut }
 
 func (s *Scaling) plan(ctx context.Context) error {
+	if !s.KnowsParts {
+		return errors.New("not every daemon is known to run v0.5.0 or later: upgrade all of them first")
+	}
 	s.move, s.topics = s.request.Declared, nil
 	s.move.From, s.move.Record = s.name, s.App
 	s.unread = nil

@@ -137,11 +137,7 @@ func (s *Scaling) acceptLate(ctx context.Context) error {
 	if !s.request.AcceptLate || s.App.AcceptsLate {
 		return nil
 	}
-	// enter reads the record back. The leader leaves the flag out while any daemon is too old to read it.
-	if err := s.enter(ctx, scale.Open); err != nil || s.App.AcceptsLate {
-		return err
-	}
-	return errors.New("it has the factor, but the consent for later releases is stored only once every daemon is upgraded")
+	return s.enter(ctx, scale.Open)
 }
 
 // changeScope updates the record of an application that has its factor already: the client ids by which the daemons recognize it, and the

@@ -34,8 +34,7 @@ type Change struct {
 	App
 	// Renew only renews the lease. It needs no field but Name, and may be sent beside other changes.
 	Renew bool `json:"renew,omitempty"`
-	// Windows, beside Renew, asks instead whether a changelog of windows behind a repartition topic may be created. A leader of v0.4.0
-	// sees only a renewal, and so agrees.
+	// Windows, beside Renew, asks instead whether a changelog of windows behind a repartition topic may be created.
 	Windows string `json:"windows,omitempty"`
 	// Check only checks the change.
 	Check bool `json:"check,omitempty"`

@@ -10,8 +10,8 @@ type Status struct {
 	// Offsets are those of [Query.OffsetsOf], by partition.
 	Offsets []Offset `json:"offsets,omitempty"`
 
-	// KnowsParts says that every daemon can keep a sub-topology, and serve a divided foreign-key join. One of v0.4.0 would accept
-	// such a change, and silently do neither.
+	// KnowsParts is set from v0.5.0 on. An older daemon would accept a kept sub-topology or a divided foreign-key join, and silently
+	// serve neither.
 	KnowsParts bool `json:"knows_parts,omitempty"`
 
 	App *App `json:"app,omitempty"` // nil: the application has no record

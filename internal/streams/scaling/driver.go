@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -42,8 +41,6 @@ type Cluster interface {
 	InternalTopics(ctx context.Context, status *scale.Status) ([]string, error)
 	// Starts asks every daemon about the input [scale.Query.OffsetsOf].
 	Starts(ctx context.Context, q scale.Query) (scale.Starts, error)
-	// Outdated names the daemons that cannot read a record for which [scale.App.Extended] holds. It does not block.
-	Outdated() []string
 }
 
 // Driver is safe for concurrent use. It holds no lock during a change: the image's compare-and-set decides between two.
@@ -79,7 +76,7 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	}
 	wanted := c.App
 	wanted.SparesDefaults = d.sparesDefaults(&status, &wanted)
-	wanted.AcceptsLate = status.App != nil && status.App.AcceptsLate || wanted.AcceptsLate && d.Cluster.Outdated() == nil
+	wanted.AcceptsLate = status.App != nil && status.App.AcceptsLate || wanted.AcceptsLate
 	wanted.Refused = ""
 	if status.App != nil && !wanted.AcceptsLate {
 		wanted.Refused = status.App.Refused
@@ -109,15 +106,7 @@ func (d *Driver) sparesDefaults(status *scale.Status, wanted *scale.App) bool {
 	if old.Paused() || old != nil && len(status.ClientIDs) == 0 && len(old.ClientIDs) > 0 && len(wanted.ClientIDs) > 0 {
 		return old.SparesDefaults
 	}
-	return wanted.CanSpareDefaults(status.ClientIDs) && (old != nil && old.SparesDefaults || d.Cluster.Outdated() == nil)
-}
-
-// needUpgraded refuses a record that a daemon could not read.
-func (d *Driver) needUpgraded(next *scale.App) error {
-	if outdated := d.Cluster.Outdated(); outdated != nil && next.Extended() {
-		return scale.Refusef("upgrade or remove %s first", strings.Join(outdated, " and "))
-	}
-	return nil
+	return wanted.CanSpareDefaults(status.ClientIDs)
 }
 
 // admit returns why the groups or the daemons forbid a record, now or for good.
@@ -143,7 +132,7 @@ func (d *Driver) needAll(ctx context.Context, app string) error {
 }
 
 func (d *Driver) admitAttempt(ctx context.Context, old, next *scale.App, check bool) error {
-	if err := errors.Join(d.needUpgraded(next), d.needAll(ctx, next.Name)); err != nil {
+	if err := d.needAll(ctx, next.Name); err != nil {
 		return err
 	}
 	if err := d.Cluster.CheckAccess(ctx, next); err != nil {

@@ -19,15 +19,15 @@ import (
 // world is a real image, with a group and a cluster that the test sets.
 type world struct {
 	*Driver
-	mu                 sync.Mutex
-	image              *image.State
-	group              scale.Group
-	offsets            []scale.Offset
-	starts             scale.Starts
-	down               error
-	follows, gone      bool
-	acknowledged       uint64
-	internal, outdated []string
+	mu            sync.Mutex
+	image         *image.State
+	group         scale.Group
+	offsets       []scale.Offset
+	starts        scale.Starts
+	down          error
+	follows, gone bool
+	acknowledged  uint64
+	internal      []string
 }
 
 func (w *world) with(f func()) {
@@ -90,11 +90,6 @@ func (*world) CheckAccess(context.Context, *scale.App) error { return nil }
 func (w *world) TopicGone(context.Context, [16]byte) (gone bool, _ error) {
 	w.with(func() { gone = w.gone })
 	return gone, nil
-}
-
-func (w *world) Outdated() (nodes []string) {
-	w.with(func() { nodes = w.outdated })
-	return nodes
 }
 
 func (w *world) InternalTopics(context.Context, *scale.Status) (topics []string, _ error) {

@@ -142,7 +142,7 @@ func (d *Driver) tidy(ctx context.Context, status *scale.Status) error {
 	}
 	changed := wanted.SparesDefaults != app.SparesDefaults || wanted.Refused != app.Refused || len(inputs) != len(app.Inputs)
 	read := func(in scale.Input) bool { return slices.Contains(status.Inputs, in.Topic) }
-	if status.Members > 0 && slices.ContainsFunc(inputs, read) && d.Cluster.Outdated() == nil {
+	if status.Members > 0 && slices.ContainsFunc(inputs, read) {
 		for i, in := range inputs {
 			inputs[i].Retired = !read(in)
 			changed = changed || inputs[i].Retired != in.Retired

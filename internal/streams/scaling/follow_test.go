@@ -56,14 +56,13 @@ func TestAGrowthThatCannotBeFollowedNamesItsRemedy(t *testing.T) {
 	for remedy, obstacle := range map[string]func(*world){
 		"views move --streams --group billing --to orders": func(w *world) { w.internal = []string{"sums"} },
 		"coordinatord cluster members":                     func(w *world) { w.down = errDown },
-		"upgrade or remove node 2":                         func(w *world) { w.outdated = []string{"node 2"} },
 	} {
 		inScaledWorld(t, func(t *testing.T, w *world) {
 			before := w.after(func() { obstacle(w) })
 			require.Same(t, before, w.after(w.grow))
 			require.Contains(t, w.Withheld(before), remedy)
 			grown := w.after(func() {
-				w.internal, w.outdated = nil, nil
+				w.internal = nil
 				w.down = nil
 			})
 			require.EqualValues(t, 3, grown.Inputs[0].Partitions)
@@ -96,10 +95,10 @@ func TestAnUnusedSourceLeavesTheRecord(t *testing.T) {
 func TestAPrefixIsNarrowedOnlyIfTheMembersStayInScope(t *testing.T) {
 	inScaledWorld(t, func(t *testing.T, w *world) {
 		const likeADefault = "till-7-0f8fad5b-d9cb-469f-a165-70867728950e-StreamThread-1-consumer"
-		change := scale.Change{App: *w.after(func() { w.outdated = []string{"node 2"} })}
+		change := scale.Change{App: *w.after(func() { w.group.ClientIDs = []string{likeADefault} })}
 		change.ClientIDs = []string{"till"}
 		require.NoError(t, w.Change(t.Context(), &change, ""))
-		require.True(t, w.after(func() { w.outdated = nil }).InScope(likeADefault))
+		require.True(t, w.after(func() { w.group.ClientIDs = nil }).InScope(likeADefault))
 		require.True(t, w.after(func() { w.group.ClientIDs = []string{likeADefault} }).InScope(likeADefault))
 		require.False(t, w.after(func() { w.group.ClientIDs = []string{"till-StreamThread-1-consumer"} }).InScope(likeADefault))
 	})

@@ -31,7 +31,7 @@ func (d *Driver) revised(ctx context.Context, status *scale.Status) (*scale.App,
 	if err != nil {
 		return nil, fmt.Errorf("its inputs cannot have the factor (%w): stop it, and run %s", err, status.App.MoveCommand(sources(status)))
 	}
-	return next, d.needUpgraded(next)
+	return next, nil
 }
 
 // afterRecreation returns the entry of an input whose topic has a new id, or none.

@@ -10,9 +10,9 @@ import (
 )
 
 // admitWindows answers [scale.Change.Windows] for a record, which may be nil. A refusal is stored, since it ends the instances that could
-// tell the next leader. While a daemon is outdated, no consent could be stored, so none is needed.
+// tell the next leader.
 func (d *Driver) admitWindows(ctx context.Context, app *scale.App, changelog string) error {
-	if !app.Unchecked(changelog) || d.Cluster.Outdated() != nil {
+	if !app.Unchecked(changelog) {
 		return nil
 	}
 	if app.Refused == "" && app.Phase == scale.Open { // in other phases the record belongs to a command

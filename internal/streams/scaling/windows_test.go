@@ -14,10 +14,6 @@ func TestRefusedWindowsAreShownUntilARollbackOrConsent(t *testing.T) {
 		create := func() error {
 			return w.Change(t.Context(), &scale.Change{Name: "billing", Renew: true, Windows: "billing-hourly-changelog"}, "")
 		}
-		w.with(func() { w.outdated = []string{"node 2"} })
-		require.NoError(t, create(), "no consent could be stored")
-		require.False(t, w.after(func() { w.outdated = nil }).Extended())
-
 		require.ErrorIs(t, create(), scale.ErrRefused)
 		w.after(func() { w.follows = true })
 		require.Contains(t, w.Withheld(w.after(func() { w.follows = false })), remedy, "after an election")

@@ -43,9 +43,6 @@ type startsResponse struct {
 
 // ScaleStatus implements gateway.ScaleAdmin.
 func (svc *Service) ScaleStatus(ctx context.Context, q scale.Query) (scale.Status, error) {
-	if err := svc.allKnowScale(); err != nil && !svc.node.Loop().HasApp(q.Name) { // an older leader could not name the nodes
-		return scale.Status{}, err
-	}
 	r, err := opScale.AtLeader(ctx, svc.cfg.Admin, request{&scaleRequest{Query: q}})
 	return r.Status, err
 }
@@ -62,7 +59,7 @@ func (svc *Service) serveScale(ctx context.Context, req request) (r statusRespon
 		err = admin.ErrMalformed
 	case req.Scale.Change == nil:
 		r.Status, err = svc.node.Loop().ScaleStatus(ctx, req.Scale.Query)
-		r.Status.KnowsParts = err == nil && svc.Outdated() == nil
+		r.Status.KnowsParts = err == nil
 	default:
 		err = svc.driver.Change(ctx, req.Scale.Change, req.Scale.User)
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -18,13 +17,6 @@ import (
 
 // sealTimeout bounds the wait for a daemon to store the record of an application.
 const sealTimeout = 4 * time.Second
-
-func (svc *Service) allKnowScale() error {
-	if outdated := svc.node.MembersWithout(feature.Scale); outdated != nil {
-		return scale.Refusef("every daemon must know streams scale: upgrade or remove %s first", strings.Join(outdated, " and "))
-	}
-	return nil
-}
 
 // seal returns once this node has applied and stored an application's record up to a sequence; at once for 0.
 func (svc *Service) seal(ctx context.Context, name string, sequence uint64) error {
@@ -49,9 +41,6 @@ func (svc *Service) Leads() bool { return svc.node.Leads() }
 func (svc *Service) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	return svc.cfg.Directory.TopicGone(ctx, id)
 }
-
-// Outdated implements scaling.Cluster.
-func (svc *Service) Outdated() []string { return svc.node.MembersWithout(feature.Positions) }
 
 // InternalTopics implements scaling.Cluster.
 func (svc *Service) InternalTopics(ctx context.Context, status *scale.Status) ([]string, error) {
@@ -141,9 +130,6 @@ func (svc *Service) Starts(ctx context.Context, q scale.Query) (scale.Starts, er
 // Claim implements scaling.Cluster.
 func (svc *Service) Claim(ctx context.Context, group string, check bool) error {
 	loop := svc.node.Loop()
-	if err := svc.allKnowScale(); err != nil {
-		return err
-	}
 	onKafka := scale.Refusef("the group's home is Kafka: stop all instances, and start them with the daemon in bootstrap.servers")
 	switch phase := loop.Home(group).Phase; {
 	case phase.AtKafka(), !loop.Stores(group), svc.cfg.Mirror().OnBothSides(group):

@@ -8,7 +8,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
@@ -27,7 +26,6 @@ type Node interface {
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
 	CaughtUp() (bool, <-chan struct{})
-	MembersWithout(feature.Feature) []string
 	Membership() (*nodes.Image, []raftstore.Member)
 	ClientOf(id uint64) *admin.Client
 }

@@ -20,24 +20,9 @@ const (
 	WithPositions Release = "5b75d43c"
 	// WithHomes is v0.4.0, the first release with homes, parked keys and scaling in place.
 	WithHomes Release = "eda3f0c0"
-	// BeforeHomes is v0.3.0, which has no homes, parked keys, scaling in place or templates of addresses.
-	BeforeHomes Release = "af2690e"
 	// BeforeLanes is v0.2.0, which has no lanes, streams groups, filtered fetch or views that grow.
 	BeforeLanes Release = "6aca5b6"
 )
-
-// Includes reports whether r is other, or a later commit. It needs the repository's history.
-func (r Release) Includes(ctx context.Context, other Release) (bool, error) {
-	root, err := realkafka.RepoDir()
-	if err != nil {
-		return false, err
-	}
-	lacking, err := exec.CommandContext(ctx, "git", "-C", root, "rev-list", "-1", string(r)+".."+string(other)).Output()
-	if err != nil {
-		return false, fmt.Errorf("compare %s with %s: %w", r, other, err)
-	}
-	return len(lacking) == 0, nil
-}
 
 // Build builds the release's daemon and returns the path of the binary, which is in dir. It needs the repository's history.
 func (r Release) Build(ctx context.Context, dir string) (string, error) {

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -30,10 +29,6 @@ type Config struct {
 	Pass func(ctx context.Context, c Change) error
 	// Unread proposes a change of a view, unless groups with members read it; then the error wraps [view.ErrRead].
 	Unread func(v *view.View, propose func() error) error
-	// Behind names the members of the cluster that have not announced support for views; nil when all have.
-	Behind func() []string
-	// BehindGrowth does the same for views that have grown or have settings.
-	BehindGrowth func() []string
 	// Has requests the sequence number of another daemon's newest image.
 	Has func(ctx context.Context, m raftstore.Member) (uint64, error)
 	// Fatal ends the process; see raftstore.Config.
@@ -89,24 +84,7 @@ func (r *Registry) pass(ctx context.Context, c Change) error {
 	if r.cfg.Pass == nil {
 		return r.Decide(ctx, c)
 	}
-	// A leader of v0.2.0 would ignore the unknown fields of the change, and report success.
-	if v := cmp.Or(c.Create, c.Update); c.Amend != nil || v != nil && v.HasSettings() {
-		if err := r.mayExtend(r.Image()); err != nil {
-			return err
-		}
-	}
 	return r.cfg.Pass(ctx, c)
-}
-
-// mayExtend returns an error if im may not be followed by an [view.Image.Extended] image yet.
-func (r *Registry) mayExtend(im *view.Image) error {
-	if r.cfg.BehindGrowth == nil || im.Extended() {
-		return nil
-	}
-	if behind := r.cfg.BehindGrowth(); behind != nil {
-		return growthBehindError(behind)
-	}
-	return nil
 }
 
 // newID returns a random id as Kafka gives them to topics: a UUID whose text does not begin with a dash, which tools would mistake for an
@@ -149,10 +127,7 @@ func (r *Registry) Decide(ctx context.Context, c Change) error {
 		if next.Grown != nil {
 			grown = next.Named(next.Grown.Name)
 		}
-		if next.Extended() {
-			err = r.mayExtend(im)
-		}
-		return next, err
+		return next, nil
 	}, within)
 	if errors.Is(err, raftstore.ErrNotLeader) {
 		return view.ErrNoLeader
@@ -193,11 +168,6 @@ func (r *Registry) create(im *view.Image, v *view.View) (*view.Image, error) {
 	}
 	if err := im.Admits(v); err != nil {
 		return nil, err
-	}
-	if r.cfg.Behind != nil {
-		if behind := r.cfg.Behind(); behind != nil {
-			return nil, behindError(behind)
-		}
 	}
 	return im.With(*v), nil
 }

@@ -18,14 +18,13 @@ import (
 
 // cluster is a log that three registries apply; entries reach node 1, which leads, at once, and the others when they are delivered.
 type cluster struct {
-	nodes                []*Registry
-	applied              []raftstore.Handler
-	held                 [][]raftstore.Batch // by node
-	index                uint64
-	silent               map[uint64]bool // nodes that do not answer
-	behind, behindGrowth []string
-	seen                 []uint64 // published by node 1
-	reader               error    // of whoever reads the view that is updated
+	nodes   []*Registry
+	applied []raftstore.Handler
+	held    [][]raftstore.Batch // by node
+	index   uint64
+	silent  map[uint64]bool // nodes that do not answer
+	seen    []uint64        // published by node 1
+	reader  error           // of whoever reads the view that is updated
 }
 
 func (c *cluster) Propose(ref raftstore.Ref, cmd []byte) error {
@@ -84,8 +83,6 @@ func newCluster() *cluster {
 				}
 				return propose()
 			},
-			Behind:       func() []string { return c.behind },
-			BehindGrowth: func() []string { return c.behindGrowth },
 			Has: func(_ context.Context, m raftstore.Member) (uint64, error) {
 				if c.silent[m.ID] {
 					return 0, errors.New("no answer")
@@ -193,13 +190,7 @@ func TestChangesThatCannotBe(t *testing.T) {
 			require.EqualError(t, err, tt.says)
 		}
 		require.EqualError(t, r.Delete(t.Context(), "orders"), "there is no view of this name: orders")
-
-		c.behind = []string{"node 2 (release 1.0)", "node 3 (release 1.0)"}
-		err := r.Create(t.Context(), orders("v"))
-		require.ErrorIs(t, err, view.ErrBehind)
-		require.EqualError(t, err, "not every daemon of the cluster supports views yet: node 2 (release 1.0) and node 3 (release 1.0) must first run a release that does")
-		require.NoError(t, r.Delete(t.Context(), "orders.x8"), "they have stopped at the first record")
-		c.behind = nil
+		require.NoError(t, r.Delete(t.Context(), "orders.x8"))
 		require.Equal(t, uint64(2), r.Image().Sequence)
 
 		for i := range view.MaxViews {
@@ -324,33 +315,5 @@ func TestGrowthAndSettings(t *testing.T) {
 		require.NoError(t, r.Update(t.Context(), renumbered, make([]int64, 6)))
 		require.Equal(t, now.Growths, r.Image().Update.Growths)
 		require.ErrorContains(t, r.Grow(t.Context(), first, make([]int64, 7)), "changed concurrently")
-	})
-}
-
-// A daemon of v0.2.0 would stop at the record as a follower, and overlook the change as the leader.
-func TestGrowthAndSettingsWaitForAllDaemons(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster()
-		c.silent[2], c.silent[3] = true, true
-		c.behindGrowth = []string{"node 2 (release 0.2.0)"}
-		r := c.nodes[0]
-		require.NoError(t, r.Create(t.Context(), orders("v")))
-		v := r.Image().Named("v")
-		require.NoError(t, r.Update(t.Context(), *v, make([]int64, 3)), "there is nothing to do")
-		listed, otherListed := *v, orders("w")
-		listed.Listed, otherListed.Listed, otherListed.ID = true, true, newID()
-		r.cfg.Pass = func(context.Context, Change) error { return nil }
-		for _, err := range []error{
-			r.Update(t.Context(), listed, nil),
-			r.Create(t.Context(), otherListed),
-			r.Decide(t.Context(), Change{Create: &otherListed}),
-			r.Decide(t.Context(), Change{Amend: &Amendment{Name: "v", Listed: new(true)}, ID: v.ID}),
-			r.Grow(t.Context(), v, make([]int64, 4)),
-			r.Decide(t.Context(), Change{Amend: &Amendment{Name: "v", Starts: make([]int64, 4)}, ID: v.ID}),
-		} {
-			require.ErrorIs(t, err, view.ErrBehind)
-			require.ErrorContains(t, err, "node 2 (release 0.2.0) must be upgraded first")
-		}
-		require.Equal(t, uint64(1), r.Image().Sequence)
 	})
 }

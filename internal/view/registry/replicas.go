@@ -2,14 +2,11 @@ package registry
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -56,16 +53,3 @@ func (r *Registry) await(ctx context.Context, m raftstore.Member, sequence uint6
 		}
 	}
 }
-
-func behindError(behind []string) error {
-	return fmt.Errorf("%w: %s must first run a release that does", view.ErrBehind, strings.Join(behind, " and "))
-}
-
-// growthBehindError names daemons that support views, but not their growth or settings.
-type growthBehindError []string
-
-func (e growthBehindError) Error() string {
-	return "a view can grow or have settings only once every daemon supports that: " + strings.Join(e, " and ") + " must be upgraded first"
-}
-
-func (growthBehindError) Unwrap() error { return view.ErrBehind }

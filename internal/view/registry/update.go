@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -34,12 +33,7 @@ func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) erro
 	if v.Listed != before.Listed {
 		a.Listed = &v.Listed
 	}
-	// An amendment without effect goes to the leader too, which waits for daemons that lack an earlier growth. During an upgrade from
-	// v0.2.0 it would be refused, and no view has grown.
-	noEffect := a.Listed == nil && v.ID == before.ID && len(starts) <= int(before.RealPartitions())
-	if noEffect && errors.Is(r.mayExtend(r.Image()), view.ErrBehind) {
-		return nil
-	}
+	// An amendment without effect goes to the leader too, which waits for daemons that lack an earlier growth.
 	return r.pass(ctx, Change{Amend: a, ID: v.ID})
 }
 

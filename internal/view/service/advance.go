@@ -7,7 +7,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -21,7 +20,7 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 	svc.advancer = &coordinator.Advancer{
 		Views:          svc.cfg.Directory.Views,
 		Read:           func(read func(*image.State)) { svc.node.Loop().ReadImage(read) },
-		Ready:          func() bool { return svc.node.Leads() && svc.node.AllSupport(feature.Origins) },
+		Ready:          svc.node.Leads,
 		Propose:        func(records []*image.OffsetRest) { svc.node.Loop().Advance(records) },
 		ReadsCommitted: svc.cfg.Fetches.ReadsCommitted,
 		MayCompact:     svc.cfg.Source.MayCompact,
@@ -36,7 +35,6 @@ func (svc *Service) NewAdvancer() *coordinator.Advancer {
 		Now:             time.Now,
 		LookUp:          svc.cfg.Cursors.LookUp,
 		Starts:          &starts.Book{Inquire: svc.inquire, Now: time.Now},
-		StoresStarts:    func() bool { return svc.node.AllSupport(feature.Positions) },
 		ProposeStarts:   func(records []*image.ViewStarts) { svc.node.Loop().StoreStarts(records) },
 		SeparateOffsets: svc.cfg.SeparateOffsets,
 		StartUnknown: func(group, view string) {

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -58,11 +56,7 @@ func (svc *Service) growView(ctx context.Context, v *view.View) error {
 // viewWarnings returns the warnings for a view that is serving.
 func (svc *Service) viewWarnings(d *kafka.Directory, v *view.View) (warnings []string) {
 	if partitions := d.TopicPartitions(v); partitions > v.RealPartitions() {
-		warning := fmt.Sprintf("it shows %d of the %d partitions of its topic, until the growth is recorded", v.RealPartitions(), partitions)
-		if outdated := svc.node.MembersWithout(feature.ViewGrowth); outdated != nil {
-			warning += ": " + strings.Join(outdated, " and ") + " must be upgraded first"
-		}
-		warnings = append(warnings, warning)
+		warnings = append(warnings, fmt.Sprintf("it shows %d of the %d partitions of its topic, until the growth is recorded", v.RealPartitions(), partitions))
 	}
 	if d.HasStray(v) {
 		warnings = append(warnings, kafka.StrayWarning(v))

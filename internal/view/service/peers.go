@@ -16,7 +16,7 @@ import (
 var (
 	opChange = admin.Op[changeRequest, admin.None]{Name: "views", Place: admin.Leader, Codes: map[string]error{
 		"exists": view.ErrExists, "unknown": view.ErrUnknown, "invalid": view.ErrInvalid, "full": view.ErrFull, "read": view.ErrRead,
-		"behind": view.ErrBehind, admin.CodeNoLeader: view.ErrNoLeader,
+		admin.CodeNoLeader: view.ErrNoLeader,
 	}}
 	opSummaries = admin.Op[summariesRequest, admin.None]{Name: "summaries", Place: admin.Leader}
 	opRefusals  = admin.Op[admin.None, refusalsResponse]{Name: "refusals", Place: admin.EarlyReceiver}
@@ -37,10 +37,7 @@ type refusalsResponse struct {
 // changeAtLeader returns the errors of [registry.Registry.Decide].
 func (svc *Service) changeAtLeader(ctx context.Context, c registry.Change) error {
 	_, err := opChange.AtLeader(ctx, svc.cfg.Admin, changeRequest{&c})
-	switch {
-	case errors.Is(err, admin.ErrRefused): // the response of a release without views
-		return fmt.Errorf("%w: the leader does not", view.ErrBehind)
-	case errors.Is(err, view.ErrNoLeader):
+	if errors.Is(err, view.ErrNoLeader) {
 		return fmt.Errorf("%w: %w", view.ErrNoLeader, err)
 	}
 	return err

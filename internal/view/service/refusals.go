@@ -77,7 +77,7 @@ func (svc *Service) clusterRefusals() []cache.Refusal {
 		for i, m := range members {
 			if m.ID != svc.node.ID() {
 				requests.Go(func() {
-					r, _ := opRefusals.At(ctx, svc.node.ClientOf(m.ID), admin.None{}) // older releases refuse the request
+					r, _ := opRefusals.At(ctx, svc.node.ClientOf(m.ID), admin.None{}) // a daemon that does not respond has none
 					all[i+1] = r.Refusals
 				})
 			}

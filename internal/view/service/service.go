@@ -7,7 +7,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -31,8 +30,6 @@ type Node interface {
 	Context() context.Context
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
-	AllSupport(feature.Feature) bool
-	MembersWithout(feature.Feature) []string
 	Membership() (*nodes.Image, []raftstore.Member)
 	ClientOf(id uint64) *admin.Client
 }

@@ -2,13 +2,11 @@ package service
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/replicated"
@@ -31,10 +29,6 @@ func NewSummaries(fatal func(error)) *replicated.Value[summary.Image] {
 		Name: "the summaries", Key: summary.CopyKey, Is: summary.IsRecord, Append: summary.Append, Decode: summary.Decode,
 		Follows: (*summary.Image).Follows,
 	}, func(_, _ *summary.Image) {}, fatal)
-}
-
-func (svc *Service) allKnowSummaries() bool {
-	return svc.node.AllSupport(feature.Summaries)
 }
 
 // keepSummaries publishes this daemon's summaries until it stops.
@@ -82,7 +76,7 @@ func (svc *Service) Flush(ctx context.Context) {
 }
 
 func (svc *Service) publishSummaries(ctx context.Context, timeout time.Duration) error {
-	if !svc.node.HasGateway() || !svc.allKnowSummaries() {
+	if !svc.node.HasGateway() {
 		return nil
 	}
 	svc.publishing.Lock()
@@ -98,9 +92,6 @@ func (svc *Service) publishSummaries(ctx context.Context, timeout time.Duration)
 
 // mergeSummaries commits updates, on the node that leads.
 func (svc *Service) mergeSummaries(ctx context.Context, updates []*summary.Summary) error {
-	if !svc.allKnowSummaries() { // the sender may know the members less well
-		return errors.New("not every daemon of the cluster knows summaries")
-	}
 	return svc.cfg.Summaries.Change(ctx, func(now *summary.Image) (*summary.Image, error) {
 		next, dropped := now.With(updates, svc.allViews().Divides())
 		if dropped > 0 {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -28,8 +27,6 @@ func (svc *Service) newRegistry() *registry.Registry {
 	}
 	if svc.node.Clustered() {
 		cfg.Pass = svc.changeAtLeader
-		cfg.Behind = func() []string { return svc.node.MembersWithout(feature.Views) }
-		cfg.BehindGrowth = func() []string { return svc.node.MembersWithout(feature.ViewGrowth) }
 		cfg.Has = func(ctx context.Context, m raftstore.Member) (uint64, error) {
 			report, err := svc.node.ClientOf(m.ID).Node(ctx)
 			return report.Views, err

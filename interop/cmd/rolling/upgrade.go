@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -30,44 +29,28 @@ const (
 // A loadKind describes a load.
 type loadKind struct {
 	name       string
-	since      lab.Release // the first with its feature
 	partitions int32
 	setUp      func(*load, context.Context) error
 }
 
-// loadKinds returns the loads whose features a release has. The first is the view that grows.
-func loadKinds(ctx context.Context, from lab.Release, bin binaries, kafka, dir string) (kinds []loadKind, err error) {
-	for _, kind := range []loadKind{
-		{"a view that grows", from, 1, (*load).readView},
-		{"a view", from, 1, (*load).readView},
-		{"a split group", lab.BeforeHomes, 1, func(l *load, ctx context.Context) error { return l.readLanes(ctx, bin.old) }},
-		{"a streams group", lab.BeforeHomes, streamsThreads, func(l *load, ctx context.Context) error { return l.runStreams(ctx, "copy", kafka, dir) }},
-		{"a scaled application", lab.WithHomes, 1, func(l *load, ctx context.Context) error { return l.runScaled(ctx, bin, kafka, dir) }},
-		{"a guarded group", lab.WithHomes, 2, func(l *load, ctx context.Context) error { return l.readGuarded(ctx, kafka) }},
-		{"a group with a parked key", lab.WithHomes, 1, func(l *load, ctx context.Context) error { return l.readParked(ctx, bin) }},
-	} {
-		has, err := from.Includes(ctx, kind.since)
-		switch {
-		case err != nil:
-			return nil, err
-		case has:
-			kinds = append(kinds, kind)
-		default:
-			fmt.Fprintf(os.Stdout, "%s: left out, since %s is older than %s\n", kind.name, from, kind.since)
-		}
+// loadKinds returns the loads. The first is the view that grows.
+func loadKinds(bin binaries, kafka, dir string) []loadKind {
+	return []loadKind{
+		{"a view that grows", 1, (*load).readView},
+		{"a view", 1, (*load).readView},
+		{"a split group", 1, func(l *load, ctx context.Context) error { return l.readLanes(ctx, bin.old) }},
+		{"a streams group", streamsThreads, func(l *load, ctx context.Context) error { return l.runStreams(ctx, "copy", kafka, dir) }},
+		{"a scaled application", 1, func(l *load, ctx context.Context) error { return l.runScaled(ctx, bin, kafka, dir) }},
+		{"a guarded group", 2, func(l *load, ctx context.Context) error { return l.readGuarded(ctx, kafka) }},
+		{"a group with a parked key", 1, func(l *load, ctx context.Context) error { return l.readParked(ctx, bin) }},
 	}
-	return kinds, nil
 }
 
 // upgrade replaces the daemons under loads that the old release has set up. The topic of one view grows when the first daemon is upgraded.
 func upgrade(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir string, bin binaries) (*suite.Rolled, error) {
 	fmt.Fprintln(os.Stdout, "restarting the daemons: upgrade from", from)
-	kinds, err := loadKinds(ctx, from, bin, cluster.Kafka(), dir)
-	if err != nil {
-		return nil, err
-	}
 	var loads []*load
-	for i, kind := range kinds {
+	for i, kind := range loadKinds(bin, cluster.Kafka(), dir) {
 		l := &load{name: kind.name, topic: fmt.Sprint("rolling-load-", i), daemons: cluster.Bootstrap()}
 		defer l.close()
 		if err := l.start(ctx, cluster.Kafka(), kind.partitions, kind.setUp); err != nil {
@@ -75,7 +58,6 @@ func upgrade(ctx context.Context, cluster *suite.Cluster, from lab.Release, clie
 		}
 		loads = append(loads, l)
 	}
-	var first *lab.Node
 	var errs []error
 	cluster.BeforeRoll = func() {
 		for _, l := range loads {
@@ -87,14 +69,8 @@ func upgrade(ctx context.Context, cluster *suite.Cluster, from lab.Release, clie
 	defer func() { cluster.BeforeRoll = nil }()
 	cluster.Change = func(n *lab.Node) {
 		n.Bin = bin.new
-		switch n.ID {
-		case 1:
-			first = n
-		case 2:
+		if n.ID == 2 {
 			errs = append(errs, loads[0].grow(ctx))
-			if from == lab.BeforeLanes { // it would exit at the record of the growth
-				errs = append(errs, awaitHeldBack(ctx, first))
-			}
 		}
 	}
 	r, err := suite.RunRolling(ctx, cluster, clients, filepath.Join(dir, "rolling-upgrade"))
@@ -152,19 +128,6 @@ func (l *load) grow(ctx context.Context) error {
 			return fmt.Errorf("the new partitions of %s get no records", l.topic)
 		}
 		return nil
-	})
-}
-
-var heldBack = regexp.MustCompile(`yes, but it shows 1 of the 3 partitions.*must be upgraded first`)
-
-// awaitHeldBack waits until an upgraded daemon says that a view serves its old partitions while older daemons hold its growth back.
-func awaitHeldBack(ctx context.Context, n *lab.Node) error {
-	return await(ctx, func() error {
-		out, err := exec.CommandContext(ctx, n.Bin, "views", "list", "--http", n.HTTP).CombinedOutput()
-		if heldBack.Match(out) {
-			return nil
-		}
-		return errors.Join(err, fmt.Errorf("node %d does not hold the growth of a view back:\n%s", n.ID, out))
 	})
 }
 

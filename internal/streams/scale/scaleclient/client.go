@@ -57,7 +57,7 @@ func (c Client) describe(ctx context.Context, app, config string) (status scale.
 			return status, err
 		}
 	}
-	return status, scale.Refusef("the server is Kafka itself, or a daemon of a release without streams scale: name a daemon in --bootstrap, and upgrade all daemons first")
+	return status, scale.Refusef("the server is Kafka itself, or a daemon of a release without streams scale: name a daemon in --bootstrap")
 }
 
 // Change has the leader make a change. After an error that wraps none of package scale, and after [scale.ErrStale], [Client.Status] tells
