@@ -13,7 +13,7 @@ type awaiting struct {
 	from      sender
 }
 
-// awaitTopics parks a heartbeat while a TopicUpsert of one of its topics is pending, so that the first response has partitions. Later
+// awaitTopics delays a heartbeat while a TopicUpsert of one of its topics is pending, so that the first response has partitions. Later
 // heartbeats of the member wait behind it.
 func (m *Machine) awaitTopics(heartbeat event.Event, from sender, topics []string) bool {
 	if name, ok := m.awaited[from]; ok {
@@ -22,7 +22,7 @@ func (m *Machine) awaitTopics(heartbeat event.Event, from sender, topics []strin
 	for _, name := range topics {
 		if waiting, ok := m.upserting[name]; ok {
 			m.upserting[name], m.awaited[from] = append(waiting, awaiting{heartbeat, from}), name
-			m.reign.Parked++
+			m.leader.Delayed++
 			return true
 		}
 	}
@@ -37,11 +37,11 @@ func (m *Machine) upserted(name string, code image.Code) {
 		delete(m.awaited, a.from)
 	}
 	for _, a := range waiting {
-		m.reign.Parked--
+		m.leader.Delayed--
 		if code == image.None {
 			m.dispatch(a.heartbeat)
 		} else {
-			m.reign.Fail(a.heartbeat, code)
+			m.leader.Fail(a.heartbeat, code)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 // consumerHeartbeat handles a ConsumerGroupHeartbeat (key 68).
 func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	if refusal := checkHeartbeat(h); refusal != nil {
-		m.reign.RefuseHeartbeat(h, refusal)
+		m.leader.RefuseHeartbeat(h, refusal)
 		return
 	}
 	if h.MemberID == "" && h.Epoch == event.EpochJoin {
@@ -47,7 +47,7 @@ func (m *Machine) enterFor(name string, epoch int32, groupType string) (*loadedG
 func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 	g, missing := m.enterFor(h.Group, h.Epoch, "Consumer")
 	if missing != nil {
-		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(missing.Code, "%s", missing.Message))
+		m.leader.RefuseHeartbeat(h, kind.HeartbeatError(missing.Code, "%s", missing.Message))
 		return
 	}
 	if !m.admission.refusesHeartbeat(g, h) && !g.resumeLanesFor(h) && !g.Kind.ConsumerHeartbeat(h) {

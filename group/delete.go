@@ -18,23 +18,23 @@ func (c *deleteCall) respond(m *Machine, entry int, code image.Code) {
 	c.groups[entry].Code = code
 	c.open--
 	if c.open == 0 {
-		m.reign.Parked--
-		m.reign.Reply(c.req, event.DeleteGroupsResult{Groups: c.groups})
+		m.leader.Delayed--
+		m.leader.Reply(c.req, event.DeleteGroupsResult{Groups: c.groups})
 	}
 }
 
 // deleteGroups answers DeleteGroups (key 42) when all its groups are decided.
 func (m *Machine) deleteGroups(d *event.DeleteGroups) {
 	call := &deleteCall{req: d.Req, groups: uniqueGroups(d.Groups)}
-	m.reign.Parked++
+	m.leader.Delayed++
 	call.open = len(call.groups) + 1 // one for this function, so that the response comes last
 	for i := range call.groups {
 		m.deleteOne(call, i)
 	}
 	call.open--
 	if call.open == 0 {
-		m.reign.Parked--
-		m.reign.Reply(call.req, event.DeleteGroupsResult{Groups: call.groups})
+		m.leader.Delayed--
+		m.leader.Reply(call.req, event.DeleteGroupsResult{Groups: call.groups})
 	}
 }
 
@@ -54,18 +54,18 @@ func uniqueGroups(names []string) []event.DeletedGroup {
 // deleteOffsets answers OffsetDelete (key 47).
 func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 	if d.Group == "" {
-		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.InvalidGroupID})
+		m.leader.Reply(d.Req, event.DeleteOffsetsResult{Code: image.InvalidGroupID})
 		return
 	}
 	im := m.image.Group(d.Group)
 	if im == nil {
-		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.GroupIDNotFound})
+		m.leader.Reply(d.Req, event.DeleteOffsetsResult{Code: image.GroupIDNotFound})
 		return
 	}
 	var inUse image.Subscribed
 	if m.stateOf(im) != kind.StateEmpty {
 		if !image.Consumes(m.protocolTypeOf(im)) {
-			m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
+			m.leader.Reply(d.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
 			return
 		}
 		inUse = im.Subscribed()
@@ -88,7 +88,7 @@ func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 		codes = nil
 	}
 	if len(topics) == 0 {
-		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Partitions: codes})
+		m.leader.Reply(d.Req, event.DeleteOffsetsResult{Partitions: codes})
 		return
 	}
 	m.proposeOffsetDelete(d.Req, &image.OffsetDelete{Group: im.Name, Topics: spreadDeletion(m.image.App(im.Name), topics)}, codes)
@@ -110,32 +110,32 @@ func (m *Machine) deleteOne(call *deleteCall, entry int) {
 			g = m.load(name)
 		}
 		parks := im.CountParks()
-		g.ProposeAlone(&image.GroupDelete{Group: g.Name}, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(o image.Outcome) {
+		g.ProposeAlone(&image.GroupDelete{Group: g.Name}, &kind.Waiter{Failed: respond, Abandoned: respond, Committed: func(o image.Outcome) {
 			if o.Code == image.None {
-				m.reign.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "on request", Count: o.Removed})
+				m.leader.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "on request", Count: o.Removed})
 				m.noticeDeletedParks(g.Name, parks)
 			}
 			respond(o.Code)
 			if g.Image == nil {
-				g.RevokeTickets()
+				g.RemovePendingMembers()
 			}
 		}})
 	}
 }
 
-// proposeOffsetDelete parks an OffsetDelete until its record is committed. codes has an entry for each partition; nil if none is
+// proposeOffsetDelete delays an OffsetDelete until its record is committed. codes has an entry for each partition; nil if none is
 // refused.
 func (m *Machine) proposeOffsetDelete(req event.ReqID, r *image.OffsetDelete, codes []image.Code) {
-	m.reign.Parked++
+	m.leader.Delayed++
 	respond := func(result event.DeleteOffsetsResult) {
-		m.reign.Parked--
-		m.reign.Reply(req, result)
+		m.leader.Delayed--
+		m.leader.Reply(req, result)
 	}
 	refuse := func(code image.Code) { respond(event.DeleteOffsetsResult{Code: code}) }
 	parks := m.image.Group(r.Group).CountParks()
-	m.reign.Propose(r, &kind.Waiter{Failed: refuse, Abandoned: refuse, Landed: func(o image.Outcome) {
+	m.leader.Propose(r, &kind.Waiter{Failed: refuse, Abandoned: refuse, Committed: func(o image.Outcome) {
 		if o.Removed > 0 {
-			m.reign.Notice(event.Notice{Kind: event.OffsetsDeleted, Group: r.Group, Count: o.Removed})
+			m.leader.Notice(event.Notice{Kind: event.OffsetsDeleted, Group: r.Group, Count: o.Removed})
 			m.noticeDeletedParks(r.Group, parks)
 		}
 		respond(event.DeleteOffsetsResult{Code: o.Code, Partitions: codes})
@@ -145,7 +145,7 @@ func (m *Machine) proposeOffsetDelete(req event.ReqID, r *image.OffsetDelete, co
 // noticeDeletedParks warns if a group has fewer parked keys than before a deletion.
 func (m *Machine) noticeDeletedParks(group string, before int) {
 	if ended := before - m.image.Group(group).CountParks(); ended > 0 {
-		m.reign.Notice(event.Notice{
+		m.leader.Notice(event.Notice{
 			Kind: event.ParkEnded, Group: group, Count: ended,
 			Reason: "its offset was deleted on request, so auto.offset.reset decides whether its records are delivered",
 		})

@@ -1,11 +1,11 @@
 // Package group is the group coordinator as a pure state machine: events go in, effects come out, and committed records are applied.
 //
-// The machine has two halves. Step decides: it runs on the leader only, touches only volatile state (joins in progress, deadlines, parked
+// The machine has two halves. Step decides: it runs on the leader only, touches only volatile state (joins in progress, deadlines, delayed
 // requests) and returns responses to send and records to replicate. Apply updates the image, which is the replicated state: it runs on
 // every node, in log order, is total and deterministic, and reads only the record and the image.
 //
-// A parked request is one whose response is delayed until a rebalance or a proposal completes: a delayed operation, in Kafka's terms. A
-// kind is a group type: classic, consumer, streams or range.
+// A request is delayed while its response waits for a rebalance or a proposal, like one of Kafka's delayed operations. Only keys are
+// parked. A kind is a group type: classic, consumer, streams or range.
 //
 // The package has no goroutine, channel, clock, randomness or I/O, and does not depend on the iteration order of a map. Time and fresh ids
 // are inputs; waiting requests are [event.ReqID] values; timers are deadlines ([Machine.NextDeadline]).

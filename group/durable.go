@@ -41,15 +41,15 @@ func (m *Machine) protocolTypeOf(im *image.Group) string {
 
 // Stats has counts of the image and the volatile state, for metrics.
 type Stats struct {
-	Groups, Members, Offsets, Parked int
-	GroupsByState                    map[string]int
-	TasksByRole                      [len(tasks.AllRoles)]int // assigned in streams groups
+	Groups, Members, Offsets, Delayed int
+	GroupsByState                     map[string]int
+	TasksByRole                       [len(tasks.AllRoles)]int // assigned in streams groups
 }
 
 // Stats returns the counts; its cost does not grow with the number of offsets.
 func (m *Machine) Stats() Stats {
 	var states [kind.StateCount]int
-	s := Stats{Parked: m.reign.Parked, GroupsByState: make(map[string]int, kind.StateCount)}
+	s := Stats{Delayed: m.leader.Delayed, GroupsByState: make(map[string]int, kind.StateCount)}
 	for _, im := range m.image.Groups() {
 		states[m.stateOf(im)]++
 		for i := 0; im.Streams != nil && i < len(im.Streams.Members); i++ {

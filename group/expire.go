@@ -27,11 +27,11 @@ func (m *Machine) expireOffsets() {
 	}
 	m.sweeps = m.sweeps[n:]
 	if len(m.sweeps) > 0 {
-		m.reign.Timers.Arm(&m.sweep, m.reign.Now)
+		m.leader.Timers.Arm(&m.sweep, m.leader.Now)
 		return
 	}
 	m.sweeps = nil
-	m.reign.Timers.Arm(&m.sweep, m.reign.Now+max(m.reign.Config.RetentionCheckInterval, kind.RetryDelay))
+	m.leader.Timers.Arm(&m.sweep, m.leader.Now+max(m.leader.Config.RetentionCheckInterval, kind.RetryDelay))
 }
 
 // expired lists the expired offsets of a group, with their number and their newest commit time. A pending commit is newer than that, so a
@@ -53,17 +53,17 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 	default:
 		return nil, 0, 0
 	}
-	retention := m.reign.Config.OffsetsRetention.Milliseconds()
+	retention := m.leader.Config.OffsetsRetention.Milliseconds()
 	var sharedTime int64 // of the topic that is being checked
 	isExpired := func(o *image.Offsets, p image.Offset) bool {
 		if _, expire := o.Extra(p); expire >= 0 {
-			return m.reign.Wall >= expire
+			return m.leader.Wall >= expire
 		}
 		base := since
 		if base < 0 {
 			base = max(p.CommitTime, sharedTime)
 		}
-		return m.reign.Wall-base >= retention
+		return m.leader.Wall-base >= retention
 	}
 	for i := 0; i < len(im.Topics); {
 		name := im.Topics[i].Topic.Name
@@ -147,13 +147,13 @@ func (m *Machine) sweepGroup(im *image.Group) {
 }
 
 func (g *loadedGroup) proposeExpiry(r *image.OffsetDelete) {
-	g.ProposeAlone(r, &kind.Waiter{Landed: func(o image.Outcome) {
+	g.ProposeAlone(r, &kind.Waiter{Committed: func(o image.Outcome) {
 		if o.Removed > 0 {
-			g.Notice(event.Notice{Kind: event.OffsetsExpired, Group: g.Name, Count: o.Removed})
+			g.Leader.Notice(event.Notice{Kind: event.OffsetsExpired, Group: g.Name, Count: o.Removed})
 		}
 		if g.Image == nil {
-			g.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "empty and without offsets"})
-			g.RevokeTickets()
+			g.Leader.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "empty and without offsets"})
+			g.RemovePendingMembers()
 		}
 	}})
 }

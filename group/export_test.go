@@ -2,7 +2,7 @@ package group
 
 const RepeatedItems = repeatedItems
 
-func (m *Machine) Config() *Config { return &m.reign.Config }
+func (m *Machine) Config() *Config { return &m.leader.Config }
 
 // Sweep looks at all groups for expired offsets.
 func (m *Machine) Sweep() {

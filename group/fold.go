@@ -24,7 +24,7 @@ const (
 
 // folder holds the fetches that wait for log start offsets, during one term of leadership.
 type folder struct {
-	reign   *kind.Reign
+	leader  *kind.LeaderState
 	answer  func(*event.Fetch)
 	waiting []*waitingFetch
 	starts  map[logName]logStart // the last results
@@ -55,29 +55,29 @@ func (f *folder) await(fetch *event.Fetch) bool {
 	if len(missing) == 0 {
 		return false
 	}
-	w := &waitingFetch{fetch: *fetch, missing: missing, until: f.reign.Now + logStartTimeout}
+	w := &waitingFetch{fetch: *fetch, missing: missing, until: f.leader.Now + logStartTimeout}
 	w.timer.Action = func() { f.retry(w) }
-	f.reign.Timers.Arm(&w.timer, f.reign.Now+logStartRetry)
-	f.reign.Parked++
+	f.leader.Timers.Arm(&w.timer, f.leader.Now+logStartRetry)
+	f.leader.Delayed++
 	f.waiting = append(f.waiting, w)
 	return true
 }
 
 // retry repeats the failed lookups of a fetch, or answers it without them when its time is over.
 func (f *folder) retry(w *waitingFetch) {
-	if f.reign.Now >= w.until {
+	if f.leader.Now >= w.until {
 		f.answer(f.release(w))
 		return
 	}
-	f.reign.Effects.Asks = append(f.reign.Effects.Asks, w.failed...)
+	f.leader.Effects.Asks = append(f.leader.Effects.Asks, w.failed...)
 	w.failed = nil
-	f.reign.Timers.Arm(&w.timer, f.reign.Now+logStartRetry)
+	f.leader.Timers.Arm(&w.timer, f.leader.Now+logStartRetry)
 }
 
 // lookUp asks for the log starts of the uneven partitions that a fetch names, and returns those lookups.
 func (f *folder) lookUp(groups []event.FetchGroup) (asked map[event.Ask]bool) {
 	for i := range groups {
-		im := f.reign.Durable.Group(groups[i].Group)
+		im := f.leader.Durable.Group(groups[i].Group)
 		if im == nil || im.Ranges == nil {
 			continue
 		}
@@ -90,7 +90,7 @@ func (f *folder) lookUp(groups []event.FetchGroup) (asked map[event.Ask]bool) {
 				asked = make(map[event.Ask]bool)
 			}
 			asked[ask] = true
-			f.reign.Effects.Asks = append(f.reign.Effects.Asks, ask)
+			f.leader.Effects.Asks = append(f.leader.Effects.Asks, ask)
 		}
 	}
 	return asked
@@ -104,8 +104,8 @@ func namesPartition(g *event.FetchGroup, pi *image.PartitionImage) bool {
 
 // release ends the wait of a fetch, which the caller answers.
 func (f *folder) release(w *waitingFetch) *event.Fetch {
-	f.reign.Timers.Disarm(&w.timer)
-	f.reign.Parked--
+	f.leader.Timers.Disarm(&w.timer)
+	f.leader.Delayed--
 	f.waiting = slices.DeleteFunc(f.waiting, func(other *waitingFetch) bool { return other == w })
 	return &w.fetch
 }
@@ -114,7 +114,7 @@ func (f *folder) release(w *waitingFetch) *event.Fetch {
 func (f *folder) listed(answers []event.ListedOffset) {
 	for _, a := range answers {
 		if a.At == event.AskEarliest && isFinal(a.Code) {
-			f.starts[logName{a.Topic, a.Partition}] = logStart{a.ID, a.Offset, f.reign.Now}
+			f.starts[logName{a.Topic, a.Partition}] = logStart{a.ID, a.Offset, f.leader.Now}
 		}
 	}
 	for _, w := range slices.Clone(f.waiting) {
@@ -151,7 +151,7 @@ func (f *folder) fold(im *image.Group, topics []event.FetchedTopic) (known bool)
 			}
 			start, ok := f.starts[logName{t.Topic, p.Partition}]
 			ok = ok && start.id == pi.ID
-			known = known && ok && f.reign.Now-start.at <= logStartValid
+			known = known && ok && f.leader.Now-start.at <= logStartValid
 			if at := pi.Fold(start.offset); ok && at.Offset > p.Offset {
 				*p = event.FetchedPartition{Partition: p.Partition, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch}
 			}
@@ -167,7 +167,7 @@ func (f *folder) resign() {
 		for i := range r.Groups {
 			r.Groups[i] = event.FetchedGroup{Group: w.fetch.Groups[i].Group, Code: image.NotCoordinator}
 		}
-		f.reign.Reply(w.fetch.Req, r)
+		f.leader.Reply(w.fetch.Req, r)
 	}
 	f.waiting = nil
 	clear(f.starts)

@@ -12,11 +12,11 @@ import (
 //	I5  Loaded groups: a group is loaded only on the leader, and only if it has state beyond its image.
 //	I6  Member index: the members, by id and by instance, are one set; a classic group's leader is one of them, and its protocols are counted right.
 //	I7  Empty group: a group is Empty without members; with members it may be Empty only until it prepares the first rebalance.
-//	I8  Parked requests: a classic group parks a JoinGroup only in PreparingRebalance or while a static member is being replaced, a SyncGroup only in
+//	I8  Delayed requests: a classic group delays a JoinGroup only in PreparingRebalance or while a static member is being replaced, a SyncGroup only in
 //	    CompletingRebalance; their counts are right.
 //	I9  Committed generation: in CompletingRebalance and Stable the generation is one that was committed: its number is not beyond the image's.
 //	I10 One proposal: requests and deadlines wait only while their group is busy, and a busy group has exactly one pending proposal.
-//	I11 Timers: every member has a deadline, unless it is parked; a group that prepares a rebalance and is not busy has a deadline at which
+//	I11 Timers: every member has a deadline, unless its request is delayed; a group that prepares a rebalance and is not busy has a deadline at which
 //	    that ends.
 //	I12 Deadline heap: deadlines form a heap, and no deadline is ordered later than it is due.
 //	I18 Single owner: in a consumer group no partition is assigned to, or being revoked by, two members.
@@ -41,7 +41,7 @@ func (m *Machine) Check() error {
 		return err
 	}
 	proposals := make(map[*kind.Group]int)
-	m.reign.Flights.Each(func(f *kind.Flight) { proposals[f.Group]++ })
+	m.leader.Proposals.Each(func(f *kind.Proposal) { proposals[f.Group]++ })
 	if g := m.entered; g != nil && m.loaded[g.Name] != g {
 		return fmt.Errorf("invariant I5 (loaded groups): group %s was entered last, but is not loaded", g.Name)
 	}
@@ -56,7 +56,7 @@ func (m *Machine) Check() error {
 			return fmt.Errorf("group %q: %w", g.Name, err)
 		}
 	}
-	return m.reign.Timers.Check()
+	return m.leader.Timers.Check()
 }
 
 func (m *Machine) checkLoaded(g *loadedGroup, proposals int) error {

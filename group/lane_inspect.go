@@ -10,16 +10,16 @@ import (
 
 // followGrants shows a change of the image to the group's observer.
 func (m *Machine) followGrants(g *kind.Group) {
-	if m.reign.Config.Lanes.Inspects {
-		g.Observed.BeginAnew(g.Image != nil && g.Image.Ranges != nil && !m.reign.LaneMode(g.Name).Enabled())
-		g.Observed.Changed(m.image, g.Image, m.servesLanes(g.Name) || g.Image != nil && g.Image.Positions.AnySecured(), m.reign.Now)
+	if m.leader.Config.Lanes.Inspects {
+		g.Observed.BeginAnew(g.Image != nil && g.Image.Ranges != nil && !m.lanes.Mode(g.Name).Enabled())
+		g.Observed.Changed(m.image, g.Image, m.servesLanes(g.Name) || g.Image != nil && g.Image.Positions.AnySecured(), m.leader.Now)
 	}
 }
 
 // noteTold shows the response to a client's OffsetFetch to the group's observer.
 func (m *Machine) noteTold(f *event.Fetch, r *event.FetchedGroup) {
-	if g := m.loaded[r.Group]; g != nil && f.ClientID != nil && m.reign.Config.Lanes.Inspects {
-		g.Observed.Told(m.image, g.Image, *f.ClientID, r.Topics, m.reign.Now)
+	if g := m.loaded[r.Group]; g != nil && f.ClientID != nil && m.leader.Config.Lanes.Inspects {
+		g.Observed.Told(m.image, g.Image, *f.ClientID, r.Topics, m.leader.Now)
 	}
 }
 
@@ -30,18 +30,18 @@ func (m *Machine) listInspection(g *loadedGroup) {
 	if r, ok := g.Kind.(laneKind); ok {
 		interest = max(interest, r.Interest())
 	}
-	if m.inspects(g) && (g.Observed.Due(interest, m.reign.Now) && m.servesLanes(g.Name) || m.positionsDue(g)) {
-		m.reign.Effects.Lanes.Inspections = append(m.reign.Effects.Lanes.Inspections, g.Observed.Inspect(m.image, g.Image, m.reign.Now))
+	if m.inspects(g) && (g.Observed.Due(interest, m.leader.Now) && m.servesLanes(g.Name) || m.positionsDue(g)) {
+		m.leader.Effects.Lanes.Inspections = append(m.leader.Effects.Lanes.Inspections, g.Observed.Inspect(m.image, g.Image, m.leader.Now))
 	}
 }
 
 func (m *Machine) inspects(g *loadedGroup) bool {
-	return m.reign.Config.Lanes.Inspects && g != nil && g.Image != nil && len(g.Image.Members) > 0
+	return m.leader.Config.Lanes.Inspects && g != nil && g.Image != nil && len(g.Image.Members) > 0
 }
 
 func (m *Machine) takeInspection(in *event.Inspection) {
 	if g := m.enter(in.Group); m.inspects(g) {
-		accessChanged := g.Observed.Take(in, m.reign.Now)
+		accessChanged := g.Observed.Take(in, m.leader.Now)
 		g.tendPositions(in)
 		if r, ok := g.Kind.(laneKind); ok {
 			r.Inspected(accessChanged)
@@ -55,8 +55,8 @@ func (m *Machine) takeInspection(in *event.Inspection) {
 // and for a group without members.
 func (m *Machine) Inspect(now time.Time, group string) []event.Inspection {
 	if g := m.loaded[group]; m.inspects(g) {
-		m.reign.Now = max(m.reign.Now, now.Sub(m.leadingSince))
-		return []event.Inspection{g.Observed.Inspect(m.image, g.Image, m.reign.Now)}
+		m.leader.Now = max(m.leader.Now, now.Sub(m.leadingSince))
+		return []event.Inspection{g.Observed.Inspect(m.image, g.Image, m.leader.Now)}
 	}
 	return nil
 }

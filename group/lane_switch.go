@@ -16,7 +16,7 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 	req, name := s.Req, strings.Clone(s.Group)
 	record, refusal := m.laneSwitchRecord(name, s)
 	if record == nil {
-		m.reign.Reply(req, refusal)
+		m.leader.Reply(req, refusal)
 		return
 	}
 	if m.switching == nil {
@@ -24,17 +24,17 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 	}
 	m.switching[name] = record
 	endsParks := m.endsParks(name, record.Mode)
-	m.reign.Parked++
+	m.leader.Delayed++
 	respond := func(code image.Code) {
 		if m.switching[name] == record {
 			delete(m.switching, name)
 		}
-		m.reign.Parked--
-		m.reign.Reply(req, event.SetLanesResult{Code: code})
+		m.leader.Delayed--
+		m.leader.Reply(req, event.SetLanesResult{Code: code})
 	}
-	m.reign.Propose(record, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(image.Outcome) {
-		delete(m.reign.Repeated, name)
-		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Value: record.Mode.String(), Reason: record.Mode.String()})
+	m.leader.Propose(record, &kind.Waiter{Failed: respond, Abandoned: respond, Committed: func(image.Outcome) {
+		delete(m.lanes.Repeated, name)
+		m.leader.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Value: record.Mode.String(), Reason: record.Mode.String()})
 		respond(image.None)
 		if endsParks {
 			m.endParks(name, "lanes are switched off", everyPark)
@@ -54,11 +54,11 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
-	next.NoMerge = next.NoMerge && (current.NoMerge || m.reign.Config.Lanes.AllKeepNoMerge())
+	next.NoMerge = next.NoMerge && (current.NoMerge || m.leader.Config.Lanes.AllKeepNoMerge())
 	// A first split may be applied before this record, which must not pass for a forced one then.
 	maySplit := !current.ForcedOff() && m.image.Group(name).SplitPartitions() == nil
-	next.Level = next.Mode == lane.Off && !s.EndParks && (maySplit || m.reign.MayLevel(name))
-	group, cfg := m.reign.NewGroup(name), &m.reign.Config
+	next.Level = next.Mode == lane.Off && !s.EndParks && (maySplit || m.lanes.MayLevel(name))
+	group, cfg := m.newGroup(name), &m.leader.Config
 	refusal := event.SetLanesResult{Code: image.InvalidConfig}
 	switch why, invalid := unfitForLanes(&group), next.Validate(); {
 	case name == "":
@@ -106,7 +106,7 @@ func (m *Machine) checkLanes(c event.CheckLanes) {
 		d = &event.LaneDescription{Group: c.Group, Mode: lane.Off, BySetting: true}
 		m.describeUse(d)
 	}
-	group := m.reign.NewGroup(c.Group)
+	group := m.newGroup(c.Group)
 	if group.Image != nil {
 		d.Members = len(group.Image.Members)
 	}
@@ -114,5 +114,5 @@ func (m *Machine) checkLanes(c event.CheckLanes) {
 		d.Add(lane.Finding{Kind: lane.Withheld, Cause: lane.CauseAssignor, Text: why})
 	}
 	m.addStoredFindings(d)
-	m.reign.Reply(c.Req, event.CheckLanesResult{Exists: group.Image != nil, Lanes: *d})
+	m.leader.Reply(c.Req, event.CheckLanesResult{Exists: group.Image != nil, Lanes: *d})
 }

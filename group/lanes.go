@@ -40,11 +40,11 @@ func (m *Machine) lanesChanged(name string) {
 
 // considerLanes converts a stable classic group or a consumer group that has lanes switched on, if it needs them.
 func (m *Machine) considerLanes(g *loadedGroup) {
-	if _, converted := g.Kind.(laneKind); !m.reign.Config.Lanes.Enabled || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
-		g.State == kind.StatePreparing || g.State == kind.StateCompleting || m.reign.Now < g.lanesRetryAt {
+	if _, converted := g.Kind.(laneKind); !m.leader.Config.Lanes.Enabled || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
+		g.State == kind.StatePreparing || g.State == kind.StateCompleting || m.leader.Now < g.lanesRetryAt {
 		return
 	}
-	if !m.reign.LaneMode(g.Name).Enabled() {
+	if !m.lanes.Mode(g.Name).Enabled() {
 		if m.LanesOn(g.Name) {
 			m.reconsiderLanes(g) // a hand-over keeps them off for now
 		} else {
@@ -60,7 +60,7 @@ func (m *Machine) considerLanes(g *loadedGroup) {
 		m.reconsiderLanes(g)
 	}
 	if why != "" && why != g.lanesRefused {
-		m.reign.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: why})
+		m.leader.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: why})
 	}
 	g.lanesRefused = why
 }
@@ -73,24 +73,24 @@ func (m *Machine) reconsiderLanes(g *loadedGroup) {
 	if g.lanesTimer.Action == nil {
 		g.lanesTimer = g.NewDeadline(func() { m.considerLanes(g) })
 	}
-	m.reign.Timers.Arm(&g.lanesTimer, m.reign.Now+kind.RetryDelay)
+	m.leader.Timers.Arm(&g.lanesTimer, m.leader.Now+kind.RetryDelay)
 }
 
 // LanesOn reports whether a group has lanes switched on, by its own mode or by the setting. It may be called on a follower.
 func (m *Machine) LanesOn(group string) bool { return m.lanesOnIn(group, m.image.LaneMode(group)) }
 
 // servesLanes reports whether the members of a group may be given lanes.
-func (m *Machine) servesLanes(group string) bool { return m.LanesOn(group) || m.reign.Levels(group) }
+func (m *Machine) servesLanes(group string) bool { return m.LanesOn(group) || m.lanes.Levels(group) }
 
 func (m *Machine) lanesOnIn(group string, mode lane.Mode) bool {
-	c := &m.reign.Config.Lanes
+	c := &m.leader.Config.Lanes
 	return mode.Enabled() || mode == lane.Default && c.Groups != nil && c.Groups(group)
 }
 
 // lanesLookedUp passes the results of lookups to their groups and tables.
 func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 	for i := range results.Surveys {
-		m.reign.Tables.Surveyed(&results.Surveys[i])
+		m.lanes.Tables.Surveyed(&results.Surveys[i])
 	}
 	for i := range results.Inspections {
 		m.takeInspection(&results.Inspections[i])
@@ -154,20 +154,20 @@ func (m *Machine) listLanes(l event.ListLanes) {
 			r.Groups = append(r.Groups, *d)
 		}
 	}
-	m.reign.Reply(l.Req, r)
+	m.leader.Reply(l.Req, r)
 }
 
 // describeLanes returns nil for a group that has neither a mode, nor lanes by the setting, nor a split partition.
 func (m *Machine) describeLanes(name string) *event.LaneDescription {
-	d := event.LaneDescription{Group: name, Mode: m.reign.LaneMode(name), BySetting: m.image.LaneMode(name) == lane.Default, Repeated: m.reign.Repeated[name]}
-	d.Options = m.reign.LaneOptions(name)
-	d.NoMergeByDefault = m.reign.NoMergeByDefault(name)
+	d := event.LaneDescription{Group: name, Mode: m.lanes.Mode(name), BySetting: m.image.LaneMode(name) == lane.Default, Repeated: m.lanes.Repeated[name]}
+	d.Options = m.lanes.Options(name)
+	d.NoMergeByDefault = m.lanes.NoMergeByDefault(name)
 	if im := m.image.Group(name); im != nil {
 		d.Members = len(im.Members)
-		d.Levelling = m.reign.Levels(name)
+		d.Levelling = m.lanes.Levels(name)
 		countLanes(&d, im)
 	}
-	configured := m.reign.ConfiguredLaneMode(name)
+	configured := m.lanes.ConfiguredMode(name)
 	if d.BySetting && !configured.Enabled() && m.image.Group(name).SplitPartitions() == nil && d.Options.IsZero() {
 		return nil
 	}
@@ -181,7 +181,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	if d.Mode.Enabled() {
 		m.addStoredFindings(&d)
 	}
-	if r := m.reign.Releases[name]; r != nil && r.Blocked {
+	if r := m.lanes.Releases[name]; r != nil && r.Blocked {
 		d.Add(blockedFinding(m.image.Group(name)))
 	}
 	m.admission.describeRefusal(m.groupNamed(name), &d)

@@ -22,7 +22,8 @@ const (
 
 // leveller levels such lanes, during one term of leadership.
 type leveller struct {
-	reign  *kind.Reign
+	leader *kind.LeaderState
+	lanes  *kind.LaneState
 	groups map[string]*stop
 }
 
@@ -35,22 +36,22 @@ type stop struct {
 // watch takes a group that runs, or that a new leader has found. im may be nil.
 func (l *leveller) watch(im *image.Group) {
 	if im.SplitPartitions() != nil {
-		l.groups[im.Name] = &stop{until: l.reign.Now + levelPatience}
+		l.groups[im.Name] = &stop{until: l.leader.Now + levelPatience}
 	}
 }
 
 // hasJustStopped reports whether the lookups for a group may still be on their way.
 func (l *leveller) hasJustStopped(group string) bool {
 	s := l.groups[group]
-	return s != nil && l.reign.Now < s.until-levelPatience+levelTime
+	return s != nil && l.leader.Now < s.until-levelPatience+levelTime
 }
 
 // list adds the lookups that are due to the effects.
 func (l *leveller) list() {
 	for _, name := range slices.Sorted(maps.Keys(l.groups)) {
-		im, s := l.reign.Durable.Group(name), l.groups[name]
+		im, s := l.leader.Durable.Group(name), l.groups[name]
 		switch {
-		case im == nil || l.reign.Now > s.until:
+		case im == nil || l.leader.Now > s.until:
 			delete(l.groups, name)
 		case len(im.Staged) > 0:
 			l.watch(im)
@@ -62,8 +63,8 @@ func (l *leveller) list() {
 
 // mayChange reports whether a group's offsets may rise. Once Kafka has got the final ones, higher ones would pass for commits that it lacks.
 func (l *leveller) mayChange(group string) bool {
-	home, link := l.reign.Durable.Home(group), l.reign.Durable.Link(group)
-	release := l.reign.Releases[group]
+	home, link := l.leader.Durable.Home(group), l.leader.Durable.Link(group)
+	release := l.lanes.Releases[group]
 	return (home == nil || !home.Phase.AtKafka()) &&
 		(link == nil || link.Terms.Claim != image.ClaimNone) && (release == nil || !release.Closed)
 }
@@ -75,17 +76,17 @@ func (l *leveller) listPartitions(im *image.Group, s *stop) {
 		if r == nil || s.decided[key] {
 			continue
 		}
-		b := event.Backlog{GroupPartition: key, AskedAt: l.reign.Now}
+		b := event.Backlog{GroupPartition: key, AskedAt: l.leader.Now}
 		for i, lane := range slices.Collect(pi.Cut()) {
 			b.Ranges = append(b.Ranges, event.RangeBacklog{Range: lane, From: r.From[i]})
 		}
-		l.reign.Effects.Lanes.Backlogs = append(l.reign.Effects.Lanes.Backlogs, b)
+		l.leader.Effects.Lanes.Backlogs = append(l.leader.Effects.Lanes.Backlogs, b)
 	}
 }
 
 // take takes the result of any lookup.
 func (l *leveller) take(b *event.Backlog) {
-	im, s := l.reign.Durable.Group(b.Group), l.groups[b.Group]
+	im, s := l.leader.Durable.Group(b.Group), l.groups[b.Group]
 	if s == nil || im == nil || im.Ranges == nil || b.Code != image.None || s.decided[b.GroupPartition] || !l.mayChange(b.Group) {
 		return
 	}
@@ -99,7 +100,7 @@ func (l *leveller) take(b *event.Backlog) {
 	}
 	s.decided[b.GroupPartition] = true
 	if l.isLevel(b, pi, r.To) {
-		l.reign.Propose(r, &kind.Waiter{Landed: func(image.Outcome) {}, Failed: func(image.Code) { clear(s.decided) }})
+		l.leader.Propose(r, &kind.Waiter{Committed: func(image.Outcome) {}, Failed: func(image.Code) { clear(s.decided) }})
 	}
 }
 
@@ -120,7 +121,7 @@ func answers(b *event.Backlog, pi *image.PartitionImage, r *image.LaneLevel) boo
 // isLevel reports whether all lanes may rise to an offset. A log that may have been truncated, or has lost records of a lane, is left to the
 // next members, for whom that is checked and reported.
 func (l *leveller) isLevel(b *event.Backlog, pi *image.PartitionImage, to int64) bool {
-	guard := l.reign.Durable.LaneGuard(b.Group)
+	guard := l.leader.Durable.LaneGuard(b.Group)
 	if b.End.LeaderEpoch != pi.Lanes.Verified.LeaderEpoch || b.End.Offset < to || len(guard.Undos) > 0 || guard.ResumesAfter {
 		return false
 	}

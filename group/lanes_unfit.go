@@ -22,7 +22,8 @@ const refusalShown = 6 * time.Minute
 
 // admission decides on such members, during one term of leadership.
 type admission struct {
-	reign    *kind.Reign
+	leader   *kind.LeaderState
+	lanes    *kind.LaneState
 	leveller *leveller
 	refused  map[string]refusedApplicant // by group
 }
@@ -40,7 +41,7 @@ type refusedApplicant struct {
 }
 
 func (ad *admission) applicantFor(topics []string, assignsItself bool) applicant {
-	if v := viewAmong(&ad.reign.Config, topics); v != "" {
+	if v := viewAmong(&ad.leader.Config, topics); v != "" {
 		return applicant{topics, "reads the view " + v}
 	}
 	if assignsItself {
@@ -57,7 +58,7 @@ func (ad *admission) refusesJoin(g *loadedGroup, j *event.Join) bool {
 	a := ad.applicantFor(j.Subscription.Topics, bringsAssignor(j))
 	r := ad.checkApplicant(g, a, image.InconsistentGroupProtocol)
 	if r != nil {
-		ad.reign.RefuseJoin(j, r.Code, j.MemberID)
+		ad.leader.RefuseJoin(j, r.Code, j.MemberID)
 	}
 	return r != nil
 }
@@ -69,7 +70,7 @@ func (ad *admission) refusesHeartbeat(g *loadedGroup, h *event.ConsumerHeartbeat
 	}
 	r := ad.checkApplicant(g, ad.applicantFor(topicsOf(h), false), image.InvalidRequest)
 	if r != nil {
-		ad.reign.RefuseHeartbeat(h, kind.HeartbeatError(r.Code, "%s", r.Message))
+		ad.leader.RefuseHeartbeat(h, kind.HeartbeatError(r.Code, "%s", r.Message))
 	}
 	return r != nil
 }
@@ -81,7 +82,7 @@ func (ad *admission) refusesStreams(g *loadedGroup, h *event.StreamsHeartbeat) b
 	}
 	r := ad.checkApplicant(g, applicant{h.Topology.Topics(), "is a Kafka Streams client"}, image.InvalidRequest)
 	if r != nil {
-		ad.reign.RefuseStreams(h, r)
+		ad.leader.RefuseStreams(h, r)
 	}
 	return r != nil
 }
@@ -97,12 +98,12 @@ func (ad *admission) checkApplicant(g *loadedGroup, a applicant, fatal image.Cod
 	if why == "" {
 		return nil
 	}
-	now := ad.reign.Now
+	now := ad.leader.Now
 	maps.DeleteFunc(ad.refused, func(_ string, r refusedApplicant) bool { return now-r.at > refusalShown })
 	last, known := ad.refused[g.Name]
 	if !known || last.unfit != a.unfit || now-last.reportedAt >= time.Minute {
 		last.reportedAt = now
-		ad.reign.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: why})
+		ad.leader.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: why})
 	}
 	ad.refused[g.Name] = refusedApplicant{applicant{slices.Clone(a.topics), a.unfit}, now, last.reportedAt}
 	if g.id == rangeKind { // it refuses the applicant itself
@@ -127,9 +128,9 @@ func (ad *admission) undecided(g *loadedGroup, a applicant, why string) bool {
 // splitFor lists the partitions of some topics that the group keeps in lanes or with a parked key, and that no member reads yet.
 func (ad *admission) splitFor(g *kind.Group, topics []string) (split []*image.PartitionImage) {
 	topics = ad.withViewedTopics(g.Image, topics)
-	levels, parks := ad.reign.MayLevel(g.Name), g.LaneMode(g.Name).Enabled()
+	levels, parks := ad.lanes.MayLevel(g.Name), g.LaneState.Mode(g.Name).Enabled()
 	for _, pi := range g.Image.Ranges.Partitions {
-		t := ad.reign.Durable.Topic(pi.Topic)
+		t := ad.leader.Durable.Topic(pi.Topic)
 		if (levels && pi.Lanes != nil || parks && pi.HasParks()) && slices.Contains(topics, pi.Topic) && t.Exists() && t.ID == pi.ID {
 			split = append(split, pi)
 		}
@@ -143,7 +144,7 @@ func (ad *admission) splitFor(g *kind.Group, topics []string) (split []*image.Pa
 
 // withViewedTopics adds the topic of each view in which a group has no offsets: it would begin there at the topic's lowest lane.
 func (ad *admission) withViewedTopics(im *image.Group, names []string) []string {
-	topicOf := ad.reign.Config.TopicOfView
+	topicOf := ad.leader.Config.TopicOfView
 	if topicOf == nil {
 		return names
 	}
@@ -162,7 +163,7 @@ func (ad *admission) whyRefused(g *kind.Group, a applicant) string {
 		switch {
 		case a.unfit == "" || slices.ContainsFunc(g.Image.Ranges.Members, func(mb image.RangeMember) bool { return !mb.Plain }):
 			return ""
-		case !g.LaneMode(g.Name).Enabled() && !g.Levels(g.Name):
+		case !g.LaneState.Mode(g.Name).Enabled() && !g.LaneState.Levels(g.Name):
 			return "a member is refused: it " + a.unfit + ", and the present members have had lanes; stop them first"
 		}
 		return "a member is refused: it " + a.unfit + ", and the group runs on lanes; " +
@@ -188,7 +189,7 @@ func (ad *admission) whyRefused(g *kind.Group, a applicant) string {
 // describeRefusal adds the group's last refusal, while its cause lasts.
 func (ad *admission) describeRefusal(g *kind.Group, d *event.LaneDescription) {
 	r, ok := ad.refused[d.Group]
-	if !ok || ad.reign.Now-r.at > refusalShown || g.Image == nil || g.Image.Ranges == nil {
+	if !ok || ad.leader.Now-r.at > refusalShown || g.Image == nil || g.Image.Ranges == nil {
 		return
 	}
 	if why := ad.whyRefused(g, r.applicant); why != "" {

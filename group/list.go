@@ -35,7 +35,7 @@ func (m *Machine) list(l *event.List) {
 		}
 	}
 	slices.SortFunc(r.Groups, func(a, b event.ListedGroup) int { return strings.Compare(a.Group, b.Group) })
-	m.reign.Reply(l.Req, r)
+	m.leader.Reply(l.Req, r)
 }
 
 // matches reports whether a state passes a filter; unknown values match nothing. As in Kafka, states are trimmed and types are not.

@@ -14,13 +14,13 @@ func (m *Machine) answerLoading(ev event.Event) {
 	const code = image.CoordinatorLoadInProgress
 	switch ev := ev.(type) {
 	case *event.Heartbeat:
-		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
+		m.leader.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
 	case event.Heartbeat:
-		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
+		m.leader.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
 	case *event.ConsumerHeartbeat:
-		m.reign.Reply(ev.Req, cmp.Or(checkHeartbeat(ev), &event.ConsumerHeartbeatResult{Code: code}))
+		m.leader.Reply(ev.Req, cmp.Or(checkHeartbeat(ev), &event.ConsumerHeartbeatResult{Code: code}))
 	case *event.StreamsHeartbeat:
-		m.reign.Reply(ev.Req, cmp.Or(checkStreamsHeartbeat(ev), &kind.Refusal{Code: code}).ForStreams())
+		m.leader.Reply(ev.Req, cmp.Or(checkStreamsHeartbeat(ev), &kind.Refusal{Code: code}).ForStreams())
 	case event.DescribeStreams:
 		m.answerLoading(event.Describe{Req: ev.Req, Groups: ev.Groups})
 	case event.DescribeConsumers:
@@ -28,58 +28,58 @@ func (m *Machine) answerLoading(ev event.Event) {
 	case event.Join:
 		switch {
 		case ev.Group == "":
-			m.reign.Reply(ev.Req, kind.RefusedJoin(image.InvalidGroupID, ev.MemberID))
-		case ev.SessionTimeout < m.reign.Config.MinSessionTimeout || ev.SessionTimeout > m.reign.Config.MaxSessionTimeout:
-			m.reign.Reply(ev.Req, kind.RefusedJoin(image.InvalidSessionTimeout, ev.MemberID))
+			m.leader.Reply(ev.Req, kind.RefusedJoin(image.InvalidGroupID, ev.MemberID))
+		case ev.SessionTimeout < m.leader.Config.MinSessionTimeout || ev.SessionTimeout > m.leader.Config.MaxSessionTimeout:
+			m.leader.Reply(ev.Req, kind.RefusedJoin(image.InvalidSessionTimeout, ev.MemberID))
 		default:
-			m.reign.Reply(ev.Req, kind.RefusedJoin(code, ev.MemberID))
+			m.leader.Reply(ev.Req, kind.RefusedJoin(code, ev.MemberID))
 		}
 	case event.Sync:
 		if ev.Version >= 5 && (ev.ProtocolType == nil || ev.ProtocolName == nil) {
-			m.reign.Reply(ev.Req, event.SyncResult{Code: image.InconsistentGroupProtocol})
+			m.leader.Reply(ev.Req, event.SyncResult{Code: image.InconsistentGroupProtocol})
 			return
 		}
-		m.reign.Reply(ev.Req, event.SyncResult{Code: noGroup(ev.Group, image.RebalanceInProgress)})
+		m.leader.Reply(ev.Req, event.SyncResult{Code: noGroup(ev.Group, image.RebalanceInProgress)})
 	case event.Leave:
-		m.reign.Reply(ev.Req, event.LeaveResult{Code: noGroup(ev.Group, code)})
+		m.leader.Reply(ev.Req, event.LeaveResult{Code: noGroup(ev.Group, code)})
 	case *event.Commit:
-		m.reign.Reply(ev.Req, kind.CommitResult(code))
+		m.leader.Reply(ev.Req, kind.CommitResult(code))
 	case *event.TxnCommit:
-		m.reign.Reply(ev.Req, kind.CommitResult(noGroup(ev.Group, code)))
+		m.leader.Reply(ev.Req, kind.CommitResult(noGroup(ev.Group, code)))
 	case event.Fetch:
 		r := event.FetchResult{Groups: make([]event.FetchedGroup, len(ev.Groups))}
 		for i := range ev.Groups {
 			r.Groups[i] = event.FetchedGroup{Group: ev.Groups[i].Group, Code: code}
 		}
-		m.reign.Reply(ev.Req, r)
+		m.leader.Reply(ev.Req, r)
 	case event.DeleteOffsets:
-		m.reign.Reply(ev.Req, event.DeleteOffsetsResult{Code: noGroup(ev.Group, code)})
+		m.leader.Reply(ev.Req, event.DeleteOffsetsResult{Code: noGroup(ev.Group, code)})
 	case event.Describe:
 		r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(ev.Groups))}
 		for i, name := range ev.Groups {
 			r.Groups[i] = event.DescribedGroup{Group: name, Code: code}
 		}
-		m.reign.Reply(ev.Req, r)
+		m.leader.Reply(ev.Req, r)
 	case event.Replicate:
-		m.reign.Reply(ev.Req, kind.CommitResult(code))
+		m.leader.Reply(ev.Req, kind.CommitResult(code))
 	case event.CheckLanes:
-		m.reign.Reply(ev.Req, event.CheckLanesResult{Code: code})
+		m.leader.Reply(ev.Req, event.CheckLanesResult{Code: code})
 	case event.Release:
-		m.reign.Reply(ev.Req, event.ReleaseResult{Code: code})
+		m.leader.Reply(ev.Req, event.ReleaseResult{Code: code})
 	case event.SetLanes:
-		m.reign.Reply(ev.Req, event.SetLanesResult{Code: code})
+		m.leader.Reply(ev.Req, event.SetLanesResult{Code: code})
 	case event.ChangePark:
-		m.reign.Reply(ev.Req, event.ChangeParkResult{Code: code})
+		m.leader.Reply(ev.Req, event.ChangeParkResult{Code: code})
 	case event.ListLanes:
-		m.reign.Reply(ev.Req, event.ListLanesResult{Code: code})
+		m.leader.Reply(ev.Req, event.ListLanesResult{Code: code})
 	case event.List:
-		m.reign.Reply(ev.Req, event.ListResult{Code: code})
+		m.leader.Reply(ev.Req, event.ListResult{Code: code})
 	case event.DeleteGroups:
 		call := uniqueGroups(ev.Groups)
 		for i := range call {
 			call[i].Code = code
 		}
-		m.reign.Reply(ev.Req, event.DeleteGroupsResult{Groups: call})
+		m.leader.Reply(ev.Req, event.DeleteGroupsResult{Groups: call})
 	}
 }
 

@@ -18,7 +18,8 @@ type Machine struct {
 	order        []*loadedGroup          // the values of loaded, in a deterministic order; order[g.place] == g
 	entered      *loadedGroup            // nil or in loaded: the group of the last event, since consecutive events often have the same
 	image        *image.State            // holds only committed records
-	reign        kind.Reign
+	leader       kind.LeaderState
+	lanes        kind.LaneState
 	folder       folder
 	leveller     leveller
 	admission    admission
@@ -42,14 +43,15 @@ func New(cfg Config) *Machine {
 			g.Image = im
 		}
 	})
-	m.reign = kind.Reign{Config: cfg, Durable: m.image, Flights: kind.NewFlights(), Dispatch: m.redispatch}
-	m.folder = folder{reign: &m.reign, answer: m.fetch, starts: make(map[logName]logStart)}
-	m.sweep.Action, m.reign.Tables.Wake = m.expireOffsets, m.lanesChanged
+	m.leader = kind.LeaderState{Config: cfg, Durable: m.image, Proposals: kind.NewProposals(), Dispatch: m.redispatch}
+	m.folder = folder{leader: &m.leader, answer: m.fetch, starts: make(map[logName]logStart)}
+	m.lanes = kind.NewLaneState(&m.leader, m.lanesChanged)
+	m.sweep.Action = m.expireOffsets
 	return m
 }
 
 // Configure changes the settings for later steps. Deadlines that are armed, and the sessions of present members, may keep the old ones.
-func (m *Machine) Configure(change func(*Config)) { change(&m.reign.Config) }
+func (m *Machine) Configure(change func(*Config)) { change(&m.leader.Config) }
 
 // Lead starts leadership with fresh volatile state: every known member gets a full session from now. Before Lead and after Resign, Step
 // answers like a loading coordinator: NONE to Heartbeat, REBALANCE_IN_PROGRESS to SyncGroup, and COORDINATOR_LOAD_IN_PROGRESS to the
@@ -61,16 +63,13 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	}
 	m.leading = true
 	m.leadingSince = now
-	m.reign.Now = 0
-	m.reign.Wall = now.UnixMilli()
-	m.reign.Timers.Arm(&m.sweep, m.reign.Config.RetentionCheckInterval)
+	m.leader.Now = 0
+	m.leader.Wall = now.UnixMilli()
+	m.leader.Timers.Arm(&m.sweep, m.leader.Config.RetentionCheckInterval)
 	m.describers = nil
-	m.reign.Tables.Lead(&m.reign)
-	m.reign.Repeated = make(map[string]int64)
-	m.reign.Releases = make(map[string]*kind.Release)
-	m.reign.Probes = make(map[string]*kind.Probing)
-	m.leveller = leveller{reign: &m.reign, groups: make(map[string]*stop)}
-	m.admission = admission{reign: &m.reign, leveller: &m.leveller, refused: make(map[string]refusedApplicant)}
+	m.lanes.Lead()
+	m.leveller = leveller{leader: &m.leader, lanes: &m.lanes, groups: make(map[string]*stop)}
+	m.admission = admission{leader: &m.leader, lanes: &m.lanes, leveller: &m.leveller, refused: make(map[string]refusedApplicant)}
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
 			m.considerLanes(m.load(im.Name))
@@ -84,7 +83,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	return m.end()
 }
 
-// Resign ends leadership: parked requests are answered with NotCoordinator, and pending proposals are forgotten.
+// Resign ends leadership: delayed requests are answered with NotCoordinator, and pending proposals are forgotten.
 func (m *Machine) Resign() event.Effects {
 	m.begin()
 	if m.leading {
@@ -98,8 +97,8 @@ func (m *Machine) Resign() event.Effects {
 func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 	m.begin()
 	if m.leading {
-		m.reign.Now = max(m.reign.Now, now.Sub(m.leadingSince))
-		m.reign.Wall = now.UnixMilli()
+		m.leader.Now = max(m.leader.Now, now.Sub(m.leadingSince))
+		m.leader.Wall = now.UnixMilli()
 		m.dispatch(ev)
 	} else {
 		m.answerLoading(ev)
@@ -109,7 +108,7 @@ func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 
 // dispatch passes an event to its handler.
 func (m *Machine) dispatch(ev event.Event) {
-	if len(m.reign.Releases) > 0 && m.refuseIfClosed(ev) || len(m.image.Apps()) > 0 && m.refuseIfScaled(ev) {
+	if len(m.lanes.Releases) > 0 && m.refuseIfClosed(ev) || len(m.image.Apps()) > 0 && m.refuseIfScaled(ev) {
 		return
 	}
 	switch ev := ev.(type) {
@@ -143,12 +142,12 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.deleteOffsets(&ev)
 	case event.Describe:
 		m.noteDescriber(&ev)
-		m.reign.Reply(ev.Req, m.showReal(m.describe(ev.Groups, ev.Version), ev.Client))
+		m.leader.Reply(ev.Req, m.showReal(m.describe(ev.Groups, ev.Version), ev.Client))
 	case event.DescribeConsumers:
-		m.reign.Reply(ev.Req, m.describeType(ev.Groups, "consumer", func(g *event.DescribedGroup) bool { return g.Consumer != nil }))
+		m.leader.Reply(ev.Req, m.describeType(ev.Groups, "consumer", func(g *event.DescribedGroup) bool { return g.Consumer != nil }))
 	case event.DescribeStreams:
 		r := m.describeType(ev.Groups, "streams", func(g *event.DescribedGroup) bool { return g.Streams != nil })
-		m.reign.Reply(ev.Req, m.showReal(r, ev.Client))
+		m.leader.Reply(ev.Req, m.showReal(r, ev.Client))
 	case event.List:
 		m.list(&ev)
 	case event.OffsetsListed:
@@ -190,7 +189,7 @@ func (m *Machine) dispatch(ev event.Event) {
 
 // NextDeadline returns when Step(now, Tick{}) is next due.
 func (m *Machine) NextDeadline() (time.Time, bool) {
-	d := m.reign.Timers.Next()
+	d := m.leader.Timers.Next()
 	if d == nil {
 		return time.Time{}, false
 	}
@@ -201,11 +200,11 @@ func (m *Machine) end() event.Effects {
 	if build.Invariants {
 		m.mustHold()
 	}
-	return m.reign.Effects
+	return m.leader.Effects
 }
 
 func (m *Machine) resign() {
-	m.reign.AbandonFlights()
+	m.leader.AbandonProposals()
 	m.folder.resign()
 	for _, g := range m.order {
 		g.eachKind(kind.Kind.Resign)
@@ -215,18 +214,18 @@ func (m *Machine) resign() {
 	}
 	clear(m.loaded)
 	clear(m.upserting)
-	clear(m.reign.Probes)
-	m.reign.Timers.Reset()
+	m.lanes.Resign()
+	m.leader.Timers.Reset()
 	m.order = nil
 	m.entered = nil
 	m.sweeps = nil
 	m.leading = false
-	m.reign.Parked = 0
+	m.leader.Delayed = 0
 }
 
 // tick fires the expired deadlines in order. Deadlines that they arm for the same instant wait for the next tick.
 func (m *Machine) tick() {
-	for _, d := range m.reign.Timers.TakeOverdue(m.reign.Now) {
+	for _, d := range m.leader.Timers.TakeOverdue(m.leader.Now) {
 		m.fire(d)
 	}
 }
@@ -248,7 +247,7 @@ func (m *Machine) fire(d *kind.Deadline) {
 }
 
 func (m *Machine) begin() {
-	fx := &m.reign.Effects
+	fx := &m.leader.Effects
 	empty(&fx.Replies)
 	empty(&fx.Proposals)
 	empty(&fx.Notices)

@@ -3,6 +3,7 @@ package group
 import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
 // This file has the checks of members' requests that are common to all kinds, and the responses for groups that are not loaded.
@@ -10,15 +11,15 @@ import (
 // join handles a JoinGroup (key 11).
 func (m *Machine) join(j event.Join) {
 	if j.Group == "" {
-		m.reign.RefuseJoin(&j, image.InvalidGroupID, j.MemberID)
+		m.leader.RefuseJoin(&j, image.InvalidGroupID, j.MemberID)
 		return
 	}
-	if cfg := &m.reign.Config; j.SessionTimeout < cfg.MinSessionTimeout || j.SessionTimeout > cfg.MaxSessionTimeout {
-		m.reign.RefuseJoin(&j, image.InvalidSessionTimeout, j.MemberID)
+	if cfg := &m.leader.Config; j.SessionTimeout < cfg.MinSessionTimeout || j.SessionTimeout > cfg.MaxSessionTimeout {
+		m.leader.RefuseJoin(&j, image.InvalidSessionTimeout, j.MemberID)
 		return
 	}
 	if image.ProfileOf(j.Protocols) != nil {
-		m.reign.RefuseJoin(&j, image.InconsistentGroupProtocol, j.MemberID)
+		m.leader.RefuseJoin(&j, image.InconsistentGroupProtocol, j.MemberID)
 		return
 	}
 	g := m.enter(j.Group)
@@ -29,14 +30,14 @@ func (m *Machine) join(j event.Join) {
 	case j.MemberID == "":
 		g = m.create(j.Group)
 	default:
-		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
+		m.leader.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
 		return
 	}
 	if m.admission.refusesJoin(g, &j) {
 		m.unloadIfIdle(g)
 		return
 	}
-	if j.InstanceID != nil && m.reign.Config.Lanes.Inspects {
+	if j.InstanceID != nil && m.leader.Config.Lanes.Inspects {
 		g.Observed.Rejoins(g.Image, *j.InstanceID, j.Client.ID)
 	}
 	if g.needsLanes(&j) && !m.admitsTool(g, &j) || !g.Kind.Join(&j) {
@@ -50,9 +51,9 @@ func (m *Machine) join(j event.Join) {
 func (m *Machine) sync(s event.Sync) {
 	switch g := m.enter(s.Group); {
 	case s.Version >= 5 && (s.ProtocolType == nil || s.ProtocolName == nil):
-		m.reign.Reply(s.Req, event.SyncResult{Code: image.InconsistentGroupProtocol})
+		m.leader.Reply(s.Req, event.SyncResult{Code: image.InconsistentGroupProtocol})
 	case g == nil || s.Group == "":
-		m.reign.Reply(s.Req, event.SyncResult{Code: noGroup(s.Group, image.UnknownMemberID)})
+		m.leader.Reply(s.Req, event.SyncResult{Code: noGroup(s.Group, image.UnknownMemberID)})
 	default:
 		g.Kind.Sync(&s)
 	}
@@ -67,16 +68,16 @@ func (m *Machine) heartbeat(h *event.Heartbeat) {
 		code = g.Kind.Heartbeat(h.MemberID, h.InstanceID, h.Generation)
 	}
 	if code == image.None {
-		m.reign.Reply(h.Req, event.HeartbeatResult{}) // converting a constant to an interface does not allocate
+		m.leader.Reply(h.Req, event.HeartbeatResult{}) // converting a constant to an interface does not allocate
 		return
 	}
-	m.reign.Reply(h.Req, event.HeartbeatResult{Code: code})
+	m.leader.Reply(h.Req, event.HeartbeatResult{Code: code})
 }
 
 // leave handles a LeaveGroup (key 13).
 func (m *Machine) leave(l event.Leave) {
 	if l.Group == "" {
-		m.reign.Reply(l.Req, event.LeaveResult{Code: image.InvalidGroupID})
+		m.leader.Reply(l.Req, event.LeaveResult{Code: image.InvalidGroupID})
 		return
 	}
 	if g := m.enter(l.Group); g != nil {
@@ -84,7 +85,7 @@ func (m *Machine) leave(l event.Leave) {
 		m.unloadIfIdle(g)
 		return
 	}
-	m.reign.RefuseLeave(&l)
+	m.leader.RefuseLeave(&l)
 }
 
 // commit handles an OffsetCommit (key 8).
@@ -102,5 +103,5 @@ func (m *Machine) commit(c *event.Commit) {
 		}
 		return
 	}
-	m.reign.CommitWithoutMembers(m.image.Group(c.Group), c)
+	kind.CommitWithoutMembers(&m.leader, &m.lanes, m.image.Group(c.Group), c)
 }

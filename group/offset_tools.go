@@ -48,7 +48,7 @@ func (m *Machine) noteDescriber(d *event.Describe) {
 		m.describers = slices.Delete(m.describers, 0, 1)
 	}
 	client := image.Client{ID: strings.Clone(d.Client.ID), Host: strings.Clone(d.Client.Host)}
-	m.describers = append(m.describers, describer{im.Name, client, im.Generation, m.reign.Now})
+	m.describers = append(m.describers, describer{im.Name, client, im.Generation, m.leader.Now})
 }
 
 // admitsTool reports whether the first join of a split group is the tool's, and if so begins its visit.
@@ -57,18 +57,18 @@ func (m *Machine) admitsTool(g *loadedGroup, j *event.Join) bool {
 		len(j.Protocols) == 1 && j.Protocols[0].Name == toolAssignor && len(j.Subscription.Topics) == 1 &&
 		j.SessionTimeout == toolSessionTimeout && j.RebalanceTimeout == toolRebalanceTimeout &&
 		slices.ContainsFunc(m.describers, func(d describer) bool {
-			return d.group == g.Name && d.client == j.Client && d.generation == g.Image.Generation && g.Now-d.at <= toolJoinsWithin
+			return d.group == g.Name && d.client == j.Client && d.generation == g.Image.Generation && g.Leader.Now-d.at <= toolJoinsWithin
 		})
 	g.toolUntil = 0
 	if isTool {
-		g.toolUntil = g.Now + toolStaysFor
+		g.toolUntil = g.Leader.Now + toolStaysFor
 	}
 	return isTool
 }
 
 // hasTool reports whether the tool is the group's only member.
 func (g *loadedGroup) hasTool() bool {
-	return g.Now < g.toolUntil && g.id == classicKind && g.State == kind.StateStable && len(g.Image.Members) == 1
+	return g.Leader.Now < g.toolUntil && g.id == classicKind && g.State == kind.StateStable && len(g.Image.Members) == 1
 }
 
 // commitForTool moves all lanes of the partitions. A classic member's commit would leave those that are ahead of it. It returns false for
@@ -79,10 +79,10 @@ func (g *loadedGroup) commitForTool(c *event.Commit) bool {
 	}
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
 	if g.Image.HasParks() {
-		g.ResetOffsets(g.Name, c, guard)
+		g.LaneState.ResetOffsets(g.Name, c, guard)
 		return true
 	}
-	r := &image.RangeCommit{Group: g.Name, Guard: guard, CommitTime: g.Wall, MaxSteps: 1}
+	r := &image.RangeCommit{Group: g.Name, Guard: guard, CommitTime: g.Leader.Wall, MaxSteps: 1}
 	for _, t := range c.Topics {
 		topic := image.RangeTopic{Name: t.Name, ID: t.ID}
 		for _, p := range t.Partitions {
@@ -94,6 +94,6 @@ func (g *loadedGroup) commitForTool(c *event.Commit) bool {
 		}
 		r.Topics = append(r.Topics, topic)
 	}
-	g.AwaitCommit(g.Propose(r, nil), g.Name, c, nil)
+	g.Leader.AwaitCommit(g.Leader.Propose(r, nil), g.Name, c, nil)
 	return true
 }

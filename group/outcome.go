@@ -10,23 +10,23 @@ import (
 
 // committed handles the outcome of a committed proposal.
 func (m *Machine) committed(c *event.Committed) {
-	f := m.reign.Flights.Land(c.Token)
+	f := m.leader.Proposals.Take(c.Token)
 	if f.Group == nil {
-		m.reign.Landed(&f, &c.Outcome)
+		m.leader.Committed(&f, &c.Outcome)
 		return
 	}
-	m.unblock(f.Group, func() { m.reign.Landed(&f, &c.Outcome) })
+	m.unblock(f.Group, func() { m.leader.Committed(&f, &c.Outcome) })
 }
 
 // failed handles a failed proposal. The record may still be committed later: it then advances the image's sequence number, and the next
 // proposal starts from there.
 func (m *Machine) failed(token event.Token, code image.Code) {
-	f := m.reign.Flights.Land(token)
+	f := m.leader.Proposals.Take(token)
 	if f.Group == nil {
-		m.reign.Failed(&f, code)
+		m.leader.Failed(&f, code)
 		return
 	}
-	m.unblock(f.Group, func() { m.reign.Failed(&f, code) })
+	m.unblock(f.Group, func() { m.leader.Failed(&f, code) })
 }
 
 // unblock ends the proposal that kept a group busy. It converts the group if the record changed its kind, calls respond for the record's

@@ -45,10 +45,10 @@ func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []eve
 // positionsDue reports whether a group with members is to be inspected for the sake of its positions.
 func (m *Machine) positionsDue(g *loadedGroup) bool {
 	if ps := g.Image.Positions; ps != nil && (ps.Awaited > 0 || ps.AnySecured()) {
-		return g.Observed.Due(observe.Probing, m.reign.Now)
+		return g.Observed.Due(observe.Probing, m.leader.Now)
 	}
 	mayReturn := m.image.Home(g.Name) != nil
-	return mayReturn && g.Observed.LacksStart() && g.Observed.Due(observe.Unsplit, m.reign.Now)
+	return mayReturn && g.Observed.LacksStart() && g.Observed.Due(observe.Unsplit, m.leader.Now)
 }
 
 func (g *loadedGroup) tendPositions(in *event.Inspection) {
@@ -58,5 +58,5 @@ func (g *loadedGroup) tendPositions(in *event.Inspection) {
 
 // awaitsMembers reports whether an empty group holds positions for the members of a hand-over, and so must not expire.
 func (m *Machine) awaitsMembers(im *image.Group) bool {
-	return im.Positions != nil && (m.reign.Wall <= im.Positions.Until || m.image.HandsOver(im.Name))
+	return im.Positions != nil && (m.leader.Wall <= im.Positions.Until || m.image.HandsOver(im.Name))
 }

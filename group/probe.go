@@ -18,12 +18,12 @@ const probeInterval = time.Second
 
 // stepProbe creates, steps or drops the probe of a group, and reports whether the group has to plan again.
 func (m *Machine) stepProbe(name string) (changed bool) {
-	r := &m.reign
-	p := r.Probes[name]
+	r := &m.leader
+	p := m.lanes.Probes[name]
 	if !m.wantsProbe(name, p) {
 		if p != nil {
 			r.Timers.Disarm(&p.Timer)
-			delete(r.Probes, name)
+			delete(m.lanes.Probes, name)
 		}
 		return p != nil && p.Running()
 	}
@@ -31,7 +31,7 @@ func (m *Machine) stepProbe(name string) (changed bool) {
 	if p == nil {
 		own := g.Name
 		p = &kind.Probing{Timer: kind.Deadline{Action: func() { m.advanceProbe(own) }}}
-		r.Probes[own] = p
+		m.lanes.Probes[own] = p
 	}
 	r.Timers.Arm(&p.Timer, r.Now+probeInterval)
 	before := p.Version()
@@ -41,11 +41,11 @@ func (m *Machine) stepProbe(name string) (changed bool) {
 
 // wantsProbe reports whether a group is to be watched. p is its present probe, or nil.
 func (m *Machine) wantsProbe(name string, p *kind.Probing) bool {
-	if m.reign.LaneOptions(name).ParkAfter <= 0 || !m.LanesOn(name) { // not by LaneMode, which is off while an empty group may return to Kafka
+	if m.lanes.Options(name).ParkAfter <= 0 || !m.LanesOn(name) { // not by LaneMode, which is off while an empty group may return to Kafka
 		return false
 	}
 	im := m.image.Group(name)
-	return im != nil && (len(im.Members) > 0 || m.reign.Wall-im.StateTime < probe.MemberPatience.Milliseconds() || p != nil && p.Running())
+	return im != nil && (len(im.Members) > 0 || m.leader.Wall-im.StateTime < probe.MemberPatience.Milliseconds() || p != nil && p.Running())
 }
 
 func (m *Machine) advanceProbe(name string) {
@@ -56,20 +56,20 @@ func (m *Machine) advanceProbe(name string) {
 
 // listProbeLookups asks the questions of all probes. Those about one log share a lookup.
 func (m *Machine) listProbeLookups() {
-	for _, name := range slices.Sorted(maps.Keys(m.reign.Probes)) {
-		lookups, byLog := m.reign.Effects.Lanes.Backlogs, make(map[probe.Log]int)
-		for _, q := range m.reign.Probes[name].Questions() {
+	for _, name := range slices.Sorted(maps.Keys(m.lanes.Probes)) {
+		lookups, byLog := m.leader.Effects.Lanes.Backlogs, make(map[probe.Log]int)
+		for _, q := range m.lanes.Probes[name].Questions() {
 			if _, begun := byLog[q.Log]; !begun {
 				byLog[q.Log] = len(lookups)
 				of := event.GroupPartition{Group: name, Topic: q.Topic, ID: q.ID, Partition: q.Partition}
-				lookups = append(lookups, event.Backlog{GroupPartition: of, AskedAt: m.reign.Now, ForProbe: true, WithAborted: q.Aborted})
+				lookups = append(lookups, event.Backlog{GroupPartition: of, AskedAt: m.leader.Now, ForProbe: true, WithAborted: q.Aborted})
 			}
 			if b := &lookups[byLog[q.Log]]; q.Most > 0 {
 				b.List = q.Most
 				b.Ranges = append(b.Ranges, event.RangeBacklog{Range: q.Range, From: q.From})
 			}
 		}
-		m.reign.Effects.Lanes.Backlogs = lookups
+		m.leader.Effects.Lanes.Backlogs = lookups
 	}
 }
 
@@ -81,8 +81,8 @@ func (m *Machine) takeProbeLookups(results []event.Backlog) []event.Backlog {
 	}
 	name := results[0].Group
 	for i := range results {
-		if b, p := &results[i], m.reign.Probes[name]; b.ForProbe && b.Code == 0 && p != nil {
-			answerProbe(p, b, m.reign.Now)
+		if b, p := &results[i], m.lanes.Probes[name]; b.ForProbe && b.Code == 0 && p != nil {
+			answerProbe(p, b, m.leader.Now)
 		}
 	}
 	m.advanceProbe(name)
@@ -105,7 +105,7 @@ func answerProbe(p *kind.Probing, b *event.Backlog, now time.Duration) {
 
 // probeInterest returns how much the probe of a group depends on its inspections.
 func (m *Machine) probeInterest(name string) observe.Interest {
-	switch p := m.reign.Probes[name]; {
+	switch p := m.lanes.Probes[name]; {
 	case p == nil:
 	case p.Running():
 		return observe.Probing
@@ -117,13 +117,13 @@ func (m *Machine) probeInterest(name string) observe.Interest {
 
 // noteReset ends the probe of an empty group whose offsets an operator sets.
 func (m *Machine) noteReset(name string) {
-	if p, im := m.reign.Probes[name], m.image.Group(name); p != nil && im != nil && len(im.Members) == 0 {
+	if p, im := m.lanes.Probes[name], m.image.Group(name); p != nil && im != nil && len(im.Members) == 0 {
 		p.Cancel("the group's offsets are being set")
 	}
 }
 
 func (m *Machine) describeProbe(d *event.LaneDescription) {
-	p := m.reign.Probes[d.Group]
+	p := m.lanes.Probes[d.Group]
 	if p == nil {
 		return
 	}

@@ -81,7 +81,7 @@ func play(t *testing.T, data []byte) {
 	p.finish()
 }
 
-// finish stops all faults: then every request that is parked must end, and no group may be left preparing.
+// finish stops all faults: then every request that is delayed must end, and no group may be left preparing.
 func (p *player) finish() {
 	p.T.Helper()
 	p.settleDoubts(true)
@@ -93,10 +93,10 @@ func (p *player) finish() {
 	for id, label := range p.Labels {
 		require.True(p.T, p.Answered[id], "request %d (%s) was never answered", id, label)
 	}
-	require.Zero(p.T, p.Leader.Stats().Parked)
+	require.Zero(p.T, p.Leader.Stats().Delayed)
 	p.compareCopy()
 	p.TakeEffects(p.Leader.Resign())
-	require.Zero(p.T, p.Leader.Stats().Parked)
+	require.Zero(p.T, p.Leader.Stats().Delayed)
 }
 
 func (p *player) landAll() {

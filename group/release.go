@@ -16,10 +16,10 @@ import (
 func (m *Machine) release(ev event.Release) {
 	name := strings.Clone(ev.Group)
 	if ev.Step == event.ReleaseMerge && m.awaitsPark(name) {
-		m.reign.Reply(ev.Req, event.ReleaseResult{WaitsFor: waitsForPark})
+		m.leader.Reply(ev.Req, event.ReleaseResult{WaitsFor: waitsForPark})
 		return
 	}
-	if before := m.reign.Releases[name]; before != nil && before.Returns && m.isAtKafka(name) {
+	if before := m.lanes.Releases[name]; before != nil && before.Returns && m.isAtKafka(name) {
 		before.Returns = false
 		m.reportDivided(m.image.Group(name))
 	}
@@ -43,7 +43,7 @@ func (m *Machine) release(ev event.Release) {
 	}
 	if state != nil {
 		r.Final = state.Closed && empty && r.OpenTxns == 0
-		r.Repeated = max(0, m.reign.Repeated[name]-state.RepeatedBefore)
+		r.Repeated = max(0, m.lanes.Repeated[name]-state.RepeatedBefore)
 		if r.Final && state.Returns {
 			r.Repeated += im.LaneSpread()
 		}
@@ -56,7 +56,7 @@ func (m *Machine) release(ev event.Release) {
 		state.Waits = r.WaitsFor != ""
 		state.Blocked = state.Blocked && state.Waits
 	}
-	m.reign.Reply(ev.Req, r)
+	m.leader.Reply(ev.Req, r)
 }
 
 // awaitsMerge reports whether members read lanes that a return merges.
@@ -75,7 +75,7 @@ func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) 
 		r.DescribeLanes(&d)
 	}
 	im, wasBlocked := m.image.Group(name), state.Blocked
-	uneven := d.WaitsFor == "" && m.reign.Levels(name) && slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
+	uneven := d.WaitsFor == "" && m.lanes.Levels(name) && slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
 		return pi.Lanes.Transactional && pi.Spread() > 0
 	})
 	// No merge begins while a change of the group is in flight, so its absence tells nothing then.
@@ -85,12 +85,12 @@ func (m *Machine) returnWaitsFor(name string, state *kind.Release, merged bool) 
 	case state.Blocked:
 		f := blockedFinding(im)
 		if !wasBlocked {
-			m.reign.Notice(event.NoticeOf(&f, name, im.Generation))
+			m.leader.Notice(event.NoticeOf(&f, name, im.Generation))
 		}
 		return f.Text
 	case uneven:
 		return "its lanes are not level yet"
-	case merged && m.reign.Levels(name) && len(im.Members) == 0 && len(im.Staged) > 0:
+	case merged && m.lanes.Levels(name) && len(im.Members) == 0 && len(im.Staged) > 0:
 		return "an open transaction may still move its lanes apart"
 	}
 	return d.WaitsFor
@@ -118,23 +118,23 @@ func (m *Machine) unpark(name string) {
 	if g == nil || g.Busy {
 		return
 	}
-	if k, ok := g.Kind.(interface{ Unpark() }); ok {
-		k.Unpark()
+	if k, ok := g.Kind.(interface{ AnswerDelayed() }); ok {
+		k.AnswerDelayed()
 	}
 }
 
 // setRelease returns nil for ReleaseOff.
 func (m *Machine) setRelease(name string, step event.ReleaseStep) *kind.Release {
-	before := m.reign.Releases[name]
+	before := m.lanes.Releases[name]
 	switch {
 	case step == event.ReleaseOff:
-		delete(m.reign.Releases, name)
+		delete(m.lanes.Releases, name)
 	case before == nil:
-		m.reign.Releases[name] = &kind.Release{Closed: step == event.ReleaseClose, RepeatedBefore: m.reign.Repeated[name], Returns: !m.isAtKafka(name)}
+		m.lanes.Releases[name] = &kind.Release{Closed: step == event.ReleaseClose, RepeatedBefore: m.lanes.Repeated[name], Returns: !m.isAtKafka(name)}
 	default:
 		before.Closed = step == event.ReleaseClose
 	}
-	state := m.reign.Releases[name]
+	state := m.lanes.Releases[name]
 	if state != before {
 		m.lanesChanged(name)
 	}
@@ -152,8 +152,8 @@ func rangePartitions(im *image.Group) []*image.PartitionImage {
 func (m *Machine) reportDivided(im *image.Group) {
 	for _, pi := range im.SplitPartitions() {
 		if spread := pi.Spread(); spread > 0 {
-			m.reign.Repeated[im.Name] += spread
-			m.reign.Notice(event.Notice{
+			m.lanes.Repeated[im.Name] += spread
+			m.leader.Notice(event.Notice{
 				Kind: event.LanesRepeat, Group: im.Name, Generation: im.Generation, Count: int(min(spread, math.MaxInt32)),
 				Subject: event.AboutPartition(pi.Topic, pi.Partition),
 				Reason:  pi.Topic + "-" + strconv.Itoa(int(pi.Partition)) + ": the group returns to Kafka; processed records within this many offsets come again",
@@ -179,7 +179,7 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	case event.DeleteOffsets:
 		name = ev.Group
 	case event.DeleteGroups: // it was admitted before the takeover began
-		i := slices.IndexFunc(ev.Groups, func(name string) bool { return m.isAtKafka(name) && m.reign.Releases[name] != nil })
+		i := slices.IndexFunc(ev.Groups, func(name string) bool { return m.isAtKafka(name) && m.lanes.Releases[name] != nil })
 		if i < 0 {
 			return false
 		}
@@ -187,7 +187,7 @@ func (m *Machine) refuseIfClosed(ev event.Event) bool {
 	default:
 		return false
 	}
-	if state := m.reign.Releases[name]; state == nil || !state.Closed {
+	if state := m.lanes.Releases[name]; state == nil || !state.Closed {
 		return false
 	}
 	if !m.fenceFormerMember(ev) {

@@ -20,17 +20,17 @@ func (m *Machine) fenceFormerMember(ev event.Event) bool {
 	switch ev := ev.(type) {
 	case *event.ConsumerHeartbeat:
 		if ev.Epoch != event.EpochJoin && m.lacksMember(ev.Group, ev.MemberID) {
-			m.reign.RefuseHeartbeat(ev, cmp.Or(checkHeartbeat(ev), kind.HeartbeatError(image.UnknownMemberID, notAMember, ev.MemberID, ev.Group)))
+			m.leader.RefuseHeartbeat(ev, cmp.Or(checkHeartbeat(ev), kind.HeartbeatError(image.UnknownMemberID, notAMember, ev.MemberID, ev.Group)))
 			return true
 		}
 	case *event.StreamsHeartbeat:
 		if ev.Epoch != event.EpochJoin && m.lacksMember(ev.Group, ev.MemberID) {
-			m.reign.RefuseStreams(ev, cmp.Or(checkStreamsHeartbeat(ev), kind.Refusef(image.UnknownMemberID, notAMember, ev.MemberID, ev.Group)))
+			m.leader.RefuseStreams(ev, cmp.Or(checkStreamsHeartbeat(ev), kind.Refusef(image.UnknownMemberID, notAMember, ev.MemberID, ev.Group)))
 			return true
 		}
 	case *event.Commit:
 		if ev.Generation >= 0 && m.lacksMember(ev.Group, ev.MemberID) {
-			m.reign.Reply(ev.Req, kind.CommitResult(image.UnknownMemberID))
+			m.leader.Reply(ev.Req, kind.CommitResult(image.UnknownMemberID))
 			return true
 		}
 	case *event.TxnCommit:

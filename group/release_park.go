@@ -22,14 +22,14 @@ const (
 // postponesPark suspends a waiting return, and reports whether it has told the operator to ask again.
 func (m *Machine) postponesPark(c *event.ChangePark) bool {
 	g := m.loaded[c.Group]
-	if r := m.reign.Releases[c.Group]; r != nil && r.Waits && m.runsWithLanes(c.Group) {
-		g.suspendedUntil = m.reign.Now + replanTime + parkTime
+	if r := m.lanes.Releases[c.Group]; r != nil && r.Waits && m.runsWithLanes(c.Group) {
+		g.suspendedUntil = m.leader.Now + replanTime + parkTime
 		m.setRelease(g.Name, event.ReleaseOff)
 	}
-	if g == nil || m.reign.Now+parkTime >= g.suspendedUntil {
+	if g == nil || m.leader.Now+parkTime >= g.suspendedUntil {
 		return false
 	}
-	m.reign.Reply(c.Req, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the group's return to Kafka is being suspended; try again"})
+	m.leader.Reply(c.Req, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the group's return to Kafka is being suspended; try again"})
 	return true
 }
 
@@ -40,5 +40,5 @@ func (m *Machine) runsWithLanes(name string) bool {
 
 // awaitsPark reports whether the merge of a return is suspended.
 func (m *Machine) awaitsPark(name string) bool {
-	return m.runsWithLanes(name) && m.reign.Now < m.loaded[name].suspendedUntil
+	return m.runsWithLanes(name) && m.leader.Now < m.loaded[name].suspendedUntil
 }

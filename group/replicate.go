@@ -9,18 +9,18 @@ import (
 // replicate proposes the records, and responds when each has been committed or has failed.
 func (m *Machine) replicate(ev *event.Replicate) {
 	req, codes, open := ev.Req, make([]image.Code, len(ev.Records)), len(ev.Records)
-	m.reign.Parked++
+	m.leader.Delayed++
 	for i, r := range ev.Records {
 		respond := func(code image.Code) {
 			codes[i] = code
 			if open--; open == 0 {
-				m.reign.Parked--
-				m.reign.Reply(req, &event.CommitResult{Partitions: codes})
+				m.leader.Delayed--
+				m.leader.Reply(req, &event.CommitResult{Partitions: codes})
 			}
 		}
 		if c, ok := r.(*image.OffsetCommit); ok && c.Guard.Simple {
-			r = m.reign.SparingParks(c)
+			r = m.lanes.SparingParks(c)
 		}
-		m.reign.Propose(r, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(o image.Outcome) { respond(o.Code) }})
+		m.leader.Propose(r, &kind.Waiter{Failed: respond, Abandoned: respond, Committed: func(o image.Outcome) { respond(o.Code) }})
 	}
 }

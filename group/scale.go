@@ -53,7 +53,7 @@ func (m *Machine) compareInputs(s *scale.Group, im *image.Group, app *scale.App)
 
 // unlisted returns the existing topics among inputs that a record lacks.
 func (m *Machine) unlisted(app *scale.App, inputs []string, factors map[string]scale.Input) (list []scale.Input) {
-	layout := m.reign.Config.Streams.Layout
+	layout := m.leader.Config.Streams.Layout
 	for _, name := range inputs {
 		if t := m.image.Topic(name); app.Input(name) == nil && t.Exists() && (layout == nil || layout(name) == "") {
 			list = append(list, scale.Input{
@@ -85,7 +85,7 @@ func (m *Machine) CheckScale(next *scale.App) error {
 func (m *Machine) checkOwnGroup(im *image.Group, next *scale.App) error {
 	reader := m.reader(im)
 	if reader == nil {
-		reader = newKind(new(m.reign.NewGroup(im.Name)))
+		reader = newKind(new(m.newGroup(im.Name)))
 	}
 	k, ok := reader.(scalable)
 	if !ok {

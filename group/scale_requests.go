@@ -61,8 +61,8 @@ func (m *Machine) refuseIfScaled(ev event.Event) bool {
 	case event.Join:
 		isStreams := len(ev.Protocols) == 1 && ev.Protocols[0].Name == consumerproto.StreamsAssignor
 		if r := m.checkScope(ev.Group, ev.Client.ID, isStreams, image.InconsistentGroupProtocol); r != nil {
-			m.reign.Notice(event.Notice{Kind: event.TasksWithheld, Group: ev.Group, Member: ev.MemberID, Reason: r.Message}) // the response has no text
-			m.reign.Fail(ev, r.Code)
+			m.leader.Notice(event.Notice{Kind: event.TasksWithheld, Group: ev.Group, Member: ev.MemberID, Reason: r.Message}) // the response has no text
+			m.leader.Fail(ev, r.Code)
 			return true
 		}
 	case *event.ConsumerHeartbeat:
@@ -70,7 +70,7 @@ func (m *Machine) refuseIfScaled(ev event.Event) bool {
 			return false
 		}
 		if r := m.checkScope(ev.Group, ev.Client.ID, false, image.InvalidRequest); r != nil {
-			m.reign.RefuseHeartbeat(ev, kind.HeartbeatError(r.Code, "%s", r.Message))
+			m.leader.RefuseHeartbeat(ev, kind.HeartbeatError(r.Code, "%s", r.Message))
 			return true
 		}
 	case *event.StreamsHeartbeat:
@@ -78,20 +78,20 @@ func (m *Machine) refuseIfScaled(ev event.Event) bool {
 			return false
 		}
 		if r := m.checkScope(ev.Group, ev.Client.ID, true, image.InvalidRequest); r != nil {
-			m.reign.Notice(event.Notice{Kind: event.TasksWithheld, Group: ev.Group, Member: ev.MemberID, Reason: r.Message})
-			m.reign.RefuseStreams(ev, r)
+			m.leader.Notice(event.Notice{Kind: event.TasksWithheld, Group: ev.Group, Member: ev.MemberID, Reason: r.Message})
+			m.leader.RefuseStreams(ev, r)
 			return true
 		}
 	case *event.TxnCommit:
 		return m.refuseIfScaled(&ev.Commit)
 	case *event.Commit:
 		if m.pastCutover(ev.Group) {
-			m.reign.Reply(ev.Req, kind.CommitResult(image.UnknownMemberID)) // as for a group that is in use
+			m.leader.Reply(ev.Req, kind.CommitResult(image.UnknownMemberID)) // as for a group that is in use
 			return true
 		}
 	case event.DeleteOffsets:
 		if m.pastCutover(ev.Group) {
-			m.reign.Reply(ev.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
+			m.leader.Reply(ev.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
 			return true
 		}
 	}

@@ -125,11 +125,11 @@ func (w script) control(a args) {
 				n++
 			}
 		}
-		require.Equal(w.T, n, w.Leader.Stats().Parked)
+		require.Equal(w.T, n, w.Leader.Stats().Delayed)
 		fmt.Fprintf(&w.Out, "unanswered %d\n", n)
 	case "stats":
 		s := w.Leader.Stats()
-		fmt.Fprintf(&w.Out, "groups=%d members=%d offsets=%d parked=%d states=%v\n", s.Groups, s.Members, s.Offsets, s.Parked, s.GroupsByState)
+		fmt.Fprintf(&w.Out, "groups=%d members=%d offsets=%d delayed=%d states=%v\n", s.Groups, s.Members, s.Offsets, s.Delayed, s.GroupsByState)
 	case "held":
 		w.Leader.Image().HeldTopics(func(name string, id image.TopicID) { fmt.Fprintf(&w.Out, "held %s id=%d\n", name, id[15]) })
 	case "topics":

@@ -5,7 +5,7 @@ import "github.com/coordinatord/coordinatord/group/event"
 // streamsHeartbeat handles a StreamsGroupHeartbeat (key 88).
 func (m *Machine) streamsHeartbeat(h *event.StreamsHeartbeat) {
 	if refusal := checkStreamsHeartbeat(h); refusal != nil {
-		m.reign.RefuseStreams(h, refusal)
+		m.leader.RefuseStreams(h, refusal)
 		return
 	}
 	if len(m.upserting) == 0 || !m.awaitTopics(h, sender{h.Group, h.MemberID}, m.awaitedBy(h)) {
@@ -28,7 +28,7 @@ func (m *Machine) awaitedBy(h *event.StreamsHeartbeat) []string {
 func (m *Machine) deliverStreamsHeartbeat(h *event.StreamsHeartbeat) {
 	g, missing := m.enterFor(h.Group, h.Epoch, "Streams")
 	if missing != nil {
-		m.reign.RefuseStreams(h, missing)
+		m.leader.RefuseStreams(h, missing)
 		return
 	}
 	if !m.admission.refusesStreams(g, h) {

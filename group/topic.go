@@ -18,14 +18,14 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 	if s.Partitions == 0 && (!t.Exists() || t.ID != s.ID) {
 		return // the topic may have been recreated since the lookup
 	}
-	if m.reign.Tables.Hides(s) {
+	if m.lanes.Tables.Hides(s) {
 		return
 	}
 	name, grows := strings.Clone(s.Name), t.Exists() && t.ID == s.ID && s.Partitions > t.Partitions
 	m.upserting[name] = nil
 	done := func(code image.Code) { m.upserted(name, code) }
-	m.reign.Propose(&image.TopicUpsert{Name: name, ID: s.ID, Partitions: s.Partitions}, &kind.Waiter{
-		Failed: done, Abandoned: done, Landed: func(image.Outcome) {
+	m.leader.Propose(&image.TopicUpsert{Name: name, ID: s.ID, Partitions: s.Partitions}, &kind.Waiter{
+		Failed: done, Abandoned: done, Committed: func(image.Outcome) {
 			if grows && m.image.LaneTable(name) != nil {
 				m.laneTopicGrown(m.image.Topic(name))
 			}
@@ -36,16 +36,16 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 
 // topicGone proposes to drop the offsets of a deleted topic in all groups.
 func (m *Machine) topicGone(e *event.TopicGone) {
-	if m.reign.Tables.HasStaleReaders(e.ID) {
+	if m.lanes.Tables.HasStaleReaders(e.ID) {
 		return // the next Raft leader finds them by the topic's frontiers; the event is repeated
 	}
 	name := strings.Clone(e.Name)
 	lost := m.parksGoneWith(name, e.ID)
-	m.reign.Propose(&image.TopicDrop{Name: name, ID: e.ID}, &kind.Waiter{Landed: func(o image.Outcome) {
+	m.leader.Propose(&image.TopicDrop{Name: name, ID: e.ID}, &kind.Waiter{Committed: func(o image.Outcome) {
 		if o.Removed > 0 {
-			m.reign.Notice(event.Notice{Kind: event.TopicOffsetsDropped, Subject: event.AboutTopic(name), Reason: name, Count: o.Removed})
+			m.leader.Notice(event.Notice{Kind: event.TopicOffsetsDropped, Subject: event.AboutTopic(name), Reason: name, Count: o.Removed})
 			for _, n := range lost {
-				m.reign.Notice(n)
+				m.leader.Notice(n)
 			}
 		}
 		for _, g := range m.order {
@@ -80,11 +80,11 @@ func (m *Machine) offsetsListed(e *event.OffsetsListed) {
 func (m *Machine) advanceOffsets(ev *event.Rest) {
 	for _, r := range ev.Records {
 		if m.image.Group(r.Group) != nil {
-			m.reign.Propose(r, nil)
+			m.leader.Propose(r, nil)
 		}
 	}
 	for _, r := range ev.Starts {
-		m.reign.Propose(r, nil)
+		m.leader.Propose(r, nil)
 	}
 }
 

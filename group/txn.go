@@ -10,14 +10,14 @@ import (
 func (m *Machine) txnCommit(c *event.TxnCommit) {
 	switch g := m.enter(c.Group); {
 	case c.Group == "":
-		m.reign.Reply(c.Req, kind.CommitResult(image.InvalidGroupID))
+		m.leader.Reply(c.Req, kind.CommitResult(image.InvalidGroupID))
 	case c.Txn.TransactionalID == "":
-		m.reign.Reply(c.Req, kind.CommitResult(image.InvalidRequest))
+		m.leader.Reply(c.Req, kind.CommitResult(image.InvalidRequest))
 	case g != nil:
 		g.MeterCommit(&c.Commit)
 		g.Kind.TxnCommit(c)
 	default:
-		m.reign.StageWithoutMembers(m.image.Group(c.Group), c)
+		m.leader.StageWithoutMembers(m.image.Group(c.Group), c)
 	}
 }
 
@@ -32,9 +32,9 @@ func (m *Machine) txnsEnded(decisions []image.Decision) {
 			dropped = m.appendDropped(dropped, d.Txn)
 		}
 	}
-	m.reign.Propose(&image.TxnEnd{Decisions: decisions}, &kind.Waiter{Landed: func(image.Outcome) {
+	m.leader.Propose(&image.TxnEnd{Decisions: decisions}, &kind.Waiter{Committed: func(image.Outcome) {
 		for _, n := range dropped {
-			m.reign.Notice(n)
+			m.leader.Notice(n)
 		}
 	}})
 }

@@ -9,16 +9,16 @@ import (
 // Commit handles an OffsetCommit (key 8).
 func (g *Group) Commit(c *event.Commit) {
 	if g.Image == nil || g.State == kind.StateEmpty {
-		g.CommitWithoutMembers(g.Image, c)
+		kind.CommitWithoutMembers(g.Leader, g.LaneState, g.Image, c)
 		return
 	}
 	switch mb := g.committer(c); {
 	case mb == nil:
 	case g.State == kind.StateCompleting:
-		g.Reply(c.Req, kind.CommitResult(image.RebalanceInProgress))
+		g.Leader.Reply(c.Req, kind.CommitResult(image.RebalanceInProgress))
 	default:
-		g.Renew(&mb.Member)
-		g.CommitOffsets(g.Name, c, g.guard(mb, c))
+		g.Leader.Renew(&mb.Member)
+		g.Leader.CommitOffsets(g.Name, c, g.guard(mb, c))
 	}
 }
 
@@ -26,9 +26,9 @@ func (g *Group) Commit(c *event.Commit) {
 // session.
 func (g *Group) TxnCommit(c *event.TxnCommit) {
 	if g.Image == nil || g.State == kind.StateEmpty || c.Anonymous() {
-		g.StageWithoutMembers(g.Image, c)
+		g.Leader.StageWithoutMembers(g.Image, c)
 	} else if mb := g.committer(&c.Commit); mb != nil {
-		g.StageOffsets(c, g.guard(mb, &c.Commit))
+		g.Leader.StageOffsets(c, g.guard(mb, &c.Commit))
 	}
 }
 
@@ -40,7 +40,7 @@ func (g *Group) committer(c *event.Commit) *member {
 	}
 	if code != image.None {
 		g.NoticeFenced(code, c.Generation, c.MemberID, "commit")
-		g.Reply(c.Req, kind.CommitResult(code))
+		g.Leader.Reply(c.Req, kind.CommitResult(code))
 		return nil
 	}
 	return mb

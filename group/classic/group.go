@@ -13,12 +13,12 @@ import (
 // Group is the Raft leader's state of a classic group.
 type Group struct {
 	*kind.Group
-	kind.Roster[member]
+	kind.MemberSet[member]
 
 	protocol       string // "" before the first generation and in Empty
-	leader         string
+	leaderID       string
 	protocolCounts kind.Offers // the protocols that the members support
-	joins          int         // parked JoinGroups
+	joins          int         // delayed JoinGroups
 	unsynced       int         // members that have not sent SyncGroup in this generation
 
 	initial  bool          // Preparing was entered from Empty: the initial delay applies
@@ -34,10 +34,10 @@ type Group struct {
 	refusal  refusal       // of the last assignment
 	doubtEnd time.Duration // until then a report of missing source topics is refused; 0: there was none
 
-	joinEnd      kind.Deadline
-	syncEnd      kind.Deadline
-	proposed     proposalKind  // the purpose of the GroupMeta proposal in flight
-	parkedLeaves []parkedLeave // LeaveGroups that are answered once the group is Empty
+	joinEnd       kind.Deadline
+	syncEnd       kind.Deadline
+	proposed      proposalKind   // the purpose of the GroupMeta proposal in flight
+	delayedLeaves []delayedLeave // LeaveGroups that are answered once the group is Empty
 }
 
 // vote selects the protocol of the next generation.
@@ -49,7 +49,7 @@ func (g *Group) vote() string {
 func (g *Group) adopt(im *image.Group) {
 	g.paused = im.Paused()
 	if im == nil { // deleted meanwhile by a proposal that was reported as failed
-		g.protocol, g.leader = "", ""
+		g.protocol, g.leaderID = "", ""
 		return
 	}
 	protocolType, protocol := im.ProtocolType, im.Protocol
@@ -57,7 +57,7 @@ func (g *Group) adopt(im *image.Group) {
 	g.Generation = im.Generation
 	g.ProtocolType = im.ProtocolType
 	g.protocol = im.Protocol
-	g.leader = im.Leader
+	g.leaderID = im.Leader
 }
 
 // shareImageMemory makes members use the memory of the image once it holds the same.
@@ -86,15 +86,15 @@ func (g *Group) insertMember(mb *member, protocolType string) {
 	if len(g.Members) == 0 {
 		g.ProtocolType = protocolType
 	}
-	if g.leader == "" {
-		g.leader = mb.ID
+	if g.leaderID == "" {
+		g.leaderID = mb.ID
 	}
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
-	g.Enrol(mb, &mb.Member)
+	g.Add(mb, &mb.Member)
 	g.protocolCounts.Count(mb.Protocols, 1)
 }
 
-// deleteMember removes a member whose parked requests have been answered. If it was the leader, the oldest member takes over.
+// deleteMember removes a member whose delayed requests have been answered. If it was the leader, the oldest member takes over.
 func (g *Group) deleteMember(mb *member) {
 	g.Members = slices.Delete(g.Members, slices.Index(g.Members, mb), slices.Index(g.Members, mb)+1)
 	g.unindexMember(mb)
@@ -122,10 +122,10 @@ func (g *Group) unindexMember(mb *member) {
 	g.Unindex(mb, &mb.Member)
 	g.protocolCounts.Count(mb.Protocols, -1)
 	g.setUnsynced(mb, false)
-	if g.leader == mb.ID {
-		g.leader = ""
+	if g.leaderID == mb.ID {
+		g.leaderID = ""
 		if len(g.Members) > 0 {
-			g.leader = g.Members[0].ID
+			g.leaderID = g.Members[0].ID
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (g *Group) rebalanceTimeout() time.Duration {
 }
 
 // allJoined reports whether all members have joined and no pending member is awaited.
-func (g *Group) allJoined() bool { return g.joins == len(g.Members) && len(g.Tickets) == 0 }
+func (g *Group) allJoined() bool { return g.joins == len(g.Members) && len(g.PendingMembers) == 0 }
 
 // setUnsynced marks whether a member still has to send SyncGroup.
 func (g *Group) setUnsynced(mb *member, sync bool) {

@@ -17,7 +17,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	if generation != g.Generation && !mb.stillUses(generation) {
 		return image.IllegalGeneration
 	}
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	if g.State == kind.StateStable && !mb.unsynced {
 		mb.suspended = false
 	}
@@ -32,7 +32,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 func (g *Group) Vouch(memberID string, instance *string) image.Code {
 	mb, code := g.Find(memberID, instance)
 	if code == image.None {
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 	}
 	return code
 }
@@ -47,9 +47,9 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		return true
 	}
 	if g.Image != nil && g.Image.Ranges != nil { // a range group has removed the member, and then become classic: the member may join again
-		g.RefuseHeartbeat(h, kind.HeartbeatError(image.UnknownMemberID, "Member %s is not a member of group %s.", h.MemberID, g.Name))
+		g.Leader.RefuseHeartbeat(h, kind.HeartbeatError(image.UnknownMemberID, "Member %s is not a member of group %s.", h.MemberID, g.Name))
 		return true
 	}
-	g.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
+	g.Leader.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
 	return true
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Join answers JoinGroup (key 11) or parks it. A range member is not taken: it needs a range group.
+// Join answers JoinGroup (key 11) or delays it. A range member is not taken: it needs a range group.
 func (g *Group) Join(j *event.Join) bool {
 	g.followScaling()
 	switch {
@@ -20,9 +20,9 @@ func (g *Group) Join(j *event.Join) bool {
 		if mb := g.ByID[j.MemberID]; mb != nil {
 			// As in Kafka, the join phase ends by its timer even if it waited for this member alone.
 			g.remove(mb)
-			g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Member: mb.ID, Reason: "group is full"})
+			g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Member: mb.ID, Reason: "group is full"})
 		}
-		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
+		g.Leader.RefuseJoin(j, image.GroupMaxSizeReached, "")
 	case j.OffersRanges():
 		return false
 	default:
@@ -34,17 +34,17 @@ func (g *Group) Join(j *event.Join) bool {
 // admit decides about the join of a classic member to a group that has room.
 func (g *Group) admit(j *event.Join) {
 	if !g.supports(j.ProtocolType, j.Protocols) {
-		g.RefuseJoin(j, image.InconsistentGroupProtocol, j.MemberID)
+		g.Leader.RefuseJoin(j, image.InconsistentGroupProtocol, j.MemberID)
 		return
 	}
 	if j.MemberID == "" {
 		g.admitNew(j)
 		return
 	}
-	if g.Tickets[j.MemberID] != nil {
+	if g.PendingMembers[j.MemberID] != nil {
 		if j.InstanceID != nil {
 			// Kafka issues no such ids to static members and calls this a server error.
-			g.RefuseJoin(j, image.UnknownServerError, "")
+			g.Leader.RefuseJoin(j, image.UnknownServerError, "")
 			return
 		}
 		g.addMember(j, j.MemberID)
@@ -52,7 +52,7 @@ func (g *Group) admit(j *event.Join) {
 	}
 	mb, code := g.Find(j.MemberID, j.InstanceID)
 	if code != image.None {
-		g.RefuseJoin(j, code, j.MemberID)
+		g.Leader.RefuseJoin(j, code, j.MemberID)
 		return
 	}
 	g.rejoin(mb, j)
@@ -63,9 +63,9 @@ func (g *Group) belowMaxSize(id string) bool {
 	mb := g.ByID[id]
 	switch g.State {
 	case kind.StatePreparing:
-		return mb != nil && mb.join != 0 || g.joins < g.Config.MaxSize
+		return mb != nil && mb.join != 0 || g.joins < g.Leader.Config.MaxSize
 	case kind.StateCompleting, kind.StateStable:
-		return mb != nil || len(g.Members) < g.Config.MaxSize
+		return mb != nil || len(g.Members) < g.Leader.Config.MaxSize
 	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
 	}
 	return true
@@ -83,13 +83,13 @@ func (g *Group) admitNew(j *event.Join) {
 	}
 	id := j.Client.ID + "-" + j.FreshID
 	if j.Version >= 4 || plant.JoinV3 { // KIP-394
-		g.IssueTicket(j, id)
+		g.IssueMemberID(j, id)
 		return
 	}
 	g.addMember(j, id)
 }
 
-// addMember takes in a member and parks its join.
+// addMember takes in a member and delays its join.
 func (g *Group) addMember(j *event.Join, id string) {
 	mb := &member{
 		fresh:     true,
@@ -101,17 +101,17 @@ func (g *Group) addMember(j *event.Join, id string) {
 		Protocols: image.CloneProtocols(j.Protocols),
 	}
 	g.insertMember(mb, strings.Clone(j.ProtocolType))
-	g.parkJoin(mb, j)
+	g.delayJoin(mb, j)
 	mb.firstJoin = new(*j)
 	if g.State == kind.StatePreparing && g.initial {
 		g.extended = true
 	}
 	// Until its first join is answered the member may be slow: it gets a fixed time, regardless of its session timeout.
-	g.Timers.Arm(&mb.Expiry, g.Now+kind.NewMemberJoinTimeout)
-	if t := g.Tickets[id]; t != nil {
-		g.UseTicket(t)
+	g.Leader.Timers.Arm(&mb.Expiry, g.Leader.Now+kind.NewMemberJoinTimeout)
+	if t := g.PendingMembers[id]; t != nil {
+		g.RemovePendingMember(t)
 	}
-	g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: kind.Reason(j.Reason)})
+	g.Leader.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: kind.Reason(j.Reason)})
 	g.prepareOrComplete("member " + mb.ID + " joined")
 }
 
@@ -124,14 +124,14 @@ func (g *Group) rejoin(mb *member, j *event.Join) {
 		g.maybeComplete()
 	case kind.StateCompleting:
 		if same { // the response was lost, and the member has no assignment yet
-			g.Reply(j.Req, g.joined(mb, g.leader == mb.ID, false))
+			g.Leader.Reply(j.Req, g.joined(mb, g.leaderID == mb.ID, false))
 			return
 		}
 		g.updateMember(mb, j)
 		g.prepare("member " + mb.ID + " changed its protocols: " + kind.Reason(j.Reason))
 	case kind.StateStable:
-		if same && g.leader != mb.ID && !plant.FollowerRejoin {
-			g.Reply(j.Req, g.joined(mb, false, false))
+		if same && g.leaderID != mb.ID && !plant.FollowerRejoin {
+			g.Leader.Reply(j.Req, g.joined(mb, false, false))
 			return
 		}
 		if g.rejoinPaused(mb, j) {
@@ -140,7 +140,7 @@ func (g *Group) rejoin(mb *member, j *event.Join) {
 		g.updateMember(mb, j)
 		g.prepare("member " + mb.ID + " joined again: " + kind.Reason(j.Reason))
 	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
-		g.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
+		g.Leader.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
 	}
 }
 
@@ -149,11 +149,11 @@ func (g *Group) updateMember(mb *member, j *event.Join) {
 		g.replaceProtocols(mb, image.CloneProtocols(j.Protocols))
 	}
 	mb.Session, mb.Rebalance = j.SessionTimeout, j.RebalanceTimeout
-	g.parkJoin(mb, j)
+	g.delayJoin(mb, j)
 }
 
-// parkJoin keeps a join until the phase ends. It supersedes the member's earlier join.
-func (g *Group) parkJoin(mb *member, j *event.Join) {
+// delayJoin keeps a join until the phase ends. It supersedes the member's earlier join.
+func (g *Group) delayJoin(mb *member, j *event.Join) {
 	if mb.join != 0 {
 		g.answerJoin(mb, kind.RefusedJoin(image.NotCoordinator, mb.ID))
 	}
@@ -161,22 +161,22 @@ func (g *Group) parkJoin(mb *member, j *event.Join) {
 	mb.joinVersion = j.Version
 	mb.oldGeneration = 0
 	g.joins++
-	g.Parked++
+	g.Leader.Delayed++
 }
 
-// answerJoin answers the parked join of a member, if there is one.
+// answerJoin answers the delayed join of a member, if there is one.
 func (g *Group) answerJoin(mb *member, r event.JoinResult) {
 	if mb.join == 0 {
 		return
 	}
-	g.Reply(mb.join, r)
-	g.unparkJoin(mb)
+	g.Leader.Reply(mb.join, r)
+	g.dropDelayedJoin(mb)
 }
 
-func (g *Group) unparkJoin(mb *member) {
+func (g *Group) dropDelayedJoin(mb *member) {
 	mb.join, mb.firstJoin = 0, nil
 	g.joins--
-	g.Parked--
+	g.Leader.Delayed--
 }
 
 // joined returns the JoinGroup response for a member of the current generation.
@@ -185,7 +185,7 @@ func (g *Group) joined(mb *member, withMembers, skipAssignment bool) event.JoinR
 		Generation:     g.Generation,
 		ProtocolType:   g.answerType,
 		ProtocolName:   g.answerProtocol,
-		Leader:         g.leader,
+		Leader:         g.leaderID,
 		SkipAssignment: skipAssignment,
 		MemberID:       mb.ID,
 	}

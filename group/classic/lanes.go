@@ -15,10 +15,10 @@ import (
 // and host with a member of a group with lanes, and would have each record read twice: in its lane and in its whole partition. The real
 // partitions that remain are divided anew, since they may all be with one member.
 func (g *Group) withoutLanes(members []image.MemberImage) {
-	if g.Durable.LaneChanges() == 0 || g.ProtocolType != consumerproto.Type || g.Durable.App(g.Name).Scaled() {
+	if g.Leader.Durable.LaneChanges() == 0 || g.ProtocolType != consumerproto.Type || g.Leader.Durable.App(g.Name).Scaled() {
 		return
 	}
-	leader := g.ByID[g.leader].Client
+	leader := g.ByID[g.leaderID].Client
 	parts := make([]whole.Member, len(members))
 	for i := range members {
 		parts[i].Assignment = members[i].Assignment
@@ -28,18 +28,18 @@ func (g *Group) withoutLanes(members []image.MemberImage) {
 	}
 	removed, balanced := whole.Restrict(g.protocol, parts, func(topic string, numbers []int32) (int32, bool) {
 		// A client may remember lanes after it has left the scope, or count as a producer of dead letters.
-		if t := g.Durable.LaneTable(topic); t != nil && (t.CountOf(lane.Client(leader)) > 0 || t.CountOf(lane.ProducersAt(leader.Host)) > 0 ||
-			slices.Contains(numbers, t.First) && !g.Tables.Of(t.Topic).Retiring()) {
-			return g.Durable.Topic(topic).Partitions, true
+		if t := g.Leader.Durable.LaneTable(topic); t != nil && (t.CountOf(lane.Client(leader)) > 0 || t.CountOf(lane.ProducersAt(leader.Host)) > 0 ||
+			slices.Contains(numbers, t.First) && !g.LaneState.Tables.Of(t.Topic).Retiring()) {
+			return g.Leader.Durable.Topic(topic).Partitions, true
 		}
 		return 0, false
 	})
 	for i := range members {
 		members[i].Assignment = parts[i].Assignment
 	}
-	if removed > 0 && !balanced && !g.LaneMode(g.Name).Enabled() { // otherwise the group is about to be converted
-		g.Notice(event.Notice{
-			Kind: event.LanesUnassigned, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: removed,
+	if removed > 0 && !balanced && !g.LaneState.Mode(g.Name).Enabled() { // otherwise the group is about to be converted
+		g.Leader.Notice(event.Notice{
+			Kind: event.LanesUnassigned, Group: g.Name, Generation: g.Generation, Member: g.leaderID, Count: removed,
 			Reason: "the group leader shares its client id and host with a member of a group with lanes, so the assignment may be uneven; " +
 				"give this group a client.id of its own",
 		})
@@ -68,7 +68,7 @@ func (g *Group) LaneTopicGrown(t *image.Topic) {
 func (g *Group) Newcomers() (joins []*event.Join) {
 	im := g.Image
 	if g.Busy || g.State != kind.StatePreparing || g.paused || im == nil || im.Phase != image.PhaseStable || im.OwesRebalance() ||
-		len(g.parkedLeaves) > 0 || len(g.Members) != len(im.Members)+g.joins {
+		len(g.delayedLeaves) > 0 || len(g.Members) != len(im.Members)+g.joins {
 		return nil
 	}
 	for _, mb := range g.Members {
@@ -89,11 +89,11 @@ func (g *Group) CallOffRebalance() {
 			continue
 		}
 		if mb.firstJoin.MemberID != "" {
-			g.AddTicket(mb.ID, mb.Session)
+			g.AddPendingMember(mb.ID, mb.Session)
 		}
-		g.unparkJoin(mb)
+		g.dropDelayedJoin(mb)
 		g.remove(mb)
 	}
-	g.Timers.Disarm(&g.joinEnd)
+	g.Leader.Timers.Disarm(&g.joinEnd)
 	g.State = kind.StateStable // Kafka has no such transition, so setState refuses it
 }

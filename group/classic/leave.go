@@ -21,7 +21,7 @@ func (g *Group) Leave(l *event.Leave) {
 		r.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: code}
 	}
 	if !left {
-		g.Reply(l.Req, r)
+		g.Leader.Reply(l.Req, r)
 		return
 	}
 	if g.State == kind.StateStable || g.State == kind.StateCompleting {
@@ -31,34 +31,34 @@ func (g *Group) Leave(l *event.Leave) {
 	}
 	if g.proposed == proposalEmptied {
 		// A client that learns that the last member has left may rely on an Empty group: a tool resets its offsets next.
-		g.parkedLeaves = append(g.parkedLeaves, parkedLeave{l.Req, r})
-		g.Parked++
+		g.delayedLeaves = append(g.delayedLeaves, delayedLeave{l.Req, r})
+		g.Leader.Delayed++
 		return
 	}
-	g.Reply(l.Req, r)
+	g.Leader.Reply(l.Req, r)
 }
 
-// parkedLeave is the response to the last members' LeaveGroup, held until the Empty state is committed.
-type parkedLeave struct {
+// delayedLeave is the response to the last members' LeaveGroup, held until the Empty state is committed.
+type delayedLeave struct {
 	req    event.ReqID
 	result event.LeaveResult
 }
 
-// answerParkedLeaves answers the last members' LeaveGroup; a code other than None means that the Empty state could not be stored.
-func (g *Group) answerParkedLeaves(code image.Code) {
-	for _, f := range g.parkedLeaves {
+// answerDelayedLeaves answers the last members' LeaveGroup; a code other than None means that the Empty state could not be stored.
+func (g *Group) answerDelayedLeaves(code image.Code) {
+	for _, f := range g.delayedLeaves {
 		if code != image.None {
 			f.result = event.LeaveResult{Code: code}
 		}
-		g.Reply(f.req, f.result)
-		g.Parked--
+		g.Leader.Reply(f.req, f.result)
+		g.Leader.Delayed--
 	}
-	g.parkedLeaves = nil
+	g.delayedLeaves = nil
 }
 
 func (g *Group) leaveOne(l *event.LeaveMember) image.Code {
 	var mb *member
-	switch t := g.Tickets[l.MemberID]; {
+	switch t := g.PendingMembers[l.MemberID]; {
 	case l.MemberID == "":
 		if l.InstanceID != nil {
 			mb = g.ByInstance[*l.InstanceID]
@@ -67,8 +67,8 @@ func (g *Group) leaveOne(l *event.LeaveMember) image.Code {
 			return image.UnknownMemberID
 		}
 	case t != nil:
-		g.UseTicket(t)
-		g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: t.ID, Reason: kind.Reason(l.Reason)})
+		g.RemovePendingMember(t)
+		g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: t.ID, Reason: kind.Reason(l.Reason)})
 		return image.None
 	default:
 		var code image.Code
@@ -77,7 +77,7 @@ func (g *Group) leaveOne(l *event.LeaveMember) image.Code {
 			return code
 		}
 	}
-	g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: kind.Reason(l.Reason)})
+	g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: kind.Reason(l.Reason)})
 	g.remove(mb)
 	return image.None
 }

@@ -11,7 +11,7 @@ import (
 
 // New returns a classic group as its image has it. No deadline runs before [Group.Begin].
 func New(base *kind.Group) *Group {
-	g := &Group{Group: base, Roster: kind.NewRoster[member](), protocolCounts: make(kind.Offers)}
+	g := &Group{Group: base, MemberSet: kind.NewMemberSet[member](), protocolCounts: make(kind.Offers)}
 	g.joinEnd, g.syncEnd = g.NewDeadline(g.joinTimeout), g.NewDeadline(g.syncTimeout)
 	g.load()
 	return g
@@ -33,11 +33,11 @@ func (g *Group) load() {
 
 // Create stores a group that has no image yet. Kafka too stores a new group, Empty, before it decides on the first join.
 func (g *Group) Create() {
-	g.propose(proposalCreate, &image.GroupMeta{Group: g.Name, Sequence: 1, Phase: image.PhaseEmpty, StateTime: g.Wall}, nil)
+	g.propose(proposalCreate, &image.GroupMeta{Group: g.Name, Sequence: 1, Phase: image.PhaseEmpty, StateTime: g.Leader.Wall}, nil)
 }
 
-// Begin starts the sessions of the members. After a conversion they rebalance, so that one of them assigns.
-func (g *Group) Begin(from *kind.Legacy) {
+// Activate starts the sessions of the members. After a conversion they rebalance, so that one of them assigns.
+func (g *Group) Activate(from *kind.Conversion) {
 	if from != nil {
 		g.inherit(from)
 		return
@@ -47,13 +47,13 @@ func (g *Group) Begin(from *kind.Legacy) {
 	}
 	for _, mb := range g.Members {
 		g.setUnsynced(mb, g.State == kind.StateCompleting)
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 	}
 	if g.State == kind.StateCompleting {
-		g.Timers.Arm(&g.syncEnd, g.Now+g.rebalanceTimeout())
+		g.Leader.Timers.Arm(&g.syncEnd, g.Leader.Now+g.rebalanceTimeout())
 	}
 	switch {
-	case len(g.Members) > g.Config.MaxSize:
+	case len(g.Members) > g.Leader.Config.MaxSize:
 		g.prepare("group is larger than group.max.size")
 	case g.Image.OwesRebalance():
 		g.prepare("the group has become a classic one")
@@ -61,46 +61,46 @@ func (g *Group) Begin(from *kind.Legacy) {
 }
 
 // inherit continues the sessions and generations that the members had before the conversion.
-func (g *Group) inherit(from *kind.Legacy) {
+func (g *Group) inherit(from *kind.Conversion) {
 	if len(g.Members) == 0 {
-		g.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
+		g.Leader.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
 		return
 	}
 	for _, mb := range g.Members {
 		was := from.Members[mb.ID]
 		mb.oldGeneration = was.Generation
-		g.Timers.Arm(&mb.Expiry, cmp.Or(was.SessionEnd, g.Now+mb.Session))
-		if t := g.Tickets[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
-			g.UseTicket(t)
+		g.Leader.Timers.Arm(&mb.Expiry, cmp.Or(was.SessionEnd, g.Leader.Now+mb.Session))
+		if t := g.PendingMembers[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
+			g.RemovePendingMember(t)
 		}
 	}
-	g.Notice(event.Notice{Kind: event.RangeGroupEnded, Group: g.Name, Generation: g.Generation, Count: len(g.Members)})
+	g.Leader.Notice(event.Notice{Kind: event.RangeGroupEnded, Group: g.Name, Generation: g.Generation, Count: len(g.Members)})
 	if g.Image.OwesRebalance() {
 		g.prepare(from.Why)
 	}
 }
 
-// Retire tells all clients that wait to try again.
-func (g *Group) Retire() kind.Legacy {
-	g.Timers.Disarm(&g.joinEnd)
-	g.Timers.Disarm(&g.syncEnd)
+// Deactivate tells all clients that wait to try again.
+func (g *Group) Deactivate() kind.Conversion {
+	g.Leader.Timers.Disarm(&g.joinEnd)
+	g.Leader.Timers.Disarm(&g.syncEnd)
 	for _, mb := range g.Members {
-		g.Timers.Disarm(&mb.Expiry)
+		g.Leader.Timers.Disarm(&mb.Expiry)
 	}
-	g.refuseParked(image.RebalanceInProgress)
-	g.answerParkedLeaves(image.CoordinatorNotAvailable)
-	return kind.Legacy{}
+	g.refuseDelayed(image.RebalanceInProgress)
+	g.answerDelayedLeaves(image.CoordinatorNotAvailable)
+	return kind.Conversion{}
 }
 
-// Resign answers all parked requests with NotCoordinator.
+// Resign answers all delayed requests with NotCoordinator.
 func (g *Group) Resign() {
-	g.refuseParked(image.NotCoordinator)
-	g.answerParkedLeaves(image.NotCoordinator)
+	g.refuseDelayed(image.NotCoordinator)
+	g.answerDelayedLeaves(image.NotCoordinator)
 }
 
-// Unpark makes the members of a rebalance join again, and accepts their commits meanwhile. New members are dropped: they own nothing,
+// AnswerDelayed makes the members of a rebalance join again, and accepts their commits meanwhile. New members are dropped: they own nothing,
 // and may not know their ids. The group must not be busy.
-func (g *Group) Unpark() {
+func (g *Group) AnswerDelayed() {
 	if g.State == kind.StateCompleting {
 		g.prepare("the group returns to Kafka")
 	}
@@ -108,7 +108,7 @@ func (g *Group) Unpark() {
 		if mb.join == 0 {
 			continue
 		}
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 		g.answerJoin(mb, kind.RefusedJoin(image.NotCoordinator, mb.ID))
 		if mb.fresh {
 			g.remove(mb)
@@ -117,16 +117,16 @@ func (g *Group) Unpark() {
 	g.maybeComplete()
 }
 
-func (g *Group) refuseParked(code image.Code) {
+func (g *Group) refuseDelayed(code image.Code) {
 	for _, mb := range g.Members {
 		g.answerJoin(mb, kind.RefusedJoin(code, mb.ID))
-		g.AnswerSync(&mb.Member, event.SyncResult{Code: code})
+		g.Leader.AnswerSync(&mb.Member, event.SyncResult{Code: code})
 	}
 }
 
-// Idle reports whether the group is Empty and no LeaveGroup is parked.
+// Idle reports whether the group is Empty and no LeaveGroup is delayed.
 func (g *Group) Idle() bool {
-	return g.State == kind.StateEmpty && len(g.Members) == 0 && len(g.parkedLeaves) == 0
+	return g.State == kind.StateEmpty && len(g.Members) == 0 && len(g.delayedLeaves) == 0
 }
 
 // Proceed does nothing: the requests of a classic group wait in the queue.

@@ -10,7 +10,7 @@ import (
 type member struct {
 	kind.Member
 	assignment    []byte
-	join          event.ReqID // the parked JoinGroup; 0: none
+	join          event.ReqID // the delayed JoinGroup; 0: none
 	firstJoin     *event.Join // that request, if it has added the member
 	joinVersion   int16
 	fresh         bool  // added, and its first join not yet completed
@@ -20,7 +20,7 @@ type member struct {
 	oldGeneration int32 // its generation before the group was converted; 0: the member has joined since
 }
 
-func (mb *member) parked() bool { return mb.join != 0 || mb.Sync != 0 }
+func (mb *member) delayed() bool { return mb.join != 0 || mb.Sync != 0 }
 
 // stillUses reports whether a generation is the member's from before a conversion, which is valid until its next join.
 func (mb *member) stillUses(generation int32) bool {

@@ -20,12 +20,12 @@ const (
 	proposalReplace                 // a member is replaced in Stable
 )
 
-// propose proposes a GroupMeta to Raft; was belongs to proposalReplace. If the group changes its kind meanwhile, Retire has answered all
+// propose proposes a GroupMeta to Raft; was belongs to proposalReplace. If the group changes its kind meanwhile, Deactivate has answered all
 // requests that waited for the record.
 func (g *Group) propose(purpose proposalKind, r *image.GroupMeta, was *replacement) {
 	g.proposed = purpose
 	g.ProposeAlone(r, &kind.Waiter{
-		Landed: func(o image.Outcome) {
+		Committed: func(o image.Outcome) {
 			g.proposed = proposalNone
 			switch {
 			case g.Kind != g:
@@ -48,7 +48,7 @@ func (g *Group) propose(purpose proposalKind, r *image.GroupMeta, was *replaceme
 func (g *Group) committed(purpose proposalKind, was *replacement) {
 	switch purpose {
 	case proposalCreate:
-		g.Notice(event.Notice{Kind: event.GroupCreated, Group: g.Name})
+		g.Leader.Notice(event.Notice{Kind: event.GroupCreated, Group: g.Name})
 		g.created()
 	case proposalGeneration:
 		g.generationBegun()
@@ -90,8 +90,8 @@ func (g *Group) failed(purpose proposalKind, was *replacement, code image.Code) 
 		g.generationFailed(code)
 	case proposalEmptied:
 		g.initial = false
-		g.answerParkedLeaves(code)
-		g.Timers.Arm(&g.joinEnd, g.Now+kind.RetryDelay)
+		g.answerDelayedLeaves(code)
+		g.Leader.Timers.Arm(&g.joinEnd, g.Leader.Now+kind.RetryDelay)
 	case proposalAssignment:
 		g.assignmentFailed(code)
 	case proposalReplace:
@@ -103,7 +103,7 @@ func (g *Group) failed(purpose proposalKind, was *replacement, code image.Code) 
 // created loads a new group from its image, whichever record created it.
 func (g *Group) created() {
 	g.load()
-	g.Begin(nil)
+	g.Activate(nil)
 }
 
 // creationFailed answers the joins that waited for a group that could not be stored.

@@ -25,22 +25,22 @@ func (g *Group) prepare(why string) {
 	for _, mb := range g.Members {
 		g.setUnsynced(mb, false)
 	}
-	g.Timers.Disarm(&g.syncEnd)
+	g.Leader.Timers.Disarm(&g.syncEnd)
 	g.initial = g.State == kind.StateEmpty
 	g.setState(kind.StatePreparing)
-	g.Notice(event.Notice{Kind: event.RebalanceStarted, Group: g.Name, Generation: g.Generation, Reason: why, Count: len(g.Members)})
+	g.Leader.Notice(event.Notice{Kind: event.RebalanceStarted, Group: g.Name, Generation: g.Generation, Reason: why, Count: len(g.Members)})
 	if g.initial {
 		g.extended = false
-		g.delay = g.Config.InitialRebalanceDelay
+		g.delay = g.Leader.Config.InitialRebalanceDelay
 		g.budget = max(0, g.rebalanceTimeout()-g.delay)
-		g.Timers.Arm(&g.joinEnd, g.Now+g.delay)
+		g.Leader.Timers.Arm(&g.joinEnd, g.Leader.Now+g.delay)
 		return
 	}
 	if g.allJoined() {
 		g.complete()
 		return
 	}
-	g.Timers.Arm(&g.joinEnd, g.Now+g.rebalanceTimeout())
+	g.Leader.Timers.Arm(&g.joinEnd, g.Leader.Now+g.rebalanceTimeout())
 }
 
 // maybeComplete ends the join phase early when all have joined. The first one after Empty waits for its whole delay.
@@ -57,10 +57,10 @@ func (g *Group) joinTimeout() {
 	}
 	if g.initial && g.extended && g.budget > 0 {
 		g.extended = false
-		delay := min(g.Config.InitialRebalanceDelay, g.budget)
+		delay := min(g.Leader.Config.InitialRebalanceDelay, g.budget)
 		g.budget = max(0, g.budget-g.delay)
 		g.delay = delay
-		g.Timers.Arm(&g.joinEnd, g.Now+delay)
+		g.Leader.Timers.Arm(&g.joinEnd, g.Leader.Now+delay)
 		return
 	}
 	g.complete()
@@ -69,14 +69,14 @@ func (g *Group) joinTimeout() {
 // complete ends the join phase: the members that joined, and all static members, form the next generation. It is committed before any
 // member learns of it, so that a generation is never handed out twice.
 func (g *Group) complete() {
-	g.Timers.Disarm(&g.joinEnd)
+	g.Leader.Timers.Disarm(&g.joinEnd)
 	if g.joins < len(g.Members) {
 		g.removeAll(func(mb *member) bool {
 			if mb.join != 0 || mb.Instance != nil {
 				return false
 			}
-			g.Timers.Disarm(&mb.Expiry)
-			g.Notice(event.Notice{
+			g.Leader.Timers.Disarm(&mb.Expiry)
+			g.Leader.Notice(event.Notice{
 				Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID,
 				Reason: "did not join again within the rebalance timeout",
 			})
@@ -92,19 +92,19 @@ func (g *Group) complete() {
 		Sequence:     g.Image.NextSequence(),
 		Generation:   g.nextGeneration(),
 		ProtocolType: g.ProtocolType,
-		StateTime:    g.Wall,
+		StateTime:    g.Leader.Wall,
 	}
 	if len(g.Members) == 0 {
 		g.propose(proposalEmptied, next, nil)
 		return
 	}
 	if !g.electJoined() {
-		g.Timers.Arm(&g.joinEnd, g.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
+		g.Leader.Timers.Arm(&g.joinEnd, g.Leader.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
 		return
 	}
 	next.Phase = image.PhaseCompleting
 	next.Protocol = g.vote()
-	next.Leader = g.leader
+	next.Leader = g.leaderID
 	next.Members = g.memberImages()
 	if pause != "" {
 		g.pause(next, pause)
@@ -114,14 +114,14 @@ func (g *Group) complete() {
 
 // electJoined ensures that the group leader is a member that has joined, and reports whether there is one.
 func (g *Group) electJoined() bool {
-	if mb := g.ByID[g.leader]; mb != nil && mb.join != 0 {
+	if mb := g.ByID[g.leaderID]; mb != nil && mb.join != 0 {
 		return true
 	}
 	i := slices.IndexFunc(g.Members, func(mb *member) bool { return mb.join != 0 })
 	if i < 0 {
 		return false
 	}
-	g.leader = g.Members[i].ID
+	g.leaderID = g.Members[i].ID
 	return true
 }
 
@@ -151,14 +151,14 @@ func (g *Group) generationBegun() {
 		g.setState(kind.StateStable)
 	}
 	g.initial = false
-	g.Notice(event.Notice{Kind: event.GenerationBegun, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: len(g.Members)})
+	g.Leader.Notice(event.Notice{Kind: event.GenerationBegun, Group: g.Name, Generation: g.Generation, Member: g.leaderID, Count: len(g.Members)})
 	for _, mb := range g.Members {
 		mb.fresh = false
 		g.setUnsynced(mb, true)
-		g.Renew(&mb.Member)
-		g.answerJoin(mb, g.joined(mb, mb.ID == g.leader, false))
+		g.Leader.Renew(&mb.Member)
+		g.answerJoin(mb, g.joined(mb, mb.ID == g.leaderID, false))
 	}
-	g.Timers.Arm(&g.syncEnd, g.Now+g.rebalanceTimeout())
+	g.Leader.Timers.Arm(&g.syncEnd, g.Leader.Now+g.rebalanceTimeout())
 }
 
 // generationFailed answers the joins of a generation that was not committed. The members stay and are waited for anew.
@@ -166,11 +166,11 @@ func (g *Group) generationFailed(code image.Code) {
 	g.initial = false
 	for _, mb := range g.Members {
 		if mb.join != 0 {
-			g.Renew(&mb.Member)
+			g.Leader.Renew(&mb.Member)
 			g.answerJoin(mb, kind.RefusedJoin(code, mb.ID))
 		}
 	}
-	g.Timers.Arm(&g.joinEnd, g.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
+	g.Leader.Timers.Arm(&g.joinEnd, g.Leader.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
 }
 
 // emptied makes the group Empty once its generation without members is committed.
@@ -178,28 +178,28 @@ func (g *Group) emptied() {
 	g.adopt(g.Image)
 	g.setState(kind.StateEmpty)
 	g.initial = false
-	g.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
-	g.answerParkedLeaves(image.None)
+	g.Leader.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
+	g.answerDelayedLeaves(image.None)
 }
 
 // remove takes a member out of the group. A client that still waits gets UNKNOWN_MEMBER_ID, so that it rejoins.
 func (g *Group) remove(mb *member) {
 	g.answerJoin(mb, kind.RefusedJoin(image.UnknownMemberID, ""))
-	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.UnknownMemberID})
-	g.Timers.Disarm(&mb.Expiry)
+	g.Leader.AnswerSync(&mb.Member, event.SyncResult{Code: image.UnknownMemberID})
+	g.Leader.Timers.Disarm(&mb.Expiry)
 	g.deleteMember(mb)
 }
 
-// expireMember removes a member whose session has expired, unless its request is parked.
+// expireMember removes a member whose session has expired, unless its request is delayed.
 func (g *Group) expireMember(mb *member) {
-	if mb.parked() && !mb.fresh {
+	if mb.delayed() && !mb.fresh {
 		return
 	}
 	why := "session timed out"
 	if mb.fresh {
 		why = "did not complete its first join in time"
 	}
-	g.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
+	g.Leader.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
 	g.remove(mb)
 	if g.State == kind.StatePreparing {
 		g.completeWithout()
@@ -216,8 +216,8 @@ func (g *Group) completeWithout() {
 	}
 }
 
-// TicketGone ends a join phase that was waiting only for a pending member: one that got its id with MEMBER_ID_REQUIRED (KIP-394).
-func (g *Group) TicketGone(expired bool) {
+// PendingMemberGone ends a join phase that was waiting only for a pending member: one that got its id with MEMBER_ID_REQUIRED (KIP-394).
+func (g *Group) PendingMemberGone(expired bool) {
 	if expired {
 		g.completeWithout()
 	} else {

@@ -41,7 +41,7 @@ func (g *Group) subscribedTopics() []string {
 
 // pauseReason says why the members must have no tasks; "" if they may.
 func (g *Group) pauseReason() string {
-	switch app := g.Durable.App(g.Name); {
+	switch app := g.Leader.Durable.App(g.Name); {
 	case app.Paused():
 		return "the application is being scaled"
 	case !app.Scaled():
@@ -50,7 +50,7 @@ func (g *Group) pauseReason() string {
 	default:
 		var s scale.Group
 		inputs := g.describeSources(&s)
-		return cmp.Or(g.Durable.Withheld(app, inputs), s.Withheld, g.refusal.reason(g))
+		return cmp.Or(g.Leader.Durable.Withheld(app, inputs), s.Withheld, g.refusal.reason(g))
 	}
 	return ""
 }
@@ -60,7 +60,7 @@ func (g *Group) followScaling() {
 	if g.protocol != consumerproto.StreamsAssignor || g.Busy || g.State != kind.StateStable && g.State != kind.StateCompleting {
 		return
 	}
-	now := pauseInputs{g.Durable.App(g.Name), g.Durable.TopicChanges(), g.Image.NextSequence()}
+	now := pauseInputs{g.Leader.Durable.App(g.Name), g.Leader.Durable.TopicChanges(), g.Image.NextSequence()}
 	if now == g.followed {
 		return
 	}
@@ -81,12 +81,12 @@ func (mb *member) pausable() bool {
 
 // holdBack keeps a client out of a paused group if it cannot be paused, and reports whether it has answered the join.
 func (g *Group) holdBack(j *event.Join) bool {
-	if app := g.Durable.App(g.Name); !app.Paused() && (!g.paused || g.State != kind.StateStable) {
+	if app := g.Leader.Durable.App(g.Name); !app.Paused() && (!g.paused || g.State != kind.StateStable) {
 		return false
 	}
 	_, ok := image.StreamsSubscription(j.Protocols)
 	if !ok {
-		g.RefuseJoin(j, image.CoordinatorLoadInProgress, j.MemberID)
+		g.Leader.RefuseJoin(j, image.CoordinatorLoadInProgress, j.MemberID)
 	}
 	return !ok
 }
@@ -96,15 +96,15 @@ func (g *Group) removeUnpausable(why string) {
 	for _, mb := range slices.Clone(g.Members) {
 		if !mb.pausable() {
 			g.remove(mb)
-			g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
+			g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
 		}
 	}
 }
 
 // pause makes the next generation a paused one.
 func (g *Group) pause(next *image.GroupMeta, why string) {
-	if !g.Durable.App(g.Name).Paused() {
-		g.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: next.Generation, Reason: why})
+	if !g.Leader.Durable.App(g.Name).Paused() {
+		g.Leader.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: next.Generation, Reason: why})
 	}
 	shutdown := slices.ContainsFunc(g.Members, func(mb *member) bool {
 		s, _ := image.StreamsSubscription(mb.Protocols)
@@ -151,7 +151,7 @@ func (g *Group) drained(mb *member) bool {
 // refreshLeader adds a decoy to one subscription of a scaled application. A group leader reads Metadata before it assigns if a member has
 // a topic that it does not. With the counts of before a scaling it would find its changelogs invalid, and stop.
 func (g *Group) refreshLeader(members []event.JoinMember) {
-	if !g.Durable.App(g.Name).Scaled() {
+	if !g.Leader.Durable.App(g.Name).Scaled() {
 		return
 	}
 	if subscription := consumerproto.WithDecoy(members[0].Metadata, g.Name); subscription != nil {
@@ -162,7 +162,7 @@ func (g *Group) refreshLeader(members []event.JoinMember) {
 // miscounted says why an assignment of a scaled application was not made with the counts of its record; "" if it was. No partition is
 // assigned if the group leader reports an error. Nor is a task that changes its owner, who may run a release with other topics.
 func (g *Group) miscounted(members []image.MemberImage) string {
-	app := g.Durable.App(g.Name)
+	app := g.Leader.Durable.App(g.Name)
 	if !app.Scaled() {
 		return ""
 	}
@@ -208,7 +208,7 @@ type refusal struct {
 
 // reason returns "" once that member has gone, as in a rollback, or the record has changed.
 func (r refusal) reason(g *Group) string {
-	if g.ByID[r.leader] == nil || r.app != g.Durable.App(g.Name) {
+	if g.ByID[r.leader] == nil || r.app != g.Leader.Durable.App(g.Name) {
 		return ""
 	}
 	return r.why
@@ -216,7 +216,7 @@ func (r refusal) reason(g *Group) string {
 
 // refuseMisaligned returns the zero value unless [scale.App.Misaligned] holds for a sub-topology of an assignment.
 func (g *Group) refuseMisaligned(members []image.MemberImage) refusal {
-	app := g.Durable.App(g.Name)
+	app := g.Leader.Durable.App(g.Name)
 	if !app.Scaled() || !app.Parted {
 		return refusal{}
 	}
@@ -225,7 +225,7 @@ func (g *Group) refuseMisaligned(members []image.MemberImage) refusal {
 		inputs := consumerproto.StreamsInputs(members[i].Assignment)
 		for _, id := range slices.Sorted(maps.Keys(inputs)) {
 			if why := app.Misaligned(inputs[id], counts); why != "" {
-				return refusal{why, g.leader, app}
+				return refusal{why, g.leaderID, app}
 			}
 		}
 	}
@@ -258,7 +258,7 @@ func (g *Group) CheckScaling(next *scale.App) error {
 				"remove upgrade.from, or stop the application first", mb.ID, consumerproto.StreamsVersion)
 		}
 	}
-	app, subscribed := g.Durable.App(g.Name), g.Image.Subscribed()
+	app, subscribed := g.Leader.Durable.App(g.Name), g.Image.Subscribed()
 	for _, in := range next.Inputs {
 		if app.Input(in.Topic) == nil && !scale.IsRepartitionTopic(g.Name, in.Topic) {
 			continue // a new source, which may be kept

@@ -15,12 +15,12 @@ const missingSourcesGrace = 15 * time.Second
 // its broker connections, as in a scaling, can end the refresh of [Group.refreshLeader] without metadata for its inputs, and would stop
 // all members. An error that persists reaches them, as on Kafka.
 func (g *Group) doubtMissingSources(members []image.MemberImage) string {
-	missing := g.Durable.App(g.Name).Scaled() &&
+	missing := g.Leader.Durable.App(g.Name).Scaled() &&
 		slices.ContainsFunc(members, func(m image.MemberImage) bool { return consumerproto.ReportsMissingSources(m.Assignment) })
 	if missing && g.doubtEnd == 0 {
-		g.doubtEnd = g.Now + missingSourcesGrace
+		g.doubtEnd = g.Leader.Now + missingSourcesGrace
 	}
-	if missing && g.Now < g.doubtEnd {
+	if missing && g.Leader.Now < g.doubtEnd {
 		return "the group leader has no metadata for a source topic"
 	}
 	return ""

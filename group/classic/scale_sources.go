@@ -19,7 +19,7 @@ func (g *Group) newSources(app *scale.App) (kept, undecided []string) {
 	}
 	var single, missing []string
 	for _, name := range g.subscribedTopics() {
-		switch t := g.Durable.Topic(name); {
+		switch t := g.Leader.Durable.Topic(name); {
 		case app.Input(name) != nil:
 		case !scale.IsRepartitionTopic(app.Name, name):
 			if t.Exists() && t.Partitions == 1 {
@@ -40,7 +40,7 @@ func (g *Group) newSources(app *scale.App) (kept, undecided []string) {
 
 // describeSources adds the new sources that are kept or undecided, and returns the inputs that the record may list by itself.
 func (g *Group) describeSources(s *scale.Group) []string {
-	app := g.Durable.App(g.Name)
+	app := g.Leader.Durable.App(g.Name)
 	kept, undecided := g.newSources(app)
 	s.NewSources = make(map[string]scale.Input)
 	for _, name := range kept {

@@ -24,11 +24,11 @@ type replacement struct {
 func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 	was := g.beforeReplacement(mb)
 	g.answerJoin(mb, kind.RefusedJoin(image.FencedInstanceID, mb.ID))
-	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.FencedInstanceID})
+	g.Leader.AnswerSync(&mb.Member, event.SyncResult{Code: image.FencedInstanceID})
 	g.rename(mb, strings.Clone(id))
-	g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: g.Generation, Member: mb.ID, Value: was.oldID, Reason: "in place of " + was.oldID})
+	g.Leader.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: g.Generation, Member: mb.ID, Value: was.oldID, Reason: "in place of " + was.oldID})
 	g.updateMember(mb, j)
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	switch g.State {
 	case kind.StateStable:
 		if g.vote() != g.protocol {
@@ -45,7 +45,7 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 
 func (g *Group) beforeReplacement(mb *member) *replacement {
 	return &replacement{
-		member: mb, oldID: mb.ID, oldLeader: g.leader,
+		member: mb, oldID: mb.ID, oldLeader: g.leaderID,
 		protocols: mb.Protocols, sessionTimeout: mb.Session, rebalanceTimeout: mb.Rebalance,
 	}
 }
@@ -58,8 +58,8 @@ func (g *Group) proposeReplacement(was *replacement) {
 // rename gives a member another id; if it was the group leader, it stays so.
 func (g *Group) rename(mb *member, id string) {
 	delete(g.ByID, mb.ID)
-	if g.leader == mb.ID {
-		g.leader = id
+	if g.leaderID == mb.ID {
+		g.leaderID = id
 	}
 	mb.ID, mb.durable = id, false
 	g.ByID[id] = mb
@@ -70,10 +70,10 @@ func (g *Group) replaced(was *replacement) {
 	mb := was.member
 	g.adopt(g.Image)
 	g.shareImageMemory(g.Image)
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	r := g.joined(mb, false, false)
 	if mb.joinVersion >= 9 { // KIP-814: the leader is told that it leads, and that there is nothing to assign
-		if g.leader == mb.ID {
+		if g.leaderID == mb.ID {
 			r = g.joined(mb, true, true)
 		}
 	} else if !g.paused {
@@ -91,7 +91,7 @@ func (g *Group) replaceFailed(was *replacement, code image.Code) {
 	mb.Session = was.sessionTimeout
 	mb.Rebalance = was.rebalanceTimeout
 	mb.durable = true
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	r := g.joined(mb, false, false)
 	r.Code = code
 	r.MemberID = ""

@@ -9,27 +9,27 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// Sync answers SyncGroup (key 14) or parks it until the leader's assignment is committed.
+// Sync answers SyncGroup (key 14) or delays it until the leader's assignment is committed.
 func (g *Group) Sync(s *event.Sync) {
 	g.followScaling()
 	mb, code := g.checkSync(s)
 	if code != image.None {
 		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
-		g.Reply(s.Req, event.SyncResult{Code: code})
+		g.Leader.Reply(s.Req, event.SyncResult{Code: code})
 		return
 	}
 	g.setUnsynced(mb, false)
 	if g.unsynced == 0 {
-		g.Timers.Disarm(&g.syncEnd)
+		g.Leader.Timers.Disarm(&g.syncEnd)
 	}
 	if g.State == kind.StateStable {
-		g.Reply(s.Req, g.assigned(mb))
+		g.Leader.Reply(s.Req, g.assigned(mb))
 		return
 	}
-	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // supersedes the member's earlier SyncGroup
+	g.Leader.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // supersedes the member's earlier SyncGroup
 	mb.Sync = s.Req
-	g.Parked++
-	if mb.ID == g.leader && !g.Busy {
+	g.Leader.Delayed++
+	if mb.ID == g.leaderID && !g.Busy {
 		g.assign(s.Assignments)
 	}
 }
@@ -70,12 +70,12 @@ func (g *Group) assign(given []image.Assignment) {
 	g.refusal = g.refuseMisaligned(images)
 	doubt := g.doubtMissingSources(images)
 	if why := cmp.Or(g.refusal.why, g.miscounted(images), doubt); why != "" {
-		g.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: g.Generation, Member: g.leader, Reason: why})
+		g.Leader.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: g.Generation, Member: g.leaderID, Reason: why})
 		g.prepare(why)
 		return
 	}
 	g.withoutLanes(images)
-	g.propose(proposalAssignment, g.stableMeta(images, g.Wall), nil)
+	g.propose(proposalAssignment, g.stableMeta(images, g.Leader.Wall), nil)
 }
 
 // stableMeta returns the record of the present generation, stable since a time in Unix milliseconds.
@@ -87,7 +87,7 @@ func (g *Group) stableMeta(members []image.MemberImage, since int64) *image.Grou
 		Generation:   g.Generation,
 		ProtocolType: g.ProtocolType,
 		Protocol:     g.protocol,
-		Leader:       g.leader,
+		Leader:       g.leaderID,
 		StateTime:    since,
 		Members:      members,
 	}
@@ -98,11 +98,11 @@ func (g *Group) assignmentStored() {
 	g.adopt(g.Image)
 	g.shareImageMemory(g.Image)
 	g.setState(kind.StateStable)
-	g.Notice(event.Notice{Kind: event.AssignmentStored, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: len(g.Members)})
+	g.Leader.Notice(event.Notice{Kind: event.AssignmentStored, Group: g.Name, Generation: g.Generation, Member: g.leaderID, Count: len(g.Members)})
 	for _, mb := range g.Members {
 		if mb.Sync != 0 {
-			g.Renew(&mb.Member)
-			g.AnswerSync(&mb.Member, g.assigned(mb))
+			g.Leader.Renew(&mb.Member)
+			g.Leader.AnswerSync(&mb.Member, g.assigned(mb))
 		}
 	}
 }
@@ -113,13 +113,13 @@ func (g *Group) assignmentFailed(code image.Code) {
 	g.prepare("the assignment could not be stored: " + code.String())
 }
 
-// failSyncs answers all parked syncs with a code and forgets the assignments.
+// failSyncs answers all delayed syncs with a code and forgets the assignments.
 func (g *Group) failSyncs(code image.Code) {
 	for _, mb := range g.Members {
 		mb.assignment = nil
 		if mb.Sync != 0 {
-			g.Renew(&mb.Member)
-			g.AnswerSync(&mb.Member, event.SyncResult{Code: code})
+			g.Leader.Renew(&mb.Member)
+			g.Leader.AnswerSync(&mb.Member, event.SyncResult{Code: code})
 		}
 	}
 }
@@ -137,8 +137,8 @@ func (g *Group) syncTimeout() {
 		if !mb.unsynced {
 			continue
 		}
-		g.Timers.Disarm(&mb.Expiry)
-		g.Notice(event.Notice{
+		g.Leader.Timers.Disarm(&mb.Expiry)
+		g.Leader.Notice(event.Notice{
 			Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID,
 			Reason: "did not sync within the rebalance timeout",
 		})

@@ -24,12 +24,12 @@ func (g *Group) Join(j *event.Join) bool {
 		g.EnqueueJoin(j)
 	case len(g.Members) == 0:
 		g.MakeClassicFor(j)
-	case !g.HasCapacity(g.Config.Consumer.MaxSize, j.MemberID, j.InstanceID):
-		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
+	case !g.HasCapacity(g.Leader.Config.Consumer.MaxSize, j.MemberID, j.InstanceID):
+		g.Leader.RefuseJoin(j, image.GroupMaxSizeReached, "")
 	case !g.supports(j):
-		g.RefuseJoin(j, image.InconsistentGroupProtocol, "")
+		g.Leader.RefuseJoin(j, image.InconsistentGroupProtocol, "")
 	case j.MemberID == "" && j.InstanceID == nil && j.Version >= 4: // KIP-394; any id is admitted, so none is stored
-		g.Reply(j.Req, kind.RefusedJoin(image.MemberIDRequired, consumerproto.ShortID(j.FreshID)))
+		g.Leader.Reply(j.Req, kind.RefusedJoin(image.MemberIDRequired, consumerproto.ShortID(j.FreshID)))
 	default:
 		g.admit(j)
 	}
@@ -37,7 +37,7 @@ func (g *Group) Join(j *event.Join) bool {
 }
 
 func (g *Group) supports(j *event.Join) bool {
-	return (g.Config.Consumer.Migration != kind.MigrateNever || g.ByID[j.MemberID] != nil) &&
+	return (g.Leader.Config.Consumer.Migration != kind.MigrateNever || g.ByID[j.MemberID] != nil) &&
 		j.ProtocolType == consumerproto.Type && j.Subscription != nil &&
 		slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return g.protocolCounts[p.Name] >= g.classicMembers })
 }
@@ -47,7 +47,7 @@ func (g *Group) admit(j *event.Join) {
 	if id == "" {
 		id = consumerproto.ShortID(j.FreshID)
 	} else if _, code := g.Find(id, j.InstanceID); j.InstanceID != nil && code != image.None {
-		g.RefuseJoin(j, code, "")
+		g.Leader.RefuseJoin(j, code, "")
 		return
 	}
 	before := g.predecessor(id, j.InstanceID, j.Reason)
@@ -60,7 +60,7 @@ func (g *Group) admit(j *event.Join) {
 	}
 	to.Assignor = before.Assignor // a replacement alone is no reason for a rebalance
 	mb := g.update(&before, &to, func() kind.Owned { return kind.OwnedByName(j.Subscription.Owned) })
-	g.Timers.Disarm(&mb.RebalanceEnd)
+	g.Leader.Timers.Disarm(&mb.RebalanceEnd)
 	g.Demand(&mb.EpochMember, actionSync)
 	protocolType := consumerproto.Type
 	g.Respond(nil, j.Req, *j, event.JoinResult{
@@ -101,9 +101,9 @@ func (g *Group) Sync(s *event.Sync) {
 		g.Demand(&mb.EpochMember, actionJoin)
 	default:
 		result = event.SyncResult{ProtocolType: s.ProtocolType, ProtocolName: s.ProtocolName, Assignment: mb.state.ClassicAssignment(mb.state.Assigned)}
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 		if mb.Action == actionSync {
-			g.Timers.Disarm(&mb.RebalanceEnd)
+			g.Leader.Timers.Disarm(&mb.RebalanceEnd)
 		}
 	}
 	var about *kind.EpochMember
@@ -120,7 +120,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		g.NoticeFenced(code, generation, memberID, "heartbeat")
 		return code
 	}
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	if g.classicMembers == len(g.Members) { // no ConsumerGroupHeartbeat will trigger this
 		g.bumpEpoch("")
 		g.retarget()
@@ -171,7 +171,7 @@ func (g *Group) Leave(l *event.Leave) {
 func (g *Group) Vouch(memberID string, instance *string) image.Code {
 	mb, code := g.Find(memberID, instance)
 	if code == image.None {
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 	}
 	return code
 }

@@ -18,19 +18,19 @@ func Upgrade(g *kind.Group, h *event.ConsumerHeartbeat) {
 		return
 	}
 	r := &image.ConsumerUpdate{
-		Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Wall, Begin: true, Protocol: kind.AssignorUniform,
+		Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Leader.Wall, Begin: true, Protocol: kind.AssignorUniform,
 		Epoch: 1, TargetEpoch: 1,
 	}
 	refusal := kind.BadRegex(h)
 	if g.Image != nil && g.State != kind.StateEmpty {
 		if why := takeOver(g, r); why != "" {
 			refusal = kind.HeartbeatError(image.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s", g.Name, why)
-		} else if size := g.Config.Consumer.MaxSize; len(r.Members) == size && (h.InstanceID == nil || g.Image.InstanceIndex(*h.InstanceID) < 0) {
+		} else if size := g.Leader.Config.Consumer.MaxSize; len(r.Members) == size && (h.InstanceID == nil || g.Image.InstanceIndex(*h.InstanceID) < 0) {
 			refusal = kind.GroupFull(size)
 		}
 	}
 	if refusal != nil {
-		g.RefuseHeartbeat(h, refusal)
+		g.Leader.RefuseHeartbeat(h, refusal)
 		return
 	}
 	g.ConvertFor(r, h)
@@ -39,17 +39,17 @@ func Upgrade(g *kind.Group, h *event.ConsumerHeartbeat) {
 // takeOver puts the members of a classic group into the record that converts it, or returns Kafka's message for why it cannot.
 func takeOver(g *kind.Group, r *image.ConsumerUpdate) string {
 	im := g.Image
-	switch policy := g.Config.Consumer.Migration; {
+	switch policy := g.Leader.Config.Consumer.Migration; {
 	case policy != kind.MigrateBoth && policy != kind.MigrateUpgrade:
 		return "online upgrade is disabled."
 	case g.ProtocolType != consumerproto.Type:
 		return "the group does not use the consumer embedded protocol."
-	case len(im.Members) > g.Config.Consumer.MaxSize:
+	case len(im.Members) > g.Leader.Config.Consumer.MaxSize:
 		return "the group size exceeds the consumer group maximum size."
 	}
 	r.Epoch = max(im.Generation, 1)
 	r.TargetEpoch = r.Epoch
-	claims := claims{topics: g.Durable, taken: make(map[partition]bool)}
+	claims := claims{topics: g.Leader.Durable, taken: make(map[partition]bool)}
 	for _, mi := range im.Members {
 		if !g.Kind.Has(mi.MemberID) {
 			continue // it has left during the rebalance that is being prepared
@@ -75,7 +75,7 @@ func takeOver(g *kind.Group, r *image.ConsumerUpdate) string {
 		r.Members = append(r.Members, m)
 	}
 	topics := image.TopicsOfConsumers(r.Members)
-	r.TopicsHash = g.Durable.TopicsHash(topics)
+	r.TopicsHash = g.Leader.Durable.TopicsHash(topics)
 	if !claims.cover(topics) {
 		r.TopicsHash++ // the next heartbeat raises the epoch, even if it only replaces a static member
 	}
@@ -121,8 +121,8 @@ func (c claims) cover(topics []string) bool {
 
 // downgradeTo returns the protocol under which the members can continue as a classic group; "" if they cannot, or may not.
 func (g *Group) downgradeTo() string {
-	policy := g.Config.Consumer.Migration
-	if g.classicMembers == 0 || g.classicMembers < len(g.Members) || g.classicMembers > g.Config.MaxSize || policy != kind.MigrateBoth && policy != kind.MigrateDowngrade {
+	policy := g.Leader.Config.Consumer.Migration
+	if g.classicMembers == 0 || g.classicMembers < len(g.Members) || g.classicMembers > g.Leader.Config.MaxSize || policy != kind.MigrateBoth && policy != kind.MigrateDowngrade {
 		return ""
 	}
 	return g.protocolCounts.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })

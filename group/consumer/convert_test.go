@@ -85,13 +85,13 @@ func TestAClassicMemberNeedsAProtocolThatTheOthersKnow(t *testing.T) {
 	c.sync("INCONSISTENT_GROUP_PROTOCOL")
 }
 
-func TestAnUpgradeTellsParkedJoinsToJoinAgain(t *testing.T) {
+func TestAnUpgradeTellsDelayedJoinsToJoinAgain(t *testing.T) {
 	w := newWorld(t)
 	w.classic("range").lead()
 	second := w.classic("range")
-	parked := second.sendJoin()
+	delayed := second.sendJoin()
 	w.consumer("a").Send(full())
-	second.hear(parked, "REBALANCE_IN_PROGRESS")
+	second.hear(delayed, "REBALANCE_IN_PROGRESS")
 }
 
 func TestAnUpgradeIsRefused(t *testing.T) {

@@ -20,7 +20,7 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 			Metadata: consumerproto.EncodeSubscription(m.Topics()), Assignment: m.ClassicAssignment(m.Held()),
 		}
 		if mb := g.ByID[common.MemberID]; mb != nil {
-			common.Heard, common.Silent = g.LastHeard(&mb.Member, false)
+			common.Heard, common.Silent = g.Leader.LastHeard(&mb.Member, false)
 		}
 		own := event.DescribedConsumer{
 			Classic: m.Classic(), Epoch: m.Epoch, Rack: m.Rack, Topics: m.Names, Regex: m.Regex,
@@ -43,7 +43,7 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 // existing leaves out the partitions of deleted topics.
 func (g *Group) existing(list image.Grants) []event.TopicPartitions {
 	return slices.DeleteFunc(kind.ByTopicID(list), func(p event.TopicPartitions) bool {
-		t := g.Durable.Topic(p.Topic)
-		return !t.Exists() || t.ID != g.Durable.PresentID(p.Topic, p.ID)
+		t := g.Leader.Durable.Topic(p.Topic)
+		return !t.Exists() || t.ID != g.Leader.Durable.PresentID(p.Topic, p.ID)
 	})
 }

@@ -14,7 +14,7 @@ import (
 // committed yet (the working copy).
 type Group struct {
 	*kind.Group
-	kind.Roster[member]
+	kind.MemberSet[member]
 	image.ConsumerEpochs
 	kind.WorkingCopy[member] // refers to the three fields above
 
@@ -48,10 +48,10 @@ func keyOf(p image.Grant) ownedPartition {
 // New returns a consumer group that is empty until [Group.Begin].
 func New(base *kind.Group) *Group {
 	g := &Group{
-		Group: base, Roster: kind.NewRoster[member](),
+		Group: base, MemberSet: kind.NewMemberSet[member](),
 		owners: make(map[ownedPartition]*member), subscribers: make(map[string]int), votes: make(map[string]int), protocolCounts: make(kind.Offers),
 	}
-	g.WorkingCopy = kind.NewWorkingCopy(base, &g.Roster, &g.ConsumerEpochs, kind.Hooks[member]{
+	g.WorkingCopy = kind.NewWorkingCopy(base, &g.MemberSet, &g.ConsumerEpochs, kind.Hooks[member]{
 		Common:     func(mb *member) *kind.EpochMember { return &mb.EpochMember },
 		LoadGroup:  func() { g.ConsumerEpochs, g.assignor = g.Image.Consumers.ConsumerEpochs, g.Image.Protocol },
 		LoadMember: func(mb *member, i int) { g.add(mb, &g.Image.Consumers.Members[i]) },
@@ -60,9 +60,9 @@ func New(base *kind.Group) *Group {
 	return g
 }
 
-// Begin loads the members of the image, each with a fresh session timeout.
-func (g *Group) Begin(from *kind.Legacy) {
-	g.Activate(from != nil)
+// Activate loads the members of the image, each with a fresh session timeout.
+func (g *Group) Activate(from *kind.Conversion) {
+	g.WorkingCopy.Activate(from != nil)
 	if from != nil {
 		g.Report(event.ConsumerGroupBegun, "", "")
 	}
@@ -82,7 +82,7 @@ func (g *Group) record(sequence uint64, changed []*member, removed []string) (im
 	if protocol == "" && g.MemberLeft {
 		g.bumpEpoch("") // a join has cancelled the downgrade
 	}
-	r := &image.ConsumerUpdate{Group: g.Name, Sequence: sequence, Time: g.Wall, ConsumerEpochs: g.ConsumerEpochs, Protocol: g.assignor, Removed: removed}
+	r := &image.ConsumerUpdate{Group: g.Name, Sequence: sequence, Time: g.Leader.Wall, ConsumerEpochs: g.ConsumerEpochs, Protocol: g.assignor, Removed: removed}
 	if protocol != "" {
 		stable := kind.StateByEpochs(g.ConsumerEpochs, len(g.Members), g.Reconciling) == kind.StateStable
 		r.End, r.Protocol, r.Rebalance = true, protocol, g.MemberLeft || !stable ||
@@ -98,14 +98,14 @@ func (g *Group) record(sequence uint64, changed []*member, removed []string) (im
 	}
 }
 
-// Retire drops the changes that were not proposed, and leaves their requests to the group type that replaces this one.
-func (g *Group) Retire() kind.Legacy {
-	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last member of the consumer protocol has left"}
+// Deactivate drops the changes that were not proposed, and leaves their requests to the group type that replaces this one.
+func (g *Group) Deactivate() kind.Conversion {
+	conversion := kind.Conversion{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last member of the consumer protocol has left"}
 	for _, mb := range g.Members {
-		legacy.Members[mb.ID] = kind.FormerMember{Generation: mb.committedEpoch, SessionEnd: mb.Expiry.Due()}
+		conversion.Members[mb.ID] = kind.FormerMember{Generation: mb.committedEpoch, SessionEnd: mb.Expiry.Due()}
 	}
-	legacy.Requests = g.Deactivate()
-	return legacy
+	conversion.Requests = g.WorkingCopy.Deactivate()
+	return conversion
 }
 
 // Check verifies the invariants I6 (member index), I11 (timers) and I18 (single owner) of package group.

@@ -18,7 +18,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	g.CatchUp()
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {
-		g.NoticeRefusal(h, refusal)
+		g.Leader.NoticeRefusal(h, refusal)
 		g.Respond(nil, h.Req, h, refusal)
 		return true
 	}
@@ -40,14 +40,14 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 
 // check returns the refusal of a heartbeat, in Kafka's order, or nil. The member may be nil.
 func (g *Group) check(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
-	if h.Epoch >= 0 && !g.HasCapacity(g.Config.Consumer.MaxSize, h.MemberID, h.InstanceID) {
-		return kind.GroupFull(g.Config.Consumer.MaxSize)
+	if h.Epoch >= 0 && !g.HasCapacity(g.Leader.Config.Consumer.MaxSize, h.MemberID, h.InstanceID) {
+		return kind.GroupFull(g.Leader.Config.Consumer.MaxSize)
 	}
 	sender := kind.Sender{Known: mb != nil && !mb.state.Classic()}
 	if owner := g.Static(h.InstanceID); owner != nil {
 		sender.Owner, sender.Replaceable = owner.ID, owner.state.Away || owner.state.Classic()
 	}
-	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
+	if refusal := g.Leader.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
 		return refusal
 	}
 	if h.Epoch > 0 {
@@ -68,12 +68,12 @@ func (g *Group) joinOrRenew(h *event.ConsumerHeartbeat, mb *member) {
 		before = mb.state
 	}
 	to := before
-	g.Amend(&to, h)
+	g.Leader.Amend(&to, h)
 	g.config = h.Config
 	mb = g.update(&before, &to, func() kind.Owned { return kind.OwnedByID(h.Owned) })
 	mb.reported.Note(h.Owned)
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex, Interval: g.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch)),
+		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex, Interval: g.Leader.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch)),
 	}
 	changed := g.Changes() != changes
 	converted := before.Previous == image.AnyEpoch // a range group may have freed a deleted topic, and a former leader not have said so

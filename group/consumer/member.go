@@ -20,7 +20,7 @@ const (
 	actionSync   = "sync"
 )
 
-// add adds a member to the roster and the indexes, and arms its deadlines if they are not running.
+// add adds a member to the member list and the indexes, and arms its deadlines if they are not running.
 func (g *Group) add(mb *member, as *image.ConsumerMember) {
 	mb.state, mb.committedEpoch = *as, as.Epoch
 	g.Admit(mb, &mb.state.Member)
@@ -70,7 +70,7 @@ func (g *Group) put(to *image.ConsumerMember) *member {
 		return mb
 	default:
 		if mb.state.Classic() != to.Classic() || !to.Classic() && mb.state.Epoch != to.Epoch {
-			g.Timers.Disarm(&mb.RebalanceEnd)
+			g.Leader.Timers.Disarm(&mb.RebalanceEnd)
 		}
 		g.Change(mb, func() *image.MemberImage {
 			mb.state = *to
@@ -113,6 +113,6 @@ func (g *Group) watchRevocation(mb *member) {
 	case len(mb.state.Revoking) > 0:
 		g.Demand(&mb.EpochMember, actionRevoke)
 	default:
-		g.Timers.Disarm(&mb.RebalanceEnd)
+		g.Leader.Timers.Disarm(&mb.RebalanceEnd)
 	}
 }

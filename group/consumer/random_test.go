@@ -39,7 +39,7 @@ func TestAnyRequestsKeepTheInvariants(t *testing.T) {
 			for req, label := range w.Labels {
 				require.True(t, w.Answered[req], "request %d, %s", req, label)
 			}
-			require.Zero(t, w.Leader.Stats().Parked)
+			require.Zero(t, w.Leader.Stats().Delayed)
 		})
 	}
 }

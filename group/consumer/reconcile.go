@@ -22,11 +22,11 @@ func (g *Group) update(before, to *image.ConsumerMember, report func() kind.Owne
 	if reason != "" || !mb.state.Reconciled(g.TargetEpoch) || g.TargetEpoch != g.Epoch && slices.ContainsFunc(mb.state.Assigned, g.deleted) {
 		next := g.reconcile(mb, report())
 		if !next.Classic() && len(mb.state.Revoking) > 0 && next.Revoking.Find(mb.state.Revoking[0].Topic, mb.state.Revoking[0].Partition) == nil {
-			g.Timers.Disarm(&mb.RebalanceEnd) // a further revocation gets a timeout of its own
+			g.Leader.Timers.Disarm(&mb.RebalanceEnd) // a further revocation gets a timeout of its own
 		}
 		g.put(&next)
 	}
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	return mb
 }
 
@@ -41,7 +41,7 @@ func (g *Group) owner(p image.Grant) *member {
 
 // deleted reports whether a partition has the id of a deleted topic.
 func (g *Group) deleted(p image.Grant) bool {
-	t := g.Durable.Topic(p.Topic)
+	t := g.Leader.Durable.Topic(p.Topic)
 	return p.ID != (image.TopicID{}) && (!t.Exists() || t.ID != p.ID)
 }
 
@@ -62,7 +62,7 @@ func (g *Group) revokesDeletedTopic(m *image.ConsumerMember, owned kind.Owned) b
 	if len(unknown) == 0 {
 		return false
 	}
-	g.Durable.Topics(func(_ string, id image.TopicID, _ int32) { known[id] = true })
+	g.Leader.Durable.Topics(func(_ string, id image.TopicID, _ int32) { known[id] = true })
 	maps.DeleteFunc(unknown, isKnown)
 	return len(unknown) > 0
 }

@@ -24,7 +24,7 @@ func (g *Group) bumpEpoch(reason string) {
 	}
 	because(assignor != g.assignor, "the assignor has changed")
 	if g.TopicsDue() {
-		hash := g.Durable.TopicsHash(g.topics())
+		hash := g.Leader.Durable.TopicsHash(g.topics())
 		because(hash != g.TopicsHash, "a topic has changed")
 		g.TopicsHash = hash
 	}
@@ -38,7 +38,7 @@ func (g *Group) topics() []string { return slices.Sorted(maps.Keys(g.subscribers
 
 // retarget computes the targets for the group epoch, unless the assignment interval has yet to pass.
 func (g *Group) retarget() {
-	if !g.TargetDue(g.GroupConfig(g.config).AssignmentInterval) {
+	if !g.TargetDue(g.Leader.GroupConfig(g.config).AssignmentInterval) {
 		return
 	}
 	assign := assignment.Uniform
@@ -61,14 +61,14 @@ func (g *Group) retarget() {
 	g.TargetComputed()
 }
 
-// assignorInput numbers the members from 1 in the order of the roster. The former targets count as held, which makes the assignment sticky.
+// assignorInput numbers the members from 1 in the order of the member list. The former targets count as held, which makes the assignment sticky.
 func (g *Group) assignorInput() (*assignment.Input, []*image.Topic) {
 	in := &assignment.Input{MaxOwners: 1}
 	var topics []*image.Topic
 	type place struct{ topic, firstPartition int }
 	places := make(map[string]place)
 	for _, name := range g.topics() {
-		t := g.Durable.Topic(name)
+		t := g.Leader.Durable.Topic(name)
 		if !t.Exists() {
 			continue
 		}

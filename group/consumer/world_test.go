@@ -150,7 +150,7 @@ func (c *classic) hear(req event.ReqID, want string) {
 	c.w.T.Helper()
 	c.w.Advance(0)
 	r, ok := c.w.replies[req].(event.JoinResult)
-	require.True(c.w.T, ok, "the join is parked")
+	require.True(c.w.T, ok, "the join is delayed")
 	got := r.Code.String()
 	if r.Code == image.None {
 		c.id, c.generation, c.protocol, got = r.MemberID, r.Generation, r.ProtocolName, fmt.Sprint("generation ", r.Generation)

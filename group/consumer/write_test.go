@@ -28,7 +28,7 @@ func TestOnlyTheMembersOfARecordWaitForIt(t *testing.T) {
 	idle.Join("e=3 none", topics())
 	w.Hold = true
 	release := a.Send(owns(0, 1))
-	require.Equal(t, "parked", a.Hear(release))
+	require.Equal(t, "delayed", a.Hear(release))
 	idle.Beat("e=3")
 	w.Release()
 	require.Equal(t, "e=3", a.Hear(release))
@@ -82,7 +82,7 @@ func TestNoAnswerIsContradictedByAFailedRecordThatCommitsLater(t *testing.T) {
 	a.Send(topics("t", "u"))
 	late := w.FailNext()
 	retry := a.Send(full(0, 1, 2, 3))
-	require.Equal(t, "parked", a.Hear(retry))
+	require.Equal(t, "delayed", a.Hear(retry))
 	w.Apply(late)
 	w.Release()
 	require.Equal(t, "e=4 t[0 1 2 3]", a.Hear(retry))

@@ -9,7 +9,7 @@ type ReleaseStep uint8
 const (
 	ReleaseOff    ReleaseStep = iota // the group runs as usual
 	ReleaseMerge                     // its lanes are levelled and merged
-	ReleaseRevoke                    // parked joins and syncs are also sent back to the gateways, which have the members revoke
+	ReleaseRevoke                    // delayed joins and syncs are also sent back to the gateways, which have the members revoke
 	ReleaseClose                     // it also refuses joins and commits, as a loading coordinator does
 )
 

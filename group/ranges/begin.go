@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// awaitConversion parks the JoinGroup of a range member to a group of another kind, which then becomes a range group.
+// awaitConversion delays the JoinGroup of a range member to a group of another kind, which then becomes a range group.
 func (g *Group) awaitConversion(j *event.Join) {
 	if why := g.joinError(j); why != "" {
 		g.refuseJoinBecause(j, image.InconsistentGroupProtocol, why)
@@ -23,15 +23,15 @@ func (g *Group) awaitConversion(j *event.Join) {
 	case done:
 		return
 	case in.wasPending:
-		g.Kind.TicketGone(false) // the join phase does not wait for it any more
+		g.Kind.PendingMemberGone(false) // the join phase does not wait for it any more
 	case !fresh:
 		if code := g.Kind.Vouch(j.MemberID, j.InstanceID); code != image.None {
-			g.RefuseJoin(j, code, j.MemberID)
+			g.Leader.RefuseJoin(j, code, j.MemberID)
 			return
 		}
 	}
 	g.waiting = append(g.waiting, in)
-	g.Parked++
+	g.Leader.Delayed++
 	g.convert()
 }
 
@@ -50,7 +50,7 @@ func (g *Group) convert() {
 		if g.Image == nil { // deleted meanwhile; the next join creates it
 			g.refuseUpdate(&update{joins: g.waiting}, image.CoordinatorNotAvailable)
 			g.waiting = nil
-			g.RevokeTickets() // they would keep the group loaded, and only one that is not loaded is created
+			g.RemovePendingMembers() // they would keep the group loaded, and only one that is not loaded is created
 			return
 		}
 		if g.rebalancing() {
@@ -61,13 +61,13 @@ func (g *Group) convert() {
 		why, ready := g.composeBegin(c, in)
 		if why != "" {
 			g.waiting = g.waiting[1:]
-			g.Parked--
+			g.Leader.Delayed--
 			g.refuseJoinBecause(&in.Join, image.InconsistentGroupProtocol, why)
 			continue
 		}
 		if !ready {
 			// The start offsets have been requested. Bound the client's wait.
-			g.Timers.Arm(&g.timer, g.Now+max(syncTimeout, kind.RetryDelay))
+			g.Leader.Timers.Arm(&g.timer, g.Leader.Now+max(syncTimeout, kind.RetryDelay))
 			return
 		}
 		g.waiting = g.waiting[1:]
@@ -83,13 +83,13 @@ func (g *Group) convertTimeout() {
 		return
 	}
 	for _, in := range g.waiting {
-		g.Parked--
-		g.Notice(event.Notice{
+		g.Leader.Delayed--
+		g.Leader.Notice(event.Notice{
 			Kind: event.RequestRefused, Group: g.Name, Member: in.MemberID,
 			Reason: "join: the offsets of partitions without a commit could not be listed in time",
 		})
 		g.reissue(in)
-		g.Reply(in.Req, kind.RefusedJoin(image.CoordinatorLoadInProgress, in.MemberID))
+		g.Leader.Reply(in.Req, kind.RefusedJoin(image.CoordinatorLoadInProgress, in.MemberID))
 	}
 	g.waiting = nil
 }
@@ -126,7 +126,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		if !ok {
 			return "the subscription of member " + mi.MemberID + " cannot be read", false
 		}
-		if v := layout.ViewAmong(&g.Config, sm.Topics); v != "" {
+		if v := layout.ViewAmong(&g.Leader.Config, sm.Topics); v != "" {
 			return "member " + mi.MemberID + " reads the view " + v, false
 		}
 		if consumer != nil && consumer.Classic() && layout.ProtocolOf(mi.Protocols, true) == "" {
@@ -143,7 +143,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		}
 		for _, set := range held {
 			id := image.TopicID{}
-			if t := g.Durable.Topic(set.Topic); t != nil && t.Known {
+			if t := g.Leader.Durable.Topic(set.Topic); t != nil && t.Known {
 				id = t.ID
 			}
 			for _, p := range set.Partitions {
@@ -166,7 +166,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 			continue
 		}
 		for _, set := range consumerproto.ReadOwned(sm.Member.Protocols[0].Metadata) {
-			t := g.Durable.Topic(set.Topic)
+			t := g.Leader.Durable.Topic(set.Topic)
 			for _, p := range set.Partitions {
 				k := heldKey{set.Topic, p}
 				if _, given := seen[k]; given || t == nil || !t.Known || p < 0 || p >= t.Partitions {
@@ -180,7 +180,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	ready = true
 	forLanes := in == nil || in.Range == nil
 	for _, t := range takes {
-		of := g.Durable.Topic(t.key.Topic)
+		of := g.Leader.Durable.Topic(t.key.Topic)
 		current := of != nil && of.Known && of.ID == t.key.ID
 		if forLanes && !current {
 			return "topic " + t.key.Topic + " is not known yet", false
@@ -219,7 +219,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	if in == nil {
 		return "", true
 	}
-	if c.count >= g.Config.MaxSize {
+	if c.count >= g.Leader.Config.MaxSize {
 		return image.GroupMaxSizeReached.String(), false
 	}
 	c.composeJoin(in)
@@ -243,7 +243,7 @@ func (g *Group) requestConversionStart(key layout.Key, r *event.RangeSubscriptio
 // existing leaves out the partitions of topics that were deleted since they were assigned.
 func (g *Group) existing(list image.Grants) image.Grants {
 	return slices.DeleteFunc(slices.Clone(list), func(p image.Grant) bool {
-		t := g.Durable.Topic(p.Topic)
+		t := g.Leader.Durable.Topic(p.Topic)
 		return p.ID != (image.TopicID{}) && (!t.Exists() || t.ID != p.ID)
 	})
 }

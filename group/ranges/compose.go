@@ -57,7 +57,7 @@ func (g *Group) newComposer() *composer {
 	c := &composer{
 		g: g, im: im,
 		r: &image.RangeUpdate{
-			Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Wall, ProtocolType: consumerproto.Type,
+			Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Leader.Wall, ProtocolType: consumerproto.Type,
 		},
 		fl: &update{}, next: 1, count: len(im.Members),
 		touched: make(map[string]bool), instances: make(map[string]bool), removed: make(map[string]bool),
@@ -73,7 +73,7 @@ func (g *Group) newComposer() *composer {
 // compose proposes one record for all waiting requests and due changes. Requests that need no record are answered at once.
 func (g *Group) compose() {
 	unasked := len(g.dueChanges)+len(g.logChanges) > 0 || g.canOpen
-	if unasked && g.Now < g.retryAt {
+	if unasked && g.Leader.Now < g.retryAt {
 		unasked = false // the last record has just failed, and no client waits for these changes
 	}
 	if len(g.joins)+len(g.leaves)+len(g.timedOut) == 0 && !unasked && !g.syncsWait() {
@@ -111,7 +111,7 @@ func (g *Group) compose() {
 	g.propose(c)
 }
 
-// syncsWait reports whether a SyncGroup is parked.
+// syncsWait reports whether a SyncGroup is delayed.
 func (g *Group) syncsWait() bool {
 	for _, mb := range g.Members {
 		if mb.Sync != 0 {

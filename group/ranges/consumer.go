@@ -28,7 +28,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		return true
 	}
 	if refusal := g.checkConsumer(h, mb); refusal != nil {
-		g.RefuseHeartbeat(h, refusal)
+		g.Leader.RefuseHeartbeat(h, refusal)
 		return true
 	}
 	if mb != nil && mb.Profile != nil {
@@ -36,7 +36,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.acknowledgeForfeits(mb)
 		g.acknowledgeGrants(mb, h)
 		if len(mb.forfeited) > 0 && h.Epoch > 0 && mb.reported.Demand() {
-			g.Reply(h.Req, &event.ConsumerHeartbeatResult{Code: image.CoordinatorNotAvailable}) // clients come back with a full request
+			g.Leader.Reply(h.Req, &event.ConsumerHeartbeatResult{Code: image.CoordinatorNotAvailable}) // clients come back with a full request
 			return true
 		}
 	}
@@ -49,11 +49,11 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	case in != nil:
 		g.await(in, mb)
 	case g.mustRejoin(mb) || mb.resend || mb.Sync != 0:
-		g.parkSync(mb, h.Req)
+		g.delaySync(mb, h.Req)
 	default:
 		delete(g.heartbeats, h.Req)
-		g.Renew(&mb.Member)
-		g.Reply(h.Req, g.heartbeatResult(h, mb, h.Full()))
+		g.Leader.Renew(&mb.Member)
+		g.Leader.Reply(h.Req, g.heartbeatResult(h, mb, h.Full()))
 		return true
 	}
 	g.Proceed()
@@ -62,14 +62,14 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 
 // checkConsumer returns the refusal of a heartbeat, or nil. The member may be nil.
 func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
-	if most := g.Config.Consumer.MaxSize; h.Epoch >= 0 && mb == nil && len(g.Members) >= most && g.Static(h.InstanceID) == nil {
+	if most := g.Leader.Config.Consumer.MaxSize; h.Epoch >= 0 && mb == nil && len(g.Members) >= most && g.Static(h.InstanceID) == nil {
 		return kind.GroupFull(most)
 	}
 	sender := kind.Sender{Known: mb != nil && mb.Profile != nil}
 	if owner := g.Static(h.InstanceID); owner != nil {
 		sender.Owner, sender.Replaceable = owner.ID, owner.Profile == nil || owner.Profile.Away
 	}
-	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
+	if refusal := g.Leader.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
 		return refusal
 	}
 	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.Profile.Away) {
@@ -83,7 +83,7 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 	if mb == nil && g.rejectsPlain() {
 		return kind.HeartbeatError(image.InvalidRequest, "Group %s has key-range members, and group.keyrange.plain.join is reject.", g.Name)
 	}
-	if v := layout.ViewAmong(&g.Config, h.Topics); v != "" {
+	if v := layout.ViewAmong(&g.Leader.Config, h.Topics); v != "" {
 		return kind.HeartbeatError(image.InvalidRequest, "%s is a view, and group %s has key-range members.", v, g.Name)
 	}
 	return kind.BadRegex(h)
@@ -121,7 +121,7 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 			}
 		}
 	}
-	if g.Durable.LaneChanges() > 0 {
+	if g.Leader.Durable.LaneChanges() > 0 {
 		slices.SortFunc(assigned, image.CompareGrants)
 		slices.SortFunc(revoking, image.CompareGrants)
 	}
@@ -154,7 +154,7 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	if h.Epoch == event.EpochAway {
 		m.Away, owned = true, kind.Owned{}
 	} else {
-		g.Amend(&m, h)
+		g.Leader.Amend(&m, h)
 	}
 	if g.lanes == nil {
 		before.Member.Client = m.Member.Client // a range group without lanes keeps that of the first join
@@ -184,7 +184,7 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 
 func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssignment bool) *event.ConsumerHeartbeatResult {
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.Profile.Regex, Interval: g.HeartbeatInterval(h, mb.MustRevoke || mb.Owes),
+		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.Profile.Regex, Interval: g.Leader.HeartbeatInterval(h, mb.MustRevoke || mb.Owes),
 	}
 	if withAssignment {
 		assigned, revoking := g.grantsOf(mb.ID)
@@ -199,7 +199,7 @@ func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssi
 const takeTimeout = 30 * time.Second
 
 func (g *Group) acknowledgeGrants(mb *member, h *event.ConsumerHeartbeat) {
-	if h.Owned == nil || g.Now >= mb.takesUntil {
+	if h.Owned == nil || g.Leader.Now >= mb.takesUntil {
 		return
 	}
 	owned := kind.OwnedByID(h.Owned)
@@ -213,10 +213,10 @@ func (g *Group) acknowledgeGrants(mb *member, h *event.ConsumerHeartbeat) {
 func (g *Group) awaitRevocation(mb *member, revoking image.Grants) {
 	switch {
 	case len(revoking) == 0:
-		g.Timers.Disarm(&mb.revocationEnd)
+		g.Leader.Timers.Disarm(&mb.revocationEnd)
 	case !mb.revocationEnd.Armed() || !slices.Contains(revoking, mb.revoking):
 		mb.revoking = revoking[0]
-		g.Timers.Arm(&mb.revocationEnd, g.Now+mb.Rebalance)
+		g.Leader.Timers.Arm(&mb.revocationEnd, g.Leader.Now+mb.Rebalance)
 	}
 }
 
@@ -225,7 +225,7 @@ func (g *Group) revocationLimit(mb *member) {
 	if _, revoking := g.grantsOf(mb.ID); mb.Profile == nil || !slices.Contains(revoking, mb.revoking) {
 		return
 	}
-	g.Timers.Arm(&mb.revocationEnd, g.Now+kind.RetryDelay) // the record of its release or its removal may fail
+	g.Leader.Timers.Arm(&mb.revocationEnd, g.Leader.Now+kind.RetryDelay) // the record of its release or its removal may fail
 	if mb.Joining == 0 {
 		g.expel(mb, "did not revoke its partitions within the rebalance timeout")
 	}
@@ -235,7 +235,7 @@ func (g *Group) revocationLimit(mb *member) {
 func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
 	h := g.heartbeats[req]
 	if h == nil {
-		g.Reply(req, result)
+		g.Leader.Reply(req, result)
 		return
 	}
 	_, joined := result.(event.JoinResult)
@@ -250,7 +250,7 @@ func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
 		if h.Epoch == event.EpochJoin { // the member did not exist when the report arrived, and may never send another
 			mb.reported.Note(h.Owned)
 		}
-		g.parkSync(mb, req)
+		g.delaySync(mb, req)
 		return
 	default:
 		// The sync may have taken a partition that the client never had, and will therefore never acknowledge.
@@ -261,7 +261,7 @@ func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
 		result = g.heartbeatResult(h, mb, true)
 	}
 	delete(g.heartbeats, req)
-	g.Reply(req, result)
+	g.Leader.Reply(req, result)
 }
 
 // original returns the request that a join or leave arrived as, for the kind of group that takes over.
@@ -277,11 +277,11 @@ func (g *Group) original(req event.ReqID, as event.Event) event.Event {
 func (g *Group) becomeConsumerGroup() bool {
 	if g.hasRangeMember() ||
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Profile != nil }) ||
-		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.timedOut) > 0 || g.Now < g.retryAt {
+		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.timedOut) > 0 || g.Leader.Now < g.retryAt {
 		return false
 	}
 	// The answer only changes with the inputs of the target.
-	if g.lanes != nil && g.planned == g.structure && g.topics == g.Durable.TopicChanges() && g.keepsKind {
+	if g.lanes != nil && g.planned == g.structure && g.topics == g.Leader.Durable.TopicChanges() && g.keepsKind {
 		return false
 	}
 	stays := lanes.NeededBy(g.Group, g.sharedMembers)
@@ -294,7 +294,7 @@ func (g *Group) becomeConsumerGroup() bool {
 	}
 	im := g.Image
 	r := &image.ConsumerUpdate{
-		Group: g.Name, Sequence: im.NextSequence(), Time: g.Wall, Begin: true, Protocol: kind.AssignorUniform,
+		Group: g.Name, Sequence: im.NextSequence(), Time: g.Leader.Wall, Begin: true, Protocol: kind.AssignorUniform,
 		Epoch: im.Generation + 1, TargetEpoch: im.Generation,
 	}
 	for _, mi := range im.Members {
@@ -307,7 +307,7 @@ func (g *Group) becomeConsumerGroup() bool {
 		m.Target = m.Assigned
 		r.Members = append(r.Members, m)
 	}
-	r.TopicsHash = g.Durable.TopicsHash(image.TopicsOfConsumers(r.Members))
-	g.ProposeAlone(r, &kind.Waiter{Failed: func(image.Code) { g.retryAt = g.Now + kind.RetryDelay }})
+	r.TopicsHash = g.Leader.Durable.TopicsHash(image.TopicsOfConsumers(r.Members))
+	g.ProposeAlone(r, &kind.Waiter{Failed: func(image.Code) { g.retryAt = g.Leader.Now + kind.RetryDelay }})
 	return true
 }

@@ -29,13 +29,13 @@ func (g *Group) ListBacklogs() {
 	for i, pi := range g.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		l, watched := g.logOf(key), g.lanes.Watcher().Watches(key)
-		overdue = overdue || l.truncation != nil && g.Now >= l.foundAt+resetPatience
+		overdue = overdue || l.truncation != nil && g.Leader.Now >= l.foundAt+resetPatience
 		if layout.Outdated(g.Group, pi) || !g.lookupDue(l, watched || pi.HasParks() || workers && loads.Of(g.Group, key).Hot() || measures && loads.FollowsEnd(g.Group, key)) {
 			continue
 		}
 		b := event.Backlog{
 			Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition,
-			AskedAt: g.Now, CheckRead: watched, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
+			AskedAt: g.Leader.Now, CheckRead: watched, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
 		}
 		l.offered = true
 		g.addEvidence(&b, pi, l)
@@ -48,7 +48,7 @@ func (g *Group) ListBacklogs() {
 		if !watched && !l.unreadable {
 			b.Ranges = stuck.ParkCursors(pi)
 		}
-		g.Effects.Lanes.Backlogs = append(slices.Grow(g.Effects.Lanes.Backlogs, len(g.Image.Ranges.Partitions)-i), b)
+		g.Leader.Effects.Lanes.Backlogs = append(slices.Grow(g.Leader.Effects.Lanes.Backlogs, len(g.Image.Ranges.Partitions)-i), b)
 	}
 	if overdue {
 		g.version++
@@ -59,22 +59,22 @@ func (g *Group) ListBacklogs() {
 // lookupDue reports whether a round has to look at a log. The checks of all groups fall into the same round, to share its requests.
 func (g *Group) lookupDue(l *logState, watched bool) bool {
 	switch {
-	case l.truncation != nil || g.Now < l.validFrom:
+	case l.truncation != nil || g.Leader.Now < l.validFrom:
 		return false
 	case l.wanted || !l.judged:
 		return true
 	case watched:
-		return g.Now-l.askedAt >= layout.LookupInterval/2 // not in each extra round that another group asks for
+		return g.Leader.Now-l.askedAt >= layout.LookupInterval/2 // not in each extra round that another group asks for
 	}
-	interval := max(g.Config.LogCheck, kind.RetryDelay)
-	return g.Now/interval > l.askedAt/interval
+	interval := max(g.Leader.Config.LogCheck, kind.RetryDelay)
+	return g.Leader.Now/interval > l.askedAt/interval
 }
 
 // wantLookup asks for a round now, unless a lookup of the partition is awaited already.
 func (g *Group) wantLookup(key layout.Key) {
 	if l := g.logOf(key); !l.wanted {
 		l.wanted = true
-		g.Effects.Lanes.BacklogsDue = true
+		g.Leader.Effects.Lanes.BacklogsDue = true
 	}
 }
 
@@ -108,7 +108,7 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 		news = g.lanes.Watcher().TakeAccess(b)
 	}
 	if b.Code != image.None {
-		l.failedAt = g.Now
+		l.failedAt = g.Leader.Now
 		l.unreadable = l.unreadable || b.Code == image.TopicAuthorizationFailed
 		return news || l.wanted // which stays set, so that the lookup is repeated no sooner than in the next round
 	}
@@ -118,8 +118,8 @@ func (g *Group) takeResult(b *event.Backlog) (news bool) {
 	news = news || l.wanted || !l.judged || l.start != b.Start || l.end != b.End.Offset || l.epoch != b.End.LeaderEpoch
 	l.wanted = false
 	formerEnd := l.end
-	l.askedAt, l.foundAt = b.AskedAt, g.Now
-	l.start, l.startAt = b.Start, g.Now
+	l.askedAt, l.foundAt = b.AskedAt, g.Leader.Now
+	l.start, l.startAt = b.Start, g.Leader.Now
 	l.end, l.epoch = b.End.Offset, b.End.LeaderEpoch
 	if g.takeVerdicts(key, l, b) {
 		return true

@@ -11,7 +11,7 @@ import (
 
 // deleted reports whether a partition's topic was deleted or recreated.
 func (g *Group) deleted(pi *image.PartitionImage) bool {
-	return g.Durable.Topic(pi.Topic).Disowns(pi.ID)
+	return g.Leader.Durable.Topic(pi.Topic).Disowns(pi.ID)
 }
 
 // freeDeleted frees the ranges of a deleted topic, whose log is gone. The frontier stays until Kafka has confirmed the deletion.
@@ -45,13 +45,13 @@ func (mb *member) forfeit(pi *image.PartitionImage) {
 func (g *Group) acknowledgeForfeits(mb *member) {
 	gaveUp := func(_ string, id image.TopicID) bool { return mb.Profile == nil || mb.reported.Lacks(id) }
 	maps.DeleteFunc(mb.forfeited, gaveUp)
-	g.Tables.DropStaleReader(g.Name, mb.ID, func(r kind.StaleReader) bool { return gaveUp(r.Topic, r.ID) && !g.listedUnheld(mb, r.Topic) })
+	g.LaneState.Tables.DropStaleReader(g.Name, mb.ID, func(r kind.StaleReader) bool { return gaveUp(r.Topic, r.ID) && !g.listedUnheld(mb, r.Topic) })
 }
 
 // listedUnheld reports whether the last join of a cooperative classic member had a number of a topic that the member does not hold. It
 // has yet to commit and revoke that number.
 func (g *Group) listedUnheld(mb *member, topic string) bool {
-	id, table := g.Durable.PresentID(topic, image.TopicID{}), g.Durable.LaneTable(topic)
+	id, table := g.Leader.Durable.PresentID(topic, image.TopicID{}), g.Leader.Durable.LaneTable(topic)
 	unheld := func(number int32) bool {
 		l, isLane := table.Lane(number)
 		if !isLane {
@@ -68,8 +68,8 @@ func (g *Group) listedUnheld(mb *member, topic string) bool {
 // noteStaleReader notes that a member may still fetch lanes of a deleted partition, if that was split.
 func (g *Group) noteStaleReader(mb *member, pi *image.PartitionImage) {
 	if mb.Plain && pi.Lanes != nil {
-		until := g.Now + 2*mb.Rebalance // a cooperative member joins twice
-		g.Tables.AddStaleReader(kind.StaleReader{Group: g.Name, Member: mb.ID, Topic: pi.Topic, ID: pi.ID, Until: until})
+		until := g.Leader.Now + 2*mb.Rebalance // a cooperative member joins twice
+		g.LaneState.Tables.AddStaleReader(kind.StaleReader{Group: g.Name, Member: mb.ID, Topic: pi.Topic, ID: pi.ID, Until: until})
 	}
 }
 

@@ -21,7 +21,7 @@ func (g *Group) joinError(j *event.Join) string {
 			return "no standard assignor"
 		}
 		return ""
-	case g.Config.Assign == nil:
+	case g.Leader.Config.Assign == nil:
 		return "key ranges are not enabled"
 	case layout.ProtocolOf(j.Protocols, false) == "":
 		return "does not offer the protocol keyrange"
@@ -38,7 +38,7 @@ func (g *Group) joinError(j *event.Join) string {
 		}
 		seen[w.ID] = struct{}{}
 	}
-	if v := layout.ViewAmong(&g.Config, j.Subscription.Topics); v != "" {
+	if v := layout.ViewAmong(&g.Leader.Config, j.Subscription.Topics); v != "" {
 		return v + " is a view, and workers share the topic itself"
 	}
 	return ""
@@ -52,7 +52,7 @@ func (g *Group) groupJoinError(j *event.Join) string {
 	if g.rejectsPlain() && g.ByID[j.MemberID] == nil {
 		return "plain members may not join a range group"
 	}
-	if v := layout.ViewAmong(&g.Config, j.Subscription.Topics); v != "" {
+	if v := layout.ViewAmong(&g.Leader.Config, j.Subscription.Topics); v != "" {
 		return v + " is a view, and the group has range members"
 	}
 	return ""
@@ -60,7 +60,7 @@ func (g *Group) groupJoinError(j *event.Join) string {
 
 // rejectsPlain reports whether new plain members are refused. A group with lanes is made for them.
 func (g *Group) rejectsPlain() bool {
-	return g.Config.PlainJoin == kind.PlainReject && g.lanes == nil && !g.LaneMode(g.Name).Enabled()
+	return g.Leader.Config.PlainJoin == kind.PlainReject && g.lanes == nil && !g.LaneState.Mode(g.Name).Enabled()
 }
 
 // IsPlainJoin reports whether a join is that of a consumer whose assignor the coordinator may replace.
@@ -79,5 +79,5 @@ func (g *Group) belowMaxSize(j *event.Join) bool {
 			n++
 		}
 	}
-	return n < g.Config.MaxSize
+	return n < g.Leader.Config.MaxSize
 }

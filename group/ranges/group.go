@@ -20,10 +20,10 @@ import (
 // ranges each member must release, receive or get back (reconcile).
 type Group struct {
 	*kind.Group
-	kind.Roster[member]
+	kind.MemberSet[member]
 	sharedMembers []*sharedMember // parallel to Members
 
-	active     bool // between Begin and Retire
+	active     bool // between Activate and Deactivate
 	converting bool // the record that makes the group a range group is in flight
 
 	imageSequence uint64                      // the sequence of the image that the members mirror
@@ -39,7 +39,7 @@ type Group struct {
 	timedOut []*member           // members whose session or rebalance timeout has expired
 	fenced   map[string]struct{} // ids of members whose workers were all claimed by others
 
-	heartbeats map[event.ReqID]*event.ConsumerHeartbeat // parked as a join, a sync or a leave
+	heartbeats map[event.ReqID]*event.ConsumerHeartbeat // delayed as a join, a sync or a leave
 
 	target       *layout.Plan
 	adopted      *layout.Plan  // the target under which ranges may be revoked from live workers
@@ -120,11 +120,11 @@ const (
 // rearm sets the group's timer to its next deadline.
 func (g *Group) rearm() {
 	due := g.sweepAt
-	if g.retryAt > g.Now {
+	if g.retryAt > g.Leader.Now {
 		due = min(due, g.retryAt)
 	}
 	if g.adopted != g.target {
-		due = min(due, max(g.roundAt, g.Now))
+		due = min(due, max(g.roundAt, g.Leader.Now))
 	}
 	if g.lanes != nil {
 		due = min(due, g.lanes.NextDeadline())
@@ -133,13 +133,13 @@ func (g *Group) rearm() {
 	for _, mb := range g.Members {
 		switch {
 		case mb.Sync == 0:
-		case mb.syncAt+syncTimeout > g.Now:
+		case mb.syncAt+syncTimeout > g.Leader.Now:
 			due = min(due, mb.syncAt+syncTimeout)
-		case mb.syncAt+mb.laneWait() > g.Now:
+		case mb.syncAt+mb.laneWait() > g.Leader.Now:
 			due = min(due, mb.syncAt+mb.laneWait())
 		}
 	}
-	g.Timers.Arm(&g.timer, max(due, g.Now))
+	g.Leader.Timers.Arm(&g.timer, max(due, g.Leader.Now))
 }
 
 // timerDue handles the deadlines that have passed.
@@ -151,8 +151,8 @@ func (g *Group) timerDue() {
 	g.version++
 	g.endBackoffs()
 	g.endHandovers()
-	if g.Now >= g.sweepAt {
-		g.sweepAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	if g.Leader.Now >= g.sweepAt {
+		g.sweepAt = g.Leader.Now + max(g.Leader.Config.LogCheck, kind.RetryDelay)
 		g.forgetLeases(g.Image)
 	}
 	g.Proceed()

@@ -45,7 +45,7 @@ func (g *Group) advanceHandover(key layout.Key, pi *image.PartitionImage, whole 
 	}
 	if holds(pi, to) {
 		delete(g.handovers, key)
-		g.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.Subject(), Reason: key.String()})
+		g.Leader.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.Subject(), Reason: key.String()})
 		return
 	}
 	h.to, h.reconciled = to, g.reconciled
@@ -58,8 +58,8 @@ func holds(pi *image.PartitionImage, w keyrange.Worker) bool {
 }
 
 func (g *Group) beginHandover(key layout.Key, pi *image.PartitionImage, whole *member) *handover {
-	h := &handover{since: g.Now, until: -1, from: pi.Owners.Clone()}
-	if g.Config.PlainJoin != kind.PlainLW {
+	h := &handover{since: g.Leader.Now, until: -1, from: pi.Owners.Clone()}
+	if g.Leader.Config.PlainJoin != kind.PlainLW {
 		high, _ := pi.Frontier.High(keyrange.Whole())
 		h.until = high.Offset
 		for i := range pi.Drains { // of a hand-over that another leader has begun
@@ -67,7 +67,7 @@ func (g *Group) beginHandover(key layout.Key, pi *image.PartitionImage, whole *m
 		}
 	}
 	g.handovers[key] = h
-	g.Notice(event.Notice{
+	g.Leader.Notice(event.Notice{
 		Kind: event.HandOverBegun, Group: g.Name, Generation: g.Generation, Member: whole.ID, Subject: key.Subject(), Reason: key.String(),
 	})
 	return h
@@ -137,7 +137,7 @@ func (g *Group) endHandovers() {
 	for _, key := range layout.SortedKeys(g.handovers) {
 		h := g.handovers[key]
 		pi := g.partitionOf(key)
-		if g.Now < h.since+g.Config.AlignTimeout {
+		if g.Leader.Now < h.since+g.Leader.Config.AlignTimeout {
 			continue
 		}
 		if pi != nil && pi.Owners.Len() == 0 {
@@ -145,13 +145,13 @@ func (g *Group) endHandovers() {
 			continue
 		}
 		delete(g.handovers, key)
-		g.backoff[key] = g.Now + g.Config.AlignTimeout
+		g.backoff[key] = g.Leader.Now + g.Leader.Config.AlignTimeout
 		g.structure++
 		id := ""
 		if mb := g.workers[h.to]; mb != nil {
 			id = mb.ID
 		}
-		g.Notice(event.Notice{
+		g.Leader.Notice(event.Notice{
 			Kind: event.HandOverTimedOut, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.Subject(),
 			Reason: key.String() + ": not all ranges were given back in time",
 		})
@@ -161,7 +161,7 @@ func (g *Group) endHandovers() {
 // endBackoffs lets hand-overs that timed out be tried again.
 func (g *Group) endBackoffs() {
 	for key, until := range g.backoff { // the order is not seen
-		if g.Now >= until {
+		if g.Leader.Now >= until {
 			delete(g.backoff, key)
 			g.structure++
 		}
@@ -179,7 +179,7 @@ func (g *Group) nextBackoffEnd() time.Duration {
 func (g *Group) nextHandover() time.Duration {
 	next := never
 	for _, h := range g.handovers { // the order is not seen
-		if due := h.since + g.Config.AlignTimeout; due > g.Now {
+		if due := h.since + g.Leader.Config.AlignTimeout; due > g.Leader.Now {
 			next = min(next, due)
 		}
 	}
@@ -190,7 +190,7 @@ func (g *Group) nextHandover() time.Duration {
 // otherwise this is logged once, and only those ranges are withheld. A hand-over to a plain member has its own timeout.
 func (g *Group) findLateDrains() {
 	g.steals = 0
-	timeout := g.Config.DrainTimeout.Milliseconds()
+	timeout := g.Leader.Config.DrainTimeout.Milliseconds()
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		if len(pi.Drains) == 0 {
@@ -202,10 +202,10 @@ func (g *Group) findLateDrains() {
 		}
 		for i := range pi.Drains {
 			d := &pi.Drains[i]
-			if d.Returning || g.Wall-d.Since < timeout {
+			if d.Returning || g.Leader.Wall-d.Since < timeout {
 				continue
 			}
-			if g.Config.DrainPolicy == kind.DrainSteal {
+			if g.Leader.Config.DrainPolicy == kind.DrainSteal {
 				g.revokeByForce(layout.ChangeOf(image.ChangeFree, key, d.Range, d.Worker, d.Lease))
 				g.steals++
 				continue
@@ -216,7 +216,7 @@ func (g *Group) findLateDrains() {
 				if mb := g.workers[d.Worker]; mb != nil {
 					id = mb.ID
 				}
-				g.Notice(event.Notice{
+				g.Leader.Notice(event.Notice{
 					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id, Subject: key.Subject().InRange(d.Range),
 					Reason: key.String() + ": range " + d.Range.String() + " is not given back; only this range is withheld",
 				})
@@ -231,8 +231,8 @@ func (g *Group) nextDrain() time.Duration {
 	for _, pi := range g.Image.Ranges.Partitions {
 		for i := range pi.Drains {
 			d := &pi.Drains[i]
-			if left := d.Since + g.Config.DrainTimeout.Milliseconds() - g.Wall; !d.Returning && left > 0 {
-				next = min(next, g.Now+time.Duration(left)*time.Millisecond)
+			if left := d.Since + g.Leader.Config.DrainTimeout.Milliseconds() - g.Leader.Wall; !d.Returning && left > 0 {
+				next = min(next, g.Leader.Now+time.Duration(left)*time.Millisecond)
 			}
 		}
 	}

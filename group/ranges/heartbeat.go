@@ -16,7 +16,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	if !mb.inGeneration(generation) {
 		return image.IllegalGeneration
 	}
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	if !g.Busy && g.behind() {
 		g.Proceed()
 		if g.ByID[mb.ID] != mb {
@@ -38,7 +38,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 
 // behind reports whether Proceed has changes to catch up with.
 func (g *Group) behind() bool {
-	return g.reconciled != g.version || g.imageSequence != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()
+	return g.reconciled != g.version || g.imageSequence != g.Image.Sequence || g.topics != g.Leader.Durable.TopicChanges() || g.verdictMayHaveCome()
 }
 
 // inGeneration reports whether a generation is the member's own. Until its next SyncGroup, a member that has rejoined may still have
@@ -58,14 +58,14 @@ func (g *Group) needsRejoin(mb *member) bool {
 	switch {
 	case mb.Joined || mb.Joining > 0 || mb.Sync != 0:
 		return false
-	case !mb.RejoinDemanded && mb.AwaitsLanesInMetadata(g.Now):
+	case !mb.RejoinDemanded && mb.AwaitsLanesInMetadata(g.Leader.Now):
 		return false
 	case mb.RejoinDemanded || mb.MustRevoke || mb.HasReturning || mb.MissesLanes():
 		return true
-	case mb.Owes && g.Now >= mb.SyncedAt+g.Config.RebalancePause:
+	case mb.Owes && g.Leader.Now >= mb.SyncedAt+g.Leader.Config.RebalancePause:
 		return true // it may have missed the revocation; its next JoinGroup shows that
 	case mb.Plain && !mb.Cooperative && mb.Holds && g.lanes == nil: // each grant stops an eager member, so grants of whole partitions are batched
-		return mb.CanAcquire && g.Now >= mb.SyncedAt+g.Config.RebalancePause
+		return mb.CanAcquire && g.Leader.Now >= mb.SyncedAt+g.Leader.Config.RebalancePause
 	}
 	return mb.CanAcquire
 }
@@ -74,8 +74,8 @@ func (g *Group) needsRejoin(mb *member) bool {
 func (g *Group) demandRejoin(mb *member) {
 	if !mb.RejoinDemanded {
 		mb.RejoinDemanded = true
-		mb.ToldToRejoin(g.Now)
-		g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
+		mb.ToldToRejoin(g.Leader.Now)
+		g.Leader.Timers.Arm(&mb.rebalanceEnd, g.Leader.Now+mb.Rebalance)
 	}
 }
 
@@ -97,19 +97,19 @@ func (g *Group) expel(mb *member, why string) {
 		return
 	}
 	mb.expelled = true
-	g.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: why})
+	g.Leader.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: why})
 	g.timedOut = append(g.timedOut, mb)
 	g.Proceed()
 }
 
-// revive renews a session that expired while the member's request was parked.
+// revive renews a session that expired while the member's request was delayed.
 func (g *Group) revive(mb *member) {
 	if !mb.Expiry.Armed() && !mb.AwaitsResponse() && !mb.expelled {
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 	}
 }
 
-// expireMember removes a member whose session has expired, unless its request is parked.
+// expireMember removes a member whose session has expired, unless its request is delayed.
 func (g *Group) expireMember(mb *member) {
 	if mb.AwaitsResponse() {
 		return // the response renews its session

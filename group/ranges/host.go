@@ -71,6 +71,6 @@ func (h host) LookupTime(key layout.Key) time.Duration {
 func (h host) MustReleaseLanes() bool {
 	g := h.g
 	return g.lanes != nil && slices.ContainsFunc(g.targetTopics, func(t knownTopic) bool {
-		return g.Durable.LaneTable(t.name) != nil && g.Tables.Of(t.name).MustRelease(g.Name)
+		return g.Leader.Durable.LaneTable(t.name) != nil && g.LaneState.Tables.Of(t.name).MustRelease(g.Name)
 	})
 }

@@ -43,16 +43,16 @@ const (
 // at least two, gets a range of its own at its owner's next SyncGroup, so that its neighbours can move to other workers.
 func (g *Group) noteLoads(mb *member, key layout.Key, loads []keyrange.SlotLoad) {
 	pi := g.partitionOf(key)
-	if g.Config.HotSlotPerMille <= 0 || pi == nil || g.lanes.Splits(key, pi) {
+	if g.Leader.Config.HotSlotPerMille <= 0 || pi == nil || g.lanes.Splits(key, pi) {
 		return
 	}
 	cooled := func(slot uint32) bool { // well below the threshold, or the next report would make it hot again
 		return !slices.ContainsFunc(loads, func(l keyrange.SlotLoad) bool {
-			return l.Slot == slot && 3*int(l.PerMille) > 2*g.Config.HotSlotPerMille
+			return l.Slot == slot && 3*int(l.PerMille) > 2*g.Leader.Config.HotSlotPerMille
 		})
 	}
 	for hot, h := range g.hot { // the order is not seen
-		silent := len(loads) == 0 && g.Now-h.reportedAt < hotLasts // not every commit carries loads
+		silent := len(loads) == 0 && g.Leader.Now-h.reportedAt < hotLasts // not every commit carries loads
 		if hot.Key == key && h.member == mb.ID && !silent && cooled(hot.slot) {
 			delete(g.hot, hot)
 			if h.isHot {
@@ -64,7 +64,7 @@ func (g *Group) noteLoads(mb *member, key layout.Key, loads []keyrange.SlotLoad)
 	const most = 4096 // hot slots per group; with more, isolating them does not help
 	for _, l := range loads {
 		h := g.hot[hotKey{key, l.Slot}]
-		if int(l.PerMille) <= g.Config.HotSlotPerMille && (h == nil || h.member != mb.ID || !h.isHot) || h == nil && len(g.hot) >= most {
+		if int(l.PerMille) <= g.Leader.Config.HotSlotPerMille && (h == nil || h.member != mb.ID || !h.isHot) || h == nil && len(g.hot) >= most {
 			continue
 		}
 		_, owner := pi.Owners.At(l.Slot)
@@ -72,21 +72,21 @@ func (g *Group) noteLoads(mb *member, key layout.Key, loads []keyrange.SlotLoad)
 			continue
 		}
 		if h == nil || h.member != mb.ID {
-			h = &hotSlot{member: mb.ID, since: g.Now}
+			h = &hotSlot{member: mb.ID, since: g.Leader.Now}
 			g.hot[hotKey{key, l.Slot}] = h
 		}
 		full := g.hotShareOf(owner.Worker) >= saturated
-		h.worker, h.perMille, h.reportedAt = owner.Worker, l.PerMille, g.Now
+		h.worker, h.perMille, h.reportedAt = owner.Worker, l.PerMille, g.Leader.Now
 		switch {
 		case h.isHot && full != (g.hotShareOf(owner.Worker) >= saturated):
 			g.structure++
 			g.version++
-		case !h.isHot && g.Now >= h.since+hotAfter:
+		case !h.isHot && g.Leader.Now >= h.since+hotAfter:
 			h.isHot = true
 			g.carves[key] = append(g.carves[key], l.Slot)
 			g.structure++
 			g.version++
-			g.Notice(event.Notice{
+			g.Leader.Notice(event.Notice{
 				Kind: event.SlotIsHot, Group: g.Name, Generation: g.Generation, Member: mb.ID, Count: int(l.PerMille), Subject: key.Subject().InSlot(l.Slot),
 				Reason: key.String() + ": slot " + keyrange.Range{Lo: l.Slot, Hi: l.Slot}.String() + " gets a range of its own",
 			})
@@ -230,7 +230,7 @@ func (g *Group) scheduleCarves() {
 	for key, slots := range g.carves { // the order is not seen
 		pi := g.partitionOf(key)
 		slots = slices.DeleteFunc(slots, func(slot uint32) bool {
-			if pi == nil || pi.Owners.Len()+2 > g.Config.MaxRanges {
+			if pi == nil || pi.Owners.Len()+2 > g.Leader.Config.MaxRanges {
 				return true
 			}
 			r, owner := pi.Owners.At(slot)
@@ -251,7 +251,7 @@ func (g *Group) scheduleCarves() {
 
 // carve gives hot slots of the members that sync a range of their own.
 func (c *composer) carve(by map[keyrange.Worker]*syncState, key layout.Key, pi *image.PartitionImage) {
-	spare := c.g.Config.MaxRanges - pi.Owners.Len()
+	spare := c.g.Leader.Config.MaxRanges - pi.Owners.Len()
 	for _, slot := range c.g.carves[key] {
 		r, owner := pi.Owners.At(slot)
 		st := by[owner.Worker]

@@ -30,23 +30,23 @@ func (g *Group) idleReason(mb *member) string {
 			return "gets " + key.String() + " when it has joined again"
 		}
 		if until, backingOff := g.backoff[key]; backingOff && waits == "" {
-			waits = key.String() + " was not given back in time; it is tried again at " + layout.Moment(g.Wall+(until-g.Now).Milliseconds())
+			waits = key.String() + " was not given back in time; it is tried again at " + layout.Moment(g.Leader.Wall+(until-g.Leader.Now).Milliseconds())
 		}
 	}
-	switch known := func(topic string) bool { return g.Durable.Topic(topic).Exists() }; {
+	switch known := func(topic string) bool { return g.Leader.Durable.Topic(topic).Exists() }; {
 	case !slices.ContainsFunc(mb.Topics, known):
 		return "none of its topics is known"
 	case !can:
 		return "nobody has committed an offset of its topics, and the reset policy is none"
 	case !mb.Plain:
-		return "there is no place for it: " + strconv.Itoa(g.Config.MaxOwners) + " workers at most share a partition (group.keyrange.max.owners.per.partition)"
+		return "there is no place for it: " + strconv.Itoa(g.Leader.Config.MaxOwners) + " workers at most share a partition (group.keyrange.max.owners.per.partition)"
 	case waits != "":
 		return waits
 	case g.lanes != nil && g.lanes.FirstNote() != "":
 		return "it has no lane: " + g.lanes.FirstNote()
 	case g.lanes.Enabled():
 		return "waits for a lane"
-	case g.Config.PlainJoin != kind.PlainTake && slices.ContainsFunc(g.Members, func(o *member) bool { return !o.Plain }):
+	case g.Leader.Config.PlainJoin != kind.PlainTake && slices.ContainsFunc(g.Members, func(o *member) bool { return !o.Plain }):
 		return "plain members have all but one partition of each topic, which stays with the range members (group.keyrange.plain.join)"
 	}
 	return "there are more members than partitions"

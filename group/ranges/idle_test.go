@@ -88,7 +88,7 @@ func TestAMemberThatStoppedIsSilentBeforeItsSessionEnds(t *testing.T) {
 	w, a, b := pair(t, rangeConfig())
 	a.beat()
 	b.beat()
-	since := awake(w.Leader).Wall
+	since := awake(w.Leader).Leader.Wall
 	w.pass(10 * time.Second)
 	a.beat()
 	assert.Equal(t, event.DescribedMember{Heard: since}, event.DescribedMember{Heard: w.described(b).Heard, Silent: w.described(b).Silent})

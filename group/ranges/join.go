@@ -50,7 +50,7 @@ func (g *Group) admit(j *event.Join) {
 	in := &joining{Join: *j, id: j.MemberID}
 	mb := g.ByID[j.MemberID]
 	if mb == nil && !g.belowMaxSize(j) {
-		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
+		g.Leader.RefuseJoin(j, image.GroupMaxSizeReached, "")
 		return
 	}
 	if why := g.groupJoinError(j); why != "" {
@@ -64,7 +64,7 @@ func (g *Group) admit(j *event.Join) {
 	if mb = nil; !fresh {
 		var code image.Code
 		if mb, code = g.findMember(j.MemberID, j.InstanceID); code != image.None {
-			g.RefuseJoin(j, code, j.MemberID)
+			g.Leader.RefuseJoin(j, code, j.MemberID)
 			return
 		}
 	}
@@ -72,36 +72,36 @@ func (g *Group) admit(j *event.Join) {
 	g.Proceed()
 }
 
-// await parks a join until the next record; mb is nil for a new member.
+// await delays a join until the next record; mb is nil for a new member.
 func (g *Group) await(in *joining, mb *member) {
 	if mb != nil {
 		in.wasMember = true
 		g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress}) // supersedes the member's earlier SyncGroup
 		mb.Joining++
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 	}
 	g.joins = append(g.joins, in)
-	g.Parked++
+	g.Leader.Delayed++
 }
 
 // identify assigns the member id for the join of a new member, and reports such a join as fresh. done means that the join was answered
 // instead.
 func (g *Group) identify(in *joining) (fresh, done bool) {
-	switch t := g.Tickets[in.MemberID]; {
+	switch t := g.PendingMembers[in.MemberID]; {
 	case in.MemberID == "" && in.InstanceID != nil:
 		in.id = *in.InstanceID + "-" + in.FreshID
 	case in.MemberID == "":
 		in.id = in.Client.ID + "-" + in.FreshID
 		if in.Version >= 4 { // KIP-394
-			g.IssueTicket(&in.Join, in.id)
+			g.IssueMemberID(&in.Join, in.id)
 			return true, true
 		}
 	case t != nil:
 		if in.InstanceID != nil {
-			g.RefuseJoin(&in.Join, image.UnknownServerError, "")
+			g.Leader.RefuseJoin(&in.Join, image.UnknownServerError, "")
 			return true, true
 		}
-		g.UseTicket(t)
+		g.RemovePendingMember(t)
 		in.wasPending = true
 	default:
 		return false, false
@@ -130,7 +130,7 @@ func (g *Group) fence(id string) {
 }
 
 func (g *Group) refuseJoinBecause(j *event.Join, code image.Code, why string) {
-	g.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: j.MemberID, Reason: "join: " + code.String() + ": " + why})
+	g.Leader.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: j.MemberID, Reason: "join: " + code.String() + ": " + why})
 	g.reply(j.Req, code, kind.RefusedJoin(code, j.MemberID))
 }
 
@@ -173,12 +173,12 @@ func (c *composer) composeJoin(in *joining) bool {
 		return false
 	}
 	if old < 0 {
-		most := c.g.Config.MaxSize
+		most := c.g.Leader.Config.MaxSize
 		if in.consumer {
-			most = c.g.Config.Consumer.MaxSize
+			most = c.g.Leader.Config.Consumer.MaxSize
 		}
 		if c.count >= most {
-			c.g.Notice(event.Notice{Kind: event.RequestRefused, Group: c.g.Name, Reason: "join: " + image.GroupMaxSizeReached.String()})
+			c.g.Leader.Notice(event.Notice{Kind: event.RequestRefused, Group: c.g.Name, Reason: "join: " + image.GroupMaxSizeReached.String()})
 			c.g.answerJoining(in, kind.RefusedJoin(image.GroupMaxSizeReached, ""))
 			return true
 		}
@@ -234,7 +234,7 @@ func (c *composer) composeJoin(in *joining) bool {
 	switch {
 	case replaces != "":
 		c.endDrains(before)
-		if sm.Plain && !in.consumer && c.g.LaneClient(in.Client) != c.g.LaneClient(im.Members[old].Client) {
+		if sm.Plain && !in.consumer && c.g.LaneState.Client(in.Client) != c.g.LaneState.Client(im.Members[old].Client) {
 			c.freeLanes(before)
 		}
 	case old >= 0:
@@ -249,7 +249,7 @@ func (g *Group) answerJoining(in *joining, r event.JoinResult) {
 		mb.Joining--
 		g.revive(mb)
 	}
-	g.Parked--
+	g.Leader.Delayed--
 	g.reply(in.Req, r.Code, r)
 }
 
@@ -262,10 +262,10 @@ func (g *Group) answerJoined(in *joining, had []layout.Key) {
 	}
 	if !in.wasMember {
 		if in.InstanceID == nil { // Kafka does not rebalance for a static member that restarts
-			g.promptUntil = g.Now + lanes.PromptWithin
-			g.securing.NoteRebalance(g.Now)
+			g.promptUntil = g.Leader.Now + lanes.PromptWithin
+			g.securing.NoteRebalance(g.Leader.Now)
 		}
-		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
+		g.Leader.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
 	mb.Joined = !in.consumer
 	mb.RejoinDemanded = false
@@ -276,8 +276,8 @@ func (g *Group) answerJoined(in *joining, had []layout.Key) {
 			mb.declared = append(mb.declared, strings.Clone(w.ID))
 		}
 	}
-	g.Renew(&mb.Member)
-	g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
+	g.Leader.Renew(&mb.Member)
+	g.Leader.Timers.Arm(&mb.rebalanceEnd, g.Leader.Now+mb.Rebalance)
 	protocolType, protocol := consumerproto.Type, mb.protocol
 	g.answerJoining(in, event.JoinResult{
 		Generation: in.generation, ProtocolType: &protocolType, ProtocolName: &protocol, Leader: lane.CoordinatorID, MemberID: mb.ID,

@@ -14,8 +14,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// sendWithTicket joins as newer clients do: the first JoinGroup asks for an id.
-func (c *client) sendWithTicket() event.JoinResult {
+// sendWithIssuedID joins as newer clients do: the first JoinGroup asks for an id.
+func (c *client) sendWithIssuedID() event.JoinResult {
 	c.w.T.Helper()
 	j := c.joinEvent()
 	j.Version = 5
@@ -31,9 +31,9 @@ func (c *client) sendWithTicket() event.JoinResult {
 func TestIssuedIDs(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	a, b := w.worker("a"), w.worker("b")
-	require.Equal(t, image.None, a.sendWithTicket().Code, "into a group that does not exist")
+	require.Equal(t, image.None, a.sendWithIssuedID().Code, "into a group that does not exist")
 	a.sync()
-	require.Equal(t, image.None, b.sendWithTicket().Code, "into a range group")
+	require.Equal(t, image.None, b.sendWithIssuedID().Code, "into a range group")
 	b.sync()
 	w.settle(a, b)
 	assert.Equal(t, allSlots/2, b.slots(0))

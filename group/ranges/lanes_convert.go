@@ -13,7 +13,7 @@ func (g *Group) ConvertForLanes() (why string) {
 	c := g.newComposer()
 	if why, _ = g.composeBegin(c, nil); why == "" {
 		if lanes.PromptsAtConversion(g.Group) {
-			g.promptUntil = g.Now + lanes.PromptWithin
+			g.promptUntil = g.Leader.Now + lanes.PromptWithin
 		}
 		c.fl.begin = true
 		g.propose(c)
@@ -21,15 +21,15 @@ func (g *Group) ConvertForLanes() (why string) {
 	return why
 }
 
-// AwaitConversion parks the first heartbeat of a member for which [ResumesLanes] holds.
+// AwaitConversion delays the first heartbeat of a member for which [ResumesLanes] holds.
 func (g *Group) AwaitConversion(h *event.ConsumerHeartbeat) {
 	if refusal := g.checkConsumer(h, nil); refusal != nil {
-		g.RefuseHeartbeat(h, refusal)
+		g.Leader.RefuseHeartbeat(h, refusal)
 		return
 	}
 	g.heartbeats[h.Req] = h
 	g.waiting = append(g.waiting, g.joinFor(h, nil))
-	g.Parked++
+	g.Leader.Delayed++
 	g.convert()
 }
 

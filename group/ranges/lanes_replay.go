@@ -32,7 +32,7 @@ func (pc *plainCommit) skipsReplay(e *plainEntry) bool {
 		return false
 	}
 	reading := pc.g.Observed.Reading(e.pi, e.slots)
-	return reading.Last < e.Offset || pc.g.Now-reading.GrantedAt < pc.mb.Rebalance && !pc.explainsOutput(e)
+	return reading.Last < e.Offset || pc.g.Leader.Now-reading.GrantedAt < pc.mb.Rebalance && !pc.explainsOutput(e)
 }
 
 // explainsOutput reports whether an entry is the only one of a transaction that moves its number forward. Any output is then that of its
@@ -46,7 +46,7 @@ func (e plainEntry) advances() bool { return e.held && e.Offset > e.low }
 // noteRewind marks the offsets that an entry takes back, for this leader and for the next, if its topic has lanes.
 func (pc *plainCommit) noteRewind(e *plainEntry) {
 	g := pc.g
-	if e.dropped || e.Offset >= e.low || g.Durable.LaneTable(e.Topic) == nil {
+	if e.dropped || e.Offset >= e.low || g.Leader.Durable.LaneTable(e.Topic) == nil {
 		return
 	}
 	if _, advanced := g.lanes.Watcher().AdvancedFrom(e.Key, e.slots, e.Offset); advanced {

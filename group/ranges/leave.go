@@ -22,10 +22,10 @@ func (g *Group) Leave(l *event.Leave) {
 	for i := range l.Members {
 		lm := &l.Members[i]
 		out.result.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: image.None}
-		t := g.Tickets[lm.MemberID]
+		t := g.PendingMembers[lm.MemberID]
 		if t != nil && lm.MemberID != "" {
-			g.UseTicket(t)
-			g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: t.ID, Reason: kind.Reason(lm.Reason)})
+			g.RemovePendingMember(t)
+			g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: t.ID, Reason: kind.Reason(lm.Reason)})
 			continue
 		}
 		mb, code := g.leaver(lm)
@@ -37,7 +37,7 @@ func (g *Group) Leave(l *event.Leave) {
 			g.NoticeFenced(code, g.Generation, lm.MemberID, "leave")
 			continue
 		}
-		g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: kind.Reason(lm.Reason)})
+		g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: kind.Reason(lm.Reason)})
 		out.members = append(out.members, mb)
 	}
 	if len(out.members) == 0 {
@@ -45,7 +45,7 @@ func (g *Group) Leave(l *event.Leave) {
 		return
 	}
 	g.leaves = append(g.leaves, out)
-	g.Parked++
+	g.Leader.Delayed++
 	g.Proceed()
 }
 
@@ -79,7 +79,7 @@ func (c *composer) composeLeaves() {
 // answerLeaves answers the LeaveGroup requests.
 func (g *Group) answerLeaves(list []*leaving) {
 	for _, l := range list {
-		g.Parked--
+		g.Leader.Delayed--
 		g.reply(l.req, image.None, l.result)
 	}
 }

@@ -17,7 +17,7 @@ import (
 func New(base *kind.Group) *Group {
 	g := &Group{
 		Group:     base,
-		Roster:    kind.NewRoster[member](),
+		MemberSet: kind.NewMemberSet[member](),
 		fenced:    make(map[string]struct{}),
 		starts:    make(map[layout.Key]*start),
 		sizes:     make(map[layout.Key]int32),
@@ -35,50 +35,50 @@ func New(base *kind.Group) *Group {
 	return g
 }
 
-// Begin loads the members of the image, each with a full session.
-func (g *Group) Begin(from *kind.Legacy) {
+// Activate loads the members of the image, each with a full session.
+func (g *Group) Activate(from *kind.Conversion) {
 	if from == nil {
 		g.securing.Inherit()
 	}
 	g.active = true
-	g.sweepAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	g.sweepAt = g.Leader.Now + max(g.Leader.Config.LogCheck, kind.RetryDelay)
 	g.mirror()
 	g.recallDeleted()
 	g.joins, g.waiting = g.waiting, nil
 }
 
-// Retire answers the parked syncs, and passes the waiting joins and leaves on to the kind of group that takes over.
-func (g *Group) Retire() kind.Legacy {
+// Deactivate answers the delayed syncs, and passes the waiting joins and leaves on to the kind of group that takes over.
+func (g *Group) Deactivate() kind.Conversion {
 	g.active = false
-	g.Timers.Disarm(&g.timer)
+	g.Leader.Timers.Disarm(&g.timer)
 	g.dropRemovedMembers()
-	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last range member has left"}
+	conversion := kind.Conversion{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last range member has left"}
 	for _, mb := range g.Members {
 		was := kind.FormerMember{Generation: mb.generation}
 		if mb.Expiry.Armed() {
 			was.SessionEnd = mb.Expiry.Due()
 		}
-		legacy.Members[mb.ID] = was
+		conversion.Members[mb.ID] = was
 		if mb.Profile != nil && g.heartbeats[mb.Sync] != nil {
-			legacy.Requests, mb.Sync = append(legacy.Requests, g.original(mb.Sync, nil)), 0
+			conversion.Requests, mb.Sync = append(conversion.Requests, g.original(mb.Sync, nil)), 0
 		}
 		g.dropMember(mb, image.RebalanceInProgress)
 	}
 	for _, in := range g.joins {
 		g.reissue(in)
-		legacy.Requests = append(legacy.Requests, g.original(in.Req, in.Join))
+		conversion.Requests = append(conversion.Requests, g.original(in.Req, in.Join))
 	}
 	for _, l := range g.leaves {
-		legacy.Requests = append(legacy.Requests, g.original(l.req, l.Leave))
+		conversion.Requests = append(conversion.Requests, g.original(l.req, l.Leave))
 	}
-	g.Parked -= len(legacy.Requests)
+	g.Leader.Delayed -= len(conversion.Requests)
 	g.Members, g.sharedMembers = nil, nil
 	g.joins = nil
 	g.leaves = nil
-	return legacy
+	return conversion
 }
 
-// Resign answers all parked requests with NotCoordinator.
+// Resign answers all delayed requests with NotCoordinator.
 func (g *Group) Resign() {
 	for _, mb := range g.Members {
 		g.answerSync(mb, event.SyncResult{Code: image.NotCoordinator})
@@ -86,11 +86,11 @@ func (g *Group) Resign() {
 	g.refuseUpdate(&update{joins: slices.Concat(g.waiting, g.joins), leaves: g.leaves}, image.NotCoordinator)
 }
 
-// Unpark makes the classic members whose syncs are parked join again.
-func (g *Group) Unpark() {
+// AnswerDelayed makes the classic members whose syncs are delayed join again.
+func (g *Group) AnswerDelayed() {
 	for _, mb := range g.Members {
 		if mb.Sync != 0 && mb.Plain && mb.Profile == nil {
-			g.Renew(&mb.Member)
+			g.Leader.Renew(&mb.Member)
 			g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress})
 		}
 	}
@@ -99,8 +99,8 @@ func (g *Group) Unpark() {
 // Idle reports whether the group was prepared for a conversion that no join waits for any more. A range group always has members.
 func (g *Group) Idle() bool { return !g.active && !g.converting && len(g.waiting) == 0 }
 
-// TicketGone does nothing: no member of a range group waits for another.
-func (*Group) TicketGone(bool) {}
+// PendingMemberGone does nothing: no member of a range group waits for another.
+func (*Group) PendingMemberGone(bool) {}
 
 // Check verifies the invariants I6 (member index) and I11 (timers) of package group.
 func (g *Group) Check() error {

@@ -43,7 +43,7 @@ func (l *logState) endPosition() keyrange.Position {
 func (g *Group) logOf(key layout.Key) *logState {
 	l := g.logs[key]
 	if l == nil {
-		l = &logState{start: -1, end: -1, epoch: -1, validFrom: g.Now}
+		l = &logState{start: -1, end: -1, epoch: -1, validFrom: g.Leader.Now}
 		g.logs[key] = l
 	}
 	return l
@@ -64,7 +64,7 @@ func (g *Group) logListed(key layout.Key, a *event.ListedOffset) {
 	}
 	switch a.At {
 	case event.AskEarliest:
-		l.start, l.startAt = a.Offset, g.Now
+		l.start, l.startAt = a.Offset, g.Leader.Now
 		if pi != nil && !g.Image.Uncommitted(pi) {
 			g.passLogStart(key, pi, a.Offset)
 		}
@@ -78,7 +78,7 @@ func (g *Group) logListed(key layout.Key, a *event.ListedOffset) {
 // awaitsLogStart requests the log start offsets of the partitions that a plain member is about to get, and reports whether to wait for
 // one. A plain member starts at the low watermark, and a gap there must be detected and logged first.
 func (g *Group) awaitsLogStart(mb *member) bool {
-	if g.Now >= mb.syncAt+syncTimeout {
+	if g.Leader.Now >= mb.syncAt+syncTimeout {
 		return false // do not block the group if Kafka does not respond
 	}
 	waits := false
@@ -96,11 +96,11 @@ func (g *Group) awaitsLogStart(mb *member) bool {
 // wantLogStart requests a log start offset unless the cached one is fresh, and reports whether it is awaited.
 func (g *Group) wantLogStart(key layout.Key) bool {
 	l := g.logOf(key)
-	if l.start >= 0 && g.Now-l.startAt <= maxLogStartAge {
+	if l.start >= 0 && g.Leader.Now-l.startAt <= maxLogStartAge {
 		return false
 	}
-	if !l.requestInFlight || g.Now-l.requestedAt >= minLookupBackoff {
-		l.requestInFlight, l.requestedAt = true, g.Now
+	if !l.requestInFlight || g.Leader.Now-l.requestedAt >= minLookupBackoff {
+		l.requestInFlight, l.requestedAt = true, g.Leader.Now
 		g.listOffset(key, event.AskEarliest)
 	}
 	return true

@@ -81,7 +81,7 @@ func (g *Group) mirror() {
 		return
 	}
 	if g.workers != nil {
-		g.securing.NoteRebalance(g.Now)
+		g.securing.NoteRebalance(g.Leader.Now)
 	}
 	g.structure++
 	g.policies = nil
@@ -130,7 +130,7 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 // addMember adds a member of the image, with a full session.
 func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member {
 	mb := new(member)
-	mb.AddedAt = g.Now
+	mb.AddedAt = g.Leader.Now
 	mb.Load(mi)
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
 	mb.rebalanceEnd = g.NewDeadline(func() { g.memberLimit(mb) })
@@ -139,11 +139,11 @@ func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member 
 		mb.declared = append(mb.declared, w.ID)
 	}
 	mb.AssumeRefreshed(g.Group, sm)
-	g.Enrol(mb, &mb.Member)
+	g.Add(mb, &mb.Member)
 	g.sharedMembers = append(g.sharedMembers, mb.shared())
-	g.Renew(&mb.Member)
-	if t := g.Tickets[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
-		g.UseTicket(t)
+	g.Leader.Renew(&mb.Member)
+	if t := g.PendingMembers[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
+		g.RemovePendingMember(t)
 	}
 	return mb
 }
@@ -165,12 +165,12 @@ func (g *Group) dropRemovedMembers() bool {
 	return true
 }
 
-// dropMember stops the timers of a member that the caller removes from Members, and answers its parked sync with the code.
+// dropMember stops the timers of a member that the caller removes from Members, and answers its delayed sync with the code.
 func (g *Group) dropMember(mb *member, code image.Code) {
 	g.answerSync(mb, event.SyncResult{Code: code})
-	g.Timers.Disarm(&mb.Expiry)
-	g.Timers.Disarm(&mb.rebalanceEnd)
-	g.Timers.Disarm(&mb.revocationEnd)
+	g.Leader.Timers.Disarm(&mb.Expiry)
+	g.Leader.Timers.Disarm(&mb.rebalanceEnd)
+	g.Leader.Timers.Disarm(&mb.revocationEnd)
 	g.Unindex(mb, &mb.Member)
 }
 
@@ -178,7 +178,7 @@ func (g *Group) dropMember(mb *member, code image.Code) {
 func (g *Group) Vouch(memberID string, instance *string) image.Code {
 	mb, code := g.findMember(memberID, instance)
 	if code == image.None {
-		g.Renew(&mb.Member)
+		g.Leader.Renew(&mb.Member)
 	}
 	return code
 }

@@ -13,7 +13,7 @@ func (g *Group) propose(c *composer) {
 	fl.gaveUp, fl.lost = c.gaveUp, c.lost
 	g.converting = fl.begin
 	g.ProposeAlone(c.r, &kind.Waiter{
-		Landed: func(o image.Outcome) {
+		Committed: func(o image.Outcome) {
 			g.converting = false
 			g.committed(fl, o)
 		},
@@ -34,14 +34,14 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 	if !g.active { // this record, or one in which all members left, has ended the range group
 		g.answerLeaves(fl.leaves)
 		for _, in := range fl.joins {
-			g.Parked--
+			g.Leader.Delayed--
 			in.MemberID = in.id // the member that it has become joins the rebalance that begins
-			g.Dispatch(g.original(in.Req, in.Join))
+			g.Leader.Dispatch(g.original(in.Req, in.Join))
 		}
 		return
 	}
 	if fl.begin {
-		g.Notice(event.Notice{Kind: event.RangeGroupBegun, Group: g.Name, Generation: g.Image.Ranges.Generation, Count: len(g.Image.Members)})
+		g.Leader.Notice(event.Notice{Kind: event.RangeGroupBegun, Group: g.Name, Generation: g.Image.Ranges.Generation, Count: len(g.Image.Members)})
 	}
 	for _, in := range fl.joins {
 		g.noticeReplaced(in)
@@ -57,7 +57,7 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 	}
 	if clock := g.Image.Ranges.Epoch(); clock > g.clock {
 		g.clock = clock
-		g.since[clock] = g.Wall
+		g.since[clock] = g.Leader.Wall
 	}
 	for _, in := range fl.joins {
 		g.noteListed(in)
@@ -83,7 +83,7 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 func (g *Group) noticeChanges(n changeCounts) {
 	say := func(what event.NoticeKind, count int) {
 		if count > 0 {
-			g.Notice(event.Notice{Kind: what, Group: g.Name, Generation: g.Image.Ranges.Generation, Count: count})
+			g.Leader.Notice(event.Notice{Kind: what, Group: g.Name, Generation: g.Image.Ranges.Generation, Count: count})
 		}
 	}
 	say(event.RangesGranted, n.granted)
@@ -95,7 +95,7 @@ func (g *Group) noticeChanges(n changeCounts) {
 // noticeReplaced reports the static member whose place a join has taken; mirror fences it.
 func (g *Group) noticeReplaced(in *joining) {
 	if old := g.Static(in.InstanceID); old != nil && old.ID != in.id {
-		g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: in.generation, Member: in.id, Value: old.ID, Reason: "in place of " + old.ID})
+		g.Leader.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: in.generation, Member: in.id, Value: old.ID, Reason: "in place of " + old.ID})
 	}
 }
 
@@ -118,7 +118,7 @@ func (g *Group) failed(fl *update, code image.Code) {
 		return
 	}
 	g.version++
-	g.retryAt = g.Now + kind.RetryDelay
+	g.retryAt = g.Leader.Now + kind.RetryDelay
 	for _, s := range fl.syncs {
 		if s.mb.Sync == s.req {
 			g.answerSync(s.mb, event.SyncResult{Code: code})
@@ -129,7 +129,7 @@ func (g *Group) failed(fl *update, code image.Code) {
 	for _, mb := range fl.timedOut {
 		if g.ByID[mb.ID] == mb {
 			mb.expelled = false
-			g.Timers.Arm(&mb.Expiry, g.Now+kind.RetryDelay)
+			g.Leader.Timers.Arm(&mb.Expiry, g.Leader.Now+kind.RetryDelay)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func (g *Group) refuseUpdate(fl *update, code image.Code) {
 		g.answerJoining(in, kind.RefusedJoin(code, in.MemberID))
 	}
 	for _, l := range fl.leaves {
-		g.Parked--
+		g.Leader.Delayed--
 		g.reply(l.req, code, event.LeaveResult{Code: code})
 	}
 }
@@ -149,7 +149,7 @@ func (g *Group) refuseUpdate(fl *update, code image.Code) {
 // reissue makes the issued id of a join valid again, if the join has used it and did not become a member.
 func (g *Group) reissue(in *joining) {
 	awake := g.Kind != nil
-	if in.wasPending && awake && g.Tickets[in.id] == nil && (g.Image == nil || g.Image.MemberIndex(in.id) < 0) {
-		g.AddTicket(in.id, in.SessionTimeout)
+	if in.wasPending && awake && g.PendingMembers[in.id] == nil && (g.Image == nil || g.Image.MemberIndex(in.id) < 0) {
+		g.AddPendingMember(in.id, in.SessionTimeout)
 	}
 }

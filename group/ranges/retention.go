@@ -32,7 +32,7 @@ func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart 
 			l.deleted = map[keyrange.Range]int64{keyrange.Whole(): low}
 			g.noticeDeleted(key, low, logStart)
 		}
-	case g.onlyConsumers() && pi.Lanes != nil && g.LaneMode(g.Name).Enabled() && !g.lanes.Merges(key):
+	case g.onlyConsumers() && pi.Lanes != nil && g.LaneState.Mode(g.Name).Enabled() && !g.lanes.Merges(key):
 		g.passLanes(key, pi, l)
 	default:
 		for _, r := range running {
@@ -44,7 +44,7 @@ func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart 
 
 // resumeGap returns the distance from a committed offset to the one at which the group's consumers are known to resume: 0 or 1.
 func (g *Group) resumeGap() int64 {
-	return int64(layout.OneIf(g.onlyConsumers() && g.Durable.LaneGuard(g.Name).ResumesAfter))
+	return int64(layout.OneIf(g.onlyConsumers() && g.Leader.Durable.LaneGuard(g.Name).ResumesAfter))
 }
 
 // showsLoss reports whether the log start has passed all slots of a partition whose consumers are to learn that.
@@ -126,7 +126,7 @@ func (g *Group) raise(key layout.Key, r keyrange.Range, to int64) {
 }
 
 func (g *Group) noticeDeleted(key layout.Key, from, logStart int64) {
-	g.Notice(event.Notice{
+	g.Leader.Notice(event.Notice{
 		Kind: event.RecordsGone, Group: g.Name, Generation: g.Generation, Subject: key.Subject().Between(from, logStart), Count: int(min(logStart-from, 1<<31-1)),
 		Reason: key.String() + ": offsets " + strconv.FormatInt(from, 10) + " to " + strconv.FormatInt(logStart, 10) +
 			" were removed from the log before all of them were processed",

@@ -36,7 +36,7 @@ func (g *Group) timestampFor(p resetPolicy) int64 {
 	case keyrange.ResetLatest:
 		return event.AskLatest
 	case keyrange.ResetDuration:
-		return max(0, g.Wall-p.age)
+		return max(0, g.Leader.Wall-p.age)
 	case keyrange.ResetEarliest, keyrange.ResetNone:
 	}
 	return event.AskEarliest
@@ -86,15 +86,15 @@ func (g *Group) resolveStart(key layout.Key) {
 
 // requestStart requests a start offset if a lookup is due.
 func (g *Group) requestStart(key layout.Key, s *start) {
-	if s.resolved || s.none || g.Now < s.retryAt {
+	if s.resolved || s.none || g.Leader.Now < s.retryAt {
 		return
 	}
-	s.requestInFlight, s.retryAt = true, g.Now+lookupTimeout
+	s.requestInFlight, s.retryAt = true, g.Leader.Now+lookupTimeout
 	g.listOffset(key, s.timestamp)
 }
 
 func (g *Group) listOffset(key layout.Key, at int64) {
-	g.Effects.Asks = append(g.Effects.Asks, event.Ask{Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition, At: at})
+	g.Leader.Effects.Asks = append(g.Leader.Effects.Asks, event.Ask{Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition, At: at})
 }
 
 // policyOf is the reset policy of the range members that subscribe to a topic, or of all if none does. Where they differ the
@@ -128,7 +128,7 @@ func (g *Group) policyOf(topic string) resetPolicy {
 	}
 	if differ {
 		p = resetPolicy{reset: keyrange.ResetEarliest}
-		g.Notice(event.Notice{
+		g.Leader.Notice(event.Notice{
 			Kind: event.ResetPoliciesDiffer, Group: g.Name, Generation: g.Generation, Subject: event.AboutTopic(topic),
 			Reason: "topic " + topic + ": the earliest offset is taken",
 		})
@@ -174,7 +174,7 @@ func (g *Group) startListed(key layout.Key, a *event.ListedOffset) {
 	if a.Code != image.None || a.Offset < 0 {
 		s.requestInFlight = false
 		s.delay = min(max(2*s.delay, minLookupBackoff), maxLookupBackoff)
-		s.retryAt = g.Now + s.delay
+		s.retryAt = g.Leader.Now + s.delay
 		return
 	}
 	s.resolved, s.position = true, keyrange.Position{Offset: a.Offset, LeaderEpoch: max(a.LeaderEpoch, keyrange.NoLeaderEpoch)}

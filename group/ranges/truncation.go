@@ -102,7 +102,7 @@ func (g *Group) forWorkers(key layout.Key, pi *image.PartitionImage) bool {
 // takeVerdicts reports whether the log was truncated.
 func (g *Group) takeVerdicts(key layout.Key, l *logState, b *event.Backlog) bool {
 	if len(b.Evidence) > 0 {
-		l.judged, l.judgedAt = true, g.Wall+1
+		l.judged, l.judgedAt = true, g.Leader.Wall+1
 	}
 	for _, e := range b.Evidence {
 		if !e.Truncated {
@@ -230,19 +230,19 @@ func (g *Group) lowered(key layout.Key) {
 	if l == nil || l.truncation == nil {
 		return
 	}
-	g.Notice(event.Notice{
+	g.Leader.Notice(event.Notice{
 		Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation, Subject: key.Subject().At(l.truncation.at),
 		Reason: key.String() + ": the log was truncated to " + strconv.FormatInt(l.truncation.at, 10) + " in leader epoch " +
 			strconv.Itoa(int(l.epoch)) + "; its records are read again from there",
 	})
-	l.truncation, l.validFrom = nil, g.Now+cacheLag
+	l.truncation, l.validFrom = nil, g.Leader.Now+cacheLag
 	l.resets = nil
 }
 
 // logVerified reports whether the frontier of a partition describes the present log, so that its lanes may be granted and advanced.
 func (g *Group) logVerified(key layout.Key, pi *image.PartitionImage) bool {
 	l := g.logs[key]
-	return l != nil && l.judged && l.truncation == nil && g.Now >= l.validFrom && (pi.Lanes == nil || l.epoch <= pi.Lanes.Verified.LeaderEpoch)
+	return l != nil && l.judged && l.truncation == nil && g.Leader.Now >= l.validFrom && (pi.Lanes == nil || l.epoch <= pi.Lanes.Verified.LeaderEpoch)
 }
 
 // awaitsJudgement reports whether a worker's SyncGroup waits for a verdict on a log, and asks for it. A worker skips the records below
@@ -250,14 +250,14 @@ func (g *Group) logVerified(key layout.Key, pi *image.PartitionImage) bool {
 func (g *Group) awaitsJudgement(mb *member) (waits bool) {
 	for i, key := range g.target.Parts {
 		pi := g.partitionOf(key)
-		if pi == nil || g.Now >= mb.syncAt+syncTimeout {
+		if pi == nil || g.Leader.Now >= mb.syncAt+syncTimeout {
 			continue
 		}
 		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset == 0 {
 			continue
 		}
 		// No lookup is made from the verdict of a truncation until validFrom.
-		if l := g.logs[key]; l != nil && (l.judged && g.Now-max(l.foundAt, l.validFrom) <= maxLogStartAge || l.failedAt > mb.syncAt) {
+		if l := g.logs[key]; l != nil && (l.judged && g.Leader.Now-max(l.foundAt, l.validFrom) <= maxLogStartAge || l.failedAt > mb.syncAt) {
 			continue
 		}
 		layout.Overlay(pi, g.target.Pieces[i], func(_ keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {

@@ -52,7 +52,7 @@ func (g *Group) noteResets(r *image.RangeCommit) func(image.Outcome) {
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		for _, p := range t.Expanded() {
-			l := g.logs[layout.NewKey(t.Name, g.Durable.PresentID(t.Name, t.ID), p.Partition)]
+			l := g.logs[layout.NewKey(t.Name, g.Leader.Durable.PresentID(t.Name, t.ID), p.Partition)]
 			for _, e := range p.Entries {
 				if e.Reset && l != nil {
 					notes = append(notes, note{l, e.Range})
@@ -63,7 +63,7 @@ func (g *Group) noteResets(r *image.RangeCommit) func(image.Outcome) {
 	return func(o image.Outcome) {
 		for _, n := range notes {
 			if o.Code == image.None && o.Refused == nil && len(n.log.resets) < maxResets {
-				n.log.resets = append(n.log.resets, resetRange{n.Range, g.Now})
+				n.log.resets = append(n.log.resets, resetRange{n.Range, g.Leader.Now})
 			}
 		}
 		g.reconcileAfter(o)
@@ -108,7 +108,7 @@ func withoutRange(ranges []keyrange.Range, cut keyrange.Range) (rest []keyrange.
 // awaitsResets reports whether the ranges that a truncation affects are left to their workers for now. Anyone else would go on from a
 // position of the lost log, and a transaction would make one final.
 func (g *Group) awaitsResets(pi *image.PartitionImage, l *logState, affected []keyrange.Range) bool {
-	if g.Now >= l.foundAt+resetPatience || pi.Lanes != nil || g.Image.Undecided(pi.Topic, pi.Partition, keyrange.Whole()) {
+	if g.Leader.Now >= l.foundAt+resetPatience || pi.Lanes != nil || g.Image.Undecided(pi.Topic, pi.Partition, keyrange.Whole()) {
 		return false
 	}
 	held := false

@@ -18,7 +18,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	}
 	mb, code := g.committer(&c.Commit)
 	if code != image.None {
-		g.Reply(c.Req, kind.CommitResult(code))
+		g.Leader.Reply(c.Req, kind.CommitResult(code))
 		return
 	}
 	pc := g.readPlainCommit(mb, &c.Commit)
@@ -29,7 +29,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	r, codes, _ := g.rangeCommit(mb, &c.Commit, pc)
 	for _, code := range codes {
 		if code != image.None {
-			g.Reply(c.Req, kind.CommitResult(code.InTransaction()))
+			g.Leader.Reply(c.Req, kind.CommitResult(code.InTransaction()))
 			return
 		}
 	}
@@ -37,13 +37,13 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 		pc.remember(nil)()
 	}
 	if pc != nil && g.lanes != nil {
-		mb.CommittedAt = g.Now
+		mb.CommittedAt = g.Leader.Now
 		if g.lanes.NoteTransaction() {
 			g.version++
 			defer g.Proceed() // which stores that with the split partitions
 		}
 	}
-	g.Stage(c, r, nil)
+	g.Leader.Stage(c, r, nil)
 	if pc != nil && pc.beginsReplay {
 		g.Proceed()
 	}
@@ -54,7 +54,7 @@ func (g *Group) awaitsTransaction(key layout.Key, r keyrange.Range) bool {
 	if g.Image.Staged == nil || !g.Image.Undecided(key.Topic, key.Partition, r) {
 		return false
 	}
-	g.withheldAt = g.Durable.StagedChanges()
+	g.withheldAt = g.Leader.Durable.StagedChanges()
 	return true
 }
 
@@ -86,7 +86,7 @@ func (g *Group) eachStaged(key layout.Key, f func(keyrange.Range, keyrange.Posit
 
 // verdictMayHaveCome reports whether a withheld range is worth another look.
 func (g *Group) verdictMayHaveCome() bool {
-	return g.withheldAt != 0 && g.withheldAt != g.Durable.StagedChanges()
+	return g.withheldAt != 0 && g.withheldAt != g.Leader.Durable.StagedChanges()
 }
 
 // holderOf returns the plain member that holds the first partition of a transactional commit without a member id, or nil. Kafka accepts

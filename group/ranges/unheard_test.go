@@ -113,7 +113,7 @@ func TestHeartbeatAfterALeaveThatWasTakenForFailed(t *testing.T) {
 	a, b := w.worker("a"), w.worker("b")
 	a.rejoin()
 	b.rejoin()
-	reign := awake(w.Leader).Reign
+	leader := awake(w.Leader).Leader
 	w.Hold = true
 	w.Step(event.Leave{Req: w.Request("leave"), Version: 3, Group: "g", Members: []event.LeaveMember{{MemberID: b.id}}})
 	gone := w.Pending[0]
@@ -126,7 +126,7 @@ func TestHeartbeatAfterALeaveThatWasTakenForFailed(t *testing.T) {
 	assert.Equal(t, image.UnknownMemberID, w.replies[h.Req].(event.HeartbeatResult).Code)
 	a.leave()
 	w.pass(2 * time.Minute)
-	assert.Equal(t, 1, reign.Timers.Len(), "nothing but the sweep")
+	assert.Equal(t, 1, leader.Timers.Len(), "nothing but the sweep")
 }
 
 func TestJoinsOfAMemberWhoseRemovalWasTakenForFailed(t *testing.T) {

@@ -24,7 +24,7 @@ func DescribeUse(g *kind.Group, d *event.LaneDescription) {
 	slices.Sort(names)
 	partitions := 0
 	for _, name := range slices.Compact(names) {
-		if t := g.Durable.Topic(name); t.Exists() {
+		if t := g.Leader.Durable.Topic(name); t.Exists() {
 			partitions += int(t.Partitions)
 		}
 	}
@@ -33,7 +33,7 @@ func DescribeUse(g *kind.Group, d *event.LaneDescription) {
 	switch {
 	case partitions == 0:
 	case hasWorkers || d.Mode.Enabled() && lanes.Unfit(g) == "":
-		d.Useful, d.UsefulWhy = partitions*max(1, g.Config.MaxOwners), ownersText(g)
+		d.Useful, d.UsefulWhy = partitions*max(1, g.Leader.Config.MaxOwners), ownersText(g)
 	default:
 		d.Useful, d.UsefulWhy = partitions, "without lanes each partition has one consumer"
 	}
@@ -43,7 +43,7 @@ func DescribeUse(g *kind.Group, d *event.LaneDescription) {
 }
 
 func ownersText(g *kind.Group) string {
-	return strconv.Itoa(g.Config.MaxOwners) + " members at most share a partition (group.keyrange.max.owners.per.partition)"
+	return strconv.Itoa(g.Leader.Config.MaxOwners) + " members at most share a partition (group.keyrange.max.owners.per.partition)"
 }
 
 // describeMeasuredUse replaces the figure by that of the present backlog, if there is one.

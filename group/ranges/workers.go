@@ -54,7 +54,7 @@ func (c *composer) takeWorkers(in *joining, sm, before *image.RangeMember, repla
 	if len(sm.Workers) == 0 {
 		c.g.fence(in.id)
 		c.remove(in.id)
-		c.g.Notice(event.Notice{Kind: event.MemberFenced, Group: c.g.Name, Member: in.id, Reason: "other members have claimed all its workers"})
+		c.g.Leader.Notice(event.Notice{Kind: event.MemberFenced, Group: c.g.Name, Member: in.id, Reason: "other members have claimed all its workers"})
 		c.g.answerJoining(in, kind.RefusedJoin(image.FencedInstanceID, in.id))
 		return true, false
 	}
@@ -70,7 +70,7 @@ func (c *composer) takeWorkers(in *joining, sm, before *image.RangeMember, repla
 
 // takeWorkerFrom takes a worker from a member, or removes the member if it has no other.
 func (c *composer) takeWorkerFrom(id, worker, to string) {
-	c.g.Notice(event.Notice{
+	c.g.Leader.Notice(event.Notice{
 		Kind: event.WorkerFenced, Group: c.g.Name, Member: id, Value: worker, Reason: "member " + to + " has claimed worker " + worker,
 	})
 	i := slices.IndexFunc(c.r.Members, func(sm image.RangeMember) bool { return sm.Member.MemberID == id })

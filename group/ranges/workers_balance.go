@@ -35,17 +35,17 @@ type workerBalance struct {
 
 // balancesWorkers reports whether a group has only workers, all with the same topics, and is to be divided by work.
 func (g *Group) balancesWorkers() bool {
-	return g.Config.Lanes.Enabled && len(g.workers) > 1 && !g.Config.SplitByCounts &&
+	return g.Leader.Config.Lanes.Enabled && len(g.workers) > 1 && !g.Leader.Config.SplitByCounts &&
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Plain || !slices.Equal(mb.Topics, g.Members[0].Topics) })
 }
 
 // balanceWorkers measures the workers after a round of lookups, and reports whether the target has to change.
 func (g *Group) balanceWorkers() bool {
 	b := &g.work
-	if g.Now < b.nextAt {
+	if g.Leader.Now < b.nextAt {
 		return false
 	}
-	b.nextAt = g.Now + layout.LookupInterval/2
+	b.nextAt = g.Leader.Now + layout.LookupInterval/2
 	if !g.balancesWorkers() {
 		weighed := b.loads != nil
 		*b = workerBalance{}
@@ -66,22 +66,22 @@ func (g *Group) balanceWorkers() bool {
 	}
 	b.loads, b.speeds = make(map[layout.Key][]uint64, len(keys)), make(map[keyrange.Worker]float64, len(in.Members))
 	for i, key := range keys {
-		b.loads[key] = in.Columns[i].Loads(g.Now, loadBins)
+		b.loads[key] = in.Columns[i].Loads(g.Leader.Now, loadBins)
 	}
 	for i, m := range in.Members {
 		b.speeds[m.Worker] = d.Speeds[i]
 	}
-	b.nextAt = g.Now + reweighPause
+	b.nextAt = g.Leader.Now + reweighPause
 	loads.NoticeDivision(g.Group, d, g.workers[d.Worker].ID)
 	return true
 }
 
 // workOfWorkers returns the balancer's input, and the partition of each column; nil while ranges move.
 func (g *Group) workOfWorkers() (in *balance.Input, keys []layout.Key) {
-	in = &balance.Input{Now: g.Now, MaxOwners: max(1, g.Config.MaxOwners), NoSearch: true}
+	in = &balance.Input{Now: g.Leader.Now, MaxOwners: max(1, g.Leader.Config.MaxOwners), NoSearch: true}
 	for _, mb := range g.Members {
 		for _, w := range mb.Workers {
-			in.Members = append(in.Members, balance.Member{Worker: w.Number, CommittedAt: g.Now})
+			in.Members = append(in.Members, balance.Member{Worker: w.Number, CommittedAt: g.Leader.Now})
 		}
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
@@ -98,8 +98,8 @@ func (g *Group) workOfWorkers() (in *balance.Input, keys []layout.Key) {
 				return nil, nil
 			}
 			p := balance.Piece{Range: r, Owner: owner.Worker}
-			if !g.lanes.Watcher().AddProgress(&p, key, &balance.Member{CommittedAt: g.Now}) {
-				loads.AddProgress(g.Group, &p, key, g.Now)
+			if !g.lanes.Watcher().AddProgress(&p, key, &balance.Member{CommittedAt: g.Leader.Now}) {
+				loads.AddProgress(g.Group, &p, key, g.Leader.Now)
 			}
 			if g.isHotSlot(key, r) { // its worker's weight allows for it
 				p.Next[0], p.Delay = c.Logs[0].End(), 0

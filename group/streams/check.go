@@ -110,19 +110,19 @@ func memberBytes(h *event.StreamsHeartbeat) int {
 
 // check returns the refusal of a heartbeat that does not fit the group, or nil. The member may be nil.
 func (g *Group) check(h *event.StreamsHeartbeat, mb *member) *kind.Refusal {
-	if size := g.Config.Streams.MaxSize; h.Epoch == event.EpochJoin && !g.HasCapacity(size, h.MemberID, h.InstanceID) {
+	if size := g.Leader.Config.Streams.MaxSize; h.Epoch == event.EpochJoin && !g.HasCapacity(size, h.MemberID, h.InstanceID) {
 		return kind.Full(groupType, size)
 	}
 	sender := kind.Sender{Known: mb != nil}
 	if owner := g.Static(h.InstanceID); owner != nil {
 		sender.Owner, sender.Replaceable = owner.ID, owner.state.Away
 	}
-	if refusal := sender.Check(kind.StreamsIdentity(h), g.Config.Consumer.StaticRejoin); refusal != nil || h.Epoch < 0 {
+	if refusal := sender.Check(kind.StreamsIdentity(h), g.Leader.Config.Consumer.StaticRejoin); refusal != nil || h.Epoch < 0 {
 		return refusal
 	}
 	if h.Epoch == event.EpochJoin {
 		if len(g.Members) == 0 {
-			return checkFirstJoin(g.Reign, h)
+			return checkFirstJoin(g.Leader, h)
 		}
 		if h.Topology.Epoch >= g.topology.Epoch && !h.Topology.Equal(g.topology) {
 			return invalid("Topology updates are not supported yet.")
@@ -150,7 +150,7 @@ func (g *Group) mayHaveLostTasks() bool {
 }
 
 // checkFirstJoin checks a join to an empty group, which takes its topology.
-func checkFirstJoin(r *kind.Reign, h *event.StreamsHeartbeat) *kind.Refusal {
+func checkFirstJoin(r *kind.LeaderState, h *event.StreamsHeartbeat) *kind.Refusal {
 	if refusal := resolveFor(r, r.Durable.App(h.Group), h.Topology).refusal; refusal != nil {
 		return refusalOf(refusal)
 	}

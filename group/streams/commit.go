@@ -9,9 +9,9 @@ import (
 // Commit handles an OffsetCommit (key 8).
 func (g *Group) Commit(c *event.Commit) {
 	// A member keeps the epoch of a pause until its next heartbeat. Offsets in that epoch are of a task from before the switch.
-	if g.Durable.App(g.Name).Scaled() {
+	if g.Leader.Durable.App(g.Name).Scaled() {
 		if m := g.Image.StreamsMember(c.MemberID); m != nil && !m.MayProcess() {
-			g.Reply(c.Req, kind.CommitResult(image.StaleMemberEpoch))
+			g.Leader.Reply(c.Req, kind.CommitResult(image.StaleMemberEpoch))
 			return
 		}
 	}

@@ -17,14 +17,14 @@ func Convert(g *kind.Group, h *event.StreamsHeartbeat) {
 	case h.Epoch != event.EpochJoin || g.Image.IsConsumer() || g.State != kind.StateEmpty || g.Image != nil && len(g.Image.Members) > 0:
 		refusal = kind.Refusef(image.GroupIDNotFound, "Group %s is not a streams group.", g.Name)
 	default:
-		refusal = checkFirstJoin(g.Reign, h)
+		refusal = checkFirstJoin(g.Leader, h)
 	}
 	if refusal != nil {
-		g.RefuseStreams(h, refusal)
+		g.Leader.RefuseStreams(h, refusal)
 		return
 	}
-	r := &image.StreamsUpdate{Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Wall, Begin: true, Topology: h.Topology}
-	r.Epoch, r.TargetEpoch, r.Settings = 1, 1, settingsOf(complete(h.Config, &g.Config.Streams))
+	r := &image.StreamsUpdate{Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Leader.Wall, Begin: true, Topology: h.Topology}
+	r.Epoch, r.TargetEpoch, r.Settings = 1, 1, settingsOf(complete(h.Config, &g.Leader.Config.Streams))
 	g.ConvertFor(r, h)
 }
 
@@ -36,7 +36,7 @@ func (g *Group) Join(j *event.Join) bool {
 	case g.MustQueue():
 		g.EnqueueJoin(j)
 	case len(g.Members) > 0:
-		g.RefuseJoin(j, image.InconsistentGroupProtocol, j.MemberID)
+		g.Leader.RefuseJoin(j, image.InconsistentGroupProtocol, j.MemberID)
 	case j.OffersRanges():
 		return false
 	default:
@@ -50,19 +50,21 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	if g.MustQueue() {
 		g.EnqueueHeartbeat(h)
 	} else {
-		g.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
+		g.Leader.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
 	}
 	return true
 }
 
 // Sync refuses a SyncGroup (key 14).
-func (g *Group) Sync(s *event.Sync) { g.Reply(s.Req, event.SyncResult{Code: image.UnknownMemberID}) }
+func (g *Group) Sync(s *event.Sync) {
+	g.Leader.Reply(s.Req, event.SyncResult{Code: image.UnknownMemberID})
+}
 
 // Heartbeat refuses a Heartbeat (key 12).
 func (*Group) Heartbeat(string, *string, int32) image.Code { return image.UnknownMemberID }
 
 // Leave refuses a LeaveGroup (key 13).
-func (g *Group) Leave(l *event.Leave) { g.RefuseLeave(l) }
+func (g *Group) Leave(l *event.Leave) { g.Leader.RefuseLeave(l) }
 
 // Vouch knows no member: none takes part in a conversion.
 func (*Group) Vouch(string, *string) image.Code { return image.UnknownMemberID }

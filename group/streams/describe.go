@@ -11,7 +11,7 @@ import (
 // subscription and assignment, for operators' tools.
 func (g *Group) Describe(d *event.DescribedGroup) {
 	s, reconciling := g.Image.Streams, 0
-	resolved := resolveFor(g.Reign, g.Durable.App(g.Name), s.Topology)
+	resolved := resolveFor(g.Leader, g.Leader.Durable.App(g.Name), s.Topology)
 	d.Protocol = g.Image.Protocol
 	d.Streams = &event.StreamsDescription{AssignmentEpoch: s.TargetEpoch, Topology: s.Topology, Plan: resolved.plan, Settings: s.Settings, Ends: g.recentEnds()}
 	if len(s.Members) > 0 { // the topics of an empty group are not followed
@@ -26,7 +26,7 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 		}
 		own := event.DescribedStreamsMember{StreamsProfile: m.StreamsProfile, Epoch: m.Epoch, Assigned: m.Assigned, Revoking: m.Revoking, Target: m.Target}
 		if mb := g.ByID[common.MemberID]; mb != nil {
-			common.Heard, common.Silent = g.LastHeard(&mb.Member, false)
+			common.Heard, common.Silent = g.Leader.LastHeard(&mb.Member, false)
 			own.Progress = mb.progress
 		}
 		if m.Away {

@@ -25,14 +25,14 @@ const (
 // A client counts a topic's partitions from this list, so every task has to be in it: under the member that runs or revokes it, or else
 // under the one that awaits it. While some tasks have no target, as after a leave, the list stays as it is. A new leader then has none.
 func (g *Group) updateEndpoints() {
-	if !g.endpointsStale || g.endpoints != nil && g.withEndpoint >= manyEndpoints && g.Now < g.endpointsAt+endpointsPause {
+	if !g.endpointsStale || g.endpoints != nil && g.withEndpoint >= manyEndpoints && g.Leader.Now < g.endpointsAt+endpointsPause {
 		return
 	}
 	g.endpointsStale = false
 	if g.withEndpoint > 0 && g.hasOrphans() && !plant.OrphansUnlisted {
 		return
 	}
-	g.endpoints, g.endpointsAt = []event.EndpointPartitions{}, g.Now
+	g.endpoints, g.endpointsAt = []event.EndpointPartitions{}, g.Leader.Now
 	hash := uint64(0)
 	if g.withEndpoint > 0 {
 		g.endpoints = g.listEndpoints()
@@ -123,7 +123,7 @@ func inputsOf(t *topology.Topology) map[string][]string {
 func (g *Group) partitionsOf(set tasks.Set, inputs map[string][]string) (topics []event.TopicPartitions) {
 	for subtopology, partitions := range set.BySubtopology() {
 		for _, name := range inputs[subtopology] {
-			if n, _ := slices.BinarySearch(partitions, shownCount(g.Reign, g.Durable.App(g.Name), name)); n > 0 {
+			if n, _ := slices.BinarySearch(partitions, shownCount(g.Leader, g.Leader.Durable.App(g.Name), name)); n > 0 {
 				topics = append(topics, event.TopicPartitions{Topic: name, Partitions: partitions[:n]})
 			}
 		}

@@ -46,7 +46,7 @@ type processTask struct {
 // New returns a streams group that is empty until [Group.Begin].
 func New(base *kind.Group) *Group {
 	g := &Group{owners: make(map[tasks.ID]*member), holders: make(map[processTask]int)}
-	g.WorkingCopy = kind.NewWorkingCopy(base, new(kind.NewRoster[member]()), &g.state.ConsumerEpochs, kind.Hooks[member]{
+	g.WorkingCopy = kind.NewWorkingCopy(base, new(kind.NewMemberSet[member]()), &g.state.ConsumerEpochs, kind.Hooks[member]{
 		Common:     func(mb *member) *kind.EpochMember { return &mb.EpochMember },
 		LoadMember: func(mb *member, i int) { g.add(mb, &g.Image.Streams.Members[i]) },
 		LoadGroup:  g.loadGroup, Count: g.count, Publish: g.publish, AfterLeaves: g.afterLeaves, Record: g.record,
@@ -54,14 +54,14 @@ func New(base *kind.Group) *Group {
 	return g
 }
 
-// Begin loads the members of the image. Each gets a fresh session timeout, and its assignment again.
-func (g *Group) Begin(from *kind.Legacy) {
+// Activate loads the members of the image. Each gets a fresh session timeout, and its assignment again.
+func (g *Group) Activate(from *kind.Conversion) {
 	g.delay = g.NewDeadline(func() {
 		g.CatchUp()
 		g.retarget()
 		g.Proceed()
 	})
-	g.Activate(true)
+	g.WorkingCopy.Activate(true)
 	if from != nil {
 		g.Report(event.StreamsGroupBegun, "", "")
 	}
@@ -88,7 +88,7 @@ func stateOf(e image.ConsumerEpochs, members, reconciling int, ready bool) kind.
 
 // record returns the StreamsUpdate of the pending changes.
 func (g *Group) record(sequence uint64, changed []*member, removed []string) (image.Record, func()) {
-	r := &image.StreamsUpdate{Group: g.Name, Sequence: sequence, Time: g.Wall, StreamsState: g.state, Removed: removed}
+	r := &image.StreamsUpdate{Group: g.Name, Sequence: sequence, Time: g.Leader.Wall, StreamsState: g.state, Removed: removed}
 	if g.newTopology {
 		r.Topology, g.newTopology = g.topology, false
 	}
@@ -98,10 +98,10 @@ func (g *Group) record(sequence uint64, changed []*member, removed []string) (im
 	return r, nil
 }
 
-// Retire drops the changes that were not proposed, and leaves their requests to the group type that replaces this one.
-func (g *Group) Retire() kind.Legacy {
-	g.Timers.Disarm(&g.delay)
-	return kind.Legacy{Requests: g.Deactivate(), Why: "the streams group was empty"}
+// Deactivate drops the changes that were not proposed, and leaves their requests to the group type that replaces this one.
+func (g *Group) Deactivate() kind.Conversion {
+	g.Leader.Timers.Disarm(&g.delay)
+	return kind.Conversion{Requests: g.WorkingCopy.Deactivate(), Why: "the streams group was empty"}
 }
 
 // Check verifies the invariants I6 (member index), I11 (timers) and I21 (single task) of package group.

@@ -46,7 +46,7 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 	}
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {
-		g.ReportRefusal(kind.StreamsIdentity(h), *refusal)
+		g.Leader.ReportRefusal(kind.StreamsIdentity(h), *refusal)
 		g.Respond(nil, h.Req, h, refusal.ForStreams())
 		return
 	}
@@ -63,9 +63,9 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 		g.put(&away)
 		g.endShutdown()
 	case h.Epoch > 0 && !h.Shutdown && (g.lacksProgress(mb, h) || g.lacksRevocation(mb, h)):
-		mb.heard, mb.askAt = true, g.Now+repeatAfter // a client repeats its tasks and task offsets after any error
-		g.Renew(&mb.Member)
-		g.Reply(h.Req, kind.Refusef(image.CoordinatorLoadInProgress, "The coordinator needs the member's tasks and task offsets.").ForStreams())
+		mb.heard, mb.askAt = true, g.Leader.Now+repeatAfter // a client repeats its tasks and task offsets after any error
+		g.Leader.Renew(&mb.Member)
+		g.Leader.Reply(h.Req, kind.Refusef(image.CoordinatorLoadInProgress, "The coordinator needs the member's tasks and task offsets.").ForStreams())
 		return
 	default:
 		g.joinOrRenew(h, mb)
@@ -77,7 +77,7 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 // lacksRevocation reports whether a member has to be asked for the tasks that it runs. A client reports them only if they differ from its
 // last report, so it never reports the revocation of a task that it has started since. That task would wait for the rebalance timeout.
 func (g *Group) lacksRevocation(mb *member, h *event.StreamsHeartbeat) bool {
-	return h.Owned == nil && mb.state.Revoking.Len() > 0 && g.Now >= mb.askAt
+	return h.Owned == nil && mb.state.Revoking.Len() > 0 && g.Leader.Now >= mb.askAt
 }
 
 // joinOrRenew handles the heartbeat of a joining member, for which mb may be nil, or of a current member.
@@ -118,7 +118,7 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 		}
 		g.put(&next)
 	}
-	g.Renew(&mb.Member)
+	g.Leader.Renew(&mb.Member)
 	g.updateEndpoints()
 	if len(mb.state.Target[tasks.Warmup]) > 0 && !g.resolve().paused() {
 		g.askForEnds()
@@ -139,9 +139,9 @@ func (g *Group) start(t *topology.Topology) {
 		g.TopicsHash++ // its inputs have changed, even if its topics have not
 		g.Report(event.TopologyReplaced, "", "the group was empty")
 	}
-	g.unreadySince, g.logged = g.Now, ""
+	g.unreadySince, g.logged = g.Leader.Now, ""
 	if delay := g.timing().InitialDelay; delay > 0 {
-		g.Timers.Arm(&g.delay, g.Now+delay)
+		g.Leader.Timers.Arm(&g.delay, g.Leader.Now+delay)
 	}
 }
 
@@ -162,8 +162,8 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	case h.Owned != nil && h.Owned.Equal(m.Assigned):
 		mb.repeatAt = 0
 	case before.Epoch > 0 && !before.SameAssigned(m):
-		mb.repeatAt = g.Now + repeatAfter
-	case mb.repeatAt > 0 && g.Now >= mb.repeatAt && !plant.LostAssignment:
+		mb.repeatAt = g.Leader.Now + repeatAfter
+	case mb.repeatAt > 0 && g.Leader.Now >= mb.repeatAt && !plant.LostAssignment:
 		r.Tasks, mb.repeatAt = new(m.Assigned), 0
 	}
 	if g.endpoints == nil {
@@ -176,9 +176,9 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	}
 	eager := !m.Reconciled(g.Epoch) || len(m.Assigned[tasks.Warmup]) > 0 || resolved.preparing()
 	if r.NotReady {
-		eager = g.Now < g.unreadySince+eagerFor
+		eager = g.Leader.Now < g.unreadySince+eagerFor
 	}
-	r.Interval = kind.Interval(timing.HeartbeatInterval, g.Config.Streams.RebalanceInterval, eager)
+	r.Interval = kind.Interval(timing.HeartbeatInterval, g.Leader.Config.Streams.RebalanceInterval, eager)
 	if plan := resolved.plan; plan != nil && (h.Confirmed || !r.NotReady) {
 		if !resolved.app.Paused() { // their sizes are about to change
 			r.Missing = plan.Create

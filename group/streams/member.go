@@ -21,7 +21,7 @@ type member struct {
 	heard    bool          // this leader has the member's task offsets, or has asked for them
 }
 
-// add adds a member to the roster and the indexes, and arms its deadlines if they are not running.
+// add adds a member to the member list and the indexes, and arms its deadlines if they are not running.
 func (g *Group) add(mb *member, as *image.StreamsMember) {
 	mb.state = *as
 	g.Admit(mb, &mb.state.Member)
@@ -68,7 +68,7 @@ func (g *Group) put(to *image.StreamsMember) *member {
 		return mb
 	default:
 		if !mb.state.Revoking.Equal(to.Revoking) {
-			g.Timers.Disarm(&mb.RebalanceEnd) // a further revocation gets a timeout of its own
+			g.Leader.Timers.Disarm(&mb.RebalanceEnd) // a further revocation gets a timeout of its own
 		}
 		g.Change(mb, func() *image.MemberImage {
 			mb.state = *to
@@ -83,11 +83,11 @@ func (g *Group) put(to *image.StreamsMember) *member {
 func (g *Group) watchRevocation(mb *member) {
 	if mb.state.Revoking.Len() > 0 {
 		if !mb.RebalanceEnd.Armed() {
-			mb.askAt = g.Now + repeatAfter
+			mb.askAt = g.Leader.Now + repeatAfter
 		}
 		g.Demand(&mb.EpochMember, "revoke tasks")
 	} else {
-		g.Timers.Disarm(&mb.RebalanceEnd)
+		g.Leader.Timers.Disarm(&mb.RebalanceEnd)
 	}
 }
 
@@ -163,7 +163,7 @@ func (g *Group) afterLeaves() {
 	g.RaiseEpoch("a member has left")
 	g.SettleIfEmpty()
 	if len(g.Members) == 0 {
-		g.Timers.Disarm(&g.delay)
+		g.Leader.Timers.Disarm(&g.delay)
 	}
 	g.endShutdown()
 }

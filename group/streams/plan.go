@@ -27,7 +27,7 @@ type resolution struct {
 
 func (r *resolution) ready() bool { return r.plan != nil && r.plan.Status == topology.Ready }
 
-func layoutOf(r *kind.Reign, topic string) string {
+func layoutOf(r *kind.LeaderState, topic string) string {
 	if layout := r.Config.Streams.Layout; layout != nil {
 		return layout(topic)
 	}
@@ -35,7 +35,7 @@ func layoutOf(r *kind.Reign, topic string) string {
 }
 
 // partitionCount returns 0 for a topic that does not exist.
-func partitionCount(r *kind.Reign, topic string) int32 {
+func partitionCount(r *kind.LeaderState, topic string) int32 {
 	if t := r.Durable.Topic(topic); t.Exists() {
 		return t.Partitions
 	}
@@ -47,28 +47,28 @@ func (g *Group) setTopology(t *topology.Topology) {
 	g.topics = t.Topics()
 	g.resolved = nil
 	g.newTopology = true
-	g.unreadySince = g.Now
+	g.unreadySince = g.Leader.Now
 }
 
 // resolve returns the group's topology, resolved against the present topics of the image.
 func (g *Group) resolve() *resolution {
-	app := g.Durable.App(g.Name)
+	app := g.Leader.Durable.App(g.Name)
 	if !g.TopicsDue() && g.resolved != nil && g.resolved.app == app {
 		return g.resolved
 	}
 	layouts := fnv.New64a()
 	for _, name := range g.topics {
-		_, _ = layouts.Write([]byte(layoutOf(g.Reign, name) + "/")) // a hash never fails
+		_, _ = layouts.Write([]byte(layoutOf(g.Leader, name) + "/")) // a hash never fails
 	}
-	topics := g.Durable.TopicsHash(g.topics)
+	topics := g.Leader.Durable.TopicsHash(g.topics)
 	if g.resolved != nil && g.resolved.app == nil && app == nil && g.resolved.hash == topics+layouts.Sum64() {
 		return g.resolved
 	}
-	r := resolveFor(g.Reign, app, g.topology)
+	r := resolveFor(g.Leader, app, g.topology)
 	_, _ = layouts.Write([]byte(r.stage()))
 	r.hash = topics + layouts.Sum64()
 	if g.resolved == nil || g.resolved.hash != r.hash {
-		g.unreadySince, g.endpointsStale = g.Now, true
+		g.unreadySince, g.endpointsStale = g.Leader.Now, true
 	}
 	g.resolved = r
 	return r
@@ -78,7 +78,7 @@ func (g *Group) resolve() *resolution {
 // overtaken by an older one.
 func (g *Group) agrees(topics []string, counts map[string]int32) bool {
 	for _, name := range topics {
-		if count, ok := counts[name]; !ok || count != partitionCount(g.Reign, name) {
+		if count, ok := counts[name]; !ok || count != partitionCount(g.Leader, name) {
 			return false
 		}
 	}
@@ -96,7 +96,7 @@ func (g *Group) acceptTopics(confirmed bool) bool {
 	var inputs []image.StreamsInput
 	for _, name := range g.topology.Inputs() {
 		in := g.state.Input(name)
-		if t := g.Durable.Topic(name); t.Exists() && t.ID != in.ID {
+		if t := g.Leader.Durable.Topic(name); t.Exists() && t.ID != in.ID {
 			if in.ID != (image.TopicID{}) {
 				in.Former, in.Since = in.ID, g.Epoch+1
 			}

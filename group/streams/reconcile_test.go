@@ -202,7 +202,7 @@ func TestAResponseWaitsForItsRecord(t *testing.T) {
 	w.Hold = true
 	b := w.thread("b")
 	joined, revoked := b.send(b.joining), a.send()
-	require.Equal(t, []string{"parked", "parked"}, []string{b.hear(joined), a.hear(revoked)})
+	require.Equal(t, []string{"delayed", "delayed"}, []string{b.hear(joined), a.hear(revoked)})
 	require.Len(t, w.describe().Members, 1)
 	late := w.FailNext()
 	require.Equal(t, []string{"15", "15"}, []string{b.hear(joined), a.hear(revoked)})

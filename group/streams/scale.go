@@ -16,7 +16,7 @@ import (
 
 // shownCount returns the partitions that a topic has for an application, which may be nil; 0 if it does not exist. The record counts,
 // since a changelog grows before its tasks exist, and a broker may not know of that growth yet.
-func shownCount(r *kind.Reign, app *scale.App, name string) int32 {
+func shownCount(r *kind.LeaderState, app *scale.App, name string) int32 {
 	t := r.Durable.Topic(name)
 	if !t.Exists() {
 		return 0
@@ -31,7 +31,7 @@ func shownCount(r *kind.Reign, app *scale.App, name string) int32 {
 }
 
 // resolveFor resolves a topology for a record, which may be nil.
-func resolveFor(r *kind.Reign, app *scale.App, t *topology.Topology) *resolution {
+func resolveFor(r *kind.LeaderState, app *scale.App, t *topology.Topology) *resolution {
 	if !app.Scaled() {
 		return resolveWith(r, app, t, nil)
 	}
@@ -66,7 +66,7 @@ func createsWhole(app *scale.App, name string) bool {
 }
 
 // shownTopic gives the factor to the inputs in scaled, which is sorted, even before the record lists them.
-func shownTopic(r *kind.Reign, app *scale.App, name string, scaled []string) topology.Topic {
+func shownTopic(r *kind.LeaderState, app *scale.App, name string, scaled []string) topology.Topic {
 	count := shownCount(r, app, name)
 	if _, ok := slices.BinarySearch(scaled, name); ok && app.Input(name) == nil {
 		count *= app.Factor
@@ -75,7 +75,7 @@ func shownTopic(r *kind.Reign, app *scale.App, name string, scaled []string) top
 }
 
 // resolveWith resolves a topology of which the inputs in scaled, which is sorted, need the factor.
-func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []string) *resolution {
+func resolveWith(r *kind.LeaderState, app *scale.App, t *topology.Topology, scaled []string) *resolution {
 	res := &resolution{app: app, scaled: scaled, withheld: r.Durable.Withheld(app, scaled)}
 	if hasParts(r, app, t) {
 		res.resolveParts(r, t)
@@ -104,14 +104,14 @@ func resolveWith(r *kind.Reign, app *scale.App, t *topology.Topology, scaled []s
 	return res
 }
 
-func hasParts(r *kind.Reign, app *scale.App, t *topology.Topology) bool {
+func hasParts(r *kind.LeaderState, app *scale.App, t *topology.Topology) bool {
 	found := func(name string) topology.Topic { return topology.Topic{Partitions: partitionCount(r, name)} }
 	return app.Scaled() && (app.Parted || parts.Begins(app, t, found))
 }
 
 // resolveParts sets the plan of an application whose sub-topologies have factors of their own.
-func (r *resolution) resolveParts(reign *kind.Reign, t *topology.Topology) {
-	sized := parts.Resolve(r.app, t, func(name string) topology.Topic { return shownTopic(reign, r.app, name, nil) })
+func (r *resolution) resolveParts(leader *kind.LeaderState, t *topology.Topology) {
+	sized := parts.Resolve(r.app, t, func(name string) topology.Topic { return shownTopic(leader, r.app, name, nil) })
 	r.plan, r.refusal = sized.Plan, sized.Refusal
 	r.newSources = sized.NewSources
 	if sized.Conflict != "" && r.plan != nil {
@@ -133,7 +133,7 @@ func followsDivided(app *scale.App, t *topology.Topology, sub *topology.Subtopol
 
 // followsNewOnlyPartition reports whether a sub-topology gets records from a source of one partition that the plan divides. The record lists
 // such a source only once the changelogs exist.
-func followsNewOnlyPartition(r *kind.Reign, app *scale.App, t *topology.Topology, sub *topology.Subtopology, plan *topology.Plan) bool {
+func followsNewOnlyPartition(r *kind.LeaderState, app *scale.App, t *topology.Topology, sub *topology.Subtopology, plan *topology.Plan) bool {
 	return slices.ContainsFunc(t.Upstream(sub), func(writer *topology.Subtopology) bool {
 		return slices.ContainsFunc(writer.Sources, func(name string) bool {
 			return app.Input(name) == nil && partitionCount(r, name) == 1 && plan.Partitions[name] > 1
@@ -142,7 +142,7 @@ func followsNewOnlyPartition(r *kind.Reign, app *scale.App, t *topology.Topology
 }
 
 // lateWindows returns a missing changelog that needs an operator's consent, or "". The plan may be nil.
-func lateWindows(r *kind.Reign, app *scale.App, t *topology.Topology, plan *topology.Plan) string {
+func lateWindows(r *kind.LeaderState, app *scale.App, t *topology.Topology, plan *topology.Plan) string {
 	if plan == nil || !app.Scaled() {
 		return ""
 	}
@@ -218,7 +218,7 @@ func (r *resolution) runs(id tasks.ID) bool {
 func (g *Group) restorable(id tasks.ID) bool {
 	changelogs := g.topology.Subtopology(id.Subtopology).Changelogs
 	return len(changelogs) > 0 && !slices.ContainsFunc(changelogs, func(t topology.InternalTopic) bool {
-		return id.Partition >= partitionCount(g.Reign, t.Name)
+		return id.Partition >= partitionCount(g.Leader, t.Name)
 	})
 }
 
@@ -332,7 +332,7 @@ func (g *Group) CheckScaling(next *scale.App) error {
 		} else if c := next.Changelog(name); c != nil {
 			t.Partitions = c.Tasks(next.Target)
 		} else {
-			t.Partitions = partitionCount(g.Reign, name)
+			t.Partitions = partitionCount(g.Leader, name)
 		}
 		if next.Parted {
 			t.Pinned = t.Partitions

@@ -87,7 +87,7 @@ func TestAScalingWaitsForAnAssignmentInFlight(t *testing.T) {
 	w := newWorld(t)
 	w.thread("a").join("e=2 {a0 a1}").leave()
 	w.Hold = true
-	w.thread("b").join("parked")
+	w.thread("b").join("delayed")
 	w.enter(scale.Draining)
 	require.NotEmpty(t, w.status().Undrained)
 }

@@ -30,7 +30,7 @@ func settingsOf(c event.StreamsConfig) image.StreamsSettings {
 }
 
 // timing returns the group's configs. Those on which assignment depends are read from the stored settings instead.
-func (g *Group) timing() event.StreamsConfig { return complete(g.config, &g.Config.Streams) }
+func (g *Group) timing() event.StreamsConfig { return complete(g.config, &g.Leader.Config.Streams) }
 
 // bumpEpoch raises the group epoch, once, if the caller has a reason or the topics or the settings have changed.
 func (g *Group) bumpEpoch(reason string, confirmed bool) {

@@ -36,8 +36,8 @@ type changelogPartition struct {
 // recentEnds returns the sums of the changelogs' ends. Old ones would move a task whose state has grown without a warm-up.
 func (g *Group) recentEnds() tasks.Offsets {
 	// A heartbeat starts the lookup, and the next one uses it.
-	interval := kind.Interval(g.timing().HeartbeatInterval, g.Config.Streams.RebalanceInterval, true)
-	if g.Now >= g.ends.answeredAt+max(endsMaxAge, 2*interval) {
+	interval := kind.Interval(g.timing().HeartbeatInterval, g.Leader.Config.Streams.RebalanceInterval, true)
+	if g.Leader.Now >= g.ends.answeredAt+max(endsMaxAge, 2*interval) {
 		return nil
 	}
 	return g.ends.sums
@@ -54,7 +54,7 @@ func (g *Group) eachStatefulTask(f func(tasks.ID, []changelogPartition)) {
 		for partition := int32(0); s.Stateful && partition < s.Tasks; partition++ {
 			changelogs = changelogs[:0]
 			for _, t := range g.topology.Subtopologies[i].Changelogs {
-				changelogs = append(changelogs, changelogPartition{g.Durable.Topic(t.Name).ID, t.Name, partition})
+				changelogs = append(changelogs, changelogPartition{g.Leader.Durable.Topic(t.Name).ID, t.Name, partition})
 			}
 			f(tasks.ID{Subtopology: s.ID, Partition: partition}, changelogs)
 		}
@@ -63,13 +63,13 @@ func (g *Group) eachStatefulTask(f func(tasks.ID, []changelogPartition)) {
 
 // askForEnds looks up the ends of all changelogs, if that is due: the answer may also end the wait of tasks that have no warm-up yet.
 func (g *Group) askForEnds() {
-	if g.Now < g.ends.askAt {
+	if g.Leader.Now < g.ends.askAt {
 		return
 	}
-	g.ends.askAt = g.Now + endsMaxAge
+	g.ends.askAt = g.Leader.Now + endsMaxAge
 	g.eachStatefulTask(func(_ tasks.ID, changelogs []changelogPartition) {
 		for _, p := range changelogs {
-			g.Effects.Asks = append(g.Effects.Asks, event.Ask{Group: g.Name, Topic: p.topic, ID: p.id, Partition: p.partition, At: event.AskLatest})
+			g.Leader.Effects.Asks = append(g.Leader.Effects.Asks, event.Ask{Group: g.Name, Topic: p.topic, ID: p.id, Partition: p.partition, At: event.AskLatest})
 		}
 	})
 }
@@ -100,7 +100,7 @@ func (g *Group) OffsetsListed(answers []event.ListedOffset) {
 		sums = append(sums, sum)
 	})
 	e.sums, _, _ = tasks.NewOffsets(sums)
-	e.answeredAt, e.askAt = g.Now, g.Now+endsInterval
+	e.answeredAt, e.askAt = g.Leader.Now, g.Leader.Now+endsInterval
 }
 
 // noteProgress stores the task offsets of a checked heartbeat, and reports whether a warm-up task is done, so that the targets have to be
@@ -116,7 +116,7 @@ func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
 		mb.progress.EndOffsets = h.EndOffsets
 	}
 	cfg := g.assignorConfig()
-	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, cfg)
+	mb.progress.Observe(time.Time{}.Add(g.Leader.Now), mb.state.Assigned, cfg)
 	if len(mb.state.Target[tasks.Warmup]) == 0 || g.TargetEpoch != g.Epoch {
 		return false
 	}

@@ -180,12 +180,12 @@ func (c *thread) send(fields ...field) event.ReqID {
 	return h.Req
 }
 
-// hear shows a response: "parked", an error with its message, or the epoch with any tasks and statuses, as in "e=2 {a0 s1} status 4".
+// hear shows a response: "delayed", an error with its message, or the epoch with any tasks and statuses, as in "e=2 {a0 s1} status 4".
 func (c *thread) hear(req event.ReqID) string {
 	r, ok := c.w.replies[req].(*event.StreamsHeartbeatResult)
 	switch c.last = r; {
 	case !ok:
-		return "parked"
+		return "delayed"
 	case r.Code != image.None:
 		return strings.TrimSpace(fmt.Sprint(int(r.Code), " ", r.Message))
 	}

@@ -176,7 +176,7 @@ func (m *Metrics) gauges(s group.Stats, waiting, proposals int, leading bool) {
 	m.maxLag = 0
 	m.members.Set(float64(s.Members))
 	m.offsets.Set(float64(s.Offsets))
-	m.parked.Set(float64(s.Parked))
+	m.parked.Set(float64(s.Delayed))
 	m.waiting.Set(float64(waiting))
 	m.proposals.Set(float64(proposals))
 	m.leading.Set(0)

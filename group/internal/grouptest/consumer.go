@@ -58,12 +58,12 @@ func (c *Consumer) Send(fields ...Field) event.ReqID {
 	return h.Req
 }
 
-// Hear shows a response: "parked", an error code, or the epoch and any assignment, as in "e=2", "e=2 none" and "e=2 t[0 1]".
+// Hear shows a response: "delayed", an error code, or the epoch and any assignment, as in "e=2", "e=2 none" and "e=2 t[0 1]".
 func (c *Consumer) Hear(req event.ReqID) string {
 	r, ok := c.Replies[req].(*event.ConsumerHeartbeatResult)
 	switch {
 	case !ok:
-		return "parked"
+		return "delayed"
 	case r.Code != image.None:
 		return r.Code.String()
 	}

@@ -9,12 +9,12 @@ import (
 
 // CommitWithoutMembers handles a commit to a group that is Empty, or missing (im is nil). It accepts only a commit without a generation,
 // with any member id: that of an admin, or of a consumer with manual assignment.
-func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
+func CommitWithoutMembers(r *LeaderState, lanes *LaneState, im *image.Group, c *event.Commit) {
 	switch {
 	case c.Generation < 0 && im == nil:
-		r.CommitOffsets(c.Group, c, image.Guard{Generation: c.Generation, Simple: true})
+		lanes.ResetOffsets(c.Group, c, image.Guard{Generation: c.Generation, Simple: true})
 	case c.Generation < 0:
-		r.CommitOffsets(im.Name, c, image.Guard{Generation: c.Generation, Simple: true})
+		lanes.ResetOffsets(im.Name, c, image.Guard{Generation: c.Generation, Simple: true})
 	case im != nil:
 		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
 	case c.Version >= 9:
@@ -24,49 +24,44 @@ func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
 	}
 }
 
-// CommitOffsets proposes the plain offsets of a commit whose sender may commit. Any number of a group's commits may be in
+// CommitOffsets proposes the plain offsets of a member that may commit. Any number of a group's commits may be in
 // flight; the guard of each is checked again when it is applied.
-func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
-	r.commitOffsets(group, c, guard, guard.Simple)
+func (r *LeaderState) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
+	if record, codes := r.commitRecord(group, c, guard); record != nil {
+		r.AwaitCommit(r.Propose(record, nil), group, c, codes)
+	}
 }
 
-// ResetOffsets is [Reign.CommitOffsets] for a member that has joined only to set offsets.
-func (r *Reign) ResetOffsets(group string, c *event.Commit, guard image.Guard) {
-	r.commitOffsets(group, c, guard, true)
-}
-
-func (r *Reign) commitOffsets(group string, c *event.Commit, guard image.Guard, resets bool) {
+// commitRecord returns the record of a commit, and the codes for [LeaderState.AwaitCommit]. If every partition is refused, it answers the request
+// and returns no record.
+func (r *LeaderState) commitRecord(group string, c *event.Commit, guard image.Guard) (*image.OffsetCommit, []image.Code) {
 	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
 	if c.Ranges != nil || r.anyTooLarge(topics) {
 		if topics, codes = r.withoutRefused(c); len(topics) == 0 {
 			r.Reply(c.Req, &event.CommitResult{Partitions: codes})
-			return
+			return nil, nil
 		}
 	}
 	record := &image.OffsetCommit{Group: group, Guard: guard, CommitTime: r.Wall, ExpireTime: -1, Topics: topics}
 	if c.Retention >= 0 && c.Version < 5 {
 		record.ExpireTime = r.Wall + c.Retention.Milliseconds()
 	}
-	if resets && !r.SpareParks(record) {
-		r.Reply(c.Req, CommitResult(image.InvalidRequest))
-		return
-	}
-	r.AwaitCommit(r.Propose(record, nil), group, c, codes)
+	return record, codes
 }
 
-// AwaitCommit parks a commit until its proposal is committed or fails. codes has an entry for each partition; nil if all were proposed.
-func (r *Reign) AwaitCommit(f *Flight, group string, c *event.Commit, codes []image.Code) {
+// AwaitCommit delays a commit until its proposal is committed or fails. codes has an entry for each partition; nil if all were proposed.
+func (r *LeaderState) AwaitCommit(f *Proposal, group string, c *event.Commit, codes []image.Code) {
 	f.commit = true
 	f.req = c.Req
 	f.version = c.Version
 	f.name = group
 	f.codes = codes
-	r.Parked++
+	r.Delayed++
 }
 
-func (r *Reign) commitLanded(f *Flight, o *image.Outcome) {
-	r.Parked--
+func (r *LeaderState) answerCommitted(f *Proposal, o *image.Outcome) {
+	r.Delayed--
 	if code := o.Code; o.Stale || code != image.None {
 		if code == image.GroupIDNotFound && f.version < 9 {
 			code = image.IllegalGeneration
@@ -97,9 +92,9 @@ func (r *Reign) commitLanded(f *Flight, o *image.Outcome) {
 	r.Reply(f.req, &event.CommitResult{Partitions: codes, Refused: refused})
 }
 
-func (r *Reign) refuseCommit(f *Flight, code image.Code) {
+func (r *LeaderState) refuseCommit(f *Proposal, code image.Code) {
 	if f.commit {
-		r.Parked--
+		r.Delayed--
 		r.Reply(f.req, CommitResult(code))
 	}
 }
@@ -128,7 +123,7 @@ func mergeCodes(codes, proposed []image.Code) {
 // committed is the response that nearly all commits get. It is shared and never written to.
 var committed = &event.CommitResult{}
 
-func (r *Reign) anyTooLarge(topics []image.OffsetTopic) bool {
+func (r *LeaderState) anyTooLarge(topics []image.OffsetTopic) bool {
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			if r.MetadataTooLarge(topics[i].Partitions[j].Metadata) {
@@ -140,7 +135,7 @@ func (r *Reign) anyTooLarge(topics []image.OffsetTopic) bool {
 }
 
 // MetadataTooLarge reports whether metadata exceeds the limit, which Kafka counts in UTF-16 code units.
-func (r *Reign) MetadataTooLarge(metadata string) bool {
+func (r *LeaderState) MetadataTooLarge(metadata string) bool {
 	limit := r.Config.OffsetMetadataMaxBytes
 	if len(metadata) <= limit { // a string has at least as many bytes as units
 		return false
@@ -160,7 +155,7 @@ const metadataPrefix = "KR1:"
 
 // noticeRefused reports ranges that only a faulty client commits: under leases that it never had, or beyond the log. Stale ranges occur in
 // every handover, and are not reported.
-func (r *Reign) noticeRefused(group string, refused [][]image.RefusedRange) {
+func (r *LeaderState) noticeRefused(group string, refused [][]image.RefusedRange) {
 	count, code := 0, image.None
 	for _, list := range refused {
 		for _, one := range list {
@@ -195,7 +190,7 @@ func spread(codes []image.Code, proposed [][]image.RefusedRange) [][]image.Refus
 
 // withoutRefused copies the partitions of a plain commit that can be stored, and returns the codes of all. It refuses metadata that is too
 // large, and tagged frames, since no member holds a range. A frame in the metadata string is the client's own text.
-func (r *Reign) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes []image.Code) {
+func (r *LeaderState) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes []image.Code) {
 	at, bad := 0, 0
 	for i := range c.Topics {
 		t := image.OffsetTopic{Name: c.Topics[i].Name, ID: c.Topics[i].ID}

@@ -24,13 +24,13 @@ func HeartbeatError(code image.Code, format string, args ...any) *event.Consumer
 }
 
 // RefuseHeartbeat answers a ConsumerGroupHeartbeat with an error and reports it.
-func (r *Reign) RefuseHeartbeat(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
+func (r *LeaderState) RefuseHeartbeat(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
 	r.NoticeRefusal(h, refusal)
 	r.Reply(h.Req, refusal)
 }
 
 // NoticeRefusal reports a refused ConsumerGroupHeartbeat.
-func (r *Reign) NoticeRefusal(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
+func (r *LeaderState) NoticeRefusal(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
 	r.ReportRefusal(identityOf(h), Refusal{refusal.Code, refusal.Message})
 }
 
@@ -60,7 +60,7 @@ func BadRegex(h *event.ConsumerHeartbeat) *event.ConsumerHeartbeatResult {
 }
 
 // CheckSender returns the refusal of a heartbeat whose ids do not fit the group, or nil.
-func (r *Reign) CheckSender(h *event.ConsumerHeartbeat, s Sender) *event.ConsumerHeartbeatResult {
+func (r *LeaderState) CheckSender(h *event.ConsumerHeartbeat, s Sender) *event.ConsumerHeartbeatResult {
 	return s.Check(identityOf(h), r.Config.Consumer.StaticRejoin).forConsumer()
 }
 
@@ -180,7 +180,7 @@ func SortedNames(old, names []string) []string {
 }
 
 // Amend copies the non-null fields of a heartbeat into a member.
-func (r *Reign) Amend(m *image.ConsumerMember, h *event.ConsumerHeartbeat) {
+func (r *LeaderState) Amend(m *image.ConsumerMember, h *event.ConsumerHeartbeat) {
 	mi := &m.Member
 	if h.Epoch == event.EpochJoin {
 		mi.MemberID, mi.Protocols, m.Away = strings.Clone(h.MemberID), nil, false
@@ -215,7 +215,7 @@ func amend(field, with *string) (changed bool) {
 }
 
 // GroupConfig completes a group's own configs, which may be nil, with the daemon's settings.
-func (r *Reign) GroupConfig(own *event.GroupConfig) event.GroupConfig {
+func (r *LeaderState) GroupConfig(own *event.GroupConfig) event.GroupConfig {
 	c := &r.Config.Consumer
 	return Complete(own, event.GroupConfig{SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval})
 }
@@ -228,7 +228,7 @@ const (
 )
 
 // HeartbeatInterval returns when a member is to send its next heartbeat: sooner if a rebalance waits for it.
-func (r *Reign) HeartbeatInterval(h *event.ConsumerHeartbeat, rebalancing bool) time.Duration {
+func (r *LeaderState) HeartbeatInterval(h *event.ConsumerHeartbeat, rebalancing bool) time.Duration {
 	c := r.GroupConfig(h.Config)
 	if h.KafkaDelay >= slowKafka {
 		return max(c.HeartbeatInterval, min(kafkasInterval, c.SessionTimeout/3))
@@ -251,13 +251,13 @@ func (g *Group) EnqueueHeartbeat(h *event.ConsumerHeartbeat) {
 
 // ConvertFor proposes a record that changes the kind of the group, and dispatches the request again once the record is committed.
 func (g *Group) ConvertFor(record image.Record, request event.Event) {
-	g.Parked++
+	g.Leader.Delayed++
 	failed := func(code image.Code) {
-		g.Parked--
-		g.Fail(request, code)
+		g.Leader.Delayed--
+		g.Leader.Fail(request, code)
 	}
-	g.ProposeAlone(record, &Waiter{Failed: failed, Abandoned: failed, Landed: func(image.Outcome) {
-		g.Parked--
-		g.Dispatch(request)
+	g.ProposeAlone(record, &Waiter{Failed: failed, Abandoned: failed, Committed: func(image.Outcome) {
+		g.Leader.Delayed--
+		g.Leader.Dispatch(request)
 	}})
 }

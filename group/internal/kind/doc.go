@@ -1,16 +1,10 @@
-// Package kind holds the leader's state that all kinds of group share: the interface [Kind], the leader state [Reign] with its clock,
-// deadlines and pending proposals, and the part of a [Group] that survives a change of kind. It imports no kind.
+// Package kind holds the Raft leader's state that all kinds of group share. A kind is a group type: classic, consumer (KIP-848), streams
+// (KIP-1071) or range. The package imports none of them.
 //
-// The group packages export several of these names by embedding, so the names cannot change. In standard terms:
+//   - [Kind] is the interface that each of them implements.
+//   - [LeaderState] has the clock, the deadlines and the pending proposals of one term.
+//   - [LaneState] has the lane tables, probes and releases, and resolves the lane mode of a group.
+//   - [Group] is the part of a loaded group that survives a change of kind. It points to both.
 //
-//	kind                    group type: classic, consumer (KIP-848), streams (KIP-1071) or range
-//	image                   the committed, replicated state
-//	Reign                   the state of the Raft leader during one term
-//	Begin, Retire, Resign   activate, deactivate, leadership lost
-//	Legacy                  the state handed over in a conversion between group types
-//	Roster                  the member set
-//	Ticket                  a pending member (KIP-394)
-//	Flight, Landed          a proposal in flight, and its commit
-//	parked                  delayed: the response waits for a rebalance or a proposal
-//	staged                  pending transactional offsets
+// All of this is volatile. The committed, replicated state is in package image.
 package kind

@@ -15,7 +15,9 @@ import (
 // Group is the part of a group's volatile state that survives a change of kind. It exists on the leader while the group is loaded, that is,
 // while the group has state beyond its image.
 type Group struct {
-	*Reign
+	Leader    *LeaderState // shared by all groups
+	LaneState *LaneState   // shared by all groups
+
 	Kind  Kind         // nil: the group was unloaded, and this value is no longer in use
 	Image *image.Group // nil: nothing is committed
 	Name  string
@@ -31,7 +33,7 @@ type Group struct {
 
 	UpdatesParks bool // a change of parked slots that no request has asked for is in flight
 
-	Tickets map[string]*Ticket // the pending members, by member id
+	PendingMembers map[string]*PendingMember // by member id
 
 	Observed observe.Group // empty unless [LaneConfig.Inspects]
 
@@ -45,7 +47,7 @@ type Group struct {
 // MeterCommit takes a commit for [Group.Commits] and [Group.Observed].
 func (g *Group) MeterCommit(c *event.Commit) {
 	g.Observed.Commits(c.MemberID)
-	if !g.Commits.Follows(c.MemberID, c.Generation, g.Now) {
+	if !g.Commits.Follows(c.MemberID, c.Generation, g.Leader.Now) {
 		return
 	}
 	sum := int64(0)
@@ -54,7 +56,7 @@ func (g *Group) MeterCommit(c *event.Commit) {
 			sum += c.Topics[i].Partitions[j].Offset
 		}
 	}
-	g.Commits.Add(c.MemberID, c.Generation, sum, g.Now)
+	g.Commits.Add(c.MemberID, c.Generation, sum, g.Leader.Now)
 }
 
 // Queued is a request that waits until its group is no longer busy. One of its functions is called, once.
@@ -64,15 +66,15 @@ type Queued struct {
 	Join   bool             // it is a JoinGroup
 }
 
-// Ticket is a pending member: an id that was issued with MEMBER_ID_REQUIRED and not yet used (KIP-394).
-type Ticket struct {
+// PendingMember is a member id that was issued with MEMBER_ID_REQUIRED and not yet used (KIP-394).
+type PendingMember struct {
 	ID     string
 	expiry Deadline
 }
 
 // NewGroup returns the volatile state of a group, without a kind yet.
-func (r *Reign) NewGroup(name string) Group {
-	g := Group{Reign: r, Name: strings.Clone(name), Image: r.Durable.Group(name), Tickets: make(map[string]*Ticket)}
+func NewGroup(r *LeaderState, lanes *LaneState, name string) Group {
+	g := Group{Leader: r, LaneState: lanes, Name: strings.Clone(name), Image: r.Durable.Group(name), PendingMembers: make(map[string]*PendingMember)}
 	if im := g.Image; im != nil {
 		g.State = StateOf(im.Phase)
 		g.Generation = im.Generation
@@ -84,7 +86,7 @@ func (r *Reign) NewGroup(name string) Group {
 // ProposeAlone proposes a record that changes the group's structure. The group is busy until the record is committed or fails.
 func (g *Group) ProposeAlone(record image.Record, w *Waiter) {
 	g.Busy = true
-	g.Propose(record, w).Group = g
+	g.Leader.Propose(record, w).Group = g
 }
 
 // NewDeadline returns a deadline of the group that is not armed.
@@ -102,58 +104,58 @@ func (g *Group) EnqueueLeave(l *event.Leave) {
 
 func (g *Group) enqueue(ev event.Event) {
 	_, join := ev.(event.Join)
-	g.Parked++
+	g.Leader.Delayed++
 	g.Queue = append(g.Queue, Queued{
 		Join: join,
 		Retry: func() {
-			g.Parked--
-			g.Dispatch(ev)
+			g.Leader.Delayed--
+			g.Leader.Dispatch(ev)
 		},
 		Refuse: func(code image.Code) {
-			g.Parked--
-			g.Fail(ev, code)
+			g.Leader.Delayed--
+			g.Leader.Fail(ev, code)
 		},
 	})
 }
 
-// IssueTicket adds a pending member: it answers a JoinGroup with the member id under which the client has to join again.
-func (g *Group) IssueTicket(j *event.Join, id string) {
-	g.AddTicket(id, j.SessionTimeout)
-	g.Notice(event.Notice{Kind: event.MemberIDIssued, Group: g.Name, Generation: g.Generation, Member: id})
-	g.Reply(j.Req, RefusedJoin(image.MemberIDRequired, id))
+// IssueMemberID adds a pending member: it answers a JoinGroup with the member id under which the client has to join again.
+func (g *Group) IssueMemberID(j *event.Join, id string) {
+	g.AddPendingMember(id, j.SessionTimeout)
+	g.Leader.Notice(event.Notice{Kind: event.MemberIDIssued, Group: g.Name, Generation: g.Generation, Member: id})
+	g.Leader.Reply(j.Req, RefusedJoin(image.MemberIDRequired, id))
 }
 
-// AddTicket adds a pending member: its id is valid for one join within the given time.
-func (g *Group) AddTicket(id string, within time.Duration) {
-	t := &Ticket{ID: id}
+// AddPendingMember adds a pending member: its id is valid for one join within the given time.
+func (g *Group) AddPendingMember(id string, within time.Duration) {
+	t := &PendingMember{ID: id}
 	t.expiry = g.NewDeadline(func() {
-		g.UseTicket(t)
-		g.Notice(event.Notice{
+		g.RemovePendingMember(t)
+		g.Leader.Notice(event.Notice{
 			Kind: event.MemberIDExpired, Group: g.Name, Generation: g.Generation, Member: id,
 			Reason: "did not use its member id in time",
 		})
-		g.Kind.TicketGone(true)
+		g.Kind.PendingMemberGone(true)
 	})
-	g.Tickets[id] = t
-	g.Timers.Arm(&t.expiry, g.Now+within)
+	g.PendingMembers[id] = t
+	g.Leader.Timers.Arm(&t.expiry, g.Leader.Now+within)
 }
 
-// UseTicket removes a pending member.
-func (g *Group) UseTicket(t *Ticket) {
-	g.Timers.Disarm(&t.expiry)
-	delete(g.Tickets, t.ID)
+// RemovePendingMember removes a pending member.
+func (g *Group) RemovePendingMember(t *PendingMember) {
+	g.Leader.Timers.Disarm(&t.expiry)
+	delete(g.PendingMembers, t.ID)
 }
 
-// RevokeTickets forgets the pending members of a deleted group.
-func (g *Group) RevokeTickets() {
-	for _, id := range slices.Sorted(maps.Keys(g.Tickets)) {
-		g.UseTicket(g.Tickets[id])
+// RemovePendingMembers forgets the pending members of a deleted group.
+func (g *Group) RemovePendingMembers() {
+	for _, id := range slices.Sorted(maps.Keys(g.PendingMembers)) {
+		g.RemovePendingMember(g.PendingMembers[id])
 	}
 }
 
 // NoticeFenced reports a request that was refused because another process has replaced its static member. It ignores other codes.
 func (g *Group) NoticeFenced(code image.Code, generation int32, memberID, request string) {
 	if code == image.FencedInstanceID {
-		g.Notice(event.Notice{Kind: event.MemberFenced, Group: g.Name, Generation: generation, Member: memberID, Value: request, Reason: request})
+		g.Leader.Notice(event.Notice{Kind: event.MemberFenced, Group: g.Name, Generation: generation, Member: memberID, Value: request, Reason: request})
 	}
 }

@@ -7,24 +7,24 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Kind handles the requests of one group type on the Raft leader. A value serves one group from Begin until Retire or Resign. Before Begin it
+// Kind handles the requests of one group type on the Raft leader. A value serves one group from Activate until Deactivate or Resign. Before Activate it
 // answers Describe and Fetched from the image alone.
 type Kind interface {
-	// Begin activates the kind: it builds the volatile state from the image. from is nil unless the group was loaded as another kind.
-	Begin(from *Legacy)
-	// Retire deactivates the kind, for a conversion or to unload the group. It disarms all deadlines, and answers or hands over parked
-	// (delayed) requests.
-	Retire() Legacy
-	// Resign handles the loss of Raft leadership: it answers all parked requests with NotCoordinator.
+	// Activate builds the volatile state from the image. from is nil unless the group was loaded as another kind.
+	Activate(from *Conversion)
+	// Deactivate ends the use of the kind, for a conversion or to unload the group. It disarms all deadlines, and answers delayed
+	// requests or passes them on.
+	Deactivate() Conversion
+	// Resign handles the loss of Raft leadership: it answers all delayed requests with NotCoordinator.
 	Resign()
 
-	// Join answers or parks a JoinGroup. False: the member needs another kind of group, and the request is still open.
+	// Join answers or delays a JoinGroup. False: the member needs another kind of group, and the request is still open.
 	Join(j *event.Join) bool
-	// Sync answers or parks a SyncGroup.
+	// Sync answers or delays a SyncGroup.
 	Sync(s *event.Sync)
 	// Heartbeat takes the fields of the event, which would escape to the heap through an interface.
 	Heartbeat(memberID string, instance *string, generation int32) image.Code
-	// ConsumerHeartbeat answers or parks a ConsumerGroupHeartbeat. False: the member needs another kind of group, and the request is still open.
+	// ConsumerHeartbeat answers or delays a ConsumerGroupHeartbeat. False: the member needs another kind of group, and the request is still open.
 	ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool
 	// Leave, Commit and TxnCommit handle LeaveGroup, OffsetCommit and TxnOffsetCommit.
 	Leave(l *event.Leave)
@@ -39,8 +39,8 @@ type Kind interface {
 	Describe(d *event.DescribedGroup)
 	Fetched(topics []event.FetchedTopic, progress bool)
 
-	// TicketGone reports that a pending member was removed: its id has expired, or was used for a conversion.
-	TicketGone(expired bool)
+	// PendingMemberGone reports that a pending member was removed: its id has expired, or was used for a conversion.
+	PendingMemberGone(expired bool)
 	// TopicLost reports that a topic was deleted, and that the group's offsets in it were dropped.
 	TopicLost(topic string)
 	// OffsetsListed handles the results of the kind's ListOffsets lookups.
@@ -54,14 +54,14 @@ type Kind interface {
 	Check() error
 }
 
-// Legacy is the handover state: the volatile state that a retiring kind passes to the next one.
-type Legacy struct {
+// Conversion is the volatile state that a deactivated kind passes to the next one.
+type Conversion struct {
 	Members  map[string]FormerMember // by id; a member that is missing gets a full session
-	Requests []event.Event           // unanswered; dispatched again when the next kind has begun
+	Requests []event.Event           // unanswered; dispatched again when the next kind is active
 	Why      string                  // the reason for the conversion, for the log
 }
 
-// FormerMember is a member as the retiring kind knew it.
+// FormerMember is a member as the deactivated kind knew it.
 type FormerMember struct {
 	Generation int32         // which the client uses until its next join
 	SessionEnd time.Duration // on the leader's clock; 0: its session was not running

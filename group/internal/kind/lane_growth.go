@@ -26,7 +26,7 @@ func (t *TopicLanes) inKafka() int32 { return max(t.grown, t.partitions()) }
 // Hides reports whether a topic's partition count must not be stored yet, because numbers of lanes would change their meaning. The count
 // is dispatched again once the lanes are renumbered.
 func (ts *LaneTables) Hides(s *event.TopicSeen) bool {
-	table := ts.reign.Durable.LaneTable(s.Name)
+	table := ts.leader.Durable.LaneTable(s.Name)
 	if table == nil || table.ID != s.ID || s.Partitions <= table.First {
 		return false
 	}
@@ -48,7 +48,7 @@ func (t *TopicLanes) nextFirst() int32 {
 
 // move lets a group use the new numbers, once it holds no lane.
 func (t *TopicLanes) move(group string) {
-	if t.nextFirst() == 0 || t.tables.reign.Durable.Group(group).HoldsLanes(t.name) {
+	if t.nextFirst() == 0 || t.tables.leader.Durable.Group(group).HoldsLanes(t.name) {
 		return
 	}
 	next := t.successor()
@@ -60,7 +60,7 @@ func (t *TopicLanes) move(group string) {
 // renumber drops the old numbers and reveals the topic's new partitions, once no member holds such a lane and no daemon serves one. A daemon
 // that lags would otherwise serve a lane's records as those of a new partition, and their reader would commit offsets that it never had.
 func (t *TopicLanes) renumber() {
-	r := t.tables.reign
+	r := t.tables.leader
 	if r.Durable.LanesHeld(t.name) {
 		return
 	}

@@ -17,7 +17,7 @@ type rise struct {
 
 // noteRises takes the libraries of a survey's clients, and dates the counts of the table that it has waited for.
 func (t *TopicLanes) noteRises(s *event.Survey) {
-	now := t.tables.reign.Now
+	now := t.tables.leader.Now
 	if t.rises == nil {
 		t.rises = make(map[lane.Client]rise)
 	}
@@ -58,7 +58,7 @@ func (t *TopicLanes) Usable(c lane.Client, joinedAt time.Duration) (count int32,
 	if reach, _ := t.AppliedByAll.ReachOf(c); reach != 0 && r.refresh == lane.RefreshThrottled && r.at < joinedAt {
 		r.from, r.at = 0, joinedAt // its first request looked like a producer's, and was shown no lanes
 	}
-	if until = r.refresh.ReadyAt(r.at, joinedAt); ok && t.tables.reign.Now < until {
+	if until = r.refresh.ReadyAt(r.at, joinedAt); ok && t.tables.leader.Now < until {
 		return min(count, r.from), until
 	}
 	return count, 0

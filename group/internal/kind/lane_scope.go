@@ -56,7 +56,7 @@ func (t *TopicLanes) Activity(c lane.Client) (signs lane.Signs, hiddenAt time.Du
 }
 
 // narrows reports whether new scoped clients are [lane.Narrow].
-func (t *TopicLanes) narrows() bool { return !t.tables.reign.Config.Lanes.AllRequests }
+func (t *TopicLanes) narrows() bool { return !t.tables.leader.Config.Lanes.AllRequests }
 
 // show adds a surveyed client to the scope of a successor, or raises its count.
 func (t *TopicLanes) show(next *lane.Table, c lane.Client, count int32) {
@@ -68,7 +68,7 @@ func (t *TopicLanes) show(next *lane.Table, c lane.Client, count int32) {
 
 // dueReach returns the reach that a scoped client should have. One that is not narrow stays so, or the count of its producers would fall.
 func (t *TopicLanes) dueReach(c lane.Client, present lane.Reach) lane.Reach {
-	r, s := t.tables.reign, t.client(c)
+	r, s := t.tables.leader, t.client(c)
 	if present == 0 || s.signs.Has(lane.NeedsCount) || r.Config.Lanes.AllRequests {
 		return 0
 	}
@@ -108,7 +108,7 @@ func (t *TopicLanes) updateReach(next *lane.Table) *lane.Table {
 // NoteMember states a member's needs of its client's reach, before [TopicLanes.Provide]. missed says that it seems to lack its lanes in
 // Metadata. The result is whether every daemon has the reach that such a member needs.
 func (t *TopicLanes) NoteMember(c lane.Client, rejoining, missed bool) (widened bool) {
-	now, s := t.tables.reign.Now, t.client(c)
+	now, s := t.tables.leader.Now, t.client(c)
 	reach, _ := t.Table().ReachOf(c)
 	spread := reach
 	if t.AppliedByAll != t.Table() {
@@ -133,7 +133,7 @@ func (t *TopicLanes) NoteMember(c lane.Client, rejoining, missed bool) (widened 
 // Poll asks the daemons for the activity of the scoped clients and for dead-letter topics, if that is due. named has those that the group names.
 // The groups are woken if there is news.
 func (t *TopicLanes) Poll(named []string, urgent bool) {
-	r := t.tables.reign
+	r := t.tables.leader
 	s := &t.scope
 	table := t.Table()
 	if s.named == nil {
@@ -167,7 +167,7 @@ func (t *TopicLanes) takeActivity(s *event.Survey) (news bool) {
 	for i, a := range s.Activity {
 		c := t.client(s.Clients[i])
 		news = news || a.Signs&^c.signs&lane.ProducedToLane != 0
-		c.signs, c.hiddenAt = a.Signs, t.tables.reign.Now-a.HiddenAgo
+		c.signs, c.hiddenAt = a.Signs, t.tables.leader.Now-a.HiddenAgo
 	}
 	return news
 }
@@ -179,7 +179,7 @@ func (t *TopicLanes) takePoll(s *event.Survey) {
 	for _, topic := range s.DeadLetters {
 		names = append(names, topic.Name)
 		news = news || !slices.Contains(t.scope.deadLetters, topic.Name)
-		t.tables.reign.Dispatch(topic)
+		t.tables.leader.Dispatch(topic)
 	}
 	t.scope.deadLetters = names
 	if news {

@@ -58,9 +58,9 @@ type memberKey struct{ group, member string }
 
 func (ts *LaneTables) expireStaleReaders() {
 	for key := range ts.stale { // the order is not seen
-		im := ts.reign.Durable.Group(key.group)
+		im := ts.leader.Durable.Group(key.group)
 		left := im == nil || im.MemberIndex(key.member) < 0
-		ts.DropStaleReader(key.group, key.member, func(r StaleReader) bool { return left || r.Until <= ts.reign.Now })
+		ts.DropStaleReader(key.group, key.member, func(r StaleReader) bool { return left || r.Until <= ts.leader.Now })
 	}
 }
 
@@ -72,7 +72,7 @@ type staleCheck struct {
 
 // WhyNoLanes returns why a recreated topic may not have lanes yet; "" if it may. No group is woken when that changes.
 func (t *TopicLanes) WhyNoLanes() string {
-	now := t.tables.reign.Now
+	now := t.tables.leader.Now
 	if t.staleCheck == nil || t.staleCheck.why != "" && t.staleCheck.at < now {
 		t.staleCheck = &staleCheck{at: now}
 		if reader := t.staleReader(); reader != "" {
@@ -99,7 +99,7 @@ func (t *TopicLanes) staleReader() string {
 	switch {
 	case len(names) > 0:
 		return slices.Min(names)
-	case t.tables.reign.Durable.LanesHeld(t.name): // in a group that has not noticed the deletion yet
+	case t.tables.leader.Durable.LanesHeld(t.name): // in a group that has not noticed the deletion yet
 		return "each member"
 	}
 	return ""

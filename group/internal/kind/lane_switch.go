@@ -7,49 +7,51 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/guard"
 )
 
-// LaneMode returns the mode that is in effect: [Reign.ConfiguredLaneMode], or Off during a hand-over.
-func (r *Reign) LaneMode(group string) lane.Mode {
-	if r.Releases[group] != nil {
+// Mode returns the mode that is in effect: [LaneState.ConfiguredMode], or Off during a hand-over.
+func (s *LaneState) Mode(group string) lane.Mode {
+	if s.Releases[group] != nil {
 		return lane.Off
 	}
-	return r.ConfiguredLaneMode(group)
+	return s.ConfiguredMode(group)
 }
 
-// ConfiguredLaneMode returns the mode of a group with the setting and its default for merges applied: On, NoMerge or Off.
-func (r *Reign) ConfiguredLaneMode(group string) lane.Mode {
-	if r.NoMergeByDefault(group) {
+// ConfiguredMode returns the mode of a group with the setting and its default for merges applied: On, NoMerge or Off.
+func (s *LaneState) ConfiguredMode(group string) lane.Mode {
+	if s.NoMergeByDefault(group) {
 		return lane.NoMerge
 	}
-	return r.chosenLaneMode(group)
+	return s.chosenMode(group)
 }
 
 // NoMergeByDefault reports whether a group has the mode NoMerge because of its name, although no operator has asked for it.
-func (r *Reign) NoMergeByDefault(group string) bool {
-	return !lane.MergesByDefault(group) && r.chosenLaneMode(group) == lane.On && !r.LaneOptions(group).Merge
+func (s *LaneState) NoMergeByDefault(group string) bool {
+	return !lane.MergesByDefault(group) && s.chosenMode(group) == lane.On && !s.Options(group).Merge
 }
 
-// LaneOptions returns the options that are stored for a group. They remain while its lanes are off.
-func (r *Reign) LaneOptions(group string) lane.Options { return r.Durable.LaneSwitch(group).Options }
+// Options returns the options that are stored for a group. They remain while its lanes are off.
+func (s *LaneState) Options(group string) lane.Options {
+	return s.leader.Durable.LaneSwitch(group).Options
+}
 
 // Levels reports whether a group is on its way back to whole partitions, and keeps its lanes until they are level.
-func (r *Reign) Levels(group string) bool {
-	return r.MayLevel(group) && !r.LaneMode(group).Enabled()
+func (s *LaneState) Levels(group string) bool {
+	return s.MayLevel(group) && !s.Mode(group).Enabled()
 }
 
 // MayLevel reports whether a group has lanes that a merge would wait for. It has none after an operator has switched them off by force,
 // or while it falls back: those lanes do not advance.
-func (r *Reign) MayLevel(group string) bool {
-	if r.Durable.LaneSwitch(group).ForcedOff() || r.Durable.Group(group).SplitPartitions() == nil || !r.Config.Lanes.Enabled {
+func (s *LaneState) MayLevel(group string) bool {
+	if s.leader.Durable.LaneSwitch(group).ForcedOff() || s.leader.Durable.Group(group).SplitPartitions() == nil || !s.leader.Config.Lanes.Enabled {
 		return false
 	}
-	return r.LaneOptions(group).Force ||
-		!slices.ContainsFunc(r.Durable.LaneGuard(group).Kept, func(k guard.Kept) bool { return k.Restraint.Has(lane.MergeNow) && !k.Ended(r.Wall) })
+	return s.Options(group).Force ||
+		!slices.ContainsFunc(s.leader.Durable.LaneGuard(group).Kept, func(k guard.Kept) bool { return k.Restraint.Has(lane.MergeNow) && !k.Ended(s.leader.Wall) })
 }
 
-func (r *Reign) chosenLaneMode(group string) lane.Mode {
-	c := &r.Config.Lanes
-	switch mode := r.Durable.LaneMode(group); {
-	case !c.Enabled || r.Config.Assign == nil:
+func (s *LaneState) chosenMode(group string) lane.Mode {
+	c := &s.leader.Config.Lanes
+	switch mode := s.leader.Durable.LaneMode(group); {
+	case !c.Enabled || s.leader.Config.Assign == nil:
 	case mode != lane.Default:
 		return mode
 	case c.Groups != nil && c.Groups(group):

@@ -7,35 +7,30 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Reign is the leader state: the clock, timers and pending proposals that all groups share during one term of leadership.
-type Reign struct {
-	Now     time.Duration // since this node became leader; it never decreases
-	Wall    int64         // Unix milliseconds of the last step
-	Effects event.Effects // the outputs of the current step
-	Timers  Deadlines     // session and rebalance timers
-	Flights Flights       // proposals in flight
-	Parked  int           // the number of delayed requests, which wait for their response
+// LeaderState is the state of the Raft leader during one term: the clock, timers and pending proposals that all groups share.
+type LeaderState struct {
+	Now       time.Duration // since this node became leader; it never decreases
+	Wall      int64         // Unix milliseconds of the last step
+	Effects   event.Effects // the outputs of the current step
+	Timers    Deadlines     // session and rebalance timers
+	Proposals Proposals     // proposals in flight
+	Delayed   int           // the number of delayed requests, which wait for their response
 
 	Durable  *image.State      // the committed state
 	Dispatch func(event.Event) // handles a deferred request like a new one
 	Config   Config
-
-	Tables   LaneTables
-	Releases map[string]*Release // the groups that are about to return to Kafka
-	Probes   map[string]*Probing // by group
-	Repeated map[string]int64    // by group: see [event.LaneDescription.Repeated]
 }
 
 // RetryDelay is the minimum time before a failed proposal is retried without a client's request.
 const RetryDelay = time.Second
 
 // Reply answers a request.
-func (r *Reign) Reply(req event.ReqID, result event.Result) {
+func (r *LeaderState) Reply(req event.ReqID, result event.Result) {
 	r.Effects.Replies = append(r.Effects.Replies, event.Reply{Req: req, Result: result})
 }
 
 // Fail answers a Join, Sync, Leave, ConsumerHeartbeat or StreamsHeartbeat with a bare error, and reports nothing.
-func (r *Reign) Fail(request event.Event, code image.Code) {
+func (r *LeaderState) Fail(request event.Event, code image.Code) {
 	switch ev := request.(type) {
 	case event.Join:
 		r.Reply(ev.Req, RefusedJoin(code, ev.MemberID))
@@ -51,18 +46,18 @@ func (r *Reign) Fail(request event.Event, code image.Code) {
 }
 
 // Notice reports to logs and metrics.
-func (r *Reign) Notice(n event.Notice) { r.Effects.Notices = append(r.Effects.Notices, n) }
+func (r *LeaderState) Notice(n event.Notice) { r.Effects.Notices = append(r.Effects.Notices, n) }
 
 // Propose submits a record for replication. The waiter may be nil. The returned pointer is valid until the next proposal.
-func (r *Reign) Propose(record image.Record, w *Waiter) *Flight {
-	f, token := r.Flights.add()
+func (r *LeaderState) Propose(record image.Record, w *Waiter) *Proposal {
+	f, token := r.Proposals.add()
 	f.Waiter = w
 	r.Effects.Proposals = append(r.Effects.Proposals, event.Proposal{Token: token, Record: record})
 	return f
 }
 
 // RefuseJoin answers a JoinGroup with an error and reports it.
-func (r *Reign) RefuseJoin(j *event.Join, code image.Code, memberID string) {
+func (r *LeaderState) RefuseJoin(j *event.Join, code image.Code, memberID string) {
 	if code == image.FencedInstanceID {
 		r.Notice(event.Notice{Kind: event.MemberFenced, Group: j.Group, Member: memberID, Value: "join", Reason: "join"})
 	} else {
@@ -72,7 +67,7 @@ func (r *Reign) RefuseJoin(j *event.Join, code image.Code, memberID string) {
 }
 
 // RefuseLeave answers a LeaveGroup that names no member of a classic protocol.
-func (r *Reign) RefuseLeave(l *event.Leave) {
+func (r *LeaderState) RefuseLeave(l *event.Leave) {
 	result := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}
 	for i, lm := range l.Members {
 		result.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: image.UnknownMemberID}

@@ -14,7 +14,7 @@ type Member struct {
 	Expiry    Deadline      // the end of its session
 	Session   time.Duration // the session timeout
 	Rebalance time.Duration // the rebalance timeout
-	Sync      event.ReqID   // the parked SyncGroup; 0: none
+	Sync      event.ReqID   // the delayed SyncGroup; 0: none
 	ID        string
 	Instance  *string      // nil: a dynamic member
 	Client    image.Client // the client that sent the member's first join; in a group with lanes, its last
@@ -41,26 +41,26 @@ func (mb *Member) OffersInstead(named *string, expected string) bool {
 }
 
 // Renew gives a member a full session from now, even if that shortens its current one.
-func (r *Reign) Renew(mb *Member) { r.Timers.Arm(&mb.Expiry, r.Now+mb.Session) }
+func (r *LeaderState) Renew(mb *Member) { r.Timers.Arm(&mb.Expiry, r.Now+mb.Session) }
 
-// AnswerSync answers the parked SyncGroup of a member, if there is one.
-func (r *Reign) AnswerSync(mb *Member, result event.SyncResult) {
+// AnswerSync answers the delayed SyncGroup of a member, if there is one.
+func (r *LeaderState) AnswerSync(mb *Member, result event.SyncResult) {
 	if mb.Sync == 0 {
 		return
 	}
 	r.Reply(mb.Sync, result)
 	mb.Sync = 0
-	r.Parked--
+	r.Delayed--
 }
 
 // LastHeard returns when a member last got a full session, and whether it has been silent for half a session since. A member
-// with a parked request waits for the coordinator, and is not silent.
-func (r *Reign) LastHeard(mb *Member, parked bool) (unixMilli int64, silent bool) {
+// with a delayed request waits for the coordinator, and is not silent.
+func (r *LeaderState) LastHeard(mb *Member, delayed bool) (unixMilli int64, silent bool) {
 	if mb.Expiry.dueAt == 0 { // its first session has yet to begin
 		return r.Wall, false
 	}
 	ago := r.Now - (mb.Expiry.dueAt - mb.Session)
-	return r.Wall - ago.Milliseconds(), !parked && ago >= mb.Session/2
+	return r.Wall - ago.Milliseconds(), !delayed && ago >= mb.Session/2
 }
 
 // Reason is the client's own reason (KIP-800), for logs.

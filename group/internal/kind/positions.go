@@ -29,7 +29,7 @@ func (g *Group) Positions() *image.Positions {
 // PositionsStored reports whether the image has [Group.Positions]. It repeats a proposal that has failed, and may still be committed.
 func (g *Group) PositionsStored() bool {
 	w := &g.PositionWrites
-	if w.latest != nil && w.inFlight == 0 && g.Now >= w.retryAt {
+	if w.latest != nil && w.inFlight == 0 && g.Leader.Now >= w.retryAt {
 		g.StorePositions(*w.latest)
 	}
 	return w.latest == nil
@@ -40,8 +40,8 @@ func (g *Group) StorePositions(ps image.Positions) {
 	w := &g.PositionWrites
 	w.latest = &ps
 	w.inFlight++
-	g.Propose(&image.PositionUpdate{Group: g.Name, Positions: ps}, &Waiter{
-		Landed: func(image.Outcome) {
+	g.Leader.Propose(&image.PositionUpdate{Group: g.Name, Positions: ps}, &Waiter{
+		Committed: func(image.Outcome) {
 			w.inFlight--
 			if w.latest == &ps {
 				w.latest = nil
@@ -49,14 +49,14 @@ func (g *Group) StorePositions(ps image.Positions) {
 		},
 		Failed: func(image.Code) {
 			w.inFlight--
-			w.retryAt = g.Now + RetryDelay
+			w.retryAt = g.Leader.Now + RetryDelay
 		},
 	})
 }
 
 // KeepsPositions reports whether the group may store positions now. During a hand-over only its driver does.
 func (g *Group) KeepsPositions() bool {
-	return g.Config.Lanes.Inspects && !g.Durable.HandsOver(g.Name)
+	return g.Leader.Config.Lanes.Inspects && !g.Leader.Durable.HandsOver(g.Name)
 }
 
 // PositionOf returns the best knowledge of a whole partition without a commit, not secured. Its Start is -1 if there is none.
@@ -64,7 +64,7 @@ func (g *Group) PositionOf(topic string, id image.TopicID, partition int32) imag
 	seen := g.Observed.StartOf(topic, id, partition)
 	p := image.Position{
 		Topic: topic, ID: id, Partition: partition, Member: seen.Member, Resume: -1, FromStart: g.BeginsAtStart(topic, id, partition),
-		Start: seen.Offset, Exact: seen.Exact, Since: g.Wall - (g.Now - seen.GrantedAt).Milliseconds(),
+		Start: seen.Offset, Exact: seen.Exact, Since: g.Leader.Wall - (g.Leader.Now - seen.GrantedAt).Milliseconds(),
 	}
 	if stored := g.Positions().Find(topic, id, partition); stored != nil && (!seen.Exact || stored.Start == p.Start) {
 		p.Start, p.Since = stored.Start, stored.Since
@@ -89,7 +89,7 @@ func (g *Group) TendPositions(in *event.Inspection, revoking bool) {
 		return
 	}
 	before, next := g.Positions().Clone(), g.Positions().Clone()
-	if len(g.Image.Members) >= int(next.Awaited) || g.Wall > next.Until {
+	if len(g.Image.Members) >= int(next.Awaited) || g.Leader.Wall > next.Until {
 		next.Awaited, next.Until = 0, 0
 	}
 	atRest := !revoking && g.State == StateStable && next.Awaited == 0
@@ -102,7 +102,7 @@ func (g *Group) TendPositions(in *event.Inspection, revoking bool) {
 		p.FromStart = g.BeginsAtStart(p.Topic, p.ID, p.Partition)
 		switch {
 		case hasCommit(p.Topic, p.ID, p.Partition):
-		case !atRest || !g.Observed.HasBegun(p.Topic, p.Partition, steadyTime, g.Now):
+		case !atRest || !g.Observed.HasBegun(p.Topic, p.Partition, steadyTime, g.Leader.Now):
 			next.Put(p)
 		case p.FromStart: // a later leader could not find that out either
 			p.Resume = -1

@@ -15,7 +15,7 @@ type Probing struct {
 
 // RunningProbe returns the probe that has a say in the group's assignment, or nil.
 func (g *Group) RunningProbe() *Probing {
-	if p := g.Probes[g.Name]; p != nil && p.Running() {
+	if p := g.LaneState.Probes[g.Name]; p != nil && p.Running() {
 		return p
 	}
 	return nil

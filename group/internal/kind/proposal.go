@@ -5,8 +5,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Flight is a pending proposal: a record that is being replicated. It "lands" when it is committed or fails.
-type Flight struct {
+// Proposal is a pending proposal: a record that is being replicated. It completes when it is committed or fails.
+type Proposal struct {
 	Waiter *Waiter // nil: none
 	Group  *Group  // is busy while the proposal is pending; nil: none
 
@@ -23,52 +23,52 @@ type Flight struct {
 
 // Waiter holds the callbacks of a proposal. At most one of them is called; each may be nil.
 type Waiter struct {
-	Landed    func(image.Outcome) // the record was committed and applied, though perhaps rejected as stale
+	Committed func(image.Outcome) // the record was committed and applied, though perhaps rejected as stale
 	Failed    func(image.Code)    // the record was not committed in time, and may be later
 	Abandoned func(image.Code)    // leadership has ended: respond, and propose nothing
 }
 
-// Landed completes a proposal whose record was committed and applied.
-func (r *Reign) Landed(f *Flight, o *image.Outcome) {
+// Committed completes a proposal whose record was committed and applied.
+func (r *LeaderState) Committed(f *Proposal, o *image.Outcome) {
 	if f.commit {
-		r.commitLanded(f, o)
+		r.answerCommitted(f, o)
 	}
-	if w := f.Waiter; w != nil && w.Landed != nil {
-		w.Landed(*o)
+	if w := f.Waiter; w != nil && w.Committed != nil {
+		w.Committed(*o)
 	}
 }
 
 // Failed completes a proposal that failed.
-func (r *Reign) Failed(f *Flight, code image.Code) {
+func (r *LeaderState) Failed(f *Proposal, code image.Code) {
 	r.refuseCommit(f, code)
 	if w := f.Waiter; w != nil && w.Failed != nil {
 		w.Failed(code)
 	}
 }
 
-// AbandonFlights fails all pending proposals with NotCoordinator, and forgets them.
-func (r *Reign) AbandonFlights() {
-	r.Flights.Each(func(f *Flight) {
+// AbandonProposals fails all pending proposals with NotCoordinator, and forgets them.
+func (r *LeaderState) AbandonProposals() {
+	r.Proposals.Each(func(f *Proposal) {
 		r.refuseCommit(f, image.NotCoordinator)
 		if w := f.Waiter; w != nil && w.Abandoned != nil {
 			w.Abandoned(image.NotCoordinator)
 		}
 	})
-	r.Flights.forget()
+	r.Proposals.forget()
 }
 
-// NewFlights returns an empty table, whose first token is 1.
-func NewFlights() Flights { return Flights{first: 1, next: 1} }
+// NewProposals returns an empty table, whose first token is 1.
+func NewProposals() Proposals { return Proposals{first: 1, next: 1} }
 
-// Flights holds the pending proposals by token. Tokens are sequential and complete nearly in order, so a ring buffer suffices.
-type Flights struct {
-	ring  []Flight    // its length is a power of two
+// Proposals holds the pending proposals by token. Tokens are sequential and complete nearly in order, so a ring buffer suffices.
+type Proposals struct {
+	ring  []Proposal  // its length is a power of two
 	first event.Token // the oldest pending token
 	next  event.Token
 }
 
 // add returns the entry of a new proposal and its token.
-func (f *Flights) add() (*Flight, event.Token) {
+func (f *Proposals) add() (*Proposal, event.Token) {
 	if int(f.next-f.first) == len(f.ring) {
 		f.grow()
 	}
@@ -79,32 +79,32 @@ func (f *Flights) add() (*Flight, event.Token) {
 	return place, token
 }
 
-func (f *Flights) at(t event.Token) *Flight { return &f.ring[uint64(t)&uint64(len(f.ring)-1)] }
+func (f *Proposals) at(t event.Token) *Proposal { return &f.ring[uint64(t)&uint64(len(f.ring)-1)] }
 
-func (f *Flights) grow() {
-	bigger := make([]Flight, max(64, 2*len(f.ring)))
+func (f *Proposals) grow() {
+	bigger := make([]Proposal, max(64, 2*len(f.ring)))
 	for t := f.first; t < f.next; t++ {
 		bigger[uint64(t)&uint64(len(bigger)-1)] = *f.at(t)
 	}
 	f.ring = bigger
 }
 
-// Land removes and returns the proposal with this token. An unknown token, which was forgotten or has completed, gives the zero Flight.
-func (f *Flights) Land(t event.Token) Flight {
+// Take removes and returns the proposal with this token. An unknown token, which was forgotten or has completed, gives the zero Proposal.
+func (f *Proposals) Take(t event.Token) Proposal {
 	if t < f.first || t >= f.next {
-		return Flight{}
+		return Proposal{}
 	}
 	place := f.at(t)
-	landed := *place
-	*place = Flight{}
+	taken := *place
+	*place = Proposal{}
 	for f.first < f.next && !f.at(f.first).open {
 		f.first++
 	}
-	return landed
+	return taken
 }
 
 // Each calls fn for all pending proposals, oldest first.
-func (f *Flights) Each(fn func(*Flight)) {
+func (f *Proposals) Each(fn func(*Proposal)) {
 	for t := f.first; t < f.next; t++ {
 		if place := f.at(t); place.open {
 			fn(place)
@@ -113,9 +113,9 @@ func (f *Flights) Each(fn func(*Flight)) {
 }
 
 // forget drops all pending proposals without calling their waiters.
-func (f *Flights) forget() {
+func (f *Proposals) forget() {
 	for t := f.first; t < f.next; t++ {
-		*f.at(t) = Flight{}
+		*f.at(t) = Proposal{}
 	}
 	f.first = f.next
 }

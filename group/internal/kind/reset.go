@@ -8,11 +8,24 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
+// ResetOffsets is [LeaderState.CommitOffsets] for a sender that sets offsets from outside: a client without a generation, or a member that has
+// joined only for that. Parked records go on waiting.
+func (s *LaneState) ResetOffsets(group string, c *event.Commit, guard image.Guard) {
+	r := s.leader
+	switch record, codes := r.commitRecord(group, c, guard); {
+	case record == nil:
+	case !s.SpareParks(record):
+		r.Reply(c.Req, CommitResult(image.InvalidRequest))
+	default:
+		r.AwaitCommit(r.Propose(record, nil), group, c, codes)
+	}
+}
+
 // SpareParks makes a commit that sets a group's offsets from outside leave its parked records waiting. It returns false if it cannot, and
 // the commit must then not be proposed as it is. Both outcomes are logged.
-func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
-	im := r.Durable.Group(c.Group)
-	if im == nil || im.Ranges == nil && !r.LaneMode(im.Name).Enabled() { // no park exists, or is in flight
+func (s *LaneState) SpareParks(c *image.OffsetCommit) bool {
+	im := s.leader.Durable.Group(c.Group)
+	if im == nil || im.Ranges == nil && !s.Mode(im.Name).Enabled() { // no park exists, or is in flight
 		return true
 	}
 	c.Reset = true
@@ -20,7 +33,7 @@ func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		for _, at := range t.Partitions {
-			lowest, passed := r.Durable.ParkedBelow(im, t, &at)
+			lowest, passed := s.leader.Durable.ParkedBelow(im, t, &at)
 			if !passed {
 				continue
 			}
@@ -29,23 +42,23 @@ func (r *Reign) SpareParks(c *image.OffsetCommit) bool {
 			n.Reason = fmt.Sprintf("%s-%d: records of parked keys wait from offset %d on, and ", t.Name, at.Partition, lowest)
 			if at.Offset < 0 {
 				n.Reason += "a negative offset could pass them; name an offset of the log"
-				r.Notice(n)
+				s.leader.Notice(n)
 				return false
 			}
 			n.Reason += fmt.Sprintf("only the other keys move to offset %d", at.Offset)
 		}
 	}
 	if n.Count > 0 {
-		r.Notice(n)
+		s.leader.Notice(n)
 	}
 	return true
 }
 
-// SparingParks is [Reign.SpareParks] for offsets from Kafka, whose refusal would keep the group from starting. It returns a copy, in which
+// SparingParks is [LaneState.SpareParks] for offsets from Kafka, whose refusal would keep the group from starting. It returns a copy, in which
 // a partition that cannot spare its parked records goes back to the first of them.
-func (r *Reign) SparingParks(from *image.OffsetCommit) *image.OffsetCommit {
+func (s *LaneState) SparingParks(from *image.OffsetCommit) *image.OffsetCommit {
 	c := *from
-	if r.SpareParks(&c) {
+	if s.SpareParks(&c) {
 		return &c
 	}
 	c.Topics = slices.Clone(c.Topics)
@@ -53,7 +66,7 @@ func (r *Reign) SparingParks(from *image.OffsetCommit) *image.OffsetCommit {
 		t := &c.Topics[i]
 		t.Partitions = slices.Clone(t.Partitions)
 		for j, at := range t.Partitions {
-			if lowest, passed := r.Durable.ParkedBelow(r.Durable.Group(c.Group), t, &at); passed {
+			if lowest, passed := s.leader.Durable.ParkedBelow(s.leader.Durable.Group(c.Group), t, &at); passed {
 				t.Partitions[j] = image.OffsetPartition{Partition: at.Partition, Offset: lowest, LeaderEpoch: -1}
 			}
 		}
@@ -63,7 +76,7 @@ func (r *Reign) SparingParks(from *image.OffsetCommit) *image.OffsetCommit {
 
 // passesPark reports and logs whether a transaction without a member would pass parked records that no member reads. They cannot be spared:
 // the transaction may have their output, which a retry would publish again. The group may be nil.
-func (r *Reign) passesPark(im *image.Group, topics []image.OffsetTopic) bool {
+func (r *LeaderState) passesPark(im *image.Group, topics []image.OffsetTopic) bool {
 	for i := range topics {
 		t := &topics[i]
 		for _, at := range t.Partitions {

@@ -70,7 +70,7 @@ func Full(groupType string, maxSize int) *Refusal {
 }
 
 // ReportRefusal writes the notice of a refused heartbeat.
-func (r *Reign) ReportRefusal(h Identity, refusal Refusal) {
+func (r *LeaderState) ReportRefusal(h Identity, refusal Refusal) {
 	what := event.RequestRefused
 	if refusal.Code == image.FencedMemberEpoch || refusal.Code == image.FencedInstanceID {
 		what = event.MemberFenced

@@ -13,7 +13,7 @@ func (r *Refusal) ForStreams() *event.StreamsHeartbeatResult {
 }
 
 // RefuseStreams answers a StreamsGroupHeartbeat with an error and reports it.
-func (r *Reign) RefuseStreams(h *event.StreamsHeartbeat, refusal *Refusal) {
+func (r *LeaderState) RefuseStreams(h *event.StreamsHeartbeat, refusal *Refusal) {
 	r.ReportRefusal(StreamsIdentity(h), *refusal)
 	r.Reply(h.Req, refusal.ForStreams())
 }

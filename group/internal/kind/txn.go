@@ -7,7 +7,7 @@ import (
 )
 
 // StageWithoutMembers handles a TxnOffsetCommit to a group that is Empty, or missing (im is nil).
-func (r *Reign) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
+func (r *LeaderState) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 	switch {
 	case c.Generation < 0:
 		r.StageOffsets(c, image.Guard{Generation: c.Generation, Simple: true})
@@ -22,7 +22,7 @@ func (r *Reign) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 
 // StageOffsets proposes the plain offsets of a TxnOffsetCommit whose sender may commit. They stay pending (staged) until the
 // transaction ends.
-func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
+func (r *LeaderState) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
 	if c.Ranges != nil || r.anyTooLarge(topics) {
@@ -49,7 +49,7 @@ func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 	r.Stage(c, &commit, codes)
 }
 
-// Stage proposes a commit as part of a transaction, and parks the request. For codes see [Reign.AwaitCommit].
-func (r *Reign) Stage(c *event.TxnCommit, commit *image.RangeCommit, codes []image.Code) {
+// Stage proposes a commit as part of a transaction, and delays the request. For codes see [LeaderState.AwaitCommit].
+func (r *LeaderState) Stage(c *event.TxnCommit, commit *image.RangeCommit, codes []image.Code) {
 	r.AwaitCommit(r.Propose(&image.TxnStage{Txn: c.Txn, Commit: *commit}, nil), commit.Group, &c.Commit, codes)
 }

@@ -10,7 +10,7 @@ import (
 // CommitByEpoch handles an OffsetCommit (key 8). classic says that the sender is a classic member, which may use any version.
 func (g *Group) CommitByEpoch(c *event.Commit, classic bool) {
 	if len(g.Image.Members) == 0 {
-		g.CommitWithoutMembers(g.Image, c)
+		CommitWithoutMembers(g.Leader, g.LaneState, g.Image, c)
 		return
 	}
 	c.Expand()
@@ -20,24 +20,24 @@ func (g *Group) CommitByEpoch(c *event.Commit, classic bool) {
 		code = image.UnsupportedVersion
 	}
 	if code != image.None {
-		g.Reply(c.Req, CommitResult(code))
+		g.Leader.Reply(c.Req, CommitResult(code))
 		return
 	}
 	g.Image.KeepHeldIDs(&guard, c.Topics)
-	g.CommitOffsets(g.Name, c, guard)
+	g.Leader.CommitOffsets(g.Name, c, guard)
 }
 
 // StageByEpoch handles a TxnOffsetCommit (key 28).
 func (g *Group) StageByEpoch(c *event.TxnCommit) {
 	if len(g.Image.Members) == 0 || c.Anonymous() {
-		g.StageWithoutMembers(g.Image, c)
+		g.Leader.StageWithoutMembers(g.Image, c)
 		return
 	}
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
 	if code := g.Image.GuardTxnByEpoch(&guard, c.Topics); code != image.None {
-		g.Reply(c.Req, CommitResult(code))
+		g.Leader.Reply(c.Req, CommitResult(code))
 		return
 	}
 	g.Image.KeepHeldIDs(&guard, c.Topics)
-	g.StageOffsets(c, guard)
+	g.Leader.StageOffsets(c, guard)
 }

@@ -11,7 +11,7 @@ import (
 // the changes that are not committed yet (ADR 24). M is the kind's member type, which embeds [EpochMember].
 type WorkingCopy[M any] struct {
 	*Group
-	*Roster[M]
+	*MemberSet[M]
 	*image.ConsumerEpochs
 	Reconciling int  // members that have not reached the target; [Hooks.Count] maintains it
 	MemberLeft  bool // a member has left, and the group epoch has not been raised for that yet
@@ -48,8 +48,8 @@ type Hooks[M any] struct {
 }
 
 // NewWorkingCopy returns a working copy that is empty until [WorkingCopy.Activate]. The kind owns the memory of the members and the epochs.
-func NewWorkingCopy[M any](base *Group, members *Roster[M], epochs *image.ConsumerEpochs, hooks Hooks[M]) WorkingCopy[M] {
-	return WorkingCopy[M]{Group: base, Roster: members, ConsumerEpochs: epochs, hooks: hooks, targetAt: -1}
+func NewWorkingCopy[M any](base *Group, members *MemberSet[M], epochs *image.ConsumerEpochs, hooks Hooks[M]) WorkingCopy[M] {
+	return WorkingCopy[M]{Group: base, MemberSet: members, ConsumerEpochs: epochs, hooks: hooks, targetAt: -1}
 }
 
 // Activate loads the members of the image, each with a fresh session timeout. With resend, each gets its assignment again.
@@ -66,12 +66,12 @@ func (w *WorkingCopy[M]) Activate(resend bool) {
 // Deactivate disarms all deadlines, drops the changes that were not proposed, and returns their requests.
 func (w *WorkingCopy[M]) Deactivate() (requests []event.Event) {
 	w.active = false
-	w.Timers.Disarm(&w.retry)
+	w.Leader.Timers.Disarm(&w.retry)
 	for _, mb := range w.Members {
 		w.disarm(mb)
 	}
 	for _, a := range w.takeNext().responses {
-		w.Parked--
+		w.Leader.Delayed--
 		requests = append(requests, a.request)
 	}
 	return requests
@@ -87,7 +87,7 @@ func (w *WorkingCopy[M]) load(resend bool) {
 		}
 	}
 	before := w.ByID
-	*w.Roster, w.sequence, w.topicChanges = NewRoster[M](), im.Sequence, 0
+	*w.MemberSet, w.sequence, w.topicChanges = NewMemberSet[M](), im.Sequence, 0
 	w.hooks.LoadGroup()
 	for i := range im.Members {
 		mb := before[im.Members[i].MemberID]
@@ -117,8 +117,8 @@ func (w *WorkingCopy[M]) Idle() bool {
 	return len(w.Members) == 0 && w.next.changes == 0 && w.proposed == nil && !w.retry.Armed()
 }
 
-// TicketGone does nothing: no member waits for another to join.
-func (*WorkingCopy[M]) TicketGone(bool) {}
+// PendingMemberGone does nothing: no member waits for another to join.
+func (*WorkingCopy[M]) PendingMemberGone(bool) {}
 
 // TopicLost does nothing: the next heartbeat checks the topics.
 func (*WorkingCopy[M]) TopicLost(string) {}
@@ -135,7 +135,7 @@ func (w *WorkingCopy[M]) Report(what event.NoticeKind, memberID, reason string) 
 	if memberID == "" {
 		n.Count = len(w.Members)
 	}
-	w.Notice(n)
+	w.Leader.Notice(n)
 }
 
 // StateByEpochs returns the state of a consumer group or a streams group.
@@ -171,7 +171,7 @@ func (w *WorkingCopy[M]) SettleIfEmpty() {
 // TopicsDue reports whether TopicsHash may be outdated since the last call.
 func (w *WorkingCopy[M]) TopicsDue() bool {
 	before := w.topicChanges
-	w.topicChanges = w.Durable.TopicChanges() + 1
+	w.topicChanges = w.Leader.Durable.TopicChanges() + 1
 	return before != w.topicChanges
 }
 
@@ -180,12 +180,12 @@ func (w *WorkingCopy[M]) RecheckTopics() { w.topicChanges = 0 }
 
 // TargetDue reports whether the targets are outdated, and the assignment interval has passed.
 func (w *WorkingCopy[M]) TargetDue(interval time.Duration) bool {
-	return w.TargetEpoch != w.Epoch && (w.targetAt < 0 || w.Now >= w.targetAt+interval)
+	return w.TargetEpoch != w.Epoch && (w.targetAt < 0 || w.Leader.Now >= w.targetAt+interval)
 }
 
 // TargetComputed records that the members have their targets for the group epoch.
 func (w *WorkingCopy[M]) TargetComputed() {
-	w.TargetEpoch, w.targetAt, w.Reconciling = w.Epoch, w.Now, len(w.Members)
+	w.TargetEpoch, w.targetAt, w.Reconciling = w.Epoch, w.Leader.Now, len(w.Members)
 	w.MarkChanged()
 	w.Report(event.AssignmentStored, "", "")
 }
@@ -197,9 +197,9 @@ func (w *WorkingCopy[M]) MakeClassicFor(j *event.Join) {
 		w.Proceed()
 		w.EnqueueJoin(j)
 	case j.MemberID != "":
-		w.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
+		w.Leader.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
 	default:
-		r := &image.GroupMeta{Group: w.Name, Sequence: w.sequence + 1, Phase: image.PhaseEmpty, StateTime: w.Wall}
+		r := &image.GroupMeta{Group: w.Name, Sequence: w.sequence + 1, Phase: image.PhaseEmpty, StateTime: w.Leader.Wall}
 		w.ConvertFor(r, *j)
 	}
 }

@@ -28,14 +28,14 @@ func (w *WorkingCopy[M]) NewMember() *M {
 	return mb
 }
 
-// Admit adds a member to the roster and the indexes, and starts its session if that is not running.
+// Admit adds a member to the member list and the indexes, and starts its session if that is not running.
 func (w *WorkingCopy[M]) Admit(mb *M, as *image.MemberImage) {
 	common := &w.hooks.Common(mb).Member
 	common.Load(as)
-	w.Enrol(mb, common)
+	w.Add(mb, common)
 	w.hooks.Count(mb, 1)
 	if !common.Expiry.Armed() {
-		w.Renew(common)
+		w.Leader.Renew(common)
 	}
 }
 
@@ -59,7 +59,7 @@ func (w *WorkingCopy[M]) Predecessor(id string, instance *string, reason string,
 		}
 		w.remove(old)
 		oldID := w.hooks.Common(old).ID
-		w.Notice(event.Notice{Kind: event.MemberReplaced, Group: w.Name, Generation: w.Epoch, Member: id, Value: oldID, Reason: "in place of " + oldID})
+		w.Leader.Notice(event.Notice{Kind: event.MemberReplaced, Group: w.Name, Generation: w.Epoch, Member: id, Value: oldID, Reason: "in place of " + oldID})
 		return old, true
 	}
 	if mb == nil {
@@ -100,15 +100,15 @@ func (w *WorkingCopy[M]) expire(mb *M, why string) {
 
 func (w *WorkingCopy[M]) disarm(mb *M) {
 	common := w.hooks.Common(mb)
-	w.Timers.Disarm(&common.Expiry)
-	w.Timers.Disarm(&common.RebalanceEnd)
+	w.Leader.Timers.Disarm(&common.Expiry)
+	w.Leader.Timers.Disarm(&common.RebalanceEnd)
 }
 
 // Demand starts a member's rebalance timeout for an action, unless it is already running for that action.
 func (w *WorkingCopy[M]) Demand(mb *EpochMember, action string) {
 	if !mb.RebalanceEnd.Armed() || mb.Action != action {
 		mb.Action = action
-		w.Timers.Arm(&mb.RebalanceEnd, w.Now+mb.Rebalance)
+		w.Leader.Timers.Arm(&mb.RebalanceEnd, w.Leader.Now+mb.Rebalance)
 	}
 }
 

@@ -55,12 +55,12 @@ func (w *WorkingCopy[M]) Respond(about *EpochMember, req event.ReqID, request ev
 	switch a := (response{req, request, result}); {
 	case w.next.changes > 0 && (about == nil || about.dirty):
 		w.next.responses = append(w.next.responses, a)
-		w.Parked++
+		w.Leader.Delayed++
 	case w.proposed != nil && (about == nil || about.inFlight):
 		w.proposed.responses = append(w.proposed.responses, a)
-		w.Parked++
+		w.Leader.Delayed++
 	default:
-		w.Reply(req, result)
+		w.Leader.Reply(req, result)
 	}
 	w.Proceed()
 }
@@ -93,7 +93,7 @@ func (w *WorkingCopy[M]) Proceed() {
 	}
 	w.proposed = &b
 	w.ProposeAlone(r, &Waiter{
-		Landed:    func(o image.Outcome) { w.committed(sequence, o, committed) },
+		Committed: func(o image.Outcome) { w.committed(sequence, o, committed) },
 		Failed:    func(code image.Code) { w.failed(sequence, code) },
 		Abandoned: func(code image.Code) { w.refuse(b.responses, code) },
 	})
@@ -106,8 +106,8 @@ func (w *WorkingCopy[M]) committed(sequence uint64, o image.Outcome, then func()
 	}
 	if o.Stale {
 		for _, a := range w.rollBack() {
-			w.Parked--
-			w.Dispatch(a.request)
+			w.Leader.Delayed--
+			w.Leader.Dispatch(a.request)
 		}
 		return
 	}
@@ -120,8 +120,8 @@ func (w *WorkingCopy[M]) committed(sequence uint64, o image.Outcome, then func()
 		then()
 	}
 	for _, a := range b.responses {
-		w.Parked--
-		w.Reply(a.req, a.result)
+		w.Leader.Delayed--
+		w.Leader.Reply(a.req, a.result)
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *WorkingCopy[M]) failed(sequence uint64, code image.Code) {
 	w.refuse(w.rollBack(), code)
 	if w.active {
 		w.failedSequence = sequence
-		w.Timers.Arm(&w.retry, w.Now+RetryDelay)
+		w.Leader.Timers.Arm(&w.retry, w.Leader.Now+RetryDelay)
 	}
 }
 
@@ -145,7 +145,7 @@ func (w *WorkingCopy[M]) rollBack() []response {
 
 func (w *WorkingCopy[M]) refuse(responses []response, code image.Code) {
 	for _, a := range responses {
-		w.Parked--
-		w.Fail(a.request, code)
+		w.Leader.Delayed--
+		w.Leader.Fail(a.request, code)
 	}
 }

@@ -42,9 +42,9 @@ func (ws *Watcher) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlo
 		*c = claim{}
 	case c.state == claimDoubted:
 		if pi.Owners.Len() == 0 || low.Offset > b.End.Offset || !w.backlogs.of(keyrange.Whole()).atEnd {
-			c.idleFrom = ws.Now
+			c.idleFrom = ws.leader.Now
 		}
-		if low != c.position || ws.Now >= c.idleFrom+validationTime+2*ws.lookupTime(layout.KeyOf(pi)) {
+		if low != c.position || ws.leader.Now >= c.idleFrom+validationTime+2*ws.lookupTime(layout.KeyOf(pi)) {
 			*c = claim{state: claimValidated, position: b.End}
 		}
 	case b.Claim.Offset != low.Offset: // a commit has come since
@@ -53,7 +53,7 @@ func (ws *Watcher) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlo
 	case !b.Claim.Truncated && low.Offset <= b.End.Offset:
 		*c = claim{state: claimHolds, position: low}
 	case pi.Owners.Len() == 0:
-		*c = claim{state: claimDoubted, position: low, idleFrom: ws.Now}
+		*c = claim{state: claimDoubted, position: low, idleFrom: ws.leader.Now}
 	default:
 		*c = claim{}
 	}
@@ -81,7 +81,7 @@ func (ws *Watcher) awaitsClaim(key layout.Key) bool {
 	}
 	l, c := ws.host.Log(key), &ws.watchOf(key).claim
 	low := pi.Frontier.LowWatermark()
-	if ws.Image.Uncommitted(pi) {
+	if ws.group.Image.Uncommitted(pi) {
 		return !ws.watchOf(key).empty
 	}
 	holds := low.LeaderEpoch < 0 || low.LeaderEpoch >= l.Epoch || c.validatedIn(l.Epoch) || c.state == claimHolds && c.position == low

@@ -54,12 +54,12 @@ const firstLookupsWithin = 5 * time.Second
 
 // awaitsFirstLookups reports whether a new leader has yet to learn which of the topics of a topic set can be split.
 func (pl *Planner) awaitsFirstLookups(ts *topicSet) bool {
-	if !ts.wantsLanes || !ts.crowded || len(ts.topics) < 2 || pl.Now >= pl.since+firstLookupsWithin {
+	if !ts.wantsLanes || !ts.crowded || len(ts.topics) < 2 || pl.leader.Now >= pl.since+firstLookupsWithin {
 		return false
 	}
 	for _, t := range ts.topics {
 		denied, known := pl.watcher.denied[topicKey{t.Name, t.ID}]
-		for n := int32(0); known && !denied && pl.Config.Lanes.Inspects && n < t.Partitions; n++ {
+		for n := int32(0); known && !denied && pl.leader.Config.Lanes.Inspects && n < t.Partitions; n++ {
 			key := layout.NewKey(t.Name, t.ID, n)
 			known = pl.hasLanes(key) || pl.watcher.watchAt(key) != nil && pl.watcher.watchAt(key).checked
 		}
@@ -92,7 +92,7 @@ func (pl *Planner) addPromised(like copartitioned, keys []layout.Key) {
 // addUnpromised joins those of some partitions that can be split, if their lanes can suffice for all members.
 func (pl *Planner) addUnpromised(like copartitioned, keys []layout.Key) {
 	ts := like.topicSet
-	lanes := min(pl.Config.MaxOwners, MaxPerPartition(&pl.Config))
+	lanes := min(pl.leader.Config.MaxOwners, MaxPerPartition(&pl.leader.Config))
 	anyCommitted := slices.ContainsFunc(keys, pl.hasCommit)
 	if !anyCommitted && pl.awaitsCommit(keys) {
 		lanes = len(pl.piecesOf(keys, true))
@@ -101,7 +101,7 @@ func (pl *Planner) addUnpromised(like copartitioned, keys []layout.Key) {
 	follows := func(key layout.Key) bool {
 		return pl.splittable(ts, key) && (!anyCommitted || !pl.lacksCommit(key, true)) && !cutForPark(key)
 	}
-	if like.crowded && ts.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(pl.piecesOf(keys, true)) <= MaxPerPartition(&pl.Config)) {
+	if like.crowded && ts.owners <= like.size*lanes && slices.ContainsFunc(keys, follows) && (len(keys) == 1 || len(pl.piecesOf(keys, true)) <= MaxPerPartition(&pl.leader.Config)) {
 		pl.addJoined(like, keys, follows)
 		return
 	}
@@ -213,7 +213,7 @@ func groupBy[K comparable](copartitions []*copartitioned, groupOf func(*copartit
 
 // poolOf returns the members that share some co-partitioned sets. If there are too few places, they go to the owners, and then to idle members.
 func (pl *Planner) poolOf(ts *topicSet, copartitions []*copartitioned) []lane.Member {
-	places := len(copartitions) * max(1, pl.Config.MaxOwners)
+	places := len(copartitions) * max(1, pl.leader.Config.MaxOwners)
 	if len(ts.pool) <= places || len(copartitions) == len(ts.copartitions) {
 		return ts.pool
 	}
@@ -286,10 +286,10 @@ func spreadTopics(topics [][]*copartitioned, loads map[keyrange.Worker]int) {
 
 // awaitsStaleReaders reports whether a recreated topic has to stay whole for now, and notes why.
 func (pl *Planner) awaitsStaleReaders(topic string) bool {
-	why := pl.Tables.Of(topic).WhyNoLanes()
+	why := pl.lanes.Tables.Of(topic).WhyNoLanes()
 	if why != "" {
 		pl.note(why)
-		pl.replanBy(pl.Now + layout.LookupInterval)
+		pl.replanBy(pl.leader.Now + layout.LookupInterval)
 	}
 	return why != ""
 }

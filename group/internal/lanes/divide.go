@@ -83,7 +83,7 @@ func (pl *Planner) planMerges(copartitions []*copartitioned, members int, awaite
 		cp.levels = pl.levels && !ts.hasWorkers && pl.whyUnserved(cp, laneHolders) == "" // no hold stops a worker
 		needless := !cp.crowded && !cp.hot || ts.lacksHolders() || cp.besideDenied
 		spare := len(cp.pieces) - 2*len(cp.parked)
-		worn := 4*spare >= 3*(MaxPerPartition(&pl.Config)-2*len(cp.parked)) && spare*len(copartitions) > 8*members && !ts.balance.Searching()
+		worn := 4*spare >= 3*(MaxPerPartition(&pl.leader.Config)-2*len(cp.parked)) && spare*len(copartitions) > 8*members && !ts.balance.Searching()
 		switch due := pl.watchdog.mergeDue(cp, needless || worn || pl.hasRetried(cp.keys...) || slices.Contains(awaited, i) && !cp.forced); {
 		case cp.mustMerge != "":
 			cp.wantsMerge = true
@@ -109,7 +109,7 @@ func hasIdle(in *lane.Input) bool {
 // mustMerge returns why the lanes of a co-partitioned set cannot go on; "" if they can.
 func (pl *Planner) mustMerge(cp *copartitioned, laneHolders int) string {
 	switch {
-	case layout.ReturnsToKafka(pl.Group):
+	case layout.ReturnsToKafka(pl.group):
 		return "the group returns to Kafka"
 	case !pl.mode.Enabled():
 		return "lanes are switched off"
@@ -130,7 +130,7 @@ func (pl *Planner) whyUnserved(cp *copartitioned, laneHolders int) string {
 		if pl.watcher.denied[topicKey{key.Topic, key.ID}] {
 			return "the daemon's user may not read topic " + key.Topic
 		}
-		if t := pl.Tables.Of(key.Topic); t.Numbering(pl.Name).Exhausted() && !t.MustRelease(pl.Name) && pl.highestNumber(ts, key.Topic) >= lane.MaxNumbers {
+		if t := pl.lanes.Tables.Of(key.Topic); t.Numbering(pl.group.Name).Exhausted() && !t.MustRelease(pl.group.Name) && pl.highestNumber(ts, key.Topic) >= lane.MaxNumbers {
 			return "topic " + key.Topic + " has no lane numbers left"
 		}
 	}
@@ -159,7 +159,7 @@ type copartitionedRange struct {
 func (pl *Planner) newBudget(ts *topicSet) *budget {
 	b := &budget{pl: pl, topicSet: ts, next: make(map[string]lane.Numbering), lanes: make(map[*copartitioned]int), covers: make(map[copartitionedRange][]keyrange.Range)}
 	for _, name := range ts.laneTopics {
-		b.next[name] = pl.Tables.Of(name).Numbering(pl.Name)
+		b.next[name] = pl.lanes.Tables.Of(name).Numbering(pl.group.Name)
 	}
 	for _, cp := range ts.copartitions {
 		var ranges []keyrange.Range
@@ -206,7 +206,7 @@ func (b *budget) pooled(cp *copartitioned, r keyrange.Range) bool {
 
 // split reserves the halves of a piece, or notes why it cannot.
 func (b *budget) split(cp *copartitioned, r keyrange.Range) bool {
-	if b.lanes[cp] >= MaxPerPartition(&b.pl.Config) {
+	if b.lanes[cp] >= MaxPerPartition(&b.pl.leader.Config) {
 		b.pl.note(cp.keys[0].String() + " is not split further: it has " + strconv.Itoa(b.lanes[cp]) +
 			" lanes (group.keyrange.max.ranges, group.keyrange.max.steps)")
 		return false
@@ -232,7 +232,7 @@ func (b *budget) reuse(cp *copartitioned, r keyrange.Range) bool {
 	low, high := lane.Halves(r)
 	lows, highs := b.cover(cp, low), b.cover(cp, high)
 	lanes := b.lanes[cp] + len(lows) + len(highs) - max(1, len(b.covers[copartitionedRange{cp, r}]))
-	if lows == nil || highs == nil || lanes > MaxPerPartition(&b.pl.Config) {
+	if lows == nil || highs == nil || lanes > MaxPerPartition(&b.pl.leader.Config) {
 		return false
 	}
 	b.lanes[cp] = lanes

@@ -25,13 +25,13 @@ func (wd *Watchdog) find(f lane.Finding) {
 	}
 	wd.findings = append(wd.findings, f)
 	if !slices.ContainsFunc(wd.former, same) {
-		wd.Notice(event.NoticeOf(&f, wd.Name, wd.Generation))
+		wd.leader.Notice(event.NoticeOf(&f, wd.group.Name, wd.group.Generation))
 	}
 }
 
 // effective applies --force.
 func (wd *Watchdog) effective(f lane.Finding) lane.Finding {
-	if wd.LaneOptions(wd.Name).Force {
+	if wd.lanes.Options(wd.group.Name).Force {
 		return f.Forced()
 	}
 	return f
@@ -76,13 +76,13 @@ const controlSuffix = "-coord"
 func isConnectSink(group string) bool { return !lane.MergesByDefault(group) }
 
 func hasControlGroup(g *kind.Group) bool {
-	return isConnectSink(g.Name) && g.Durable.Group(g.Name+controlSuffix) != nil
+	return isConnectSink(g.Name) && g.Leader.Durable.Group(g.Name+controlSuffix) != nil
 }
 
 // mayElect reports whether a group could be a sink whose control group appears only once a task holds partition 0.
 func (g *common) mayElect() bool {
-	return isConnectSink(g.Name) && !g.LaneOptions(g.Name).Force &&
-		!slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return !g.Image.Uncommitted(pi) })
+	return isConnectSink(g.group.Name) && !g.lanes.Options(g.group.Name).Force &&
+		!slices.ContainsFunc(g.group.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return !g.group.Image.Uncommitted(pi) })
 }
 
 func electionFinding(group string) lane.Finding {
@@ -98,8 +98,8 @@ func StoredFindings(g *kind.Group) (findings []lane.Finding) {
 	if hasControlGroup(g) {
 		findings = append(findings, electionFinding(g.Name))
 	}
-	for _, k := range g.Durable.LaneGuard(g.Name).Kept {
-		if !k.Ended(g.Wall) && !g.Observed.Clears(&k.Finding) && len(findings) < maxNotes {
+	for _, k := range g.Leader.Durable.LaneGuard(g.Name).Kept {
+		if !k.Ended(g.Leader.Wall) && !g.Observed.Clears(&k.Finding) && len(findings) < maxNotes {
 			findings = append(findings, k.Finding)
 		}
 	}
@@ -138,7 +138,7 @@ func (wd *Watchdog) mergeDue(cp *copartitioned, useful bool) bool {
 
 // findRetries adds a finding for each topic whose cut is kept.
 func (wd *Watchdog) findRetries() {
-	for _, pi := range wd.Image.Ranges.Partitions {
+	for _, pi := range wd.group.Image.Ranges.Partitions {
 		if w := wd.watcher.watchAt(layout.KeyOf(pi)); w != nil && w.retrying {
 			wd.find(lane.Finding{
 				Kind: lane.Withheld, Cause: causeMetadata, Topic: pi.Topic, Restraint: lane.KeepCut,
@@ -151,7 +151,7 @@ func (wd *Watchdog) findRetries() {
 }
 
 func (wd *Watchdog) rememberHabits() {
-	wd.Observed.Remember(&wd.memory, layout.HasSplit(wd.Image))
+	wd.group.Observed.Remember(&wd.memory, layout.HasSplit(wd.group.Image))
 	wd.storeMemory()
 }
 
@@ -161,7 +161,7 @@ func (wd *Watchdog) endFetchWarnings() {
 		if k.Kind != lane.Warning || k.Cause != lane.CauseUnfetched && k.Cause != lane.CauseMergedStall {
 			return false
 		}
-		return !slices.ContainsFunc(wd.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool {
+		return !slices.ContainsFunc(wd.group.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool {
 			concerned := pi.Lanes != nil
 			if k.Cause == lane.CauseMergedStall {
 				concerned = pi.Topic == k.Topic && wd.merged[layout.KeyOf(pi)] != nil

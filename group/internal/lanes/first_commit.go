@@ -27,7 +27,7 @@ func (pl *Planner) awaitFirstCommit(ts *topicSet, key layout.Key, w *watch) {
 	text := key.String() + " stays whole until the group has committed an offset of it"
 	ts.uncommitted = append(ts.uncommitted, key)
 	w.awaitedCommit = true
-	if pl.Now >= w.since+commitPatience {
+	if pl.leader.Now >= w.since+commitPatience {
 		pl.note(text)
 		return
 	}
@@ -56,11 +56,11 @@ func (pl *Planner) expectLanes(ts *topicSet) {
 		return
 	}
 	for _, copartitions := range groupBy(ts.copartitions, func(cp *copartitioned) string { return cp.keys[0].Topic }) {
-		t := pl.Tables.Of(copartitions[0].keys[0].Topic)
+		t := pl.lanes.Tables.Of(copartitions[0].keys[0].Topic)
 		if !copartitions[0].crowded {
 			continue
 		}
-		numbering := t.Numbering(pl.Name)
+		numbering := t.Numbering(pl.group.Name)
 		in := lane.Input{Members: pl.poolOf(ts, copartitions), MaySplit: func(i int, r keyrange.Range) bool {
 			low, _ := lane.Halves(r)
 			return !numbering.Pooled(lane.Lane{Partition: copartitions[i].keys[0].Partition, Range: low})
@@ -80,7 +80,7 @@ func (pl *Planner) expectLanes(ts *topicSet) {
 // TargetExpired reports whether a wait has ended on which the target depends. A first commit cannot wait for the next lookup: its member
 // would get the partition back whole. pl may be nil.
 func (pl *Planner) TargetExpired() bool {
-	return pl != nil && (pl.replanAt > 0 && pl.Now >= pl.replanAt || pl.plannedProbe != pl.probeVersion() ||
+	return pl != nil && (pl.replanAt > 0 && pl.leader.Now >= pl.replanAt || pl.plannedProbe != pl.probeVersion() ||
 		slices.ContainsFunc(pl.topicSets, func(ts *topicSet) bool { return slices.ContainsFunc(ts.uncommitted, pl.hasCommit) }))
 }
 
@@ -88,7 +88,7 @@ func (pl *Planner) TargetExpired() bool {
 // meanwhile read Metadata and wait in a SyncGroup, which spares them a heartbeat interval after the commit.
 func (pl *Planner) promptCommits(promptUntil time.Duration) {
 	for _, ts := range pl.topicSets {
-		if pl.Now >= promptUntil || !ts.prepares || ts.undecided || ts.laneHolders() < 2 || !pl.allKnowLanes(ts) {
+		if pl.leader.Now >= promptUntil || !ts.prepares || ts.undecided || ts.laneHolders() < 2 || !pl.allKnowLanes(ts) {
 			continue
 		}
 		var prompted image.TopicID
@@ -115,18 +115,18 @@ func (pl *Planner) promptCommits(promptUntil time.Duration) {
 // mayBeLiveFeed reports whether an owner may have begun at the log end, in a group that never commits. A rejoin that Kafka would not have
 // had takes it back to its secured start. It has no backlog either, so its split can wait for an ordinary commit.
 func (pl *Planner) mayBeLiveFeed(mb *Member, key layout.Key) bool {
-	if !pl.Config.Lanes.Inspects || pl.doubts.Excuses(mb, pl.Now) || layout.HasAnyCommit(pl.Group) {
+	if !pl.leader.Config.Lanes.Inspects || pl.doubts.Excuses(mb, pl.leader.Now) || layout.HasAnyCommit(pl.group) {
 		return false
 	}
-	p := pl.PositionOf(key.Topic, key.ID, key.Partition)
+	p := pl.group.PositionOf(key.Topic, key.ID, key.Partition)
 	return !p.FromStart && (!p.Exact || p.Start > max(0, pl.host.Log(key).Start))
 }
 
 // PromptsAtConversion reports whether a group has just rebalanced, or is one that commits. A rejoin of the latter shows where it begins a
 // quiet topic.
 func PromptsAtConversion(g *kind.Group) bool {
-	cohorts, _ := cohortsOf(g.Durable, plainSubscribers(g.Image))
-	return g.Wall-g.Image.StateTime < PromptWithin.Milliseconds() || slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.hasOffsets(g.Image) })
+	cohorts, _ := cohortsOf(g.Leader.Durable, plainSubscribers(g.Image))
+	return g.Leader.Wall-g.Image.StateTime < PromptWithin.Milliseconds() || slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.hasOffsets(g.Image) })
 }
 
 func (c *cohort) hasOffsets(im *image.Group) bool {
@@ -135,7 +135,7 @@ func (c *cohort) hasOffsets(im *image.Group) bool {
 
 func (pl *Planner) allKnowLanes(ts *topicSet) bool {
 	for _, name := range ts.laneTopics {
-		t := pl.Tables.Of(name)
+		t := pl.lanes.Tables.Of(name)
 		for _, mb := range ts.admitted {
 			if count, until := t.Usable(lane.Client(mb.Client), mb.AddedAt); (count == 0 || until > 0) && mb.noLanes == "" && !slices.Contains(ts.deferred, mb) {
 				return false
@@ -155,7 +155,7 @@ func (ws *Watcher) nothingToRead(pi *image.PartitionImage, w *watch, end int64) 
 	if cp == nil || !cp.topicSet.joins || !cp.detached && !slices.ContainsFunc(cp.keys, ws.hasCommit) {
 		return false
 	}
-	if r := ws.Observed.Reading(pi, keyrange.Whole()); r.FirstKnown {
+	if r := ws.group.Observed.Reading(pi, keyrange.Whole()); r.FirstKnown {
 		w.beganAt = r.First
 	}
 	return w.beganAt == end

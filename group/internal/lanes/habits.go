@@ -9,12 +9,12 @@ import (
 // RememberHabits stores the habits that an inspection has found or disproved in a group that is no range group. It may need lanes only
 // later, for a park, when none of these members is left.
 func RememberHabits(g *kind.Group) {
-	if g.Durable.LaneMode(g.Name) == lane.Off {
+	if g.Leader.Durable.LaneMode(g.Name) == lane.Off {
 		return
 	}
-	m := g.Durable.LaneGuard(g.Name)
+	m := g.Leader.Durable.LaneGuard(g.Name)
 	g.Observed.Remember(&m, false)
 	if m.TakeChanged() {
-		g.Propose(&image.LaneGuard{Group: g.Name, Memory: m.Clone()}, nil)
+		g.Leader.Propose(&image.LaneGuard{Group: g.Name, Memory: m.Clone()}, nil)
 	}
 }

@@ -66,12 +66,14 @@ type Doubts interface {
 
 // common is the state that all parts of the package read: the group, its switch, and the division of the last target.
 type common struct {
-	*kind.Group
+	group  *kind.Group
+	leader *kind.LeaderState
+	lanes  *kind.LaneState
 	host   Host
 	doubts Doubts
 
 	mode      lane.Mode
-	levels    bool // see [kind.Reign.Levels]
+	levels    bool // see [kind.LaneState.Levels]
 	transacts bool // a plain member has committed in a transaction
 
 	topicSets    []*topicSet
@@ -82,7 +84,7 @@ type common struct {
 }
 
 func (g *common) partitionOf(key layout.Key) *image.PartitionImage {
-	return g.Image.Ranges.Partition(key.Topic, key.ID, key.Partition)
+	return g.group.Image.Ranges.Partition(key.Topic, key.ID, key.Partition)
 }
 
 // lookupTime returns how long the last lookup of the slowest of some partitions took.
@@ -99,7 +101,7 @@ func (g *common) hasLanes(key layout.Key) bool {
 }
 
 func (g *common) hasCommit(key layout.Key) bool {
-	_, ok := g.Image.Committed(key.Topic, key.ID, key.Partition)
+	_, ok := g.group.Image.Committed(key.Topic, key.ID, key.Partition)
 	return ok
 }
 

@@ -52,7 +52,7 @@ func (mb *Member) ForgetMetadata() { mb.sees = nil }
 // AssumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it. Its client's count may have risen
 // since its last refresh, so only the numbers that it holds are evidence.
 func (mb *Member) AssumeRefreshed(g *kind.Group, sm *image.RangeMember) {
-	if !sm.Plain || len(sm.Workers) == 0 || g.Durable.LaneChanges() == 0 {
+	if !sm.Plain || len(sm.Workers) == 0 || g.Leader.Durable.LaneChanges() == 0 {
 		return
 	}
 	for _, pi := range g.Image.SplitPartitions() {
@@ -62,7 +62,7 @@ func (mb *Member) AssumeRefreshed(g *kind.Group, sm *image.RangeMember) {
 					continue
 				}
 				if number, ok := NumberOf(g, layout.KeyOf(pi), r); ok {
-					mb.see(pi.ID, min(number+1, g.Durable.LaneTable(pi.Topic).CountOf(lane.Client(mb.Client))))
+					mb.see(pi.ID, min(number+1, g.Leader.Durable.LaneTable(pi.Topic).CountOf(lane.Client(mb.Client))))
 				}
 			}
 		}

@@ -116,23 +116,23 @@ func (mg *merger) endMerge(m *merge) {
 }
 
 func (mg *merger) beginMerge(cp *copartitioned) {
-	m := &merge{keys: cp.keys, phase: holding, releasedAt: notReleased, since: mg.Now}
+	m := &merge{keys: cp.keys, phase: holding, releasedAt: notReleased, since: mg.leader.Now}
 	mg.raiseSlack(m)
 	switch caughtUp := mg.caughtUp(cp, nil); {
-	case cp.mustMerge == "" && (mg.Now < mg.mergeAt || !caughtUp && mg.hasRetried(cp.keys...) || mg.doubts.WhyUnsecured() != ""):
+	case cp.mustMerge == "" && (mg.leader.Now < mg.mergeAt || !caughtUp && mg.hasRetried(cp.keys...) || mg.doubts.WhyUnsecured() != ""):
 		return
 	case cp.levels:
 		mg.beginLevelling(m, caughtUp)
 	case !mg.holdsLanes(cp.keys):
 		m.revoke()
 	case caughtUp && (mg.settled || cp.mustMerge != ""):
-		m.holds, m.holdUntil = make(map[layout.Key]int64), mg.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
+		m.holds, m.holdUntil = make(map[layout.Key]int64), mg.leader.Wall+(holdPatience+releaseTimeout+2*m.slack).Milliseconds()
 		if cp.mustMerge == "" && mg.mergeDelay > 0 && mg.notMerged == notLevel {
 			m.phase = estimating
 		}
 		for _, key := range cp.keys {
 			if mg.hasLanes(key) {
-				m.holds[key] = mg.watcher.watches[key].endSoon(mg.Now + mg.lookupTime(key))
+				m.holds[key] = mg.watcher.watches[key].endSoon(mg.leader.Now + mg.lookupTime(key))
 			}
 		}
 	case cp.mustMerge != "":
@@ -167,7 +167,7 @@ func (mg *merger) caughtUp(cp *copartitioned, holds map[layout.Key]int64) bool {
 // holdsLanes reports whether a plain member holds a lane of any of the partitions, or a transaction may still commit one.
 func (mg *merger) holdsLanes(keys []layout.Key) bool {
 	return slices.ContainsFunc(keys, func(key layout.Key) bool {
-		return mg.hasLanes(key) && (mg.Image.Ranges.PlainHolds(mg.partitionOf(key)) || mg.host.AwaitsTransaction(key, keyrange.Whole()))
+		return mg.hasLanes(key) && (mg.group.Image.Ranges.PlainHolds(mg.partitionOf(key)) || mg.host.AwaitsTransaction(key, keyrange.Whole()))
 	})
 }
 
@@ -196,11 +196,11 @@ func (mg *merger) awaitHolds(m *merge, cp *copartitioned) {
 	if m.phase == estimating && m.heldAt > 0 {
 		mg.raiseHoldsToLogEnd(m)
 	}
-	late := mg.Now >= m.since+holdPatience+m.slack
+	late := mg.leader.Now >= m.since+holdPatience+m.slack
 	if mg.heldLongEnough(m) && m.phase == holding && mg.caughtUp(cp, m.holds) && mg.mayRevoke(m) || late && cp.mustMerge != "" {
 		m.revoke()
 	}
-	m.revokedAt = mg.Now
+	m.revokedAt = mg.leader.Now
 	if late && !m.revokes() {
 		mg.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
 	}
@@ -210,13 +210,13 @@ func (mg *merger) awaitHolds(m *merge, cp *copartitioned) {
 func (mg *merger) awaitRelease(m *merge, cp *copartitioned) {
 	if mg.holdsLanes(m.keys) {
 		m.releasedAt = notReleased
-		if cp.mustMerge == "" && mg.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
+		if cp.mustMerge == "" && mg.leader.Now >= m.since+holdPatience+releaseTimeout+2*m.slack {
 			mg.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return
 	}
 	if m.releasedAt == notReleased {
-		m.releasedAt = mg.Now
+		m.releasedAt = mg.leader.Now
 	}
 	known, level := true, true
 	for _, key := range m.keys {
@@ -226,9 +226,9 @@ func (mg *merger) awaitRelease(m *merge, cp *copartitioned) {
 		}
 	}
 	switch {
-	case !known && mg.Now < m.releasedAt+checkTimeout+m.slack:
+	case !known && mg.leader.Now < m.releasedAt+checkTimeout+m.slack:
 	case m.level != nil && m.phase != decided && !known:
-		m.resumeLevelling(mg.Now)
+		m.resumeLevelling(mg.leader.Now)
 	case m.level != nil && m.phase != decided && !level && !m.level.inexact:
 		mg.endTrial(m, cp)
 	case known && level || cp.mustMerge != "":
@@ -283,11 +283,11 @@ func (mg *merger) completeMerge(m *merge, cp *copartitioned) {
 		}
 		repeated := int64(0)
 		switch pi, fallsBack := mg.partitionOf(key), mg.watchdog.memory.State == guard.FallingBack; {
-		case !mg.Image.Uncommitted(pi) && fallsBack: // only the daemon has moved the lanes apart
+		case !mg.group.Image.Uncommitted(pi) && fallsBack: // only the daemon has moved the lanes apart
 			mg.levelLanes(key, pi)
-		case !mg.Image.Uncommitted(pi):
+		case !mg.group.Image.Uncommitted(pi):
 			repeated = mg.levelLanes(key, pi)
-		case fallsBack && !mg.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
+		case fallsBack && !mg.group.KeepsPositions(): // a reset to the log end would skip the backlog of the lanes
 			mg.host.QueueChange(layout.ChangeOf(image.ChangeCommitStart, key, keyrange.Whole(), 0, 0))
 		}
 		if pi := mg.partitionOf(key); pi.HasParks() && cp.mustMerge == "" {
@@ -346,12 +346,12 @@ func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread i
 
 func (mg *merger) giveUpMerge(m *merge, why string) {
 	mg.notMerged = why
-	if mg.Now >= mg.mergeAt {
+	if mg.leader.Now >= mg.mergeAt {
 		mg.mergeDelay = min(max(2*mg.mergeDelay, minMergeDelay), maxMergeDelay)
-		mg.mergeAt = mg.Now + mg.mergeDelay
+		mg.mergeAt = mg.leader.Now + mg.mergeDelay
 	}
-	mg.Notice(event.Notice{
-		Kind: event.LanesNotMerged, Group: mg.Name, Generation: mg.Generation, Subject: m.keys[0].Subject(),
+	mg.leader.Notice(event.Notice{
+		Kind: event.LanesNotMerged, Group: mg.group.Name, Generation: mg.group.Generation, Subject: m.keys[0].Subject(),
 		Reason: m.keys[0].String() + ": " + why + "; the members keep their lanes for " + mg.mergeDelay.String() + " or longer",
 	})
 	mg.endMerge(m)

@@ -31,8 +31,8 @@ func (mg *merger) raiseHoldsToLogEnd(m *merge) {
 	for _, key := range keys {
 		if end := mg.host.Log(key).End; end > m.holds[key] {
 			m.holds[key] = end
-			m.holdUntil += (mg.Now - m.since).Milliseconds()
-			m.since, m.heldAt = mg.Now, 0
+			m.holdUntil += (mg.leader.Now - m.since).Milliseconds()
+			m.since, m.heldAt = mg.leader.Now, 0
 		}
 	}
 }
@@ -41,18 +41,18 @@ func (mg *merger) raiseHoldsToLogEnd(m *merge) {
 func (mg *merger) heldLongEnough(m *merge) bool {
 	reached := true
 	for _, key := range layout.SortedKeys(m.holds) {
-		spread := mg.Tables.Of(key.Topic).AppliedByAll
+		spread := mg.lanes.Tables.Of(key.Topic).AppliedByAll
 		if spread == nil || !slices.ContainsFunc(spread.Holds, func(h lane.Hold) bool {
-			return h.Group == mg.Name && h.Partition == key.Partition && h.Until == m.holdUntil
+			return h.Group == mg.group.Name && h.Partition == key.Partition && h.Until == m.holdUntil
 		}) {
 			return false
 		}
 		reached = reached && mg.host.Log(key).End >= m.holds[key]
 	}
 	if m.heldAt == 0 {
-		m.heldAt = mg.Now
+		m.heldAt = mg.leader.Now
 	}
-	return reached && mg.Now >= m.heldAt+holdLeast+m.slack/2 || mg.Now >= m.heldAt+holdMost+m.slack/2
+	return reached && mg.leader.Now >= m.heldAt+holdLeast+m.slack/2 || mg.leader.Now >= m.heldAt+holdMost+m.slack/2
 }
 
 // mayRevoke reports whether a revocation would repeat nothing, as far as is known. Members that do not commit then must have committed all
@@ -74,5 +74,5 @@ func (mg *merger) mayRevoke(m *merge) bool {
 // withdrawn reports whether all lanes of a partition must be released, and none granted.
 func (mg *merger) withdrawn(key layout.Key) bool {
 	m := mg.merges[key]
-	return m != nil && m.revokes() || mg.Tables.Of(key.Topic).MustRelease(mg.Name)
+	return m != nil && m.revokes() || mg.lanes.Tables.Of(key.Topic).MustRelease(mg.group.Name)
 }

@@ -56,7 +56,7 @@ type laggard struct {
 
 // beginLevelling sets the holds of a new merge.
 func (mg *merger) beginLevelling(m *merge, caughtUp bool) {
-	m.level = &levelling{movedAt: mg.Now}
+	m.level = &levelling{movedAt: mg.leader.Now}
 	m.holds = make(map[layout.Key]int64)
 	if !mg.holdsLanes(m.keys) {
 		m.revoke()
@@ -68,7 +68,7 @@ func (mg *merger) beginLevelling(m *merge, caughtUp bool) {
 func (mg *merger) setHolds(m *merge, caughtUp bool) {
 	for _, key := range m.keys {
 		if caughtUp && mg.hasLanes(key) {
-			m.holds[key] = mg.watcher.watches[key].endSoon(mg.Now + mg.lookupTime(key))
+			m.holds[key] = mg.watcher.watches[key].endSoon(mg.leader.Now + mg.lookupTime(key))
 		}
 	}
 }
@@ -86,25 +86,25 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 		mg.followLift(m, cp, laggards)
 	}
 	if v.lift == nil {
-		m.holdUntil = renewedUntil(mg.Wall)
+		m.holdUntil = renewedUntil(mg.leader.Wall)
 		mg.raiseHoldsToCommits(m)
 		laggards = mg.laggardsOf(m)
 	}
-	v.measure(laggards, m.holds, mg.Now)
+	v.measure(laggards, m.holds, mg.leader.Now)
 	mg.followTurns(v, laggards)
 	wasStalled := v.stalled
 	still := mg.watcher.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
 	if mb := mg.memberOf(v.slowest); mb != nil {
-		still = mb.busy.Unexcused(mg.Now, still)
+		still = mb.busy.Unexcused(mg.leader.Now, still)
 	}
 	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
 	if v.stalled && !wasStalled {
-		mg.Notice(event.NoticeOf(new(mg.stallFinding(m)), mg.Name, mg.Generation))
+		mg.leader.Notice(event.NoticeOf(new(mg.stallFinding(m)), mg.group.Name, mg.group.Generation))
 	}
 	if mg.lanesAreIgnored(m, laggards) {
 		m.revoke()
 		v.inexact = true
-		v.lift, v.movedAt = nil, mg.Now
+		v.lift, v.movedAt = nil, mg.leader.Now
 	}
 	if v.lift == nil {
 		mg.limitAttempt(m, laggards)
@@ -148,11 +148,11 @@ func (v *levelling) measure(laggards []laggard, holds map[layout.Key]int64, now 
 func (mg *merger) followTurns(v *levelling, laggards []laggard) {
 	for _, was := range v.laggards {
 		if mb := mg.memberOf(was); mb != nil && mg.watcher.reachedBy(was.key, was.lane) > was.offset {
-			mb.nearedHoldAt = mg.Now
+			mb.nearedHoldAt = mg.leader.Now
 		}
 	}
 	v.laggards = slices.Clone(laggards) // a lift edits the original
-	if mb := mg.memberOf(v.slowest); mb != nil && !v.attempts.shared && mg.Now < v.changedAt+maxPatience {
+	if mb := mg.memberOf(v.slowest); mb != nil && !v.attempts.shared && mg.leader.Now < v.changedAt+maxPatience {
 		v.movedAt = max(v.movedAt, mb.nearedHoldAt)
 		v.behindAt = max(v.behindAt, mb.nearedHoldAt)
 	}
@@ -214,15 +214,15 @@ func (mg *merger) mayBeLevel(m *merge) bool {
 	v := m.level
 	delay := min(firstTryDelay<<min(v.failures, 8), maxMergeDelay)
 	switch {
-	case mg.Observed.AwaitsVerdict(mg.Now): // the commits after a skip look level
+	case mg.group.Observed.AwaitsVerdict(mg.leader.Now): // the commits after a skip look level
 		return false
 	case v.behind == 0:
-		return v.failures == 0 || mg.Now >= v.failedAt+delay/8
+		return v.failures == 0 || mg.leader.Now >= v.failedAt+delay/8
 	}
 	if !v.attempts.shared { // a neighbour cannot wait for rare commits
-		delay = max(delay, v.patience/2, 2*mg.Commits.Pace(mg.Now, false).Interval)
+		delay = max(delay, v.patience/2, 2*mg.group.Commits.Pace(mg.leader.Now, false).Interval)
 	}
-	still := mg.Now >= max(v.behindAt, v.failedAt)+delay+m.slack
+	still := mg.leader.Now >= max(v.behindAt, v.failedAt)+delay+m.slack
 	return still && !mg.transacts && mg.settled && (v.behind != v.tried || v.inexact)
 }
 

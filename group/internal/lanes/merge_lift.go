@@ -38,16 +38,16 @@ func (mg *merger) liftHolds(m *merge, laggards []laggard) {
 	if m.phase == decided || v.attempts.ended {
 		return
 	}
-	mg.Commits.Interrupt()
+	mg.group.Commits.Interrupt()
 	v.lifts++
-	v.lift = &lift{since: mg.Now, unmoved: laggards, sample: slices.Clone(laggards), sampledAt: mg.Now}
+	v.lift = &lift{since: mg.leader.Now, unmoved: laggards, sample: slices.Clone(laggards), sampledAt: mg.leader.Now}
 	switch a := &v.attempts; {
 	case a.shared && v.lifts > quickLifts:
-		v.lift.restUntil = mg.Now + restFactor*(mg.Now-a.since)
+		v.lift.restUntil = mg.leader.Now + restFactor*(mg.leader.Now-a.since)
 	case a.shared:
-		v.lift.restUntil = mg.Now + (mg.Now - a.since)
+		v.lift.restUntil = mg.leader.Now + (mg.leader.Now - a.since)
 	case v.lifts > quickLifts:
-		v.lift.restUntil = mg.Now + restFactor*(mg.Now-v.movedAt)
+		v.lift.restUntil = mg.leader.Now + restFactor*(mg.leader.Now-v.movedAt)
 	}
 	m.giveBack()
 	m.holdUntil, m.heldAt = 0, 0
@@ -58,9 +58,9 @@ func (mg *merger) liftIsDue(m *merge) bool {
 	v := m.level
 	limit := stalledAfter + v.patience + m.slack
 	if !mg.transacts || v.lifts == 0 { // holds slow the pace down, but a revocation on trial waits for it, and must come first
-		limit += min(2*mg.Commits.Pace(mg.Now, false).Interval, maxPatience)
+		limit += min(2*mg.group.Commits.Pace(mg.leader.Now, false).Interval, maxPatience)
 	}
-	return mg.Now >= v.movedAt+limit
+	return mg.leader.Now >= v.movedAt+limit
 }
 
 // followLift holds the lanes anew, at the foremost one, when that may level them.
@@ -69,11 +69,11 @@ func (mg *merger) followLift(m *merge, cp *copartitioned, laggards []laggard) {
 	mg.measureStride(m, laggards)
 	if len(l.unmoved) > 0 {
 		l.unmoved = slices.DeleteFunc(l.unmoved, func(was laggard) bool { return !slices.Contains(laggards, was) })
-		l.movedAt = mg.Now
+		l.movedAt = mg.leader.Now
 	}
-	slow := len(l.unmoved) == 0 && mg.Now >= l.movedAt+liftGrace
-	explained := mg.Now >= l.since+firstTryDelay && !slices.ContainsFunc(laggards, func(l laggard) bool { return !mg.resumedAfterCommit(l) })
-	if mg.Now < l.restUntil || len(laggards) > 0 && !slow && !explained {
+	slow := len(l.unmoved) == 0 && mg.leader.Now >= l.movedAt+liftGrace
+	explained := mg.leader.Now >= l.since+firstTryDelay && !slices.ContainsFunc(laggards, func(l laggard) bool { return !mg.resumedAfterCommit(l) })
+	if mg.leader.Now < l.restUntil || len(laggards) > 0 && !slow && !explained {
 		return
 	}
 	if took := l.movedAt - l.since; took < maxPatience { // it may have been a long batch
@@ -81,7 +81,7 @@ func (mg *merger) followLift(m *merge, cp *copartitioned, laggards []laggard) {
 	}
 	v.lift, v.attempts.shared = nil, false
 	v.failures, v.tried = 0, 0
-	v.movedAt, v.behindAt = mg.Now, mg.Now
+	v.movedAt, v.behindAt = mg.leader.Now, mg.leader.Now
 	mg.setHolds(m, mg.caughtUp(cp, nil))
 }
 
@@ -97,8 +97,8 @@ func (mg *merger) measureStride(m *merge, laggards []laggard) {
 		}
 	}
 	l.sample = below
-	if mg.Now >= l.sampledAt+strideTime {
-		l.sample, l.sampledAt = laggards, mg.Now
+	if mg.leader.Now >= l.sampledAt+strideTime {
+		l.sample, l.sampledAt = laggards, mg.leader.Now
 	}
 }
 
@@ -107,11 +107,11 @@ func (mg *merger) endTrial(m *merge, cp *copartitioned) {
 	v := m.level
 	switch fruitless := v.behind > 0 && v.behind == v.tried; {
 	case !fruitless:
-		m.resumeLevelling(mg.Now)
+		m.resumeLevelling(mg.leader.Now)
 	case mg.commitsFallShort(m):
 		mg.completeMerge(m, cp)
 	default:
-		m.resumeLevelling(mg.Now)
+		m.resumeLevelling(mg.leader.Now)
 		mg.liftHolds(m, mg.laggardsOf(m))
 	}
 }

@@ -33,8 +33,8 @@ type attempts struct {
 // stopsNeighbour reports whether the stored holds of a merge apply to a member of another group.
 func (mg *merger) stopsNeighbour(m *merge) bool {
 	return slices.ContainsFunc(m.keys, func(key layout.Key) bool {
-		return slices.ContainsFunc(mg.Durable.LaneTable(key.Topic).HoldsOf(mg.Name), func(h lane.Hold) bool {
-			return h.Partition == key.Partition && mg.Durable.StopsOthers(key.Topic, key.ID, &h)
+		return slices.ContainsFunc(mg.leader.Durable.LaneTable(key.Topic).HoldsOf(mg.group.Name), func(h lane.Hold) bool {
+			return h.Partition == key.Partition && mg.leader.Durable.StopsOthers(key.Topic, key.ID, &h)
 		})
 	})
 }
@@ -44,13 +44,13 @@ func (mg *merger) stopsNeighbour(m *merge) bool {
 func (mg *merger) limitAttempt(m *merge, laggards []laggard) {
 	v, a := m.level, &m.level.attempts
 	if !a.shared && mg.stopsNeighbour(m) {
-		a.shared, a.since = true, mg.Now
+		a.shared, a.since = true, mg.leader.Now
 	}
 	limit := sharedHoldTime
 	if m.revokes() {
 		limit = sharedRevokeTime
 	}
-	if !a.shared || mg.Now < a.since+limit+m.slack {
+	if !a.shared || mg.leader.Now < a.since+limit+m.slack {
 		return
 	}
 	a.fruitless++

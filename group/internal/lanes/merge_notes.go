@@ -20,9 +20,9 @@ func (mg *merger) whyNotMerged(cp *copartitioned) string {
 		pi, prefix := mg.partitionOf(key), key.String()+" is not merged: "
 		switch m := mg.merges[key]; {
 		case m == nil:
-		case mg.Image.Undecided(key.Topic, key.Partition, keyrange.Whole()):
+		case mg.group.Image.Undecided(key.Topic, key.Partition, keyrange.Whole()):
 			return prefix + "an open transaction has offsets of its lanes"
-		case m.revokes() && mg.Image.Ranges.PlainHolds(pi):
+		case m.revokes() && mg.group.Image.Ranges.PlainHolds(pi):
 			return prefix + "not all members have released their lanes"
 		default:
 			continue
@@ -33,7 +33,7 @@ func (mg *merger) whyNotMerged(cp *copartitioned) string {
 				b = w.backlogs.of(r)
 			}
 			switch delay, known := mg.watcher.DelayOf(key, r); {
-			case b.Pending && (!known || delay > balance.LateAfter || mg.Now < mg.mergeAt):
+			case b.Pending && (!known || delay > balance.LateAfter || mg.leader.Now < mg.mergeAt):
 				return prefix + "lane " + r.String() + " has an unprocessed record at offset " + strconv.FormatInt(b.Next.Offset, 10) +
 					"; its member must commit the offset after its last record"
 			case !known || delay > balance.LateAfter:
@@ -43,8 +43,8 @@ func (mg *merger) whyNotMerged(cp *copartitioned) string {
 	}
 	switch prefix := cp.keys[0].String() + " is not merged: "; {
 	case mg.merges[cp.keys[0]] != nil || !slices.ContainsFunc(cp.keys, mg.hasLanes):
-	case mg.Now < mg.mergeAt:
-		return prefix + mg.notMerged + "; it is tried again at " + layout.Moment(mg.Wall+(mg.mergeAt-mg.Now).Milliseconds())
+	case mg.leader.Now < mg.mergeAt:
+		return prefix + mg.notMerged + "; it is tried again at " + layout.Moment(mg.leader.Wall+(mg.mergeAt-mg.leader.Now).Milliseconds())
 	case mg.doubts.WhyUnsecured() != "":
 		return prefix + "the merge " + mg.doubts.WhyUnsecured()
 	case !mg.settled:
@@ -54,13 +54,13 @@ func (mg *merger) whyNotMerged(cp *copartitioned) string {
 }
 
 func (mg *merger) noticeMerged(key layout.Key, repeated int64, why string) {
-	n := event.Notice{Kind: event.LanesMerged, Group: mg.Name, Generation: mg.Generation, Subject: key.Subject(), Reason: key.String()}
+	n := event.Notice{Kind: event.LanesMerged, Group: mg.group.Name, Generation: mg.group.Generation, Subject: key.Subject(), Reason: key.String()}
 	if repeated > 0 {
-		mg.Repeated[mg.Name] += repeated
+		mg.lanes.Repeated[mg.group.Name] += repeated
 		n.Kind, n.Count = event.LanesRepeat, int(min(repeated, 1<<31-1))
 		n.Reason += ": " + why + "; processed records within this many offsets come again"
 	}
-	mg.Notice(n)
+	mg.leader.Notice(n)
 }
 
 // levellingNote says what a merge waits for.
@@ -77,7 +77,7 @@ func (mg *merger) levellingNote(m *merge) string {
 		return prefix + "its lanes are being checked"
 	}
 	name, owner := s.lane.String(), "no member"
-	if number, ok := NumberOf(mg.Group, s.key, s.lane); ok {
+	if number, ok := NumberOf(mg.group, s.key, s.lane); ok {
 		name = strconv.Itoa(int(number))
 	}
 	if mb := mg.host.Owner(mg.partitionOf(s.key).SoleOwner(s.lane).Worker); mb != nil {
@@ -114,7 +114,7 @@ func (mg *merger) describeLevelling(d *event.LaneDescription) {
 	}
 	for _, key := range layout.SortedKeys(mg.merges) {
 		m := mg.merges[key]
-		if m.level == nil || key != m.keys[0] || !mg.Image.IsRange() {
+		if m.level == nil || key != m.keys[0] || !mg.group.Image.IsRange() {
 			continue
 		}
 		note := mg.levellingNote(m)

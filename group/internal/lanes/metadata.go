@@ -39,8 +39,8 @@ type metadataTrail struct {
 // committedWith returns the stored commit of a range of the cut.
 func (ws *Watcher) committedWith(pi *image.PartitionImage, r keyrange.Range) image.LaneCommit {
 	c := pi.LaneCommit(r)
-	if at, ok := ws.Image.TopicIndex(pi.Topic, pi.ID); ok && pi.Lanes == nil {
-		offsets := ws.Image.Topics[at]
+	if at, ok := ws.group.Image.TopicIndex(pi.Topic, pi.ID); ok && pi.Lanes == nil {
+		offsets := ws.group.Image.Topics[at]
 		stored, _ := offsets.Get(pi.Partition)
 		c.Metadata, _ = offsets.Extra(stored)
 		c.Constant = ws.host.Member(c.Metadata) != nil || isMemberID(c.Metadata) ||
@@ -85,17 +85,17 @@ func (ws *Watcher) FollowMetadata(mb *Member, pi *image.PartitionImage, slots ke
 	last := ws.committedWith(pi, slots)
 	t, known := w.trails[slots]
 	if !known || e.Offset != last.Offset {
-		t.movedAt = ws.Now
+		t.movedAt = ws.leader.Now
 	}
 	switch {
 	case known && e.Metadata == last.Metadata && e.Offset == last.Offset:
 	case e.Metadata == last.Metadata || e.Metadata == mb.ID || !known && e.Metadata == previous:
 		t.retrying = false
 	default:
-		if ws.Now-t.movedAt >= stuckAfter || w.leavesBehind(slots, e.Offset) {
-			t.retryUntil = ws.Now + retryLinger
+		if ws.leader.Now-t.movedAt >= stuckAfter || w.leavesBehind(slots, e.Offset) {
+			t.retryUntil = ws.leader.Now + retryLinger
 		}
-		t.retrying = ws.Now < t.retryUntil
+		t.retrying = ws.leader.Now < t.retryUntil
 		t.logEnd = ws.host.Log(layout.KeyOf(pi)).End
 	}
 	if w.trails == nil {

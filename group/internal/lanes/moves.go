@@ -41,7 +41,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 	if pl.eachResumptionMove(key, pi, pieces, m) {
 		return false
 	}
-	t, withdrawn := pl.Tables.Of(key.Topic), pl.merger.withdrawn(key)
+	t, withdrawn := pl.lanes.Tables.Of(key.Topic), pl.merger.withdrawn(key)
 	grantable := !withdrawn && pl.host.LogVerified(key, pi)
 	ready := grantable // no lane is revoked before its successors can be granted
 	grantable = grantable && !pl.watcher.awaitsClaims(key, pi) && !pl.openings[key].awaitsHolds(pl, key)
@@ -52,7 +52,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 			m.Awaits(mb)
 		}
 	}
-	numbering := t.Numbering(pl.Name)
+	numbering := t.Numbering(pl.group.Name)
 	for _, p := range pieces {
 		mb := pl.host.Owner(p.Worker)
 		if mb == nil || !mb.Plain {
@@ -103,7 +103,7 @@ func hasPiece(pieces []assignment.Piece, r keyrange.Range, w keyrange.Worker) bo
 // spreadNumber returns the number of a lane, and whether every daemon shows it to the member.
 func (pl *Planner) spreadNumber(t *kind.TopicLanes, mb *Member, key layout.Key, r keyrange.Range) (int32, bool) {
 	l := lane.Lane{Partition: key.Partition, Range: r}
-	n, ok := t.Numbering(pl.Name).Known(l)
+	n, ok := t.Numbering(pl.group.Name).Known(l)
 	spread, known := t.AppliedByAll.Lane(n)
 	return n, ok && known && spread == l && t.AppliedByAll.CountOf(lane.Client(mb.Client)) > n
 }
@@ -113,7 +113,7 @@ func (pl *Planner) ReconcilePartition(key layout.Key, pi *image.PartitionImage, 
 	settled := pl.EachMove(key, pi, pieces, m)
 	pl.settled = pl.settled && settled
 	pl.markTransactional(key, pi)
-	if pl.copartitions[key] == nil && layout.HasTarget(pieces) && !pl.Image.Ranges.PlainHolds(pi) { // only workers are left
+	if pl.copartitions[key] == nil && layout.HasTarget(pieces) && !pl.group.Image.Ranges.PlainHolds(pi) { // only workers are left
 		pl.host.QueueChange(layout.ChangeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 	}
 }

@@ -31,9 +31,9 @@ func (pl *Planner) provideLanes() {
 		}
 		pl.addProbeHolds(needs)
 		for _, t := range ts.topics {
-			if n := needs[t.Name]; len(n.Scope) > 0 || pl.Durable.LaneTable(t.Name) != nil {
+			if n := needs[t.Name]; len(n.Scope) > 0 || pl.leader.Durable.LaneTable(t.Name) != nil {
 				unshown = append(unshown, pl.tendScope(ts, t.Name)...)
-				pl.Tables.Of(t.Name).Provide(pl.Name, n)
+				pl.lanes.Tables.Of(t.Name).Provide(pl.group.Name, n)
 				pl.provideDeadLetters(t.Name, n.Scope)
 			}
 		}
@@ -52,7 +52,7 @@ func (pl *Planner) demandOf(ts *topicSet) *demand {
 	if ts.demand == nil {
 		ts.demand = pl.newDemand(ts)
 	} else if build.Invariants && !ts.demand.equal(pl.newDemand(ts)) {
-		panic("the lanes or clients of group " + pl.Name + " have changed without a new target")
+		panic("the lanes or clients of group " + pl.group.Name + " have changed without a new target")
 	}
 	return ts.demand
 }
@@ -64,10 +64,10 @@ func (d *demand) equal(other *demand) bool {
 func (pl *Planner) newDemand(ts *topicSet) *demand {
 	d := &demand{lanes: make(map[string][]lane.Lane, len(ts.topics))}
 	for _, mb := range ts.members {
-		d.members = append(d.members, pl.LaneClient(mb.Client))
+		d.members = append(d.members, pl.lanes.Client(mb.Client))
 	}
 	for _, mb := range ts.admitted {
-		d.scoped = append(d.scoped, pl.LaneClient(mb.Client))
+		d.scoped = append(d.scoped, pl.lanes.Client(mb.Client))
 	}
 	slices.SortFunc(d.scoped, lane.Compare)
 	d.scoped = slices.Compact(d.scoped)
@@ -96,10 +96,10 @@ func (pl *Planner) addHolds(n *kind.LaneNeeds, key layout.Key, scoped []lane.Cli
 	n.Holds = append(n.Holds, pl.deliveryHolds(key, scoped)...)
 	n.Holds = append(n.Holds, pl.openings[key].holds(pl, key, scoped)...)
 	n.Holds = append(n.Holds, pl.watchdog.undoHolds(key, scoped)...)
-	if m := pl.merger.merges[key]; m != nil && m.holdUntil > pl.Wall {
+	if m := pl.merger.merges[key]; m != nil && m.holdUntil > pl.leader.Wall {
 		if offset, held := m.holds[key]; held && pl.hasLanes(key) {
 			hold := lane.Hold{
-				Group: pl.Name, Partition: key.Partition, Ranges: slices.Collect(pl.partitionOf(key).Cut()),
+				Group: pl.group.Name, Partition: key.Partition, Ranges: slices.Collect(pl.partitionOf(key).Cut()),
 				Offset: offset, Until: m.holdUntil, Clients: scoped,
 			}
 			if m.level != nil {
@@ -116,10 +116,10 @@ func NumberOf(g *kind.Group, key layout.Key, r keyrange.Range) (int32, bool) {
 	if r == keyrange.Whole() {
 		return key.Partition, true
 	}
-	if table := g.Durable.LaneTable(key.Topic); table == nil || table.ID != key.ID {
+	if table := g.Leader.Durable.LaneTable(key.Topic); table == nil || table.ID != key.ID {
 		return 0, false
 	}
-	return g.Tables.Of(key.Topic).Numbering(g.Name).Known(lane.Lane{Partition: key.Partition, Range: r})
+	return g.LaneState.Tables.Of(key.Topic).Numbering(g.Name).Known(lane.Lane{Partition: key.Partition, Range: r})
 }
 
 // A hold is renewed once in holdRenewal, and lasts up to three times as long: it ends even if no leader is left to end it.

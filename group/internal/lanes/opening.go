@@ -48,47 +48,47 @@ func (pl *Planner) reconcileOpenings() {
 	splits := func(key layout.Key) bool {
 		return pl.copartitions[key] != nil && len(pl.host.Target().Of(key)) > 1 && pl.partitionOf(key) != nil && pl.mode.Enabled() && !pl.isProbing()
 	}
-	if !pl.Config.Lanes.Inspects || pl.LaneOptions(pl.Name).Force {
+	if !pl.leader.Config.Lanes.Inspects || pl.lanes.Options(pl.group.Name).Force {
 		clear(pl.openings)
 		return
 	}
 	maps.DeleteFunc(pl.openings, func(key layout.Key, o *opening) bool {
-		return !splits(key) || o.cut && (!pl.hasLanes(key) || pl.Now >= o.heldAt+openingHold)
+		return !splits(key) || o.cut && (!pl.hasLanes(key) || pl.leader.Now >= o.heldAt+openingHold)
 	})
 	resumes := !pl.watchdog.memory.Resumed && !pl.hasCommittedSplit()
-	for _, pi := range pl.Image.Ranges.Partitions {
+	for _, pi := range pl.group.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
-		if pi.Lanes == nil && pi.Owners.Len() == 0 && pl.openings[key] == nil && splits(key) && !pl.Image.Uncommitted(pi) &&
+		if pi.Lanes == nil && pi.Owners.Len() == 0 && pl.openings[key] == nil && splits(key) && !pl.group.Image.Uncommitted(pi) &&
 			pl.watchdog.memory.State != guard.Trusted {
-			pl.openings[key] = &opening{since: pl.Now, heldAt: pl.Now, end: max(0, pl.host.Log(key).End), resuming: resumes && !sparesResumption(pl, pi)}
+			pl.openings[key] = &opening{since: pl.leader.Now, heldAt: pl.leader.Now, end: max(0, pl.host.Log(key).End), resuming: resumes && !sparesResumption(pl, pi)}
 		}
 		if o := pl.openings[key]; o != nil {
 			o.step(pl, pi)
 		}
 	}
-	if pl.Observed.ExpectsFirstFetch(pl.Now) && pl.hurriedAt != pl.Now {
-		pl.hurriedAt = pl.Now
-		pl.Effects.Lanes.BacklogsDue = true
+	if pl.group.Observed.ExpectsFirstFetch(pl.leader.Now) && pl.hurriedAt != pl.leader.Now {
+		pl.hurriedAt = pl.leader.Now
+		pl.leader.Effects.Lanes.BacklogsDue = true
 	}
 }
 
 // hasCommittedSplit reports whether the time for a resumption has passed. An empty partition is split without one, and often first.
 func (pl *Planner) hasCommittedSplit() bool {
-	return slices.ContainsFunc(pl.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil && !pl.Image.Uncommitted(pi) })
+	return slices.ContainsFunc(pl.group.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil && !pl.group.Image.Uncommitted(pi) })
 }
 
 // sparesResumption reports whether the eager owner of a released partition could spend another poll on records that it has fetched already,
 // which no hold prevents, and shows no sign of committing ahead.
 func sparesResumption(pl *Planner, pi *image.PartitionImage) bool {
-	owner, w := pl.host.Member(pl.Observed.LastOwner(pi)), pl.watcher.watchOf(layout.KeyOf(pi))
-	return owner != nil && !owner.Cooperative && (w.awaitedCommit && pl.Now >= w.since+longFirstPoll || pl.Observed.WentOnUnfetched(pi))
+	owner, w := pl.host.Member(pl.group.Observed.LastOwner(pi)), pl.watcher.watchOf(layout.KeyOf(pi))
+	return owner != nil && !owner.Cooperative && (w.awaitedCommit && pl.leader.Now >= w.since+longFirstPoll || pl.group.Observed.WentOnUnfetched(pi))
 }
 
 // resumerOf returns the last owner of a co-partitioned set, or else one of its next owners; nil if no plain member is either.
 func resumerOf(pl *Planner, cp *copartitioned) *Member {
 	var candidates []*Member
 	if pi := pl.partitionOf(cp.keys[0]); pi != nil {
-		candidates = append(candidates, pl.host.Member(pl.Observed.LastOwner(pi)))
+		candidates = append(candidates, pl.host.Member(pl.group.Observed.LastOwner(pi)))
 	}
 	for _, p := range cp.pieces {
 		candidates = append(candidates, pl.host.Owner(p.Owner))
@@ -102,18 +102,18 @@ func resumerOf(pl *Planner, cp *copartitioned) *Member {
 func (o *opening) step(pl *Planner, pi *image.PartitionImage) {
 	cp := pl.copartitions[layout.KeyOf(pi)]
 	if o.resuming && !slices.Contains(cp.topicSet.members, o.resumer) {
-		o.resumer, o.since = resumerOf(pl, cp), pl.Now
+		o.resumer, o.since = resumerOf(pl, cp), pl.leader.Now
 	}
 	switch {
 	case pi.Lanes != nil && !o.cut:
-		o.cut, o.heldAt = true, pl.Now
+		o.cut, o.heldAt = true, pl.leader.Now
 		o.resumer, o.resuming = nil, false
 	case o.resuming && (cp.forced || o.resumer == nil): // a park cannot wait
 		o.resumer, o.resuming = nil, false
 	case o.resuming:
-		o.heldAt = pl.Now
-		seen := pl.Observed.Settled(pi, keyrange.Whole())
-		o.resuming = !seen && pl.Now < o.since+resumePatience
+		o.heldAt = pl.leader.Now
+		seen := pl.group.Observed.Settled(pi, keyrange.Whole())
+		o.resuming = !seen && pl.leader.Now < o.since+resumePatience
 	}
 	if o.cut {
 		o.fetched = append(o.fetched, o.newlyFetched(pl, pi)...)
@@ -123,7 +123,7 @@ func (o *opening) step(pl *Planner, pi *image.PartitionImage) {
 // newlyFetched returns the parts of the present cut for whose first fetches the opening need wait no longer.
 func (o *opening) newlyFetched(pl *Planner, pi *image.PartitionImage) (parts []keyrange.Range) {
 	for r := range pi.Cut() {
-		if (o.cut || o.resuming) && !slices.Contains(o.fetched, r) && pl.Observed.Settled(pi, r) {
+		if (o.cut || o.resuming) && !slices.Contains(o.fetched, r) && pl.group.Observed.Settled(pi, r) {
 			parts = append(parts, r)
 		}
 	}
@@ -148,10 +148,10 @@ func holdEnd(wall int64) int64 {
 
 // holds returns the holds of the partition. o may be nil.
 func (o *opening) holds(pl *Planner, key layout.Key, scoped []lane.Client) (holds []lane.Hold) {
-	if o == nil || pl.Now >= o.heldAt+openingHold {
+	if o == nil || pl.leader.Now >= o.heldAt+openingHold {
 		return nil
 	}
-	ofLanes := lane.Hold{Group: pl.Name, Partition: key.Partition, Offset: o.end, Until: holdEnd(pl.Wall), Clients: scoped}
+	ofLanes := lane.Hold{Group: pl.group.Name, Partition: key.Partition, Offset: o.end, Until: holdEnd(pl.leader.Wall), Clients: scoped}
 	for _, p := range pl.host.Target().Of(key) {
 		mb := pl.host.Owner(p.Worker)
 		if mb != nil && mb.Plain && !slices.Contains(o.fetched, p.Range) && !pl.partitionOf(key).IsParked(p.Range) {
@@ -163,8 +163,8 @@ func (o *opening) holds(pl *Planner, key layout.Key, scoped []lane.Client) (hold
 	}
 	if o.resumer != nil {
 		holds = append(holds, lane.Hold{
-			Group: pl.Name, Partition: key.Partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: ofLanes.Until,
-			Clients: []lane.Client{pl.LaneClient(o.resumer.Client)},
+			Group: pl.group.Name, Partition: key.Partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: ofLanes.Until,
+			Clients: []lane.Client{pl.lanes.Client(o.resumer.Client)},
 		})
 	}
 	return holds
@@ -172,8 +172,8 @@ func (o *opening) holds(pl *Planner, key layout.Key, scoped []lane.Client) (hold
 
 // awaitsHolds reports whether the first grant has to wait for the daemons. o may be nil.
 func (o *opening) awaitsHolds(pl *Planner, key layout.Key) bool {
-	return o != nil && !o.cut && pl.Now < o.since+spreadPatience &&
-		!slices.ContainsFunc(pl.Tables.Of(key.Topic).AppliedByAll.HoldsOf(pl.Name), func(h lane.Hold) bool { return h.Partition == key.Partition })
+	return o != nil && !o.cut && pl.leader.Now < o.since+spreadPatience &&
+		!slices.ContainsFunc(pl.lanes.Tables.Of(key.Topic).AppliedByAll.HoldsOf(pl.group.Name), func(h lane.Hold) bool { return h.Partition == key.Partition })
 }
 
 // eachResumptionMove is [Planner.EachMove] while a partition of the co-partitioned set is resumed, which it reports.

@@ -10,18 +10,52 @@ import (
 
 // Time in which Kafka does not serve a partition counts against no member. The leader's own lookups show that time.
 
-// servedSince is [outage.Service.ServedSince] for a partition. All time counts if the daemon does not look it up, or may not.
+const (
+	// outageAfter is the pause between two successful lookups from which those between them have failed.
+	outageAfter = 5 * layout.LookupInterval
+	// memberRoundTrips is about the number of requests from a new connection to a first fetch, or to the end of a transaction.
+	memberRoundTrips = 8
+)
+
+// kafkaService describes how Kafka has served the lookups of a partition. The zero value has seen none.
+type kafkaService struct {
+	known          bool
+	crawls         bool          // a lookup has taken as long as an outage, and none was quick since
+	since, foundAt time.Duration // the first and the last result since an outage
+	// slack is the time that a slow broker may have cost a member. It shrinks no faster than time passes, since the member's requests
+	// outlast the slowness.
+	slack time.Duration
+}
+
+// note takes a successful lookup.
+func (s *kafkaService) note(askedAt, now time.Duration) {
+	took := now - askedAt
+	recovered := s.crawls && took <= layout.LookupInterval
+	s.crawls = s.crawls && !recovered || took > outageAfter
+	if !s.known || recovered || askedAt-s.foundAt > outageAfter {
+		s.since = now
+	}
+	s.slack = max(0, s.slack-(now-s.foundAt), memberRoundTrips*(took-layout.LookupInterval))
+	s.known, s.foundAt = true, now
+}
+
+// servedSince returns for how long after a time Kafka is known to have served; never less than 0.
+func (s *kafkaService) servedSince(from time.Duration) time.Duration {
+	return max(0, s.foundAt-max(from, s.since)-s.slack)
+}
+
+// servedSince is [kafkaService.servedSince] for a partition. All time counts if the daemon does not look it up, or may not.
 func (ws *Watcher) servedSince(key layout.Key, from time.Duration) time.Duration {
 	if w := ws.watchAt(key); w != nil && !ws.denied[topicKey{key.Topic, key.ID}] {
-		return w.service.ServedSince(from)
+		return w.service.servedSince(from)
 	}
-	return ws.Now - from
+	return ws.leader.Now - from
 }
 
 // excuseOwner puts off the warnings about the owner of a lane: a client waits for a silent daemon until its request times out.
 func (ws *Watcher) excuseOwner(pi *image.PartitionImage, r keyrange.Range) {
 	if mb := ws.host.Owner(pi.SoleOwner(r).Worker); mb != nil {
-		mb.busy.Excuse(ws.Now)
+		mb.busy.Excuse(ws.leader.Now)
 	}
 }
 

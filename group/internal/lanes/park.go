@@ -21,7 +21,7 @@ func expectsParks(g *kind.Group) bool {
 
 // forcesLanes reports whether a partition needs lanes even for a single member.
 func (pl *Planner) forcesLanes(key layout.Key) bool {
-	return pl.mode.Enabled() && (needsCut(pl.Group, pl.partitionOf(key)) || pl.probed[key] != nil)
+	return pl.mode.Enabled() && (needsCut(pl.group, pl.partitionOf(key)) || pl.probed[key] != nil)
 }
 
 func needsCut(g *kind.Group, pi *image.PartitionImage) bool {
@@ -99,10 +99,10 @@ func WhyNoLaneFor(g *kind.Group, pl *Planner, key layout.Key, pi *image.Partitio
 		}
 		limit = cp.topicSet.limitOf(key.Topic)
 	}
-	if why := cmp.Or(FindingAgainstCut(g, key), g.Tables.Of(key.Topic).WhyNoLanes()); why != "" {
+	if why := cmp.Or(FindingAgainstCut(g, key), g.LaneState.Tables.Of(key.Topic).WhyNoLanes()); why != "" {
 		return why
 	}
-	if !g.Tables.Of(key.Topic).Numbering(g.Name).FitsPark(key.Partition, parts, limit) {
+	if !g.LaneState.Tables.Of(key.Topic).Numbering(g.Name).FitsPark(key.Partition, parts, limit) {
 		return noNumbersText(key.Topic, limit)
 	}
 	return ""
@@ -111,7 +111,7 @@ func WhyNoLaneFor(g *kind.Group, pl *Planner, key layout.Key, pi *image.Partitio
 // FindingAgainstCut returns the habit of the members that keeps a partition whole, or "".
 func FindingAgainstCut(g *kind.Group, key layout.Key) string {
 	for _, f := range slices.Concat(StoredFindings(g), g.Observed.Findings()) {
-		if g.LaneOptions(g.Name).Force {
+		if g.LaneState.Options(g.Name).Force {
 			f = f.Forced()
 		}
 		if forbidsCut(&f, key.Topic) {
@@ -177,7 +177,7 @@ func (b *budget) cutOutParks(cp *copartitioned) {
 
 // cut reserves the parts of a piece, or returns why it cannot.
 func (b *budget) cut(cp *copartitioned, parts []keyrange.Range) (why string) {
-	if b.lanes[cp]+len(parts)-1 > MaxPerPartition(&b.pl.Config) {
+	if b.lanes[cp]+len(parts)-1 > MaxPerPartition(&b.pl.leader.Config) {
 		return "the partition has too many lanes (group.keyrange.max.ranges, group.keyrange.max.steps)"
 	}
 	if topic := b.reserve(cp, parts...); topic != "" {
@@ -244,7 +244,7 @@ func (pl *Planner) mergesBesideParks(cp *copartitioned) bool {
 	return !slices.ContainsFunc(cp.keys, func(key layout.Key) bool {
 		pi := pl.partitionOf(key)
 		return pi.HasParks() &&
-			!pl.Tables.Of(key.Topic).Numbering(pl.Name).FitsPark(key.Partition, layout.Around(keyrange.Whole(), pi.Parks), cp.topicSet.limitOf(key.Topic))
+			!pl.lanes.Tables.Of(key.Topic).Numbering(pl.group.Name).FitsPark(key.Partition, layout.Around(keyrange.Whole(), pi.Parks), cp.topicSet.limitOf(key.Topic))
 	})
 }
 

@@ -16,10 +16,10 @@ import (
 
 // planDeliveries gives each slot that is being delivered to a consumer that is to have another lane of its partition.
 func (pl *Planner) planDeliveries(p *layout.Plan) {
-	for _, pi := range pl.Image.Ranges.Partitions {
+	for _, pi := range pl.group.Image.Ranges.Partitions {
 		for _, k := range pi.Parks {
 			key := layout.KeyOf(pi)
-			if k.DeliverUntil <= pl.Wall || pl.copartitions[key] == nil || pl.isProbing() {
+			if k.DeliverUntil <= pl.leader.Wall || pl.copartitions[key] == nil || pl.isProbing() {
 				continue
 			}
 			pieces := slices.Clone(p.Pieces[p.Index[key]]) // joined partitions share theirs
@@ -27,7 +27,7 @@ func (pl *Planner) planDeliveries(p *layout.Plan) {
 				pieces[i].Worker = pl.recipient(pieces, pi.SoleOwner(k.Range()).Worker)
 			}
 			p.Pieces[p.Index[key]] = pieces
-			pl.replanBy(pl.Now + time.Duration(k.DeliverUntil-pl.Wall)*time.Millisecond)
+			pl.replanBy(pl.leader.Now + time.Duration(k.DeliverUntil-pl.leader.Wall)*time.Millisecond)
 		}
 	}
 }
@@ -46,10 +46,10 @@ func (pl *Planner) recipient(pieces []assignment.Piece, preferred keyrange.Worke
 func (pl *Planner) deliveryHolds(key layout.Key, scope []lane.Client) (holds []lane.Hold) {
 	pi := pl.partitionOf(key)
 	for _, k := range pi.ParksIn(keyrange.Whole()) {
-		if k.DeliverBelow > 0 && (pl.Wall < k.DeliverUntil+holdRenewal.Milliseconds() || !pi.FreeIn(k.Range())) {
+		if k.DeliverBelow > 0 && (pl.leader.Wall < k.DeliverUntil+holdRenewal.Milliseconds() || !pi.FreeIn(k.Range())) {
 			holds = append(holds, lane.Hold{
-				Group: pl.Name, Partition: key.Partition, Ranges: []keyrange.Range{k.Range()},
-				Offset: k.DeliverBelow, Until: renewedUntil(pl.Wall), Clients: scope,
+				Group: pl.group.Name, Partition: key.Partition, Ranges: []keyrange.Range{k.Range()},
+				Offset: k.DeliverBelow, Until: renewedUntil(pl.leader.Wall), Clients: scope,
 			})
 		}
 	}
@@ -61,9 +61,9 @@ func (pl *Planner) lacksHold(mb *Member, pi *image.PartitionImage, r keyrange.Ra
 	if !pi.IsParked(r) {
 		return false
 	}
-	t := pl.Tables.Of(pi.Topic)
+	t := pl.lanes.Tables.Of(pi.Topic)
 	return slices.ContainsFunc([]*lane.Table{t.Table(), t.AppliedByAll}, func(table *lane.Table) bool {
-		offset, held := table.HeldAt(lane.Client(mb.Client), lane.Lane{Partition: pi.Partition, Range: r}, pl.Wall+holdRenewal.Milliseconds())
+		offset, held := table.HeldAt(lane.Client(mb.Client), lane.Lane{Partition: pi.Partition, Range: r}, pl.leader.Wall+holdRenewal.Milliseconds())
 		return !held || offset > pi.ParksIn(r)[0].DeliverBelow
 	})
 }

@@ -72,7 +72,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	for _, mb := range pl.host.Members() {
 		mb.noLanes = ""
 	}
-	cohorts, _ := cohortsOf(pl.Durable, subscribersOf(pl.Group, pl.host.Members()))
+	cohorts, _ := cohortsOf(pl.leader.Durable, subscribersOf(pl.group, pl.host.Members()))
 	for _, co := range cohorts {
 		ts := pl.newTopicSet(co, p)
 		if !pl.admitToLanes(ts) {
@@ -99,7 +99,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.copartitions[key] == nil })
 	for _, note := range pl.notes {
 		if !slices.Contains(before, note) {
-			pl.Notice(event.Notice{Kind: event.LanesWithheld, Group: pl.Name, Generation: pl.Generation, Reason: note})
+			pl.leader.Notice(event.Notice{Kind: event.LanesWithheld, Group: pl.group.Name, Generation: pl.group.Generation, Reason: note})
 		}
 	}
 }
@@ -129,7 +129,7 @@ func (pl *Planner) setTarget(p *layout.Plan, cp *copartitioned) {
 // remember sets the pieces from which the next target of a partition starts.
 func (pl *Planner) remember(key layout.Key, pieces []lane.Piece) {
 	if len(pieces) > 1 && len(pl.remembered[key]) <= 1 && !pl.hasLanes(key) {
-		pl.Notice(event.Notice{Kind: event.LanesSplit, Group: pl.Name, Generation: pl.Generation, Subject: key.Subject(), Reason: key.String(), Count: len(pieces)})
+		pl.leader.Notice(event.Notice{Kind: event.LanesSplit, Group: pl.group.Name, Generation: pl.group.Generation, Subject: key.Subject(), Reason: key.String(), Count: len(pieces)})
 	}
 	pl.remembered[key] = pieces
 }
@@ -156,7 +156,7 @@ func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 	case pi == nil || pl.watchdog.restrained(lane.NoSplit, key) != "" || !pl.watcher.isSafeToSplit(ts, key):
 	case pi.Lanes != nil:
 		return true
-	case pl.Image.Uncommitted(pi) && (w == nil || !w.empty || ts.hasWorkers):
+	case pl.group.Image.Uncommitted(pi) && (w == nil || !w.empty || ts.hasWorkers):
 		if ts.wantsLanes && w != nil && w.uncommitted {
 			pl.awaitFirstCommit(ts, key, w)
 		}
@@ -226,14 +226,14 @@ func (pl *Planner) admitToLanes(ts *topicSet) bool {
 		return cmp.Compare(layout.OneIf(holds[b.Workers[0].Number]), layout.OneIf(holds[a.Workers[0].Number]))
 	})
 	ts.limits = make(map[string]int32)
-	places := len(ts.copartitions) * max(1, pl.Config.MaxOwners)
+	places := len(ts.copartitions) * max(1, pl.leader.Config.MaxOwners)
 	for _, mb := range members {
 		w := mb.Workers[0].Number
 		switch {
 		case places <= 0:
-			mb.noLanes = "there is no place for it: " + strconv.Itoa(pl.Config.MaxOwners) +
+			mb.noLanes = "there is no place for it: " + strconv.Itoa(pl.leader.Config.MaxOwners) +
 				" members at most share a partition (group.keyrange.max.owners.per.partition)"
-			pl.note("some members are idle: " + strconv.Itoa(pl.Config.MaxOwners) +
+			pl.note("some members are idle: " + strconv.Itoa(pl.leader.Config.MaxOwners) +
 				" members at most share a partition; raise group.keyrange.max.owners.per.partition")
 			continue
 		case !mb.Plain:
@@ -290,9 +290,9 @@ func (pl *Planner) scopeOf(ts *topicSet, mb *Member) scope {
 		mb.noLanes = why
 		return outOfScope
 	}
-	client, result := pl.LaneClient(mb.Client), inScope
+	client, result := pl.lanes.Client(mb.Client), inScope
 	for _, name := range ts.laneTopics {
-		t := pl.Tables.Of(name)
+		t := pl.lanes.Tables.Of(name)
 		switch count := t.Table().CountOf(client); {
 		case t.Produces(client) && (count == 0 || pl.highestNumber(ts, name) >= count):
 			mb.noLanes = clientText(mb) + " also produces to topic " + name +
@@ -306,7 +306,7 @@ func (pl *Planner) scopeOf(ts *topicSet, mb *Member) scope {
 		}
 	}
 	for _, name := range ts.laneTopics {
-		if t := pl.Tables.Of(name); t.Produces(client) {
+		if t := pl.lanes.Tables.Of(name); t.Produces(client) {
 			ts.limits[name] = min(ts.limitOf(name), t.Table().CountOf(client))
 		}
 	}
@@ -317,7 +317,7 @@ func (ts *topicSet) limitOf(topic string) int32 { return cmp.Or(ts.limits[topic]
 
 // highestNumber returns the highest number that the image's lanes of a topic have, or would get; 0 if it has none.
 func (pl *Planner) highestNumber(ts *topicSet, topic string) (highest int32) {
-	numbering := pl.Tables.Of(topic).Numbering(pl.Name)
+	numbering := pl.lanes.Tables.Of(topic).Numbering(pl.group.Name)
 	for _, cp := range ts.copartitions {
 		for _, key := range cp.keys {
 			if key.Topic != topic || !slices.ContainsFunc(cp.keys, pl.hasLanes) {
@@ -334,8 +334,8 @@ func (pl *Planner) highestNumber(ts *topicSet, topic string) (highest int32) {
 // noteGrowth notes the topics of a topic set whose new partitions are hidden, or that have become too large for lanes.
 func (pl *Planner) noteGrowth(ts *topicSet) {
 	for _, topic := range ts.topics {
-		switch table := pl.Durable.LaneTable(topic.Name); {
-		case table != nil && pl.Tables.Of(topic.Name).Retiring():
+		switch table := pl.leader.Durable.LaneTable(topic.Name); {
+		case table != nil && pl.lanes.Tables.Of(topic.Name).Retiring():
 			pl.note("topic " + topic.Name + " has grown into the numbers of its lanes; its new partitions are hidden until the members of " +
 				"all groups have released those lanes, which takes their rebalance timeout at most")
 		case ts.wantsLanes && topic.Partitions > lane.MaxPartitions && (table == nil || table.First >= lane.MaxNumbers):

@@ -41,8 +41,8 @@ type Planner struct {
 
 // NewPlanner begins with the stored findings of a range group.
 func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
-	c := &common{Group: g, host: host, doubts: doubts, remembered: make(map[layout.Key][]lane.Piece)}
-	pl := &Planner{common: c, openings: make(map[layout.Key]*opening), tickAt: g.Now, since: g.Now}
+	c := &common{group: g, leader: g.Leader, lanes: g.LaneState, host: host, doubts: doubts, remembered: make(map[layout.Key][]lane.Piece)}
+	pl := &Planner{common: c, openings: make(map[layout.Key]*opening), tickAt: g.Leader.Now, since: g.Leader.Now}
 	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool)}
 	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
 	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
@@ -68,7 +68,7 @@ func (pl *Planner) Watchdog() *Watchdog {
 
 // Prepare reads the switch, the findings and the probe, before a target is computed.
 func (pl *Planner) Prepare() {
-	pl.mode, pl.levels = pl.LaneMode(pl.Name), pl.Levels(pl.Name)
+	pl.mode, pl.levels = pl.lanes.Mode(pl.group.Name), pl.lanes.Levels(pl.group.Name)
 	pl.collectFindings()
 	pl.readProbe()
 }
@@ -85,11 +85,11 @@ func (pl *Planner) BeginReconcile() {
 // FinishReconcile adds the changes that follow from the lookups, and takes merges and the balance by load a step further. Until
 // promptUntil, owners may be told to rejoin for a first commit.
 func (pl *Planner) FinishReconcile(promptUntil time.Duration) {
-	pl.scheduleTick(pl.Now)
-	for _, pi := range pl.Image.Ranges.Partitions {
+	pl.scheduleTick(pl.leader.Now)
+	for _, pi := range pl.group.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		w := pl.watcher.watches[key]
-		if w == nil || pi.Lanes == nil || pl.Image.Uncommitted(pi) {
+		if w == nil || pi.Lanes == nil || pl.group.Image.Uncommitted(pi) {
 			continue
 		}
 		if pl.host.LogVerified(key, pi) && pl.merger.merges[key] == nil && pl.watchdog.UndoOf(key) == nil {
@@ -129,7 +129,7 @@ func (pl *Planner) Describe(d *event.LaneDescription) {
 	pl.merger.describeLevelling(d)
 	for _, ts := range pl.topicSets {
 		for _, cp := range ts.copartitions {
-			if cp.wantsMerge && !cp.levels && len(d.Notes) < maxNotes && pl.Image.IsRange() && !pl.isMerged(cp.keys, cp) {
+			if cp.wantsMerge && !cp.levels && len(d.Notes) < maxNotes && pl.group.Image.IsRange() && !pl.isMerged(cp.keys, cp) {
 				if why := pl.merger.whyNotMerged(cp); why != "" {
 					d.Notes = append(d.Notes, why)
 				}
@@ -140,7 +140,7 @@ func (pl *Planner) Describe(d *event.LaneDescription) {
 
 // NextDeadline returns when the group has to be reconciled at the latest.
 func (pl *Planner) NextDeadline() time.Duration {
-	if pl.replanAt > pl.Now {
+	if pl.replanAt > pl.leader.Now {
 		return min(pl.tickAt, pl.replanAt)
 	}
 	return pl.tickAt
@@ -153,7 +153,7 @@ func (pl *Planner) Truncated(key layout.Key, split bool) {
 	w.backlogs = nil
 	clear(w.advanced)
 	if split { // at a daemon of v0.4.0, a lane that moves would get no records until then
-		pl.balanceAt = pl.Now + lane.WithholdFor
+		pl.balanceAt = pl.leader.Now + lane.WithholdFor
 	}
 }
 
@@ -195,15 +195,15 @@ func (pl *Planner) collectFindings() {
 	pl.findObserved() // it may add to the kept findings
 	pl.watchdog.findKept()
 	pl.watchdog.findRetries()
-	if pl.serves() && hasControlGroup(pl.Group) {
-		pl.watchdog.find(electionFinding(pl.Name))
+	if pl.serves() && hasControlGroup(pl.group) {
+		pl.watchdog.find(electionFinding(pl.group.Name))
 	}
 }
 
 // watchLanes keeps a watch for each partition that has a subscriber, and is split, is to be, or was until lately.
 func (pl *Planner) watchLanes() {
 	maps.DeleteFunc(pl.watcher.watches, func(key layout.Key, _ *watch) bool { return pl.partitionOf(key) == nil })
-	for _, pi := range pl.Image.Ranges.Partitions {
+	for _, pi := range pl.group.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		switch cp := pl.copartitions[key]; {
 		case pi.Lanes == nil && (cp == nil || !pl.watched(cp) && pl.watchdog.splits[key] == nil && pl.watchdog.merged[key] == nil),

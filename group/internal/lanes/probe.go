@@ -15,7 +15,7 @@ import (
 // owners as long as those stay.
 
 func (pl *Planner) probeVersion() uint64 {
-	if p := pl.RunningProbe(); p != nil {
+	if p := pl.group.RunningProbe(); p != nil {
 		return p.Version()
 	}
 	return 0
@@ -24,7 +24,7 @@ func (pl *Planner) probeVersion() uint64 {
 // readProbe copies the lanes of the probe for a target.
 func (pl *Planner) readProbe() {
 	pl.plannedProbe, pl.probed = pl.probeVersion(), nil
-	if p := pl.RunningProbe(); p != nil {
+	if p := pl.group.RunningProbe(); p != nil {
 		pl.probed = make(map[layout.Key][]keyrange.Range)
 		for _, part := range p.Lanes() {
 			key := layout.KeyOfProbe(part.Log)
@@ -37,7 +37,7 @@ func (g *common) isProbing() bool { return len(g.probed) > 0 }
 
 // probeImminent reports whether the balancer has to leave the lanes where they are.
 func (g *common) probeImminent() bool {
-	p := g.Probes[g.Name]
+	p := g.lanes.Probes[g.group.Name]
 	return p != nil && p.Imminent()
 }
 
@@ -53,7 +53,7 @@ func (pl *Planner) planProbe() {
 	if !pl.isProbing() {
 		return
 	}
-	p, cuts := pl.RunningProbe(), make(map[*copartitioned][]keyrange.Range)
+	p, cuts := pl.group.RunningProbe(), make(map[*copartitioned][]keyrange.Range)
 	for _, ts := range pl.topicSets {
 		if why := pl.cutForProbe(ts, cuts); why != "" {
 			p.GiveUp(why)
@@ -165,7 +165,7 @@ func (pl *Planner) withholdProbed(cp *copartitioned, target []assignment.Piece) 
 	if !pl.isProbing() {
 		return
 	}
-	_, granted := pl.RunningProbe().Holder()
+	_, granted := pl.group.RunningProbe().Holder()
 	for i := range target {
 		if !granted && pl.isProbed(cp, target[i].Range) {
 			target[i].Worker = 0
@@ -175,7 +175,7 @@ func (pl *Planner) withholdProbed(cp *copartitioned, target []assignment.Piece) 
 
 // addProbeHolds adds the holds of the probe to the needs of some topics.
 func (pl *Planner) addProbeHolds(needs map[string]*kind.LaneNeeds) {
-	for _, h := range ProbeHolds(pl.Group, pl.RunningProbe()) {
+	for _, h := range ProbeHolds(pl.group, pl.group.RunningProbe()) {
 		if n := needs[h.Key.Topic]; n != nil {
 			n.Holds = append(n.Holds, h.Hold)
 		}
@@ -198,8 +198,8 @@ func ProbeHolds(g *kind.Group, p *kind.Probing) (holds []PartHold) {
 	if holder < 0 {
 		return nil
 	}
-	clients, offsets := []lane.Client{g.LaneClient(g.Image.Members[holder].Client)}, p.Holds()
-	until := renewedUntil(g.Wall)
+	clients, offsets := []lane.Client{g.LaneState.Client(g.Image.Members[holder].Client)}, p.Holds()
+	until := renewedUntil(g.Leader.Wall)
 	for i, l := range p.Lanes() {
 		key := layout.KeyOfProbe(l.Log)
 		if n := len(holds); n == 0 || holds[n-1].Key != key || holds[n-1].Offset != offsets[i] {

@@ -25,7 +25,7 @@ func (pl *Planner) replanBy(at time.Duration) {
 func (pl *Planner) awaitsRefresh(cp *copartitioned) bool {
 	var last time.Duration
 	for i := 0; len(cp.pieces) > 1 && i < len(cp.keys); i++ {
-		t := pl.Tables.Of(cp.keys[i].Topic)
+		t := pl.lanes.Tables.Of(cp.keys[i].Topic)
 		for _, p := range cp.pieces {
 			mb := pl.host.Owner(p.Owner)
 			if mb == nil || !mb.Plain {
@@ -50,9 +50,9 @@ const joinedTogether = time.Second
 func (pl *Planner) defers(ts *topicSet, mb *Member) bool {
 	var until time.Duration
 	for _, name := range ts.laneTopics {
-		count, at := pl.Tables.Of(name).Usable(lane.Client(mb.Client), mb.AddedAt)
+		count, at := pl.lanes.Tables.Of(name).Usable(lane.Client(mb.Client), mb.AddedAt)
 		if count == 0 && at == 0 { // not all daemons show it the lanes yet
-			at = pl.Now + layout.LookupInterval
+			at = pl.leader.Now + layout.LookupInterval
 		}
 		until = max(until, at)
 	}
@@ -102,7 +102,7 @@ func (pl *Planner) canHold(ts *topicSet, w keyrange.Worker, key layout.Key, r ke
 	if i < 0 || r == keyrange.Whole() {
 		return i >= 0
 	}
-	t, mb := pl.Tables.Of(key.Topic), pl.host.Owner(w)
+	t, mb := pl.lanes.Tables.Of(key.Topic), pl.host.Owner(w)
 	number, spread := pl.spreadNumber(t, mb, key, r)
 	return !ts.pool[i].WholeOnly && spread && mb.staleUntil(t, number) == 0
 }
@@ -114,8 +114,8 @@ func (pl *Planner) NoteRefresh(mb *Member) {
 		return
 	}
 	for _, name := range mb.Topics {
-		if table := pl.Durable.LaneTable(name); table != nil {
-			count, _ := pl.Tables.Of(name).Usable(lane.Client(mb.Client), mb.AddedAt)
+		if table := pl.leader.Durable.LaneTable(name); table != nil {
+			count, _ := pl.lanes.Tables.Of(name).Usable(lane.Client(mb.Client), mb.AddedAt)
 			mb.see(table.ID, count)
 		}
 	}

@@ -63,7 +63,7 @@ func (pl *Planner) idleMembers(ts *topicSet, topic string) map[*Member]idleness 
 				case mb == nil || b.askedAt <= mb.SyncedAt:
 				case b.Reading.Idle >= max(limit, idle[mb].time):
 					idle[mb] = idleness{b.Reading.Idle, b.Reading.Fetched}
-				case b.Reading.Fetched && pl.Now-mb.reminder.at > missedAfterFetch+readingAge:
+				case b.Reading.Fetched && pl.leader.Now-mb.reminder.at > missedAfterFetch+readingAge:
 					mb.reminder.count = 0
 				}
 			}
@@ -75,14 +75,14 @@ func (pl *Planner) idleMembers(ts *topicSet, topic string) map[*Member]idleness 
 // tendScope sees to it that the members of a topic set find their lanes of a topic in Metadata. It returns those that are to rejoin, and
 // would not find them yet.
 func (pl *Planner) tendScope(ts *topicSet, topic string) (unshown []*Member) {
-	t, idle := pl.Tables.Of(topic), pl.idleMembers(ts, topic)
+	t, idle := pl.lanes.Tables.Of(topic), pl.idleMembers(ts, topic)
 	for _, mb := range ts.admitted {
-		client := pl.LaneClient(mb.Client)
+		client := pl.lanes.Client(mb.Client)
 		signs, hiddenAt := t.Activity(client)
 		unfetched, missed := idle[mb]
 		missed = missed && signs.MayMiss() && mb.reminder.count < maxReminders
 		if unfetched.fetched {
-			missed = missed && !signs.Has(lane.AsksBeforeJoin) && hiddenAt >= pl.Now-unfetched.time-readingAge
+			missed = missed && !signs.Has(lane.AsksBeforeJoin) && hiddenAt >= pl.leader.Now-unfetched.time-readingAge
 		}
 		if !signs.Has(lane.AsksAgain) {
 			missed = missed && hiddenAt >= mb.reminder.at
@@ -90,7 +90,7 @@ func (pl *Planner) tendScope(ts *topicSet, topic string) (unshown []*Member) {
 		rejoins := mb.IsDue() || mb.RejoinDemanded
 		widened := t.NoteMember(client, !pl.settled || rejoins, missed)
 		if signs.Has(lane.AsksBeforeJoin) && (rejoins || missed) {
-			pl.tickAt = min(pl.tickAt, pl.Now+layout.LookupInterval) // the reach lapses unless it is renewed, and slow lookups cause no event
+			pl.tickAt = min(pl.tickAt, pl.leader.Now+layout.LookupInterval) // the reach lapses unless it is renewed, and slow lookups cause no event
 			if rejoins && !widened {
 				unshown = append(unshown, mb)
 			}
@@ -116,19 +116,19 @@ func (pl *Planner) delayRejoins(unshown []*Member) {
 		if !slices.Contains(unshown, mb) {
 			mb.reminder.notBefore = 0
 		} else if mb.reminder.notBefore == 0 {
-			mb.reminder.notBefore = pl.Now + reachPatience
+			mb.reminder.notBefore = pl.leader.Now + reachPatience
 		}
 	}
 }
 
 // namedDeadLetters returns the dead-letter topics whose names depend on the group.
 func (pl *Planner) namedDeadLetters(topic string) []string {
-	return append([]string{lane.CloudStreamDeadLetters(topic, pl.Name)}, pl.LaneOptions(pl.Name).DeadLetterTopics...)
+	return append([]string{lane.CloudStreamDeadLetters(topic, pl.group.Name)}, pl.lanes.Options(pl.group.Name).DeadLetterTopics...)
 }
 
 // provideDeadLetters shows the producers beside the members as many numbers of each dead-letter topic as the members see of a topic.
 func (pl *Planner) provideDeadLetters(topic string, members []lane.Client) {
-	t := pl.Tables.Of(topic)
+	t := pl.lanes.Tables.Of(topic)
 	existing := t.DeadLetterTopics()
 	if len(existing) == 0 {
 		return
@@ -144,10 +144,10 @@ func (pl *Planner) provideDeadLetters(topic string, members []lane.Client) {
 				continue
 			}
 			blanks = append(blanks, lane.ScopedClient{Client: lane.ProducersAt(c.Host), Count: count})
-			if slices.Contains(pl.LaneOptions(pl.Name).DeadLetterTopics, name) { // in some libraries a producer has the consumer's id
+			if slices.Contains(pl.lanes.Options(pl.group.Name).DeadLetterTopics, name) { // in some libraries a producer has the consumer's id
 				blanks = append(blanks, lane.ScopedClient{Client: c, Count: count})
 			}
 		}
-		pl.Tables.Of(name).Provide(pl.Name, &kind.LaneNeeds{Blanks: blanks, BlanksOnly: true})
+		pl.lanes.Tables.Of(name).Provide(pl.group.Name, &kind.LaneNeeds{Blanks: blanks, BlanksOnly: true})
 	}
 }

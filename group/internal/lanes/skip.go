@@ -16,19 +16,19 @@ import (
 
 // takeSkips begins that for the skips that an inspection has found.
 func (pl *Planner) takeSkips() {
-	if s := pl.Observed.TakeWholeSkip(); s != nil {
-		pl.seeksToEnd = pl.wasAtEnd(layout.NewKey(s.Topic, pl.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition), s.Offset)
+	if s := pl.group.Observed.TakeWholeSkip(); s != nil {
+		pl.seeksToEnd = pl.wasAtEnd(layout.NewKey(s.Topic, pl.leader.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition), s.Offset)
 	}
-	evidence, from := pl.Observed.TakeSkips()
-	if evidence == "" || pl.seeksToEnd || pl.LaneOptions(pl.Name).Force {
+	evidence, from := pl.group.Observed.TakeSkips()
+	if evidence == "" || pl.seeksToEnd || pl.lanes.Options(pl.group.Name).Force {
 		return
 	}
 	pl.watchdog.memory.Skipped(evidence)
-	for _, pi := range pl.Image.Ranges.Partitions {
+	for _, pi := range pl.group.Image.Ranges.Partitions {
 		if pi.Lanes == nil {
 			continue
 		}
-		u := guard.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: guard.NoLimit, Owner: pl.Observed.LastOwner(pi)}
+		u := guard.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: guard.NoLimit, Owner: pl.group.Observed.LastOwner(pi)}
 		for _, s := range from {
 			if s.Topic == pi.Topic && s.Partition == pi.Partition {
 				u.Offset = min(u.Offset, s.Offset)
@@ -51,7 +51,7 @@ func (pl *Planner) wasAtEnd(key layout.Key, offset int64) bool {
 func (wd *Watchdog) undoSkips() {
 	wd.memory.DropUndos(func(u guard.Undo) bool {
 		pi := wd.partitionOf(layout.NewKey(u.Topic, u.ID, u.Partition))
-		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || wd.LaneOptions(wd.Name).Force
+		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || wd.lanes.Options(wd.group.Name).Force
 	})
 	if !wd.mode.Enabled() { // the watchdog takes no step that would store it
 		wd.storeMemory()
@@ -82,7 +82,7 @@ func (wd *Watchdog) undoHolds(key layout.Key, scoped []lane.Client) []lane.Hold 
 		return nil
 	}
 	return []lane.Hold{{
-		Group: wd.Name, Partition: key.Partition, Ranges: slices.Collect(wd.partitionOf(key).Cut()), Offset: u.Offset, Until: holdEnd(wd.Wall), Clients: scoped,
+		Group: wd.group.Name, Partition: key.Partition, Ranges: slices.Collect(wd.partitionOf(key).Cut()), Offset: u.Offset, Until: holdEnd(wd.leader.Wall), Clients: scoped,
 	}}
 }
 

@@ -54,25 +54,25 @@ func (ws *Watcher) Interest() observe.Interest {
 func (pl *Planner) Inspected() (news bool) {
 	news = pl.ReviewFacts()
 	for _, w := range pl.watcher.watches { // the order is not seen
-		if !w.checked && w.wantedAt > 0 && pl.Now < w.wantedAt+hurryFor {
-			pl.Effects.Lanes.BacklogsDue = true
+		if !w.checked && w.wantedAt > 0 && pl.leader.Now < w.wantedAt+hurryFor {
+			pl.leader.Effects.Lanes.BacklogsDue = true
 		}
 	}
-	if pl.Observed.ExpectsFirstFetch(pl.Now) {
-		pl.Effects.Lanes.BacklogsDue = true
+	if pl.group.Observed.ExpectsFirstFetch(pl.leader.Now) {
+		pl.leader.Effects.Lanes.BacklogsDue = true
 	}
 	return news || pl.openingsDue()
 }
 
 // ReviewFacts reports whether the facts about the members call for a new target. pl may be nil.
 func (pl *Planner) ReviewFacts() (news bool) {
-	if pl == nil || !pl.Config.Lanes.Inspects || !pl.serves() {
+	if pl == nil || !pl.leader.Config.Lanes.Inspects || !pl.serves() {
 		return false
 	}
 	before := pl.host.Replans()
 	pl.takeSkips()
 	pl.watchdog.rememberHabits()
-	news = pl.watcher.endSplitChecks() || !slices.Equal(pl.observed, pl.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
+	news = pl.watcher.endSplitChecks() || !slices.Equal(pl.observed, pl.group.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
 		pl.host.Replans() != before
 	if news {
 		pl.host.Replan()
@@ -90,15 +90,15 @@ func (ws *Watcher) endSplitChecks() bool {
 			continue
 		}
 		if w.wantedAt == 0 {
-			w.wantedAt = ws.Now
+			w.wantedAt = ws.leader.Now
 		}
 		if _, known := patience[key.Topic]; !known {
-			patience[key.Topic] = ws.Observed.Patience(key.Topic)
+			patience[key.Topic] = ws.group.Observed.Patience(key.Topic)
 		}
 		waiting = append(waiting, w)
 		until = max(until, w.wantedAt+patience[key.Topic])
 	}
-	ended := ws.Now >= until || ws.LaneOptions(ws.Name).Force
+	ended := ws.leader.Now >= until || ws.lanes.Options(ws.group.Name).Force
 	for _, w := range waiting {
 		w.checked = ended
 	}
@@ -111,7 +111,7 @@ func (pl *Planner) findObserved() {
 		return
 	}
 	pl.watchdog.rememberHabits()
-	pl.observed, pl.oldFetchers = pl.Observed.Findings(), pl.findOldFetchers()
+	pl.observed, pl.oldFetchers = pl.group.Observed.Findings(), pl.findOldFetchers()
 	for _, f := range pl.observed {
 		if !observe.IsHabit(f.Cause) {
 			pl.watchdog.find(f)
@@ -127,7 +127,7 @@ func (pl *Planner) findObserved() {
 // findOldFetchers returns the members that hold whole partitions only, because of their Fetch version.
 func (pl *Planner) findOldFetchers() (members []*Member) {
 	for _, mb := range pl.host.Members() {
-		if pl.Observed.OldFetch(mb.ID) && !pl.LaneOptions(pl.Name).Force {
+		if pl.group.Observed.OldFetch(mb.ID) && !pl.lanes.Options(pl.group.Name).Force {
 			members = append(members, mb)
 		}
 	}
@@ -141,11 +141,11 @@ func (ws *Watcher) takeRefusal(w *watch, b *event.Backlog) (news bool) {
 	case i >= 0:
 		r := &b.Ranges[i]
 		if w.refusal == nil {
-			w.refusal = &refusal{Finding: lane.Indivisible(b.Topic, b.Partition, r.Next.Offset, r.Refused), since: ws.Now}
+			w.refusal = &refusal{Finding: lane.Indivisible(b.Topic, b.Partition, r.Next.Offset, r.Refused), since: ws.leader.Now}
 			news = true
 		}
 		level := !slices.ContainsFunc(b.Ranges, func(r event.RangeBacklog) bool { return r.Refused == "" })
-		if !w.refusal.blocked && (level || ws.Now >= w.refusal.since+refusedPatience) {
+		if !w.refusal.blocked && (level || ws.leader.Now >= w.refusal.since+refusedPatience) {
 			w.refusal.blocked = true
 			news = true
 		}
@@ -164,7 +164,7 @@ func (ws *Watcher) takeRefusal(w *watch, b *event.Backlog) (news bool) {
 
 // refusalAt returns the refusal that limits a partition, or nil.
 func (ws *Watcher) refusalAt(key layout.Key) *refusal {
-	if w := ws.watchAt(key); w != nil && !ws.LaneOptions(ws.Name).Force {
+	if w := ws.watchAt(key); w != nil && !ws.lanes.Options(ws.group.Name).Force {
 		return w.refusal
 	}
 	return nil
@@ -175,38 +175,38 @@ func (ws *Watcher) isSafeToSplit(ts *topicSet, key layout.Key) bool {
 	switch w := ws.watchAt(key); {
 	case ws.refusalAt(key) != nil:
 		return false
-	case !ws.Config.Lanes.Inspects || ws.hasLanes(key):
+	case !ws.leader.Config.Lanes.Inspects || ws.hasLanes(key):
 		return true
 	case w == nil || !w.checked || len(w.ends) == 0:
 		return false
-	case ws.Observed.Unguarded():
+	case ws.group.Observed.Unguarded():
 		return true
 	}
 	readers, others := 0, 0
 	for _, mb := range ts.members {
-		if allowed, _ := ws.Observed.MayRead(mb.ID, key.Topic); allowed {
+		if allowed, _ := ws.group.Observed.MayRead(mb.ID, key.Topic); allowed {
 			readers += len(mb.Workers)
 		} else {
 			others++
 		}
 	}
-	return others == 0 || readers > int(ws.Durable.Topic(key.Topic).Partitions) || readers > 1 && !ts.crowded
+	return others == 0 || readers > int(ws.leader.Durable.Topic(key.Topic).Partitions) || readers > 1 && !ts.crowded
 }
 
 // keptOut reports whether a plain member must stay out of the scope of its topic set's topics, and whether that is so only until its
 // permissions are known. Until then a client that is in the scope already goes on, and nothing is split further.
 func (pl *Planner) keptOut(ts *topicSet, mb *Member) (out, unchecked bool) {
-	if !pl.Config.Lanes.Inspects || !pl.serves() {
+	if !pl.leader.Config.Lanes.Inspects || !pl.serves() {
 		return false, false
 	}
 	for _, topic := range ts.laneTopics {
-		switch allowed, known := pl.Observed.MayRead(mb.ID, topic); {
+		switch allowed, known := pl.group.Observed.MayRead(mb.ID, topic); {
 		case slices.Contains(pl.oldFetchers, mb):
 			mb.noLanes = "its Fetch version is too old for lanes"
 			return true, false
 		case !known:
 			unchecked = true
-			out = out || pl.Tables.Of(topic).Table().CountOf(pl.LaneClient(mb.Client)) == 0
+			out = out || pl.lanes.Tables.Of(topic).Table().CountOf(pl.lanes.Client(mb.Client)) == 0
 		case !allowed:
 			mb.noLanes = "it lacks READ on topic " + topic
 			return true, false

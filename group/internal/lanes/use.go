@@ -78,12 +78,12 @@ func cohortsOf(st *image.State, subscribers []subscriber) (cohorts []*cohort, co
 // needsLanes reports whether a group of these members has to be a range group for the sake of lanes. A member that has been shown lanes
 // must not become a classic leader: it would assign them beside their whole partition. complete is as for cohortsOf.
 func needsLanes(g *kind.Group, subscribers []subscriber, enabled bool) (needs, complete bool) {
-	if !g.Config.Lanes.Enabled || !enabled && g.Durable.LaneChanges() == 0 {
+	if !g.Leader.Config.Lanes.Enabled || !enabled && g.Leader.Durable.LaneChanges() == 0 {
 		return false, true
 	}
 	for _, s := range subscribers {
 		for _, name := range s.topics {
-			if table := g.Durable.LaneTable(name); table != nil && (table.CountOf(lane.Client(s.client)) > 0 || isSplit(g.Image, table)) {
+			if table := g.Leader.Durable.LaneTable(name); table != nil && (table.CountOf(lane.Client(s.client)) > 0 || isSplit(g.Image, table)) {
 				return true, true
 			}
 		}
@@ -91,13 +91,13 @@ func needsLanes(g *kind.Group, subscribers []subscriber, enabled bool) (needs, c
 	if !enabled {
 		return false, true
 	}
-	if g.Now < g.Loads.UnevenUntil && len(subscribers) > 1 {
+	if g.Leader.Now < g.Loads.UnevenUntil && len(subscribers) > 1 {
 		return true, true
 	}
 	if layout.HasSplit(g.Image) || expectsParks(g) { // the next member may subscribe to that topic
 		return true, true
 	}
-	cohorts, complete := cohortsOf(g.Durable, subscribers)
+	cohorts, complete := cohortsOf(g.Leader.Durable, subscribers)
 	return slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded }), complete
 }
 
@@ -119,7 +119,7 @@ func Unfit(g *kind.Group) string {
 			", as Kafka Streams does; give such an application a view (coordinatord views create)"
 	}
 	for _, s := range plainSubscribers(im) {
-		if v := layout.ViewAmong(&g.Config, s.topics); v != "" {
+		if v := layout.ViewAmong(&g.Leader.Config, s.topics); v != "" {
 			return "it reads the view " + v + ", which has no lanes; subscribe to the topic itself, or give the view more partitions"
 		}
 	}
@@ -148,15 +148,15 @@ func Wanted(g *kind.Group) (wants, complete bool) {
 // start at its lowest lane; or it parks keys.
 func Resumed(g *kind.Group, topics []string) bool {
 	return !g.Busy && g.Image != nil && len(g.Image.Members) == 0 && g.State == kind.StateEmpty && (layout.HasSplit(g.Image) || expectsParks(g)) &&
-		(g.LaneMode(g.Name).Enabled() || g.Levels(g.Name) && g.Image.LaneSpread() > 0) && layout.ViewAmong(&g.Config, topics) == ""
+		(g.LaneState.Mode(g.Name).Enabled() || g.LaneState.Levels(g.Name) && g.Image.LaneSpread() > 0) && layout.ViewAmong(&g.Leader.Config, topics) == ""
 }
 
 // NeededAtJoin reports whether new members make the stored generation of a classic group need lanes, and a classic rebalance before them
 // would be of no use, or cost a long poll.
 func NeededAtJoin(g *kind.Group, joins []*event.Join) bool {
 	im := g.Image
-	if g.Busy || im == nil || im.IsRange() || im.IsConsumer() || !g.LaneMode(g.Name).Enabled() ||
-		len(im.Members) == 0 || len(im.Members)+len(joins) > g.Config.MaxSize || Unfit(g) != "" {
+	if g.Busy || im == nil || im.IsRange() || im.IsConsumer() || !g.LaneState.Mode(g.Name).Enabled() ||
+		len(im.Members) == 0 || len(im.Members)+len(joins) > g.Leader.Config.MaxSize || Unfit(g) != "" {
 		return false
 	}
 	subscribers := plainSubscribers(im)
@@ -167,8 +167,8 @@ func NeededAtJoin(g *kind.Group, joins []*event.Join) bool {
 		}
 		subscribers = append(subscribers, subscribers[0])
 	}
-	cohorts, _ := cohortsOf(g.Durable, subscribers)
-	interval := g.Commits.Pace(g.Now, false).Interval
+	cohorts, _ := cohortsOf(g.Leader.Durable, subscribers)
+	interval := g.Commits.Pace(g.Leader.Now, false).Interval
 	skips := joins[0].Subscription.Cooperative || interval == 0 || interval >= longFirstPoll
 	return slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded && (skips || !c.hasOffsets(im)) })
 }
@@ -179,7 +179,7 @@ func NeededByRemaining(g *kind.Group, members []*image.RangeMember) bool {
 	for i, sm := range members {
 		subscribers[i] = subscriberOf(&sm.Member, sm)
 	}
-	needs, _ := needsLanes(g, subscribers, g.LaneMode(g.Name).Enabled())
+	needs, _ := needsLanes(g, subscribers, g.LaneState.Mode(g.Name).Enabled())
 	return needs
 }
 
@@ -194,12 +194,12 @@ func subscribersOf(g *kind.Group, members []*Member) []subscriber {
 
 // NeededBy reports whether a range group has to stay one for the lanes of its present members.
 func NeededBy(g *kind.Group, members []*Member) bool {
-	needs, _ := needsLanes(g, subscribersOf(g, members), g.LaneMode(g.Name).Enabled())
+	needs, _ := needsLanes(g, subscribersOf(g, members), g.LaneState.Mode(g.Name).Enabled())
 	return needs
 }
 
 // InUse reports whether a range group needs a [Planner].
 func InUse(g *kind.Group, members []*Member) bool {
-	return g.LaneMode(g.Name).Enabled() || layout.HasSplit(g.Image) ||
-		g.Durable.LaneChanges() > 0 && slices.ContainsFunc(members, func(mb *Member) bool { return mb.Plain }) && NeededBy(g, members)
+	return g.LaneState.Mode(g.Name).Enabled() || layout.HasSplit(g.Image) ||
+		g.Leader.Durable.LaneChanges() > 0 && slices.ContainsFunc(members, func(mb *Member) bool { return mb.Plain }) && NeededBy(g, members)
 }

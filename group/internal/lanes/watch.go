@@ -8,7 +8,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
-	"github.com/coordinatord/coordinatord/group/internal/outage"
 	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -35,7 +34,7 @@ type watch struct {
 	backlogs backlogs
 	advanced map[keyrange.Range]advance
 	claim    claim
-	service  outage.Service
+	service  kafkaService
 	splitCheck
 	trails   map[keyrange.Range]metadataTrail
 	retrying bool // see [Watcher.takeRetries]
@@ -91,7 +90,7 @@ func (ws *Watcher) CursorsOf(pi *image.PartitionImage) (cursors []event.RangeBac
 	w, logStart := ws.watchAt(key), ws.host.Log(key).Start
 	for r := range pi.Cut() {
 		low, _ := pi.Frontier.Low(r)
-		c := event.RangeBacklog{Range: r, From: low.Offset, Reading: ws.Observed.Reading(pi, r)}
+		c := event.RangeBacklog{Range: r, From: low.Offset, Reading: ws.group.Observed.Reading(pi, r)}
 		if c.From < logStart && ws.host.PassesDeleted(key, r, low.Offset) {
 			c.From = logStart
 		}
@@ -117,7 +116,7 @@ func (ws *Watcher) TakeAccess(b *event.Backlog) (news bool) {
 
 // takeBacklogs stores the next record of each lane. There is no news while all lanes rest at the end of the log.
 func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Backlog) (news bool) {
-	uncommitted := ws.Image.Uncommitted(pi)
+	uncommitted := ws.group.Image.Uncommitted(pi)
 	empty := uncommitted && (b.Start == b.End.Offset || ws.nothingToRead(pi, w, b.End.Offset)) && (pi.Lanes != nil || !ws.mayElect())
 	if len(w.ends) == 0 || uncommitted != w.uncommitted || empty != w.empty {
 		w.uncommitted, w.empty = uncommitted, empty
@@ -126,22 +125,22 @@ func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Bac
 	}
 	switch len(w.ends) {
 	case 0:
-		w.since = ws.Now
+		w.since = ws.leader.Now
 	case endSamples:
 		w.ends = slices.Delete(w.ends, 0, 1)
 	}
-	w.ends = append(w.ends, endSample{ws.Now, b.End.Offset})
+	w.ends = append(w.ends, endSample{ws.leader.Now, b.End.Offset})
 	w.backlogs = slices.Grow(w.backlogs[:0], len(b.Ranges))
-	w.service.Note(b.AskedAt, ws.Now)
+	w.service.note(b.AskedAt, ws.leader.Now)
 	for _, r := range b.Ranges {
 		if !r.Reading.Fetched {
-			r.Reading.Idle = w.service.ServedSince(ws.Now - r.Reading.Idle)
+			r.Reading.Idle = w.service.servedSince(ws.leader.Now - r.Reading.Idle)
 		}
 		if r.Pending && r.Reading.DaemonGone {
 			ws.excuseOwner(pi, r.Range)
 		}
 		atEnd := !r.Pending && r.Next.Offset >= b.Limit
-		w.backlogs.add(backlog{RangeBacklog: r, askedAt: b.AskedAt, foundAt: ws.Now, atEnd: atEnd})
+		w.backlogs.add(backlog{RangeBacklog: r, askedAt: b.AskedAt, foundAt: ws.leader.Now, atEnd: atEnd})
 		waits := pi.IsParked(r.Range) && r.Pending && r.Next.Offset <= r.From+1
 		news = news || !waits && (!atEnd || b.Split && r.From < r.Next.Offset)
 	}
@@ -151,7 +150,7 @@ func (ws *Watcher) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Bac
 
 // isOld reports whether the lookups after a result have failed.
 func (ws *Watcher) isOld(b *backlog) bool {
-	return ws.Now-b.foundAt > outage.After+2*(b.foundAt-b.askedAt)
+	return ws.leader.Now-b.foundAt > outageAfter+2*(b.foundAt-b.askedAt)
 }
 
 // DelayOf returns the age of a lane's oldest unprocessed record at its owner's last commit. Measured then, it does not depend on the commit

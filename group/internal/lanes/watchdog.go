@@ -102,7 +102,7 @@ type resumption struct {
 
 // loadMemory begins with the stored memory, whose findings are logged already.
 func (wd *Watchdog) loadMemory() {
-	wd.memory, wd.movingAt = wd.Durable.LaneGuard(wd.Name), wd.Now
+	wd.memory, wd.movingAt = wd.leader.Durable.LaneGuard(wd.group.Name), wd.leader.Now
 	wd.splits, wd.merged = make(map[layout.Key]*split), make(map[layout.Key]*merged)
 	for _, k := range wd.memory.Kept {
 		wd.findings = append(wd.findings, wd.effective(k.Finding))
@@ -110,7 +110,7 @@ func (wd *Watchdog) loadMemory() {
 	for _, m := range wd.memory.Merges {
 		wd.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] = &merged{offset: m.Offset}
 	}
-	for _, pi := range wd.Image.Ranges.Partitions {
+	for _, pi := range wd.group.Image.Ranges.Partitions {
 		if pi.Lanes == nil {
 			continue
 		}
@@ -130,8 +130,8 @@ func (wd *Watchdog) storeMemory() {
 	}
 	if wd.unstored {
 		wd.unstored = false
-		record := &image.LaneGuard{Group: wd.Name, Memory: wd.memory.Clone()}
-		wd.Propose(record, &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
+		record := &image.LaneGuard{Group: wd.group.Name, Memory: wd.memory.Clone()}
+		wd.leader.Propose(record, &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
 	}
 }
 
@@ -140,13 +140,13 @@ func (wd *Watchdog) step() {
 	if !wd.mode.Enabled() {
 		return
 	}
-	if hasControlGroup(wd.Group) != slices.ContainsFunc(wd.findings, func(f lane.Finding) bool { return f.Cause == lane.CauseElection }) {
+	if hasControlGroup(wd.group) != slices.ContainsFunc(wd.findings, func(f lane.Finding) bool { return f.Cause == lane.CauseElection }) {
 		wd.host.Replan()
 	}
 	wd.followMerges()
 	facts := wd.facts()
 	if state := wd.memory.State; facts.Lanes > 0 && (state == guard.Whole || state == guard.BackedOff) {
-		wd.memory.Begin(wd.Commits.Pace(wd.Now, wd.backlog))
+		wd.memory.Begin(wd.group.Commits.Pace(wd.leader.Now, wd.backlog))
 	}
 	wd.memory.Step(&facts)
 	wd.storeMemory()
@@ -169,13 +169,13 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 		return
 	}
 	for _, t := range r.Topics {
-		id := wd.Durable.PresentID(t.Name, t.ID)
+		id := wd.leader.Durable.PresentID(t.Name, t.ID)
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			key := layout.NewKey(t.Name, id, p.Partition)
 			pi, whole := wd.partitionOf(key), p.Form == image.CommitPlain
 			if whole && pi != nil && p.Position.Offset > pi.Frontier.LowWatermark().Offset && wd.host.HoldsWhole(mb, key) {
-				mb.busy.Advanced(wd.Now, partitionRange{key, keyrange.Whole()}, p.Position.Offset, p.End)
+				mb.busy.Advanced(wd.leader.Now, partitionRange{key, keyrange.Whole()}, p.Position.Offset, p.End)
 			}
 			switch {
 			case !wd.mode.Enabled(): // the way back needs no more
@@ -201,19 +201,19 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 	low, _ := pi.Frontier.Low(e.Range)
 	if e.Position.Offset <= low.Offset || e.Position == w.advanced[e.Range].to { // an old commit is raised to an advance in flight
 		if b := w.backlogs.of(e.Range); (heldLane{RangeBacklog: &b.RangeBacklog}).isAhead() {
-			wd.stuckFrom = cmp.Or(wd.stuckFrom, wd.Now)
-			wd.stuckAt = wd.Now
+			wd.stuckFrom = cmp.Or(wd.stuckFrom, wd.leader.Now)
+			wd.stuckAt = wd.leader.Now
 		}
 		return
 	}
-	mb.busy.Advanced(wd.Now, partitionRange{layout.KeyOf(pi), e.Range}, e.Position.Offset, end)
+	mb.busy.Advanced(wd.leader.Now, partitionRange{layout.KeyOf(pi), e.Range}, e.Position.Offset, end)
 	wd.stuckFrom, wd.stuckAt = 0, 0
 	s := wd.splitOf(pi)
 	if s.first == nil {
 		s.first = new(e.Range)
 	}
 	s.committed = max(s.committed, e.Position.Offset)
-	wd.movingAt = wd.Now
+	wd.movingAt = wd.leader.Now
 	wd.memory.Progressed(s.first.Overlap(e.Range).Empty())
 }
 
@@ -224,7 +224,7 @@ func (wd *Watchdog) LaneResumed(topic string, id image.TopicID, l lane.Lane) {
 		return
 	}
 	if s, lease := wd.splitOf(pi), pi.SoleOwner(l.Range).Lease; s.resumed[l.Range].lease != lease {
-		s.resumed[l.Range] = resumption{lease, wd.Now}
+		s.resumed[l.Range] = resumption{lease, wd.leader.Now}
 		s.cut = nil
 	}
 }
@@ -251,12 +251,12 @@ func (wd *Watchdog) isUnproven(s *split) bool {
 }
 
 func (wd *Watchdog) facts() guard.Facts {
-	f := guard.Facts{Wall: wd.Wall, Known: true}
+	f := guard.Facts{Wall: wd.leader.Wall, Known: true}
 	held := make([]heldLane, 0, wd.heldLanes)
 	backlog := false
-	for _, pi := range wd.Image.Ranges.Partitions {
+	for _, pi := range wd.group.Image.Ranges.Partitions {
 		switch w := wd.watcher.watches[layout.KeyOf(pi)]; {
-		case w == nil || layout.Outdated(wd.Group, pi):
+		case w == nil || layout.Outdated(wd.group, pi):
 		case pi.Lanes == nil:
 			backlog = backlog || w.backlogs.of(keyrange.Whole()).Pending
 		default:
@@ -282,7 +282,7 @@ func (wd *Watchdog) facts() guard.Facts {
 		wd.stuckFrom, wd.stuckAt = 0, 0
 	}
 	if !ahead {
-		wd.movingAt = wd.Now
+		wd.movingAt = wd.leader.Now
 		f.Uncommitted = 0
 	}
 	f.Recommitted = wd.stuckAt - wd.stuckFrom
@@ -338,9 +338,9 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []guard.Unfetched) {
 			taker = taker || other.isFetched() && other.owner != h.owner && other.owner.noLanes == "" && other.pi.Topic == h.pi.Topic
 			fetchesOthers = fetchesOthers || other.isFetched() && other.owner == h.owner && other.pi == h.pi
 		}
-		number, _ := NumberOf(wd.Group, layout.KeyOf(h.pi), h.Range)
+		number, _ := NumberOf(wd.group, layout.KeyOf(h.pi), h.Range)
 		out = append(out, guard.Unfetched{
-			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.busy.Unexcused(wd.Now, idle) < guard.MinPatience,
+			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.busy.Unexcused(wd.leader.Now, idle) < guard.MinPatience,
 			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + layout.KeyOf(h.pi).String(),
 			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
 			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*guard.MinPatience),
@@ -357,7 +357,7 @@ func (wd *Watchdog) unfetchedFor(h heldLane) time.Duration {
 	}
 	idle := min(h.Reading.Idle, h.Age)
 	if r := wd.splitOf(h.pi).resumed[h.Range]; r.lease == h.pi.SoleOwner(h.Range).Lease {
-		return min(idle, wd.Now-r.at)
+		return min(idle, wd.leader.Now-r.at)
 	}
 	if h.Reading.Idle < h.owner.Rebalance {
 		return 0
@@ -367,12 +367,12 @@ func (wd *Watchdog) unfetchedFor(h heldLane) time.Duration {
 
 // whyNoFallBack returns the reason why the watchdog may not merge the group's lanes; "" if it may. fetched says that a member has fetched one.
 func (wd *Watchdog) whyNoFallBack(fetched bool) string {
-	switch byName := wd.NoMergeByDefault(wd.Name); {
-	case wd.LaneOptions(wd.Name).Force:
+	switch byName := wd.lanes.NoMergeByDefault(wd.group.Name); {
+	case wd.lanes.Options(wd.group.Name).Force:
 		return "the group has --force"
 	case wd.probeImminent():
 		return "a probe looks for a bad record"
-	case wd.Image.HasParks():
+	case wd.group.Image.HasParks():
 		return "a key is parked"
 	case wd.mode == lane.NoMerge && !byName:
 		return "the group has --no-merge"

@@ -31,14 +31,14 @@ type merged struct {
 // noteMerged begins to follow a partition that has become whole.
 func (wd *Watchdog) noteMerged(key layout.Key) {
 	pi := wd.partitionOf(key)
-	if pi == nil || wd.Image.Uncommitted(pi) || wd.merged[key] != nil {
+	if pi == nil || wd.group.Image.Uncommitted(pi) || wd.merged[key] != nil {
 		return
 	}
 	offset := pi.Frontier.LowWatermark().Offset
-	if granted, ok := wd.Observed.OffsetAtGrant(key.Topic, key.Partition); ok { // its owner may have committed since
+	if granted, ok := wd.group.Observed.OffsetAtGrant(key.Topic, key.Partition); ok { // its owner may have committed since
 		offset = min(offset, granted)
 	}
-	wd.merged[key] = &merged{offset: offset, at: wd.Now}
+	wd.merged[key] = &merged{offset: offset, at: wd.leader.Now}
 	wd.memory.Merged(guard.Merge{Topic: key.Topic, ID: key.ID, Partition: key.Partition, Offset: offset})
 }
 
@@ -80,13 +80,13 @@ func (wd *Watchdog) followMerge(key layout.Key, m *merged) bool {
 	case r.FirstKnown && r.First < m.offset-1: // a client may fetch its last processed record again
 		wd.keepRewind(key, m, "fetched from offset "+strconv.FormatInt(r.First, 10))
 		return false
-	case b.From > m.offset && (r.FirstKnown || wd.Now-r.GrantedAt >= mergedWatch):
+	case b.From > m.offset && (r.FirstKnown || wd.leader.Now-r.GrantedAt >= mergedWatch):
 		return false
 	case r.Fetched:
-		return b.Pending || wd.Now-r.GrantedAt < mergedWatch
+		return b.Pending || wd.leader.Now-r.GrantedAt < mergedWatch
 	case b.Pending && min(r.Idle, b.Age) >= mergedPatience:
 		m.stalled = true
-		if owner.busy.Unexcused(wd.Now, min(r.Idle, b.Age)) < mergedPatience {
+		if owner.busy.Unexcused(wd.leader.Now, min(r.Idle, b.Age)) < mergedPatience {
 			break
 		}
 		wd.keep(lane.Finding{

@@ -50,7 +50,7 @@ func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
 	rebalances := !sameMembers || awaited && divisible > ts.balance.divisible
 	changed := rebalances || orphans || !slices.Equal(pool, ts.balance.pool)
 	ts.balance.pool, ts.balance.divisible = pool, divisible
-	if !changed || ts.balance.State() == balance.BySlots && (!rebalances || pl.Now >= pl.Loads.UnevenUntil) {
+	if !changed || ts.balance.State() == balance.BySlots && (!rebalances || pl.leader.Now >= pl.group.Loads.UnevenUntil) {
 		return ts.balance.State() != balance.BySlots
 	}
 	d := ts.balance.Redivide(pl.workOf(ts, func() *budget { return b }))
@@ -62,10 +62,10 @@ func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
 
 // balance lets the balancers measure and decide, while the group has its target.
 func (pl *Planner) balance() {
-	if !pl.mode.Enabled() || pl.host.ReplanIsDue() || pl.Now < pl.balanceAt || pl.probeImminent() {
+	if !pl.mode.Enabled() || pl.host.ReplanIsDue() || pl.leader.Now < pl.balanceAt || pl.probeImminent() {
 		return
 	}
-	pl.balanceAt = pl.Now + layout.LookupInterval/4
+	pl.balanceAt = pl.leader.Now + layout.LookupInterval/4
 	for _, ts := range pl.topicSets {
 		state := ts.balance.State()
 		if !ts.undecided && !ts.unsure && ts.gatherings == nil && pl.holdsTarget(ts) {
@@ -112,12 +112,12 @@ func (pl *Planner) balanceTopicSet(ts *topicSet) {
 		}
 	}
 	pl.host.Replan()
-	loads.NoticeDivision(pl.Group, d, pl.host.Owner(d.Worker).ID)
+	loads.NoticeDivision(pl.group, d, pl.host.Owner(d.Worker).ID)
 }
 
 // workOf returns the balancer's input for the pieces of a topic set.
 func (pl *Planner) workOf(ts *topicSet, budget func() *budget) *balance.Input {
-	in := &balance.Input{Now: pl.Now, MaxOwners: max(1, pl.Config.MaxOwners), Members: make([]balance.Member, len(ts.pool))}
+	in := &balance.Input{Now: pl.leader.Now, MaxOwners: max(1, pl.leader.Config.MaxOwners), Members: make([]balance.Member, len(ts.pool))}
 	in.MaySplit = func(i int, r keyrange.Range) bool {
 		may := budget().split(ts.copartitions[i], r)
 		ts.copartitions[i].limited = ts.copartitions[i].limited || !may
@@ -133,7 +133,7 @@ func (pl *Planner) workOf(ts *topicSet, budget func() *budget) *balance.Input {
 	for _, cp := range ts.copartitions {
 		out := balance.Column{Splittable: ts.splits && cp.splittable, Limited: cp.limited || (cp.crowded || cp.hot) && !cp.splittable}
 		for _, key := range cp.keys {
-			out.Logs = append(out.Logs, loads.Of(pl.Group, key))
+			out.Logs = append(out.Logs, loads.Of(pl.group, key))
 		}
 		for _, p := range cp.unparked() {
 			piece, owner := balance.Piece{Range: p.Range, Owner: p.Owner}, members[p.Owner]
@@ -142,7 +142,7 @@ func (pl *Planner) workOf(ts *topicSet, budget func() *budget) *balance.Input {
 			}
 			for _, key := range cp.keys {
 				if !pl.watcher.AddProgress(&piece, key, owner) {
-					loads.AddProgress(pl.Group, &piece, key, owner.CommittedAt)
+					loads.AddProgress(pl.group, &piece, key, owner.CommittedAt)
 				}
 			}
 			out.Pieces = append(out.Pieces, piece)
@@ -157,7 +157,7 @@ func (pl *Planner) commitTimeOf(w keyrange.Worker) time.Duration {
 	if mb := pl.host.Owner(w); mb != nil && mb.Plain {
 		return mb.CommittedAt
 	}
-	return pl.Now
+	return pl.leader.Now
 }
 
 // AddProgress adds one partition to a piece by the last search for its next record, and reports whether there was one. ws may be nil.
@@ -166,7 +166,7 @@ func (ws *Watcher) AddProgress(p *balance.Piece, key layout.Key, owner *balance.
 	if w == nil {
 		return false
 	}
-	log, pi := loads.Of(ws.Group, key), ws.partitionOf(key)
+	log, pi := loads.Of(ws.group, key), ws.partitionOf(key)
 	b, searched := w.backlogs.find(p.Range)
 	if !searched || pi == nil || !ws.hasCommit(key) {
 		return false
@@ -189,9 +189,9 @@ func (ws *Watcher) AddProgress(p *balance.Piece, key layout.Key, owner *balance.
 
 // isHot reports whether any of some partitions is divided by its work, or has a backlog for which it may be.
 func (pl *Planner) isHot(ts *topicSet, keys ...layout.Key) bool {
-	return ts.owners > 1 && !pl.Config.SplitByCounts && pl.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
-		l := loads.Of(pl.Group, key)
-		return l.Hot() || l.Behind() && pl.Now < pl.Loads.UnevenUntil
+	return ts.owners > 1 && !pl.leader.Config.SplitByCounts && pl.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
+		l := loads.Of(pl.group, key)
+		return l.Hot() || l.Behind() && pl.leader.Now < pl.group.Loads.UnevenUntil
 	})
 }
 

@@ -49,7 +49,7 @@ func Around(r keyrange.Range, parks []image.Park) []keyrange.Range {
 
 // Outdated reports whether a partition's log cannot be queried: its topic is unknown at present, or was recreated.
 func Outdated(g *kind.Group, pi *image.PartitionImage) bool {
-	t := g.Durable.Topic(pi.Topic)
+	t := g.Leader.Durable.Topic(pi.Topic)
 	return !t.Exists() || t.ID != pi.ID
 }
 
@@ -64,7 +64,7 @@ func HasSplit(im *image.Group) bool {
 }
 
 // ReturnsToKafka reports whether a group is about to return to Kafka.
-func ReturnsToKafka(g *kind.Group) bool { return g.Releases[g.Name] != nil }
+func ReturnsToKafka(g *kind.Group) bool { return g.LaneState.Releases[g.Name] != nil }
 
 // Moment formats a time for a description.
 func Moment(unixMilli int64) string { return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339) }

@@ -27,32 +27,32 @@ func Of(g *kind.Group, key layout.Key) *balance.Log { return g.Loads.Of(kind.Loa
 // FollowsEnd reports whether the group is at work on a partition, so that its log end is needed.
 func FollowsEnd(g *kind.Group, key layout.Key) bool {
 	at, ok := progressOf(g.Image, key)
-	return ok && Of(g, key).Active(g.Now, at.Offset, activeFor)
+	return ok && Of(g, key).Active(g.Leader.Now, at.Offset, activeFor)
 }
 
 // ForgetDeleted drops the logs of deleted topics.
 func ForgetDeleted(g *kind.Group) {
 	maps.DeleteFunc(g.Loads.Logs, func(key kind.LoadKey, _ *balance.Log) bool {
-		t := g.Durable.Topic(key.Topic)
+		t := g.Leader.Durable.Topic(key.Topic)
 		return !t.Exists() || t.ID != key.ID
 	})
 }
 
 // ListLogEnds adds the lookups of a classic or consumer group with lanes switched on to the effects.
 func ListLogEnds(g *kind.Group) {
-	if g.Config.SplitByCounts || g.Now-g.Loads.ListedAt < layout.LookupInterval/2 {
+	if g.Leader.Config.SplitByCounts || g.Leader.Now-g.Loads.ListedAt < layout.LookupInterval/2 {
 		return
 	}
-	g.Loads.ListedAt = g.Now
+	g.Loads.ListedAt = g.Leader.Now
 	ForgetDeleted(g)
 	for _, offsets := range g.Image.Topics {
-		t := g.Durable.Topic(offsets.Topic.Name)
+		t := g.Leader.Durable.Topic(offsets.Topic.Name)
 		offsets.Each(func(partition int32, _ image.Offset) {
 			if t.Exists() && partition < t.Partitions && FollowsEnd(g, layout.NewKey(t.Name, t.ID, partition)) {
 				of := event.GroupPartition{Group: g.Name, Topic: t.Name, ID: t.ID, Partition: partition}
-				b := event.Backlog{GroupPartition: of, AskedAt: g.Now, EndOnly: true}
+				b := event.Backlog{GroupPartition: of, AskedAt: g.Leader.Now, EndOnly: true}
 				b.WantsIsolation = Of(g, layout.NewKey(t.Name, t.ID, partition)).Deep()
-				g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
+				g.Leader.Effects.Lanes.Backlogs = append(g.Leader.Effects.Lanes.Backlogs, b)
 			}
 		})
 	}
@@ -67,14 +67,14 @@ func Note(g *kind.Group, results []event.Backlog) (behind bool) {
 			continue
 		}
 		l := Of(g, layout.NewKey(b.Topic, b.ID, b.Partition))
-		l.Note(g.Now, b.Limit, max(at.Offset, b.Start))
+		l.Note(g.Leader.Now, b.Limit, max(at.Offset, b.Start))
 		if b.Profile != nil {
 			l.Profile = b.Profile
 		}
 		behind = behind || l.Behind()
 	}
-	if behind && !g.Config.SplitByCounts && g.Loads.UnevenUntil < g.Now+unevenFor/2 && isUneven(g) {
-		g.Loads.UnevenUntil = g.Now + unevenFor
+	if behind && !g.Leader.Config.SplitByCounts && g.Loads.UnevenUntil < g.Leader.Now+unevenFor/2 && isUneven(g) {
+		g.Loads.UnevenUntil = g.Leader.Now + unevenFor
 	}
 	return behind
 }
@@ -84,7 +84,7 @@ func isUneven(g *kind.Group) bool {
 	var lags []int64
 	most, whole := int64(0), g.Image.WholeTopics()
 	for _, name := range whole.Topics() {
-		t := g.Durable.Topic(name)
+		t := g.Leader.Durable.Topic(name)
 		for n := int32(0); t.Exists() && n < t.Partitions; n++ {
 			l := Of(g, layout.NewKey(name, t.ID, n))
 			lags = append(lags, l.Lag())
@@ -133,5 +133,5 @@ func NoticeDivision(g *kind.Group, d *balance.Decision, memberID string) {
 	case balance.Idle, balance.Changed:
 		n.Reason = "it has hardly any records, and gets a share again"
 	}
-	g.Notice(n)
+	g.Leader.Notice(n)
 }

@@ -19,8 +19,10 @@ const factPatience = 5 * time.Second
 
 // Keeper is the leader's state of the rule for one range group.
 type Keeper struct {
-	*kind.Group
-	host Host
+	group  *kind.Group
+	leader *kind.LeaderState
+	lanes  *kind.LaneState
+	host   Host
 
 	// owed says that members, subscriptions or topics have changed, last at changedAt, and that the group has not come to rest since.
 	owed      bool
@@ -34,7 +36,9 @@ type Keeper struct {
 }
 
 // NewKeeper returns the state of a group that is at rest.
-func NewKeeper(group *kind.Group, host Host) Keeper { return Keeper{Group: group, host: host} }
+func NewKeeper(group *kind.Group, host Host) Keeper {
+	return Keeper{group: group, leader: group.Leader, lanes: group.LaneState, host: host}
+}
 
 // Inherit notes that a former leader may have begun a rebalance.
 func (k *Keeper) Inherit() { k.inherited = true }
@@ -83,7 +87,7 @@ func (k *Keeper) MayRejoin(mb *lanes.Member) bool {
 	case c == cleared, !mb.Holds, mb.Cooperative && !mb.MustRevoke:
 		return true
 	case c == inDoubt:
-		return k.Excuses(mb, k.Now) || k.cannotWait(mb)
+		return k.Excuses(mb, k.leader.Now) || k.cannotWait(mb)
 	}
 	return false
 }
@@ -132,7 +136,7 @@ func (k *Keeper) securePositions() clearance {
 		result, reason = k.secure(exposed)
 	}
 	k.noteDoubt(reason)
-	if !k.PositionsStored() && k.Positions().AnySecured() {
+	if !k.group.PositionsStored() && k.group.Positions().AnySecured() {
 		return storing
 	}
 	return result
@@ -140,7 +144,7 @@ func (k *Keeper) securePositions() clearance {
 
 // secure proposes the positions that are certain, and those in doubt whose revocation cannot wait.
 func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
-	commits := layout.HasAnyCommit(k.Group)
+	commits := layout.HasAnyCommit(k.group)
 	urgent := k.revokesUrgently()
 	likeKafka, mayWait := !urgent && k.rebalancesLikeKafka(), !urgent && !k.mergesOrParks()
 	waived := !urgent && k.waivesDoubts()
@@ -148,18 +152,18 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 	for _, e := range exposed {
 		rejoins := e.owner != nil && e.owner.Joining > 0
 		// Kafka would lose the position too. A group that never commits would replay records from it.
-		lost := !urgent && (k.Excuses(e.owner, k.Now) || k.owed && !e.quiet && (e.owner == nil || e.owner.Cooperative))
+		lost := !urgent && (k.Excuses(e.owner, k.leader.Now) || k.owed && !e.quiet && (e.owner == nil || e.owner.Cooperative))
 		switch {
 		case lost && (e.doubt != "" || !commits):
 		case !urgent && !commits && k.beginsAnew(&e):
 		case e.doubt == "":
 			secured = append(secured, e.Position)
 		case likeKafka || !e.atRisk || rejoins && !urgent:
-		case waived && (e.doubt == position.LongReplay || e.doubt == position.UnknownStart && k.outwaited(k.Now)):
+		case waived && (e.doubt == position.LongReplay || e.doubt == position.UnknownStart && k.outwaited(k.leader.Now)):
 			k.reportUnsecured(&e)
 		case mayWait && !k.cannotWait(e.owner):
 			result, reason = max(result, inDoubt), e.doubt.Reason(e.Topic, e.Partition)
-		case e.lacksFacts() && !rejoins && (k.reason == "" || k.Now < k.since+factPatience):
+		case e.lacksFacts() && !rejoins && (k.reason == "" || k.leader.Now < k.since+factPatience):
 			result, reason = storing, e.doubt.Reason(e.Topic, e.Partition)
 		default:
 			secured = append(secured, e.Position)
@@ -167,12 +171,12 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 	}
 	switch {
 	case len(secured) == 0:
-	case k.KeepsPositions():
-		next := k.Positions().Clone()
+	case k.group.KeepsPositions():
+		next := k.group.Positions().Clone()
 		for _, p := range secured {
 			next.Put(p)
 		}
-		k.StorePositions(next)
+		k.group.StorePositions(next)
 	case !likeKafka && mayWait && slices.ContainsFunc(exposed, func(e exposure) bool { return e.atRisk }):
 		result, reason = inDoubt, "waits for the end of the hand-over, since a partition has no commit"
 	}
@@ -182,10 +186,10 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 // beginsAnew reports whether an eager owner has come out of a rebalance that Kafka would have had too, has yet to ask for its offset, and
 // is not about to lose the partition. The known start is that of an earlier grant, and would take it back.
 func (k *Keeper) beginsAnew(e *exposure) bool {
-	if e.owner == nil || e.owner.Cooperative || rebalances(e.owner) || !k.owed && !k.justChanged(k.Now) {
+	if e.owner == nil || e.owner.Cooperative || rebalances(e.owner) || !k.owed && !k.justChanged(k.leader.Now) {
 		return false
 	}
-	s := k.Observed.StartOf(e.Topic, e.ID, e.Partition)
+	s := k.group.Observed.StartOf(e.Topic, e.ID, e.Partition)
 	return s.Unasked || s.Regained
 }
 
@@ -193,18 +197,18 @@ func (k *Keeper) beginsAnew(e *exposure) bool {
 // nor delivers the history of a topic.
 func (k *Keeper) waivesDoubts() bool {
 	switch {
-	case k.Image.HasParks():
+	case k.group.Image.HasParks():
 		return false
-	case k.LaneMode(k.Name).Enabled():
-		return k.LaneOptions(k.Name).Force
+	case k.lanes.Mode(k.group.Name).Enabled():
+		return k.lanes.Options(k.group.Name).Force
 	}
-	return k.Durable.LaneSwitch(k.Name).ForcedOff() && k.mergesOrParks()
+	return k.leader.Durable.LaneSwitch(k.group.Name).ForcedOff() && k.mergesOrParks()
 }
 
 // WhyNotLevelled returns why a group whose lanes were switched off without force goes on in them, unheld; "" if it does not. The merge
 // would either skip records or deliver old ones.
 func (k *Keeper) WhyNotLevelled() string {
-	if !k.host.Lanes().Levelling() || !k.Image.IsRange() || !layout.HasSplit(k.Image) || k.revokesUrgently() {
+	if !k.host.Lanes().Levelling() || !k.group.Image.IsRange() || !layout.HasSplit(k.group.Image) || k.revokesUrgently() {
 		return ""
 	}
 	for _, e := range k.exposures() {
@@ -220,8 +224,8 @@ func (k *Keeper) reportUnsecured(e *exposure) {
 		return
 	}
 	k.waived = true
-	k.Notice(event.Notice{
-		Kind: event.LanesWarning, Group: k.Name, Generation: k.Generation, Subject: event.AboutPartition(e.Topic, e.Partition),
+	k.leader.Notice(event.Notice{
+		Kind: event.LanesWarning, Group: k.group.Name, Generation: k.group.Generation, Subject: event.AboutPartition(e.Topic, e.Partition),
 		Reason: layout.NewKey(e.Topic, e.ID, e.Partition).String() + " has no commit, and starts by auto.offset.reset in this rebalance: " + string(e.doubt),
 	})
 }
@@ -242,12 +246,12 @@ func (k *Keeper) WhyUnsecured() string {
 
 func (k *Keeper) noteDoubt(reason string) {
 	if k.reason == "" {
-		k.since, k.reported = k.Now, false
+		k.since, k.reported = k.leader.Now, false
 	}
 	k.reason = reason
-	if reason != "" && !k.reported && k.Now >= k.since+factPatience {
+	if reason != "" && !k.reported && k.leader.Now >= k.since+factPatience {
 		k.reported = true
-		k.Notice(event.Notice{Kind: event.LanesWithheld, Group: k.Name, Generation: k.Generation, Reason: k.DoubtNote(reason)})
+		k.leader.Notice(event.Notice{Kind: event.LanesWithheld, Group: k.group.Name, Generation: k.group.Generation, Reason: k.DoubtNote(reason)})
 	}
 }
 
@@ -262,7 +266,7 @@ func (k *Keeper) DoubtNotes() []string {
 // DoubtNote turns a reason into a note for operators.
 func (k *Keeper) DoubtNote(reason string) string {
 	subject, command := "the new assignment ", "enable"
-	if k.Levels(k.Name) {
+	if k.lanes.Levels(k.group.Name) {
 		subject, command = "the merge ", "disable"
 	}
 	return subject + reason + "; restart the members, or end a wait for an unknown or old start with lanes " + command +
@@ -271,14 +275,14 @@ func (k *Keeper) DoubtNote(reason string) string {
 
 // revokesUrgently reports whether the group returns, falls back, is probed, or takes a parked key from its member.
 func (k *Keeper) revokesUrgently() bool {
-	return layout.ReturnsToKafka(k.Group) || k.host.Lanes().RevokesUrgently() ||
-		k.Image.HasParks() && slices.ContainsFunc(k.Image.Parked(), func(s image.ParkedSlot) bool { return s.Revoking })
+	return layout.ReturnsToKafka(k.group) || k.host.Lanes().RevokesUrgently() ||
+		k.group.Image.HasParks() && slices.ContainsFunc(k.group.Image.Parked(), func(s image.ParkedSlot) bool { return s.Revoking })
 }
 
 // mergesOrParks reports whether records wait for the next revocation: behind the holds of a merge, at a parked key, or in the hidden
 // partitions of a topic that has grown.
 func (k *Keeper) mergesOrParks() bool {
-	return k.Image.HasParks() || k.host.Lanes().MergesAny() || k.host.MustReleaseLanes()
+	return k.group.Image.HasParks() || k.host.Lanes().MergesAny() || k.host.MustReleaseLanes()
 }
 
 // cannotWait reports whether records stay unread until a member rejoins. nil stands for any member.
@@ -291,7 +295,7 @@ func (k *Keeper) cannotWait(mb *lanes.Member) bool {
 	}
 	for i := 0; mb.CanAcquire && i < len(k.host.Target().Parts); i++ {
 		key := k.host.Target().Parts[i]
-		pi := k.Image.Ranges.Partition(key.Topic, key.ID, key.Partition)
+		pi := k.group.Image.Ranges.Partition(key.Topic, key.ID, key.Partition)
 		if pi != nil && slices.ContainsFunc(k.host.Target().Pieces[i], func(p assignment.Piece) bool { return k.host.Owner(p.Worker) == mb && pi.FreeIn(p.Range) }) {
 			return true
 		}
@@ -310,29 +314,29 @@ func (k *Keeper) rebalancesLikeKafka() bool {
 
 // exposures lists the positions that a revocation could lose, as they would be secured.
 func (k *Keeper) exposures() (all []exposure) {
-	if !k.Config.Lanes.Inspects || k.host.Target() == nil || !slices.ContainsFunc(k.Image.Ranges.Partitions, k.isExposed) {
+	if !k.leader.Config.Lanes.Inspects || k.host.Target() == nil || !slices.ContainsFunc(k.group.Image.Ranges.Partitions, k.isExposed) {
 		return nil
 	}
-	committed, mayResumeAfter := make(map[string]bool), k.Observed.MayResumeAfter()
-	for _, pi := range k.Image.Ranges.Partitions {
-		if at, ok := k.Image.Committed(pi.Topic, pi.ID, pi.Partition); ok {
+	committed, mayResumeAfter := make(map[string]bool), k.group.Observed.MayResumeAfter()
+	for _, pi := range k.group.Image.Ranges.Partitions {
+		if at, ok := k.group.Image.Committed(pi.Topic, pi.ID, pi.Partition); ok {
 			committed[pi.Topic] = true
 			mayResumeAfter = mayResumeAfter && (at.Offset == 0 || at.Offset != k.host.Log(layout.KeyOf(pi)).End) // no record has that offset
 		}
 	}
-	for _, pi := range k.Image.Ranges.Partitions {
+	for _, pi := range k.group.Image.Ranges.Partitions {
 		if !k.isExposed(pi) {
 			continue
 		}
 		e, l := k.exposureOf(pi), k.host.Log(layout.KeyOf(pi))
-		if e.Start < 0 && k.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
+		if e.Start < 0 && k.group.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
 			continue
 		}
 		if l.Start < 0 || l.End < l.Start {
 			k.host.WantLookup(layout.KeyOf(pi))
 		}
 		evidence := position.Evidence{
-			Start: e.Start, Exact: e.Exact, Age: time.Duration(k.Wall-e.Since) * time.Millisecond,
+			Start: e.Start, Exact: e.Exact, Age: time.Duration(k.leader.Wall-e.Since) * time.Millisecond,
 			FromStart: e.FromStart, MayResumeAfter: mayResumeAfter, TopicCommitted: committed[pi.Topic], LogStart: l.Start, LogEnd: l.End,
 		}
 		e.Resume, e.doubt = evidence.Earliest()
@@ -345,7 +349,7 @@ func (k *Keeper) exposures() (all []exposure) {
 }
 
 func (k *Keeper) isExposed(pi *image.PartitionImage) bool {
-	return k.Image.Uncommitted(pi) && !k.Positions().Find(pi.Topic, pi.ID, pi.Partition).Secured() && k.Image.Ranges.PlainHolds(pi) && !layout.Outdated(k.Group, pi)
+	return k.group.Image.Uncommitted(pi) && !k.group.Positions().Find(pi.Topic, pi.ID, pi.Partition).Secured() && k.group.Image.Ranges.PlainHolds(pi) && !layout.Outdated(k.group, pi)
 }
 
 func (k *Keeper) exposureOf(pi *image.PartitionImage) exposure {
@@ -353,12 +357,12 @@ func (k *Keeper) exposureOf(pi *image.PartitionImage) exposure {
 		return exposure{
 			atRisk: true,
 			Topic:  pi.Topic, ID: pi.ID, Partition: pi.Partition, Start: pi.Frontier.LowWatermark().Offset, Exact: true, Since: pi.LowSince,
-			FromStart: k.BeginsAtStart(pi.Topic, pi.ID, pi.Partition),
+			FromStart: k.group.BeginsAtStart(pi.Topic, pi.ID, pi.Partition),
 		}
 	}
 	owner := k.host.Owner(pi.SoleOwner(keyrange.Whole()).Worker)
 	return exposure{
-		Position: k.PositionOf(pi.Topic, pi.ID, pi.Partition), owner: owner,
+		Position: k.group.PositionOf(pi.Topic, pi.ID, pi.Partition), owner: owner,
 		atRisk: owner == nil || !owner.Cooperative || k.host.WholeFor(k.host.Target().Of(layout.KeyOf(pi))) != owner,
 	}
 }

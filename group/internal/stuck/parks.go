@@ -84,7 +84,7 @@ func (f *FirstRecords) Follow(g *kind.Group, pi *image.PartitionImage, b *event.
 func EndParks(g *kind.Group, why string, ends func(image.ParkedSlot) bool) {
 	slots := slices.DeleteFunc(g.Image.Parked(), func(s image.ParkedSlot) bool { return !ends(s) })
 	updateParks(g, retriesOf(slots), func(c *image.ParkChange) {
-		g.Notice(event.Notice{
+		g.Leader.Notice(event.Notice{
 			Kind: event.ParkEnded, Group: g.Name, Generation: g.Generation, Subject: slotSubject(c),
 			Reason: slotText(c) + ": " + why + "; its records are delivered",
 		})
@@ -97,9 +97,9 @@ func updateParks(g *kind.Group, changes []image.ParkChange, notice func(*image.P
 		return
 	}
 	g.UpdatesParks = true
-	g.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Wall, Changes: changes}, &kind.Waiter{
+	g.Leader.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Leader.Wall, Changes: changes}, &kind.Waiter{
 		Failed: func(image.Code) { g.UpdatesParks = false },
-		Landed: func(o image.Outcome) {
+		Committed: func(o image.Outcome) {
 			g.UpdatesParks = false
 			if o.Stale {
 				return
@@ -107,7 +107,7 @@ func updateParks(g *kind.Group, changes []image.ParkChange, notice func(*image.P
 			for i := range changes {
 				notice(&changes[i])
 			}
-			g.Tables.Wake(g.Name)
+			g.LaneState.Tables.Wake(g.Name)
 		},
 	})
 }

@@ -26,7 +26,7 @@ var probeNotices = [...]event.NoticeKind{
 func StepProbe(g *kind.Group, pl *lanes.Planner, memberOf func(id string) *lanes.Member, p *kind.Probing) {
 	showParks(g, p)
 	p.Step(&probe.Facts{
-		Now: g.Now, After: g.LaneOptions(g.Name).ParkAfter, Positions: positionsOf(g), Members: probeMembers(g, memberOf, p.Lanes()),
+		Now: g.Leader.Now, After: g.LaneState.Options(g.Name).ParkAfter, Positions: positionsOf(g), Members: probeMembers(g, memberOf, p.Lanes()),
 		Held: holdsApply(g, p), Obstacle: whyNoProbe(g, p), Shared: func(part probe.Part) bool { return isShared(g, part) },
 	})
 	if p.State() == probe.Parking && !p.Parking {
@@ -37,7 +37,7 @@ func StepProbe(g *kind.Group, pl *lanes.Planner, memberOf func(id string) *lanes
 		if r := e.Record; r != nil {
 			n.Subject = event.AboutPartition(r.Topic, r.Partition).At(r.Offset)
 		}
-		g.Notice(n)
+		g.Leader.Notice(n)
 	}
 }
 
@@ -81,13 +81,13 @@ func positionsOf(g *kind.Group) (positions []probe.Position) {
 	}
 	im, owners := g.Image, make(map[heldKey]string)
 	if !im.IsRange() {
-		g.Durable.EachHeld(im, func(i int, topic string, partition, _ int32) {
+		g.Leader.Durable.EachHeld(im, func(i int, topic string, partition, _ int32) {
 			owners[heldKey{topic, partition}] = im.Members[i].MemberID
 		})
 	}
 	for _, offsets := range im.Topics {
-		t := g.Durable.Topic(offsets.Topic.Name)
-		if !t.Exists() || t.ID != offsets.ID || layout.ViewAmong(&g.Config, []string{t.Name}) != "" {
+		t := g.Leader.Durable.Topic(offsets.Topic.Name)
+		if !t.Exists() || t.ID != offsets.ID || layout.ViewAmong(&g.Leader.Config, []string{t.Name}) != "" {
 			continue
 		}
 		offsets.Each(func(partition int32, o image.Offset) {
@@ -123,7 +123,7 @@ func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) 
 		if pi != nil && im.Ranges.IsPlain(pi.SoleOwner(r).Worker) {
 			owner := &im.Members[im.Ranges.Holders[pi.SoleOwner(r).Worker].Member]
 			at.Owner = owner.MemberID
-			_, at.Held = g.Durable.LaneTable(at.Topic).HeldAt(lane.Client(owner.Client), lane.Lane{Partition: at.Partition, Range: r}, g.Wall)
+			_, at.Held = g.Leader.Durable.LaneTable(at.Topic).HeldAt(lane.Client(owner.Client), lane.Lane{Partition: at.Partition, Range: r}, g.Leader.Wall)
 		}
 		addReading(g, &at)
 		positions = append(positions, at)
@@ -133,7 +133,7 @@ func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) 
 
 func addReading(g *kind.Group, at *probe.Position) {
 	r, complete := g.Observed.ReadingOf(at.Topic, at.Partition, at.Range)
-	at.Fetched = r.Fetched || !g.Config.Lanes.Inspects
+	at.Fetched = r.Fetched || !g.Leader.Config.Lanes.Inspects
 	at.Served = r.Served
 	at.Unseen = !complete
 	if at.Range == keyrange.Whole() && r.Fetched {
@@ -182,7 +182,7 @@ func whyNoProbe(g *kind.Group, p *kind.Probing) string {
 		return "the group has workers; park the key by hand (coordinatord keys park)"
 	}
 	for _, h := range lanes.ProbeHolds(g, p) {
-		if g.Durable.StopsOthers(h.Key.Topic, h.Key.ID, &h.Hold) {
+		if g.Leader.Durable.StopsOthers(h.Key.Topic, h.Key.ID, &h.Hold) {
 			return "its holds would stop another group with the same client id and host; give each group a client.id of its own"
 		}
 	}
@@ -191,8 +191,8 @@ func whyNoProbe(g *kind.Group, p *kind.Probing) string {
 
 // isShared reports whether another group has a lane, or is about to for its own probe.
 func isShared(g *kind.Group, part probe.Part) bool {
-	return slices.ContainsFunc(g.Durable.Groups(), func(im *image.Group) bool {
-		p := g.Probes[im.Name]
+	return slices.ContainsFunc(g.Leader.Durable.Groups(), func(im *image.Group) bool {
+		p := g.LaneState.Probes[im.Name]
 		return im.Name != g.Name && (p != nil && slices.Contains(p.Lanes(), part) ||
 			im.Ranges != nil && im.Ranges.Partition(part.Topic, part.ID, part.Partition).LaneAt(part.Range.Lo) == part.Range)
 	})
@@ -201,10 +201,10 @@ func isShared(g *kind.Group, part probe.Part) bool {
 // holdsApply reports whether all daemons have the holds of a probe, and no table without them is on its way.
 func holdsApply(g *kind.Group, p *kind.Probing) bool {
 	for _, h := range lanes.ProbeHolds(g, p) {
-		t := g.Tables.Of(h.Key.Topic)
+		t := g.LaneState.Tables.Of(h.Key.Topic)
 		for _, table := range []*lane.Table{t.Table(), t.AppliedByAll} {
 			if !slices.ContainsFunc(table.HoldsOf(g.Name), func(have lane.Hold) bool {
-				h.Until = max(have.Until, g.Wall+1)
+				h.Until = max(have.Until, g.Leader.Wall+1)
 				return lane.SameHolds([]lane.Hold{have}, []lane.Hold{h.Hold})
 			}) {
 				return false
@@ -218,7 +218,7 @@ func holdsApply(g *kind.Group, p *kind.Probing) bool {
 func HurryProbe(g *kind.Group, memberID string) {
 	if p := g.RunningProbe(); p != nil {
 		if id, _ := p.Holder(); id == memberID {
-			g.Timers.Arm(&p.Timer, g.Now)
+			g.Leader.Timers.Arm(&p.Timer, g.Leader.Now)
 		}
 	}
 }

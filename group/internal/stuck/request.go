@@ -19,10 +19,10 @@ import (
 
 // ChangePark answers an operator's request for a group of any kind, which need not be loaded. pl is nil unless it has lanes.
 func ChangePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark) {
-	g.Parked++
+	g.Leader.Delayed++
 	changePark(g, pl, c, image.ParkedByOperator, func(result event.ChangeParkResult) {
-		g.Parked--
-		g.Reply(c.Req, result)
+		g.Leader.Delayed--
+		g.Leader.Reply(c.Req, result)
 	})
 }
 
@@ -34,7 +34,7 @@ func changePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause ima
 		return
 	}
 	failed := func(code image.Code) { done(event.ChangeParkResult{Code: code}) }
-	g.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Wall, Changes: changes}, &kind.Waiter{Failed: failed, Abandoned: failed, Landed: func(o image.Outcome) {
+	g.Leader.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Leader.Wall, Changes: changes}, &kind.Waiter{Failed: failed, Abandoned: failed, Committed: func(o image.Outcome) {
 		if o.Stale {
 			done(refusePark("the parked keys have changed meanwhile, and nothing was done; list them, and try again"))
 			return
@@ -47,7 +47,7 @@ func changePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause ima
 			noticePark(g, &changes[i], "by "+by)
 		}
 		done(event.ChangeParkResult{})
-		g.Tables.Wake(g.Name)
+		g.LaneState.Tables.Wake(g.Name)
 	}})
 }
 
@@ -57,17 +57,17 @@ func refusePark(format string, args ...any) event.ChangeParkResult {
 
 // parkChanges returns the changes that a request asks for, or nil and the refusal.
 func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause image.ParkCause) ([]image.ParkChange, event.ChangeParkResult) {
-	t := g.Durable.Topic(c.Topic)
+	t := g.Leader.Durable.Topic(c.Topic)
 	switch {
 	case g.Image == nil:
 		return nil, event.ChangeParkResult{Code: image.GroupIDNotFound, Message: "the daemons have no such group"}
-	case g.Releases[g.Name] != nil && (c.Op == image.OpPark || !g.Releases[g.Name].Waits): // a return may wait for the end of a park
+	case g.LaneState.Releases[g.Name] != nil && (c.Op == image.OpPark || !g.LaneState.Releases[g.Name].Waits): // a return may wait for the end of a park
 		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the group is giving its offsets to Kafka"}
 	case c.Op == image.OpRetry && c.Topic == "":
 		return retriesOf(g.Image.Parked()), refusePark("the group has no parked key")
 	case !t.Exists():
 		refusal := refusePark("the group does not read topic %.250q", c.Topic)
-		refusal.NeedsCommit = c.Op == image.OpPark && len(g.Image.Members) == 0 && g.LaneMode(g.Name).Enabled()
+		refusal.NeedsCommit = c.Op == image.OpPark && len(g.Image.Members) == 0 && g.LaneState.Mode(g.Name).Enabled()
 		return nil, refusal
 	case c.ID != image.TopicID{} && c.ID != t.ID:
 		return nil, refusePark("topic %s has been recreated meanwhile", t.Name)
@@ -97,13 +97,13 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 	case c.Op == image.OpRetry && follows:
 		return nil, refusePark("%s is parked with the joined topic %s; retry the key there", slot, g.Image.Ranges.ParkOrigin(c.Partition, c.Slot))
 	case c.Op == image.OpDeliver && (c.For <= 0 || c.To <= 0):
-		change.Until = min(park.DeliverUntil, g.Wall)
+		change.Until = min(park.DeliverUntil, g.Leader.Wall)
 	case c.Op == image.OpDeliver:
 		if refusal := checkDelivery(g, pi, *park); refusal.Code != image.None {
 			return nil, refusal
 		}
 		change.From, change.To = pi.Frontier.At(c.Slot).Offset, c.To
-		change.Until = g.Wall + min(c.For, maxDelivery).Milliseconds()
+		change.Until = g.Leader.Wall + min(c.For, maxDelivery).Milliseconds()
 	case c.Op == image.OpSkip:
 		if refusal := checkSkip(g.Image, pi, *park, c); refusal.Code != image.None {
 			refusal.Message = slot + " " + refusal.Message
@@ -136,11 +136,11 @@ func whyNotParked(g *kind.Group, pl *lanes.Planner, c *image.ParkChange) string 
 	key := layout.NewKey(c.Topic, c.ID, c.Partition)
 	pi, _ := g.Image.ParkAt(c)
 	_, committed := g.Image.Committed(key.Topic, key.ID, key.Partition)
-	enabled := g.LaneMode(g.Name).Enabled()
+	enabled := g.LaneState.Mode(g.Name).Enabled()
 	switch unfit := lanes.Unfit(g); {
 	case g.Image.IsStreams():
 		return "a streams group cannot park keys: its tasks own whole partitions"
-	case layout.ViewAmong(&g.Config, []string{key.Topic}) != "":
+	case layout.ViewAmong(&g.Leader.Config, []string{key.Topic}) != "":
 		return key.Topic + " is a view, whose keys cannot be parked"
 	case unfit != "":
 		return "the group cannot have lanes: " + unfit
@@ -148,8 +148,8 @@ func whyNotParked(g *kind.Group, pl *lanes.Planner, c *image.ParkChange) string 
 		return "the group has no lanes; switch them on first (coordinatord lanes enable)"
 	case g.Image.CountParks() >= image.MaxParks:
 		return "the group has reached the limit of " + strconv.Itoa(image.MaxParks) + " parked keys; retry or skip some"
-	case rangesOf(pi)+2 > lanes.MaxPerPartition(&g.Config):
-		return key.String() + " has reached the limit of " + strconv.Itoa(lanes.MaxPerPartition(&g.Config)) +
+	case rangesOf(pi)+2 > lanes.MaxPerPartition(&g.Leader.Config):
+		return key.String() + " has reached the limit of " + strconv.Itoa(lanes.MaxPerPartition(&g.Leader.Config)) +
 			" key ranges (group.keyrange.max.ranges, group.keyrange.max.steps); retry or skip some keys"
 	case !committed:
 		return cmp.Or(lanes.FindingAgainstCut(g, key), noCommitText(key))
@@ -171,7 +171,7 @@ func ReadByWorkers(g *kind.Group, topic string, pi *image.PartitionImage) bool {
 	case s == nil:
 		return false
 	case len(g.Image.Members) == 0:
-		return s.NextWorker > 0 && s.Generation == g.Image.Generation && g.Durable.LaneMode(g.Name) != lane.Off
+		return s.NextWorker > 0 && s.Generation == g.Image.Generation && g.Leader.Durable.LaneMode(g.Name) != lane.Off
 	}
 	return (pi == nil || !s.PlainHolds(pi)) &&
 		slices.ContainsFunc(s.Members, func(m image.RangeMember) bool { return !m.Plain && slices.Contains(m.Topics, topic) })
@@ -233,7 +233,7 @@ func noticePark(g *kind.Group, c *image.ParkChange, why string) {
 		n.Reason += fmt.Sprintf(", offsets %d to %d", c.From, c.To-1)
 	}
 	n.Reason += ": " + why
-	g.Notice(n)
+	g.Leader.Notice(n)
 }
 
 // maxDelivery bounds a delivery whose operator is gone.
@@ -243,14 +243,14 @@ const maxDelivery = time.Hour
 func checkDelivery(g *kind.Group, pi *image.PartitionImage, park image.Park) event.ChangeParkResult {
 	hold := lane.Hold{Group: g.Name, Partition: pi.Partition, Ranges: []keyrange.Range{park.Range()}}
 	for i := range g.Image.Members {
-		hold.Clients = append(hold.Clients, g.LaneClient(g.Image.Members[i].Client))
+		hold.Clients = append(hold.Clients, g.LaneState.Client(g.Image.Members[i].Client))
 	}
 	switch subscribed := g.Image.Subscribed(); {
 	case len(g.Image.Members) == 0 || !subscribed.Unknown && !subscribed.Has(pi.Topic):
 		return refusePark("no member reads %s; start the consumers, which do not get a parked key", pi.Topic)
 	case ReadByWorkers(g, pi.Topic, pi):
 		return refusePark("workers fetch the whole partition, so the daemon cannot stop them before a record")
-	case g.Durable.StopsOthers(pi.Topic, pi.ID, &hold):
+	case g.Leader.Durable.StopsOthers(pi.Topic, pi.ID, &hold):
 		return refusePark("another group with the same client id and host reads the key's lane, and would be stopped too")
 	}
 	return event.ChangeParkResult{}

@@ -16,7 +16,7 @@ import (
 var kinds = []string{"group/classic", "group/consumer", "group/ranges", "group/streams"}
 
 // rangeParts are the features of range groups. They belong to that kind, so nothing else imports them.
-var rangeParts = []string{"group/internal/lanes", "group/internal/layout", "group/internal/loads", "group/internal/outage", "group/internal/secure", "group/internal/stuck"}
+var rangeParts = []string{"group/internal/lanes", "group/internal/layout", "group/internal/loads", "group/internal/secure", "group/internal/stuck"}
 
 // judges are test harnesses that check each kind by its own rules. The daemon does not link them.
 var judges = []string{"group/internal/grouptest", "internal/test/groupsim", "internal/test/sim"}

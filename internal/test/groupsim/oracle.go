@@ -98,8 +98,8 @@ func (w *world) finale() {
 func (w *world) checkEmptied() {
 	w.operatorLeaves = w.now + offsetsRetention
 	w.run(settlingTime)
-	if s := w.leader.Stats(); len(w.pending) > 0 || s.Parked != 0 || s.Members != 0 {
-		w.violate("without clients, %d requests are not answered, %d count as parked, %d members stay", len(w.pending), s.Parked, s.Members)
+	if s := w.leader.Stats(); len(w.pending) > 0 || s.Delayed != 0 || s.Members != 0 {
+		w.violate("without clients, %d requests are not answered, %d count as delayed, %d members stay", len(w.pending), s.Delayed, s.Members)
 	}
 }
 

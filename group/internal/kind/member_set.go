@@ -6,29 +6,29 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Roster is the member set of a group, indexed by member id and by instance id. Each kind has its own member type M.
-type Roster[M any] struct {
+// MemberSet holds the members of a group, indexed by member id and by instance id. Each kind has its own member type M.
+type MemberSet[M any] struct {
 	Members    []*M          // in the order of joining
 	ByID       map[string]*M // by member id
 	ByInstance map[string]*M // static members, by group.instance.id
 }
 
-// NewRoster returns an empty member set.
-func NewRoster[M any]() Roster[M] {
-	return Roster[M]{ByID: make(map[string]*M), ByInstance: make(map[string]*M)}
+// NewMemberSet returns an empty member set.
+func NewMemberSet[M any]() MemberSet[M] {
+	return MemberSet[M]{ByID: make(map[string]*M), ByInstance: make(map[string]*M)}
 }
 
-// Enrol adds a member; common is its embedded [Member].
-func (r *Roster[M]) Enrol(mb *M, common *Member) {
+// Add adds a member; common is its embedded [Member].
+func (r *MemberSet[M]) Add(mb *M, common *Member) {
 	r.Members = append(r.Members, mb)
 	r.Index(mb, common)
 }
 
 // Has reports whether there is a member of this id.
-func (r *Roster[M]) Has(id string) bool { return r.ByID[id] != nil }
+func (r *MemberSet[M]) Has(id string) bool { return r.ByID[id] != nil }
 
 // Static returns the member of an instance id; nil if either is missing.
-func (r *Roster[M]) Static(instance *string) *M {
+func (r *MemberSet[M]) Static(instance *string) *M {
 	if instance == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (r *Roster[M]) Static(instance *string) *M {
 }
 
 // Index adds the ids of a member of Members to the maps.
-func (r *Roster[M]) Index(mb *M, common *Member) {
+func (r *MemberSet[M]) Index(mb *M, common *Member) {
 	r.ByID[common.ID] = mb
 	if common.Instance != nil {
 		r.ByInstance[*common.Instance] = mb
@@ -44,7 +44,7 @@ func (r *Roster[M]) Index(mb *M, common *Member) {
 }
 
 // Unindex removes the ids of a member from the maps. The caller removes it from Members.
-func (r *Roster[M]) Unindex(mb *M, common *Member) {
+func (r *MemberSet[M]) Unindex(mb *M, common *Member) {
 	delete(r.ByID, common.ID)
 	if common.Instance != nil && r.ByInstance[*common.Instance] == mb {
 		delete(r.ByInstance, *common.Instance)
@@ -52,7 +52,7 @@ func (r *Roster[M]) Unindex(mb *M, common *Member) {
 }
 
 // Find returns the member that a request names. The instance id decides first (KIP-345).
-func (r *Roster[M]) Find(id string, instance *string) (*M, image.Code) {
+func (r *MemberSet[M]) Find(id string, instance *string) (*M, image.Code) {
 	mb := r.ByID[id]
 	if instance != nil {
 		static := r.ByInstance[*instance]
@@ -68,7 +68,7 @@ func (r *Roster[M]) Find(id string, instance *string) (*M, image.Code) {
 }
 
 // CheckIndex verifies that the list and both maps hold the same members.
-func (r *Roster[M]) CheckIndex(commonOf func(*M) *Member) error {
+func (r *MemberSet[M]) CheckIndex(commonOf func(*M) *Member) error {
 	instances := 0
 	for _, mb := range r.Members {
 		common := commonOf(mb)

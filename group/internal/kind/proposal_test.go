@@ -9,19 +9,19 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 )
 
-// TestFlightsLandOnceInAnyOrder lets flights land in a random order, more than once, and with tokens never given.
-func TestFlightsLandOnceInAnyOrder(t *testing.T) {
+// TestProposalsCompleteOnceInAnyOrder completes proposals in a random order, more than once, and with tokens never given.
+func TestProposalsCompleteOnceInAnyOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	f := Flights{first: 1, next: 1}
+	f := Proposals{first: 1, next: 1}
 	open := make(map[event.Token]event.ReqID)
 	given := []event.Token{0, 1 << 60}
 	for i := range 5000 {
 		if r.IntN(2) == 0 || len(open) > 300 {
 			token := given[len(given)-1-r.IntN(min(len(given), 400))]
-			landed := f.Land(token)
+			taken := f.Take(token)
 			req, ok := open[token]
-			require.Equal(t, ok, landed.open)
-			require.Equal(t, req, landed.req)
+			require.Equal(t, ok, taken.open)
+			require.Equal(t, req, taken.req)
 			delete(open, token)
 			continue
 		}
@@ -31,11 +31,11 @@ func TestFlightsLandOnceInAnyOrder(t *testing.T) {
 		given = append(given, token)
 	}
 	n := 0
-	f.Each(func(*Flight) { n++ })
+	f.Each(func(*Proposal) { n++ })
 	require.Len(t, open, n)
 	f.forget()
 	for token := range open {
-		require.False(t, f.Land(token).open)
+		require.False(t, f.Take(token).open)
 	}
 	require.LessOrEqual(t, len(f.ring), 8192)
 }
