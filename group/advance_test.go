@@ -13,7 +13,7 @@ import (
 func TestCommittedOffsetsMoveOn(t *testing.T) {
 	m := group.New(group.DefaultConfig())
 	id := image.TopicID{7}
-	m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []image.OffsetTopic{{Name: "v", ID: id, Partitions: []image.OffsetPartition{
+	m.Apply(&image.OffsetCommit{Group: "g", Precondition: image.Precondition{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []image.OffsetTopic{{Name: "v", ID: id, Partitions: []image.OffsetPartition{
 		{Partition: 0, Offset: 10, Metadata: "kept"}, {Partition: 1, Offset: 20},
 	}}}})
 	at := func() map[int32]int64 {
@@ -48,7 +48,7 @@ func TestCommittedOffsetsMoveOn(t *testing.T) {
 func TestOffsetsAreCreatedAndLowered(t *testing.T) {
 	m := group.New(group.DefaultConfig())
 	id := image.TopicID{7}
-	m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []image.OffsetTopic{{
+	m.Apply(&image.OffsetCommit{Group: "g", Precondition: image.Precondition{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []image.OffsetTopic{{
 		Name: "v", ID: id, Partitions: []image.OffsetPartition{{Partition: 0, Offset: 10}},
 	}}})
 	set := func(partitions ...image.RestedPartition) image.Outcome {

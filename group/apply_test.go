@@ -32,27 +32,27 @@ func twoMembers(t *testing.T, extra int) *group.Machine {
 func TestCommitIsCheckedAgainWhenApplied(t *testing.T) {
 	i1, i2 := "i1", "i2"
 	for name, c := range map[string]struct {
-		guard image.Guard
-		want  image.Code
+		precondition image.Precondition
+		want         image.Code
 	}{
-		"a member":                         {image.Guard{Generation: 3, MemberID: "a"}, image.None},
-		"a static member":                  {image.Guard{Generation: 3, MemberID: "s", InstanceID: &i1}, image.None},
-		"a static member by its id":        {image.Guard{Generation: 3, MemberID: "s"}, image.None},
-		"a member that the image lacks":    {image.Guard{Generation: 3}, image.None},
-		"an older generation":              {image.Guard{Generation: 2, MemberID: "a"}, image.IllegalGeneration},
-		"a later generation":               {image.Guard{Generation: 4, MemberID: "a"}, image.IllegalGeneration},
-		"an unknown member":                {image.Guard{Generation: 3, MemberID: "b"}, image.UnknownMemberID},
-		"unknown, and an older generation": {image.Guard{Generation: 2, MemberID: "b"}, image.UnknownMemberID},
-		"a replaced static member":         {image.Guard{Generation: 3, MemberID: "old", InstanceID: &i1}, image.FencedInstanceID},
-		"the instance of another":          {image.Guard{Generation: 3, MemberID: "a", InstanceID: &i1}, image.FencedInstanceID},
-		"an unknown instance":              {image.Guard{Generation: 3, MemberID: "a", InstanceID: &i2}, image.UnknownMemberID},
-		"one without a generation":         {image.Guard{Generation: -1, Simple: true}, image.UnknownMemberID},
+		"a member":                         {image.Precondition{Generation: 3, MemberID: "a"}, image.None},
+		"a static member":                  {image.Precondition{Generation: 3, MemberID: "s", InstanceID: &i1}, image.None},
+		"a static member by its id":        {image.Precondition{Generation: 3, MemberID: "s"}, image.None},
+		"a member that the image lacks":    {image.Precondition{Generation: 3}, image.None},
+		"an older generation":              {image.Precondition{Generation: 2, MemberID: "a"}, image.IllegalGeneration},
+		"a later generation":               {image.Precondition{Generation: 4, MemberID: "a"}, image.IllegalGeneration},
+		"an unknown member":                {image.Precondition{Generation: 3, MemberID: "b"}, image.UnknownMemberID},
+		"unknown, and an older generation": {image.Precondition{Generation: 2, MemberID: "b"}, image.UnknownMemberID},
+		"a replaced static member":         {image.Precondition{Generation: 3, MemberID: "old", InstanceID: &i1}, image.FencedInstanceID},
+		"the instance of another":          {image.Precondition{Generation: 3, MemberID: "a", InstanceID: &i1}, image.FencedInstanceID},
+		"an unknown instance":              {image.Precondition{Generation: 3, MemberID: "a", InstanceID: &i2}, image.UnknownMemberID},
+		"one without a generation":         {image.Precondition{Generation: -1, Simple: true}, image.UnknownMemberID},
 	} {
 		for _, extra := range []int{0, 20} { // members are found one after another, or by an index
 			t.Run(name, func(t *testing.T) {
 				m := twoMembers(t, extra)
 				before := m.Hash()
-				o := m.Apply(&image.OffsetCommit{Group: "g", Guard: c.guard, ExpireTime: -1, Topics: tenPartitions()})
+				o := m.Apply(&image.OffsetCommit{Group: "g", Precondition: c.precondition, ExpireTime: -1, Topics: tenPartitions()})
 				require.Equal(t, image.Outcome{Code: c.want, Stale: c.want != image.None}, o)
 				require.Equal(t, c.want == image.None, before != m.Hash(), "a refused record changed the image")
 			})
@@ -61,7 +61,7 @@ func TestCommitIsCheckedAgainWhenApplied(t *testing.T) {
 	t.Run("no group", func(t *testing.T) {
 		m := group.New(group.DefaultConfig())
 		require.Equal(t, image.Outcome{Code: image.GroupIDNotFound, Stale: true},
-			m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Generation: 1, MemberID: "a"}, Topics: tenPartitions()}))
+			m.Apply(&image.OffsetCommit{Group: "g", Precondition: image.Precondition{Generation: 1, MemberID: "a"}, Topics: tenPartitions()}))
 		require.Zero(t, m.Stats().Groups)
 	})
 }
@@ -81,7 +81,7 @@ func TestStaleGroupMetaChangesNothing(t *testing.T) {
 // TestPartitionsThatCannotBeAreRefusedAlone covers numbers that no topic has; the caller lets none through.
 func TestPartitionsThatCannotBeAreRefusedAlone(t *testing.T) {
 	m := group.New(group.DefaultConfig())
-	o := m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Simple: true}, ExpireTime: -1, Topics: []image.OffsetTopic{
+	o := m.Apply(&image.OffsetCommit{Group: "g", Precondition: image.Precondition{Simple: true}, ExpireTime: -1, Topics: []image.OffsetTopic{
 		{Name: "t", Partitions: []image.OffsetPartition{{Partition: -1}, {Partition: 2, Offset: 7}}},
 		{Name: "u", Partitions: []image.OffsetPartition{{Partition: -1 << 31}}},
 		{Name: "v"},

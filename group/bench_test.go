@@ -87,7 +87,7 @@ func BenchmarkApplyOffsetCommit(b *testing.B) {
 	now := time.Now()
 	m := leading(now)
 	stable(b, m, now, 3)
-	r := &image.OffsetCommit{Group: "g", Guard: image.Guard{Generation: 1, MemberID: "m-0"}, ExpireTime: -1, Topics: tenPartitions()}
+	r := &image.OffsetCommit{Group: "g", Precondition: image.Precondition{Generation: 1, MemberID: "m-0"}, ExpireTime: -1, Topics: tenPartitions()}
 	b.ReportAllocs()
 	for b.Loop() {
 		if m.Apply(r).Code != image.None {
@@ -143,7 +143,7 @@ func fillOffsets(m *group.Machine, groups, partitions int) {
 			for i := range topics[0].Partitions {
 				topics[0].Partitions[i].Partition += int32(from)
 			}
-			m.Apply(&image.OffsetCommit{Group: name, Guard: image.Guard{Generation: -1, Simple: true}, CommitTime: 1, ExpireTime: -1, Topics: topics})
+			m.Apply(&image.OffsetCommit{Group: name, Precondition: image.Precondition{Generation: -1, Simple: true}, CommitTime: 1, ExpireTime: -1, Topics: topics})
 		}
 	}
 }

@@ -121,8 +121,8 @@ func answers(b *event.Backlog, pi *image.PartitionImage, r *image.LaneLevel) boo
 // isLevel reports whether all lanes may rise to an offset. A log that may have been truncated, or has lost records of a lane, is left to the
 // next members, for whom that is checked and reported.
 func (l *leveller) isLevel(b *event.Backlog, pi *image.PartitionImage, to int64) bool {
-	guard := l.leader.Durable.LaneGuard(b.Group)
-	if b.End.LeaderEpoch != pi.Lanes.Verified.LeaderEpoch || b.End.Offset < to || len(guard.Undos) > 0 || guard.ResumesAfter {
+	precondition := l.leader.Durable.LaneTrust(b.Group)
+	if b.End.LeaderEpoch != pi.Lanes.Verified.LeaderEpoch || b.End.Offset < to || len(precondition.Undos) > 0 || precondition.ResumesAfter {
 		return false
 	}
 	// A client that commits its last processed record would skip one at its new offset. It never commits the log end.

@@ -77,12 +77,12 @@ func (g *loadedGroup) commitForTool(c *event.Commit) bool {
 	if !g.hasTool() || c.Ranges != nil || c.Compact != nil || c.MemberID != g.Image.Members[0].MemberID {
 		return false
 	}
-	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
+	precondition := image.Precondition{Generation: c.Generation, MemberID: c.MemberID}
 	if g.Image.HasParks() {
-		g.LaneState.ResetOffsets(g.Name, c, guard)
+		g.LaneState.ResetOffsets(g.Name, c, precondition)
 		return true
 	}
-	r := &image.RangeCommit{Group: g.Name, Guard: guard, CommitTime: g.Leader.Wall, MaxSteps: 1}
+	r := &image.RangeCommit{Group: g.Name, Precondition: precondition, CommitTime: g.Leader.Wall, MaxSteps: 1}
 	for _, t := range c.Topics {
 		topic := image.RangeTopic{Name: t.Name, ID: t.ID}
 		for _, p := range t.Partitions {

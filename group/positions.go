@@ -34,7 +34,7 @@ func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []eve
 			_, committed := im.Committed(t.Topic, t.ID, partition)
 			if at := im.Positions.Find(t.Topic, t.ID, partition); at.Given() && !committed && p.Offset < 0 && p.Code == image.None {
 				p.Offset, p.LeaderEpoch = at.Resume, -1
-				if m.image.LaneGuard(im.Name).ResumesAfter { // that may have shown only since the position was secured
+				if m.image.LaneTrust(im.Name).ResumesAfter { // that may have shown only since the position was secured
 					p.Offset = max(0, at.Start-1)
 				}
 			}

@@ -18,7 +18,7 @@ func (m *Machine) replicate(ev *event.Replicate) {
 				m.leader.Reply(req, &event.CommitResult{Partitions: codes})
 			}
 		}
-		if c, ok := r.(*image.OffsetCommit); ok && c.Guard.Simple {
+		if c, ok := r.(*image.OffsetCommit); ok && c.Precondition.Simple {
 			r = m.lanes.SparingParks(c)
 		}
 		m.leader.Propose(r, &kind.Waiter{Failed: respond, Abandoned: respond, Committed: func(o image.Outcome) { respond(o.Code) }})

@@ -28,7 +28,7 @@ func TestReaderOf(t *testing.T) {
 	} {
 		m := group.New(group.Config{})
 		if tt.commits {
-			m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Simple: true}, Topics: []image.OffsetTopic{{Name: "v", ID: image.TopicID{1}, Partitions: []image.OffsetPartition{{Offset: 5}}}}})
+			m.Apply(&image.OffsetCommit{Group: "g", Precondition: image.Precondition{Simple: true}, Topics: []image.OffsetTopic{{Name: "v", ID: image.TopicID{1}, Partitions: []image.OffsetPartition{{Offset: 5}}}}})
 		}
 		if tt.reads != "" {
 			m.Apply(&image.GroupMeta{Group: "g", Sequence: 1, Phase: image.PhaseStable, Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: "m", Members: member(tt.reads)})

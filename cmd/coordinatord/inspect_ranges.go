@@ -241,7 +241,7 @@ func rangeCommitText(r *image.RangeCommit) string {
 		}
 	}
 	return fmt.Sprintf("RangeCommit group=%q generation=%d member=%q topics=%d partitions=%d ranges=%d releases=%d",
-		r.Group, r.Guard.Generation, r.Guard.MemberID, len(r.Topics), partitions, ranges, releases)
+		r.Group, r.Precondition.Generation, r.Precondition.MemberID, len(r.Topics), partitions, ranges, releases)
 }
 
 var parkOpNames = map[image.ParkOp]string{image.OpPark: "park", image.OpRetry: "retry", image.OpSkip: "skip", image.OpLose: "lose", image.OpDeliver: "deliver"}

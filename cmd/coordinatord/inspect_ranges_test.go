@@ -34,7 +34,7 @@ func TestRecordsOfRangeGroupsInALine(t *testing.T) {
 		Changes: []image.RangeChange{{Kind: image.ChangeGrant}, {Kind: image.ChangeDrain}, {Kind: image.ChangeGrant}},
 	}))
 	require.Equal(t, `RangeCommit group="g" generation=3 member="m" topics=1 partitions=2 ranges=2 releases=1`, recordText(&image.RangeCommit{
-		Group: "g", Guard: image.Guard{Generation: 3, MemberID: "m"},
+		Group: "g", Precondition: image.Precondition{Generation: 3, MemberID: "m"},
 		Topics: []image.RangeTopic{{Partitions: []image.RangePartition{{Entries: []keyrange.CommitRange{{Release: true}, {}}}, {}}}},
 	}))
 }

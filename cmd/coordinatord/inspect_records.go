@@ -15,7 +15,7 @@ func recordText(rec image.Record) string {
 		for _, t := range r.Topics {
 			n += len(t.Partitions)
 		}
-		return fmt.Sprintf("OffsetCommit group=%q generation=%d member=%q topics=%d partitions=%d", r.Group, r.Guard.Generation, r.Guard.MemberID, len(r.Topics), n)
+		return fmt.Sprintf("OffsetCommit group=%q generation=%d member=%q topics=%d partitions=%d", r.Group, r.Precondition.Generation, r.Precondition.MemberID, len(r.Topics), n)
 	case *image.OffsetDelete:
 		return fmt.Sprintf("OffsetDelete group=%q topics=%d expired=%t", r.Group, len(r.Topics), r.Expired)
 	case *image.GroupMeta:
@@ -60,7 +60,7 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("ViewStarts group=%q partitions=%d", r.Group, len(r.Starts))
 	case *image.PositionUpdate:
 		return fmt.Sprintf("PositionUpdate group=%q positions=%d secured=%t awaited=%d", r.Group, len(r.List), r.AnySecured(), r.Awaited)
-	case *image.LaneGuard:
+	case *image.LaneTrust:
 		return fmt.Sprintf("LaneGuard group=%q state=%s findings=%d merges=%d", r.Group, r.Memory.State, len(r.Memory.Kept), len(r.Memory.Merges))
 	case *image.LaneSwitch:
 		return strings.TrimSpace(fmt.Sprintf("LaneSwitch group=%q mode=%s %s", r.Group, r.Mode, optionWords(r.Switch().Options)))

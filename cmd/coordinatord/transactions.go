@@ -62,7 +62,7 @@ func txnText(t image.Txn) string {
 
 func txnStageText(r *image.TxnStage) string {
 	c := &r.Commit
-	return fmt.Sprintf("TxnStage group=%q generation=%d member=%q topics=%d %s", c.Group, c.Guard.Generation, c.Guard.MemberID, len(c.Topics), txnText(r.Txn))
+	return fmt.Sprintf("TxnStage group=%q generation=%d member=%q topics=%d %s", c.Group, c.Precondition.Generation, c.Precondition.MemberID, len(c.Topics), txnText(r.Txn))
 }
 
 func txnEndText(r *image.TxnEnd) string {

@@ -18,7 +18,7 @@ func (g *Group) Commit(c *event.Commit) {
 		g.Leader.Reply(c.Req, kind.CommitResult(image.RebalanceInProgress))
 	default:
 		g.Leader.Renew(&mb.Member)
-		g.Leader.CommitOffsets(g.Name, c, g.guard(mb, c))
+		g.Leader.CommitOffsets(g.Name, c, g.precondition(mb, c))
 	}
 }
 
@@ -28,7 +28,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	if g.Image == nil || g.State == kind.StateEmpty || c.Anonymous() {
 		g.Leader.StageWithoutMembers(g.Image, c)
 	} else if mb := g.committer(&c.Commit); mb != nil {
-		g.Leader.StageOffsets(c, g.guard(mb, &c.Commit))
+		g.Leader.StageOffsets(c, g.precondition(mb, &c.Commit))
 	}
 }
 
@@ -46,9 +46,9 @@ func (g *Group) committer(c *event.Commit) *member {
 	return mb
 }
 
-func (g *Group) guard(mb *member, c *event.Commit) image.Guard {
+func (g *Group) precondition(mb *member, c *event.Commit) image.Precondition {
 	if !mb.durable {
-		return image.Guard{Generation: g.Generation}
+		return image.Precondition{Generation: g.Generation}
 	}
-	return image.Guard{Generation: g.Generation, MemberID: mb.ID, InstanceID: c.InstanceID}
+	return image.Precondition{Generation: g.Generation, MemberID: mb.ID, InstanceID: c.InstanceID}
 }

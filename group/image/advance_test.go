@@ -41,7 +41,7 @@ func newAdvancedGroup(t *testing.T) advancedGroup {
 }
 
 func (g advancedGroup) commit(offset int64) {
-	g.Apply(&OffsetCommit{Group: "g", Guard: Guard{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []OffsetTopic{{
+	g.Apply(&OffsetCommit{Group: "g", Precondition: Precondition{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []OffsetTopic{{
 		Name: "v", ID: TopicID{1}, Partitions: []OffsetPartition{{Partition: 1, Offset: offset, LeaderEpoch: 3}},
 	}}})
 }

@@ -19,13 +19,13 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyCommit(r)
 	case *OffsetDelete:
 		o = st.applyOffsetDelete(r)
-		st.trimLaneGuard(r.Group)
+		st.trimLaneTrust(r.Group)
 	case *GroupMeta:
 		o = st.followMembers(r.Group, r.StateTime, func() Outcome { return st.applyMeta(r) })
-		st.trimLaneGuard(r.Group)
+		st.trimLaneTrust(r.Group)
 	case *GroupDelete:
 		o = st.applyGroupDelete(r)
-		st.trimLaneGuard(r.Group)
+		st.trimLaneTrust(r.Group)
 	case *Home:
 		o = st.applyHome(r)
 	case *ScaledApp:
@@ -46,9 +46,9 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyLaneDiff(r.Diff)
 	case *LaneSwitch:
 		st.applyLaneSwitch(r)
-		st.trimLaneGuard(r.Group)
-	case *LaneGuard:
-		st.applyLaneGuard(r)
+		st.trimLaneTrust(r.Group)
+	case *LaneTrust:
+		st.applyLaneTrust(r)
 	case *ParkUpdate:
 		o = st.applyParkUpdate(r)
 	case *LaneLevel:
@@ -63,10 +63,10 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.applyViewGrowth(r)
 	case *RangeUpdate:
 		o = st.followMembers(r.Group, r.Time, func() Outcome { return st.applyRangeUpdate(index, r) })
-		st.trimLaneGuard(r.Group)
+		st.trimLaneTrust(r.Group)
 	case *ConsumerUpdate:
 		o = st.followMembers(r.Group, r.Time, func() Outcome { return st.applyConsumerUpdate(r) })
-		st.trimLaneGuard(r.Group)
+		st.trimLaneTrust(r.Group)
 	case *StreamsUpdate:
 		o = st.followMembers(r.Group, r.Time, func() Outcome { return st.applyStreamsUpdate(r) })
 	case *RangeCommit:
@@ -182,8 +182,8 @@ func (st *State) applyImage(r *GroupImage) {
 	}
 }
 
-// guard checks a commit's member and generation against the group, which may be nil.
-func (im *Group) guard(d *Guard) Code {
+// checkSender checks a commit's member and generation against the group, which may be nil.
+func (im *Group) checkSender(d *Precondition) Code {
 	if im == nil {
 		if d.Simple {
 			return None
@@ -222,7 +222,7 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 	if im.IsRange() {
 		return st.applyCommitToRanges(im, r)
 	}
-	if code := im.guardOffsets(&r.Guard, r.Topics); code != None {
+	if code := im.checkOffsets(&r.Precondition, r.Topics); code != None {
 		return Outcome{Code: code, Stale: true}
 	}
 	if im == nil {
@@ -237,7 +237,7 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 		if r.Reset {
 			t = st.resetBesideParks(im, t, r.CommitTime)
 		}
-		if !st.putTopic(im, t, r.CommitTime, r.ExpireTime, r.Guard.Simple || r.Reset) {
+		if !st.putTopic(im, t, r.CommitTime, r.ExpireTime, r.Precondition.Simple || r.Reset) {
 			refused = true
 		}
 	}

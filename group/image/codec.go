@@ -51,8 +51,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 			return appendExtendedTable(append(dst, codec.Format, codec.KindLaneTableExtended), r.Table)
 		}
 		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
-	case *LaneGuard:
-		return appendLaneGuardRecord(dst, r)
+	case *LaneTrust:
+		return appendLaneTrustRecord(dst, r)
 	case *ParkUpdate:
 		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
 	case *LaneLevel:
@@ -207,10 +207,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:
 		rec = readLaneSwitch(&r)
-	case codec.KindLaneGuard:
-		rec = readLaneGuard(&r)
-	case codec.KindLaneGuardStarts:
-		rec = readLaneGuardStarts(&r)
+	case codec.KindLaneTrust:
+		rec = readLaneTrust(&r)
+	case codec.KindLaneTrustStarts:
+		rec = readLaneTrustStarts(&r)
 	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch, codec.KindNoMergeSwitch:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:
@@ -279,7 +279,7 @@ func DecodeKey(b []byte) (Key, error) {
 		return Key{}, fmt.Errorf("cannot decode a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
-	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneGuard, KindHome, KindScaledApp:
+	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch, KindLaneTrust, KindHome, KindScaledApp:
 		return Key{Kind: k, Name: string(b[1:])}, nil
 	default:
 		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])
@@ -288,7 +288,7 @@ func DecodeKey(b []byte) (Key, error) {
 
 // The flag bits of an OffsetCommit record and of a stored offset.
 const (
-	flagSimple = 1 << iota // Guard.Simple
+	flagSimple = 1 << iota // Precondition.Simple
 	flagExpire             // an expire time follows the commit time
 	flagID                 // topic: an id follows the name
 )

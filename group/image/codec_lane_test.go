@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -78,19 +78,19 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		"shared_update_split_empty": &RangeUpdate{Group: "billing", Sequence: 302, Changes: []RangeChange{
 			{Kind: ChangeSplitEmpty, Topic: "orders", ID: id, Partition: 1, Range: half, Until: -1, Position: first.Lanes.Verified},
 		}},
-		"lane_guard": &LaneGuard{Group: "billing", Memory: guard.Memory{
-			State: guard.BackedOff, FallBacks: 1, Pace: guard.Pace{Commits: true, Interval: 5 * time.Second},
-			Kept: []guard.Kept{{
+		"lane_guard": &LaneTrust{Group: "billing", Memory: trust.Memory{
+			State: trust.BackedOff, FallBacks: 1, Pace: trust.Pace{Commits: true, Interval: 5 * time.Second},
+			Kept: []trust.Kept{{
 				Until: 1764442800123,
 				Kind:  lane.FellBack, Cause: lane.CauseUnfetched, Topic: "orders", Member: "billing-1", Restraint: lane.NoSplit, Text: "not fetched",
 			}},
-			Merges: []guard.Merge{{Topic: "orders", ID: id, Partition: 2, Offset: 1200}},
+			Merges: []trust.Merge{{Topic: "orders", ID: id, Partition: 2, Offset: 1200}},
 		}},
 		"lane_diff_whole_hold": &LaneDiff{&lane.Diff{Topic: "orders", ID: id, Sequence: 302, Partitions: 3, First: 100, Holds: []lane.Hold{
 			{Group: "billing", Partition: 2, Ranges: []keyrange.Range{keyrange.Whole()}, Until: 1764442800123, Clients: []lane.Client{member}},
 		}}},
-		"lane_guard_starts": &LaneGuard{Group: "billing", Memory: guard.Memory{
-			State: guard.OnTrial, Resumed: true, Undos: []guard.Undo{{Topic: "orders", ID: id, Partition: 2, Offset: 143, Owner: "billing-1"}},
+		"lane_guard_starts": &LaneTrust{Group: "billing", Memory: trust.Memory{
+			State: trust.OnTrial, Resumed: true, Undos: []trust.Undo{{Topic: "orders", ID: id, Partition: 2, Offset: 143, Owner: "billing-1"}},
 		}},
 		"shared_update_commit_start": &RangeUpdate{Group: "billing", Sequence: 303, Changes: []RangeChange{
 			{Kind: ChangeCommitStart, Topic: "orders", ID: id, Partition: 1, Until: -1},

@@ -99,7 +99,7 @@ func readLink(r *reader) *Link {
 func readOffsetAdopt(r *reader) *OffsetAdopt {
 	c := readOffsetCommit(r)
 	a := &OffsetAdopt{Group: c.Group, CommitTime: c.CommitTime, Topics: c.Topics}
-	if simple := a.Commit(); c.Guard != simple.Guard || c.ExpireTime != simple.ExpireTime {
+	if simple := a.Commit(); c.Precondition != simple.Precondition || c.ExpireTime != simple.ExpireTime {
 		r.Fail(codec.ErrRange)
 	}
 	return a

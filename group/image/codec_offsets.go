@@ -78,7 +78,7 @@ func readTopic(r *reader) (name string, id TopicID) {
 
 func appendOffsetCommit(dst []byte, c *OffsetCommit) []byte {
 	flags := byte(0)
-	if c.Guard.Simple {
+	if c.Precondition.Simple {
 		flags |= flagSimple
 	}
 	if c.ExpireTime != -1 {
@@ -86,9 +86,9 @@ func appendOffsetCommit(dst []byte, c *OffsetCommit) []byte {
 	}
 	dst = append(dst, flags)
 	dst = codec.AppendString(dst, c.Group)
-	dst = codec.AppendVarint(dst, int64(c.Guard.Generation))
-	dst = codec.AppendString(dst, c.Guard.MemberID)
-	dst = codec.AppendStringPtr(dst, c.Guard.InstanceID)
+	dst = codec.AppendVarint(dst, int64(c.Precondition.Generation))
+	dst = codec.AppendString(dst, c.Precondition.MemberID)
+	dst = codec.AppendStringPtr(dst, c.Precondition.InstanceID)
 	dst = codec.AppendVarint(dst, c.CommitTime)
 	if flags&flagExpire != 0 {
 		dst = codec.AppendVarint(dst, c.ExpireTime)
@@ -112,10 +112,10 @@ func readOffsetCommit(r *reader) *OffsetCommit {
 		r.Fail(codec.ErrRange)
 	}
 	c := &OffsetCommit{Group: r.Name(), ExpireTime: -1}
-	c.Guard.Simple = flags&flagSimple != 0
-	c.Guard.Generation = r.Int32()
-	c.Guard.MemberID = r.Name()
-	c.Guard.InstanceID = r.NamePtr()
+	c.Precondition.Simple = flags&flagSimple != 0
+	c.Precondition.Generation = r.Int32()
+	c.Precondition.MemberID = r.Name()
+	c.Precondition.InstanceID = r.NamePtr()
 	c.CommitTime = r.Varint()
 	if flags&flagExpire != 0 {
 		c.ExpireTime = r.Varint()

@@ -31,14 +31,14 @@ const (
 
 func appendRangeCommit(dst []byte, c *RangeCommit) []byte {
 	flags := byte(0)
-	if c.Guard.Simple {
+	if c.Precondition.Simple {
 		flags |= flagSimple
 	}
 	dst = append(dst, flags)
 	dst = codec.AppendString(dst, c.Group)
-	dst = codec.AppendVarint(dst, int64(c.Guard.Generation))
-	dst = codec.AppendString(dst, c.Guard.MemberID)
-	dst = codec.AppendStringPtr(dst, c.Guard.InstanceID)
+	dst = codec.AppendVarint(dst, int64(c.Precondition.Generation))
+	dst = codec.AppendString(dst, c.Precondition.MemberID)
+	dst = codec.AppendStringPtr(dst, c.Precondition.InstanceID)
 	dst = codec.AppendVarint(dst, c.CommitTime)
 	dst = codec.AppendVarint(dst, int64(c.MaxSteps))
 	dst = binary.AppendUvarint(dst, uint64(len(c.Topics)))
@@ -144,10 +144,10 @@ func readRangeCommit(r *reader) *RangeCommit {
 		r.Fail(codec.ErrRange)
 	}
 	c := &RangeCommit{Group: r.Name()}
-	c.Guard.Simple = flags&flagSimple != 0
-	c.Guard.Generation = r.Int32()
-	c.Guard.MemberID = r.Name()
-	c.Guard.InstanceID = r.NamePtr()
+	c.Precondition.Simple = flags&flagSimple != 0
+	c.Precondition.Generation = r.Int32()
+	c.Precondition.MemberID = r.Name()
+	c.Precondition.InstanceID = r.NamePtr()
 	c.CommitTime = r.Varint()
 	c.MaxSteps = int(r.Varint())
 	if n := r.Count(minTopicBytes); n > 0 {

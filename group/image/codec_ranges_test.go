@@ -74,14 +74,14 @@ func sharedSamples(id TopicID, meta *GroupMeta) map[string]Record {
 			},
 		},
 		"range_commit_one": &RangeCommit{
-			Group: "billing", Guard: Guard{Generation: 8, MemberID: "i-2", InstanceID: new("i")}, CommitTime: 1764442800123, MaxSteps: 256,
+			Group: "billing", Precondition: Precondition{Generation: 8, MemberID: "i-2", InstanceID: new("i")}, CommitTime: 1764442800123, MaxSteps: 256,
 			Topics: []RangeTopic{{Name: "orders", ID: id, Partitions: []RangePartition{{
 				Partition: 3, Form: CommitFine, End: 1001000,
 				Entries: []keyrange.CommitRange{{Range: low, Lease: 4711, Position: at(1000000, 4)}},
 			}}}},
 		},
 		"range_commit_full": &RangeCommit{
-			Group: "", Guard: Guard{Generation: -1, Simple: true}, CommitTime: math.MinInt64, MaxSteps: -1,
+			Group: "", Precondition: Precondition{Generation: -1, Simple: true}, CommitTime: math.MinInt64, MaxSteps: -1,
 			Topics: []RangeTopic{
 				{Name: "no-id", Partitions: []RangePartition{
 					{Partition: 0, Form: CommitPlain, Position: at(-1, -1), Metadata: "m", End: EndUnknown},

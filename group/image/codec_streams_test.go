@@ -63,7 +63,7 @@ func TestInconsistentStreamsRecordsAreDamage(t *testing.T) {
 	}
 }
 
-func TestStreamsUpdatesAreGuardedAndCopied(t *testing.T) {
+func TestStreamsUpdatesAreCheckedAndCopied(t *testing.T) {
 	all, st := samples(), New(func(string, *Group) {})
 	begin, update := all["streams_update_begin"].(*StreamsUpdate), all["streams_update"].(*StreamsUpdate)
 	update.Sequence = 1

@@ -45,11 +45,11 @@ func samples() map[string]Record {
 	}
 	all := map[string]Record{
 		"offset_commit_ten": &OffsetCommit{
-			Group: "billing", Guard: Guard{Generation: 7, MemberID: "a-1"}, CommitTime: 1764442800123, ExpireTime: -1,
+			Group: "billing", Precondition: Precondition{Generation: 7, MemberID: "a-1"}, CommitTime: 1764442800123, ExpireTime: -1,
 			Topics: []OffsetTopic{ten},
 		},
 		"offset_commit_full": &OffsetCommit{
-			Group: "billing", Guard: Guard{Generation: -1, MemberID: "m", InstanceID: new("")}, CommitTime: -5, ExpireTime: 0,
+			Group: "billing", Precondition: Precondition{Generation: -1, MemberID: "m", InstanceID: new("")}, CommitTime: -5, ExpireTime: 0,
 			Topics: []OffsetTopic{
 				{Name: "no-id", Partitions: []OffsetPartition{
 					{Partition: math.MaxInt32, LeaderEpoch: -1, Offset: math.MaxInt64, Metadata: "größe"},
@@ -60,7 +60,7 @@ func samples() map[string]Record {
 			},
 		},
 		"offset_commit_simple": &OffsetCommit{
-			Group: "", Guard: Guard{Generation: -1, Simple: true}, CommitTime: 1, ExpireTime: -1,
+			Group: "", Precondition: Precondition{Generation: -1, Simple: true}, CommitTime: 1, ExpireTime: -1,
 			Topics: []OffsetTopic{{Name: "t", Partitions: []OffsetPartition{{LeaderEpoch: -1, Offset: 3}}}},
 		},
 		"offset_delete": &OffsetDelete{Group: "billing", Topics: []PartitionSet{{Topic: "orders", Partitions: []int32{3, 4, 0}}, {Topic: "t"}}},
@@ -174,7 +174,7 @@ func newOfKind(kind string) Record {
 	case "ScaledApp":
 		return new(ScaledApp)
 	case "LaneGuard":
-		return new(LaneGuard)
+		return new(LaneTrust)
 	case "LaneSwitch":
 		return new(LaneSwitch)
 	case "OffsetRest":
@@ -204,6 +204,9 @@ func kindOf(r Record) string {
 	}
 	if _, ok := r.(*RangeUpdate); ok {
 		return "SharedUpdate" // as the golden files have it
+	}
+	if _, ok := r.(*LaneTrust); ok {
+		return "LaneGuard" // likewise
 	}
 	return strings.TrimPrefix(fmt.Sprintf("%T", r), "*image.")
 }
@@ -327,7 +330,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &OffsetCommit{
 			Group: name.Draw(t, "group"),
-			Guard: Guard{
+			Precondition: Precondition{
 				Generation: rapid.Int32().Draw(t, "gen"), MemberID: name.Draw(t, "member"),
 				InstanceID: rapid.Ptr(name, true).Draw(t, "instance"), Simple: rapid.Bool().Draw(t, "simple"),
 			},

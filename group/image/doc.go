@@ -1,7 +1,7 @@
 // Package image is the replicated state of groups: the records of the Raft log, their encoding, and the [State] that applying them builds.
 //
 // [State.ApplyAt] runs on every node in the order of the log. It is total and deterministic, and reads nothing but the record and
-// the state. A record was decided on an older state, so it is checked again: its guard or sequence may have become stale, and the
+// the state. A record was decided on an older state, so it is checked again: its precondition or sequence may have become stale, and the
 // group may have changed its kind.
 //
 // Terms: an image is committed state, as in Kafka's MetadataImage. A slot is the 32-bit hash of a record's key. A frontier is the committed

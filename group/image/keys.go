@@ -6,7 +6,7 @@ type Key struct {
 	Name string
 }
 
-// KeyKind distinguishes groups, topics, links, homes, scaled applications, and the tables, modes and guards of lanes.
+// KeyKind distinguishes groups, topics, links, homes, scaled applications, and the tables, modes and trust of lanes.
 type KeyKind uint8
 
 // The kinds of [Key].
@@ -17,7 +17,7 @@ const (
 
 	KindLaneTable  KeyKind = 7 // after the topics, which a table needs when it is restored
 	KindLaneSwitch KeyKind = 8
-	KindLaneGuard  KeyKind = 9 // after the groups and their modes
+	KindLaneTrust  KeyKind = 9 // after the groups and their modes
 
 	KindHome      KeyKind = 10
 	KindScaledApp KeyKind = 11
@@ -46,7 +46,7 @@ func (r *LaneTable) StoredKey() Key { return Key{KindLaneTable, r.Topic} }
 func (r *LaneSwitch) StoredKey() Key { return Key{KindLaneSwitch, r.Group} }
 
 // StoredKey implements [Stored].
-func (r *LaneGuard) StoredKey() Key { return Key{KindLaneGuard, r.Group} }
+func (r *LaneTrust) StoredKey() Key { return Key{KindLaneTrust, r.Group} }
 
 // StoredKey implements [Stored].
 func (r *Home) StoredKey() Key { return Key{KindHome, r.Group} }

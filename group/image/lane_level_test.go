@@ -12,7 +12,7 @@ import (
 func TestLevellingIsNoCommitAndYieldsToAReset(t *testing.T) {
 	commit := func(offset int64) *OffsetCommit {
 		return &OffsetCommit{
-			Group: "g", Guard: Guard{Simple: true}, CommitTime: 100, ExpireTime: -1,
+			Group: "g", Precondition: Precondition{Simple: true}, CommitTime: 100, ExpireTime: -1,
 			Topics: []OffsetTopic{{Name: "t", Partitions: []OffsetPartition{{Offset: offset}}}},
 		}
 	}

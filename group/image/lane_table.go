@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -25,7 +25,7 @@ func (*LaneTable) record() {}
 type laneState struct {
 	tables   map[string]*lane.Table   // by topic
 	switches map[string]lane.Switch   // by group
-	guards   map[string]*guard.Memory // by group
+	trust    map[string]*trust.Memory // by group
 	dirty    []Key
 	changes  uint64
 }
@@ -138,7 +138,7 @@ func (st *State) stopsWholeOf(im *Group, topic string, h *lane.Hold) (stops bool
 	return stops
 }
 
-// laneKeys lists the keys of all lane tables, modes and guards, in their order.
+// laneKeys lists the keys of all lane tables, modes and memories of trust, in their order.
 func (st *State) laneKeys() (keys []Key) {
 	for _, t := range st.LaneTables() {
 		keys = append(keys, Key{KindLaneTable, t.Topic})
@@ -146,19 +146,19 @@ func (st *State) laneKeys() (keys []Key) {
 	for _, name := range st.SwitchedGroups() {
 		keys = append(keys, Key{KindLaneSwitch, name})
 	}
-	for _, name := range slices.Sorted(maps.Keys(st.lanes.guards)) {
-		keys = append(keys, Key{KindLaneGuard, name})
+	for _, name := range slices.Sorted(maps.Keys(st.lanes.trust)) {
+		keys = append(keys, Key{KindLaneTrust, name})
 	}
 	return keys
 }
 
-// laneRecord returns the record that rebuilds a lane table, mode or guard; nil if it is gone.
+// laneRecord returns the record that rebuilds a lane table, mode or memory of trust; nil if it is gone.
 func (st *State) laneRecord(key Key) Record {
 	if t := st.lanes.tables[key.Name]; key.Kind == KindLaneTable && t != nil {
 		return &LaneTable{t}
 	}
-	if m := st.lanes.guards[key.Name]; key.Kind == KindLaneGuard && m != nil {
-		return &LaneGuard{Group: key.Name, Memory: m.Clone()}
+	if m := st.lanes.trust[key.Name]; key.Kind == KindLaneTrust && m != nil {
+		return &LaneTrust{Group: key.Name, Memory: m.Clone()}
 	}
 	if s, ok := st.lanes.switches[key.Name]; key.Kind == KindLaneSwitch && ok {
 		return NewLaneSwitch(key.Name, s)

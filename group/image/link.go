@@ -52,7 +52,7 @@ func (*OffsetAdopt) record() {}
 
 // Commit returns the record that stores the same offsets in any empty group, and leaves its link alone.
 func (r *OffsetAdopt) Commit() *OffsetCommit {
-	return &OffsetCommit{Group: r.Group, Guard: Guard{Generation: -1, Simple: true}, CommitTime: r.CommitTime, ExpireTime: -1, Topics: r.Topics}
+	return &OffsetCommit{Group: r.Group, Precondition: Precondition{Generation: -1, Simple: true}, CommitTime: r.CommitTime, ExpireTime: -1, Topics: r.Topics}
 }
 
 // Link returns the link of a group, or nil. A link is never changed, only replaced, so other goroutines may read it.

@@ -34,7 +34,7 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 			{Op: OpPark, Topic: "orders", ID: id, Slot: 77, Offset: -1, First: 100, FirstKnown: true},
 		}},
 		"offset_reset": &OffsetCommit{
-			Group: "billing", Guard: Guard{Generation: -1, Simple: true}, CommitTime: 1764442800123, ExpireTime: -1, Reset: true,
+			Group: "billing", Precondition: Precondition{Generation: -1, Simple: true}, CommitTime: 1764442800123, ExpireTime: -1, Reset: true,
 			Topics: []OffsetTopic{{Name: "orders", ID: id, Partitions: []OffsetPartition{{Offset: 1901, LeaderEpoch: -1}}}},
 		},
 		"park_options": &LaneSwitch{Group: "billing", Mode: lane.On, Options: &lane.Options{ParkAfter: time.Minute}},
@@ -77,7 +77,7 @@ func TestAParkedKeyDoesNotCountAsStuck(t *testing.T) {
 
 func TestRecordsInFlightAreCheckedAgainstTheParks(t *testing.T) {
 	st, id := New(nil), TopicID{1}
-	st.Apply(&OffsetCommit{Group: "g", Guard: Guard{Simple: true}, Topics: []OffsetTopic{{Name: "t", ID: id, Partitions: []OffsetPartition{{Offset: 10}}}}})
+	st.Apply(&OffsetCommit{Group: "g", Precondition: Precondition{Simple: true}, Topics: []OffsetTopic{{Name: "t", ID: id, Partitions: []OffsetPartition{{Offset: 10}}}}})
 	applies := func(c ParkChange) bool {
 		c.Topic, c.ID = "t", id
 		return !st.Apply(&ParkUpdate{Group: "g", Changes: []ParkChange{c}}).Stale

@@ -215,11 +215,11 @@ func TestStaticMemberIsReplaced(t *testing.T) {
 	require.EqualValues(t, 6, d.image().Ranges.Members[0].Generation)
 	release := fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Release: true, Position: place(1)})
 	require.Equal(t, Outcome{Code: UnknownMemberID, Stale: true}, d.commit("a", 5, release))
-	guarded := &RangeCommit{Group: "g", MaxSteps: 9, Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{release}}}}
-	guarded.Guard = Guard{Generation: 5, MemberID: "a", InstanceID: &instance}
-	require.Equal(t, Outcome{Code: FencedInstanceID, Stale: true}, d.apply(guarded))
-	guarded.Guard = Guard{Generation: 6, MemberID: "i-2", InstanceID: &instance}
-	require.Equal(t, Outcome{}, d.apply(guarded))
+	fenced := &RangeCommit{Group: "g", MaxSteps: 9, Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{release}}}}
+	fenced.Precondition = Precondition{Generation: 5, MemberID: "a", InstanceID: &instance}
+	require.Equal(t, Outcome{Code: FencedInstanceID, Stale: true}, d.apply(fenced))
+	fenced.Precondition = Precondition{Generation: 6, MemberID: "i-2", InstanceID: &instance}
+	require.Equal(t, Outcome{}, d.apply(fenced))
 }
 
 func TestMemberLeaves(t *testing.T) {

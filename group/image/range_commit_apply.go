@@ -11,7 +11,7 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	if !im.IsRange() {
 		return st.applyStrayCommit(im, r)
 	}
-	mb, code := im.Ranges.guard(&r.Guard)
+	mb, code := im.Ranges.checkSender(&r.Precondition)
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
@@ -170,8 +170,8 @@ func afterPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int)
 // unopenedPartition stands for a partition without a frontier: it has no owner, so it is never written to.
 var unopenedPartition PartitionImage
 
-// guard finds the member that commits.
-func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
+// checkSender finds the member that commits.
+func (s *Ranges) checkSender(d *Precondition) (*RangeMember, Code) {
 	if d.Simple {
 		return nil, UnknownMemberID
 	}

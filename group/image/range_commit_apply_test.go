@@ -12,7 +12,7 @@ import (
 func (d *durable) commit(member string, generation int32, p RangePartition) Outcome {
 	d.t.Helper()
 	return d.apply(&RangeCommit{
-		Group: "g", Guard: Guard{Generation: generation, MemberID: member}, CommitTime: int64(d.index), MaxSteps: 256,
+		Group: "g", Precondition: Precondition{Generation: generation, MemberID: member}, CommitTime: int64(d.index), MaxSteps: 256,
 		Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{p}}},
 	})
 }
@@ -189,7 +189,7 @@ func TestCommitIsCappedToTheLowerOffset(t *testing.T) {
 		c.Entries = append(c.Entries, keyrange.CommitRange{Range: equalRange(i, 8), Lease: 101, Position: place(int64(100 + i*i))})
 	}
 	r := &RangeCommit{
-		Group: "g", Guard: Guard{Generation: 5, MemberID: "a"}, MaxSteps: 3, Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{c}}},
+		Group: "g", Precondition: Precondition{Generation: 5, MemberID: "a"}, MaxSteps: 3, Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{c}}},
 	}
 	require.Equal(t, Outcome{}, d.apply(r))
 	p := d.partition()

@@ -77,9 +77,9 @@ func TestCompactCommitsApplyAsGeneralOnes(t *testing.T) {
 	dice := rand.New(rand.NewPCG(1, 2))
 	taken, refused := 0, 0
 	for i := range 3000 {
-		r := &RangeCommit{Group: "g", Guard: Guard{Generation: 5, MemberID: "a"}, CommitTime: int64(i), MaxSteps: 1 + dice.IntN(8)}
+		r := &RangeCommit{Group: "g", Precondition: Precondition{Generation: 5, MemberID: "a"}, CommitTime: int64(i), MaxSteps: 1 + dice.IntN(8)}
 		if dice.IntN(20) == 0 {
-			r.Group, r.Guard = "no range group", Guard{Generation: -1, Simple: true}
+			r.Group, r.Precondition = "no range group", Precondition{Generation: -1, Simple: true}
 		}
 		for range 1 + dice.IntN(2) {
 			r.Topics = append(r.Topics, randomFineTopic(dice))

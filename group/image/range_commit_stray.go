@@ -7,7 +7,7 @@ import "github.com/coordinatord/coordinatord/keyrange"
 // applyStrayCommit applies a range commit to a group that is missing or no longer a range group. Its plain partitions are stored as classic
 // offsets, and its ranges are refused.
 func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
-	if code := im.guardOffsets(&r.Guard, r.partitions()); code != None {
+	if code := im.checkOffsets(&r.Precondition, r.partitions()); code != None {
 		return Outcome{Code: code, Stale: true}
 	}
 	if im == nil {
@@ -25,7 +25,7 @@ func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 					Partition: c.Partition, LeaderEpoch: c.Position.LeaderEpoch, Offset: c.Position.Offset, Metadata: c.Metadata,
 				}}}
 				im.overtakeOffsets(plain)
-				if !st.putTopic(im, &plain, r.CommitTime, -1, r.Guard.Simple || c.Verbatim) {
+				if !st.putTopic(im, &plain, r.CommitTime, -1, r.Precondition.Simple || c.Verbatim) {
 					out.partition(UnknownTopicOrPartition)
 				}
 			case CommitCoarse:
@@ -45,7 +45,7 @@ func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 
 // applyCommitToRanges applies a classic commit to a group that has become a range group: each partition is committed in the plain form.
 func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
-	mb, code := im.Ranges.guard(&r.Guard)
+	mb, code := im.Ranges.checkSender(&r.Precondition)
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}

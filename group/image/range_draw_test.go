@@ -207,9 +207,9 @@ func (d sharedDraw) change() RangeChange {
 
 func (d sharedDraw) commit(now int64) *RangeCommit {
 	r := &RangeCommit{Group: "g", CommitTime: now, MaxSteps: 1000, Topics: []RangeTopic{{Name: "t"}}}
-	r.Guard.MemberID, r.Guard.Generation = d.someMember(), int32(d.n(0, 4))
-	if mb := d.g.member(r.Guard.MemberID); mb != nil && !d.once(10) {
-		r.Guard.Generation = mb.epoch
+	r.Precondition.MemberID, r.Precondition.Generation = d.someMember(), int32(d.n(0, 4))
+	if mb := d.g.member(r.Precondition.MemberID); mb != nil && !d.once(10) {
+		r.Precondition.Generation = mb.epoch
 	}
 	for range d.n(1, 2) {
 		c := RangePartition{
@@ -221,7 +221,7 @@ func (d sharedDraw) commit(now int64) *RangeCommit {
 			c.Position.Offset = -1
 		}
 		for range d.n(0, 3) {
-			slots, owner := d.arc(c.Partition, d.g.member(r.Guard.MemberID))
+			slots, owner := d.arc(c.Partition, d.g.member(r.Precondition.MemberID))
 			e := keyrange.CommitRange{Range: slots, Lease: owner.Lease, Release: d.once(3), Reset: d.once(5), Position: d.place()}
 			if d.once(10) {
 				e.Lease = keyrange.Lease(d.n(0, 200))
@@ -279,13 +279,13 @@ func TestRangeRecordsMatchTheModel(t *testing.T) {
 				c := &OffsetCommit{Group: "g", CommitTime: now, ExpireTime: -1, Topics: []OffsetTopic{{Name: "t", Partitions: []OffsetPartition{{
 					Partition: int32(d.n(0, 1)), Offset: at.Offset, LeaderEpoch: -1, Metadata: "c",
 				}}}}}
-				if c.Guard.Simple = d.once(3); !c.Guard.Simple {
-					c.Guard.MemberID, c.Guard.Generation = d.someMember(), g.generation
-					if mb := g.member(c.Guard.MemberID); mb != nil && g.active {
-						c.Guard.Generation = mb.epoch
+				if c.Precondition.Simple = d.once(3); !c.Precondition.Simple {
+					c.Precondition.MemberID, c.Precondition.Generation = d.someMember(), g.generation
+					if mb := g.member(c.Precondition.MemberID); mb != nil && g.active {
+						c.Precondition.Generation = mb.epoch
 					}
 				} else {
-					c.Guard.MemberID = ""
+					c.Precondition.MemberID = ""
 				}
 				r, want = c, g.classic(c)
 			}

@@ -57,8 +57,8 @@ func (h *hostile) id() string       { return edge(h, "a", "b", "c", "") }
 func (h *hostile) topic() string    { return edge(h, "t", "t", "t", "u", "") }
 func (h *hostile) topicID() TopicID { return edge(h, TopicID{}, TopicID{}, TopicID{1}, TopicID{2}) }
 
-func (h *hostile) guard() Guard {
-	g := Guard{Generation: edge[int32](h, 1, 1, 1, 0, 2, -1), MemberID: h.id(), Simple: h.some(7) == 0}
+func (h *hostile) precondition() Precondition {
+	g := Precondition{Generation: edge[int32](h, 1, 1, 1, 0, 2, -1), MemberID: h.id(), Simple: h.some(7) == 0}
 	if h.some(7) == 0 {
 		instance := edge(h, "i", "")
 		g.InstanceID = &instance
@@ -108,7 +108,7 @@ func (h *hostile) update(m *State, group string) Record {
 }
 
 func (h *hostile) commit(group string) Record {
-	r := &RangeCommit{Group: group, Guard: h.guard(), CommitTime: h.offset(), MaxSteps: edge(h, 256, 2, 1, 0, -1, math.MaxInt)}
+	r := &RangeCommit{Group: group, Precondition: h.precondition(), CommitTime: h.offset(), MaxSteps: edge(h, 256, 2, 1, 0, -1, math.MaxInt)}
 	for range h.some(2) {
 		t := RangeTopic{Name: h.topic(), ID: h.topicID()}
 		for range h.some(3) {
@@ -180,7 +180,7 @@ func (h *hostile) record(m *State) Record {
 	case 14:
 		return &GroupDelete{Group: group}
 	default:
-		return &OffsetCommit{Group: group, Guard: h.guard(), CommitTime: h.offset(), ExpireTime: -1, Topics: []OffsetTopic{{
+		return &OffsetCommit{Group: group, Precondition: h.precondition(), CommitTime: h.offset(), ExpireTime: -1, Topics: []OffsetTopic{{
 			Name: h.topic(), ID: h.topicID(), Partitions: []OffsetPartition{{Partition: h.partition(), Offset: h.offset(), LeaderEpoch: -1}},
 		}}}
 	}

@@ -7,11 +7,11 @@ import (
 )
 
 func (g *modelGroup) commit(r *RangeCommit) Outcome {
-	mb := g.member(r.Guard.MemberID)
+	mb := g.member(r.Precondition.MemberID)
 	switch {
 	case mb == nil:
 		return Outcome{Code: UnknownMemberID, Stale: true}
-	case mb.epoch != r.Guard.Generation:
+	case mb.epoch != r.Precondition.Generation:
 		return Outcome{Code: IllegalGeneration, Stale: true}
 	}
 	var codes []Code
@@ -194,20 +194,20 @@ func (g *modelGroup) commitWhole(p *modelPart, mb *modelMember, c *RangePartitio
 func (g *modelGroup) classic(r *OffsetCommit) Outcome {
 	at := r.Topics[0].Partitions[0]
 	if g.active {
-		return g.commit(&RangeCommit{Guard: r.Guard, CommitTime: r.CommitTime, Topics: []RangeTopic{{Partitions: []RangePartition{{
+		return g.commit(&RangeCommit{Precondition: r.Precondition, CommitTime: r.CommitTime, Topics: []RangeTopic{{Partitions: []RangePartition{{
 			Partition: at.Partition, Form: CommitPlain, End: max(at.Offset, 0), Metadata: at.Metadata,
 			Position: keyrange.Position{Offset: at.Offset, LeaderEpoch: at.LeaderEpoch},
 		}}}}})
 	}
 	switch {
-	case r.Guard.Simple && len(g.members) > 0:
+	case r.Precondition.Simple && len(g.members) > 0:
 		return Outcome{Code: UnknownMemberID, Stale: true}
-	case r.Guard.Simple:
+	case r.Precondition.Simple:
 	case !g.exists:
 		return Outcome{Code: GroupIDNotFound, Stale: true}
-	case g.member(r.Guard.MemberID) == nil:
+	case g.member(r.Precondition.MemberID) == nil:
 		return Outcome{Code: UnknownMemberID, Stale: true}
-	case r.Guard.Generation != g.generation:
+	case r.Precondition.Generation != g.generation:
 		return Outcome{Code: IllegalGeneration, Stale: true}
 	}
 	g.exists = true
@@ -216,7 +216,7 @@ func (g *modelGroup) classic(r *OffsetCommit) Outcome {
 		for i := range p.cells {
 			raise(&p.cells[i], keyrange.Position{Offset: at.Offset, LeaderEpoch: at.LeaderEpoch})
 		}
-		if r.Guard.Simple || at.Offset < before || p.uniform() {
+		if r.Precondition.Simple || at.Offset < before || p.uniform() {
 			delete(g.parts, at.Partition)
 		} else if at.Offset > before {
 			p.lowSince = r.CommitTime

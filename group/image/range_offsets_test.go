@@ -25,7 +25,7 @@ func (d *durable) classic() {
 func (d *durable) classicCommit(member string, generation int32, offset int64) Outcome {
 	d.t.Helper()
 	return d.apply(&OffsetCommit{
-		Group: "g", Guard: Guard{Generation: generation, MemberID: member, Simple: member == ""}, CommitTime: int64(d.index), ExpireTime: -1,
+		Group: "g", Precondition: Precondition{Generation: generation, MemberID: member, Simple: member == ""}, CommitTime: int64(d.index), ExpireTime: -1,
 		Topics: []OffsetTopic{{Name: "t", Partitions: []OffsetPartition{{Offset: offset, LeaderEpoch: -1, Metadata: "c"}}}},
 	})
 }
@@ -74,7 +74,7 @@ func TestConversionThereAndBack(t *testing.T) {
 	require.EqualValues(t, 40, offset)
 	require.EqualValues(t, 50, d.partition().Frontier.At(1<<31).Offset)
 	stray := RangeCommit{
-		Group: "g", Guard: Guard{Generation: 11, MemberID: "p"}, MaxSteps: 9,
+		Group: "g", Precondition: Precondition{Generation: 11, MemberID: "p"}, MaxSteps: 9,
 		Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{plainly(41), fine(keyrange.CommitRange{Lease: lease}), {Partition: 1, Form: CommitCoarse}}}},
 	}
 	require.Equal(t, Outcome{

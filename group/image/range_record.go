@@ -124,13 +124,13 @@ type RangeTopic struct {
 	Compact []CompactRange
 }
 
-// RangeCommit is a commit of a member of a range group. Its Guard's generation is the member's own.
+// RangeCommit is a commit of a member of a range group. The generation in its Precondition is the member's own.
 type RangeCommit struct {
-	Group      string
-	Guard      Guard
-	CommitTime int64 // Unix milliseconds
-	MaxSteps   int   // steps of a frontier beyond which neighbours are merged, at least 1
-	Topics     []RangeTopic
+	Group        string
+	Precondition Precondition `json:"Guard"`
+	CommitTime   int64        // Unix milliseconds
+	MaxSteps     int          // steps of a frontier beyond which neighbours are merged, at least 1
+	Topics       []RangeTopic
 }
 
 // DrainImage is a range that its owner must release.

@@ -49,7 +49,7 @@ func rangeGroup(t testing.TB, members, partitions int) (*State, *Group) {
 // raiseOf is a commit of one range of each of so many partitions.
 func raiseOf(member, members, partitions int) *RangeCommit {
 	r := &RangeCommit{
-		Group: "g", Guard: Guard{Generation: 1, MemberID: fmt.Sprint("m-", member)}, CommitTime: 5, MaxSteps: 256,
+		Group: "g", Precondition: Precondition{Generation: 1, MemberID: fmt.Sprint("m-", member)}, CommitTime: 5, MaxSteps: 256,
 		Topics: []RangeTopic{{Name: "orders"}},
 	}
 	for p := range int32(partitions) {

@@ -9,8 +9,9 @@ type PartitionSet = consumerproto.PartitionSet
 // Times are Unix milliseconds.
 type Record interface{ record() }
 
-// Guard is the precondition of a record. Apply refuses the record if the image no longer meets it.
-type Guard struct {
+// Precondition names the sender of a commit. Apply refuses the record if the image no longer has that sender. The golden
+// records have it under the key Guard.
+type Precondition struct {
 	Generation int32
 	MemberID   string  // "" together with a nil InstanceID: not checked
 	InstanceID *string // nil: not checked
@@ -19,11 +20,11 @@ type Guard struct {
 
 // OffsetCommit stores offsets of one group.
 type OffsetCommit struct {
-	Group      string
-	Guard      Guard
-	CommitTime int64 // Unix milliseconds
-	ExpireTime int64 // -1: by the retention of the group (v2-4 requests may give a time)
-	Topics     []OffsetTopic
+	Group        string
+	Precondition Precondition `json:"Guard"`
+	CommitTime   int64        // Unix milliseconds
+	ExpireTime   int64        // -1: by the retention of the group (v2-4 requests may give a time)
+	Topics       []OffsetTopic
 	// Reset says that the offsets are set from outside, and are no progress: they move all lanes, but raise no parked slot.
 	Reset bool `json:",omitempty"`
 }
@@ -122,7 +123,7 @@ type GroupImage struct {
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.
 type Outcome struct {
 	Code       Code
-	Stale      bool // refused by its guard or sequence: the image was not changed
+	Stale      bool // refused by its precondition or sequence: the image was not changed
 	Partitions []Code
 	Removed    int              // offsets that the record removed
 	Refused    [][]RefusedRange // for a RangeCommit: the refused ranges of each partition; nil: none

@@ -13,7 +13,7 @@ const MaxStaged = 1 << 16
 func (st *State) applyTxnStage(r *TxnStage) Outcome {
 	c := &r.Commit
 	im := st.groups[c.Group]
-	mb, code := im.guardStage(c)
+	mb, code := im.checkStageSender(c)
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
@@ -56,20 +56,20 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 	return Outcome{}
 }
 
-// guardStage checks the sender of a TxnStage to a group that may be nil. The member is nil unless the group is a range group.
-func (im *Group) guardStage(c *RangeCommit) (*RangeMember, Code) {
-	d := &c.Guard
+// checkStageSender checks the sender of a TxnStage to a group that may be nil. The member is nil unless the group is a range group.
+func (im *Group) checkStageSender(c *RangeCommit) (*RangeMember, Code) {
+	d := &c.Precondition
 	switch {
 	case im != nil && len(im.Staged) >= MaxStaged:
 		return nil, CoordinatorNotAvailable
 	case im.IsRange():
-		return im.Ranges.guard(d)
+		return im.Ranges.checkSender(d)
 	case d.Simple:
 		return nil, None
 	case im.HasMemberEpochs():
-		return nil, im.GuardTxnByEpoch(d, c.partitions())
+		return nil, im.CheckTxnByEpoch(d, c.partitions())
 	}
-	return nil, im.guard(d)
+	return nil, im.checkSender(d)
 }
 
 // checkStage tries a commit on a copy of the partition, which may be nil. Progress in a transaction has to be exact: a range member

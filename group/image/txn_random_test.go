@@ -26,7 +26,7 @@ func (h *hostile) stage(m *State, group string) Record {
 	case im.IsRange():
 		i := h.some(len(im.Members) - 1)
 		mb := im.Ranges.MemberAt(i)
-		*c = RangeCommit{Group: group, Guard: Guard{MemberID: im.Members[i].MemberID, Generation: mb.Generation}, MaxSteps: h.some(8)}
+		*c = RangeCommit{Group: group, Precondition: Precondition{MemberID: im.Members[i].MemberID, Generation: mb.Generation}, MaxSteps: h.some(8)}
 		for _, p := range im.Ranges.Partitions {
 			for held, owner := range p.Owners.All() {
 				if !mb.Has(owner.Worker) {
@@ -40,7 +40,7 @@ func (h *hostile) stage(m *State, group string) Record {
 			}
 		}
 	default:
-		*c = RangeCommit{Group: group, Guard: Guard{Simple: true}, Topics: []RangeTopic{{
+		*c = RangeCommit{Group: group, Precondition: Precondition{Simple: true}, Topics: []RangeTopic{{
 			Name: h.topic(), ID: h.topicID(), Partitions: []RangePartition{{Partition: h.partition(), Position: h.place()}},
 		}}}
 	}

@@ -30,7 +30,7 @@ func (t Txn) succeeds(other Txn) bool {
 		t.ProducerEpoch == other.ProducerEpoch && t.Start > other.Start && t.Floor >= other.Floor)
 }
 
-// TxnStage stores offsets that count only if their transaction commits. It is accepted or refused as a whole. A Simple guard passes in any
+// TxnStage stores offsets that count only if their transaction commits. It is accepted or refused as a whole. A Simple precondition passes in any
 // classic group, with members too. Range members use the fine form, without Release and Reset; all others the plain form.
 type TxnStage struct {
 	Txn    Txn

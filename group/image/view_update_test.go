@@ -21,7 +21,7 @@ func TestNothingIsLostWhenAViewGrows(t *testing.T) {
 		}
 		const end = 40
 		committed := map[int32]int64{}
-		commit := &OffsetCommit{Group: "g", Guard: Guard{Simple: true}, CommitTime: 7, ExpireTime: -1, Topics: []OffsetTopic{{Name: "v", ID: TopicID{1}}}}
+		commit := &OffsetCommit{Group: "g", Precondition: Precondition{Simple: true}, CommitTime: 7, ExpireTime: -1, Topics: []OffsetTopic{{Name: "v", ID: TopicID{1}}}}
 		for v := range before * factor {
 			if r.IntN(8) == 0 {
 				continue
@@ -31,7 +31,7 @@ func TestNothingIsLostWhenAViewGrows(t *testing.T) {
 		}
 		m := New(nil)
 		m.Apply(&TopicUpsert{Name: "v", ID: TopicID{1}, Partitions: before * factor})
-		m.Apply(&OffsetCommit{Group: "other", Guard: Guard{Simple: true}, Topics: []OffsetTopic{{Name: "t", ID: TopicID{3}, Partitions: []OffsetPartition{{Offset: 5}}}}})
+		m.Apply(&OffsetCommit{Group: "other", Precondition: Precondition{Simple: true}, Topics: []OffsetTopic{{Name: "t", ID: TopicID{3}, Partitions: []OffsetPartition{{Offset: 5}}}}})
 		m.Apply(commit)
 		m.Apply(u)
 		require.NoError(t, m.Check())
@@ -80,7 +80,7 @@ func TestNothingIsLostWhenAViewGrows(t *testing.T) {
 // TestNothingIsCarriedOverToAnotherTopic: offsets of a topic that was deleted would skip records of the next one of its name.
 func TestNothingIsCarriedOverToAnotherTopic(t *testing.T) {
 	m := New(nil)
-	m.Apply(&OffsetCommit{Group: "g", Guard: Guard{Simple: true}, Topics: []OffsetTopic{{Name: "v", ID: TopicID{1}, Partitions: []OffsetPartition{{Offset: 5}}}}})
+	m.Apply(&OffsetCommit{Group: "g", Precondition: Precondition{Simple: true}, Topics: []OffsetTopic{{Name: "v", ID: TopicID{1}, Partitions: []OffsetPartition{{Offset: 5}}}}})
 	require.Equal(t, 1, m.Apply(&ViewUpdate{Name: "v", From: TopicID{1}, ID: TopicID{2}, Size: 4, Partitions: 2}).Removed)
 	require.Empty(t, m.groups["g"].Topics)
 	require.NoError(t, m.Check())
@@ -90,7 +90,7 @@ func TestNothingIsCarriedOverToAnotherTopic(t *testing.T) {
 func TestReadersBeginNewPartitionsAtTheirStart(t *testing.T) {
 	m, id := New(nil), TopicID{1}
 	commit := func(group string, id TopicID, partition int32) {
-		m.Apply(&OffsetCommit{Group: group, Guard: Guard{Simple: true}, CommitTime: 7, ExpireTime: -1, Topics: []OffsetTopic{
+		m.Apply(&OffsetCommit{Group: group, Precondition: Precondition{Simple: true}, CommitTime: 7, ExpireTime: -1, Topics: []OffsetTopic{
 			{Name: "v", ID: id, Partitions: []OffsetPartition{{Partition: partition, Offset: 99}}},
 		}})
 	}

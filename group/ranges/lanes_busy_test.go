@@ -11,19 +11,19 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // busyWorld is a split group whose members also commit the whole partitions of the topic u.
 type busyWorld struct {
-	*guardWorld
+	*watchdogWorld
 	offset int64 // of each partition of u
 }
 
 const busyPartitions = 3
 
 func newBusyWorld(t *testing.T, app application) *busyWorld {
-	w := &busyWorld{guardWorld: newGuardWorld(t, "g", app)}
+	w := &busyWorld{watchdogWorld: newWatchdogWorld(t, "g", app)}
 	w.topic("u", 2, busyPartitions)
 	for p := range int32(busyPartitions) {
 		w.logOf("u", p)[1] = 1 << 20
@@ -75,7 +75,7 @@ func TestWarningsWaitForAMemberThatWorksThroughAnotherBacklog(t *testing.T) {
 		for name, then := range map[string]func(*busyWorld){
 			"it catches up":         func(w *busyWorld) { w.work(90*time.Second, 1000, 10) },
 			"its commits stay":      func(w *busyWorld) { w.work(90*time.Second, 0, 1000) },
-			"the backlog stays too": func(w *busyWorld) { w.work(guard.LongPatience-time.Minute, 10, 1000) },
+			"the backlog stays too": func(w *busyWorld) { w.work(trust.LongPatience-time.Minute, 10, 1000) },
 		} {
 			t.Run(cause+" until "+name, func(t *testing.T) {
 				w := newBusyWorld(t, application{})
@@ -110,7 +110,7 @@ func TestWarningsWaitWhileADaemonIsGone(t *testing.T) {
 				w.run(10 * time.Second)
 				w.requireNoBlame()
 				if staysGone {
-					w.run(guard.LongPatience - 3*time.Minute)
+					w.run(trust.LongPatience - 3*time.Minute)
 				}
 				w.run(90 * time.Second)
 				w.requireFindings("warning " + cause)
@@ -121,7 +121,7 @@ func TestWarningsWaitWhileADaemonIsGone(t *testing.T) {
 
 // A client fetches a new lane only when it has handed out the records of its last response from that broker.
 func TestUnfetchedWaitsForAMemberThatWorksThroughAnotherLane(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+	w := newWatchdogWorld(t, "g", application{})
 	w.setMode(lane.NoMerge)
 	w.split()
 	run := func(d time.Duration) {

@@ -134,18 +134,18 @@ func (c *plainConsumer) mustRejoin() bool {
 	return w.replies[req] != event.HeartbeatResult{}
 }
 
-// guardWorld is a world whose lookups also report the consumers' fetches.
-type guardWorld struct {
+// watchdogWorld is a world whose lookups also report the consumers' fetches.
+type watchdogWorld struct {
 	*laneWorld
 	app        *application
 	daemonDown bool // so fetches are not known
 	daemonGone bool // the cluster has noticed that, and asks only the others
 }
 
-// newGuardWorld returns a group without members. Its producer is slow, since these tests take minutes.
-func newGuardWorld(t *testing.T, group string, app application) *guardWorld {
+// newWatchdogWorld returns a group without members. Its producer is slow, since these tests take minutes.
+func newWatchdogWorld(t *testing.T, group string, app application) *watchdogWorld {
 	t.Helper()
-	w := &guardWorld{laneWorld: newLaneWorld(t), app: &app}
+	w := &watchdogWorld{laneWorld: newLaneWorld(t), app: &app}
 	w.group = group
 	w.rate = 1
 	w.setMode(lane.On)
@@ -159,7 +159,7 @@ func newGuardWorld(t *testing.T, group string, app application) *guardWorld {
 	return w
 }
 
-func (w *guardWorld) readingOf(r keyrange.Range, now time.Duration) (reading event.Reading) {
+func (w *watchdogWorld) readingOf(r keyrange.Range, now time.Duration) (reading event.Reading) {
 	if w.daemonDown {
 		return reading
 	}
@@ -181,7 +181,7 @@ func (w *guardWorld) readingOf(r keyrange.Range, now time.Duration) (reading eve
 	return reading
 }
 
-func (w *guardWorld) start(n int, app *application) {
+func (w *watchdogWorld) start(n int, app *application) {
 	w.add(n)
 	for _, c := range w.consumers[len(w.consumers)-n:] {
 		c.app = app
@@ -189,13 +189,13 @@ func (w *guardWorld) start(n int, app *application) {
 }
 
 // begin lets one member commit a few times.
-func (w *guardWorld) begin() {
+func (w *watchdogWorld) begin() {
 	w.start(1, w.app)
 	w.run(3*time.Second + 3*w.app.interval)
 }
 
 // split brings the group to four members with lanes.
-func (w *guardWorld) split() {
+func (w *watchdogWorld) split() {
 	w.T.Helper()
 	if len(w.consumers) == 0 {
 		w.begin()
@@ -205,7 +205,7 @@ func (w *guardWorld) split() {
 	require.NotNil(w.T, w.part(0).Lanes, w.picture())
 }
 
-func (w *guardWorld) setSwitch(mode lane.Mode, options lane.Options) {
+func (w *watchdogWorld) setSwitch(mode lane.Mode, options lane.Options) {
 	w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: mode, Options: &options})
 }
 

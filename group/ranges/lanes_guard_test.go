@@ -10,20 +10,20 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
-func TestGuardFallsBackIfNoLaneIsCommitted(t *testing.T) {
+func TestTheWatchdogFallsBackIfNoLaneIsCommitted(t *testing.T) {
 	for name, test := range map[string]struct {
 		group string
 		app   application
-		event func(*guardWorld)
+		event func(*watchdogWorld)
 	}{
-		"elects by partition":   {"g", application{elects: true}, func(*guardWorld) {}},
-		"in Connect":            {"connect-sink", application{elects: true}, func(*guardWorld) {}},
-		"commits across no gap": {"g", application{contiguous: true}, func(*guardWorld) {}},
-		"an election":           {"g", application{elects: true}, func(w *guardWorld) { w.Failover(true) }},
-		"all members restart": {"connect-sink", application{elects: true}, func(w *guardWorld) {
+		"elects by partition":   {"g", application{elects: true}, func(*watchdogWorld) {}},
+		"in Connect":            {"connect-sink", application{elects: true}, func(*watchdogWorld) {}},
+		"commits across no gap": {"g", application{contiguous: true}, func(*watchdogWorld) {}},
+		"an election":           {"g", application{elects: true}, func(w *watchdogWorld) { w.Failover(true) }},
+		"all members restart": {"connect-sink", application{elects: true}, func(w *watchdogWorld) {
 			for _, c := range w.consumers {
 				c.silent = true
 			}
@@ -32,7 +32,7 @@ func TestGuardFallsBackIfNoLaneIsCommitted(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newGuardWorld(t, test.group, test.app)
+			w := newWatchdogWorld(t, test.group, test.app)
 			w.split()
 			var early []string
 			if test.app.contiguous {
@@ -55,8 +55,8 @@ func TestGuardFallsBackIfNoLaneIsCommitted(t *testing.T) {
 	}
 }
 
-func TestGuardFallsBackIfNoLaneIsFetched(t *testing.T) {
-	w := newGuardWorld(t, "g", application{skips: skipsLanes, interval: time.Second})
+func TestTheWatchdogFallsBackIfNoLaneIsFetched(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{skips: skipsLanes, interval: time.Second})
 	w.split()
 	w.run(35 * time.Second)
 	w.requireWhole()
@@ -65,15 +65,15 @@ func TestGuardFallsBackIfNoLaneIsFetched(t *testing.T) {
 	require.Zero(t, w.describe().Lanes.Repeated)
 
 	w.app.skips = nil
-	w.run(guard.FirstBackoff - time.Minute)
+	w.run(trust.FirstBackoff - time.Minute)
 	w.requireWhole()
 	w.run(90 * time.Second)
 	require.Equal(t, 4, w.working())
 	w.requireFindings()
 }
 
-func TestGuardKeepsTheStartOfAPartitionThatWasSplitEmpty(t *testing.T) {
-	w := newGuardWorld(t, "g", application{skips: skipsLanes})
+func TestTheWatchdogKeepsTheStartOfAPartitionThatWasSplitEmpty(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{skips: skipsLanes})
 	w.rate = 0
 	w.start(3, w.app)
 	for _, c := range w.consumers {
@@ -87,8 +87,8 @@ func TestGuardKeepsTheStartOfAPartitionThatWasSplitEmpty(t *testing.T) {
 	require.Zero(t, w.committed(0), "a reset to the log end would skip the backlog")
 }
 
-func TestGuardMovesUnfetchedLanesToMembersThatFetch(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+func TestTheWatchdogMovesUnfetchedLanesToMembersThatFetch(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{})
 	w.setMode(lane.NoMerge)
 	w.start(1, &application{skips: skipsLanes})
 	w.run(3 * time.Second)
@@ -103,10 +103,10 @@ func TestGuardMovesUnfetchedLanesToMembersThatFetch(t *testing.T) {
 	require.NotNil(t, w.part(0).Lanes, "the finding must not force a merge")
 }
 
-func TestGuardOnlyWarnsIfAMergeCouldHarm(t *testing.T) {
+func TestTheWatchdogOnlyWarnsIfAMergeCouldHarm(t *testing.T) {
 	for name, s := range map[string]lane.Switch{"--no-merge": {Mode: lane.NoMerge}, "--force": {Mode: lane.On, Options: lane.Options{Force: true}}} {
 		t.Run(name, func(t *testing.T) {
-			w := newGuardWorld(t, "connect-sink", application{elects: true})
+			w := newWatchdogWorld(t, "connect-sink", application{elects: true})
 			w.setSwitch(s.Mode, s.Options)
 			w.split()
 			w.run(40 * time.Second)
@@ -121,7 +121,7 @@ func TestGuardOnlyWarnsIfAMergeCouldHarm(t *testing.T) {
 		})
 	}
 	t.Run("committed records would repeat", func(t *testing.T) {
-		w := newGuardWorld(t, "g", application{})
+		w := newWatchdogWorld(t, "g", application{})
 		w.start(1, &application{skips: skipsLanes})
 		w.run(3 * time.Second)
 		w.split()
@@ -133,8 +133,8 @@ func TestGuardOnlyWarnsIfAMergeCouldHarm(t *testing.T) {
 	})
 }
 
-func TestGuardCallsAFallBackOffAtACommit(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+func TestTheWatchdogCallsAFallBackOffAtACommit(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{})
 	w.begin()
 	w.app.interval = time.Hour
 	w.split()
@@ -145,55 +145,55 @@ func TestGuardCallsAFallBackOffAtACommit(t *testing.T) {
 	w.requireFindings()
 }
 
-func TestGuardLeavesSoundGroupsAlone(t *testing.T) {
+func TestTheWatchdogLeavesSoundGroupsAlone(t *testing.T) {
 	for name, test := range map[string]struct {
 		app  application
-		play func(*guardWorld)
+		play func(*watchdogWorld)
 	}{
-		"a long commit interval": {application{interval: 90 * time.Second, careless: true}, (*guardWorld).split},
-		"an unknown interval": {application{interval: time.Hour}, func(w *guardWorld) {
+		"a long commit interval": {application{interval: 90 * time.Second, careless: true}, (*watchdogWorld).split},
+		"an unknown interval": {application{interval: time.Hour}, func(w *watchdogWorld) {
 			w.start(1, w.app)
 			w.run(3 * time.Second)
 			w.split()
 		}},
-		"loads state first": {application{loadTime: 40 * time.Second}, (*guardWorld).split},
-		"paused before the split": {application{}, func(w *guardWorld) {
+		"loads state first": {application{loadTime: 40 * time.Second}, (*watchdogWorld).split},
+		"paused before the split": {application{}, func(w *watchdogWorld) {
 			w.begin()
 			w.app.skips = skipsAll
 			w.run(10 * time.Second)
 			w.split()
 		}},
-		"paused, and rebalanced": {application{}, func(w *guardWorld) {
+		"paused, and rebalanced": {application{}, func(w *watchdogWorld) {
 			w.split()
 			w.app.skips = skipsAll
 			w.keep(2)
 		}},
-		"hangs with a prefetch": {application{}, func(w *guardWorld) {
+		"hangs with a prefetch": {application{}, func(w *watchdogWorld) {
 			w.split()
 			w.app.elects = true
 			w.Failover(true)
 		}},
-		"commits its last record, and the topic is quiet": {application{}, func(w *guardWorld) {
+		"commits its last record, and the topic is quiet": {application{}, func(w *watchdogWorld) {
 			w.lastProcessed = true
 			w.begin()
 			w.rate = 0
 			w.split()
 		}},
-		"a slow key": {application{}, func(w *guardWorld) {
+		"a slow key": {application{}, func(w *watchdogWorld) {
 			w.slowKey = 3
 			w.split()
 		}},
-		"a slow broker": {application{}, func(w *guardWorld) {
+		"a slow broker": {application{}, func(w *watchdogWorld) {
 			w.split()
 			w.lookupTime = 8 * time.Second
 		}},
-		"a daemon is down": {application{skips: skipsLanes}, func(w *guardWorld) {
+		"a daemon is down": {application{skips: skipsLanes}, func(w *watchdogWorld) {
 			w.daemonDown = true
 			w.split()
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newGuardWorld(t, "g", test.app)
+			w := newWatchdogWorld(t, "g", test.app)
 			test.play(w)
 			w.run(80 * time.Second)
 			require.Zero(t, w.noticed(event.LanesFellBack), "%q", w.describe().Lanes.Notes)
@@ -202,8 +202,8 @@ func TestGuardLeavesSoundGroupsAlone(t *testing.T) {
 	}
 }
 
-func TestGuardPardonsAPauseThatBeganWithTheSplit(t *testing.T) {
-	w := newGuardWorld(t, "g", application{skips: skipsLanes})
+func TestTheWatchdogPardonsAPauseThatBeganWithTheSplit(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{skips: skipsLanes})
 	w.split()
 	w.app.skips = skipsAll
 	w.run(70 * time.Second)
@@ -214,8 +214,8 @@ func TestGuardPardonsAPauseThatBeganWithTheSplit(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
-func TestGuardWithholdsLanesFromASinkWithAControlGroup(t *testing.T) {
-	w := newGuardWorld(t, "connect-sink", application{})
+func TestTheWatchdogWithholdsLanesFromASinkWithAControlGroup(t *testing.T) {
+	w := newWatchdogWorld(t, "connect-sink", application{})
 	w.rate = 0
 	w.start(3, w.app)
 	for _, c := range w.consumers {
@@ -242,7 +242,7 @@ func TestGuardWithholdsLanesFromASinkWithAControlGroup(t *testing.T) {
 }
 
 // merge leaves one member, and waits until it has the whole partition.
-func (w *guardWorld) merge() {
+func (w *watchdogWorld) merge() {
 	w.T.Helper()
 	w.keep(1)
 	for range 600 {
@@ -254,8 +254,8 @@ func (w *guardWorld) merge() {
 	require.Fail(w.T, "no merge", "%q", w.describe().Lanes.Notes)
 }
 
-func TestGuardNotesAMergedPartitionThatIsNotFetched(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+func TestTheWatchdogNotesAMergedPartitionThatIsNotFetched(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{})
 	w.split()
 	w.app.skips = func(number int32) bool { return number == 0 }
 	w.merge()
@@ -264,10 +264,10 @@ func TestGuardNotesAMergedPartitionThatIsNotFetched(t *testing.T) {
 	w.requireFindings("warning merged_stall")
 }
 
-func TestGuardStopsMergingAfterARewind(t *testing.T) {
+func TestTheWatchdogStopsMergingAfterARewind(t *testing.T) {
 	for name, byCommits := range map[string]bool{"seen in a fetch": false, "seen in commits": true} {
 		t.Run(name, func(t *testing.T) {
-			w := newGuardWorld(t, "g", application{store: map[int32]int64{}})
+			w := newWatchdogWorld(t, "g", application{store: map[int32]int64{}})
 			w.daemonDown = byCommits
 			w.split()
 			w.merge()
@@ -297,8 +297,8 @@ func TestGuardStopsMergingAfterARewind(t *testing.T) {
 	}
 }
 
-func TestGuardTellsARewindFromOtherLowOffsets(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+func TestTheWatchdogTellsARewindFromOtherLowOffsets(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{})
 	w.split()
 	w.finish()
 	w.merge()
@@ -321,7 +321,7 @@ func TestGuardTellsARewindFromOtherLowOffsets(t *testing.T) {
 func TestAttemptsToMergeRepeatNoMoreThanOneRebalance(t *testing.T) {
 	const interval = 10 * time.Second
 	for phase := range 5 {
-		w := newGuardWorld(t, "g", application{interval: interval, careless: true})
+		w := newWatchdogWorld(t, "g", application{interval: interval, careless: true})
 		w.split()
 		w.setMode(lane.NoMerge)
 		w.keep(1)

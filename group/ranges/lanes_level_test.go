@@ -155,7 +155,7 @@ func TestTheWayBackDoesNotWaitForDeletedRecords(t *testing.T) {
 
 func TestTheWayBackEndsForAClientThatCommitsItsLastRecord(t *testing.T) {
 	world := func(t *testing.T) *laneWorld {
-		w := newGuardWorld(t, "g", application{})
+		w := newWatchdogWorld(t, "g", application{})
 		w.lastProcessed = true
 		w.split()
 		return w.laneWorld

@@ -205,12 +205,12 @@ func TestASkipIsUndoneOnTheWayBack(t *testing.T) {
 		w.run(30 * time.Second)
 		w.requireWhole()
 		w.finish()
-		require.Empty(t, w.Leader.Image().LaneGuard(w.group).Undos)
+		require.Empty(t, w.Leader.Image().LaneTrust(w.group).Undos)
 	}
 }
 
 func TestTheWayBackEndsForMembersThatFetchNoLane(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+	w := newWatchdogWorld(t, "g", application{})
 	w.split()
 	w.stopUnevenly()
 	w.start(1, &application{skips: skipsLanes})
@@ -254,7 +254,7 @@ func TestATrialThatRaisesTheHoldIsNotFruitless(t *testing.T) {
 func TestTheWayBackWaitsForALaneThatWasNotServed(t *testing.T) {
 	for name, rejoins := range map[string]bool{"since its grant": true, "since its last commit": false} {
 		t.Run(name, func(t *testing.T) {
-			w := newGuardWorld(t, "g", application{})
+			w := newWatchdogWorld(t, "g", application{})
 			w.split()
 			c, missing := w.consumers[1], &application{skips: skipsLanes}
 			c.app = missing

@@ -13,14 +13,14 @@ import (
 
 // lookWorld is a world that answers inspections.
 type lookWorld struct {
-	*guardWorld
+	*watchdogWorld
 	guarded     bool // Kafka has ACLs
 	inspections int
 }
 
 func newLookWorld(t *testing.T, app application) *lookWorld {
 	t.Helper()
-	w := &lookWorld{guardWorld: &guardWorld{laneWorld: newLaneWorld(t, func(c *group.Config) { c.Lanes.Inspects = true }), app: &app}}
+	w := &lookWorld{watchdogWorld: &watchdogWorld{laneWorld: newLaneWorld(t, func(c *group.Config) { c.Lanes.Inspects = true }), app: &app}}
 	w.inspect = w.answerInspection
 	return w
 }

@@ -45,7 +45,7 @@ func (w *laneWorld) requireNoBlame() {
 
 func TestKafkasTroubleMakesNoLaneUnfetched(t *testing.T) {
 	eachTrouble(t, func(t *testing.T, trouble func(*laneWorld)) {
-		w := newGuardWorld(t, "g", application{})
+		w := newWatchdogWorld(t, "g", application{})
 		w.split()
 		w.app.skips = skipsAll
 		w.keep(2)
@@ -66,7 +66,7 @@ func TestKafkasTroubleMakesNoLaneUnfetched(t *testing.T) {
 
 func TestKafkasTroubleStallsNoMergedPartition(t *testing.T) {
 	eachTrouble(t, func(t *testing.T, trouble func(*laneWorld)) {
-		w := newGuardWorld(t, "g", application{})
+		w := newWatchdogWorld(t, "g", application{})
 		w.split()
 		w.app.skips = func(number int32) bool { return number == 0 }
 		w.merge()
@@ -86,7 +86,7 @@ func TestKafkasTroubleStallsNoMergedPartition(t *testing.T) {
 
 func TestKafkasTroubleMakesNoLaneUncommitted(t *testing.T) {
 	eachTrouble(t, func(t *testing.T, trouble func(*laneWorld)) {
-		w := newGuardWorld(t, "g", application{elects: true})
+		w := newWatchdogWorld(t, "g", application{elects: true})
 		w.split()
 		trouble(w.laneWorld)
 		w.requireNoBlame()

@@ -327,8 +327,8 @@ func TestLanesWithAParkedKeyEndOnlyByForce(t *testing.T) {
 	}
 }
 
-func TestGuardOnlyWarnsWhileAKeyIsParked(t *testing.T) {
-	w := newGuardWorld(t, "g", application{skips: skipsLanes, interval: time.Second})
+func TestTheWatchdogOnlyWarnsWhileAKeyIsParked(t *testing.T) {
+	w := newWatchdogWorld(t, "g", application{skips: skipsLanes, interval: time.Second})
 	w.split()
 	w.park(badKey)
 	w.run(time.Minute)

@@ -43,7 +43,7 @@ func TestTheReachFollowsTheProducers(t *testing.T) {
 }
 
 func TestAScopedClientOfAnOlderReleaseIsNeverNarrowed(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+	w := newWatchdogWorld(t, "g", application{})
 	w.split()
 	old := w.table().Successor()
 	for i := range old.Scope {
@@ -70,7 +70,7 @@ func TestAMemberThatMissesItsLanesAsksAgain(t *testing.T) {
 		"paused":                         {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newGuardWorld(t, "g", application{})
+			w := newWatchdogWorld(t, "g", application{})
 			w.begin()
 			w.start(1, w.app)
 			w.run(15 * time.Second)
@@ -92,7 +92,7 @@ func TestAMemberThatMissesItsLanesAsksAgain(t *testing.T) {
 }
 
 func TestDeadLetterTopicsGetTheNumbersOfTheirTopic(t *testing.T) {
-	w := newGuardWorld(t, "g", application{})
+	w := newWatchdogWorld(t, "g", application{})
 	w.setSwitch(lane.On, lane.Options{DeadLetterTopics: []string{"failed"}})
 	w.split()
 	names := []string{"error.t.g", "failed", "t-dlt", "t-retry-1000", "t.DLT"}
@@ -116,8 +116,8 @@ func TestDeadLetterTopicsGetTheNumbersOfTheirTopic(t *testing.T) {
 }
 
 // saramaWorld returns a split group at rest, whose members read Metadata only before they join.
-func saramaWorld(t *testing.T) *guardWorld {
-	w := newGuardWorld(t, "g", application{})
+func saramaWorld(t *testing.T) *watchdogWorld {
+	w := newWatchdogWorld(t, "g", application{})
 	w.reportSigns(lane.Hidden | lane.AsksBeforeJoin)
 	w.split()
 	w.run(10 * time.Second)

@@ -75,7 +75,7 @@ func TestAConsumerThatResumesAfterItsCommitGetsAParkedRecordAtTheLogStart(t *tes
 	w.run(10 * time.Second)
 	w.park(badKey)
 	w.run(20 * time.Second)
-	require.True(t, w.Leader.Image().LaneGuard(w.group).ResumesAfter)
+	require.True(t, w.Leader.Image().LaneTrust(w.group).ResumesAfter)
 	w.processed[w.firstWaiting()] = 1 // retention takes it
 	w.logOf("t", 0)[0] = w.firstWaiting()
 	w.run(10 * time.Second)

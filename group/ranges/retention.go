@@ -44,7 +44,7 @@ func (g *Group) passLogStart(key layout.Key, pi *image.PartitionImage, logStart 
 
 // resumeGap returns the distance from a committed offset to the one at which the group's consumers are known to resume: 0 or 1.
 func (g *Group) resumeGap() int64 {
-	return int64(layout.OneIf(g.onlyConsumers() && g.Leader.Durable.LaneGuard(g.Name).ResumesAfter))
+	return int64(layout.OneIf(g.onlyConsumers() && g.Leader.Durable.LaneTrust(g.Name).ResumesAfter))
 }
 
 // showsLoss reports whether the log start has passed all slots of a partition whose consumers are to learn that.

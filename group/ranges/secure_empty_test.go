@@ -61,7 +61,7 @@ func TestAClientThatHasResumedAfterItsCommitGetsTheOffsetBeforeItsPosition(t *te
 	w.keep(0)
 	w.grow(1, w.app)
 	w.run(time.Minute)
-	require.True(t, w.Leader.Image().LaneGuard(w.group).ResumesAfter)
+	require.True(t, w.Leader.Image().LaneTrust(w.group).ResumesAfter)
 	began := w.begun[len(w.begun)-1]
 	w.Failover(true)
 	w.run(10 * time.Second)

@@ -46,7 +46,7 @@ const (
 	KindLaneDiff          = 31 // changes a lane table, or creates one
 	KindLaneTableExtended = 32 // a lane table that KindLaneTable cannot hold
 	KindLaneOptions       = 33 // as KindLaneSwitch, with options
-	KindLaneGuard         = 34 // the standing of a group's lanes, and its findings
+	KindLaneTrust         = 34 // the standing of a group's lanes, and its findings
 
 	KindLaneCommitImage = 35 // a GroupImage with verbatim commits of lanes
 
@@ -65,7 +65,7 @@ const (
 
 	KindOffsetReset = 51 // an OffsetCommit that raises no parked slot
 
-	KindLaneGuardStarts = 49 // as KindLaneGuard, with where members begin, and the splits that are being undone
+	KindLaneTrustStarts = 49 // as KindLaneTrust, with where members begin, and the splits that are being undone
 
 	KindMarkedHome = 54 // as KindHome, with the mark of the group's guard members
 	KindViewStarts = 55 // where a group has begun in the real partitions of views

@@ -361,7 +361,7 @@ func TestAGapBeginsAtItsPositionUnderAnotherName(t *testing.T) {
 		}}
 		w.loop.ReadImage(func(st *image.State) {
 			commit := (&image.OffsetAdopt{Group: "g", CommitTime: 1, Topics: []image.OffsetTopic{offsets}}).Commit()
-			commit.Guard = image.Guard{Generation: w.generation}
+			commit.Precondition = image.Precondition{Generation: w.generation}
 			require.Equal(w.t, image.None, st.Apply(commit).Code)
 		})
 	}
@@ -444,7 +444,7 @@ func TestARealPartitionHasOffsetsForAllOrNone(t *testing.T) {
 	for verdict, want := range map[image.Verdict]int64{image.TxnCommitted: 10, image.TxnAborted: -1} {
 		quietTest(t, "a transaction has the first commit", func(t *testing.T, w *quietWorld) {
 			txn := image.Txn{TransactionalID: "tx", ProducerID: 1}
-			stage := &image.TxnStage{Txn: txn, Commit: image.RangeCommit{Group: "g", Guard: image.Guard{Simple: true}, CommitTime: 1, MaxSteps: 1}}
+			stage := &image.TxnStage{Txn: txn, Commit: image.RangeCommit{Group: "g", Precondition: image.Precondition{Simple: true}, CommitTime: 1, MaxSteps: 1}}
 			stage.Commit.Topics = []image.RangeTopic{{Name: orders.Name, ID: orders.ID, Partitions: []image.RangePartition{
 				{Form: image.CommitPlain, Position: keyrange.Position{Offset: 200, LeaderEpoch: -1}, Verbatim: true},
 			}}}

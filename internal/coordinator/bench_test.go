@@ -194,7 +194,7 @@ func BenchmarkCollect(b *testing.B) {
 		require.NoError(b, loop.Load(1, copied.next()))
 		for i := range 10_000 {
 			loop.Apply(Batch{Index: 2, Commands: [][]byte{image.AppendRecord(nil, &image.OffsetCommit{
-				Group: fmt.Sprintf("group-%d", i), Guard: image.Guard{Generation: -1, Simple: true}, ExpireTime: -1,
+				Group: fmt.Sprintf("group-%d", i), Precondition: image.Precondition{Generation: -1, Simple: true}, ExpireTime: -1,
 				Topics: []image.OffsetTopic{{Name: "orders", ID: orders.ID, Partitions: []image.OffsetPartition{{Offset: 3, LeaderEpoch: -1}}}},
 			})}})
 		}

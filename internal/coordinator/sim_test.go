@@ -128,7 +128,7 @@ func (s *sim) commit(cmds []command, own bool) {
 		b.Refs = append(b.Refs, c.ref)
 		rec, err := image.DecodeRecord(c.cmd)
 		require.NoError(s.t, err)
-		if c, ok := rec.(*image.OffsetCommit); ok && c.Guard.Simple {
+		if c, ok := rec.(*image.OffsetCommit); ok && c.Precondition.Simple {
 			offset := int(c.Topics[0].Partitions[0].Offset)
 			s.inLog[offset] = true
 			s.last[c.Group] = offset

@@ -14,7 +14,7 @@ func TestAGroupThatOnlyCommitsIsActive(t *testing.T) {
 	st := image.New(nil)
 	for _, at := range []int64{1000, 5000} {
 		st.Apply(&image.OffsetCommit{
-			Group: "flink", Guard: image.Guard{Generation: -1, Simple: true}, CommitTime: at, ExpireTime: -1,
+			Group: "flink", Precondition: image.Precondition{Generation: -1, Simple: true}, CommitTime: at, ExpireTime: -1,
 			Topics: []image.OffsetTopic{{Name: topicName, ID: topicID, Partitions: []image.OffsetPartition{{Partition: 1, Offset: 7}}}},
 		})
 	}

@@ -43,7 +43,7 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 		ctx, cancel := context.WithTimeout(ctx, parkedTimeout)
 		defer cancel()
 		list.Keys = rep.parkedJSON(d.Parked, new(rep.measure(ctx, &d, nil)))
-		rep.node.Loop().ReadImage(func(st *image.State) { list.ResumesAfter = st.LaneGuard(group).ResumesAfter })
+		rep.node.Loop().ReadImage(func(st *image.State) { list.ResumesAfter = st.LaneTrust(group).ResumesAfter })
 	}
 	return list, nil
 }

@@ -123,7 +123,7 @@ func FormatRecord(r image.Record) string {
 	case *image.GroupDelete:
 		return "group-delete " + r.Group
 	case *image.OffsetCommit:
-		s := fmt.Sprintf("commit %s gen=%d member=%q instance=%s simple=%t", r.Group, r.Guard.Generation, r.Guard.MemberID, ptrText(r.Guard.InstanceID), r.Guard.Simple)
+		s := fmt.Sprintf("commit %s gen=%d member=%q instance=%s simple=%t", r.Group, r.Precondition.Generation, r.Precondition.MemberID, ptrText(r.Precondition.InstanceID), r.Precondition.Simple)
 		for _, t := range r.Topics {
 			s += " " + t.Name
 			for _, p := range t.Partitions {

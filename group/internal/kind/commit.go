@@ -12,9 +12,9 @@ import (
 func CommitWithoutMembers(r *LeaderState, lanes *LaneState, im *image.Group, c *event.Commit) {
 	switch {
 	case c.Generation < 0 && im == nil:
-		lanes.ResetOffsets(c.Group, c, image.Guard{Generation: c.Generation, Simple: true})
+		lanes.ResetOffsets(c.Group, c, image.Precondition{Generation: c.Generation, Simple: true})
 	case c.Generation < 0:
-		lanes.ResetOffsets(im.Name, c, image.Guard{Generation: c.Generation, Simple: true})
+		lanes.ResetOffsets(im.Name, c, image.Precondition{Generation: c.Generation, Simple: true})
 	case im != nil:
 		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
 	case c.Version >= 9:
@@ -25,16 +25,16 @@ func CommitWithoutMembers(r *LeaderState, lanes *LaneState, im *image.Group, c *
 }
 
 // CommitOffsets proposes the plain offsets of a member that may commit. Any number of a group's commits may be in
-// flight; the guard of each is checked again when it is applied.
-func (r *LeaderState) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
-	if record, codes := r.commitRecord(group, c, guard); record != nil {
+// flight; the precondition of each is checked again when it is applied.
+func (r *LeaderState) CommitOffsets(group string, c *event.Commit, precondition image.Precondition) {
+	if record, codes := r.commitRecord(group, c, precondition); record != nil {
 		r.AwaitCommit(r.Propose(record, nil), group, c, codes)
 	}
 }
 
 // commitRecord returns the record of a commit, and the codes for [LeaderState.AwaitCommit]. If every partition is refused, it answers the request
 // and returns no record.
-func (r *LeaderState) commitRecord(group string, c *event.Commit, guard image.Guard) (*image.OffsetCommit, []image.Code) {
+func (r *LeaderState) commitRecord(group string, c *event.Commit, precondition image.Precondition) (*image.OffsetCommit, []image.Code) {
 	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
 	if c.Ranges != nil || r.anyTooLarge(topics) {
@@ -43,7 +43,7 @@ func (r *LeaderState) commitRecord(group string, c *event.Commit, guard image.Gu
 			return nil, nil
 		}
 	}
-	record := &image.OffsetCommit{Group: group, Guard: guard, CommitTime: r.Wall, ExpireTime: -1, Topics: topics}
+	record := &image.OffsetCommit{Group: group, Precondition: precondition, CommitTime: r.Wall, ExpireTime: -1, Topics: topics}
 	if c.Retention >= 0 && c.Version < 5 {
 		record.ExpireTime = r.Wall + c.Retention.Milliseconds()
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/observe"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // Group is the part of a group's volatile state that survives a change of kind. It exists on the leader while the group is loaded, that is,
@@ -41,7 +41,7 @@ type Group struct {
 
 	PositionWrites PositionWrites
 
-	Commits guard.CommitMeter // of every kind of group, since lanes may be switched on and split at once
+	Commits trust.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }
 
 // MeterCommit takes a commit for [Group.Commits] and [Group.Observed].

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // Mode returns the mode that is in effect: [LaneState.ConfiguredMode], or Off during a hand-over.
@@ -45,7 +45,7 @@ func (s *LaneState) MayLevel(group string) bool {
 		return false
 	}
 	return s.Options(group).Force ||
-		!slices.ContainsFunc(s.leader.Durable.LaneGuard(group).Kept, func(k guard.Kept) bool { return k.Restraint.Has(lane.MergeNow) && !k.Ended(s.leader.Wall) })
+		!slices.ContainsFunc(s.leader.Durable.LaneTrust(group).Kept, func(k trust.Kept) bool { return k.Restraint.Has(lane.MergeNow) && !k.Ended(s.leader.Wall) })
 }
 
 func (s *LaneState) chosenMode(group string) lane.Mode {

@@ -10,9 +10,9 @@ import (
 
 // ResetOffsets is [LeaderState.CommitOffsets] for a sender that sets offsets from outside: a client without a generation, or a member that has
 // joined only for that. Parked records go on waiting.
-func (s *LaneState) ResetOffsets(group string, c *event.Commit, guard image.Guard) {
+func (s *LaneState) ResetOffsets(group string, c *event.Commit, precondition image.Precondition) {
 	r := s.leader
-	switch record, codes := r.commitRecord(group, c, guard); {
+	switch record, codes := r.commitRecord(group, c, precondition); {
 	case record == nil:
 	case !s.SpareParks(record):
 		r.Reply(c.Req, CommitResult(image.InvalidRequest))

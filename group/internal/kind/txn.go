@@ -10,7 +10,7 @@ import (
 func (r *LeaderState) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 	switch {
 	case c.Generation < 0:
-		r.StageOffsets(c, image.Guard{Generation: c.Generation, Simple: true})
+		r.StageOffsets(c, image.Precondition{Generation: c.Generation, Simple: true})
 	case im != nil:
 		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
 	case c.Version >= 6:
@@ -22,7 +22,7 @@ func (r *LeaderState) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 
 // StageOffsets proposes the plain offsets of a TxnOffsetCommit whose sender may commit. They stay pending (staged) until the
 // transaction ends.
-func (r *LeaderState) StageOffsets(c *event.TxnCommit, guard image.Guard) {
+func (r *LeaderState) StageOffsets(c *event.TxnCommit, precondition image.Precondition) {
 	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
 	if c.Ranges != nil || r.anyTooLarge(topics) {
@@ -31,11 +31,11 @@ func (r *LeaderState) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 			return
 		}
 	}
-	if guard.Simple && r.passesPark(r.Durable.Group(c.Group), topics) {
+	if precondition.Simple && r.passesPark(r.Durable.Group(c.Group), topics) {
 		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
 		return
 	}
-	commit := image.RangeCommit{Group: c.Group, Guard: guard, CommitTime: r.Wall, MaxSteps: max(1, r.Config.MaxSteps)}
+	commit := image.RangeCommit{Group: c.Group, Precondition: precondition, CommitTime: r.Wall, MaxSteps: max(1, r.Config.MaxSteps)}
 	for _, t := range topics {
 		partitions := make([]image.RangePartition, len(t.Partitions))
 		for i, p := range t.Partitions {

@@ -14,8 +14,8 @@ func (g *Group) CommitByEpoch(c *event.Commit, classic bool) {
 		return
 	}
 	c.Expand()
-	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
-	code := g.Image.GuardByEpoch(&guard, c.Topics)
+	precondition := image.Precondition{Generation: c.Generation, MemberID: c.MemberID}
+	code := g.Image.CheckCommitByEpoch(&precondition, c.Topics)
 	if code != image.UnknownMemberID && c.Version < 9 && !classic {
 		code = image.UnsupportedVersion
 	}
@@ -23,8 +23,8 @@ func (g *Group) CommitByEpoch(c *event.Commit, classic bool) {
 		g.Leader.Reply(c.Req, CommitResult(code))
 		return
 	}
-	g.Image.KeepHeldIDs(&guard, c.Topics)
-	g.Leader.CommitOffsets(g.Name, c, guard)
+	g.Image.KeepHeldIDs(&precondition, c.Topics)
+	g.Leader.CommitOffsets(g.Name, c, precondition)
 }
 
 // StageByEpoch handles a TxnOffsetCommit (key 28).
@@ -33,11 +33,11 @@ func (g *Group) StageByEpoch(c *event.TxnCommit) {
 		g.Leader.StageWithoutMembers(g.Image, c)
 		return
 	}
-	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
-	if code := g.Image.GuardTxnByEpoch(&guard, c.Topics); code != image.None {
+	precondition := image.Precondition{Generation: c.Generation, MemberID: c.MemberID}
+	if code := g.Image.CheckTxnByEpoch(&precondition, c.Topics); code != image.None {
 		g.Leader.Reply(c.Req, CommitResult(code))
 		return
 	}
-	g.Image.KeepHeldIDs(&guard, c.Topics)
-	g.Leader.StageOffsets(c, guard)
+	g.Image.KeepHeldIDs(&precondition, c.Topics)
+	g.Leader.StageOffsets(c, precondition)
 }

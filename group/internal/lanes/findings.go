@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // Findings are the one way in which the daemon's knowledge of an application limits its lanes. Each target collects them anew, so a source
@@ -40,7 +40,7 @@ func (wd *Watchdog) effective(f lane.Finding) lane.Finding {
 // keep makes a finding stand for as long as the group has members, also under another leader.
 func (wd *Watchdog) keep(f lane.Finding) {
 	if wd.mode.Enabled() {
-		wd.memory.Keep(f, guard.WhileMembers)
+		wd.memory.Keep(f, trust.WhileMembers)
 		wd.storeMemory()
 	}
 }
@@ -49,11 +49,11 @@ func (wd *Watchdog) keep(f lane.Finding) {
 // holder they would be merged at any cost.
 func (wd *Watchdog) findKept() {
 	if !wd.serves() && len(wd.memory.Undos) == 0 {
-		wd.memory = guard.Memory{}
+		wd.memory = trust.Memory{}
 		clear(wd.splits)
 		clear(wd.merged)
 	}
-	wd.memory.Drop(func(k *guard.Kept) bool {
+	wd.memory.Drop(func(k *trust.Kept) bool {
 		return k.Member != "" && k.Cause == lane.CauseUnfetched && (wd.host.Member(k.Member) == nil || !wd.hasHolder(k.Topic))
 	})
 	for _, k := range wd.memory.Kept {
@@ -64,7 +64,7 @@ func (wd *Watchdog) findKept() {
 // hasHolder reports whether a subscriber of a topic may hold its lanes.
 func (wd *Watchdog) hasHolder(topic string) bool {
 	return slices.ContainsFunc(wd.host.Members(), func(mb *Member) bool {
-		return mb.noLanes == "" && slices.Contains(mb.Topics, topic) && !slices.ContainsFunc(wd.memory.Kept, func(k guard.Kept) bool {
+		return mb.noLanes == "" && slices.Contains(mb.Topics, topic) && !slices.ContainsFunc(wd.memory.Kept, func(k trust.Kept) bool {
 			return k.Member == mb.ID && k.Restraint.Has(lane.NoSplit)
 		})
 	})
@@ -98,7 +98,7 @@ func StoredFindings(g *kind.Group) (findings []lane.Finding) {
 	if hasControlGroup(g) {
 		findings = append(findings, electionFinding(g.Name))
 	}
-	for _, k := range g.Leader.Durable.LaneGuard(g.Name).Kept {
+	for _, k := range g.Leader.Durable.LaneTrust(g.Name).Kept {
 		if !k.Ended(g.Leader.Wall) && !g.Observed.Clears(&k.Finding) && len(findings) < maxNotes {
 			findings = append(findings, k.Finding)
 		}
@@ -157,7 +157,7 @@ func (wd *Watchdog) rememberHabits() {
 
 // endFetchWarnings drops the warnings about missing fetches that have come since.
 func (wd *Watchdog) endFetchWarnings() {
-	wd.memory.Drop(func(k *guard.Kept) bool {
+	wd.memory.Drop(func(k *trust.Kept) bool {
 		if k.Kind != lane.Warning || k.Cause != lane.CauseUnfetched && k.Cause != lane.CauseMergedStall {
 			return false
 		}

@@ -12,9 +12,9 @@ func RememberHabits(g *kind.Group) {
 	if g.Leader.Durable.LaneMode(g.Name) == lane.Off {
 		return
 	}
-	m := g.Leader.Durable.LaneGuard(g.Name)
+	m := g.Leader.Durable.LaneTrust(g.Name)
 	g.Observed.Remember(&m, false)
 	if m.TakeChanged() {
-		g.Leader.Propose(&image.LaneGuard{Group: g.Name, Memory: m.Clone()}, nil)
+		g.Leader.Propose(&image.LaneTrust{Group: g.Name, Memory: m.Clone()}, nil)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,7 +17,7 @@ type Member struct {
 	layout.Assignee
 	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
 	reminder     reminder
-	busy         guard.Busy[partitionRange]
+	busy         trust.Busy[partitionRange]
 	noLanes      string        // why a plain member gets no lanes
 	fetchedLanes bool          // this leader has seen it fetch a lane
 	nearedHoldAt time.Duration // when one of its lanes last advanced towards the hold of a [levelling]

@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/balance"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -282,7 +282,7 @@ func (mg *merger) completeMerge(m *merge, cp *copartitioned) {
 			continue
 		}
 		repeated := int64(0)
-		switch pi, fallsBack := mg.partitionOf(key), mg.watchdog.memory.State == guard.FallingBack; {
+		switch pi, fallsBack := mg.partitionOf(key), mg.watchdog.memory.State == trust.FallingBack; {
 		case !mg.group.Image.Uncommitted(pi) && fallsBack: // only the daemon has moved the lanes apart
 			mg.levelLanes(key, pi)
 		case !mg.group.Image.Uncommitted(pi):
@@ -332,7 +332,7 @@ func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread i
 	for _, b := range lanes {
 		to := b.Next
 		to.Offset = max(b.From, to.Offset-1)
-		if mg.watchdog.memory.State == guard.FallingBack { // the offset before its next record may be a committed record of another lane
+		if mg.watchdog.memory.State == trust.FallingBack { // the offset before its next record may be a committed record of another lane
 			to.Offset = max(to.Offset, min(b.Next.Offset, mg.watchdog.splitOf(pi).committed))
 		}
 		if level || to.Offset >= high.Offset || plant.MergeAboveLowest {

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -59,7 +59,7 @@ func (pl *Planner) reconcileOpenings() {
 	for _, pi := range pl.group.Image.Ranges.Partitions {
 		key := layout.KeyOf(pi)
 		if pi.Lanes == nil && pi.Owners.Len() == 0 && pl.openings[key] == nil && splits(key) && !pl.group.Image.Uncommitted(pi) &&
-			pl.watchdog.memory.State != guard.Trusted {
+			pl.watchdog.memory.State != trust.Trusted {
 			pl.openings[key] = &opening{since: pl.leader.Now, heldAt: pl.leader.Now, end: max(0, pl.host.Log(key).End), resuming: resumes && !sparesResumption(pl, pi)}
 		}
 		if o := pl.openings[key]; o != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // Planner is the leader's state of a group whose plain members may hold lanes. It decides the target, and drives the other parts.
@@ -186,7 +186,7 @@ func (pl *Planner) MergesAny() bool { return pl != nil && len(pl.merger.merges) 
 
 // RevokesUrgently reports whether the group falls back, or is probed. pl may be nil.
 func (pl *Planner) RevokesUrgently() bool {
-	return pl != nil && (pl.watchdog.memory.State == guard.FallingBack || pl.isProbing())
+	return pl != nil && (pl.watchdog.memory.State == trust.FallingBack || pl.isProbing())
 }
 
 // collectFindings asks all sources, before the target is computed.

@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -28,7 +28,7 @@ func (pl *Planner) takeSkips() {
 		if pi.Lanes == nil {
 			continue
 		}
-		u := guard.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: guard.NoLimit, Owner: pl.group.Observed.LastOwner(pi)}
+		u := trust.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: trust.NoLimit, Owner: pl.group.Observed.LastOwner(pi)}
 		for _, s := range from {
 			if s.Topic == pi.Topic && s.Partition == pi.Partition {
 				u.Offset = min(u.Offset, s.Offset)
@@ -49,7 +49,7 @@ func (pl *Planner) wasAtEnd(key layout.Key, offset int64) bool {
 
 // undoSkips takes back the commits that came before the verdict, and forgets the partitions that are whole again and have an owner.
 func (wd *Watchdog) undoSkips() {
-	wd.memory.DropUndos(func(u guard.Undo) bool {
+	wd.memory.DropUndos(func(u trust.Undo) bool {
 		pi := wd.partitionOf(layout.NewKey(u.Topic, u.ID, u.Partition))
 		return pi == nil || pi.Lanes == nil && pi.Owners.Len() > 0 || wd.lanes.Options(wd.group.Name).Force
 	})
@@ -68,7 +68,7 @@ func (wd *Watchdog) undoSkips() {
 }
 
 // UndoOf returns nil unless the split of a partition is being undone. wd may be nil.
-func (wd *Watchdog) UndoOf(key layout.Key) *guard.Undo {
+func (wd *Watchdog) UndoOf(key layout.Key) *trust.Undo {
 	if wd == nil {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (wd *Watchdog) UndoOf(key layout.Key) *guard.Undo {
 // undoHolds keeps the records that would come again from the lanes of a partition, until their members have released them.
 func (wd *Watchdog) undoHolds(key layout.Key, scoped []lane.Client) []lane.Hold {
 	u := wd.UndoOf(key)
-	if u == nil || u.Offset == guard.NoLimit || !wd.hasLanes(key) {
+	if u == nil || u.Offset == trust.NoLimit || !wd.hasLanes(key) {
 		return nil
 	}
 	return []lane.Hold{{

@@ -12,11 +12,11 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// This file gathers the facts by which package guard judges a split group, and replicates its memory.
+// This file gathers the facts by which package trust judges a split group, and replicates its memory.
 
 // fetchPause is the longest time without a fetch in which a member still counts as fetching.
 const fetchPause = 15 * time.Second
@@ -32,7 +32,7 @@ type Watchdog struct {
 
 	findings, former []lane.Finding // of the target, and of the one before
 
-	memory   guard.Memory // runs ahead of the image
+	memory   trust.Memory // runs ahead of the image
 	unstored bool         // the image may never get the present memory
 	splits   map[layout.Key]*split
 	merged   map[layout.Key]*merged
@@ -102,7 +102,7 @@ type resumption struct {
 
 // loadMemory begins with the stored memory, whose findings are logged already.
 func (wd *Watchdog) loadMemory() {
-	wd.memory, wd.movingAt = wd.leader.Durable.LaneGuard(wd.group.Name), wd.leader.Now
+	wd.memory, wd.movingAt = wd.leader.Durable.LaneTrust(wd.group.Name), wd.leader.Now
 	wd.splits, wd.merged = make(map[layout.Key]*split), make(map[layout.Key]*merged)
 	for _, k := range wd.memory.Kept {
 		wd.findings = append(wd.findings, wd.effective(k.Finding))
@@ -116,7 +116,7 @@ func (wd *Watchdog) loadMemory() {
 		}
 		s := wd.splitOf(pi)
 		s.inherited = true
-		if wd.memory.State == guard.OnTrial || wd.memory.State == guard.FallingBack {
+		if wd.memory.State == trust.OnTrial || wd.memory.State == trust.FallingBack {
 			s.committed = pi.Frontier.LowWatermark().Offset
 		}
 	}
@@ -130,7 +130,7 @@ func (wd *Watchdog) storeMemory() {
 	}
 	if wd.unstored {
 		wd.unstored = false
-		record := &image.LaneGuard{Group: wd.group.Name, Memory: wd.memory.Clone()}
+		record := &image.LaneTrust{Group: wd.group.Name, Memory: wd.memory.Clone()}
 		wd.leader.Propose(record, &kind.Waiter{Failed: func(image.Code) { wd.unstored = true }})
 	}
 }
@@ -145,7 +145,7 @@ func (wd *Watchdog) step() {
 	}
 	wd.followMerges()
 	facts := wd.facts()
-	if state := wd.memory.State; facts.Lanes > 0 && (state == guard.Whole || state == guard.BackedOff) {
+	if state := wd.memory.State; facts.Lanes > 0 && (state == trust.Whole || state == trust.BackedOff) {
 		wd.memory.Begin(wd.group.Commits.Pace(wd.leader.Now, wd.backlog))
 	}
 	wd.memory.Step(&facts)
@@ -247,11 +247,11 @@ func (h heldLane) isAhead() bool {
 
 // isUnproven reports whether the split of a partition may have stopped the group. An election may depend on the one that was split last.
 func (wd *Watchdog) isUnproven(s *split) bool {
-	return wd.memory.State == guard.OnTrial || s.first == nil && !s.inherited
+	return wd.memory.State == trust.OnTrial || s.first == nil && !s.inherited
 }
 
-func (wd *Watchdog) facts() guard.Facts {
-	f := guard.Facts{Wall: wd.leader.Wall, Known: true}
+func (wd *Watchdog) facts() trust.Facts {
+	f := trust.Facts{Wall: wd.leader.Wall, Known: true}
 	held := make([]heldLane, 0, wd.heldLanes)
 	backlog := false
 	for _, pi := range wd.group.Image.Ranges.Partitions {
@@ -292,7 +292,7 @@ func (wd *Watchdog) facts() guard.Facts {
 }
 
 // appendHeld adds the lanes of a split partition to the facts, and appends those that plain members hold.
-func (wd *Watchdog) appendHeld(held []heldLane, f *guard.Facts, pi *image.PartitionImage, w *watch) []heldLane {
+func (wd *Watchdog) appendHeld(held []heldLane, f *trust.Facts, pi *image.PartitionImage, w *watch) []heldLane {
 	s := wd.splitOf(pi)
 	s.followCut(pi)
 	f.Lanes = max(f.Lanes, len(pi.Lanes.Starts))
@@ -308,7 +308,7 @@ func (wd *Watchdog) appendHeld(held []heldLane, f *guard.Facts, pi *image.Partit
 			continue
 		}
 		if low, _ := pi.Frontier.Low(r); max(low.Offset, b.Next.Offset) < s.committed {
-			if b.Pending || wd.memory.State == guard.Trusted {
+			if b.Pending || wd.memory.State == trust.Trusted {
 				f.Repeats = true
 			} else {
 				f.Known = false // the search has yet to get that far
@@ -321,16 +321,16 @@ func (wd *Watchdog) appendHeld(held []heldLane, f *guard.Facts, pi *image.Partit
 	return held
 }
 
-// unfetched returns one lane for each member that has left any unfetched for guard.MinPatience. One that is losing its lanes has been
+// unfetched returns one lane for each member that has left any unfetched for trust.MinPatience. One that is losing its lanes has been
 // judged.
-func (wd *Watchdog) unfetched(held []heldLane) (out []guard.Unfetched) {
-	moved := slices.ContainsFunc(wd.memory.Kept, func(k guard.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
+func (wd *Watchdog) unfetched(held []heldLane) (out []trust.Unfetched) {
+	moved := slices.ContainsFunc(wd.memory.Kept, func(k trust.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
 	for _, h := range held {
 		idle := wd.unfetchedFor(h)
 		if sum := h.split.addNeglect(h, idle); moved && idle >= regrantPatience {
 			idle = sum // moving one member's lanes makes eager members rejoin, which must not begin their time anew
 		}
-		if idle < guard.MinPatience || h.owner.noLanes != "" || slices.ContainsFunc(out, func(u guard.Unfetched) bool { return u.Member == h.owner.ID }) {
+		if idle < trust.MinPatience || h.owner.noLanes != "" || slices.ContainsFunc(out, func(u trust.Unfetched) bool { return u.Member == h.owner.ID }) {
 			continue
 		}
 		taker, fetchesOthers := false, false
@@ -339,11 +339,11 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []guard.Unfetched) {
 			fetchesOthers = fetchesOthers || other.isFetched() && other.owner == h.owner && other.pi == h.pi
 		}
 		number, _ := NumberOf(wd.group, layout.KeyOf(h.pi), h.Range)
-		out = append(out, guard.Unfetched{
-			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.busy.Unexcused(wd.leader.Now, idle) < guard.MinPatience,
+		out = append(out, trust.Unfetched{
+			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.busy.Unexcused(wd.leader.Now, idle) < trust.MinPatience,
 			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + layout.KeyOf(h.pi).String(),
 			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
-			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*guard.MinPatience),
+			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*trust.MinPatience),
 		})
 	}
 	return out
@@ -376,9 +376,9 @@ func (wd *Watchdog) whyNoFallBack(fetched bool) string {
 		return "a key is parked"
 	case wd.mode == lane.NoMerge && !byName:
 		return "the group has --no-merge"
-	case byName && wd.memory.State == guard.Trusted:
+	case byName && wd.memory.State == trust.Trusted:
 		return "the group merges only with --merge"
-	case !fetched && wd.memory.State != guard.Trusted: // the application has no state of its lanes that a finding could protect
+	case !fetched && wd.memory.State != trust.Trusted: // the application has no state of its lanes that a finding could protect
 	case slices.ContainsFunc(wd.findings, func(f lane.Finding) bool { return f.Restraint.Has(lane.StaySplit) }):
 		return "another finding forbids a merge"
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/internal/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -20,7 +20,7 @@ const (
 	mergedWatch = 30 * time.Second
 )
 
-// merged is the leader's state of a [guard.Merge].
+// merged is the leader's state of a [trust.Merge].
 type merged struct {
 	offset  int64
 	at      time.Duration // an earlier lookup has the fetches from before the split
@@ -39,7 +39,7 @@ func (wd *Watchdog) noteMerged(key layout.Key) {
 		offset = min(offset, granted)
 	}
 	wd.merged[key] = &merged{offset: offset, at: wd.leader.Now}
-	wd.memory.Merged(guard.Merge{Topic: key.Topic, ID: key.ID, Partition: key.Partition, Offset: offset})
+	wd.memory.Merged(trust.Merge{Topic: key.Topic, ID: key.ID, Partition: key.Partition, Offset: offset})
 }
 
 func (wd *Watchdog) followMerges() {
@@ -58,7 +58,7 @@ func (wd *Watchdog) followMerges() {
 			delete(wd.merged, key)
 		}
 	}
-	wd.memory.DropMerges(func(m guard.Merge) bool { return wd.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] == nil })
+	wd.memory.DropMerges(func(m trust.Merge) bool { return wd.merged[layout.NewKey(m.Topic, m.ID, m.Partition)] == nil })
 }
 
 // followMerge judges the owner's fetches, and reports whether the partition has to stay watched.
@@ -117,5 +117,5 @@ func (wd *Watchdog) keepRewind(key layout.Key, m *merged, evidence string) {
 		Text: "the group rewound after a merge: " + key.String() + " was merged at offset " + strconv.FormatInt(m.offset, 10) + ", and its member " + evidence +
 			"; it seems to store its own offsets, so nothing is merged or split any more; delete its stored offsets of merged lanes, " +
 			"then disable lanes and enable them with --no-merge",
-	}, guard.WhileEnabled)
+	}, trust.WhileEnabled)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // habits are the causes that show only when a member is given a partition. They belong to the application, and so outlive its members.
@@ -14,7 +14,7 @@ var habits = []lane.Cause{lane.CauseNoOffsetFetch, lane.CauseFirstFetch}
 func IsHabit(cause lane.Cause) bool { return slices.Contains(habits, cause) }
 
 // Remember adds the habits of the members to the group's memory, and removes those that they disprove. split says that the group has lanes.
-func (g *Group) Remember(m *guard.Memory, split bool) {
+func (g *Group) Remember(m *trust.Memory, split bool) {
 	for _, f := range g.Findings() {
 		if !IsHabit(f.Cause) || m.KeptFor(f.Cause) != nil || m.KeptFor(lane.CauseSkip) != nil {
 			continue
@@ -23,16 +23,16 @@ func (g *Group) Remember(m *guard.Memory, split bool) {
 			f.Kind = lane.Warning
 			f.Text += "; the lanes are neither split further nor merged"
 		}
-		m.Keep(f, guard.WhileEnabled)
+		m.Keep(f, trust.WhileEnabled)
 	}
 	// A sink may resume at its commits after a restart, and not after a revocation. So the start that clears it is not enough for a split.
-	suspect := slices.ContainsFunc(m.Kept, func(k guard.Kept) bool { return IsHabit(k.Cause) })
+	suspect := slices.ContainsFunc(m.Kept, func(k trust.Kept) bool { return IsHabit(k.Cause) })
 	m.SetResumed(!suspect && (m.Resumed || g.resumed))
 	g.resumed = false
 	if g.after != nil {
 		m.SetResumesAfter(*g.after)
 	}
-	m.Drop(func(k *guard.Kept) bool { return g.Clears(&k.Finding) })
+	m.Drop(func(k *trust.Kept) bool { return g.Clears(&k.Finding) })
 }
 
 // Clears reports whether the present members disprove a kept finding. A warning of skipped or repeated records also stands until the group

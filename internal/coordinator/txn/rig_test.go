@@ -222,7 +222,7 @@ func (r *rig) stage(offset int64) {
 func (r *rig) stageUnder(name image.Txn, offset int64) {
 	r.Helper()
 	require.NoError(r, r.leader.Propose(0, image.AppendRecord(nil, &image.TxnStage{Txn: name, Commit: image.RangeCommit{
-		Group: "g", Guard: image.Guard{Generation: -1, Simple: true}, MaxSteps: 1, Topics: []image.RangeTopic{{
+		Group: "g", Precondition: image.Precondition{Generation: -1, Simple: true}, MaxSteps: 1, Topics: []image.RangeTopic{{
 			Name: input.Name, ID: input.ID,
 			Partitions: []image.RangePartition{{Form: image.CommitPlain, Position: keyrange.Position{Offset: offset}, Verbatim: true}},
 		}},

@@ -104,7 +104,7 @@ func (d *Driver) CommitStart(ctx context.Context, group string, p migrate.Partit
 	var commits []image.Record
 	d.loop.ReadImage(func(st *image.State) {
 		for _, sender := range st.Group(group).FirstCommitters(start) {
-			commits = append(commits, &image.OffsetCommit{Group: group, Guard: sender, CommitTime: time.Now().UnixMilli(), ExpireTime: -1, Topics: topics})
+			commits = append(commits, &image.OffsetCommit{Group: group, Precondition: sender, CommitTime: time.Now().UnixMilli(), ExpireTime: -1, Topics: topics})
 		}
 	})
 	if commits != nil && !slices.Contains(d.loop.Replicate(ctx, commits), nil) {

@@ -22,7 +22,7 @@ var pureBesideGroup = []string{
 	"assignment", "keyrange",
 	"internal/attention", "internal/lag/stall",
 	"internal/auth/acl",
-	"internal/balance", "internal/lane", "internal/lane/guard", "internal/lane/probe", "internal/lane/whole",
+	"internal/balance", "internal/lane", "internal/lane/trust", "internal/lane/probe", "internal/lane/whole",
 	"internal/cluster/nodes", "internal/cluster/version",
 	"internal/codec", "internal/codec/consumerproto", "internal/codec/servername", "internal/codec/streamsproto", "internal/codec/topicname",
 	"internal/fetch", "internal/fetch/summary",

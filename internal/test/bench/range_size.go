@@ -78,7 +78,7 @@ func frontierCommit(partition int32, lease keyrange.Lease, dice *rand.Rand) *ima
 		})
 	}
 	return &image.RangeCommit{
-		Group: "g", Guard: image.Guard{Generation: 1, MemberID: "m"}, MaxSteps: sizeSteps,
+		Group: "g", Precondition: image.Precondition{Generation: 1, MemberID: "m"}, MaxSteps: sizeSteps,
 		Topics: []image.RangeTopic{{Name: "orders", Partitions: []image.RangePartition{c}}},
 	}
 }

@@ -268,7 +268,7 @@ func (m *rangeMember) committed(parts []*sentPart, r *event.CommitResult) {
 			for _, e := range s.entries {
 				e.h.changed = true
 				// What was given back may be gone all the same: a record that was reported failed may be committed. Only
-				// what its guard refused was not executed.
+				// what its precondition refused was not executed.
 				if code == image.IllegalGeneration || code == image.UnknownMemberID || code == image.FencedInstanceID || code == image.InvalidRequest {
 					e.h.given = false
 				}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
 // Some consumers work on whole partitions and stall on lanes. The group must go on or be warned, and no committed record may repeat.
@@ -63,14 +63,14 @@ func (l *laneWorld) fellBack(n event.Notice) {
 }
 
 func (l *laneWorld) hasWarning(cause lane.Cause) bool {
-	return slices.ContainsFunc(l.w.cluster.observer.Image().LaneGuard(groupName).Kept, func(k guard.Kept) bool {
+	return slices.ContainsFunc(l.w.cluster.observer.Image().LaneTrust(groupName).Kept, func(k trust.Kept) bool {
 		return k.Kind == lane.Warning && k.Cause == cause
 	})
 }
 
 // stalledLane names a lane that stands still although the coordinator should have acted by now.
 func (l *laneWorld) stalledLane() string {
-	memory := l.w.cluster.observer.Image().LaneGuard(groupName)
+	memory := l.w.cluster.observer.Image().LaneTrust(groupName)
 	pace := memory.Pace
 	s := &l.w.ep.Setting.Lanes
 	mayOnlyWarn := l.mode() == lane.NoMerge || s.NoFetches%1000 != 0
@@ -82,7 +82,7 @@ func (l *laneWorld) stalledLane() string {
 		for _, h := range m.held {
 			soon := pace.Interval > 0 && pace.Interval < 5*time.Second && !l.w.ep.has(OpPark) // else the patience, which grows with the lanes, outlasts the act
 			if h.unfetched() && h.hasBacklog() || h.uncommitted() && soon {
-				return fmt.Sprintf("%s stalls on %s, and the guard has %+v", m, h.means, memory)
+				return fmt.Sprintf("%s stalls on %s, and the watchdog has %+v", m, h.means, memory)
 			}
 		}
 	}

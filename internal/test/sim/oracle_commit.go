@@ -22,7 +22,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		case c == nil:
 		case c.Verbatim && c.Form == image.CommitPlain && to <= c.Position.Offset && (was.worker == 0 || who.plain):
 			return // as in Kafka, a plain member may commit a real partition that it does not hold
-		case who.member != r.Guard.MemberID || was.worker == 0:
+		case who.member != r.Precondition.MemberID || was.worker == 0:
 		case c.Form == image.CommitFine:
 			for _, e := range c.Entries {
 				if e.Range.Has(k.slot) && (e.Lease == was.lease || who.plain && was.lease <= j.seen[who.member]) && to <= e.Position.Offset {
@@ -37,7 +37,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 			return
 		}
 		j.w.fail("a commit of %q raised key %s in %s from %d to %d, which belongs to worker %d of %q under lease %d",
-			r.Guard.MemberID, k.name, p, was.frontier, to, was.worker, who.member, was.lease)
+			r.Precondition.MemberID, k.name, p, was.frontier, to, was.worker, who.member, was.lease)
 	case *image.RangeUpdate:
 		if to <= p.start {
 			return // what is below was deleted
@@ -57,11 +57,11 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 	case *image.OffsetCommit:
 		if j.active {
 			who := j.holders[was.worker]
-			if who.plain && (r.Guard.MemberID == "" || who.member == r.Guard.MemberID) {
+			if who.plain && (r.Precondition.MemberID == "" || who.member == r.Precondition.MemberID) {
 				return // proposed while the group was classic
 			}
 			j.w.fail("a classic commit of %q raised key %s in %s from %d to %d, which belongs to worker %d of %q",
-				r.Guard.MemberID, k.name, p, was.frontier, to, was.worker, who.member)
+				r.Precondition.MemberID, k.name, p, was.frontier, to, was.worker, who.member)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 // byOwner tells whether the record is a commit of the member that had a slot.
 func (j *judgement) byOwner(was keyView) bool {
 	r, ok := j.rec.(*image.RangeCommit)
-	return ok && was.worker != 0 && j.holders[was.worker].member == r.Guard.MemberID
+	return ok && was.worker != 0 && j.holders[was.worker].member == r.Precondition.MemberID
 }
 
 // lowered counts why a frontier went down, which is always safe.
@@ -82,7 +82,7 @@ func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
 	switch {
 	case c == nil:
 		j.w.fail("a commit of other partitions lowered the frontier of %s", p)
-	case c.Form == image.CommitPlain, p.split() && j.isPlain(r.Guard.MemberID): // a rewind, or a commit that came late
+	case c.Form == image.CommitPlain, p.split() && j.isPlain(r.Precondition.MemberID): // a rewind, or a commit that came late
 	case slices.ContainsFunc(c.Entries, func(e keyrange.CommitRange) bool { return e.Reset }):
 	default:
 		j.once(CapMerge)
@@ -100,7 +100,7 @@ func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 	r, ok := j.rec.(*image.RangeCommit)
 	if ok {
 		c := partitionOf(r, p)
-		if c != nil && who.member == r.Guard.MemberID {
+		if c != nil && who.member == r.Precondition.MemberID {
 			for _, e := range c.Entries {
 				if e.Release && e.Range.Has(k.slot) && e.Lease == was.lease {
 					j.once(Release)
@@ -119,7 +119,7 @@ func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 				}
 			}
 		}
-		j.w.fail("a commit of %q took key %s in %s from worker %q of %q under lease %d", r.Guard.MemberID, k.name, p, who.worker, who.member, was.lease)
+		j.w.fail("a commit of %q took key %s in %s from worker %q of %q under lease %d", r.Precondition.MemberID, k.name, p, who.worker, who.member, was.lease)
 		return
 	}
 	u, ok := j.rec.(*image.RangeUpdate)

@@ -340,9 +340,9 @@ func (j *judgement) renamed(p *partition, k *key) {
 func recordText(r image.Record) string {
 	switch r := r.(type) {
 	case *image.RangeCommit:
-		return fmt.Sprintf("a range commit of %q: %+v", r.Guard.MemberID, r.Topics)
+		return fmt.Sprintf("a range commit of %q: %+v", r.Precondition.MemberID, r.Topics)
 	case *image.OffsetCommit:
-		return fmt.Sprintf("a commit of %q: %+v", r.Guard.MemberID, r.Topics)
+		return fmt.Sprintf("a commit of %q: %+v", r.Precondition.MemberID, r.Topics)
 	case *image.LaneDiff:
 		return fmt.Sprintf("a change of a table: %+v", *r.Diff)
 	case *image.LaneTable:

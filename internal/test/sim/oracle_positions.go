@@ -66,7 +66,7 @@ func (o *oracle) takeCommit(rec image.Record, outcome *image.Outcome) {
 					continue
 				}
 				p.view.committed, p.view.reached = o.w.now, 0
-				if r.Guard.Simple && slices.Contains(p.view.resets, c.Offset) {
+				if r.Precondition.Simple && slices.Contains(p.view.resets, c.Offset) {
 					o.takeReset(p, c.Offset)
 				}
 			}

@@ -77,7 +77,7 @@ func (d *modelDaemons) commit(c client, group string, offsets map[int32]position
 		topic.Partitions = append(topic.Partitions, image.OffsetPartition{Partition: p, Offset: at.offset, LeaderEpoch: at.epoch})
 	}
 	d.apply(&image.GroupMeta{Group: group, Sequence: 1, ProtocolType: "consumer"}) // it once had members, and so gets first offsets
-	d.apply(&image.OffsetCommit{Group: group, Guard: image.Guard{Simple: true}, ExpireTime: -1, Topics: []image.OffsetTopic{topic}})
+	d.apply(&image.OffsetCommit{Group: group, Precondition: image.Precondition{Simple: true}, ExpireTime: -1, Topics: []image.OffsetTopic{topic}})
 }
 
 func (d *modelDaemons) committed(c client, group string, partitions []int32) map[int32]position {

@@ -32,9 +32,9 @@ func (m *ConsumerMember) heldSince(epoch int32, topic string, partition int32) b
 	return p != nil && p.Epoch <= epoch && !plant.StrictEpoch
 }
 
-// GuardConsumer checks a commit of a member of a consumer group. An older epoch is accepted for partitions that the member has held ever
+// CheckConsumerCommit checks a commit of a member of a consumer group. An older epoch is accepted for partitions that the member has held ever
 // since (KIP-1251).
-func (im *Group) GuardConsumer(d *Guard, topics []OffsetTopic) Code {
+func (im *Group) CheckConsumerCommit(d *Precondition, topics []OffsetTopic) Code {
 	m := im.Consumer(d.MemberID)
 	if m == nil {
 		return UnknownMemberID
@@ -63,17 +63,17 @@ func epochPasses(sent, current int32, topics []OffsetTopic, heldSince func(epoch
 // HasMemberEpochs reports whether the group, which may be nil, is a consumer group or a streams group.
 func (im *Group) HasMemberEpochs() bool { return im.IsConsumer() || im.IsStreams() }
 
-// GuardByEpoch checks a commit of a member of a consumer group or a streams group.
-func (im *Group) GuardByEpoch(d *Guard, topics []OffsetTopic) Code {
+// CheckCommitByEpoch checks a commit of a member of a consumer group or a streams group.
+func (im *Group) CheckCommitByEpoch(d *Precondition, topics []OffsetTopic) Code {
 	if im.IsStreams() {
-		return im.guardStreams(d, topics)
+		return im.checkStreamsCommit(d, topics)
 	}
-	return im.GuardConsumer(d, topics)
+	return im.CheckConsumerCommit(d, topics)
 }
 
-// KeepHeldIDs sets the topic ids of a commit that has passed [Group.GuardByEpoch] to the ids in the member's assignment. A member that
+// KeepHeldIDs sets the topic ids of a commit that has passed [Group.CheckCommitByEpoch] to the ids in the member's assignment. A member that
 // still holds a deleted topic commits by name, and the next owner would otherwise skip that many records of the recreated topic.
-func (im *Group) KeepHeldIDs(d *Guard, topics []OffsetTopic) {
+func (im *Group) KeepHeldIDs(d *Precondition, topics []OffsetTopic) {
 	if im.IsStreams() {
 		im.Streams.keepInputIDs(d.Generation, topics)
 		return
@@ -90,12 +90,12 @@ func (im *Group) KeepHeldIDs(d *Guard, topics []OffsetTopic) {
 	}
 }
 
-// guardOffsets checks a commit to a group that may be nil, and is not a range group.
-func (im *Group) guardOffsets(d *Guard, topics []OffsetTopic) Code {
+// checkOffsets checks a commit to a group that may be nil, and is not a range group.
+func (im *Group) checkOffsets(d *Precondition, topics []OffsetTopic) Code {
 	if im.HasMemberEpochs() && !d.Simple {
-		return im.GuardByEpoch(d, topics)
+		return im.CheckCommitByEpoch(d, topics)
 	}
-	return im.guard(d)
+	return im.checkSender(d)
 }
 
 // partitions returns which partitions the commit names, without their offsets.
@@ -111,8 +111,8 @@ func (r *RangeCommit) partitions() []OffsetTopic {
 	return topics
 }
 
-// GuardFetch checks the member that an OffsetFetch names. Classic groups do not check it; the group may be nil.
-func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
+// CheckFetch checks the member that an OffsetFetch names. Classic groups do not check it; the group may be nil.
+func (im *Group) CheckFetch(memberID *string, epoch int32) Code {
 	if memberID == nil && epoch < 0 || !im.HasMemberEpochs() && !im.hasConvertedConsumer() {
 		return None
 	}
@@ -120,7 +120,7 @@ func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
 		return UnknownServerError // as Kafka answers
 	}
 	if im.IsRange() {
-		return im.Ranges.guardFetch(*memberID, epoch)
+		return im.Ranges.checkFetch(*memberID, epoch)
 	}
 	if m := im.StreamsMember(*memberID); m != nil {
 		if m.Away || m.Epoch != epoch {
@@ -142,7 +142,7 @@ func (im *Group) hasConvertedConsumer() bool {
 	return im.IsRange() && slices.ContainsFunc(im.Members, func(m MemberImage) bool { return ProfileOf(m.Protocols) != nil })
 }
 
-func (s *Ranges) guardFetch(memberID string, epoch int32) Code {
+func (s *Ranges) checkFetch(memberID string, epoch int32) Code {
 	i := s.im.MemberIndex(memberID)
 	if i < 0 {
 		return UnknownMemberID

@@ -1,5 +1,5 @@
-// Package guard decides whether a group keeps its lanes, from its fetches and commits after a split and after a merge. It is pure.
-package guard
+// Package trust decides whether a group keeps its lanes, from its fetches and commits after a split and after a merge. It is pure.
+package trust
 
 import (
 	"time"

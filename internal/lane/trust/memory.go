@@ -1,4 +1,4 @@
-package guard
+package trust
 
 import (
 	"math"
@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-// Memory is the replicated state of a group's guard. The zero value is that of a group without a history.
+// Memory is the replicated state of the trust in a group. The zero value is that of a group without a history.
 type Memory struct {
 	State     State
 	FallBacks uint8   // since the group was last trusted; at most 3

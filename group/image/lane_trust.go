@@ -8,38 +8,39 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/guard"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
-// LaneGuard replaces the memory of a group's guard. It lasts until the group is deleted or its lanes are switched off.
-type LaneGuard struct {
+// LaneTrust replaces the memory of the trust in a group's lanes. It lasts until the group is deleted or its lanes are switched off. The
+// description of the format and the command inspect call it LaneGuard.
+type LaneTrust struct {
 	Group  string
-	Memory guard.Memory
+	Memory trust.Memory
 }
 
-func (*LaneGuard) record() {}
+func (*LaneTrust) record() {}
 
-// LaneGuard returns a copy of the memory that is stored for a group, or the zero value.
-func (st *State) LaneGuard(group string) guard.Memory {
-	if m := st.lanes.guards[group]; m != nil {
+// LaneTrust returns a copy of the memory that is stored for a group, or the zero value.
+func (st *State) LaneTrust(group string) trust.Memory {
+	if m := st.lanes.trust[group]; m != nil {
 		return m.Clone()
 	}
-	return guard.Memory{}
+	return trust.Memory{}
 }
 
-func (st *State) applyLaneGuard(r *LaneGuard) {
-	if st.lanes.guards == nil {
-		st.lanes.guards = make(map[string]*guard.Memory)
+func (st *State) applyLaneTrust(r *LaneTrust) {
+	if st.lanes.trust == nil {
+		st.lanes.trust = make(map[string]*trust.Memory)
 	}
 	name, m := strings.Clone(r.Group), r.Memory.Clone()
-	st.lanes.guards[name] = &m
-	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneGuard, name})
-	st.trimLaneGuard(name)
+	st.lanes.trust[name] = &m
+	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneTrust, name})
+	st.trimLaneTrust(name)
 }
 
-// trimLaneGuard drops the parts of a memory that have ended, after a record that may have changed the group's members or its switch.
-func (st *State) trimLaneGuard(group string) {
-	m := st.lanes.guards[group]
+// trimLaneTrust drops the parts of a memory that have ended, after a record that may have changed the group's members or its switch.
+func (st *State) trimLaneTrust(group string) {
+	m := st.lanes.trust[group]
 	if m == nil {
 		return
 	}
@@ -50,10 +51,10 @@ func (st *State) trimLaneGuard(group string) {
 	undoes := st.LaneSwitch(group).Level && len(m.Undos) > 0
 	gone := im == nil || st.LaneMode(group) == lane.Off && !undoes || m.IsZero()
 	if gone {
-		delete(st.lanes.guards, group)
+		delete(st.lanes.trust, group)
 	}
 	if m.TakeChanged() || gone {
-		st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneGuard, strings.Clone(group)})
+		st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneTrust, strings.Clone(group)})
 	}
 }
 
@@ -62,13 +63,13 @@ const (
 	minMergeBytes = 19 // topic, id, partition, offset
 )
 
-// appendLaneGuardRecord appends the record with its header, in the older kind if that can hold it.
-func appendLaneGuardRecord(dst []byte, r *LaneGuard) []byte {
+// appendLaneTrustRecord appends the record with its header, in the older kind if that can hold it.
+func appendLaneTrustRecord(dst []byte, r *LaneTrust) []byte {
 	m := &r.Memory
 	if !m.HasStarts() {
-		return appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuard), r)
+		return appendLaneTrust(append(dst, codec.Format, codec.KindLaneTrust), r)
 	}
-	dst = appendLaneGuard(append(dst, codec.Format, codec.KindLaneGuardStarts), r)
+	dst = appendLaneTrust(append(dst, codec.Format, codec.KindLaneTrustStarts), r)
 	dst = binary.AppendUvarint(appendFlag(appendFlag(dst, m.Resumed), m.ResumesAfter), uint64(len(m.Undos)))
 	for _, u := range m.Undos {
 		dst = append(codec.AppendString(dst, u.Topic), u.ID[:]...)
@@ -77,20 +78,20 @@ func appendLaneGuardRecord(dst []byte, r *LaneGuard) []byte {
 	return dst
 }
 
-func readLaneGuardStarts(r *reader) *LaneGuard {
-	g := readLaneGuard(r)
+func readLaneTrustStarts(r *reader) *LaneTrust {
+	g := readLaneTrust(r)
 	m := &g.Memory
 	m.Resumed, m.ResumesAfter = r.flag(), r.flag()
 	for range r.Count(minMergeBytes + 1) {
-		m.Undos = append(m.Undos, guard.Undo{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint(), Owner: r.Name()})
+		m.Undos = append(m.Undos, trust.Undo{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint(), Owner: r.Name()})
 	}
-	if !m.HasStarts() || slices.ContainsFunc(m.Undos, func(u guard.Undo) bool { return u.Offset < 0 }) {
+	if !m.HasStarts() || slices.ContainsFunc(m.Undos, func(u trust.Undo) bool { return u.Offset < 0 }) {
 		r.Fail(codec.ErrRange)
 	}
 	return g
 }
 
-func appendLaneGuard(dst []byte, r *LaneGuard) []byte {
+func appendLaneTrust(dst []byte, r *LaneTrust) []byte {
 	m := &r.Memory
 	dst = append(codec.AppendString(dst, r.Group), byte(m.State), m.FallBacks)
 	dst = codec.AppendVarint(appendFlag(appendFlag(dst, m.Pace.Commits), m.Pace.StoodStill), m.Pace.Interval.Milliseconds())
@@ -109,19 +110,19 @@ func appendLaneGuard(dst []byte, r *LaneGuard) []byte {
 	return dst
 }
 
-func readLaneGuard(r *reader) *LaneGuard {
-	g := &LaneGuard{Group: r.Name(), Memory: guard.Memory{State: guard.State(r.Byte()), FallBacks: r.Byte()}}
+func readLaneTrust(r *reader) *LaneTrust {
+	g := &LaneTrust{Group: r.Name(), Memory: trust.Memory{State: trust.State(r.Byte()), FallBacks: r.Byte()}}
 	m := &g.Memory
-	m.Pace = guard.Pace{Commits: r.flag(), StoodStill: r.flag(), Interval: time.Duration(r.Int32()) * time.Millisecond}
+	m.Pace = trust.Pace{Commits: r.flag(), StoodStill: r.flag(), Interval: time.Duration(r.Int32()) * time.Millisecond}
 	for range r.Count(minKeptBytes) {
 		f := lane.Finding{
 			Kind: lane.FindingKind(r.Name()), Cause: lane.Cause(r.Name()), Topic: r.Name(), Member: r.Name(), Text: r.Name(),
 			Restraint: lane.Restraint(r.Byte()),
 		}
-		m.Kept = append(m.Kept, guard.Kept{Finding: f, Until: r.Varint()})
+		m.Kept = append(m.Kept, trust.Kept{Finding: f, Until: r.Varint()})
 	}
 	for range r.Count(minMergeBytes) {
-		m.Merges = append(m.Merges, guard.Merge{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint()})
+		m.Merges = append(m.Merges, trust.Merge{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint()})
 	}
 	if !m.Valid() {
 		r.Fail(codec.ErrRange)

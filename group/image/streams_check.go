@@ -16,9 +16,9 @@ func (im *Group) StreamsMember(id string) *StreamsMember {
 	return nil
 }
 
-// guardStreams checks a commit of a member of a streams group. A partition belongs to the active task of the sub-topology that reads its
+// checkStreamsCommit checks a commit of a member of a streams group. A partition belongs to the active task of the sub-topology that reads its
 // topic, and an older epoch is accepted if the member has held that task ever since.
-func (im *Group) guardStreams(d *Guard, topics []OffsetTopic) Code {
+func (im *Group) checkStreamsCommit(d *Precondition, topics []OffsetTopic) Code {
 	m := im.StreamsMember(d.MemberID)
 	switch {
 	case m == nil:
@@ -38,11 +38,11 @@ func (im *Group) guardStreams(d *Guard, topics []OffsetTopic) Code {
 	return None
 }
 
-// GuardTxnByEpoch is [Group.GuardByEpoch] for a TxnOffsetCommit. A member of a streams group must also hold the task of each input, even in
+// CheckTxnByEpoch is [Group.CheckCommitByEpoch] for a TxnOffsetCommit. A member of a streams group must also hold the task of each input, even in
 // its present epoch: a client may start a task after a report that looked like its revocation, and two members would commit its results.
 // A plain commit passes then, because a refusal takes no result back.
-func (im *Group) GuardTxnByEpoch(d *Guard, topics []OffsetTopic) Code {
-	if code := im.GuardByEpoch(d, topics); code != None || !im.IsStreams() || plant.FormerOwnerCommit {
+func (im *Group) CheckTxnByEpoch(d *Precondition, topics []OffsetTopic) Code {
+	if code := im.CheckCommitByEpoch(d, topics); code != None || !im.IsStreams() || plant.FormerOwnerCommit {
 		return code
 	}
 	s, active := im.Streams, im.StreamsMember(d.MemberID).ActiveTasks()
