@@ -5,6 +5,35 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
+// This file applies a commit to a range group. Progress in a partition is a frontier, which has an offset for each slot of the key space.
+// Ownership says which worker holds which slots, and under which lease. The leader proposes many commits at once, and ownership may change
+// before one is applied. So it is here, in log order, that a commit is accepted or refused.
+//
+// For example, a partition is at offset 50 in all slots. Worker A holds the lower half under lease 3, and worker B the upper half. A
+// commits offset 80 for its half, and releases it. The frontier is now 80 in the lower half and 50 in the upper one, and the partition's
+// committed offset is the lowest, 50. The lower half is granted to B under lease 4. A late commit of A under lease 3 is then refused, and B
+// begins at 80.
+//
+// applyRangeCommit takes these steps:
+//
+//  1. checkSender finds the member, and checks its instance id and generation. If that fails, the whole record is refused.
+//  2. Each partition is committed in its form. The fine form names ranges with their leases (commitEntry). The coarse form has one offset
+//     for all that a worker holds (commitCoarse), and the plain form one for all that a member holds (commitPlain).
+//  3. Offsets that open transactions have staged are adjusted, so that their later commit does not undo a reset or a consumer's newer
+//     commit.
+//  4. The frontier is capped at the record's number of steps, and its low watermark becomes the partition's committed offset.
+//
+// The invariants are:
+//
+//   - A worker moves only slots that it holds, under a lease that it knows of. Otherwise it could pass records that it has never fetched.
+//   - A worker's commit only raises the frontier, unless it is marked as a reset. A plain member may also rewind, as in Kafka.
+//   - No offset is accepted beyond the log end that the record carries. If that is unknown, none is accepted beyond the frontier's highest.
+//   - Capping only lowers offsets. It can repeat records, but skips none.
+//   - The result depends only on the record and the image, and is the same for the compact form and the general one.
+//
+// The exception to the checks of ownership and of the log end is a plain member's verbatim commit; see [rangeCommitter.commitVerbatim]. The
+// conditions on package plant are faults that the simulations must find. They are false in a normal build.
+
 // applyRangeCommit raises the frontiers of a range group, and frees the released ranges. A refused range does not affect the others.
 func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	im := st.groups[r.Group]
@@ -40,7 +69,7 @@ type rangeCommitter struct {
 	mb       *RangeMember
 	record   *RangeCommit
 	out      refusals
-	next     int // see findNear
+	next     int // where findNear looks first for the next partition
 	accepted bool
 
 	topic   string
@@ -107,8 +136,8 @@ func (c *RangePartition) plainMetadata() string {
 	return c.Metadata
 }
 
-// commitRanges commits one partition, nil if it has no frontier, and reports whether any of it was accepted. If so, the caller stores the
-// low watermark.
+// commitRanges commits one partition in the general form, and reports whether any of it was accepted. If so, the caller stores the low
+// watermark. p is nil if the partition has no frontier.
 func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartition, maxSteps int, out *refusals) bool {
 	if p == nil {
 		p = &unopenedPartition
@@ -143,7 +172,8 @@ func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartiti
 	return accepted
 }
 
-// afterEntry handles the outcome of commitEntry for range i of a partition.
+// afterEntry follows commitEntry for the range with index i. It keeps open transactions from undoing an accepted commit of a lane, or a
+// reset, and notes a refusal.
 func afterEntry(im *Group, p *PartitionImage, e *keyrange.CommitRange, i int, raised bool, code Code, out *refusals) {
 	if raised && im.Staged != nil && p.Lanes != nil {
 		overtakeRewinds(im.Staged, p.Topic, p.Partition, e.Range)
@@ -161,7 +191,9 @@ func afterPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int)
 	if plant.DroppedStep || plant.MergeHigher {
 		plantCap(&p.Frontier, maxSteps)
 	}
-	if im.Staged != nil && mb.Plain && p.Lanes == nil { // raises of ranges need no order among themselves
+	// A consumer's commit of a whole partition overrides the offsets that were staged before it, as in Kafka. Workers need no such order,
+	// since raising a range gives the same result in any order.
+	if im.Staged != nil && mb.Plain && p.Lanes == nil {
 		overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
 	}
 	p.capSteps(maxSteps)
@@ -195,7 +227,8 @@ func (s *Ranges) checkSender(d *Precondition) (*RangeMember, Code) {
 	return &s.Members[i], None
 }
 
-// commitEntry commits a range of the fine form, and reports whether the raise was accepted: a release may be refused alone.
+// commitEntry commits one range of the fine form, and releases it if the entry says so. It reports whether the offset was accepted. The
+// code may be an error even then, because the release can be refused by itself.
 func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, end int64) (bool, Code) {
 	if mb.Plain {
 		return p.commitLane(mb, e, end)
@@ -224,10 +257,10 @@ func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, e
 		return true, None
 	}
 	if p.returningIn(e.Range) && !plant.ReleaseAfterReturn {
-		return true, RebalanceInProgress // the range stays with its owner, which does not know that yet
+		return true, RebalanceInProgress // the revocation was called off, which the owner does not know yet
 	}
 	if in.Lo < e.Range.Lo && e.Range.Hi < in.Hi && p.Owners.Len() >= MaxPieces {
-		return true, RebalanceInProgress // the release would split the range in two
+		return true, RebalanceInProgress // releasing the middle of a range would leave more pieces than the limit
 	}
 	if err := p.Owners.Release(e.Range, owner); err != nil {
 		return true, IllegalGeneration
@@ -250,7 +283,8 @@ func (p *PartitionImage) partlyOf(mb *RangeMember, r keyrange.Range) bool {
 	return false
 }
 
-// checkOffset validates a committed offset against the log end offset, which is negative if unknown.
+// checkOffset checks a committed offset against the log end offset, which is negative if it is unknown. An offset beyond the whole frontier
+// cannot be checked then, and gets an error that clients retry.
 func (p *PartitionImage) checkOffset(at keyrange.Position, end int64) Code {
 	switch {
 	case at.Offset < 0 || end >= 0 && at.Offset > end:
@@ -292,6 +326,8 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 	if c.Partition < 0 {
 		return UnknownTopicOrPartition
 	}
+	// synced is the newest lease that the member knew of when it sent the commit. The offset says nothing of ranges that it was granted
+	// later.
 	synced := mb.Applied
 	if c.Applied != 0 {
 		synced = min(synced, c.Applied)
@@ -321,7 +357,8 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 	return None
 }
 
-// moveWhole applies a plain member's offset to the whole partition.
+// moveWhole applies a plain member's offset to the whole partition. Slots may be ahead of that member, from the time when they had other
+// owners, and an ordinary commit leaves them there. An offset below the member's last one is a rewind, and sets all slots back.
 func (p *PartitionImage) moveWhole(to keyrange.Position) {
 	last := p.PlainAt
 	if last < 0 {

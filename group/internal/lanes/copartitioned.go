@@ -10,8 +10,33 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Any topic of a subscription may be the only busy one, so each is divided among all members by itself. Topics of one size are joined, which
-// does the same. The assignor range promises that; under the others a partition is joined only while it costs no member its work.
+// This file decides which partitions are cut alike and go to the same members. Such partitions form a co-partitioned set, and are called
+// joined. There are two reasons to join partitions of the same number, in topics with the same partition count:
+//
+//   - The assignor range promises that they go to the same member, and applications rely on that to join records by key.
+//   - Any topic of a subscription may be the only busy one, so each topic has to be divided among all members by itself. Joining does that
+//     for several topics at once. Without the promise, partitions are joined only while that costs no member its work.
+//
+// For example, four members with the assignor range read orders and payments, which have 2 partitions each. There are two sets: partition 0
+// of both topics, and partition 1 of both. Each set is halved, so one member gets the lower half of the keys of both orders-0 and
+// payments-0. Now a release adds refunds, whose 2 partitions have records but no commit, and so cannot be split. refunds-0 becomes a
+// detached set of its own. Until it can follow, one member gets it together with all lanes of orders-0 and payments-0 (gather.go).
+//
+// For each target, newTopicSet takes these steps:
+//
+//  1. It collects the partitions that have the same number and the same partition count.
+//  2. addPromised or addUnpromised decides which of them are joined, and which are detached.
+//  3. addCopartitioned finds out whether each set may be split, and takes its present pieces and owners.
+//
+// The rest of the file serves the division: separate undoes joins that are not promised, divisions and poolOf say which sets are shared
+// among which members, and spreadWholes gives owners to the sets that remain.
+//
+// The invariants are:
+//
+//   - Each partition of the topic set that the plan has is in exactly one set, and no set is empty.
+//   - The partitions of a set share one list of pieces. So the set is split for load only if each of its partitions may be.
+//   - separate never parts partitions that are promised to stay together.
+//   - The sets are built anew for each target. Their pieces are remembered by partition.
 
 // newTopicSet lays out the co-partitioned sets of a cohort, with their present pieces.
 func (pl *Planner) newTopicSet(co *cohort, p *layout.Plan) *topicSet {
@@ -71,12 +96,16 @@ func (pl *Planner) awaitsFirstLookups(ts *topicSet) bool {
 	return false
 }
 
-// addPromised adds partitions whose keys must meet at one member. One that cannot be split keeps all whole, unless another is split already,
-// or has to be. Beside one that the daemon may not read, the others are merged.
+// addPromised adds partitions whose keys must meet at one member. like has the fields that the new sets begin with.
+//
+// While all are whole they form one set, so one that cannot be split keeps the others whole too. Once any is split, or has to be for a
+// parked key or a probe, those that cannot follow are detached. If the daemon may not read one of them, that one cannot follow at all, so
+// the others are marked to be merged.
 func (pl *Planner) addPromised(like copartitioned, keys []layout.Key) {
 	denied := func(key layout.Key) bool { return pl.watcher.denied[topicKey{key.Topic, key.ID}] }
 	like.besideDenied = slices.ContainsFunc(keys, denied)
-	mayCut := func(key layout.Key) bool { // a partition with a doubted commit has to be granted whole first
+	// A partition whose commit is not found in the log has to be granted whole first, so that its member commits again.
+	mayCut := func(key layout.Key) bool {
 		return pl.hasCommit(key) && (pl.watcher.watchAt(key) == nil || pl.watcher.watchAt(key).claim.state != claimDoubted) &&
 			!denied(key) && !pl.awaitsStaleReaders(key.Topic)
 	}
@@ -89,7 +118,9 @@ func (pl *Planner) addPromised(like copartitioned, keys []layout.Key) {
 	ts.addGathering(ts.copartitions[first:])
 }
 
-// addUnpromised joins those of some partitions that can be split, if their lanes can suffice for all members.
+// addUnpromised adds partitions whose keys need not meet. It joins those that can be split, if the topics are crowded and the joined sets
+// can have a lane for each member. Otherwise each partition becomes a set of its own. A partition that is cut for a parked key is never
+// joined, since the others would have to be cut like it.
 func (pl *Planner) addUnpromised(like copartitioned, keys []layout.Key) {
 	ts := like.topicSet
 	lanes := min(pl.leader.Config.MaxOwners, MaxPerPartition(&pl.leader.Config))
@@ -112,7 +143,8 @@ func (pl *Planner) addUnpromised(like copartitioned, keys []layout.Key) {
 	}
 }
 
-// addJoined adds one co-partitioned set for the partitions that follow, of which there must be one, and a detached one for each other.
+// addJoined adds one co-partitioned set for the partitions for which follows holds, and a detached set for each of the others. follows must
+// hold for at least one.
 func (pl *Planner) addJoined(like copartitioned, keys []layout.Key, follows func(layout.Key) bool) {
 	var joined []layout.Key
 	detached := like
@@ -135,7 +167,8 @@ func (pl *Planner) addCopartitioned(cp copartitioned, keys ...layout.Key) {
 	wanted := cp.crowded || cp.hot
 	cp.splittable = wanted && !cp.awaitsCommit && !cp.besideDenied
 	for _, key := range keys {
-		cp.splittable = wanted && pl.splittable(ts, key) && cp.splittable // each notes its reason
+		// splittable is called for every partition, also after one has failed, so that each adds its note.
+		cp.splittable = wanted && pl.splittable(ts, key) && cp.splittable
 	}
 	cp.forced = slices.ContainsFunc(keys, pl.forcesLanes)
 	laned := cp.splittable || cp.forced || slices.ContainsFunc(keys, pl.hasLanes)
@@ -146,21 +179,22 @@ func (pl *Planner) addCopartitioned(cp copartitioned, keys ...layout.Key) {
 	ts.copartitions = append(ts.copartitions, &cp)
 }
 
-// awaitsCommit reports whether a co-partitioned set was split without a commit, and still has none. Its members would apply their reset
-// policy to each new number.
+// awaitsCommit reports whether a co-partitioned set was split without a commit, and still has none. Its lanes must then stay as they are,
+// because its members would apply their reset policy to each new number.
 func (pl *Planner) awaitsCommit(keys []layout.Key) bool {
 	anyCommitted := slices.ContainsFunc(keys, pl.hasCommit)
 	return slices.ContainsFunc(keys, func(key layout.Key) bool { return pl.lacksCommit(key, anyCommitted) })
 }
 
-// lacksCommit is awaitsCommit for one partition. While it is empty, it follows a joined one that has a commit, which it would otherwise hold
-// back for good.
+// lacksCommit is awaitsCommit for one partition. An empty partition does not count if a joined one has a commit. It may never get a record
+// to commit, and would then keep the joined partition from being split for good.
 func (pl *Planner) lacksCommit(key layout.Key, joinedCommitted bool) bool {
 	w := pl.watcher.watchAt(key)
 	return pl.hasLanes(key) && !pl.hasCommit(key) && (!joinedCommitted || w == nil || !w.empty)
 }
 
-// separate replaces joined co-partitioned sets by one for each partition, unless they are promised: all of them, or those that are whole.
+// separate replaces each set of several partitions by one set for each partition, so that they can go to different members. Unless all is
+// set, it leaves the sets that are split. It does nothing if the assignor promises to keep partitions together.
 func (pl *Planner) separate(ts *topicSet, all bool) {
 	if ts.joins {
 		return
@@ -179,8 +213,9 @@ func (pl *Planner) separate(ts *topicSet, all bool) {
 	ts.laneTopics = laneTopics
 }
 
-// divisions groups the co-partitioned sets whose pieces are weighed against one another. Workers have shares of all topics together. So have
-// the members if some are outside the scope, since each of those needs a whole partition of any topic.
+// divisions groups the co-partitioned sets that are shared out together. Usually those are the sets of the topics with one partition count,
+// and the detached sets of each topic are apart. With workers, all sets are shared out together. outsiders says that some members can hold
+// no lanes. The sets that are or may be split then go together too, since such a member needs a whole partition, of whichever topic.
 func (pl *Planner) divisions(ts *topicSet, outsiders bool) [][]*copartitioned {
 	type division struct {
 		size  int
@@ -240,8 +275,8 @@ func eachOwner(copartitions []*copartitioned, f func(keyrange.Worker)) {
 	}
 }
 
-// spreadWholes gives owners to the co-partitioned sets of all topic sets that no division has. Topics without any commit are likely to be
-// quiet, and come last.
+// spreadWholes gives owners to the co-partitioned sets that no division has covered, across all topic sets. Topics without any commit are
+// likely to be quiet. They come last, so that the others are spread evenly first.
 func (pl *Planner) spreadWholes() {
 	loads := make(map[keyrange.Worker]int)
 	var copartitions []*copartitioned

@@ -14,7 +14,37 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// topicSet is a cohort whose target package lane decides.
+// This file computes the target assignment of the topics that plain members read: how each partition is cut into pieces, and who is to own
+// each piece. A piece is a whole partition or a lane. The target only says where the group should get to. The group's reconciliation and
+// the merger take it there, in as many rebalances as that needs.
+//
+// For example, a topic has 2 partitions, and 2 consumers hold one each. Two more join, so the topic is crowded: it has fewer partitions
+// than members. The first target leaves both partitions whole, since the daemons have yet to survey the clients, that is, to report whether
+// they also produce to the topic. Once they have, and if nothing speaks against a split, the next target halves both partitions and gives
+// each consumer one lane.
+//
+// [Planner.Plan] takes steps 1 to 3 for each topic set, which is the topics that have the same subscribers, and then the others for all:
+//
+//  1. newTopicSet (copartitioned.go) groups the partitions into co-partitioned sets, and finds their present pieces and owners.
+//  2. admitToLanes decides which members may hold lanes, which only whole partitions, and which have to wait.
+//  3. divideTopicSet (divide.go) halves pieces, gives them to members, and marks the sets that are to be merged.
+//  4. spreadWholes gives owners to the partitions that no division has covered.
+//  5. Three things override that result: partitions whose keys must meet at one member (gather), a running probe (planProbe), and a split
+//     that is being undone (restoreOwner).
+//  6. setTarget writes the pieces into the plan. If an owner cannot have the number of its lane in its Metadata yet, the present cut stays
+//     for now, provided that each of its pieces can get an owner.
+//
+// The invariants are:
+//
+//   - Planning starts from the cut in the image and in the last target. It makes no split partition whole: only the merger does that, after
+//     it has compared the offsets of the lanes.
+//   - A member gets no lane if its client produces to the topic and would have to be shown more partitions for it. A producer whose
+//     partition count changes can reorder the records of a key.
+//   - A partition without a commit is split for load only while it has no record for the group, since a consumer applies its reset policy
+//     to each new number.
+//   - The reasons for withholding lanes become notes, each of which is logged when it first appears.
+
+// topicSet is a cohort, the topics that have the same subscribers, with the state of its division in one target.
 type topicSet struct {
 	*cohort
 	members      []*Member
@@ -26,10 +56,10 @@ type topicSet struct {
 	laneTopics   []string     // the topics that are split, or can be now
 	admitted     []*Member    // the plain members that are to be shown lanes
 	deferred     []*Member    // those of them that get a share only in a later target
-	undecided    bool         // one of them is not surveyed yet
-	uncommitted  []layout.Key // only a commit is missing for their split; may have duplicates
-	prepares     bool         // no other partition can be split
-	unsure       bool         // the first lookups are due, on which its co-partitioned sets depend; no piece moves
+	undecided    bool         // the survey or the permissions of a member are outstanding, so nothing is split further
+	uncommitted  []layout.Key // the partitions that lack only a commit for their split; it may have duplicates
+	prepares     bool         // no partition can be split yet, but members are shown the lanes of the uncommitted ones in advance
+	unsure       bool         // the first lookups, which decide its co-partitioned sets, are outstanding; so no piece moves
 	limits       map[string]int32
 	pool         []lane.Member
 	demand       *demand // nil until the first reconciliation
@@ -45,10 +75,10 @@ type copartitioned struct {
 	parked       []uint32     // the slots of the pieces that get no owner, ascending
 	forced       bool         // see [Planner.forcesLanes]
 	size         int          // the partition count of its topics
-	hot          bool         // it is not crowded, but may be split for its work
-	limited      bool         // the balancer was refused a split
+	hot          bool         // it is not crowded, but may be split because of its load
+	limited      bool         // the balancer has asked for a split that it could not have
 	crowded      bool         // lanes are on, and its cohort is crowded
-	divided      bool         // package lane has weighed it against lanes
+	divided      bool         // a division has chosen its owners, so spreadWholes does not
 	splittable   bool
 	detached     bool // it cannot follow its joined partitions into lanes yet
 	besideDenied bool // its keys must meet those of a topic that the daemon may not read
@@ -126,7 +156,7 @@ func (pl *Planner) setTarget(p *layout.Plan, cp *copartitioned) {
 	}
 }
 
-// remember sets the pieces from which the next target of a partition starts.
+// remember sets the pieces from which the next target of a partition starts. It logs the first target that splits the partition.
 func (pl *Planner) remember(key layout.Key, pieces []lane.Piece) {
 	if len(pieces) > 1 && len(pl.remembered[key]) <= 1 && !pl.hasLanes(key) {
 		pl.leader.Notice(event.Notice{Kind: event.LanesSplit, Group: pl.group.Name, Generation: pl.group.Generation, Subject: key.Subject(), Reason: key.String(), Count: len(pieces)})
@@ -143,7 +173,7 @@ func (pl *Planner) note(text string) {
 	}
 }
 
-// splittable reports whether a partition may be split now, and notes why not.
+// splittable reports whether a partition may be split now. If it may not, and an operator should know why, it adds a note.
 func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 	pi, w := pl.partitionOf(key), pl.watcher.watchAt(key)
 	denied, known := pl.watcher.denied[topicKey{key.Topic, key.ID}]
@@ -153,10 +183,13 @@ func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 	case denied:
 		pl.note("the daemon's user may not read topic " + key.Topic + "; grant it READ on the topic")
 	case !known || pl.awaitsStaleReaders(key.Topic):
+		// No lookup has shown yet that the daemon may read the topic, or members still hold lanes of a deleted topic of this name.
 	case pi == nil || pl.watchdog.restrained(lane.NoSplit, key) != "" || !pl.watcher.isSafeToSplit(ts, key):
+		// The partition has no frontier yet, a finding forbids its split, or the checks before a split have not passed.
 	case pi.Lanes != nil:
 		return true
 	case pl.group.Image.Uncommitted(pi) && (w == nil || !w.empty || ts.hasWorkers):
+		// Without a commit, only a partition that has no record for the group is split, and only among consumers.
 		if ts.wantsLanes && w != nil && w.uncommitted {
 			pl.awaitFirstCommit(ts, key, w)
 		}
@@ -168,7 +201,9 @@ func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 	return false
 }
 
-// piecesOf returns the coarsest pieces that lie within those of the image and, if split, those of the last target.
+// piecesOf returns the pieces from which the division of some partitions starts. They are cut wherever the image cuts any of the
+// partitions. If split is set, they are also cut where the last target was. A piece keeps its owner in the last target if that member is
+// still there, and otherwise gets its owner in the image.
 func (pl *Planner) piecesOf(keys []layout.Key, split bool) []lane.Piece {
 	var starts []uint32
 	var last []lane.Piece
@@ -211,7 +246,8 @@ func (pl *Planner) piecesOf(keys []layout.Key, split bool) []lane.Piece {
 	return pieces
 }
 
-// admitToLanes decides which members of a topic set may hold lanes. It returns false if the topic set is left to the assignor of range groups.
+// admitToLanes decides which members of a topic set may hold lanes, and fills the pool of those among whom it is divided. It returns false
+// if the topic set has workers, and no plain member needs lanes of it. The target that the group has computed for workers then stands.
 func (pl *Planner) admitToLanes(ts *topicSet) bool {
 	holds, holdsLane := make(map[keyrange.Worker]bool), make(map[keyrange.Worker]bool)
 	split := false
@@ -222,7 +258,8 @@ func (pl *Planner) admitToLanes(ts *topicSet) bool {
 		}
 	}
 	members := slices.Clone(ts.members)
-	slices.SortStableFunc(members, func(a, b *Member) int { // owners keep their places
+	// The places are limited, so the members that own a piece come first, and keep theirs.
+	slices.SortStableFunc(members, func(a, b *Member) int {
 		return cmp.Compare(layout.OneIf(holds[b.Workers[0].Number]), layout.OneIf(holds[a.Workers[0].Number]))
 	})
 	ts.limits = make(map[string]int32)
@@ -247,6 +284,7 @@ func (pl *Planner) admitToLanes(ts *topicSet) bool {
 		ts.undecided = ts.undecided || unchecked
 		if out {
 			m.WholeOnly = true
+			// A new member whose permissions are still unknown stays out of the pool for now, since it may soon be fit for a lane.
 			if !unchecked || holds[w] || !ts.wantsLanes {
 				ts.pool = append(ts.pool, m)
 			}
@@ -256,6 +294,7 @@ func (pl *Planner) admitToLanes(ts *topicSet) bool {
 		case outOfScope:
 			m.WholeOnly = true
 		case unsurveyed:
+			// Until the survey is back, a member gets no lane unless it has one already. A new member waits outside the pool.
 			ts.undecided, m.WholeOnly = true, !holdsLane[w]
 			if !holds[w] && ts.wantsLanes {
 				ts.admitted, places = append(ts.admitted, mb), places-1
@@ -284,7 +323,9 @@ const (
 	outOfScope
 )
 
-// scopeOf returns the scope of a plain member. If its client produces and keeps its partition count, that limits the numbers of the topic set.
+// scopeOf reports whether a plain member can be shown the lanes of its topic set. A client that also produces must keep the partition count
+// that it is shown. If that count covers all present lanes, the member stays in the scope, and the count becomes a limit for the numbers of
+// new lanes.
 func (pl *Planner) scopeOf(ts *topicSet, mb *Member) scope {
 	if why := pl.watchdog.barred(ts, mb); why != "" {
 		mb.noLanes = why
@@ -323,7 +364,8 @@ func (pl *Planner) highestNumber(ts *topicSet, topic string) (highest int32) {
 			if key.Topic != topic || !slices.ContainsFunc(cp.keys, pl.hasLanes) {
 				continue
 			}
-			for _, p := range pl.piecesOf(cp.keys, false) { // a joined partition may be cut more finely
+			// Another partition of the set may be cut more finely, and this one will follow it.
+			for _, p := range pl.piecesOf(cp.keys, false) {
 				highest = max(highest, numbering.Take(lane.Lane{Partition: key.Partition, Range: p.Range}))
 			}
 		}

@@ -14,17 +14,46 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// factPatience is how long missing facts may be on their way. Then an urgent revocation goes on without them, and another is reported.
+// This file keeps a rebalance that the daemon begins from skipping records. In a partition without a commit, a consumer has its position
+// only in memory. If it loses the partition, the next owner applies auto.offset.reset. That also happens on Kafka, but lanes cause
+// rebalances that Kafka would not have had.
+//
+// For example, a consumer with the policy latest began a quiet partition at offset 500, and has not committed it. The daemon now wants to
+// split another partition, for which an eager consumer gives up all that it has. If records 500 to 509 arrived during that rebalance, the
+// consumer would begin again at 510, and never see them. So the leader first stores the position 500, which OffsetFetch then gives to
+// members in place of "no offset". Records may repeat, but none is skipped.
+//
+// Before a plain member is told to rejoin, or its sync takes partitions from it, securePositions takes these steps:
+//
+//  1. exposures lists the partitions that plain members hold with neither a commit nor a secured position. Package position computes the
+//     earliest offset at which each owner can be, and may have a doubt about it.
+//  2. secure decides each of them. A position without a doubt is stored. One with a doubt makes the revocation wait, usually for the first
+//     commit. If the revocation cannot wait, the earliest possible offset is stored in spite of the doubt.
+//  3. The result is a [clearance], from which [Keeper.MayRejoin] and [Keeper.MayDrain] answer. The group asks again later.
+//
+// The invariants are:
+//
+//   - Neither of them lets a member give up a partition while a secured position is still being replicated. A new leader would not have it.
+//   - A secured position is never ahead of where the owner can have begun, unless Kafka has deleted the records below it.
+//   - A doubt does not delay a rebalance that Kafka would have had too, such as one for a new member.
+//   - A doubt does not delay an urgent revocation either (see revokesUrgently), except for factPatience while facts are missing.
+//   - If an operator's --force gives up a position, a warning says so, once until the group is at rest again.
+//
+// This file stores no position during a hand-over between Kafka and the daemon, whose driver owns the positions then.
+
+// factPatience is how long a revocation that cannot wait for a commit still waits for the bounds of a log, or for the start of its owner.
+// It is also how long any revocation waits before a warning is logged.
 const factPatience = 5 * time.Second
 
-// Keeper is the leader's state of the rule for one range group.
+// Keeper secures the positions of one range group on the Raft leader.
 type Keeper struct {
 	group  *kind.Group
 	leader *kind.LeaderState
 	lanes  *kind.LaneState
 	host   Host
 
-	// owed says that members, subscriptions or topics have changed, last at changedAt, and that the group has not come to rest since.
+	// owed says that Kafka would be rebalancing too: members, subscriptions or topics have changed, and the group has not come to rest
+	// since. changedAt is the time of the last such change.
 	owed      bool
 	changedAt time.Duration
 	inherited bool // this leader has loaded it as a range group, and has not seen it at rest
@@ -46,12 +75,13 @@ func (k *Keeper) Inherit() { k.inherited = true }
 // NoteRebalance takes a change for which Kafka would rebalance.
 func (k *Keeper) NoteRebalance(now time.Duration) { k.owed, k.changedAt = true, now }
 
-// outwaited reports whether missing facts have had their time.
+// outwaited reports whether revocations have waited for factPatience, or a position has been given up already.
 func (k *Keeper) outwaited(now time.Duration) bool {
 	return k.waived || k.reason != "" && now >= k.since+factPatience
 }
 
-// Excuses reports whether Kafka would make an eager member give up its partitions now. mb may be nil.
+// Excuses reports whether Kafka would make an eager member give up its partitions now: the group has just changed, and the member has not
+// synced since. mb may be nil.
 func (k *Keeper) Excuses(mb *lanes.Member, now time.Duration) bool {
 	return mb != nil && !mb.Cooperative && mb.SyncedAt <= k.changedAt && k.justChanged(now)
 }
@@ -65,16 +95,16 @@ type clearance uint8
 
 const (
 	cleared clearance = iota
-	inDoubt           // only members that would otherwise leave records unread may rejoin
-	storing           // a record or a fact is about to come
+	inDoubt           // a position is in doubt, so the revocations that can wait do so
+	storing           // a position is being replicated, or a missing fact is expected soon, so all revocations wait
 )
 
 // exposure is a partition that plain members read without a commit or a secured position.
 type exposure struct {
 	image.Position
-	owner  *lanes.Member // nil: it is split
-	atRisk bool          // its owner loses it when it rejoins
-	quiet  bool          // no record has followed its start
+	owner  *lanes.Member // nil: the partition is split
+	atRisk bool          // its owner gives the partition up in its next rebalance
+	quiet  bool          // the log has no record from the owner's start on
 	doubt  position.Doubt
 }
 
@@ -85,6 +115,7 @@ func (k *Keeper) MayRejoin(mb *lanes.Member) bool {
 	}
 	switch c := k.securePositions(); {
 	case c == cleared, !mb.Holds, mb.Cooperative && !mb.MustRevoke:
+		// Either no position is in the way, or this member gives up nothing when it rejoins.
 		return true
 	case c == inDoubt:
 		return k.Excuses(mb, k.leader.Now) || k.cannotWait(mb)
@@ -101,7 +132,8 @@ func (k *Keeper) MayDrain(mb *lanes.Member) bool {
 	return c == cleared || c == inDoubt && k.cannotWait(mb)
 }
 
-// SecuresAll is securePositions for a conversion, after which any partition may move. Records apply in order, so it awaits none.
+// SecuresAll secures positions before the group is converted, after which any partition may move. It reports whether the conversion may
+// begin. It need not wait for the record of the positions, since that is applied before the record of the conversion.
 func (k *Keeper) SecuresAll() bool {
 	k.securePositions()
 	return k.owed || len(k.exposures()) == 0
@@ -142,7 +174,8 @@ func (k *Keeper) securePositions() clearance {
 	return result
 }
 
-// secure proposes the positions that are certain, and those in doubt whose revocation cannot wait.
+// secure proposes the positions that are certain, and those in doubt whose revocation cannot wait. If revocations have to wait, reason
+// tells operators why.
 func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 	commits := layout.HasAnyCommit(k.group)
 	urgent := k.revokesUrgently()
@@ -151,19 +184,25 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 	var secured []image.Position
 	for _, e := range exposed {
 		rejoins := e.owner != nil && e.owner.Joining > 0
-		// Kafka would lose the position too. A group that never commits would replay records from it.
+		// lost says that Kafka would lose this position too, in the rebalance that it would have now.
 		lost := !urgent && (k.Excuses(e.owner, k.leader.Now) || k.owed && !e.quiet && (e.owner == nil || e.owner.Cooperative))
 		switch {
 		case lost && (e.doubt != "" || !commits):
+			// Doing better than Kafka could harm here: the position may be wrong, or a group that never commits would replay records.
 		case !urgent && !commits && k.beginsAnew(&e):
+			// The owner is about to apply its reset policy, as it would on Kafka.
 		case e.doubt == "":
 			secured = append(secured, e.Position)
 		case likeKafka || !e.atRisk || rejoins && !urgent:
+			// The position is in doubt, but waiting is wrong or useless: Kafka would rebalance too, the owner keeps the partition, or the
+			// owner is rejoining already.
 		case waived && (e.doubt == position.LongReplay || e.doubt == position.UnknownStart && k.outwaited(k.leader.Now)):
 			k.reportUnsecured(&e)
 		case mayWait && !k.cannotWait(e.owner):
+			// No record stays unread meanwhile, so the revocation waits until the doubt ends.
 			result, reason = max(result, inDoubt), e.doubt.Reason(e.Topic, e.Partition)
 		case e.lacksFacts() && !rejoins && (k.reason == "" || k.leader.Now < k.since+factPatience):
+			// The revocation cannot wait for a commit, but the next lookup may end the doubt.
 			result, reason = storing, e.doubt.Reason(e.Topic, e.Partition)
 		default:
 			secured = append(secured, e.Position)
@@ -183,8 +222,9 @@ func (k *Keeper) secure(exposed []exposure) (result clearance, reason string) {
 	return result, reason
 }
 
-// beginsAnew reports whether an eager owner has come out of a rebalance that Kafka would have had too, has yet to ask for its offset, and
-// is not about to lose the partition. The known start is that of an earlier grant, and would take it back.
+// beginsAnew reports whether an eager owner has just come out of a rebalance that Kafka would have had too, has yet to ask for its offset,
+// and is not about to lose the partition. The start that the leader knows is then that of an earlier grant, so securing it would set the
+// owner back.
 func (k *Keeper) beginsAnew(e *exposure) bool {
 	if e.owner == nil || e.owner.Cooperative || rebalances(e.owner) || !k.owed && !k.justChanged(k.leader.Now) {
 		return false
@@ -193,8 +233,9 @@ func (k *Keeper) beginsAnew(e *exposure) bool {
 	return s.Unasked || s.Regained
 }
 
-// waivesDoubts reports whether an operator has switched lanes on or off by force. That neither waits for a commit that may never come,
-// nor delivers the history of a topic.
+// waivesDoubts reports whether an operator has switched lanes on or off by force. The revocation then neither waits for a commit that may
+// never come, nor stores an old position from which the history of the topic would be delivered again. Force has no such effect while keys
+// are parked.
 func (k *Keeper) waivesDoubts() bool {
 	switch {
 	case k.group.Image.HasParks():
@@ -205,14 +246,15 @@ func (k *Keeper) waivesDoubts() bool {
 	return k.leader.Durable.LaneSwitch(k.group.Name).ForcedOff() && k.mergesOrParks()
 }
 
-// WhyNotLevelled returns why a group whose lanes were switched off without force goes on in them, unheld; "" if it does not. The merge
-// would either skip records or deliver old ones.
+// WhyNotLevelled returns why the lanes of a group cannot be merged yet, although they were switched off without force; "" if they can. With
+// a position in doubt, the merge would either skip records or deliver old ones. The members go on in their lanes meanwhile, without holds.
 func (k *Keeper) WhyNotLevelled() string {
 	if !k.host.Lanes().Levelling() || !k.group.Image.IsRange() || !layout.HasSplit(k.group.Image) || k.revokesUrgently() {
 		return ""
 	}
 	for _, e := range k.exposures() {
-		if e.atRisk && e.doubt != "" && e.doubt != position.UnknownLibrary { // that one costs a single repeat
+		// An unknown client library repeats one record at most, which is no reason to keep the lanes.
+		if e.atRisk && e.doubt != "" && e.doubt != position.UnknownLibrary {
 			return e.doubt.Reason(e.Topic, e.Partition)
 		}
 	}
@@ -273,7 +315,8 @@ func (k *Keeper) DoubtNote(reason string) string {
 		" --force, after which auto.offset.reset=latest can skip records of that partition"
 }
 
-// revokesUrgently reports whether the group returns, falls back, is probed, or takes a parked key from its member.
+// revokesUrgently reports whether the group returns to Kafka, falls back to whole partitions, is probed for a stuck key, or takes a parked
+// key from its member.
 func (k *Keeper) revokesUrgently() bool {
 	return layout.ReturnsToKafka(k.group) || k.host.Lanes().RevokesUrgently() ||
 		k.group.Image.HasParks() && slices.ContainsFunc(k.group.Image.Parked(), func(s image.ParkedSlot) bool { return s.Revoking })
@@ -303,8 +346,8 @@ func (k *Keeper) cannotWait(mb *lanes.Member) bool {
 	return false
 }
 
-// rebalancesLikeKafka reports whether Kafka would move partitions too. A new leader has not seen the cause, but sees an idle member
-// that is to get a whole partition.
+// rebalancesLikeKafka reports whether Kafka would move partitions too. A new Raft leader has not seen the join that began a rebalance. It
+// infers one from a member that holds nothing, and is to get a whole partition.
 func (k *Keeper) rebalancesLikeKafka() bool {
 	return k.owed || k.inherited && slices.ContainsFunc(k.host.Target().Pieces, func(pieces []assignment.Piece) bool {
 		mb := k.host.WholeFor(pieces)
@@ -321,7 +364,9 @@ func (k *Keeper) exposures() (all []exposure) {
 	for _, pi := range k.group.Image.Ranges.Partitions {
 		if at, ok := k.group.Image.Committed(pi.Topic, pi.ID, pi.Partition); ok {
 			committed[pi.Topic] = true
-			mayResumeAfter = mayResumeAfter && (at.Offset == 0 || at.Offset != k.host.Log(layout.KeyOf(pi)).End) // no record has that offset
+			// A client that commits its last processed record never commits the log end, where there is no record. So such a commit shows
+			// that the members resume at their committed offset, and not after it.
+			mayResumeAfter = mayResumeAfter && (at.Offset == 0 || at.Offset != k.host.Log(layout.KeyOf(pi)).End)
 		}
 	}
 	for _, pi := range k.group.Image.Ranges.Partitions {
@@ -330,6 +375,7 @@ func (k *Keeper) exposures() (all []exposure) {
 		}
 		e, l := k.exposureOf(pi), k.host.Log(layout.KeyOf(pi))
 		if e.Start < 0 && k.group.Observed.StartOf(pi.Topic, pi.ID, pi.Partition).Unasked {
+			// The owner has not begun, so it has no position to lose.
 			continue
 		}
 		if l.Start < 0 || l.End < l.Start {
@@ -353,7 +399,8 @@ func (k *Keeper) isExposed(pi *image.PartitionImage) bool {
 }
 
 func (k *Keeper) exposureOf(pi *image.PartitionImage) exposure {
-	if pi.Lanes != nil { // it had no record for the group when it was split
+	if pi.Lanes != nil {
+		// A partition without a commit is split only while it has no record for the group. So its lanes began where it was split.
 		return exposure{
 			atRisk: true,
 			Topic:  pi.Topic, ID: pi.ID, Partition: pi.Partition, Start: pi.Frontier.LowWatermark().Offset, Exact: true, Since: pi.LowSince,
