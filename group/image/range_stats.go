@@ -6,15 +6,6 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// RangeGroups calls f for each range group, with the topics that its members subscribe to, each once, by name.
-func (st *State) RangeGroups(f func(name string, topics []string)) {
-	for _, im := range st.order {
-		if im.IsRange() {
-			f(im.Name, im.Ranges.subscriptions())
-		}
-	}
-}
-
 // RangeTopics returns the subscribed topics of one group; isRange is false if it is missing or not a range group.
 func (st *State) RangeTopics(name string) (topics []string, isRange bool) {
 	im := st.groups[name]
