@@ -17,13 +17,14 @@ import (
 type files struct {
 	dir       string
 	log       *guardedLog
+	old       *oldLog // what log wraps until it is converted; nil if it is in segments
 	stable    *boltStable
 	state     *stateDB
 	snapshots *snapshots
 }
 
-// openFiles opens or creates the files. If the materialised copy is damaged, state is nil and damage has the reason.
-func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
+// openFiles opens or creates the files; store is the directory's log store. If the materialised copy is damaged, state is nil and damage has the reason.
+func openFiles(cfg *Config, store string, p *poison) (f *files, damage, err error) {
 	f = &files{dir: shardDir(cfg.Dir, cfg.Shard)}
 	if err := mkdirSynced(f.dir); err != nil {
 		return nil, nil, fmt.Errorf("raftstore: cannot create %s: %w", f.dir, err)
@@ -35,14 +36,17 @@ func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 			f = nil
 		}
 	}()
-	store, err := openLog(f.dir, cfg.LogStore, cfg.Logger)
+	var log closableLog
+	if store == storeSegments {
+		log, err = cfg.openSegments(f.dir)
+	} else {
+		f.old, err = openOldLog(f.dir, store)
+		log = f.old
+	}
 	if err != nil {
 		return f, nil, err
 	}
-	if store = inject(cfg.Dir, store); cfg.wrapLog != nil {
-		store = cfg.wrapLog(store)
-	}
-	f.log = &guardedLog{closableLog: store, poison: p, observer: cfg.Observer, dir: f.dir}
+	f.log = &guardedLog{closableLog: log, poison: p, observer: cfg.Observer, dir: f.dir}
 	f.stable, err = openBoltStable(filepath.Join(f.dir, "stable.db"), p)
 	if err != nil {
 		return f, nil, err
@@ -56,6 +60,19 @@ func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 		return f, err, nil
 	}
 	return f, nil, err
+}
+
+// openSegments opens or creates the log in a shard's directory.
+func (c *Config) openSegments(shard string) (closableLog, error) {
+	segments, err := openSegmentLog(logPath(shard, storeSegments), false, c.Logger)
+	if err != nil {
+		return nil, err
+	}
+	log := inject(c.Dir, segments)
+	if c.wrapLog != nil {
+		log = c.wrapLog(log)
+	}
+	return log, nil
 }
 
 func (f *files) statePath() string { return filepath.Join(f.dir, "state.db") }
@@ -194,9 +211,6 @@ func (f *files) checkLog(cfg *Config, newest *raft.SnapshotMeta, base, first, la
 	}
 	if replaced {
 		// The process ended between the installation of a snapshot and the removal of the log.
-		if cfg.keepLog {
-			return nil
-		}
 		return f.log.DeleteRange(first, last)
 	}
 	if pos != nil && pos.index >= first && pos.index <= last && first > 0 {

@@ -24,7 +24,7 @@ type filled struct {
 // fill makes such a directory. Values are large enough for several pages.
 func fill(t *testing.T) *filled {
 	f := &filled{cfg: testConfig(t, t.TempDir())}
-	f.cfg.LogStore, f.cfg.TrailingLogs = LogStoreBBolt, 3
+	f.cfg.TrailingLogs = 3
 	s, m := open(t, f.cfg)
 	put := func(round int) {
 		for i := range 8 {
@@ -188,8 +188,8 @@ func TestBootRefuses(t *testing.T) {
 			is: ErrDamaged, says: []string{"begins at", "no intact copy"},
 		},
 		"the log is gone": {
-			harm: func(t *testing.T, f *filled) { require.NoError(t, os.Remove(f.path("log.db"))) },
-			is:   ErrDamaged, says: []string{"log.db is missing"},
+			harm: func(t *testing.T, f *filled) { require.NoError(t, os.RemoveAll(f.path("segments"))) },
+			is:   ErrDamaged, says: []string{"segments is missing"},
 		},
 		"the log is gone from a directory without the mark": {
 			harm: func(t *testing.T, f *filled) {
@@ -209,7 +209,7 @@ func TestBootRefuses(t *testing.T) {
 		},
 		"an older log": {
 			harm: func(t *testing.T, f *filled) {
-				log, err := openBoltLog(f.path("log.db"))
+				log, err := f.cfg.openSegments(f.path(""))
 				require.NoError(t, err)
 				last, err := log.LastIndex()
 				require.NoError(t, err)
@@ -229,12 +229,16 @@ func TestBootRefuses(t *testing.T) {
 		},
 		"a log that is no database": {
 			harm: func(t *testing.T, f *filled) {
+				age(t, f.cfg.Dir, storeBolt)
 				change(t, f.path("log.db"), func(b []byte) []byte { return bytes.Repeat([]byte{7}, len(b)) })
 			},
 			says: []string{"log.db", "cannot open"},
 		},
 		"a log whose pages are gone": {
-			harm: func(t *testing.T, f *filled) { change(t, f.path("log.db"), zeroPages) },
+			harm: func(t *testing.T, f *filled) {
+				age(t, f.cfg.Dir, storeBolt)
+				change(t, f.path("log.db"), zeroPages)
+			},
 			says: []string{"log.db"},
 		},
 		"meta is garbage": {
@@ -302,7 +306,7 @@ func TestBootstrapIsRepeated(t *testing.T) {
 	require.NoError(t, cfg.validate())
 	d, err := openDirectory(&cfg)
 	require.NoError(t, err)
-	f, damage, err := openFiles(&cfg, &poison{})
+	f, damage, err := openFiles(&cfg, storeSegments, &poison{})
 	require.NoError(t, errorsOf(damage, err))
 	require.NoError(t, f.stable.SetUint64(keyTerm, 1))
 	f.close()

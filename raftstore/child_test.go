@@ -25,17 +25,22 @@ import (
 // childEnv carries a childSpec to a process of this test binary.
 const childEnv = "RAFTSTORE_TEST_CHILD"
 
+// anyPoint stands for all crash points.
+const anyPoint = "*"
+
 // childSpec is what a child process does: open the directory, propose from several callers at once, and print "ack caller
 // n" for each command that was applied. It kills itself when a crash point is reached for the given time.
 type childSpec struct {
-	Config   Config `json:"-"`
-	Plain    plainConfig
-	Point    string // empty: none
-	Hit      int64
-	Callers  int
-	Size     int    // bytes of each value
-	AfterAck bool   // Point counts only after the first acknowledgement
-	Limit    uint64 // largest file, in bytes; 0: no limit
+	Config    Config `json:"-"`
+	Plain     plainConfig
+	Point     string // empty: none
+	Hit       int64
+	Callers   int
+	Size      int    // bytes of each value
+	AfterAck  bool   // Point counts only after the first acknowledgement
+	Limit     uint64 // largest file, in bytes; 0: no limit
+	OnlyOpen  bool   // the process exits once the store is open
+	LimitLate bool   // the limit begins once the store is open
 	// Founders are what a first start finds out of the others; nil: the directory must not be empty.
 	Founders map[uint64]string
 }
@@ -43,7 +48,7 @@ type childSpec struct {
 // plainConfig is the part of Config that a child needs.
 type plainConfig struct {
 	NodeID                                          uint64
-	Dir, LogStore                                   string
+	Dir                                             string
 	Peers                                           []Peer
 	HeartbeatTimeout, SnapshotInterval, WriteBehind time.Duration
 	SnapshotThreshold, TrailingLogs                 uint64
@@ -51,14 +56,14 @@ type plainConfig struct {
 
 func plain(c *Config) plainConfig {
 	return plainConfig{
-		NodeID: c.NodeID, Dir: c.Dir, LogStore: c.LogStore, Peers: c.Peers, HeartbeatTimeout: c.HeartbeatTimeout,
+		NodeID: c.NodeID, Dir: c.Dir, Peers: c.Peers, HeartbeatTimeout: c.HeartbeatTimeout,
 		SnapshotInterval: c.SnapshotInterval, WriteBehind: c.WriteBehind, SnapshotThreshold: c.SnapshotThreshold, TrailingLogs: c.TrailingLogs,
 	}
 }
 
 func (p *plainConfig) config() Config {
 	return Config{
-		NodeID: p.NodeID, Dir: p.Dir, LogStore: p.LogStore, Peers: p.Peers, HeartbeatTimeout: p.HeartbeatTimeout,
+		NodeID: p.NodeID, Dir: p.Dir, Peers: p.Peers, HeartbeatTimeout: p.HeartbeatTimeout,
 		SnapshotInterval: p.SnapshotInterval, WriteBehind: p.WriteBehind, SnapshotThreshold: p.SnapshotThreshold, TrailingLogs: p.TrailingLogs,
 		ProposeTimeout: never, StallTimeout: never,
 	}
@@ -75,27 +80,26 @@ func runChild(spec string) int {
 	var hits atomic.Int64
 	var acked atomic.Bool
 	crashHook = func(point string) {
-		if point == c.Point && (!c.AfterAck || acked.Load()) && hits.Add(1) == c.Hit {
+		if point == "leftover-removing" {
+			fmt.Println("converting")
+		}
+		if (point == c.Point || c.Point == anyPoint) && (!c.AfterAck || acked.Load()) && hits.Add(1) == c.Hit {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
-		}
-	}
-	if c.Point == "log-truncating" {
-		c.Config.wrapLog = func(l closableLog) closableLog {
-			l.(*boltLog).truncateStep = 6 // so that a short log takes several steps
-			return l
 		}
 	}
 	c.Config.Fatal = func(err error) {
 		fmt.Fprintln(os.Stderr, "FATAL", err)
 		os.Exit(3)
 	}
-	if c.Limit > 0 {
-		if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: c.Limit, Max: c.Limit}); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
+	limit := func(now bool) {
+		if c.Limit > 0 && now {
+			if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: c.Limit, Max: c.Limit}); err != nil {
+				panic(err)
+			}
 		}
 	}
+	limit(!c.LimitLate)
 	if len(c.Config.Peers) > 1 {
 		port, err := listen(new(bubble.Network), &c.Config)
 		if err != nil {
@@ -117,6 +121,10 @@ func runChild(spec string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
 	}
+	if c.OnlyOpen {
+		return 0
+	}
+	limit(c.LimitLate)
 	fmt.Println("open")
 	m.mu.Lock()
 	for m.leading == 0 {

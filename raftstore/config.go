@@ -34,7 +34,6 @@ type Config struct {
 	Shard     uint32 // 0
 	Dir       string // --data-dir
 	ClusterID string // Kafka's cluster.id, recorded in the directory; a mismatch refuses to open. Empty: not known yet (see Store.SetClusterID)
-	LogStore  string // --raft-log-store: "segments", "bbolt" or "wal" (deprecated); empty: the directory's, and "segments" for a new one
 
 	// StreamLayer carries Raft's RPCs; nil: this node is a single voter, and dials nothing. It must dial addresses of the form
 	// id@host:port, or id@host:port,host:port, to be tried in turn. Its Addr is the address that other nodes dial. Store.Close closes it.
@@ -67,7 +66,6 @@ type Config struct {
 
 	wrapLog func(closableLog) closableLog // tests put a faulty disk here
 	cluster bool                          // the node belongs to a cluster although it has no StreamLayer, as in Recover
-	keepLog bool                          // the files are only checked: a log that a snapshot has replaced is not removed
 }
 
 // Peer is an initial voter.
@@ -99,9 +97,6 @@ func (c *Config) validate() error {
 	}
 	if c.Dir == "" {
 		return errors.New("raftstore: no data directory is given")
-	}
-	if err := CheckLogStore(c.LogStore); err != nil && c.LogStore != "" {
-		return fmt.Errorf("raftstore: %w", err)
 	}
 	if err := c.validatePeers(); err != nil {
 		return err

@@ -14,9 +14,8 @@ import (
 )
 
 // busyConfig makes snapshots, truncations and write-behind as frequent as they can be.
-func busyConfig(t *testing.T, kind string) Config {
+func busyConfig(t *testing.T) Config {
 	cfg := testConfig(t, t.TempDir())
-	cfg.LogStore = kind
 	cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 10*time.Millisecond, 20, 5
 	cfg.WriteBehind = 3 * time.Millisecond
 	return cfg
@@ -28,16 +27,13 @@ func TestCrashBetweenSteps(t *testing.T) {
 	for _, point := range []string{
 		"directory-created", "meta-written", "meta-renamed", "shard-created", "bolt-created", "term-written",
 		"state-before-commit", "state-committed", "snapshot-begun", "snapshot-streamed", "snapshot-persisted",
-		"log-truncating", "log-truncated", "segment-syncing",
+		"log-truncated", "segment-syncing",
 	} {
 		t.Run(point, func(t *testing.T) {
 			t.Parallel()
-			cfg := busyConfig(t, LogStoreSegments)
+			cfg := busyConfig(t)
 			if point == "directory-created" {
 				cfg.Dir = filepath.Join(cfg.Dir, "a", "b")
-			}
-			if point == "log-truncating" || point == "bolt-created" {
-				cfg.LogStore = LogStoreBBolt
 			}
 			acked := map[int]int{}
 			hits := []int64{1, 2, 5}
@@ -45,7 +41,7 @@ func TestCrashBetweenSteps(t *testing.T) {
 				hits = []int64{1}
 			}
 			if point == "bolt-created" {
-				hits = []int64{1, 1, 1} // one file more each time
+				hits = []int64{1, 1} // one file more each time
 			}
 			if point == "segment-syncing" {
 				hits = []int64{1, 2, 3, 1, 2, 3, 4, 50} // each step of the creation, of a start, and appends
@@ -70,49 +66,45 @@ var killSeed = flag.Uint64("kill-seed", 1, "seeds the value sizes and the moment
 
 // TestKill kills a process at random moments under load.
 func TestKill(t *testing.T) {
-	logStores(t, func(t *testing.T, kind string) {
-		t.Parallel()
-		cfg := busyConfig(t, kind)
-		rounds := 10
-		if testing.Short() {
-			rounds = 3
+	t.Parallel()
+	cfg := busyConfig(t)
+	rounds := 10
+	if testing.Short() {
+		rounds = 3
+	}
+	rnd := rand.New(rand.NewPCG(*killSeed, 1))
+	acked := map[int]int{}
+	for range rounds {
+		c := startChild(t, childSpec{Config: cfg, Size: rnd.IntN(2000)})
+		c.read(1 + rnd.IntN(500))
+		c.kill(t)
+		require.NotZero(t, c.total, c.stderr.String())
+		for i, n := range c.acked {
+			require.Greater(t, n, acked[i], "caller %d went back", i)
+			acked[i] = n
 		}
-		rnd := rand.New(rand.NewPCG(*killSeed, 1))
-		acked := map[int]int{}
-		for range rounds {
-			c := startChild(t, childSpec{Config: cfg, Size: rnd.IntN(2000)})
-			c.read(1 + rnd.IntN(500))
-			c.kill(t)
-			require.NotZero(t, c.total, c.stderr.String())
-			for i, n := range c.acked {
-				require.Greater(t, n, acked[i], "caller %d went back", i)
-				acked[i] = n
-			}
-		}
-		checkAcked(t, cfg, acked)
-	})
+	}
+	checkAcked(t, cfg, acked)
 }
 
 // TestCopyAndTailEqualReplay compares the state that a restart loads with one that replays the log from its first entry.
 func TestCopyAndTailEqualReplay(t *testing.T) {
-	logStores(t, func(t *testing.T, kind string) {
-		t.Parallel()
-		cfg := busyConfig(t, kind)
-		cfg.TrailingLogs = 1 << 40 // keep everything
-		for _, point := range []string{"state-committed", "snapshot-streamed", "snapshot-persisted", ""} {
-			c := startChild(t, childSpec{Config: cfg, Point: point, Hit: 3, AfterAck: true})
-			if point == "" {
-				c.read(300)
-				c.kill(t)
-			} else {
-				c.read(unlimited)
-			}
-			require.NotZero(t, c.total, c.stderr.String())
-			_, m := openAndClose(t, cfg)
-			require.Equal(t, replay(t, cfg), m.state())
-			require.Positive(t, m.loads[0], "nothing was loaded, everything was replayed")
+	t.Parallel()
+	cfg := busyConfig(t)
+	cfg.TrailingLogs = 1 << 40 // keep everything
+	for _, point := range []string{"state-committed", "snapshot-streamed", "snapshot-persisted", ""} {
+		c := startChild(t, childSpec{Config: cfg, Point: point, Hit: 3, AfterAck: true})
+		if point == "" {
+			c.read(300)
+			c.kill(t)
+		} else {
+			c.read(unlimited)
 		}
-	})
+		require.NotZero(t, c.total, c.stderr.String())
+		_, m := openAndClose(t, cfg)
+		require.Equal(t, replay(t, cfg), m.state())
+		require.Positive(t, m.loads[0], "nothing was loaded, everything was replayed")
+	}
 }
 
 func openAndClose(t *testing.T, cfg Config) (*Store, *model) {
@@ -125,7 +117,7 @@ func openAndClose(t *testing.T, cfg Config) (*Store, *model) {
 func replay(t *testing.T, cfg Config) map[string][]byte {
 	t.Helper()
 	m := newModel()
-	log, err := openLog(shardDir(cfg.Dir, cfg.Shard), cfg.LogStore, cfg.Logger)
+	log, err := cfg.openSegments(shardDir(cfg.Dir, cfg.Shard))
 	require.NoError(t, err)
 	defer log.Close()
 	last, err := log.LastIndex()

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// formatVersion is the newest layout of the data directory; see logLayouts.
+// formatVersion is the layout of the data directory. Format 1 has its log in an old store.
 const formatVersion = 2
 
 const (
@@ -30,7 +30,6 @@ var (
 	ErrOtherNode       = errors.New("raftstore: the data directory belongs to another node")
 	ErrOtherCluster    = errors.New("raftstore: the data directory belongs to another Kafka cluster")
 	ErrNewerFormat     = errors.New("raftstore: the data directory was written by a newer version")
-	ErrOtherLogStore   = errors.New("raftstore: the data directory keeps its log in another store")
 	ErrOtherVoters     = errors.New("raftstore: the data directory was set up for other voters")
 	ErrDamaged         = errors.New("raftstore: the data directory is damaged")
 	ErrNoDataDirectory = errors.New("raftstore: there is no data directory")
@@ -41,7 +40,7 @@ type Identity struct {
 	Format    int    `json:"format"`               // 1, or 2 with the log store "segments"
 	NodeID    uint64 `json:"node_id"`              // at least 1
 	ClusterID string `json:"cluster_id,omitempty"` // Kafka's cluster.id; empty until it is known
-	LogStore  string `json:"log_store"`            // "segments", "bbolt" or "wal"
+	LogStore  string `json:"log_store"`            // "segments"; "bbolt" or "wal" until the first start of this release
 	LogMade   bool   `json:"log_made,omitempty"`   // the log has been created, so a missing log means damage
 
 	// Incarnation is a random id of this directory. It reveals a voter that lost its directory and came back.
@@ -60,8 +59,7 @@ type directory struct {
 	id   Identity
 }
 
-// openDirectory locks the directory, creating it if it does not exist, and compares its identity with the configuration. It fills in
-// cfg.LogStore.
+// openDirectory locks the directory, creating it if it does not exist, and compares its identity with the configuration.
 func openDirectory(cfg *Config) (*directory, error) {
 	if err := mkdirSynced(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("raftstore: cannot create the data directory %s: %w", cfg.Dir, err)
@@ -74,8 +72,8 @@ func openDirectory(cfg *Config) (*directory, error) {
 		return nil, err
 	}
 	err = d.identify(cfg)
-	if err == nil {
-		err = checkFreeSpace(cfg.Dir)
+	if err == nil && !d.unconverted(cfg.Shard) { // a conversion first frees what it can, and knows how much more it needs
+		err = checkFreeSpace(cfg.Dir, "a start", minFreeBytes)
 	}
 	if err != nil {
 		d.close()
@@ -94,10 +92,7 @@ func (d *directory) identify(cfg *Config) error {
 		if err := d.markNew(cfg); err != nil {
 			return fmt.Errorf("raftstore: cannot write to %s: %w", d.path, err)
 		}
-		orDefault(&cfg.LogStore, LogStoreSegments)
-		d.id = Identity{
-			Format: logLayouts[cfg.LogStore].format, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: cfg.LogStore, Incarnation: rand.Text(),
-		}
+		d.id = Identity{Format: formatVersion, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: storeSegments, Incarnation: rand.Text()}
 		return d.write()
 	case err != nil:
 		return err
@@ -105,10 +100,6 @@ func (d *directory) identify(cfg *Config) error {
 	d.id = id
 	if id.NodeID != cfg.NodeID {
 		return fmt.Errorf("%w: %s is of node %d, and this is node %d", ErrOtherNode, d.path, id.NodeID, cfg.NodeID)
-	}
-	orDefault(&cfg.LogStore, id.LogStore)
-	if id.LogStore != cfg.LogStore {
-		return fmt.Errorf("%w: %s has its log in %s, and %s is asked for; leave the log store unset, or run convert-log", ErrOtherLogStore, d.path, id.LogStore, cfg.LogStore)
 	}
 	if err := d.checkMark(cfg.Shard); err != nil {
 		return err
@@ -160,7 +151,7 @@ func (d *directory) checkMark(shard uint32) error {
 	if !d.id.LogMade {
 		return nil
 	}
-	for _, name := range []string{logLayouts[d.id.LogStore].name, "stable.db"} {
+	for _, name := range []string{logNames[d.id.LogStore], "stable.db"} {
 		path := filepath.Join(shardDir(d.path, shard), name)
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %s has been in use, but %s is missing; put it back, or begin with another directory", ErrDamaged, d.path, path)
@@ -190,8 +181,13 @@ func (d *directory) write() error {
 }
 
 func (d *directory) close() {
-	// Closing the file gives up the lock; nothing is buffered in it.
-	_ = d.lock.Close()
+	_ = unlock(d.lock) // nothing is buffered in the file
+}
+
+// unlock closes a file of lockDirectory. Closing alone would leave the lock with a child process that is just being started.
+func unlock(f *os.File) error {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
+	return f.Close()
 }
 
 // shardDir names the directory of one shard.
@@ -239,7 +235,7 @@ func readIdentity(dir string) (Identity, error) {
 	if id.Format > formatVersion {
 		return Identity{}, fmt.Errorf("%w: %s has format %d, and this program knows up to %d", ErrNewerFormat, dir, id.Format, formatVersion)
 	}
-	if id.Format < 1 || id.NodeID == 0 || CheckLogStore(id.LogStore) != nil {
+	if id.Format < 1 || id.NodeID == 0 || logNames[id.LogStore] == "" {
 		return Identity{}, fmt.Errorf("%w: %s has invalid contents", ErrDamaged, path)
 	}
 	return id, nil

@@ -25,9 +25,8 @@ func TestDirectoryRefuses(t *testing.T) {
 		is     error
 		says   string
 	}{
-		"another node":      {func(c *Config) { c.NodeID = 2 }, ErrOtherNode, "of node 1, and this is node 2"},
-		"another cluster":   {func(c *Config) { c.ClusterID = "kafka-b" }, ErrOtherCluster, `"kafka-a", and the brokers are of "kafka-b"`},
-		"another log store": {func(c *Config) { c.LogStore = LogStoreWAL }, ErrOtherLogStore, "segments, and wal is asked for"},
+		"another node":    {func(c *Config) { c.NodeID = 2 }, ErrOtherNode, "of node 1, and this is node 2"},
+		"another cluster": {func(c *Config) { c.ClusterID = "kafka-b" }, ErrOtherCluster, `"kafka-a", and the brokers are of "kafka-b"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			other := cfg
@@ -71,34 +70,33 @@ func TestDirectoryRecordsCluster(t *testing.T) {
 
 // TestDirectoryWithoutItsLog: a directory that has been in use never starts empty.
 func TestDirectoryWithoutItsLog(t *testing.T) {
-	logStores(t, func(t *testing.T, kind string) {
-		log := map[string]string{LogStoreSegments: "segments", LogStoreBBolt: "log.db", LogStoreWAL: "wal"}[kind]
-		for _, lost := range []string{"..", ".", log, "stable.db"} {
-			cfg := testConfig(t, t.TempDir())
-			cfg.LogStore = kind
-			s, m := open(t, cfg)
-			m.mustDo(t, s, "a=1")
-			shut(t, s, m)
-			path := filepath.Join(shardDir(cfg.Dir, 0), lost)
-			require.NoError(t, os.Rename(path, cfg.Dir+".aside"))
-			_, err := Open(cfg, newModel())
-			require.ErrorIs(t, err, ErrDamaged)
-			require.ErrorContains(t, err, "missing")
-			require.NotContains(t, err.Error(), "\n", "one sentence")
-			require.NoFileExists(t, path, "nothing was changed")
-			require.NoDirExists(t, path, "nothing was changed")
+	for _, lost := range []string{"..", ".", "segments", "stable.db"} {
+		cfg := testConfig(t, t.TempDir())
+		s, m := open(t, cfg)
+		m.mustDo(t, s, "a=1")
+		shut(t, s, m)
+		path := filepath.Join(shardDir(cfg.Dir, 0), lost)
+		require.NoError(t, os.Rename(path, cfg.Dir+".aside"))
+		_, err := Open(cfg, newModel())
+		require.ErrorIs(t, err, ErrDamaged)
+		require.ErrorContains(t, err, "missing")
+		require.NotContains(t, err.Error(), "\n", "one sentence")
+		require.NoFileExists(t, path, "nothing was changed")
+		require.NoDirExists(t, path, "nothing was changed")
 
-			require.NoError(t, os.Rename(cfg.Dir+".aside", path))
-			s, m = open(t, cfg)
-			require.Contains(t, m.state(), "a")
-			shut(t, s, m)
-		}
-	})
+		require.NoError(t, os.Rename(cfg.Dir+".aside", path))
+		s, m = open(t, cfg)
+		require.Contains(t, m.state(), "a")
+		shut(t, s, m)
+	}
 }
 
-// unmark makes the file "meta" one of before the mark.
+// unmark makes a directory one of before the mark.
 func unmark(t *testing.T, dir string) {
 	t.Helper()
+	if exists(logPath(shardDir(dir, 0), storeSegments)) {
+		age(t, dir, storeBolt)
+	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, metaFile), []byte(`{"format":1,"node_id":1,"log_store":"bbolt"}`), 0o640))
 }
 
@@ -130,7 +128,6 @@ func TestConfigRefuses(t *testing.T) {
 	for name, change := range map[string]func(c *Config){
 		"node id":     func(c *Config) { c.NodeID = 0 },
 		"directory":   func(c *Config) { c.Dir = "" },
-		"log store":   func(c *Config) { c.LogStore = "memory" },
 		"not a voter": func(c *Config) { c.Peers = []Peer{{2, "a:1"}} },
 		"twice":       func(c *Config) { c.Peers = []Peer{{1, "a:1"}, {1, "a:2"}} },
 		"one address": func(c *Config) { c.Peers = []Peer{{1, "a:1"}, {2, "a:1"}} },
@@ -150,67 +147,64 @@ func TestConfigRefuses(t *testing.T) {
 }
 
 func TestReader(t *testing.T) {
-	logStores(t, func(t *testing.T, kind string) {
-		cfg := testConfig(t, t.TempDir())
-		cfg.LogStore = kind
-		_, err := OpenReader(filepath.Join(cfg.Dir, "nothing"))
-		require.ErrorIs(t, err, ErrNoDataDirectory)
+	cfg := testConfig(t, t.TempDir())
+	_, err := OpenReader(filepath.Join(cfg.Dir, "nothing"))
+	require.ErrorIs(t, err, ErrNoDataDirectory)
 
-		s, m := open(t, cfg)
-		_, err = OpenReader(cfg.Dir)
-		require.ErrorIs(t, err, ErrInUse)
-		_, err = OpenReader(cfg.Dir, ReadInUse())
-		require.ErrorIs(t, err, ErrInUse, "there is no snapshot yet")
+	s, m := open(t, cfg)
+	_, err = OpenReader(cfg.Dir)
+	require.ErrorIs(t, err, ErrInUse)
+	_, err = OpenReader(cfg.Dir, ReadInUse())
+	require.ErrorIs(t, err, ErrInUse, "there is no snapshot yet")
 
-		m.mustDo(t, s, "a=1")
-		require.NoError(t, s.raft.Snapshot().Error())
-		snapshot := m.index
-		atSnapshot := m.state()
-		m.mustDo(t, s, "b=2")
-		s.fsm.collect()
-		s.materials.close()
-		atCopy, copied := m.state(), m.index
-		m.mustDo(t, s, "c=3")
+	m.mustDo(t, s, "a=1")
+	require.NoError(t, s.raft.Snapshot().Error())
+	snapshot := m.index
+	atSnapshot := m.state()
+	m.mustDo(t, s, "b=2")
+	s.fsm.collect()
+	s.materials.close()
+	atCopy, copied := m.state(), m.index
+	m.mustDo(t, s, "c=3")
 
-		r, err := OpenReader(cfg.Dir, ReadInUse())
-		require.NoError(t, err)
-		require.Equal(t, snapshot, r.Index())
-		require.Equal(t, atSnapshot, readAll(t, r))
-		require.ErrorIs(t, r.Entries(func(LogEntry) error { return nil }), ErrInUse)
-		require.NoError(t, r.Close())
+	r, err := OpenReader(cfg.Dir, ReadInUse())
+	require.NoError(t, err)
+	require.Equal(t, snapshot, r.Index())
+	require.Equal(t, atSnapshot, readAll(t, r))
+	require.ErrorIs(t, r.Entries(func(LogEntry) error { return nil }), ErrInUse)
+	require.NoError(t, r.Close())
 
-		s.poison.failed.Store(true) // no write when it closes
-		require.NoError(t, s.Close(context.Background()))
-		r, err = OpenReader(cfg.Dir)
-		require.NoError(t, err)
-		defer r.Close()
-		require.Equal(t, copied, r.Index())
-		require.Equal(t, s.Status().Term, r.Term())
-		require.Equal(t, "state.db", r.Source())
-		require.Empty(t, r.Faults())
-		require.Equal(t, uint64(1), r.Identity().NodeID)
-		require.Equal(t, atCopy, readAll(t, r))
-		require.Len(t, r.Snapshots(), 1)
-		require.GreaterOrEqual(t, r.Snapshots()[0].Index, snapshot)
-		var commands []string
-		require.NoError(t, r.Entries(func(e LogEntry) error {
-			require.Greater(t, e.Index, copied)
-			if e.Envelope != nil {
-				require.WithinDuration(t, time.Now(), e.Envelope.Time, time.Minute)
-				for _, c := range e.Envelope.Commands {
-					commands = append(commands, string(c))
-				}
+	s.poison.failed.Store(true) // no write when it closes
+	require.NoError(t, s.Close(context.Background()))
+	r, err = OpenReader(cfg.Dir)
+	require.NoError(t, err)
+	defer r.Close()
+	require.Equal(t, copied, r.Index())
+	require.Equal(t, s.Status().Term, r.Term())
+	require.Equal(t, "state.db", r.Source())
+	require.Empty(t, r.Faults())
+	require.Equal(t, uint64(1), r.Identity().NodeID)
+	require.Equal(t, atCopy, readAll(t, r))
+	require.Len(t, r.Snapshots(), 1)
+	require.GreaterOrEqual(t, r.Snapshots()[0].Index, snapshot)
+	var commands []string
+	require.NoError(t, r.Entries(func(e LogEntry) error {
+		require.Greater(t, e.Index, copied)
+		if e.Envelope != nil {
+			require.WithinDuration(t, time.Now(), e.Envelope.Time, time.Minute)
+			for _, c := range e.Envelope.Commands {
+				commands = append(commands, string(c))
 			}
-			return nil
-		}))
-		require.Equal(t, []string{"c=3"}, commands)
+		}
+		return nil
+	}))
+	require.Equal(t, []string{"c=3"}, commands)
 
-		second, err := OpenReader(cfg.Dir)
-		require.NoError(t, err, "readers do not exclude one another")
-		require.NoError(t, second.Close())
-		_, err = Open(cfg, newModel())
-		require.ErrorIs(t, err, ErrInUse, "a reader keeps a daemon out")
-	})
+	second, err := OpenReader(cfg.Dir)
+	require.NoError(t, err, "readers do not exclude one another")
+	require.NoError(t, second.Close())
+	_, err = Open(cfg, newModel())
+	require.ErrorIs(t, err, ErrInUse, "a reader keeps a daemon out")
 }
 
 func readAll(t *testing.T, r *Reader) map[string][]byte {

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,55 +12,50 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// mountSmall puts a file system of that many bytes on a directory.
+func mountSmall(t *testing.T, dir string, size int64) {
+	t.Helper()
+	err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", size))
+	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) {
+		t.Skip("only root can mount a small file system; a limit or an injected error takes its place")
+	}
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+}
+
+func resize(t *testing.T, dir string, size int64) {
+	t.Helper()
+	require.NoError(t, unix.Mount("tmpfs", dir, "tmpfs", unix.MS_REMOUNT, fmt.Sprint("size=", size)))
+}
+
 // TestDiskFull: the process says why it ends, and everything it had acknowledged is there once there is room again.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	fill := func(t *testing.T, cfg Config, limit uint64) map[int]int {
-		c := startChild(t, childSpec{Config: cfg, Size: 20_000, Limit: limit})
+		c := startChild(t, childSpec{Config: cfg, Size: 20_000, Limit: limit, LimitLate: true})
 		c.read(unlimited)
 		_ = c.cmd.Wait()
 		require.Equal(t, 3, c.cmd.ProcessState.ExitCode(), "the fatal hook ended the process: %s", c.stderr.String())
 		require.Contains(t, c.stderr.String(), "FATAL raftstore: ")
-		if cfg.LogStore == LogStoreWAL {
-			require.Contains(t, c.stderr.String(), "the next file of the log, which takes 64 MiB, could not be created")
-		}
 		require.NotZero(t, c.total)
 		t.Logf("%d acknowledged, then: %s", c.total, c.stderr.String())
 		return c.acked
 	}
-	logStores(t, func(t *testing.T, kind string) {
-		t.Run("file system", func(t *testing.T) {
-			cfg := testConfig(t, t.TempDir())
-			cfg.LogStore, cfg.WriteBehind = kind, 20*time.Millisecond
-			err := unix.Mount("tmpfs", cfg.Dir, "tmpfs", 0, "size=24m")
-			if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) {
-				t.Skip("only root can mount a small file system; the limit below takes its place")
-			}
-			require.NoError(t, err)
-			t.Cleanup(func() { _ = unix.Unmount(cfg.Dir, unix.MNT_DETACH) })
-			if kind == LogStoreWAL {
-				// A segment of 64 MiB is allocated at once.
-				_, err = Open(cfg, newModel())
-				require.ErrorIs(t, err, ErrNoRoom)
-				require.NotErrorIs(t, err, ErrDamaged)
-				require.ErrorContains(t, err, "a file of the log takes 64 MiB, and ")
-				require.NoError(t, unix.Mount("tmpfs", cfg.Dir, "tmpfs", unix.MS_REMOUNT, "size=100m"))
-			}
-			acked := fill(t, cfg, 0)
-			if kind != LogStoreWAL {
-				_, err = Open(cfg, newModel())
-				require.ErrorIs(t, err, ErrNoRoom, "a start on the full disk says so and changes nothing")
-				require.ErrorContains(t, err, "a start needs 16 MiB, and ")
-				require.NoFileExists(t, filepath.Join(cfg.Dir, "room"))
-			}
-			require.NoError(t, unix.Mount("tmpfs", cfg.Dir, "tmpfs", unix.MS_REMOUNT, "size=400m"))
-			checkAcked(t, cfg, acked)
-		})
+	t.Run("file system", func(t *testing.T) {
+		cfg := testConfig(t, t.TempDir())
+		cfg.WriteBehind = 20 * time.Millisecond
+		mountSmall(t, cfg.Dir, 24<<20)
+		acked := fill(t, cfg, 0)
+		_, err := Open(cfg, newModel())
+		require.ErrorIs(t, err, ErrNoRoom, "a start on the full disk says so and changes nothing")
+		require.ErrorContains(t, err, "a start needs 16 MiB, and ")
+		require.NoFileExists(t, filepath.Join(cfg.Dir, "room"))
+		resize(t, cfg.Dir, 400<<20)
+		checkAcked(t, cfg, acked)
 	})
 	t.Run("limit", func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		cfg.LogStore = LogStoreBBolt // the only log that is one growing file
-		acked := fill(t, cfg, 20<<20)
+		acked := fill(t, cfg, 1<<20) // the fourth segment is larger
 		checkAcked(t, cfg, acked)
 	})
 }
@@ -84,7 +80,8 @@ func TestFreeSpaceWithoutFallocate(t *testing.T) {
 func TestRefusedFileIsNoDamage(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t, t.TempDir())
-	cfg.LogStore = LogStoreWAL
+	openAndClose(t, cfg)
+	age(t, cfg.Dir, storeWAL)
 	c := startChild(t, childSpec{Config: cfg, Limit: 20 << 20})
 	c.read(unlimited)
 	require.Error(t, c.cmd.Wait())

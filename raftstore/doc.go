@@ -8,7 +8,7 @@
 //
 //	<dir>/lock                    held by the process that has the directory open (flock)
 //	<dir>/meta                    format version, node id, Kafka's cluster.id, log store: JSON, replaced in one step
-//	<dir>/raft/<shard>/segments/  the log ("log.db" with bbolt, "wal/" with raft-wal)
+//	<dir>/raft/<shard>/segments/  the log; Open converts a "log.db" or "wal/" of an earlier release (convert.go)
 //	<dir>/raft/<shard>/stable.db  Raft's term and vote
 //	<dir>/raft/<shard>/snapshots/ the newest two snapshots
 //	<dir>/raft/<shard>/state.db   the materialised copy: a value per key, and the position in the log that they stand for

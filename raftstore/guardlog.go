@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// closableLog is the interface of all log stores.
+// closableLog is a log: in segments, in an old store, or wrapped by a test.
 type closableLog interface {
 	raft.LogStore
 	raft.MonotonicLogStore

@@ -1,6 +1,8 @@
 package raftstore
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -60,7 +62,7 @@ func (c *cluster) diverge() *node {
 	c.converge()
 	old, _, _ := c.split()
 	c.kill(old)
-	log, err := openLog(shardDir(old.cfg.Dir, 0), LogStoreSegments, old.cfg.Logger)
+	log, err := old.cfg.openSegments(shardDir(old.cfg.Dir, 0))
 	require.NoError(c.t, err)
 	last, err := log.LastIndex()
 	require.NoError(c.t, err)
@@ -77,4 +79,30 @@ func (c *cluster) diverge() *node {
 	require.NoError(c.t, leader.s.raft.Snapshot().Error())
 	require.Greater(c.t, l.Index, leader.s.Status().LastIndex, "the snapshot ends among the entries of nobody")
 	return old
+}
+
+// TestRestartAfterAConflict: a leader without a majority keeps an entry that the others never see. It gives the entry up when it
+// comes back, and starts again later.
+func TestRestartAfterAConflict(t *testing.T) {
+	t.Parallel()
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.start(c.nodes...)
+		c.do("a=1")
+		c.converge()
+		old, second, third := c.split()
+		c.stop(second)
+		c.stop(third)
+		require.Error(t, old.m.do(t, old.s, "b=1").err, "no majority")
+		c.stop(old)
+		c.start(second, third)
+		c.do("c=1")
+		c.start(old)
+		c.do("d=1")
+		c.converge()
+		c.stop(old)
+		require.NoError(t, os.Remove(filepath.Join(shardDir(old.cfg.Dir, 0), "state.db")), "so that the whole log is read")
+		c.start(old)
+		c.converge()
+	})
 }

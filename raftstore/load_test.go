@@ -31,53 +31,51 @@ func (o *observed) Materialised(n int, _ time.Duration) { o.materialised.Add(int
 // each of them has happened several times.
 func TestSnapshotsUnderLoad(t *testing.T) {
 	t.Parallel()
-	logStores(t, func(t *testing.T, kind string) {
-		cfg := busyConfig(t, kind)
-		cfg.SnapshotThreshold = 50
-		seen := &observed{}
-		cfg.Observer = seen
-		s, m := open(t, cfg)
-		var snapshots, copies sync.Map
-		count := func(m *sync.Map) (n int) {
-			m.Range(func(any, any) bool { n++; return true })
-			return n
-		}
-		var wg sync.WaitGroup
-		total := atomic.Int64{}
-		deadline := time.Now().Add(waitTimeout)
-		for i := range 8 {
-			wg.Go(func() {
-				for n := 0; ; n++ {
-					if o := m.do(t, s, fmt.Sprintf("k%d-%d=%s", i, n%50, strings.Repeat("v", 100))); o.err != nil {
-						t.Error(o.err)
-						return
-					}
-					total.Add(1)
-					st := s.Status()
-					snapshots.Store(st.Snapshot, true)
-					copies.Store(st.Materialised, true)
-					if count(&snapshots) > 5 && count(&copies) > 10 || time.Now().After(deadline) {
-						return
-					}
+	cfg := busyConfig(t)
+	cfg.SnapshotThreshold = 50
+	seen := &observed{}
+	cfg.Observer = seen
+	s, m := open(t, cfg)
+	var snapshots, copies sync.Map
+	count := func(m *sync.Map) (n int) {
+		m.Range(func(any, any) bool { n++; return true })
+		return n
+	}
+	var wg sync.WaitGroup
+	total := atomic.Int64{}
+	deadline := time.Now().Add(waitTimeout)
+	for i := range 8 {
+		wg.Go(func() {
+			for n := 0; ; n++ {
+				if o := m.do(t, s, fmt.Sprintf("k%d-%d=%s", i, n%50, strings.Repeat("v", 100))); o.err != nil {
+					t.Error(o.err)
+					return
 				}
-			})
-		}
-		wg.Wait()
-		require.Greater(t, count(&snapshots), 5)
-		require.Greater(t, count(&copies), 10)
-		first, err := s.files.log.FirstIndex()
-		require.NoError(t, err)
-		require.Greater(t, first, uint64(1), "the log was truncated")
-		require.Equal(t, uint64(total.Load()), m.count())
-		require.Equal(t, total.Load(), seen.commands.Load())
-		require.Equal(t, seen.proposed.Load(), seen.committed.Load())
-		require.NotZero(t, seen.synced.Load())
-		require.NotZero(t, seen.materialised.Load())
-		want := m.state()
-		shut(t, s, m)
-		_, m = open(t, cfg)
-		require.Equal(t, want, m.state())
-	})
+				total.Add(1)
+				st := s.Status()
+				snapshots.Store(st.Snapshot, true)
+				copies.Store(st.Materialised, true)
+				if count(&snapshots) > 5 && count(&copies) > 10 || time.Now().After(deadline) {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	require.Greater(t, count(&snapshots), 5)
+	require.Greater(t, count(&copies), 10)
+	first, err := s.files.log.FirstIndex()
+	require.NoError(t, err)
+	require.Greater(t, first, uint64(1), "the log was truncated")
+	require.Equal(t, uint64(total.Load()), m.count())
+	require.Equal(t, total.Load(), seen.commands.Load())
+	require.Equal(t, seen.proposed.Load(), seen.committed.Load())
+	require.NotZero(t, seen.synced.Load())
+	require.NotZero(t, seen.materialised.Load())
+	want := m.state()
+	shut(t, s, m)
+	_, m = open(t, cfg)
+	require.Equal(t, want, m.state())
 }
 
 // TestSnapshotByBytes: large entries force a snapshot long before their number does, and fewer of them are kept behind it.

@@ -11,27 +11,19 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
-	"go.etcd.io/bbolt"
-	"go.uber.org/zap"
 )
 
-// conformance opens a fresh log of each kind; reopen closes it and opens it again.
-func conformance(t *testing.T, f func(t *testing.T, log closableLog, reopen func() closableLog)) {
-	logStores(t, func(t *testing.T, kind string) {
-		dir := t.TempDir()
-		var log closableLog
-		openIt := func() closableLog {
-			var err error
-			log, err = openLog(dir, kind, zap.NewNop())
-			require.NoError(t, err)
-			return log
-		}
-		openIt()
-		t.Cleanup(func() { require.NoError(t, log.Close()) })
-		f(t, log, func() closableLog {
-			require.NoError(t, log.Close())
-			return openIt()
-		})
+// withLog opens a fresh log; reopen closes it and opens it again.
+func withLog(t *testing.T, f func(t *testing.T, log closableLog, reopen func() closableLog)) {
+	cfg := testConfig(t, t.TempDir())
+	log, err := cfg.openSegments(cfg.Dir)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, log.Close()) })
+	f(t, log, func() closableLog {
+		require.NoError(t, log.Close())
+		log, err = cfg.openSegments(cfg.Dir)
+		require.NoError(t, err)
+		return log
 	})
 }
 
@@ -69,7 +61,7 @@ func requireEntries(t *testing.T, log raft.LogStore, want []*raft.Log) {
 }
 
 func TestLogStoreKeepsEntries(t *testing.T) {
-	conformance(t, func(t *testing.T, log closableLog, reopen func() closableLog) {
+	withLog(t, func(t *testing.T, log closableLog, reopen func() closableLog) {
 		requireBounds(t, log, 0, 0)
 		require.ErrorIs(t, log.GetLog(1, &raft.Log{}), raft.ErrLogNotFound)
 		want := entries(1, 100, 300)
@@ -86,7 +78,7 @@ func TestLogStoreKeepsEntries(t *testing.T) {
 }
 
 func TestLogStoreSizes(t *testing.T) {
-	conformance(t, func(t *testing.T, log closableLog, reopen func() closableLog) {
+	withLog(t, func(t *testing.T, log closableLog, reopen func() closableLog) {
 		var want []*raft.Log
 		for i, size := range []int{0, 1, 4000, 4096, 70_000, 256 << 10, 3 << 20, 10} {
 			want = append(want, entries(uint64(i+1), uint64(i+1), size)...)
@@ -98,8 +90,8 @@ func TestLogStoreSizes(t *testing.T) {
 }
 
 func TestLogStoreTruncates(t *testing.T) {
-	const n = 3*truncateEntries + 7
-	conformance(t, func(t *testing.T, log closableLog, reopen func() closableLog) {
+	const n = 1543
+	withLog(t, func(t *testing.T, log closableLog, reopen func() closableLog) {
 		all := entries(1, n, 100)
 		require.NoError(t, log.StoreLogs(all))
 		require.NoError(t, log.DeleteRange(1, n-50))
@@ -124,7 +116,7 @@ func TestLogStoreTruncates(t *testing.T) {
 }
 
 func TestLogStoreRefusesGaps(t *testing.T) {
-	conformance(t, func(t *testing.T, log closableLog, _ func() closableLog) {
+	withLog(t, func(t *testing.T, log closableLog, _ func() closableLog) {
 		require.NoError(t, log.StoreLogs(entries(1, 5, 10)))
 		require.Error(t, log.StoreLogs(entries(7, 8, 10)))
 		requireBounds(t, log, 1, 5)
@@ -133,7 +125,7 @@ func TestLogStoreRefusesGaps(t *testing.T) {
 }
 
 func TestLogStoreReadsWhileWriting(t *testing.T) {
-	conformance(t, func(t *testing.T, log closableLog, _ func() closableLog) {
+	withLog(t, func(t *testing.T, log closableLog, _ func() closableLog) {
 		require.NoError(t, log.StoreLogs(entries(1, 1, 100)))
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
@@ -164,42 +156,6 @@ func TestLogStoreReadsWhileWriting(t *testing.T) {
 		close(stop)
 		wg.Wait()
 	})
-}
-
-// TestTruncationLetsAppendsThrough removes many entries while others are appended: no append waits for the whole.
-// It is not parallel, because it sets crashHook.
-func TestTruncationLetsAppendsThrough(t *testing.T) {
-	log, err := openBoltLog(filepath.Join(t.TempDir(), "log.db"))
-	require.NoError(t, err)
-	defer log.Close()
-	const steps = 5
-	const n = steps * truncateEntries
-	require.NoError(t, log.StoreLogs(entries(1, n, 200)))
-	last := uint64(n)
-	crashHook = func(string) { // between two steps
-		last++
-		require.NoError(t, log.StoreLogs(entries(last, last, 200)))
-	}
-	defer func() { crashHook = nil }()
-	require.NoError(t, log.DeleteRange(1, n-1))
-	requireBounds(t, log, n, last)
-	require.EqualValues(t, steps-1, last-n)
-}
-
-func TestBoltLogNoticesDamage(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "log.db")
-	log, err := openBoltLog(path)
-	require.NoError(t, err)
-	require.NoError(t, log.StoreLogs(entries(1, 3, 50)))
-	require.NoError(t, log.db.Update(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(logBucket)
-		v := bytes.Clone(b.Get([]byte{0, 0, 0, 0, 0, 0, 0, 2}))
-		v[30] ^= 1
-		return b.Put([]byte{0, 0, 0, 0, 0, 0, 0, 2}, v)
-	}))
-	require.ErrorIs(t, log.GetLog(2, &raft.Log{}), errEntryDamaged)
-	require.NoError(t, log.GetLog(3, &raft.Log{}))
-	require.NoError(t, log.Close())
 }
 
 func TestStableStore(t *testing.T) {
@@ -243,13 +199,13 @@ func flip(b []byte, i int) []byte {
 }
 
 func TestBoltRefusesWhatIsNoDatabase(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "log.db")
+	path := filepath.Join(t.TempDir(), "stable.db")
 	require.NoError(t, writeSynced(path, []byte(strings.Repeat("not a database ", 5000))))
-	_, err := openBoltLog(path)
+	_, err := openBoltStable(path, &poison{})
 	require.Error(t, err)
 
 	require.NoError(t, os.Truncate(path, 0))
-	_, err = openBoltLog(path)
+	_, err = openBoltStable(path, &poison{})
 	require.ErrorIs(t, err, ErrDamaged)
 	require.ErrorContains(t, err, "is empty")
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 	"go.uber.org/zap"
@@ -212,32 +211,36 @@ func (r *Reader) Entries(f func(LogEntry) error) (err error) {
 	if r.inUse {
 		return fmt.Errorf("%w: cannot read its log", ErrInUse)
 	}
-	log, done, err := r.openLog()
+	log, err := r.openLog()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, done()) }()
+	defer func() { err = errors.Join(err, log.Close()) }()
+	return eachEntry(log, r.pos.index+1, func(l *raft.Log) error {
+		e, err := logEntry(l)
+		if err != nil {
+			return fmt.Errorf("entry %d: %w", l.Index, err)
+		}
+		return f(e)
+	})
+}
+
+// eachEntry calls f for each entry of a log from an index on, until it returns an error. f may keep the entry.
+func eachEntry(log raft.LogStore, from uint64, f func(*raft.Log) error) error {
 	first, err := log.FirstIndex()
-	if err != nil {
+	if err != nil || first == 0 {
 		return err
 	}
 	last, err := log.LastIndex()
 	if err != nil {
 		return err
 	}
-	if first == 0 {
-		return nil
-	}
-	for i := max(first, r.pos.index+1); i <= last; i++ {
-		var l raft.Log
-		if err := log.GetLog(i, &l); err != nil {
+	for i := max(first, from); i <= last; i++ {
+		entry := new(raft.Log)
+		if err := log.GetLog(i, entry); err != nil {
 			return err
 		}
-		e, err := logEntry(&l)
-		if err != nil {
-			return fmt.Errorf("entry %d: %w", i, err)
-		}
-		if err := f(e); err != nil {
+		if err := f(entry); err != nil {
 			return err
 		}
 	}
@@ -268,48 +271,16 @@ func logEntry(l *raft.Log) (LogEntry, error) {
 	return e, nil
 }
 
-// openLog opens the log for reading. raft-wal repairs the files that it opens, so it is given a copy.
-func (r *Reader) openLog() (raft.LogStore, func() error, error) {
+// openLog opens the log for reading.
+func (r *Reader) openLog() (closableLog, error) {
 	path := logPath(r.dir, r.id.LogStore)
-	if r.id.LogStore == LogStoreSegments {
-		l, err := openSegmentLog(path, true, zap.NewNop())
-		if err != nil {
-			return nil, nil, err
-		}
-		return l, l.Close, nil
+	switch {
+	case !exists(path):
+		return nil, fmt.Errorf("%w: %s is missing", ErrDamaged, path)
+	case r.id.LogStore == storeSegments:
+		return openSegmentLog(path, true, zap.NewNop())
 	}
-	if r.id.LogStore == LogStoreWAL {
-		tmp, err := os.MkdirTemp("", "coordinatord-wal-")
-		if err != nil {
-			return nil, nil, err
-		}
-		err = os.CopyFS(filepath.Join(tmp, "wal"), os.DirFS(path))
-		var w *walLog
-		if err == nil {
-			w, err = openWALLog(filepath.Join(tmp, "wal"), hclog.NewNullLogger())
-		}
-		if err != nil {
-			return nil, nil, errors.Join(err, os.RemoveAll(tmp))
-		}
-		return w, func() error { return errors.Join(w.Close(), os.RemoveAll(tmp)) }, nil
-	}
-	db, err := readBolt(path)
-	if err != nil {
-		return nil, nil, fmt.Errorf("raftstore: cannot open %s: %w", path, err)
-	}
-	l := &boltLog{db: db}
-	if _, err := guardFaults(func() (struct{}, error) { return struct{}{}, l.readBounds() }); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("%w: %s: %w", ErrDamaged, path, err), db.Close())
-	}
-	return guardedReads{l}, l.Close, nil
-}
-
-// guardedReads turns faults on a damaged file into errors.
-type guardedReads struct{ *boltLog }
-
-func (g guardedReads) GetLog(index uint64, l *raft.Log) error {
-	_, err := guardFaults(func() (struct{}, error) { return struct{}{}, g.boltLog.GetLog(index, l) })
-	return err
+	return openOldLog(r.dir, r.id.LogStore)
 }
 
 // Close unlocks the directory.
@@ -319,7 +290,7 @@ func (r *Reader) Close() error {
 		errs = append(errs, r.state.Close())
 	}
 	if r.lock != nil {
-		errs = append(errs, r.lock.Close())
+		errs = append(errs, unlock(r.lock))
 	}
 	return errors.Join(errs...)
 }

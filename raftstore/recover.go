@@ -19,7 +19,7 @@ type Recovery struct {
 	Voters []Peer // the cluster from now on; the directory's node is among them
 	// Voteless also accepts a directory whose node has no vote. It may lack more entries than the others.
 	Voteless bool
-	// Apply changes the directory; without it Recover is a dry run.
+	// Apply changes the directory, and converts a log in an old store; without it Recover is a dry run.
 	Apply  bool
 	Logger *zap.Logger
 }
@@ -40,7 +40,7 @@ func Recover(r Recovery) (*Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := Config{NodeID: id.NodeID, Shard: r.Shard, Dir: r.Dir, LogStore: id.LogStore, Logger: r.Logger, Peers: r.Voters, Join: true, cluster: true}
+	cfg := Config{NodeID: id.NodeID, Shard: r.Shard, Dir: r.Dir, Logger: r.Logger, Peers: r.Voters, Join: true, cluster: true}
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func Recover(r Recovery) (*Recovered, error) {
 	}
 	defer dir.close()
 	p := &poison{fatal: cfg.Fatal}
-	files, damage, err := openFiles(&cfg, p)
+	files, damage, err := openFiles(&cfg, dir.id.LogStore, p)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +110,14 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	}
 	if len(r.Voters) == 0 {
 		return rec, fmt.Errorf("%w: no voters are named", ErrRefused)
+	}
+	if f.old != nil {
+		if err := checkOwner(r.Dir); err != nil {
+			return rec, err
+		}
+	}
+	if err := f.convert(cfg, dir); err != nil {
+		return rec, err
 	}
 	if err := f.stable.SetUint64(keyTerm, term); err != nil {
 		return rec, err

@@ -13,6 +13,9 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore/internal/seglog"
 )
 
+// maxKeptBuffer is the largest encoding buffer that is kept for the next append.
+const maxKeptBuffer = 1 << 20
+
 // segmentLog is raft.LogStore on segment files: one record per entry, and one sync per append.
 type segmentLog struct {
 	*seglog.Log

@@ -30,7 +30,7 @@ func (s *Store) Status() Status {
 	st := Status{
 		LeaderID: nodeOf(leader), Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
 		Applied: s.fsm.lastIndex.Load(), Snapshot: s.fsm.snapshotIndex.Load(), Materialised: s.materials.index.Load(),
-		State: s.raft.State().String(), LogBytes: logBytes(logPath(s.files.dir, s.cfg.LogStore)), StateBytes: fileSize(s.files.statePath()),
+		State: s.raft.State().String(), LogBytes: logBytes(logPath(s.files.dir, storeSegments)), StateBytes: fileSize(s.files.statePath()),
 	}
 	if t := s.clusterTransport; t != nil {
 		st.Voteless, st.VotesWithheld = t.voteless.Load(), t.withheld.Load()
@@ -43,12 +43,9 @@ func (s *Store) Status() Status {
 	return st
 }
 
-// logBytes is the size of the log's file, or of the files in its directory.
+// logBytes is the size of the files in the log's directory.
 func logBytes(path string) (n int64) {
-	found, err := os.ReadDir(path)
-	if err != nil {
-		return fileSize(path)
-	}
+	found, _ := os.ReadDir(path) // a gauge: what cannot be read counts as 0
 	for _, e := range found {
 		n += fileSize(filepath.Join(path, e.Name()))
 	}

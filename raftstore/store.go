@@ -77,7 +77,7 @@ type Store struct {
 // cluster's, a newer format).
 //
 // Handler.Load is called before Open returns, and other methods may be. The handler must be running from then until Close has returned. A
-// fresh directory loads the empty state at index 0.
+// fresh directory loads the empty state at index 0. A log in the store bbolt or wal is converted to segments.
 func Open(cfg Config, h Handler) (*Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func Open(cfg Config, h Handler) (*Store, error) {
 }
 
 func (s *Store) start() error {
-	files, damage, err := openFiles(&s.cfg, s.poison)
+	files, damage, err := openFiles(&s.cfg, s.dir.id.LogStore, s.poison)
 	if err != nil {
 		return err
 	}
@@ -108,13 +108,18 @@ func (s *Store) start() error {
 	if err != nil {
 		return err
 	}
+	empty := false
 	if b.copied == nil {
-		if empty, err := files.empty(s.dir); err != nil {
+		if empty, err = files.empty(s.dir); err != nil {
 			return err
-		} else if empty {
-			if err := s.initialise(); err != nil {
-				return err
-			}
+		}
+	}
+	if err := files.convert(&s.cfg, s.dir); err != nil {
+		return err
+	}
+	if empty {
+		if err := s.initialise(); err != nil {
+			return err
 		}
 	}
 	if err := s.dir.markLog(); err != nil {
@@ -146,9 +151,6 @@ func (s *Store) start() error {
 	}
 	// Raft counts from where it started: a process that is often killed would never truncate its log.
 	s.behind = b.lag >= s.cfg.SnapshotThreshold
-	if s.cfg.LogStore == LogStoreWAL {
-		s.log.Warn("the log store wal is deprecated; stop this daemon and run coordinatord convert-log --to segments", zap.String("directory", s.cfg.Dir))
-	}
 	s.run()
 	return nil
 }

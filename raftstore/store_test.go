@@ -19,32 +19,23 @@ func TestMain(m *testing.M) {
 	leak.VerifyTestMain(m)
 }
 
-func logStores(t *testing.T, f func(t *testing.T, kind string)) {
-	for _, kind := range []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL} {
-		t.Run(kind, func(t *testing.T) { f(t, kind) })
-	}
-}
-
 func TestRestartKeepsEverything(t *testing.T) {
-	logStores(t, func(t *testing.T, kind string) {
-		cfg := testConfig(t, t.TempDir())
-		cfg.LogStore = kind
-		var want map[string][]byte
-		for round := range 3 {
-			s, m := open(t, cfg)
-			require.Equal(t, uint64(round*40), m.count())
-			if round > 0 {
-				require.Equal(t, want, m.state())
-			}
-			var wg sync.WaitGroup
-			for i := range 40 {
-				wg.Go(func() { m.mustDo(t, s, fmt.Sprintf("k%d=%d", i, round)) })
-			}
-			wg.Wait()
-			want = m.state()
-			shut(t, s, m)
+	cfg := testConfig(t, t.TempDir())
+	var want map[string][]byte
+	for round := range 3 {
+		s, m := open(t, cfg)
+		require.Equal(t, uint64(round*40), m.count())
+		if round > 0 {
+			require.Equal(t, want, m.state())
 		}
-	})
+		var wg sync.WaitGroup
+		for i := range 40 {
+			wg.Go(func() { m.mustDo(t, s, fmt.Sprintf("k%d=%d", i, round)) })
+		}
+		wg.Wait()
+		want = m.state()
+		shut(t, s, m)
+	}
 }
 
 func TestProposeRefuses(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 )
 
-// The reference names every setting with its default, except those for tuning, and no others.
+// The reference names every setting with its default, except those for tuning or without effect, and no others.
 func TestReferenceOfSettings(t *testing.T) {
 	t.Parallel()
 	settingsPage, err := os.ReadFile("../../docs/reference/settings.md")
@@ -33,6 +33,7 @@ func TestReferenceOfSettings(t *testing.T) {
 	for _, name := range setting.Tuning {
 		delete(flags, name)
 	}
+	delete(flags, logStoreFlag)
 	for name, f := range flags {
 		if name == "output" || name == "timeout" { // of check, as of the operator's commands
 			continue

@@ -76,7 +76,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.BoolVar(&c.Pprof, "pprof", c.Pprof, "serve profiles under /debug/pprof/ on --http")
 	fs.StringVar(&d.logFormat, "log-format", d.logFormat, "console or json; logs go to standard error")
 	fs.StringVar(&d.logLevel, "log-level", d.logLevel, "debug, info, warn or error")
-	fs.StringVar(&c.RaftLogStore, "raft-log-store", c.RaftLogStore, "Raft log store: segments, bbolt or wal (deprecated); convert-log changes it (default the directory's; segments for a new one)")
+	registerLogStore(fs)
 	fs.DurationVar(&c.Raft.HeartbeatTimeout, "raft-heartbeat-timeout", c.Raft.HeartbeatTimeout, "in a cluster: how long the leader may be silent before a follower starts an election; the leader's lease is half of it")
 	fs.DurationVar(&c.Raft.SnapshotInterval, "raft-snapshot-interval", c.Raft.SnapshotInterval, "how often to check whether a snapshot is due, at least 5ms")
 	fs.Uint64Var(&c.Raft.SnapshotThreshold, "raft-snapshot-threshold", c.Raft.SnapshotThreshold, "log entries after which a snapshot is due")

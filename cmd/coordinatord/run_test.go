@@ -28,7 +28,7 @@ type result struct {
 // runCommand runs a command line in this process. The default of --timeout is out of the way.
 func runCommand(t *testing.T, env []string, args ...string) result {
 	t.Helper()
-	if slices.ContainsFunc(args, func(arg string) bool { return arg == "inspect" || arg == "convert-log" || arg == "recover" }) {
+	if slices.ContainsFunc(args, func(arg string) bool { return arg == "inspect" || arg == "recover" }) {
 		// A process that another test forked meanwhile would hold the lock of the data directory beyond the command's end.
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
@@ -94,7 +94,6 @@ func TestUsageErrors(t *testing.T) {
 		"log format":                {with("--log-format=xml"), nil, []string{"--log-format", `"xml"`}},
 		"log level":                 {with("--log-level=loud"), nil, []string{"--log-level", `"loud"`}},
 		"log level above errors":    {with("--log-level=fatal"), nil, []string{"--log-level", `"fatal"`}},
-		"log store":                 {with("--raft-log-store=boltdb"), nil, []string{"--raft-log-store", `"boltdb"`}},
 		"address twice":             {with("--cluster=1@a:1,2@a:1"), nil, []string{"--cluster", "have the address a:1"}},
 		"cluster and join":          {with("--cluster=1@a:1", "--join=b:1"), nil, []string{"--cluster", "--join"}},
 		"unknown role":              {with("--role=learner"), nil, []string{"--role", `"learner"`}},

@@ -34,7 +34,6 @@ type Config struct {
 	Rack         string // --rack, as the brokers' broker.rack; empty: none
 	PeerTLS      PeerTLS
 	RelayTimeout time.Duration // --relay-timeout: how long a group request waits for a leader at most, at least 1 ms; of a cluster
-	RaftLogStore string        // --raft-log-store; empty: the data directory's
 	Raft         RaftTuning
 
 	HTTP       string // --http; empty serves none

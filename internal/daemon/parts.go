@@ -87,7 +87,6 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Shard:             shard,
 		Dir:               p.cfg.DataDir,
 		ClusterID:         clusterID,
-		LogStore:          p.cfg.RaftLogStore,
 		Peers:             peers,
 		Fatal:             p.die,
 		SnapshotInterval:  p.cfg.Raft.SnapshotInterval,

@@ -10,7 +10,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // Bounds of settings, inclusive.
@@ -46,9 +45,6 @@ func (c *Config) validateNode() error {
 		return bad("the node id must be at least 1", "node-id")
 	case c.DataDir == "":
 		return bad("a directory for the daemon's state is required", "data-dir")
-	}
-	if err := raftstore.CheckLogStore(c.RaftLogStore); err != nil && c.RaftLogStore != "" {
-		return bad(err.Error(), "raft-log-store")
 	}
 	for _, d := range []struct {
 		key      string

@@ -32,7 +32,12 @@ type Cluster struct {
 
 // StartCluster starts them with their data directories and logs in dir, which it empties. The flags are added.
 func StartCluster(ctx context.Context, bin, dir, kafka string, firstBroker int, flags ...string) (*Cluster, error) {
-	c, err := lab.Start(ctx, lab.Options{Bin: bin, Dir: dir, Kafka: kafka, FirstBroker: firstBroker, Args: flags})
+	return StartClusterWith(ctx, lab.Options{Bin: bin, Dir: dir, Kafka: kafka, FirstBroker: firstBroker, Args: flags})
+}
+
+// StartClusterWith is StartCluster with all options.
+func StartClusterWith(ctx context.Context, o lab.Options) (*Cluster, error) {
+	c, err := lab.Start(ctx, o)
 	if err != nil {
 		return nil, err
 	}

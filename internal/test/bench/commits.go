@@ -131,16 +131,14 @@ func (e *env) startDaemons(ctx context.Context, parent string, o lab.Options) (c
 	return lab.Start(ctx, o)
 }
 
-// commits compares OffsetCommit with 1 and 16 requests in flight on each connection. The targets are for the default log store.
+// commits compares OffsetCommit with 1 and 16 requests in flight on each connection.
 func commits(ctx context.Context, e *env) error {
 	if err := e.topic(ctx, "commits", commitPartitions); err != nil {
 		return err
 	}
 	sides := []side{{"Kafka", []string{e.kafka}}}
-	for _, s := range []struct{ name, store, parent string }{
-		{"default", "", e.dir}, {"bbolt", "bbolt", e.dir}, {"no disk", "", inMemory},
-	} {
-		d, err := e.startDaemons(ctx, s.parent, lab.Options{Mode: lab.Single, Bin: e.bin, Args: []string{"--raft-log-store=" + s.store}})
+	for _, s := range []struct{ name, parent string }{{"default", e.dir}, {"no disk", inMemory}} {
+		d, err := e.startDaemons(ctx, s.parent, lab.Options{Mode: lab.Single, Bin: e.bin})
 		if err != nil {
 			return err
 		}

@@ -14,9 +14,8 @@ import (
 )
 
 var (
-	kills    = flag.Int("kills", 10, "how often the daemon is killed in TestAcknowledgedCommitsSurviveKill9")
-	seed     = flag.Uint64("kill-seed", 1, "seeds the moments of the kills")
-	logStore = flag.String("raft-log-store", "segments", "segments, bbolt or wal")
+	kills = flag.Int("kills", 10, "how often the daemon is killed in TestAcknowledgedCommitsSurviveKill9")
+	seed  = flag.Uint64("kill-seed", 1, "seeds the moments of the kills")
 )
 
 const (
@@ -30,7 +29,7 @@ func startDev(t *testing.T, tags ...string) *lab.Cluster {
 	return lab.StartForTest(t, lab.Options{Mode: lab.Dev, Tags: tags, Args: []string{
 		"--topics", fmt.Sprintf("%s:%d", topic, partitions), "--log-level", "debug",
 		// Small enough that kills fall into snapshots, truncation and the write-behind.
-		"--raft-log-store", *logStore, "--raft-snapshot-interval", "30ms", "--raft-snapshot-threshold", "20", "--raft-trailing-logs", "20", "--raft-write-behind", "20ms",
+		"--raft-snapshot-interval", "30ms", "--raft-snapshot-threshold", "20", "--raft-trailing-logs", "20", "--raft-write-behind", "20ms",
 	}})
 }
 

@@ -71,7 +71,6 @@ func TestDataDirectoryIsGuarded(t *testing.T) {
 	require.Equal(t, 0, d.terminate())
 
 	failsWith(t, serve("--node-id", "2"), "node 1", "node 2", dir)
-	failsWith(t, serve("--raft-log-store", "wal"), "segments", "wal", "convert-log")
 
 	other := runKafka(t, freePort(t), "other").ListenAddrs()[0]
 	failsWith(t, serve("--kafka-brokers", other), "Kafka cluster", dir)

@@ -35,6 +35,8 @@ type Options struct {
 	Nodes int      // in mode Replicated; default: 3
 	Args  []string // added to each daemon's command line
 
+	NodeArgs map[int][]string // added to the command line of the daemon with that id
+
 	Stopped bool // the nodes are prepared, and the test starts them
 
 	Bin    string   // default: built from the source
@@ -158,7 +160,7 @@ func (c *Cluster) addNode(o *Options) (n *Node, err error) {
 		return nil, err
 	}
 	n.Log, c.cleanup = log, append(c.cleanup, func() { _ = log.file.Close() })
-	if n.Server, err = NewServer(o.Bin, n.Dir, c.Kafka, o.FirstBroker, n.Log, o.Args...); err != nil {
+	if n.Server, err = NewServer(o.Bin, n.Dir, c.Kafka, o.FirstBroker, n.Log, slices.Concat(o.Args, o.NodeArgs[n.ID])...); err != nil {
 		return nil, err
 	}
 	c.Nodes, c.cleanup = append(c.Nodes, n), append(c.cleanup, n.Close)

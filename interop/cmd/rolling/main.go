@@ -80,7 +80,10 @@ func run(ctx context.Context, target time.Duration, from lab.Release, bin string
 	if err != nil {
 		return err
 	}
-	cluster, err := suite.StartCluster(ctx, released, filepath.Join(dir, "daemons"), kafka.Bootstrap(), kafka.Brokers()[0].ID, lab.NoInitialDelay, oldLogStore)
+	cluster, err := suite.StartClusterWith(ctx, lab.Options{
+		Bin: released, Dir: filepath.Join(dir, "daemons"), Kafka: kafka.Bootstrap(), FirstBroker: kafka.Brokers()[0].ID,
+		Args: []string{lab.NoInitialDelay}, NodeArgs: oldLogStores,
+	})
 	if err != nil {
 		return err
 	}
@@ -92,8 +95,20 @@ func run(ctx context.Context, target time.Duration, from lab.Release, bin string
 	return checkTargets(ours, theirs, target)
 }
 
-// oldLogStore gives convert-log something to do.
-const oldLogStore = "--raft-log-store=bbolt"
+// oldLogStores gives the old daemons one log store each. The upgrade keeps the flags, and must convert the logs all the same.
+var oldLogStores = map[int][]string{1: {"--raft-log-store=wal"}, 2: {"--raft-log-store=bbolt"}}
+
+// checkConverted fails unless a stopped daemon has its log in segments.
+func checkConverted(ctx context.Context, n *lab.Node) error {
+	out, err := exec.CommandContext(ctx, n.Bin, "inspect", "--data-dir", n.Dir).CombinedOutput()
+	if err == nil && !strings.Contains(string(out), "log in segments") {
+		err = errors.New("the upgrade has not converted its log")
+	}
+	if err != nil {
+		return fmt.Errorf("node %d: %w: %.500s", n.ID, err, out)
+	}
+	return nil
+}
 
 // rolled is a rolling restart of the daemons, and what it was for.
 type rolled struct {
@@ -101,7 +116,7 @@ type rolled struct {
 	*suite.Rolled
 }
 
-// roll upgrades daemons of the release before, converts their logs, and has them take up TLS: first for who wants it, then for everybody.
+// roll upgrades daemons of the release before, which converts their logs, and has them take up TLS: first for who wants it, then for everybody.
 func roll(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir string, bin binaries) (all []rolled, err error) {
 	encryption, err := testca.New(dir)
 	if err != nil {
@@ -123,13 +138,8 @@ func roll(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients
 		encrypted bool // the clients
 		change    func(*lab.Node)
 	}{
-		{"convert-log", false, func(n *lab.Node) {
-			n.Args = slices.DeleteFunc(n.Args, func(arg string) bool { return arg == oldLogStore })
-			if out, err := exec.CommandContext(ctx, bin.new, "convert-log", "--data-dir", n.Dir, "--to", "segments").CombinedOutput(); err != nil {
-				unconverted = fmt.Errorf("node %d: %w: %s", n.ID, err, out)
-			}
-		}},
 		{"tls-optional", false, func(n *lab.Node) {
+			unconverted = errors.Join(unconverted, checkConverted(ctx, n))
 			n.Args = slices.Concat(n.Args, []string{"--tls-cert", files.Cert, "--tls-key", files.Key}, optional)
 		}},
 		{"tls-required", true, func(n *lab.Node) { n.Args = n.Args[:len(n.Args)-len(optional)] }},
