@@ -1,5 +1,33 @@
 package raftstore
 
+// This file is the group commit. A sync of the log costs about the same for one command as for a hundred, so the commands that arrive
+// while one Raft entry is being written form the next entry, which is called a batch.
+//
+// A command takes these steps:
+//
+//  1. propose appends it to the last batch of the queue, or begins a new batch if that one is full. The caller never waits.
+//  2. The goroutine send takes the oldest batch when a slot is free, numbers it, and hands it to Raft. The batch is now in flight.
+//  3. Raft commits the entry, and the state machine of every node applies it. The entry's head has the proposer's origin, a random number
+//     of this process, and the batch's sequence number. So the node that proposed it knows it again, and applied returns the callers'
+//     refs for Handler.Apply. That frees the slot.
+//  4. If Raft returns an error instead, the goroutine reportFailures frees the slot, and calls Handler.Failed.
+//
+// Two things can end a command earlier: resign returns the queue when leadership is lost, and expire fails batches that are too old.
+//
+// Invariants:
+//
+//   - A command that propose has accepted gets at most one outcome. Whoever takes its batch out of the queue or out of flight, or marks
+//     it as abandoned, does so under mu, and is the one to report it.
+//   - Batches reach Raft in the order of their commands, because only send hands them over.
+//   - A failure is reported as certain only if the entry cannot be in any log: the batch was still queued, or Raft refused it before
+//     the append. Every other failure has an unknown outcome, since a later leader may still commit the entry.
+//   - Memory is bounded: the queue by Config.QueueBytes, and the batches in flight by the slots. A batch that has timed out keeps its slot.
+//   - mu is never held during a call of the handler or of Raft.
+//
+// For example, with one slot: a is proposed, and leaves at once as batch 1. While that is synced, b and c are queued. When batch 1 is
+// applied, they leave together as batch 2, and share one sync. Now d is queued, and the node loses its leadership. d fails for certain,
+// because it never left. b and c fail with an unknown outcome; if the next leader commits batch 2, they are applied here without refs.
+
 import (
 	"crypto/rand"
 	"encoding/binary"
@@ -16,8 +44,8 @@ import (
 const (
 	// maxBatchBytes bounds an entry, unless one command alone is larger. An append of megabytes takes the disk 5 ms and more.
 	maxBatchBytes = 256 << 10
-	// maxInFlight batches are in flight at once in a cluster: while one is being replicated the next one is synced. A single voter waits
-	// only for the disk, and two batches that take turns there are half as large: with 16 callers 5.9 commands a sync instead of 8.
+	// A node of a cluster has two slots, so that one batch is synced while the previous one is replicated. A single voter has nothing to
+	// replicate. A second slot would only divide its callers among smaller batches: with 16 callers, 5.9 commands a sync instead of 8.
 	maxInFlight            = 2
 	maxInFlightSingleVoter = 1
 )
@@ -31,7 +59,7 @@ type batch struct {
 	payload   int       // bytes of the commands alone
 	begunAt   time.Time // when its first command was queued
 	sentAt    time.Time
-	abandoned bool // Failed was called for its refs
+	abandoned bool // it has timed out in flight, and Handler.Failed was called for its refs
 	future    raft.ApplyFuture
 }
 
@@ -39,23 +67,23 @@ type batch struct {
 type proposer struct {
 	raft        *raft.Raft // set before the first term
 	handler     Handler
-	origin      uint64
+	origin      uint64 // tells the entries of this process from those of other nodes, and of earlier runs
 	observer    Observer
-	bound       int
+	bound       int // the most bytes of commands in queue
 	slots       int  // batches that may be in flight
 	singleVoter bool // there is no other voter
 	timeout     time.Duration
-	lost        func(term uint64) // leadership of that term was lost
+	lost        func(term uint64) // is called when a batch fails in a way that may mean the end of its term
 	refused     func(err error)   // is called with the error of a failed batch
 
 	wake    chan struct{} // buffered 1: there may be something to send
 	stop    chan struct{}
-	waiting chan *batch // sent, in order; buffered
+	waiting chan *batch // carries the batches that were handed to Raft to reportFailures, in order
 
 	mu       sync.Mutex
-	term     uint64 // 0: this node does not serve
+	term     uint64 // the term in which this node leads; 0 while it accepts no commands
 	closed   bool
-	queue    []*batch // the last one takes commands
+	queue    []*batch // oldest first; new commands join the last one
 	queued   int      // bytes of commands in queue
 	inFlight []*batch
 	sequence uint64
@@ -64,7 +92,7 @@ type proposer struct {
 		buf  []byte
 		refs []Ref
 	}
-	idle sync.Cond // inFlight or queue became empty
+	idle sync.Cond // is signalled when a batch leaves inFlight, or is dropped from queue
 
 	batches, commands uint64
 }
@@ -116,6 +144,7 @@ func (p *proposer) propose(ref Ref, cmd []byte) error {
 	b.refs = append(b.refs, ref)
 	b.payload += len(cmd)
 	p.queued += len(cmd)
+	// The sender must see a new batch, to send it or to time its commit delay, and a batch that has the commands it was waiting for.
 	if n := len(b.refs); n == 1 || n >= p.delay.want {
 		p.signal()
 	}
@@ -133,7 +162,8 @@ func (p *proposer) signal() {
 	}
 }
 
-// next takes the oldest batch if one may be sent. During a commit delay it returns nil, and sets the timer to the end of the delay.
+// next moves the oldest batch from the queue into flight, or returns nil if there is no batch or no free slot. It also returns nil while
+// a single voter lets the batch wait for more commands (see [commitDelay]), and then sets the timer to the end of that wait.
 func (p *proposer) next(delayTimer *time.Timer) *batch {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,8 +210,8 @@ func (p *proposer) send() {
 		case <-p.wake:
 		case <-delayTimer.C:
 		}
-		// The other callers of the batch that has just committed are runnable now, and about to propose again. Yielding to them makes the
-		// batch larger, and costs nothing if none is runnable.
+		// When a batch commits, all its callers wake up, and most propose again at once. The first of them has woken us. Yielding lets the
+		// others join the same batch, and costs nothing if none is runnable.
 		runtime.Gosched()
 		for b := p.next(delayTimer); b != nil; b = p.next(delayTimer) {
 			putEnvelopeHead(b.buf, p.origin, b.sequence, b.sentAt.UnixMilli())
@@ -234,7 +264,8 @@ func classify(err error) (unknown bool, _ error) {
 	return true, err
 }
 
-// applied returns the refs of an own batch that is being applied; nil if Failed was called for them.
+// applied frees the slot of a batch of this process that is being applied, and returns its refs. It returns nil if Handler.Failed was
+// called for them already.
 func (p *proposer) applied(sequence uint64) []Ref {
 	p.mu.Lock()
 	b, abandoned := p.remove(sequence)
@@ -300,7 +331,7 @@ func (p *proposer) dropQueue(n int) (refs []Ref) {
 }
 
 // expire fails the batches that have exceeded the timeout: queued ones for certain, those in flight with an unknown outcome. A batch in
-// flight keeps its slot, or a leader without a majority would pile up entries.
+// flight keeps its slot until Raft has decided it. Otherwise a leader without a majority would append new entries without end.
 func (p *proposer) expire(now time.Time) {
 	var unknown []Ref
 	p.mu.Lock()
