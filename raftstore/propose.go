@@ -69,7 +69,7 @@ type proposer struct {
 	handler     Handler
 	origin      uint64 // tells the entries of this process from those of other nodes, and of earlier runs
 	observer    Observer
-	bound       int // the most bytes of commands in queue
+	bound       int  // the most bytes of commands in queue
 	slots       int  // batches that may be in flight
 	singleVoter bool // there is no other voter
 	timeout     time.Duration
