@@ -6,30 +6,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-// installed has the drivers of package suite by name.
-var installed = map[string]*suite.Client{}
-
 // install runs before the rows, where a download would count as a stall.
 func install(t *testing.T) {
-	for _, c := range suite.Clients() {
-		if slices.Contains([]string{"java-4.4", "kcat", "confluent-kafka", "aiokafka", "kafka-python", "kafkajs", "kafka-go", "kafka-python"}, c.Name) {
-			require.NoError(t, suite.Install(t.Context(), []*suite.Client{c}))
-			installed[c.Name] = c
-		}
+	for _, name := range []string{pods.Java, "kcat", pods.Librdkafka, "aiokafka", "kafka-python", "kafkajs", "kafka-go"} {
+		pods.Driver(t, name, "")
 	}
 }
 
@@ -40,14 +32,14 @@ func driver(name string) application {
 		clientID = "rdkafka"
 	}
 	return func(m *instance) error {
-		return m.runProcess(installed[name].Command(m.bootstrap, m.Topic, m.name, clientID, ""))
+		return m.runProcess(pods.Driver(m.T, name, "").Command(m.bootstrap, m.Topic, m.name, clientID, ""))
 	}
 }
 
 // script runs a program of testdata with the interpreter and the packages of a driver.
 func script(client, file, habit string) application {
 	return func(m *instance) error {
-		cmd := installed[client].Command(m.bootstrap, m.Topic, m.name, member.DefaultID, "")
+		cmd := pods.Driver(m.T, client, "").Command(m.bootstrap, m.Topic, m.name, member.DefaultID, "")
 		cmd.Args = []string{cmd.Args[0], "testdata/" + file, habit, m.bootstrap, m.Topic, m.name, m.dir}
 		return m.runProcess(cmd)
 	}

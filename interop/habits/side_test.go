@@ -102,17 +102,13 @@ func (s *side) run(t *testing.T) {
 // await repeats a condition until it holds. It ends the side's test at a stall, or once a member has failed.
 func (s *side) await(event string, condition func(*lab.Attempt)) {
 	s.T.Helper()
-	for deadline := time.Now().Add(*patience); ; lab.Pause(s.T.Context(), tick) {
+	testbed.Until(s.T, *patience, tick, event, func() error {
 		err := lab.Try(condition)
-		switch {
-		case s.T.Failed():
+		if s.T.Failed() {
 			s.T.FailNow()
-		case err == nil:
-			return
-		case time.Now().After(deadline):
-			s.T.Fatalf("stalled before %s: %v", event, err)
 		}
-	}
+		return err
+	})
 }
 
 // write adds n records to each busy topic, at Kafka itself.
@@ -152,17 +148,11 @@ func (s *side) expected() map[recordID]*kgo.Record {
 
 func (s *side) startFeed() {
 	s.stopFeed()
-	ctx, cancel := context.WithCancel(s.T.Context())
-	var feeding sync.WaitGroup
-	feeding.Go(func() {
+	s.stopFeed = testbed.NewBackground(s.T).Go(func(ctx context.Context) {
 		for ; ctx.Err() == nil; lab.Pause(ctx, tick) {
 			s.write(burst)
 		}
 	})
-	s.stopFeed = func() {
-		cancel()
-		feeding.Wait()
-	}
 }
 
 // pass waits for further rounds of the feed.

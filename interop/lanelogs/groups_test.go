@@ -19,18 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
-
-// installed has the drivers of package suite by name. Each is installed when a test first needs it.
-var installed = func() map[string]func() (*suite.Client, error) {
-	drivers := make(map[string]func() (*suite.Client, error))
-	for _, c := range suite.Clients() {
-		drivers[c.Name] = sync.OnceValues(func() (*suite.Client, error) { return c, suite.Install(context.Background(), []*suite.Client{c}) })
-	}
-	return drivers
-}()
 
 // driver is a client of package suite with its options.
 type driver struct {
@@ -124,10 +115,7 @@ func (r *rig) split(members int, drivers []driver, options ...string) {
 // join starts further members.
 func (r *rig) join(g *group, members int) {
 	r.T.Helper()
-	installedClient, err := installed[g.client]()
-	require.NoError(r.T, err)
-	c := *installedClient
-	c.Variant = g.variant
+	c := pods.Driver(r.T, g.client, g.variant)
 	for range members {
 		g.started++
 		name, number := fmt.Sprint(g.name, "-", g.started), g.started

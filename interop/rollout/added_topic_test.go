@@ -78,7 +78,7 @@ func (r *release) member(s side, topics ...string) (stop func()) {
 		for ctx.Err() == nil {
 			records := client.PollFetches(ctx).Records()
 			if err := client.CommitRecords(ctx, records...); err != nil {
-				r.note("member", "commit: %v", err)
+				r.Note("member", "commit: %v", err)
 			}
 			r.keep(r.read, records)
 			client.AllowRebalance()

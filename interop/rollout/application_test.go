@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"os/exec"
-	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/coordinatord/coordinatord/interop/member"
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/pods"
 )
 
 // Libraries and protocols.
@@ -28,6 +24,7 @@ const (
 )
 
 var (
+	drivers   = map[string]string{java: pods.Java, librdkafka: pods.Librdkafka, franz: pods.Franz, streams: "kafka-streams-4.4"}
 	libraries = []string{java, librdkafka, franz}
 	protocols = []string{eager, cooperative, consumer}
 )
@@ -60,19 +57,18 @@ func (a application) String() string {
 	return name
 }
 
-type podCommand func(*deployment, *pod) *exec.Cmd
+type podCommand func(*deployment, *pods.Pod) *exec.Cmd
 
 func (a application) install(t *testing.T) podCommand {
 	if a.transactional {
-		program := a.installTransform(t)
-		return func(d *deployment, p *pod) *exec.Cmd {
-			return exec.Command(program[0], slices.Concat(program[1:], []string{d.bootstrap(p.side), d.Topic, d.outputTopic(), d.group, p.name})...)
+		transform := pods.InstallTransform(t, drivers[a.library])
+		return func(d *deployment, p *pods.Pod) *exec.Cmd {
+			return transform(d.bootstrap(p.Side), d.Topic, d.outputTopic(), d.group, p.Name)
 		}
 	}
-	client := installClient(t, a.library)
-	client.Variant = a.protocol
-	return func(d *deployment, p *pod) *exec.Cmd {
-		cmd := client.Command(d.bootstrap(p.side), d.Topic, d.group, member.DefaultID, p.instance)
+	client := pods.Driver(t, drivers[a.library], a.protocol)
+	return func(d *deployment, p *pods.Pod) *exec.Cmd {
+		cmd := client.Command(d.bootstrap(p.Side), d.Topic, d.group, member.DefaultID, p.Instance)
 		cmd.Env = append(cmd.Env, a.environment()...)
 		if a.library == streams {
 			cmd.Env = append(cmd.Env, "INTEROP_STATE="+d.T.TempDir())
@@ -84,36 +80,6 @@ func (a application) install(t *testing.T) podCommand {
 		}
 		return cmd
 	}
-}
-
-// installed has the drivers by library. It is used before the rows start, where a download would count as a stall.
-var installed = map[string]*suite.Client{}
-
-func installClient(t *testing.T, library string) suite.Client {
-	if installed[library] == nil {
-		names := map[string]string{java: "java-4.4", librdkafka: "confluent-kafka", franz: "franz-go", streams: "kafka-streams-4.4"}
-		client := &suite.Client{Name: names[library]}
-		require.NoError(t, suite.Install(t.Context(), []*suite.Client{client}))
-		installed[library] = client
-	}
-	return *installed[library]
-}
-
-func (a application) installTransform(t *testing.T) []string {
-	switch a.library {
-	case java:
-		program, err := suite.Java(t.Context(), "interop/drivers/java/Transform.java")
-		require.NoError(t, err)
-		return append(program, "plain")
-	case librdkafka:
-		python, err := suite.Venv(t.Context())
-		require.NoError(t, err)
-		return []string{python, "../drivers/python/transform.py"}
-	}
-	bin := filepath.Join(t.TempDir(), "transform")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../drivers/transform").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return []string{bin, "franz-go"}
 }
 
 func (a application) environment() []string {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -48,7 +49,7 @@ func (h *history) keyAt(partition int32, offset int64) string {
 // smallTransactions makes a pod need more than two minutes for a burst.
 func smallTransactions(_ *testing.T, d *deployment, _ *testbed.Options) {
 	command := d.command
-	d.command = func(d *deployment, p *pod) *exec.Cmd {
+	d.command = func(d *deployment, p *pods.Pod) *exec.Cmd {
 		cmd := command(d, p)
 		cmd.Env = append(os.Environ(), "INTEROP_MAX_BATCH=8")
 		return cmd
@@ -129,8 +130,8 @@ func (d *deployment) awaitReason(pattern string) {
 }
 
 func (d *deployment) stopSide(s side) {
-	for _, p := range d.pods {
-		if p.side == s {
+	for _, p := range d.pods.Running {
+		if p.Side == s {
 			d.stop(p)
 		}
 	}
@@ -140,7 +141,7 @@ const waitsForLane = `lane \d+ .* is at offset \d+, and the faster lanes wait`
 
 func returnFromBacklog(d *deployment) {
 	d.fallBehind(750)
-	d.start(kafka)
+	d.pods.Start(kafka)
 	d.awaitReason(waitsForLane)
 	d.awaitBurst()
 	d.awaitHome(kafka)
@@ -167,7 +168,7 @@ func disableStopped(d *deployment) {
 	assert.Regexp(d.T, `up to \d+ records.*--force`, string(out))
 	d.Command(d.T, "lanes", "disable", d.group)
 	d.stopFeed()
-	d.start(daemon)
+	d.pods.Start(daemon)
 	d.awaitBurst()
 	d.Command(d.T, "lanes", "disable", d.group)
 	d.startFeed()
@@ -177,8 +178,8 @@ func disableStopped(d *deployment) {
 // desert stops the daemon's pods while the return waits. Only reported repeats are excused.
 func desert(d *deployment) {
 	d.fallBehind(750)
-	began := now()
-	d.start(kafka)
+	began := testbed.Now()
+	d.pods.Start(kafka)
 	d.awaitReason(waitsForLane)
 	d.stopSide(daemon)
 	d.awaitHome(kafka)
@@ -192,14 +193,14 @@ func desert(d *deployment) {
 func desertTransactions(d *deployment) {
 	d.fallBehind(250)
 	d.stopFeed()
-	d.start(kafka)
+	d.pods.Start(kafka)
 	d.awaitReason(waitsForLane)
 	d.stopSide(daemon)
 	d.awaitReason(`commits in transactions.*--force`)
 	d.Daemons.Kill()
 	require.NoError(d.T, d.Daemons.Start(d.T.Context()))
 	d.awaitReason(`commits in transactions.*--force`)
-	d.start(daemon)
+	d.pods.Start(daemon)
 	d.awaitBurst()
 	d.awaitHome(kafka)
 	d.startFeed()

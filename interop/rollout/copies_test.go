@@ -36,8 +36,8 @@ func TestCopies(t *testing.T) {
 }
 
 func (d *deployment) stopEveryPod() {
-	for len(d.pods) > 0 {
-		d.stop(d.pods[0])
+	for len(d.pods.Running) > 0 {
+		d.stop(d.pods.Running[0])
 	}
 }
 
@@ -88,7 +88,7 @@ func importCopy(d *deployment) {
 func returnIdle(d *deployment) {
 	d.moveWithAStop()
 	d.drain()
-	d.start(kafka)
+	d.pods.Start(kafka)
 	d.awaitHome(kafka)
 	d.awaitAssigned()
 	d.rest()
@@ -109,12 +109,12 @@ func copyDeleted(leaveCopy func(*deployment), next side) func(*deployment) {
 // resume starts a pod, and writes beyond the backlog, so that a pod that has skipped it gets work too.
 func (d *deployment) resume(s side) {
 	d.stopFeed()
-	p := d.start(s)
+	p := d.pods.Start(s)
 	ahead := int64(2 * backlog)
 	d.await("the pod works", func(a *lab.Attempt) {
 		ahead++
 		d.Produce(d.Direct, d.nextRecords(ahead))
-		require.Positive(a, p.work.Load())
+		require.Positive(a, p.Work())
 	})
 	d.startFeed()
 	d.awaitWork()
@@ -155,7 +155,7 @@ func deletedOnKafka(rested time.Duration) func(*deployment) {
 			records += s.end
 		}
 		defer d.outage("the group is deleted on Kafka")()
-		p := d.start(daemon)
-		d.await("all records are read again", func(a *lab.Attempt) { require.Equal(a, records, p.work.Load()) })
+		p := d.pods.Start(daemon)
+		d.await("all records are read again", func(a *lab.Attempt) { require.Equal(a, records, p.Work()) })
 	}
 }

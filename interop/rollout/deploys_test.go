@@ -82,9 +82,9 @@ func (d *deployment) awaitTakeover() {
 
 func (d *deployment) startRollback() {
 	if d.app.static {
-		d.stop(d.pods[0])
+		d.stop(d.pods.Running[0])
 	}
-	d.start(kafka)
+	d.pods.Start(kafka)
 }
 
 var repeatsReported = regexp.MustCompile(`returns to Kafka; processed records .* come again`)
@@ -92,7 +92,7 @@ var repeatsReported = regexp.MustCompile(`returns to Kafka; processed records .*
 // excuseReported allows the repeats of lanes in a return since a time, if a daemon has reported them.
 func (d *deployment) excuseReported(since int64) {
 	if slices.ContainsFunc(d.DaemonEvents(d.group), func(e testbed.Event) bool { return e.At > since && repeatsReported.MatchString(e.Text) }) {
-		d.unmerged = append(d.unmerged, oracle.Span{From: since, To: now()})
+		d.unmerged = append(d.unmerged, oracle.Span{From: since, To: testbed.Now()})
 	}
 }
 
@@ -100,11 +100,11 @@ func (d *deployment) excuseReported(since int64) {
 func (d *deployment) rollBackFromLanes() {
 	d.startRollback()
 	d.awaitHome(kafka)
-	for len(d.pods) > replicas {
+	for len(d.pods.Running) > replicas {
 		d.awaitStableOnKafka()
 		d.awaitAssigned()
 		d.awaitProgress()
-		d.stop(d.pods[0])
+		d.stop(d.pods.Running[0])
 	}
 	d.awaitWork()
 	d.replace(kafka)

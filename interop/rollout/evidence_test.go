@@ -8,14 +8,15 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 )
 
 func TestEvidence(t *testing.T) {
 	const lane = 100
 	h := newHistory()
 	h.extend(0, 3)
-	old, next := &pod{name: "old", side: daemon}, &pod{name: "next", side: kafka}
-	handle := func(p *pod, at int64, number int32, offset int64) {
+	old, next := &pods.Pod{Name: "old", Side: daemon}, &pods.Pod{Name: "next", Side: kafka}
+	handle := func(p *pods.Pod, at int64, number int32, offset int64) {
 		h.add(p, member.Line{Time: at, Event: "record", Partition: number, Offset: offset, Key: new(keyOf(0, offset))})
 	}
 	handle(old, 1000, 0, 0)
@@ -39,7 +40,7 @@ func TestEvidence(t *testing.T) {
 
 func TestOnlyABlockedPodMayReportItsRevocationLate(t *testing.T) {
 	h := newHistory()
-	old, next := &pod{name: "old", side: daemon}, &pod{name: "next", side: kafka}
+	old, next := &pods.Pod{Name: "old", Side: daemon}, &pods.Pod{Name: "next", Side: kafka}
 	h.add(old, member.Line{Time: 1000, Event: "assigned", Partitions: []int32{0}})
 	h.add(old, member.Line{Time: 2000, Event: "record", Key: new(keyOf(0, 0))})
 	h.add(next, member.Line{Time: 3000, Event: "assigned", Partitions: []int32{0}})

@@ -6,14 +6,13 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -48,19 +47,8 @@ func (d *deployment) startFeed() {
 	if d.app.timed {
 		ahead, tick = 1, 250*time.Millisecond
 	}
-	ctx, cancel := context.WithCancel(d.T.Context())
-	done := make(chan struct{})
-	d.stopFeed = func() {
-		cancel()
-		<-done
-	}
-	d.background.Go(func() {
-		defer close(done)
-		for await.Sleep(ctx, tick) {
-			if err := producer.ProduceSync(d.T.Context(), d.nextRecords(ahead)...).FirstErr(); ctx.Err() == nil {
-				assert.NoError(d.T, err)
-			}
-		}
+	d.stopFeed = d.background.Feed(tick, func(context.Context, int) error {
+		return producer.ProduceSync(d.T.Context(), d.nextRecords(ahead)...).FirstErr()
 	})
 }
 
@@ -88,14 +76,14 @@ func (d *deployment) fill(partition int32, end int64) {
 	records := d.extend(partition, end)
 	d.mu.Unlock()
 	d.Produce(d.Direct, records)
-	d.step("partition %d ends at %d", partition, end)
+	d.Step("partition %d ends at %d", partition, end)
 }
 
 // drain ends the feed, and waits for all records, or until the pods have passed the missing ones and are idle.
 func (d *deployment) drain() {
 	d.stopFeed()
 	d.await("the backlog is gone", func(a *lab.Attempt) {
-		if !d.restsAtEnd(now() - sessionTimeout.Microseconds()) {
+		if !d.restsAtEnd(testbed.Now() - sessionTimeout.Microseconds()) {
 			left := len(d.verdict().Lost)
 			require.Zero(a, left, "records are left")
 		}
@@ -106,22 +94,14 @@ func (d *deployment) outputTopic() string { return d.Topic + "-output" }
 
 // readOutput takes each committed output record for a handler call.
 func (d *deployment) readOutput() {
-	d.CreateTopic(d.outputTopic(), testbed.Topic{})
-	client := d.Producer(kgo.ConsumeTopics(d.outputTopic()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	output := &pod{name: "output"}
-	d.background.Go(func() {
-		var at int64 // rises strictly, so that the oracle sees the output's order
-		for d.T.Context().Err() == nil {
-			client.PollFetches(d.T.Context()).EachRecord(func(r *kgo.Record) {
-				offset, err := strconv.ParseInt(string(r.Value[1:]), 10, 64)
-				if err != nil {
-					d.T.Error(err)
-					return
-				}
-				at = max(at+1, now())
-				key := string(r.Key)
-				d.add(output, member.Line{Time: at, Event: "record", Partition: partitionOf(key), Offset: offset, Key: &key})
-			})
+	output := &pods.Pod{Name: "output"}
+	pods.ReadOutput(d.Bed, d.background, d.outputTopic(), func(r *kgo.Record, at int64) {
+		offset, err := strconv.ParseInt(string(r.Value[1:]), 10, 64)
+		if err != nil {
+			d.T.Error(err)
+			return
 		}
+		key := string(r.Key)
+		d.add(output, member.Line{Time: at, Event: "record", Partition: partitionOf(key), Offset: offset, Key: &key})
 	})
 }

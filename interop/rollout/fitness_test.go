@@ -155,8 +155,8 @@ func (d *deployment) beginWithSlowConsumer(busy context.Context) {
 		Group: d.group, MemberID: "slow", RebalanceTimeoutMillis: 600_000, SubscribedTopicNames: []string{d.oddTopic()},
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
-	d.background.Go(func() {
-		for await.Sleep(d.T.Context(), time.Second) {
+	d.background.Go(func(ctx context.Context) {
+		for await.Sleep(ctx, time.Second) {
 			resp, err := req.RequestWith(d.T.Context(), client)
 			if err != nil || resp.ErrorCode != 0 {
 				continue
@@ -186,10 +186,10 @@ func producerLeftBehind(d *deployment) {
 		d.await("transactions commit", func(a *lab.Attempt) { require.Greater(a, committed.Load(), before+1) })
 	}
 	moveTo(kafka)
-	d.background.Go(func() {
-		for await.Sleep(d.T.Context(), 500*time.Millisecond) {
+	d.background.Go(func(ctx context.Context) {
+		for await.Sleep(ctx, 500*time.Millisecond) {
 			if err := d.commitInTransaction(producer.Load(), odd, committed.Load()); err != nil {
-				d.note("producer", "%v", err)
+				d.Note("producer", "%v", err)
 			} else {
 				committed.Add(1)
 			}
@@ -277,7 +277,7 @@ func fullGroup(d *deployment) {
 	d.beginWithOddMember()
 	d.replace(daemon)
 	d.scale(daemon, replicas+1)
-	d.stop(d.pods[0])
+	d.stop(d.pods.Running[0])
 	d.addOddMember()
 	d.awaitTakeover()
 	require.Equal(d.T, 1, d.logged("taking-over"), "takeovers")

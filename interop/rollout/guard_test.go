@@ -58,7 +58,7 @@ func (d *deployment) arrive() (assertStayed func()) {
 func (d *deployment) awaitGuarded() (assertStayed func()) {
 	d.await("the group is guarded", func(a *lab.Attempt) { require.Equal(a, "guarded", d.describe(a).Phase) })
 	d.awaitWork()
-	since := now()
+	since := testbed.Now()
 	return func() {
 		for _, e := range d.DaemonEvents(d.group) {
 			if e.At > since {
@@ -77,7 +77,7 @@ func slowElection(d *deployment) {
 	d.killNode(leader)
 	require.NoError(d.T, leader.Start(d.T.Context()))
 	time.Sleep(15 * time.Second)
-	since := now()
+	since := testbed.Now()
 	time.Sleep(time.Minute)
 	idle := d.idlePartitions(since)
 	end()
@@ -103,7 +103,7 @@ func staleDaemon(d *deployment) {
 	<-due
 	require.NoError(d.T, stale.Start(d.T.Context()))
 	broker := testbed.NewClient(d.T, d.Daemons.Addrs()[stale.ID-1]).SeedBrokers()[0]
-	d.start(daemon)
+	d.pods.Start(daemon)
 	d.await("the daemon describes the group", func(a *lab.Attempt) {
 		resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{d.group}}).RequestWith(d.T.Context(), broker)
 		require.NoError(a, err)
@@ -202,10 +202,10 @@ func visitorOfAParkedGroup(d *deployment) {
 
 // guardedFromTheStart rolls a new group back as soon as it has partitions.
 func guardedFromTheStart(d *deployment) {
-	d.start(daemon)
+	d.pods.Start(daemon)
 	d.awaitAssigned()
 	assert.Equal(d.T, "guarded", d.describe(d.T).Phase)
-	d.start(kafka)
+	d.pods.Start(kafka)
 	d.awaitHome(kafka)
 	d.awaitAssigned()
 }
@@ -218,9 +218,9 @@ func newService(d *deployment) {
 		d.fill(p, 300)
 	}
 	for range replicas {
-		d.start(kafka)
+		d.pods.Start(kafka)
 		d.awaitAssigned()
-		d.stop(d.pods[0])
+		d.stop(d.pods.Running[0])
 		d.awaitAssigned()
 	}
 	d.startFeed()

@@ -10,14 +10,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-// now returns the time as drivers print it, in microseconds since 1970.
-func now() int64 { return time.Now().UnixMicro() }
-
 // A history is the evidence of a row.
 type history struct {
+	testbed.Timeline
+
 	// Causes of repeats. Only the row's goroutine uses them.
 	killed   []string
 	outages  []oracle.Span
@@ -32,7 +32,6 @@ type history struct {
 	calls    []oracle.HandlerCall // Worker is the partition number that the pod saw
 	tenures  []tenure
 	realOf   map[int32]int32 // the partition of each number that has had a record
-	events   []testbed.Event
 }
 
 type progress struct {
@@ -43,7 +42,7 @@ type progress struct {
 
 // A tenure is the time for which a pod held a partition or a lane.
 type tenure struct {
-	pod    *pod
+	pod    *pods.Pod
 	number int32
 	oracle.Span
 }
@@ -52,7 +51,7 @@ const open = math.MaxInt64 // as the end of a span
 
 func newHistory() *history { return &history{realOf: map[int32]int32{}} }
 
-func (h *history) add(p *pod, line member.Line) {
+func (h *history) add(p *pods.Pod, line member.Line) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var detail any = line.Partitions
@@ -66,30 +65,25 @@ func (h *history) add(p *pod, line member.Line) {
 		}
 	case "revoked":
 		h.endTenures(p, line.Time, func(number int32) bool { return slices.Contains(line.Partitions, number) })
-		p.uncommitted.Store(false)
 	case "committed":
 		detail = line.Offsets
-		p.commits.Add(1)
-		p.uncommitted.Store(false)
 	}
-	h.events = append(h.events, testbed.Event{At: line.Time, Source: p.name, Text: fmt.Sprint(line.Event, " ", detail)})
+	h.NoteAt(line.Time, p.Name, "%s %v", line.Event, detail)
 }
 
-func (h *history) addCall(p *pod, line member.Line) {
+func (h *history) addCall(p *pods.Pod, line member.Line) {
 	partition := partitionOf(*line.Key)
 	h.realOf[line.Partition] = partition
 	h.calls = append(h.calls, oracle.HandlerCall{
-		Member: p.name, Worker: fmt.Sprint(line.Partition), Partition: partition, Offset: line.Offset, Key: line.Key,
+		Member: p.Name, Worker: fmt.Sprint(line.Partition), Partition: partition, Offset: line.Offset, Key: line.Key,
 		Begun: line.Time, Ended: line.Time, Done: true,
 	})
 	s := &h.progress[partition]
 	s.reached = max(s.reached, line.Offset+1)
 	s.at = max(s.at, line.Time)
-	p.work.Add(1)
-	p.uncommitted.Store(true)
 }
 
-func (h *history) endTenures(p *pod, at int64, ends func(number int32) bool) {
+func (h *history) endTenures(p *pods.Pod, at int64, ends func(number int32) bool) {
 	for i, t := range h.tenures {
 		if t.pod == p && t.To == open && ends(t.number) {
 			h.tenures[i].To = at
@@ -97,10 +91,10 @@ func (h *history) endTenures(p *pod, at int64, ends func(number int32) bool) {
 	}
 }
 
-func (h *history) exited(p *pod) {
+func (h *history) exited(p *pods.Pod) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.endTenures(p, now(), func(int32) bool { return true })
+	h.endTenures(p, testbed.Now(), func(int32) bool { return true })
 }
 
 // held returns the tenures that have not ended.
@@ -151,8 +145,8 @@ func (h *history) doubleOwners() (found []string) {
 	for _, a := range h.tenures {
 		for _, b := range h.tenures {
 			partition, known := h.realOf[b.number]
-			if a.pod.side == kafka && b.pod.side == daemon && known && partition == a.number && a.From < b.To && b.From < a.To && !h.wasBlocked(b, a.From) {
-				found = append(found, fmt.Sprintf("%s: %s holds %d, and %s holds %d", testbed.Clock(max(a.From, b.From)), a.pod.name, a.number, b.pod.name, b.number))
+			if a.pod.Side == kafka && b.pod.Side == daemon && known && partition == a.number && a.From < b.To && b.From < a.To && !h.wasBlocked(b, a.From) {
+				found = append(found, fmt.Sprintf("%s: %s holds %d, and %s holds %d", testbed.Clock(max(a.From, b.From)), a.pod.Name, a.number, b.pod.Name, b.number))
 			}
 		}
 	}
@@ -163,7 +157,7 @@ func (h *history) doubleOwners() (found []string) {
 // that waits for a response reports a revocation only afterwards, as on Kafka.
 func (h *history) wasBlocked(t tenure, since int64) bool {
 	handled := slices.ContainsFunc(h.calls, func(c oracle.HandlerCall) bool {
-		return c.Member == t.pod.name && since <= c.Begun && c.Begun < h.reconnected
+		return c.Member == t.pod.Name && since <= c.Begun && c.Begun < h.reconnected
 	})
 	return t.From < since && since < h.reconnected && t.To != open && !handled
 }

@@ -41,7 +41,7 @@ func (d *deployment) requireHome(t require.TestingT, home side) {
 	pods, guards := d.membersOnKafka(t)
 	if home == kafka {
 		require.Zero(t, guards, "guards on Kafka")
-		require.GreaterOrEqual(t, pods, len(d.pods), "pods on Kafka")
+		require.GreaterOrEqual(t, pods, len(d.pods.Running), "pods on Kafka")
 		return
 	}
 	require.Zero(t, pods, "pods on Kafka")

@@ -14,6 +14,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 var shift = flag.Int("shift", 0, "pairs the kills with other applications")
@@ -74,11 +76,11 @@ func tourWithKills(v victim, m moment) func(*deployment) {
 		d.begin(kafka)
 		d.replace(daemon)
 		handOver(daemon, takeover, func() {
-			d.stop(d.pods[0])
-			d.start(daemon)
+			d.stop(d.pods.Running[0])
+			d.pods.Start(daemon)
 		})
 		d.split()
-		defer d.excuseReported(now())
+		defer d.excuseReported(testbed.Now())
 		handOver(kafka, back, d.startRollback)
 	}
 }
@@ -88,7 +90,9 @@ func (d *deployment) watchPhase(ctx context.Context, phase home.Phase) <-chan er
 	entered := make(chan error, len(d.Daemons.Nodes))
 	for _, n := range d.Daemons.Nodes {
 		from := len(n.Log.String())
-		d.background.Go(func() { entered <- n.Log.Await(ctx, from, fmt.Sprintf(`"group": %q, "phase": %q`, d.group, phase)) })
+		d.background.Go(func(context.Context) {
+			entered <- n.Log.Await(ctx, from, fmt.Sprintf(`"group": %q, "phase": %q`, d.group, phase))
+		})
 	}
 	return entered
 }
@@ -96,17 +100,17 @@ func (d *deployment) watchPhase(ctx context.Context, phase home.Phase) <-chan er
 // oldestPod is replaced at once, as by a ReplicaSet.
 func oldestPod(d *deployment) (kill, repair func()) {
 	return func() {
-		p := d.pods[0]
+		p := d.pods.Running[0]
 		d.kill(p)
 		if d.app.static && d.app.protocol == consumer {
 			time.Sleep(sessionTimeout + 5*time.Second) // until then the instance id is refused, by Kafka too
 		}
-		d.start(p.side)
+		d.pods.Start(p.Side)
 	}, func() {}
 }
 
 func (d *deployment) killNode(n *lab.Node) {
-	d.step("kill node %d", n.ID)
+	d.Step("kill node %d", n.ID)
 	n.Kill()
 }
 
@@ -135,7 +139,7 @@ func followingGateway(d *deployment) (kill, repair func()) {
 
 func allDaemons(d *deployment) (kill, repair func()) {
 	return func() {
-		d.step("kill all nodes")
+		d.Step("kill all nodes")
 		d.Daemons.Kill()
 		d.restartNodes()
 	}, func() {}
@@ -158,7 +162,7 @@ func kafkaCoordinator(d *deployment) (kill, repair func()) {
 	brokerKills.Lock()
 	kill = func() {
 		broker := d.Kafka.Broker(int(d.coordinator()))
-		d.step("kill broker %d", broker.ID)
+		d.Step("kill broker %d", broker.ID)
 		broker.Kill()
 		require.NoError(d.T, broker.Start(d.T.Context()))
 		d.await("all replicas are in sync", func(a *lab.Attempt) {

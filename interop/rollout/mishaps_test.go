@@ -53,10 +53,10 @@ func (d *deployment) staysOnKafka() {
 
 // outage excuses the repeats of records whose commits a fault may have prevented, until end is called.
 func (d *deployment) outage(fault string) (end func()) {
-	d.step("%s", fault)
+	d.Step("%s", fault)
 	i := len(d.outages)
-	d.outages = append(d.outages, oracle.Span{From: now(), To: open})
-	return func() { d.outages[i].To = now() }
+	d.outages = append(d.outages, oracle.Span{From: testbed.Now(), To: open})
+	return func() { d.outages[i].To = testbed.Now() }
 }
 
 func halfway(d *deployment) {
@@ -73,7 +73,7 @@ func flapping(d *deployment) {
 	d.roll(daemon)
 	for _, seconds := range []time.Duration{0, 2, 4, 6, 9} {
 		d.scale(kafka, replicas+1)
-		d.stop(d.pods[replicas])
+		d.stop(d.pods.Running[replicas])
 		time.Sleep(seconds * time.Second)
 	}
 	d.awaitTakeover()
@@ -84,7 +84,7 @@ func canaries(d *deployment) {
 	canary := func(s side) {
 		d.scale(s, replicas+1)
 		d.awaitHome(kafka)
-		d.stop(d.pods[replicas])
+		d.stop(d.pods.Running[replicas])
 		d.awaitWork()
 	}
 	d.begin(kafka)
@@ -98,10 +98,10 @@ func canaries(d *deployment) {
 }
 
 func (d *deployment) stopAll() {
-	for len(d.pods) > 1 {
-		d.scale(kafka, len(d.pods)-1)
+	for len(d.pods.Running) > 1 {
+		d.scale(kafka, len(d.pods.Running)-1)
 	}
-	d.stop(d.pods[0])
+	d.stop(d.pods.Running[0])
 }
 
 // recreate starts the new pods as soon as the last old one has exited.
@@ -129,7 +129,7 @@ func daemonsLost(d *deployment) {
 	d.begin(kafka)
 	d.rollToDaemon()
 	d.Daemons.Kill()
-	for _, p := range d.pods {
+	for _, p := range d.pods.Running {
 		d.kill(p)
 	}
 	d.scale(kafka, replicas)
@@ -152,9 +152,9 @@ func cutOff(d *deployment) {
 	d.rollToDaemon()
 	end := d.outage("the daemon is cut off from Kafka")
 	d.proxy.SetCut(true)
-	p := d.start(kafka)
-	d.await("the pod on Kafka has passed the others", func(a *lab.Attempt) { require.Greater(a, p.work.Load(), int64(2*partitions*backlog)) })
-	d.reconnected = now()
+	p := d.pods.Start(kafka)
+	d.await("the pod on Kafka has passed the others", func(a *lab.Attempt) { require.Greater(a, p.Work(), int64(2*partitions*backlog)) })
+	d.reconnected = testbed.Now()
 	d.proxy.SetCut(false)
 	d.awaitHome(kafka)
 	d.awaitWork()
@@ -202,12 +202,12 @@ func staysUntilEmpty(d *deployment) {
 // have kept them, with their positions.
 func firstRecordsInTakeover(d *deployment) {
 	for _, s := range []side{kafka, daemon, daemon} {
-		d.start(s)
+		d.pods.Start(s)
 		d.awaitAssigned()
 	}
 	time.Sleep(5 * time.Second) // the drivers do not tell when they have found the log's end
-	kept := slices.DeleteFunc(d.held(), func(t tenure) bool { return t.pod.side == kafka })
-	d.stop(d.pods[0])
+	kept := slices.DeleteFunc(d.held(), func(t tenure) bool { return t.pod.Side == kafka })
+	d.stop(d.pods.Running[0])
 	for deadline := time.Now().Add(*patience); len(kept) > 0; time.Sleep(time.Millisecond) {
 		require.True(d.T, time.Now().Before(deadline), "no takeover revokes the partitions")
 		if i := slices.IndexFunc(kept, func(t tenure) bool { return !slices.Contains(d.held(), t) }); i >= 0 {
@@ -221,15 +221,15 @@ func firstRecordsInTakeover(d *deployment) {
 // unreadPartition is taken over while a partition has a backlog that no pod has come to.
 func unreadPartition(d *deployment) {
 	for _, s := range []side{kafka, daemon} {
-		d.start(s)
+		d.pods.Start(s)
 		d.awaitAssigned()
 	}
-	d.stop(d.pods[0])
+	d.stop(d.pods.Running[0])
 	d.awaitAssigned()
 	for p := range int32(partitions) {
 		d.fill(p, int64(takeoverLimit/handlerTime)/(partitions-1))
 	}
 	d.awaitHome(daemon)
 	require.NotEmpty(d.T, d.idlePartitions(1), "the pod has come to all partitions")
-	d.start(daemon)
+	d.pods.Start(daemon)
 }

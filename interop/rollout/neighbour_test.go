@@ -24,7 +24,7 @@ func returnBesideNeighbour(d *deployment) {
 	d.awaitHome(daemon)
 	d.split()
 	neighbour := d.startNeighbour()
-	d.start(kafka)
+	d.pods.Start(kafka)
 	d.awaitHome(kafka)
 	d.awaitProgress()
 	d.awaitLanesOf(neighbour)

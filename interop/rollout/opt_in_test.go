@@ -33,8 +33,8 @@ func optIn(d *deployment) {
 	entered := d.watchPhase(ctx, home.TakingOver)
 	d.Command(d.T, "lanes", "enable", d.group)
 	require.NoError(d.T, <-entered)
-	frozen, other := d.pods[0], d.pods[1]
-	require.NoError(d.T, frozen.process.Signal(syscall.SIGSTOP))
+	frozen, other := d.pods.Running[0], d.pods.Running[1]
+	require.NoError(d.T, frozen.Signal(syscall.SIGSTOP))
 	end := d.outage("a pod is frozen")
 	// A pod that has revoked before it froze does not hold up the takeover.
 	d.await("the other pod has revoked", func(a *lab.Attempt) {
@@ -42,9 +42,9 @@ func optIn(d *deployment) {
 			require.NotSame(a, other, t.pod)
 		}
 	})
-	before := other.work.Load()
-	d.await("the other pod works again", func(a *lab.Attempt) { require.Greater(a, other.work.Load(), before) })
-	require.NoError(d.T, frozen.process.Signal(syscall.SIGCONT))
+	before := other.Work()
+	d.await("the other pod works again", func(a *lab.Attempt) { require.Greater(a, other.Work(), before) })
+	require.NoError(d.T, frozen.Signal(syscall.SIGCONT))
 	d.awaitWork()
 	end()
 	d.awaitHome(daemon)

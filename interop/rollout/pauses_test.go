@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // pauseLimit bounds the longest pause of a takeover or a return, as a multiple of that of a rolling deploy on Kafka.
@@ -34,7 +36,7 @@ func TestPauses(t *testing.T) {
 
 func comparePauses(d *deployment) {
 	pause := func(deploy func()) time.Duration {
-		since := now()
+		since := testbed.Now()
 		deploy()
 		return d.longestPause(since)
 	}

@@ -29,9 +29,9 @@ func guardExpires(d *deployment) {
 	lost := []*lab.Node{leader, d.Daemons.Others(leader)[0]}
 	end := d.outage("the quorum is lost")
 	d.Daemons.Kill(lost...)
-	p := d.start(kafka)
-	d.await("the pod on Kafka works", func(a *lab.Attempt) { require.Greater(a, p.work.Load(), int64(partitions*backlog)) })
-	d.reconnected = now()
+	p := d.pods.Start(kafka)
+	d.await("the pod on Kafka works", func(a *lab.Attempt) { require.Greater(a, p.Work(), int64(partitions*backlog)) })
+	d.reconnected = testbed.Now()
 	require.NoError(d.T, d.Daemons.Start(d.T.Context(), lost...))
 	d.awaitHome(kafka)
 	d.awaitWork()

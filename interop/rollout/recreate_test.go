@@ -19,9 +19,9 @@ func (d *deployment) stopUneven() {
 // recreateTransactions rolls back by a deploy that stops all pods before it starts one.
 func recreateTransactions(d *deployment) {
 	d.stopUneven()
-	d.start(kafka)
+	d.pods.Start(kafka)
 	d.awaitReason(`a member has joined at Kafka.*commits in transactions.*--force`)
-	d.start(daemon)
+	d.pods.Start(daemon)
 	d.awaitBurst()
 	d.awaitHome(kafka)
 	d.startFeed()
@@ -40,7 +40,7 @@ func exportTransactions(d *deployment) {
 	groups, err := d.Admin().DescribeGroups(d.T.Context(), d.group)
 	require.NoError(d.T, err)
 	require.Empty(d.T, groups[d.group].Members)
-	d.start(daemon)
+	d.pods.Start(daemon)
 	d.awaitBurst()
 	d.startFeed()
 	d.awaitProgress()

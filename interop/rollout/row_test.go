@@ -121,7 +121,8 @@ func (r row) run(t *testing.T, o testbed.Options, shared *testbed.Bed, command p
 	} else {
 		d.Bed = testbed.Start(t, o)
 	}
-	t.Cleanup(d.background.Wait)
+	d.background = testbed.NewBackground(t)
+	d.pods = d.newPods()
 	defer d.report()
 	if r.app.transactional {
 		d.readOutput()

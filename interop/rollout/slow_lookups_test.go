@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -19,7 +20,7 @@ func TestCommitsAfterAFailoverAtASlowBroker(t *testing.T) {
 	if !selected("slow-lookups", false) {
 		return
 	}
-	client := installClient(t, librdkafka)
+	client := pods.Driver(t, pods.Librdkafka, "")
 	b, proxy := startFedBehindProxy(t, testbed.Topic{})
 	defer proxy.SetDelay(0)
 	commits := map[string]*atomic.Int64{}

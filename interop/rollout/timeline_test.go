@@ -2,22 +2,11 @@ package rollout
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
-
-const stepSource = "STEP"
-
-func (h *history) note(source, format string, args ...any) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.events = append(h.events, testbed.Event{At: now(), Source: source, Text: fmt.Sprintf(format, args...)})
-}
-
-func (h *history) step(format string, args ...any) { h.note(stepSource, format, args...) }
 
 // podEvents returns the events, and one more for each run of records that a pod has handled without a jump or a long pause.
 func (h *history) podEvents() []testbed.Event {
@@ -27,7 +16,7 @@ func (h *history) podEvents() []testbed.Event {
 		event           int
 		first, last, at int64
 	}
-	events := slices.Clone(h.events)
+	events := h.Events()
 	runs := map[[2]string]*run{}
 	for _, c := range h.calls {
 		id := [2]string{c.Member, c.Worker}

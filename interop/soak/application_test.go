@@ -3,22 +3,19 @@ package soak
 import (
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/coordinatord/coordinatord/interop/member"
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/pods"
 )
 
 // Drivers and protocols.
 const (
-	java       = "java-4.4"
-	librdkafka = "confluent-kafka"
-	franz      = "franz-go"
+	java       = pods.Java
+	librdkafka = pods.Librdkafka
+	franz      = pods.Franz
 	sarama     = "sarama"
 	transform  = "transform" // copies its input to outputTopic, exactly once
 
@@ -89,30 +86,21 @@ func (a application) settings() string {
 	return settings
 }
 
-type drivers struct {
-	clients   map[string]*suite.Client
-	transform string
-}
+// A podCommand returns the process of a pod.
+type podCommand func(bootstrap string, topics []string, p *pods.Pod) *exec.Cmd
 
-func installDrivers(t *testing.T) *drivers {
-	d := &drivers{clients: map[string]*suite.Client{}, transform: filepath.Join(t.TempDir(), transform)}
-	for _, name := range []string{java, librdkafka, franz, sarama} {
-		d.clients[name] = &suite.Client{Name: name}
-		require.NoError(t, suite.Install(t.Context(), []*suite.Client{d.clients[name]}))
-	}
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", d.transform, "../drivers/transform").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return d
-}
-
-func (d *drivers) command(a application, bootstrap string, topics []string, p *pod) *exec.Cmd {
+func (a application) install(t *testing.T) podCommand {
 	if a.exactlyOnce() {
-		return exec.Command(d.transform, franz, bootstrap, a.topic, outputTopic, a.name, p.name)
+		command := pods.InstallTransform(t, franz)
+		return func(bootstrap string, _ []string, p *pods.Pod) *exec.Cmd {
+			return command(bootstrap, a.topic, outputTopic, a.name, p.Name)
+		}
 	}
-	client := *d.clients[a.driver]
-	client.Variant = a.protocol
-	cmd := client.Command(bootstrap, strings.Join(topics, ","), a.name, member.DefaultID, p.instance)
-	cmd.Args = append(cmd.Args, "--isolation", "read_committed")
-	cmd.Env = append(cmd.Env, "INTEROP_SETTINGS="+a.settings(), fmt.Sprint("INTEROP_HANDLER_MS=", a.handlerTime().Milliseconds()))
-	return cmd
+	client := pods.Driver(t, a.driver, a.protocol)
+	return func(bootstrap string, topics []string, p *pods.Pod) *exec.Cmd {
+		cmd := client.Command(bootstrap, strings.Join(topics, ","), a.name, member.DefaultID, p.Instance)
+		cmd.Args = append(cmd.Args, "--isolation", "read_committed")
+		cmd.Env = append(cmd.Env, "INTEROP_SETTINGS="+a.settings(), fmt.Sprint("INTEROP_HANDLER_MS=", a.handlerTime().Milliseconds()))
+		return cmd
+	}
 }

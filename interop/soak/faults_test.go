@@ -128,7 +128,7 @@ func (i injection) restartBroker(kill bool) {
 	ctx, cancel := context.WithTimeout(i.T.Context(), 2*testbed.Patience)
 	defer cancel()
 	broker := i.Kafka.Brokers()[i.victim]
-	i.note("soak", "broker %d", broker.ID)
+	i.Note("soak", "broker %d", broker.ID)
 	if kill {
 		broker.Kill()
 	} else {
@@ -162,7 +162,7 @@ func (i injection) leader() *lab.Node {
 
 func (i injection) kill(down time.Duration, nodes ...*lab.Node) {
 	for _, n := range nodes {
-		i.note("soak", "kill node %d", n.ID)
+		i.Note("soak", "kill node %d", n.ID)
 		n.Kill()
 	}
 	time.Sleep(down)
@@ -171,7 +171,7 @@ func (i injection) kill(down time.Duration, nodes ...*lab.Node) {
 
 func (i injection) freeze() {
 	n := i.Daemons.Nodes[i.victim]
-	i.note("soak", "freeze node %d", n.ID)
+	i.Note("soak", "freeze node %d", n.ID)
 	require.NoError(i.t, n.Hang())
 	i.wait()
 	require.NoError(i.t, n.Wake())

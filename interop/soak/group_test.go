@@ -2,15 +2,13 @@ package soak
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
@@ -18,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -27,9 +26,8 @@ const gracePeriod = 30 * time.Second
 // A group is the pods of an application, and their operator. Its methods run on one goroutine at a time.
 type group struct {
 	application
-	journal
+	testbed.Timeline
 	run     *run
-	drivers *drivers
 	history *history
 	random  *rand.Rand
 	t       *lab.Attempt
@@ -42,23 +40,26 @@ type group struct {
 	parked     string // a key; "": none
 	leftParked string // the key that was parked at the last rollback
 
-	pods           []*pod // oldest first
-	started, steps int
+	pods  *pods.Set
+	steps int
 
 	deletion backlog // the log, which the group repeats after its last deletion
 }
 
-type pod struct {
-	name, instance string
-	process        *testbed.Process
-	workedAt       atomic.Int64
-}
-
-func newGroup(r *run, app application, d *drivers) *group {
+// newGroup installs the driver. The run needs no servers yet.
+func newGroup(t *testing.T, r *run, app application) *group {
 	if app.driver == java { // One group covers the three protocols over three seeds.
 		app.protocol = []string{eager, cooperative, consumer}[*seed%3]
 	}
-	return &group{application: app, run: r, drivers: d, history: newHistory(), random: newRand(app.name), side: app.origin, topics: []string{app.topic}}
+	g := &group{application: app, run: r, history: newHistory(), random: newRand(app.name), side: app.origin, topics: []string{app.topic}}
+	watch := pods.Watch{Timeline: &g.Timeline, Verbatim: true, Line: func(p *pods.Pod, line member.Line) { g.history.add(p.Name, line, g.handlerTime()) }}
+	if app.exactlyOnce() {
+		watch.Hold = time.Second
+	}
+	command := app.install(t)
+	g.pods = pods.NewSet(t, watch, func(p *pods.Pod) *exec.Cmd { return command(r.bootstrap(p.Side), g.subscription(), p) })
+	g.pods.Static = app.static
+	return g
 }
 
 // await repeats a condition until it holds. The time of faults does not count.
@@ -73,16 +74,16 @@ func (g *group) awaitAfterReplay(event string, condition func(*lab.Attempt)) {
 
 // awaitBehind is await with a patience that counts from the end of a backlog.
 func (g *group) awaitBehind(b backlog, event string, condition func(*lab.Attempt)) {
-	since := now()
+	since := testbed.Now()
 	patience := b.leftAt(since, &g.run.faults) + testbed.Patience
 	for ; ; time.Sleep(interval) {
 		g.restartExited()
 		err := lab.Try(condition)
 		if err == nil {
-			g.note("operator", "%s", event)
+			g.Step("%s", event)
 			return
 		}
-		if g.run.faults.outside(since, now()) > patience {
+		if g.run.faults.outside(since, testbed.Now()) > patience {
 			g.t.Errorf("stalled before %q: %v", event, err)
 			g.t.FailNow()
 		}
@@ -91,38 +92,13 @@ func (g *group) awaitBehind(b backlog, event string, condition func(*lab.Attempt
 
 // restartExited replaces the pods that have given up, which only a fault excuses.
 func (g *group) restartExited() {
-	for _, p := range slices.Clone(g.pods) {
-		select {
-		case <-p.process.Done():
-			require.True(g.t, g.run.faults.touches(p.workedAt.Load(), now()), "%s has exited: %v", p.name, p.process.Err())
-			g.kill(p)
-			g.start()
-		default:
+	for _, p := range g.pods.Running {
+		if p.Exited() {
+			require.True(g.t, g.run.faults.touches(p.WorkedAt(), testbed.Now()), "%s has exited: %v", p.Name, p.Err())
+			g.pods.Kill(p)
+			g.pods.Start(g.side)
 		}
 	}
-}
-
-// start adds a pod on the group's side. A static one takes the first free instance id.
-func (g *group) start() {
-	g.started++
-	p := &pod{name: fmt.Sprint(g.side, "-pod-", g.started)}
-	p.workedAt.Store(now())
-	for i := 0; g.static && p.instance == ""; i++ {
-		id := fmt.Sprint("instance-", i)
-		if !slices.ContainsFunc(g.pods, func(other *pod) bool { return other.instance == id }) {
-			p.instance = id
-		}
-	}
-	g.note("operator", "start %s %s", p.name, p.instance)
-	cmd := g.drivers.command(g.application, g.run.bootstrap(g.side), g.subscription(), p)
-	cmd.Stderr = testbed.Lines(func(text []byte) { g.note(p.name, "stderr: %s", text) })
-	if g.exactlyOnce() {
-		g.watchTransactions(p, cmd)
-	} else {
-		g.watchConsumer(p, cmd)
-	}
-	p.process = testbed.StartProcess(g.run.T, p.name, cmd)
-	g.pods = append(g.pods, p)
 }
 
 func (g *group) subscription() []string {
@@ -132,69 +108,27 @@ func (g *group) subscription() []string {
 	return g.topics
 }
 
-func (g *group) watchConsumer(p *pod, cmd *exec.Cmd) {
-	cmd.Stdout = testbed.Lines(func(text []byte) {
-		g.note(p.name, "%s", text)
-		var line member.Line
-		if json.Unmarshal(text, &line) != nil {
-			return // Log4j writes here
-		}
-		g.history.add(p.name, line, g.handlerTime())
-		if line.Event == "record" {
-			p.workedAt.Store(line.Time)
-		}
-	})
-}
-
-// watchTransactions keeps each transaction open for a while after its offsets are staged, so that steps and faults meet one.
-func (g *group) watchTransactions(p *pod, cmd *exec.Cmd) {
-	stdin, err := cmd.StdinPipe()
-	require.NoError(g.t, err)
-	cmd.Stdout = testbed.Lines(func(text []byte) {
-		g.note(p.name, "%s", text)
-		if bytes.HasPrefix(text, []byte("staged")) {
-			p.workedAt.Store(now())
-			lab.Pause(g.run.T.Context(), time.Second)
-			io.WriteString(stdin, "\n")
-		}
-	})
-}
-
-func (g *group) stop(p *pod) {
-	g.note("operator", "stop %s", p.name)
-	ctx, cancel := context.WithTimeout(g.run.T.Context(), gracePeriod)
-	defer cancel()
-	if err := p.process.Stop(ctx); err != nil {
-		g.note("operator", "%s: %v", p.name, err)
+func (g *group) stop(p *pods.Pod) {
+	if err := g.pods.Stop(p, gracePeriod); err != nil {
+		g.Step("%s: %v", p.Name, err)
 	}
-	g.remove(p)
-}
-
-func (g *group) kill(p *pod) {
-	g.note("operator", "kill %s", p.name)
-	p.process.Kill()
-	g.remove(p)
-}
-
-func (g *group) remove(p *pod) {
-	g.pods = slices.DeleteFunc(g.pods, func(other *pod) bool { return other == p })
 }
 
 // resize starts pods, or stops the oldest, until there are n.
 func (g *group) resize(n int) {
-	for len(g.pods) < n {
-		g.start()
+	for len(g.pods.Running) < n {
+		g.pods.Start(g.side)
 	}
-	for len(g.pods) > n {
-		g.stop(g.pods[0])
+	for len(g.pods.Running) > n {
+		g.stop(g.pods.Running[0])
 	}
 }
 
 // awaitWork waits until n pods have done further work.
 func (g *group) awaitWork(n int) {
-	since := now()
+	since := testbed.Now()
 	g.await(fmt.Sprint(n, " of the pods work"), func(a *lab.Attempt) {
-		working := slices.DeleteFunc(slices.Clone(g.pods), func(p *pod) bool { return p.workedAt.Load() <= since })
+		working := slices.DeleteFunc(slices.Clone(g.pods.Running), func(p *pods.Pod) bool { return p.WorkedAt() <= since })
 		require.GreaterOrEqual(a, len(working), n)
 	})
 	g.history.running.begin()
@@ -250,7 +184,7 @@ func (g *group) spread(t require.TestingT) int64 {
 // try runs a command of the daemon's binary once.
 func (g *group) try(t require.TestingT, args ...string) {
 	out, err := g.run.Cmd(args...).CombinedOutput()
-	g.note("operator", "$ %s: %s", strings.Join(args, " "), bytes.TrimSpace(out))
+	g.Step("$ %s: %s", strings.Join(args, " "), bytes.TrimSpace(out))
 	require.NoError(t, err, "%s", out)
 }
 

@@ -111,7 +111,7 @@ func (h *history) commit(pod string, line member.Line) {
 func (h *history) addOutput(key, value string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	at := now()
+	at := testbed.Now()
 	if n := len(h.calls); n > 0 {
 		at = max(at, h.calls[n-1].ended+1) // so that the oracle sees the output's order
 	}
@@ -138,7 +138,7 @@ func (h *history) skip(r record) {
 func (h *history) reset(p partition, offset int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.resets = append(h.resets, reset{p, offset, now()})
+	h.resets = append(h.resets, reset{p, offset, testbed.Now()})
 }
 
 func (h *history) parksOf(key string) *periods {
@@ -275,7 +275,7 @@ func (h *history) longestPause(outages *periods) (longest time.Duration, end int
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range h.running.all() {
-		instants := []int64{s.From, min(s.To, now())}
+		instants := []int64{s.From, min(s.To, testbed.Now())}
 		for _, c := range h.calls {
 			if s.From < c.ended && c.ended < s.To {
 				instants = append(instants, c.ended)

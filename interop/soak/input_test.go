@@ -74,21 +74,18 @@ func newInput(bed *testbed.Bed) *input {
 }
 
 // startFeed writes to all topics until stop is called. It aborts every fifth transaction.
-func (in *input) startFeed(bed *testbed.Bed) (stop func()) {
-	ctx, cancel := context.WithCancel(bed.T.Context())
-	var running sync.WaitGroup
+func (in *input) startFeed(bed *testbed.Bed, background *testbed.Background) (stop func()) {
 	options := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMaxAge(metadataAge)}
 	plain := bed.Producer(options...)
-	running.Go(func() {
-		for round := 0; await.Sleep(ctx, feedInterval); round++ {
-			for _, result := range plain.ProduceSync(ctx, in.next(round, narrowTopic, wideTopic, growingTopic, addedTopic)...) {
-				if result.Err == nil { // A new partition may be unknown yet.
-					in.acknowledge(result.Record)
-				}
+	stopPlain := background.Feed(feedInterval, func(ctx context.Context, round int) error {
+		for _, result := range plain.ProduceSync(ctx, in.next(round, narrowTopic, wideTopic, growingTopic, addedTopic)...) {
+			if result.Err == nil { // A new partition may be unknown yet.
+				in.acknowledge(result.Record)
 			}
 		}
+		return nil
 	})
-	running.Go(func() {
+	stopTransactions := background.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			client := bed.Producer(append(slices.Clone(options), kgo.TransactionalID("feed"))...)
 			for round := 0; await.Sleep(ctx, feedInterval); round++ {
@@ -100,8 +97,8 @@ func (in *input) startFeed(bed *testbed.Bed) (stop func()) {
 		}
 	})
 	return func() {
-		cancel()
-		running.Wait()
+		stopPlain()
+		stopTransactions()
 	}
 }
 

@@ -46,7 +46,7 @@ func (r *run) report() {
 		}
 		g.checkHome()
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%v\t%s\n", g.name, g.steps, v.Records, len(g.history.missing(r.input, g.topics)), pause, v.Causes())
-		r.WriteTimeline(r.dir, g.name, slices.Concat(r.noted(), g.noted()))
+		r.WriteTimeline(r.dir, g.name, slices.Concat(r.Events(), g.Events()))
 	}
 	table.Flush()
 	r.T.Log(text.String())
@@ -101,7 +101,7 @@ func (r *run) watchFindings(ctx context.Context) {
 			for _, f := range g.Findings {
 				if !seen[g.Group+f.Cause] && f.Cause != string(lane.CauseReturnBlocked) {
 					seen[g.Group+f.Cause] = true
-					r.T.Errorf("%s %s has the finding %s: %s", testbed.Clock(now()), g.Group, f.Cause, f.Text)
+					r.T.Errorf("%s %s has the finding %s: %s", testbed.Clock(testbed.Now()), g.Group, f.Cause, f.Text)
 				}
 			}
 		}

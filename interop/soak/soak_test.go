@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -39,7 +40,7 @@ func TestMain(m *testing.M) { testbed.Main(m, realkafka.Options{}) }
 // A run is the servers and the groups of one seed. In the control, Daemons is nil.
 type run struct {
 	*testbed.Bed
-	journal
+	testbed.Timeline
 	dir         string
 	proxies     []*testbed.Proxy // all but the test's own clients reach the brokers through these
 	daemonAdmin *kadm.Client
@@ -57,22 +58,21 @@ type run struct {
 }
 
 func TestSoak(t *testing.T) {
-	drivers := installDrivers(t)
-	r := startServers(t)
-	var background sync.WaitGroup
-	t.Cleanup(background.Wait)
+	r := &run{dir: testbed.LogDir(t)}
+	for _, app := range applications {
+		r.groups = append(r.groups, newGroup(t, r, app))
+	}
+	r.startServers(t)
+	background := testbed.NewBackground(t)
 	r.input = newInput(r.Bed)
 	r.awaitCoordinators()
-	for _, app := range applications {
-		r.groups = append(r.groups, newGroup(r, app, drivers))
-	}
 	defer r.report()
 	reader := r.newReader()
-	background.Go(func() { r.read(t.Context(), reader) })
-	stopFeed := r.input.startFeed(r.Bed)
+	background.Go(func(ctx context.Context) { r.read(ctx, reader) })
+	stopFeed := r.input.startFeed(r.Bed, background)
 	defer stopFeed()
 	if !*control {
-		background.Go(func() { r.watchFindings(t.Context()) })
+		background.Go(r.watchFindings)
 	}
 	r.eachGroup((*group).begin)
 	r.play(time.Duration(*minutes * float64(time.Minute)))
@@ -89,8 +89,7 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-func startServers(t *testing.T) *run {
-	r := &run{dir: testbed.LogDir(t)}
+func (r *run) startServers(t *testing.T) {
 	session := fmt.Sprint(sessionTimeout.Milliseconds())
 	cluster := realkafka.Options{Brokers: brokers, Heap: "512m", Properties: testbed.Properties(map[string]string{
 		"log.index.size.max.bytes":              "65536",
@@ -118,8 +117,7 @@ func startServers(t *testing.T) *run {
 		r.Bed = r.WithOtherDaemons(o)
 		r.daemonAdmin = r.DaemonAdmin()
 	}
-	r.startedAt = now()
-	return r
+	r.startedAt = testbed.Now()
 }
 
 // awaitCoordinators commits at each broker. Kafka creates its offsets topic for the first group, which on a busy machine outlasts the
@@ -134,12 +132,12 @@ func (r *run) awaitCoordinators() {
 	}
 }
 
-// A side is the bootstrap.servers of a pod, or the home of a group. In the control both lead to Kafka.
-type side string
+// In the control both sides lead to Kafka.
+type side = pods.Side
 
 const (
-	kafka  side = "kafka"
-	daemon side = "daemon"
+	kafka  = pods.Kafka
+	daemon = pods.Daemon
 )
 
 func (r *run) bootstrap(s side) string {
@@ -191,7 +189,7 @@ func (r *run) eachGroup(f func(*group)) {
 			})
 			if err != nil {
 				g.failed = true
-				r.T.Errorf("%s %s: %v", testbed.Clock(now()), g.name, err)
+				r.T.Errorf("%s %s: %v", testbed.Clock(testbed.Now()), g.name, err)
 			}
 		})
 	}
@@ -199,8 +197,8 @@ func (r *run) eachGroup(f func(*group)) {
 }
 
 func (r *run) announce(format string, args ...any) {
-	r.note("soak", format, args...)
-	r.T.Log(testbed.Clock(now()), fmt.Sprintf(format, args...))
+	r.Note("soak", format, args...)
+	r.T.Log(testbed.Clock(testbed.Now()), fmt.Sprintf(format, args...))
 }
 
 // newRand returns the random numbers of one actor, so that its choices do not depend on the timing of the others.

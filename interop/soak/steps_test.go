@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // A step is an action of a group's operator, or a crash.
@@ -30,7 +32,7 @@ func (g *group) nextStep() step {
 	var deck []step
 	for _, s := range []step{
 		{"scale", 5, true, func() { g.resize(1 + g.random.IntN(g.maxPods())) }},
-		{"deploy", 2, true, func() { g.roll(len(g.pods)) }},
+		{"deploy", 2, true, func() { g.roll(len(g.pods.Running)) }},
 		{"crash", 2, true, g.crash},
 		{"add a topic", 1, mayLoseOffsets && len(g.topics) == 1, g.addTopic},
 		{"move in", 10, g.side == kafka, g.moveIn},
@@ -66,7 +68,7 @@ func (g *group) begin() {
 		}
 		g.commit(offsets)
 	}
-	g.start()
+	g.pods.Start(g.side)
 	g.awaitWork(1)
 	if g.side == kafka {
 		g.moveIn()
@@ -81,7 +83,7 @@ func (g *group) play(ctx context.Context) {
 	for await.Sleep(ctx, seconds(g.random, 2, 20)) {
 		s := g.nextStep()
 		g.steps++
-		g.note("operator", "step %d: %s", g.steps, s.name)
+		g.Step("step %d: %s", g.steps, s.name)
 		s.take()
 		g.retryLeftPark()
 		g.awaitWork(1)
@@ -94,10 +96,10 @@ func (g *group) settle() {
 		g.retry()
 	}
 	if !g.lanes || g.side == kafka || *control {
-		g.awaitWork(min(len(g.pods), int(initialPartitions[g.topic])))
+		g.awaitWork(min(len(g.pods.Running), int(initialPartitions[g.topic])))
 		return
 	}
-	g.awaitWork(len(g.pods))
+	g.awaitWork(len(g.pods.Running))
 	g.resize(1)
 	g.awaitMerge()
 }
@@ -115,7 +117,7 @@ func (g *group) awaitCatchUp() {
 	}
 	var repeats int64
 	g.await("the repeats are counted", func(a *lab.Attempt) { repeats = g.spread(a) })
-	behind := backlog{since: now(), takes: time.Duration(repeats) * g.handlerTime()}
+	behind := backlog{since: testbed.Now(), takes: time.Duration(repeats) * g.handlerTime()}
 	g.awaitBehind(behind, "no key is ahead", func(a *lab.Attempt) { require.Zero(a, g.spread(a)) })
 }
 
@@ -136,12 +138,12 @@ func (g *group) drain() {
 
 // roll replaces the n oldest pods. A static one stops before its successor starts, as in a StatefulSet.
 func (g *group) roll(n int) {
-	size := len(g.pods)
+	size := len(g.pods.Running)
 	for range n {
 		if g.static {
-			g.stop(g.pods[0])
+			g.stop(g.pods.Running[0])
 		}
-		g.start()
+		g.pods.Start(g.side)
 		time.Sleep(seconds(g.random, 2, 6))
 		g.resize(size)
 		g.awaitWork(1)
@@ -149,19 +151,19 @@ func (g *group) roll(n int) {
 }
 
 func (g *group) crash() {
-	g.kill(g.pods[g.random.IntN(len(g.pods))])
+	g.pods.Kill(g.pods.Running[g.random.IntN(len(g.pods.Running))])
 	time.Sleep(seconds(g.random, 0, 5))
-	g.start()
+	g.pods.Start(g.side)
 }
 
 func (g *group) addTopic() {
 	g.topics = append(g.topics, addedTopic)
-	g.roll(len(g.pods))
+	g.roll(len(g.pods.Running))
 }
 
 func (g *group) moveIn() {
 	g.side = daemon
-	g.roll(len(g.pods))
+	g.roll(len(g.pods.Running))
 	g.awaitHome()
 }
 
@@ -171,10 +173,10 @@ func (g *group) rollBack() {
 		g.run.guardLoss.Lock()
 		defer g.run.guardLoss.Unlock()
 	}
-	began := now()
+	began := testbed.Now()
 	g.history.atHome.end()
 	g.side = kafka
-	g.start()
+	g.pods.Start(g.side)
 	if g.parked != "" {
 		g.leaveParked()
 		return
@@ -182,13 +184,13 @@ func (g *group) rollBack() {
 	g.awaitHome()
 	g.excuseOverlap(began)
 	g.awaitWork(1)
-	g.stop(g.pods[0])
-	g.roll(len(g.pods) - 1)
+	g.stop(g.pods.Running[0])
+	g.roll(len(g.pods.Running) - 1)
 }
 
 // excuseOverlap allows repeats if a rollback has met an outage. A group goes on without its guard member, so both sides may have consumed.
 func (g *group) excuseOverlap(began int64) {
-	if g.run.outages.touches(began-aftermath.Microseconds(), now()) && !*control {
+	if g.run.outages.touches(began-aftermath.Microseconds(), testbed.Now()) && !*control {
 		g.history.rewinds.beginAt(began)
 		g.history.rewinds.end()
 	}
@@ -208,7 +210,7 @@ func (g *group) leaveParked() {
 func (g *group) enableLanes() {
 	g.lanes = true
 	g.command("lanes", "enable", g.name)
-	g.resize(max(len(g.pods), min(3, g.maxPods())))
+	g.resize(max(len(g.pods.Running), min(3, g.maxPods())))
 }
 
 func (g *group) disableLanes() {
@@ -295,7 +297,7 @@ func (g *group) skip() {
 // whileStopped returns a step that stops all pods, calls change, and starts them again.
 func (g *group) whileStopped(change func()) func() {
 	return func() {
-		size := len(g.pods)
+		size := len(g.pods.Running)
 		g.history.running.end()
 		g.resize(0)
 		change()
@@ -322,7 +324,7 @@ func (g *group) replay() {
 	var offsets kadm.Offsets
 	offsets.AddOffset(p.topic, p.number, from, -1)
 	g.commit(offsets)
-	g.note("operator", "%s-%d is reset to %d", p.topic, p.number, from)
+	g.Step("%s-%d is reset to %d", p.topic, p.number, from)
 	g.history.reset(p, from)
 }
 
@@ -335,7 +337,7 @@ func (g *group) deleteGroup() {
 			require.NoError(a, err)
 		}
 	})
-	g.deletion = backlog{since: now()}
+	g.deletion = backlog{since: testbed.Now()}
 	for _, log := range g.run.input.logsOf(g.topics...) {
 		g.deletion.takes += time.Duration(len(log)) * g.handlerTime()
 	}

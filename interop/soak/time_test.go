@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -12,9 +11,6 @@ import (
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-// now returns the time as drivers print it, in microseconds since 1970.
-func now() int64 { return time.Now().UnixMicro() }
-
 const open = math.MaxInt64 // as the end of a span
 
 // periods are disjoint spans, of which the last may be open. They are safe for concurrent use.
@@ -24,7 +20,7 @@ type periods struct {
 }
 
 // begin opens a span, unless one is open.
-func (p *periods) begin() { p.beginAt(now()) }
+func (p *periods) begin() { p.beginAt(testbed.Now()) }
 
 // beginAt is begin for an instant after the last span.
 func (p *periods) beginAt(from int64) {
@@ -40,7 +36,7 @@ func (p *periods) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(p.spans); n > 0 && p.spans[n-1].To == open {
-		p.spans[n-1].To = now()
+		p.spans[n-1].To = testbed.Now()
 	}
 }
 
@@ -74,22 +70,4 @@ type backlog struct {
 // leftAt returns the time that the work may still take at an instant. It need not advance during faults.
 func (b backlog) leftAt(at int64, faults *periods) time.Duration {
 	return max(0, b.takes-faults.outside(b.since, at))
-}
-
-// A journal collects the events of a timeline. It is safe for concurrent use.
-type journal struct {
-	mu     sync.Mutex
-	events []testbed.Event
-}
-
-func (j *journal) note(source, format string, args ...any) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.events = append(j.events, testbed.Event{At: now(), Source: source, Text: fmt.Sprintf(format, args...)})
-}
-
-func (j *journal) noted() []testbed.Event {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.Clone(j.events)
 }

@@ -3,16 +3,13 @@ package stuck
 import (
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/coordinatord/coordinatord/interop/member"
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/pods"
 )
 
 // Libraries.
@@ -29,7 +26,7 @@ const (
 )
 
 var driverNames = map[string]string{
-	java: "java-4.4", spring: "spring-kafka", librdkafka: "confluent-kafka", franz: "franz-go", sarama: "sarama", kafkajs: "kafkajs",
+	java: pods.Java, spring: "spring-kafka", librdkafka: pods.Librdkafka, franz: pods.Franz, sarama: "sarama", kafkajs: "kafkajs",
 	aiokafka: "aiokafka", worker: "go-worker",
 }
 
@@ -70,20 +67,11 @@ func (a application) startTime() time.Duration {
 // A podCommand returns the process of a pod. It may be called from any goroutine.
 type podCommand func(*pod) *exec.Cmd
 
-// installed has the drivers by library. It is used before the rows start, where a download would count as a stall.
-var installed = map[string]*suite.Client{}
-
 func (a application) install(t *testing.T) podCommand {
 	if a.library == transactional {
 		return installTransform(t)
 	}
-	if installed[a.library] == nil {
-		client := &suite.Client{Name: driverNames[a.library]}
-		require.NoError(t, suite.Install(t.Context(), []*suite.Client{client}))
-		installed[a.library] = client
-	}
-	client := *installed[a.library]
-	client.Variant = a.variant
+	client := pods.Driver(t, driverNames[a.library], a.variant)
 	return func(p *pod) *exec.Cmd {
 		id, instance := member.DefaultID, ""
 		if a.library == worker {
@@ -97,11 +85,9 @@ func (a application) install(t *testing.T) podCommand {
 }
 
 func installTransform(t *testing.T) podCommand {
-	bin := filepath.Join(t.TempDir(), "transform")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../drivers/transform").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	transform := pods.InstallTransform(t, pods.Franz)
 	return func(p *pod) *exec.Cmd {
-		cmd := exec.Command(bin, "franz-go", p.bootstrap, p.subscription, outputOf(p.subscription), p.group, p.name)
+		cmd := transform(p.bootstrap, p.subscription, outputOf(p.subscription), p.group, p.name)
 		cmd.Stdin = strings.NewReader(strings.Repeat("\n", 10_000)) // each line lets one transaction end
 		return cmd
 	}

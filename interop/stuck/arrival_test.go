@@ -65,11 +65,11 @@ func (a arrival) play(d *deployment) {
 	} else {
 		d.scale(2 * d.app.members)
 		d.scale(d.app.members)
-		rolled := now()
+		rolled := testbed.Now()
 		d.await("the new pods crash", func(a *lab.Attempt) { require.Greater(a, len(d.lines("failed", rolled)), 1) })
 	}
 	d.eventually("lanes", "enable", d.group)
-	begun := now()
+	begun := testbed.Now()
 	d.must(d.byOffset("park", failure.Partition, failure.Offset)...)
 	d.scale(d.app.members)
 	d.awaitFlow(badKey)

@@ -29,12 +29,12 @@ func (d *deployment) run(args ...string) (stdout string, err error) { return d.r
 
 // runOn runs a command with a bed's login. The error includes all output.
 func (d *deployment) runOn(bed *testbed.Bed, args ...string) (stdout string, err error) {
-	d.step("$ %s", strings.Join(args, " "))
+	d.Step("$ %s", strings.Join(args, " "))
 	var stderr strings.Builder
 	cmd := bed.Cmd(args...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	d.note("command", "exit %d\n%s%s", cmd.ProcessState.ExitCode(), out, &stderr)
+	d.Note("command", "exit %d\n%s%s", cmd.ProcessState.ExitCode(), out, &stderr)
 	if err != nil {
 		err = fmt.Errorf("%v: %w: %s%s", args, err, out, &stderr)
 	}

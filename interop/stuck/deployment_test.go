@@ -2,7 +2,6 @@ package stuck
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,11 +11,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -43,8 +42,8 @@ type deployment struct {
 	pods       []*pod // oldest first
 	started    int
 	stopFeed   func()
-	background sync.WaitGroup // ends with the test's context
-	figures    []string       // for the row's line of the table
+	background *testbed.Background
+	figures    []string // for the row's line of the table
 }
 
 // A pod is a process that is started again when it exits, and killed when it hangs.
@@ -55,20 +54,6 @@ type pod struct {
 	stop func()
 }
 
-// spawn runs a function in the background. stop cancels its context and waits for it.
-func (d *deployment) spawn(f func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(d.T.Context())
-	done := make(chan struct{})
-	d.background.Go(func() {
-		defer close(done)
-		f(ctx)
-	})
-	return func() {
-		cancel()
-		<-done
-	}
-}
-
 // scale starts pods, or stops the oldest, until there are n.
 func (d *deployment) scale(n int) {
 	for len(d.pods) < n {
@@ -77,7 +62,7 @@ func (d *deployment) scale(n int) {
 		if len(d.topics) > 1 {
 			p.subscription = "^(" + strings.Join(d.topics, "|") + ")$"
 		}
-		p.stop = d.spawn(func(ctx context.Context) {
+		p.stop = d.background.Go(func(ctx context.Context) {
 			for life := 1; ctx.Err() == nil; life++ {
 				d.runProcess(ctx, p, fmt.Sprint(p.name, ".", life))
 				await.Sleep(ctx, restartDelay)
@@ -99,21 +84,15 @@ func (d *deployment) runProcess(ctx context.Context, p *pod, name string) {
 	defer dead()
 	cmd := d.command(p)
 	cmd.Env = slices.Concat(cmd.Env, p.app.env, []string{member.FaultVariable + "=" + string(p.app.fault)})
-	cmd.Stderr = testbed.Lines(func(text []byte) { d.complain(name, text) })
-	cmd.Stdout = testbed.Lines(func(text []byte) {
-		var line member.Line
-		if json.Unmarshal(text, &line) != nil {
-			d.note(name, "%s", text)
-			return
-		}
+	watch := pods.Watch{Timeline: &d.Timeline, Stderr: d.complain, Line: func(_ *pods.Pod, line member.Line) {
 		d.add(name, line)
 		if line.Event == "failed" && p.app.fault == member.Hang {
 			time.AfterFunc(livenessTimeout, dead)
 		}
-	})
-	d.note(name, "starts")
-	process, err := realkafka.StartProcess(cmd)
-	if !assert.NoError(d.T, err) { //nolint:testifylint // not on the goroutine of the test
+	}}
+	d.Note(name, "starts")
+	process := &pods.Pod{Name: name}
+	if !assert.NoError(d.T, watch.Start(ctx, process, cmd)) { //nolint:testifylint // not on the goroutine of the test
 		return
 	}
 	select {
@@ -125,7 +104,7 @@ func (d *deployment) runProcess(ctx context.Context, p *pod, name string) {
 		process.Stop(grace)
 	}
 	process.Kill()
-	d.add(name, member.Line{Time: now(), Event: "exit"})
+	d.add(name, member.Line{Time: testbed.Now(), Event: "exit"})
 }
 
 func (d *deployment) await(event string, condition func(*lab.Attempt)) {
@@ -135,16 +114,8 @@ func (d *deployment) await(event string, condition func(*lab.Attempt)) {
 
 func (d *deployment) awaitWithin(limit time.Duration, event string, condition func(*lab.Attempt)) {
 	d.T.Helper()
-	for deadline := time.Now().Add(limit); ; time.Sleep(pollInterval) {
-		err := lab.Try(condition)
-		if err == nil {
-			d.step("%s", event)
-			return
-		}
-		if time.Now().After(deadline) {
-			d.T.Fatalf("stalled before %q: %v", event, err)
-		}
-	}
+	testbed.Until(d.T, limit, pollInterval, event, func() error { return lab.Try(condition) })
+	d.Step("%s", event)
 }
 
 // awaitHandled waits for the required records that are written by now, except those of some keys.

@@ -7,13 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -72,7 +71,7 @@ func (d *deployment) produce(client *kgo.Client, f fate, records []*kgo.Record) 
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	for _, r := range records {
-		entries = append(entries, &entry{Record: r, sent: now(), fate: f})
+		entries = append(entries, &entry{Record: r, sent: testbed.Now(), fate: f})
 	}
 	ctx, cancel := context.WithTimeout(d.T.Context(), testbed.Patience)
 	defer cancel()
@@ -86,17 +85,14 @@ func (d *deployment) produce(client *kgo.Client, f fate, records []*kgo.Record) 
 }
 
 func (d *deployment) startFeed() {
-	d.stopFeed = d.spawn(func(ctx context.Context) {
-		for {
-			for records := range slices.Chunk(d.round(), feedRate) {
-				if !await.Sleep(ctx, time.Second) {
-					return
-				}
-				if _, err := d.produce(d.Direct, required, records); ctx.Err() == nil {
-					assert.NoError(d.T, err)
-				}
-			}
+	var batches [][]*kgo.Record // the rest of a round
+	d.stopFeed = d.background.Feed(time.Second, func(context.Context, int) error {
+		if len(batches) == 0 {
+			batches = slices.Collect(slices.Chunk(d.round(), feedRate))
 		}
+		_, err := d.produce(d.Direct, required, batches[0])
+		batches = batches[1:]
+		return err
 	})
 }
 
@@ -130,20 +126,12 @@ func (d *deployment) read(topic string) (records []*kgo.Record) {
 
 // readOutput takes each committed output record for a handler call.
 func (d *deployment) readOutput() {
-	d.CreateTopic(outputOf(d.Topic), testbed.Topic{})
-	client := d.Producer(kgo.ConsumeTopics(outputOf(d.Topic)), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	d.spawn(func(ctx context.Context) {
-		var at int64 // rises strictly, so that the oracle sees the output's order
-		for ctx.Err() == nil {
-			for r := range client.PollFetches(ctx).RecordsAll() {
-				d.writing.Lock()
-				inputs := d.entriesWith(func(e *entry) bool { return "#"+string(e.Value) == string(r.Value) })
-				d.writing.Unlock()
-				for _, e := range inputs {
-					at = max(at+1, now())
-					d.add("output", member.Line{Time: at, Event: "record", Topic: e.Topic, Offset: e.Offset, Key: new(string(r.Key))})
-				}
-			}
+	pods.ReadOutput(d.Bed, d.background, outputOf(d.Topic), func(r *kgo.Record, at int64) {
+		d.writing.Lock()
+		inputs := d.entriesWith(func(e *entry) bool { return "#"+string(e.Value) == string(r.Value) })
+		d.writing.Unlock()
+		for _, e := range inputs {
+			d.add("output", member.Line{Time: at, Event: "record", Topic: e.Topic, Offset: e.Offset, Key: new(string(r.Key))})
 		}
 	})
 }

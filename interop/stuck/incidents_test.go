@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 const (
@@ -65,7 +66,7 @@ func incidentRows() []row {
 func byHand(d *deployment) {
 	d.begin()
 	_, failure := d.poison(d.bad(badKey), goodBefore)
-	begun := now()
+	begun := testbed.Now()
 	d.must(d.byOffset("park", failure.Partition, failure.Offset)...)
 	d.awaitFlow(badKey)
 	rebalances := d.rebalancesSince(begun)
@@ -167,7 +168,7 @@ func (d *deployment) killLeader() {
 	d.T.Helper()
 	leader, err := d.Daemons.Leader(d.T.Context())
 	require.NoError(d.T, err)
-	d.step("kill the leader, node-%d", leader.ID)
+	d.Step("kill the leader, node-%d", leader.ID)
 	leader.Kill()
 	_, err = d.Daemons.Leader(d.T.Context())
 	require.NoError(d.T, err)

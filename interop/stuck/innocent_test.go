@@ -47,11 +47,11 @@ func outages(durations ...time.Duration) func(*deployment) {
 				d.pause(duration)
 				continue
 			}
-			d.step("the outage begins")
+			d.Step("the outage begins")
 			require.NoError(d.T, os.WriteFile(file, nil, 0o600))
 			d.pause(duration)
 			require.NoError(d.T, os.Remove(file))
-			d.step("the outage ends")
+			d.Step("the outage ends")
 		}
 		require.NotEmpty(d.T, d.lines("failed", 0))
 		d.awaitRecovery()
@@ -60,7 +60,7 @@ func outages(durations ...time.Duration) func(*deployment) {
 
 func (d *deployment) awaitRecovery() {
 	d.T.Helper()
-	begun := now()
+	begun := testbed.Now()
 	d.requireParked()
 	d.awaitFlow()
 	d.figure("recovered after %.0f s", secondsSince(begun))
@@ -88,7 +88,7 @@ func behindProxy(t *testing.T, d *deployment, o *testbed.Options) {
 func slowBroker(d *deployment) {
 	d.begin(probing)
 	for _, delay := range []time.Duration{parkAfter / 5, parkAfter + time.Second} {
-		d.step("each request takes %v", delay)
+		d.Step("each request takes %v", delay)
 		d.proxy.SetDelay(delay)
 		d.pause(4 * parkAfter)
 	}
@@ -139,8 +139,8 @@ func healthy(d *deployment) {
 
 func (d *deployment) requireNoRebalance(during func()) {
 	d.T.Helper()
-	d.await("the group is settled", func(a *lab.Attempt) { require.Empty(a, d.counts("assigned", now()-parkAfter.Microseconds())) })
-	begun := now()
+	d.await("the group is settled", func(a *lab.Attempt) { require.Empty(a, d.counts("assigned", testbed.Now()-parkAfter.Microseconds())) })
+	begun := testbed.Now()
 	during()
 	require.Empty(d.T, d.counts("assigned", begun), "rebalances")
 	d.figure("no rebalance in %.0f s", secondsSince(begun))

@@ -10,16 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
-
-// now returns the time as drivers print it, in microseconds since 1970.
-func now() int64 { return time.Now().UnixMicro() }
 
 func secondsSince(at int64) float64 { return time.Since(time.UnixMicro(at)).Seconds() }
 
 // A ledger is the evidence of a row. Any goroutine may use it.
 type ledger struct {
+	testbed.Timeline
 	writing sync.Mutex // keeps entries in the order of the log
 
 	mu      sync.Mutex
@@ -28,7 +27,6 @@ type ledger struct {
 	calls   []output
 	others  []output      // all lines that are no handler calls
 	rewinds []oracle.Span // in which the row has asked for repeats
-	events  []testbed.Event
 }
 
 // An output is a line of a process.
@@ -78,14 +76,6 @@ func (o output) identity() identity {
 
 func newLedger() *ledger { return &ledger{handled: map[identity]int64{}} }
 
-func (l *ledger) note(source, format string, args ...any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.events = append(l.events, testbed.Event{At: now(), Source: source, Text: fmt.Sprintf(format, args...)})
-}
-
-func (l *ledger) step(format string, args ...any) { l.note("STEP", format, args...) }
-
 func (l *ledger) add(process string, line member.Line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,15 +95,14 @@ func (l *ledger) add(process string, line member.Line) {
 		detail = line.Offsets
 	}
 	*list = append(*list, o)
-	l.events = append(l.events, testbed.Event{At: line.Time, Source: process, Text: fmt.Sprint(line.Event, " ", detail)})
+	l.NoteAt(line.Time, process, "%s %v", line.Event, detail)
 }
 
-// complain takes a line of standard error.
-func (l *ledger) complain(process string, text []byte) {
-	l.note(process, "stderr: %s", text)
+// complain counts a line of standard error.
+func (l *ledger) complain(p *pods.Pod) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.others = append(l.others, output{process, member.Line{Time: now(), Event: "error"}})
+	l.others = append(l.others, output{p.Name, member.Line{Time: testbed.Now(), Event: "error"}})
 }
 
 // lines returns the lines of an event from an instant on.
@@ -159,11 +148,11 @@ func (l *ledger) setFate(f fate, entries ...*entry) {
 
 // rewind runs a step that may repeat committed records.
 func (l *ledger) rewind(step func()) {
-	from := now()
+	from := testbed.Now()
 	step()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rewinds = append(l.rewinds, oracle.Span{From: from, To: now()})
+	l.rewinds = append(l.rewinds, oracle.Span{From: from, To: testbed.Now()})
 }
 
 // verdict asks the oracle. Its offsets count the records that the group had to get, in the order of writing.

@@ -108,7 +108,7 @@ func retryTooEarly(d *deployment) {
 	d.begin(probing)
 	d.parkBad()
 	d.startFeed()
-	begun := now()
+	begun := testbed.Now()
 	d.must(d.byKey("retry", badKey)...)
 	d.awaitWithin(3**patience, "the key is parked again", func(a *lab.Attempt) {
 		require.NotEmpty(a, d.lines("failed", begun))
@@ -154,7 +154,7 @@ func restartAll(d *deployment) {
 	d.begin()
 	d.parkBad()
 	d.startFeed()
-	parked := now()
+	parked := testbed.Now()
 	d.Daemons.Kill()
 	require.NoError(d.T, d.Daemons.Start(d.T.Context()))
 	d.awaitFlow(badKey)
@@ -191,7 +191,7 @@ func (d *deployment) otherGroup() *deployment {
 		Bed: d.Bed, ledger: newLedger(), group: d.group + "-other", topics: d.topics, command: d.command, app: d.app, bootstrap: d.bootstrap,
 	}
 	other.app.fault = ""
-	d.T.Cleanup(other.background.Wait)
+	other.background = testbed.NewBackground(d.T)
 	return other
 }
 

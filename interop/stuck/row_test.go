@@ -112,7 +112,7 @@ func (r row) run(t *testing.T, d *deployment, o testbed.Options, shared *testbed
 	}
 	d.topics = []string{d.Topic}
 	d.bootstrap = d.Daemons.Bootstrap()
-	t.Cleanup(d.background.Wait)
+	d.background = testbed.NewBackground(t)
 	defer d.report()
 	r.play(d)
 	d.stopFeed()
@@ -132,7 +132,5 @@ func (d *deployment) report() {
 	if d.T.Failed() {
 		d.run("groups", "describe", d.group)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.WriteTimeline(*traceDir, d.group, d.events)
+	d.WriteTimeline(*traceDir, d.group, d.Events())
 }

@@ -3,6 +3,8 @@ package stuck
 import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // skipBehindBatch skips a record in the middle of its key's batch. The application is never mended.
@@ -14,7 +16,7 @@ func skipBehindBatch(d *deployment) {
 	bad := d.write(d.good(badKey), d.good(badKey), d.bad(badKey), d.good(badKey))[2]
 	d.setFate(forbidden, bad)
 	d.startFeed()
-	begun, topic := now(), d.deadLetters()
+	begun, topic := testbed.Now(), d.deadLetters()
 	d.must(d.byOffset("skip", bad.Partition, bad.Offset, "--to", topic)...)
 	d.figure("skipped after %.0f s", secondsSince(begun))
 	d.awaitFlow()

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +18,35 @@ import (
 type Event struct {
 	At           int64 // microseconds since 1970
 	Source, Text string
+}
+
+// Now returns the time as drivers print it, in microseconds since 1970.
+func Now() int64 { return time.Now().UnixMicro() }
+
+// A Timeline collects events. Its zero value is empty, and any goroutine may use it.
+type Timeline struct {
+	mu     sync.Mutex
+	events []Event
+}
+
+// NoteAt adds an event with a time of its own.
+func (l *Timeline) NoteAt(at int64, source, format string, args ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events = append(l.events, Event{at, source, fmt.Sprintf(format, args...)})
+}
+
+// Note adds an event that happens now.
+func (l *Timeline) Note(source, format string, args ...any) { l.NoteAt(Now(), source, format, args...) }
+
+// Step notes what the test itself does.
+func (l *Timeline) Step(format string, args ...any) { l.Note("STEP", format, args...) }
+
+// Events returns the events so far.
+func (l *Timeline) Events() []Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.events)
 }
 
 // Clock formats the time of an event.

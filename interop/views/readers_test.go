@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -17,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/pods"
 	"github.com/coordinatord/coordinatord/interop/suite"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
@@ -42,24 +42,11 @@ func (r *rig) inProcess(name string) *reader {
 	return &reader{rig: r, name: name, process: new(testbed.Process)}
 }
 
-// installed has the drivers of package suite by name. Each is installed when a test first needs it.
-var installed = func() map[string]func() (*suite.Client, error) {
-	drivers := make(map[string]func() (*suite.Client, error))
-	for _, c := range suite.Clients() {
-		drivers[c.Name] = sync.OnceValues(func() (*suite.Client, error) { return c, suite.Install(context.Background(), []*suite.Client{c}) })
-	}
-	return drivers
-}()
-
 // join starts a driver as the only member of a new group.
 func (r *rig) join(client, variant string, args ...string) *reader {
 	r.T.Helper()
-	driver, err := installed[client]()
-	require.NoError(r.T, err)
 	group := r.groupOf(client, args)
-	c := *driver
-	c.Variant = variant
-	cmd := c.Command(r.Daemons.Bootstrap(), r.view, group, group, "")
+	cmd := pods.Driver(r.T, client, variant).Command(r.Daemons.Bootstrap(), r.view, group, group, "")
 	cmd.Args = slices.Insert(cmd.Args, insertAt(cmd), args...)
 	return r.start(group, cmd)
 }
