@@ -2,7 +2,6 @@ package scale
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -96,10 +95,10 @@ func (a *application) judgeOutput() {
 	}
 }
 
-// await is until for an application that must stay alive and right meanwhile.
+// await is Until for an application that must stay alive and right meanwhile.
 func (a *application) await(event string, check func() error) {
 	a.T.Helper()
-	a.until(a.id+" "+event, func() error {
+	a.Until(a.id+" "+event, func() error {
 		a.judgeOutput()
 		a.requireAlive()
 		return check()
@@ -129,10 +128,10 @@ func (a *application) runsWith(tasks int) {
 func (a *application) have(role string, want int) error {
 	var all []string
 	for _, i := range a.instances {
-		if state := i.ask("state")[0]; state != "RUNNING" {
+		if state := i.AskList("state")[0]; state != "RUNNING" {
 			return fmt.Errorf("%s is %s", i, state)
 		}
-		all = append(all, i.ask(role)...)
+		all = append(all, i.AskList(role)...)
 	}
 	if strings.Count(" "+strings.Join(all, " "), " 0_") != want {
 		return fmt.Errorf("its %s are %v", role, all)
@@ -153,9 +152,9 @@ func (a *application) catchesUp() {
 	a.await("answers queries", func() error {
 		var scanned, found []string
 		for _, i := range a.instances {
-			if slices.ContainsFunc(i.ask("tasks"), func(task string) bool { return strings.HasPrefix(task, "0_") }) {
-				scanned = append(scanned, i.ask("counts")...)
-				found = append(found, i.ask(append([]string{"lookup", fmt.Sprint(i.number)}, customers...)...)...)
+			if slices.ContainsFunc(i.AskList("tasks"), func(task string) bool { return strings.HasPrefix(task, "0_") }) {
+				scanned = append(scanned, i.AskList("counts")...)
+				found = append(found, i.AskList(append([]string{"lookup", fmt.Sprint(i.number)}, customers...)...)...)
 			}
 		}
 		slices.Sort(scanned)
@@ -193,23 +192,14 @@ func (a *application) staysDown(round int) {
 
 func (a *application) judgeToEnd() {
 	a.T.Helper()
-	end := a.endOffsets(a.output.topic)[a.output.topic][0].Offset
-	a.until("the output is read", func() error {
+	end := a.EndOffsets(a.output.topic)[a.output.topic][0].Offset
+	a.Until("the output is read", func() error {
 		if at := a.output.position(); at < end {
 			return fmt.Errorf("at %d of %d", at, end)
 		}
 		return nil
 	})
 	a.judgeOutput()
-}
-
-func (r *row) endOffsets(topics ...string) (ends kadm.ListedOffsets) {
-	r.T.Helper()
-	r.until("Kafka lists offsets", func() (err error) {
-		ends, err = r.Admin().ListEndOffsets(r.T.Context(), topics...)
-		return errors.Join(err, ends.Error())
-	})
-	return ends
 }
 
 func (a *application) changelogs() (topics []string) {
@@ -252,7 +242,7 @@ var recordKey = regexp.MustCompile(`(account-of-)?customer-\d+`)
 // entries returns the entries of a changelog by key. It requires that a restore would give no task an entry of another one.
 func (a *application) entries(changelog string) map[string][]byte {
 	a.T.Helper()
-	ends := a.endOffsets(changelog)
+	ends := a.EndOffsets(changelog)
 	partitioner := kgo.StickyKeyPartitioner(nil).ForTopic("")
 	entries, stale := map[string][]byte{}, map[string]bool{}
 	for _, r := range a.readAll(ends) {

@@ -20,7 +20,7 @@ func TestBack(t *testing.T) {
 			a.catchesUp()
 			a.stop()
 			a.awaitEmpty()
-			a.must(export...)
+			a.Must(export...)
 			a.Daemons.Kill()
 			a.goesOn(8, "bootstrap.servers="+a.Kafka.Bootstrap())
 		},
@@ -37,7 +37,7 @@ func TestBack(t *testing.T) {
 			for _, input := range []string{"", "-payments", "-names"} {
 				move = append(move, "--to", a.Topic+input)
 			}
-			a.must(append(move, a.declarations()...)...)
+			a.Must(append(move, a.declarations()...)...)
 			a.id += "2"
 			a.goesOn(partitions)
 		},
@@ -68,11 +68,7 @@ func TestBack(t *testing.T) {
 // awaitEmpty waits until the sessions of stopped instances have ended.
 func (a *application) awaitEmpty() {
 	a.T.Helper()
-	admin := a.DaemonAdmin()
-	a.await("has no members", func() error {
-		groups, err := admin.ListGroups(a.T.Context())
-		return unless(groups[a.id].State == "Empty", "%+v, %v", groups[a.id], err)
-	})
+	a.await("has no members", a.isEmpty(a.id))
 }
 
 // goesOn starts an instance and the load, and ends the application after its open windows have closed.

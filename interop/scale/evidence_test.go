@@ -40,7 +40,7 @@ func TestEvidence(t *testing.T) {
 		{"windows behind a named repartition", "named-pages", 1, func(a *ordinary) { lateWindows(a, "pages") }},
 		{"windows beside a repartition", "beside", 2, func(a *ordinary) {
 			a.begins(compactKey)
-			require.Contains(a.T, a.must(a.scaleArgs(2, "--repartition=pages=resize")...), "Ticks that are sent to each partition no longer reach each task")
+			require.Contains(a.T, a.Must(a.scaleArgs(2, "--repartition=pages=resize")...), "Ticks that are sent to each partition no longer reach each task")
 			a.writes(a.Topic, compactKey)
 			a.hasResults("2")
 		}},
@@ -80,7 +80,7 @@ func lateWindows(a *ordinary, repartition string) {
 
 // followsDryRun runs the command that a dry run without any declaration prints.
 func (a *ordinary) followsDryRun() {
-	out, err := a.try("streams", "scale", a.id, "--factor=4", "--dry-run")
+	out, err := a.Try("streams", "scale", a.id, "--factor=4", "--dry-run")
 	require.Error(a.T, err)
 	a.note("%s", out)
 	require.Contains(a.T, out, "Stores for each instance: 4, without standbys (running instances: 1)")
@@ -89,7 +89,7 @@ func (a *ordinary) followsDryRun() {
 	line, _, _ := strings.Cut(rest, "\n")
 	words, err := exec.CommandContext(a.T.Context(), "sh", "-c", `printf '%s\n' `+line).Output() // the line has a shell's quotes
 	require.NoError(a.T, err)
-	a.must(strings.Split(strings.TrimSpace(string(words)), "\n")...)
+	a.Must(strings.Split(strings.TrimSpace(string(words)), "\n")...)
 	if a.client == classic {
 		a.hasTasks(4 + 4)
 	} else { // the command keeps the first sub-topology, which leaves the results exact
@@ -123,9 +123,9 @@ func movesAfterGrowth(a *ordinary) {
 	a.writes(a.Topic, compactKey)
 	a.stops()
 	move := []string{"views", "move", "--streams", "--group", a.id, "--to", a.Topic, "--application-id", a.id + "2"}
-	a.must(append(move, "--dry-run")...)
+	a.Must(append(move, "--dry-run")...)
 	a.refuses("views move --streams", a.scaleArgs(4)...)
-	a.must(move...)
+	a.Must(move...)
 	a.id += "2"
 	a.starts()
 	a.hasResults("3")
@@ -142,7 +142,7 @@ func endsRetention(a *ordinary) {
 	a.stops()
 	a.configure(map[string]string{"delete.retention.ms": "1"}, changelog)
 	hasRetention := func(millis int64) {
-		a.until(fmt.Sprint("tombstones stay for ", millis), func() error {
+		a.Until(fmt.Sprint("tombstones stay for ", millis), func() error {
 			lines := a.footprint()
 			return unless(slices.Contains(lines, fmt.Sprint(changelog, " has delete.retention.ms=", millis)), "%q", lines)
 		})
@@ -151,21 +151,21 @@ func endsRetention(a *ordinary) {
 	a.scale(2)
 	hasRetention(365 * 86_400_000)
 	a.changesNothing(func() {
-		require.Contains(a.T, a.must("streams", "end-retention", a.id, "--dry-run"), "state directory")
+		require.Contains(a.T, a.Must("streams", "end-retention", a.id, "--dry-run"), "state directory")
 	})
-	a.must("streams", "end-retention", a.id)
+	a.Must("streams", "end-retention", a.id)
 	hasRetention(1)
 
 	a.configure(map[string]string{"segment.ms": "100", "min.cleanable.dirty.ratio": "0.001"}, changelog)
 	filler := a.Producer(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	a.until("the tombstones are gone", func() error {
+	a.Until("the tombstones are gone", func() error {
 		a.Produce(filler, []*kgo.Record{{Topic: changelog, Key: []byte("filler"), Value: make([]byte, 8)}})
 		return unless(slices.Contains(a.footprint(), "tombstones: 0"), "some are left")
 	})
 	entriesOn := func(disk string) (entries int) {
 		a.starts(disk)
 		a.hasTasks(2)
-		_, err := fmt.Sscan(a.ask("entries", a.id), &entries)
+		_, err := fmt.Sscan(a.host.Ask("entries", a.id), &entries)
 		require.NoError(a.T, err)
 		a.stops()
 		return entries

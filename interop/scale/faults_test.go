@@ -27,7 +27,7 @@ func killCommand(s *stepper, _ int) {
 
 func killInstance(s *stepper, nth int) {
 	number := 1 + nth%2
-	s.app.instances[number].ask("state") // it answers once it has started
+	s.app.instances[number].AskList("state") // it answers once it has started
 	s.app.instances[number].kill()
 	s.Wake()
 	s.app.start(number)
@@ -56,7 +56,7 @@ func killBroker(s *stepper, nth int) {
 
 // leaderOf returns the leader of a topic's first partition, once all its replicas are in sync.
 func (r *row) leaderOf(topic string) (broker int32) {
-	r.until("all replicas are in sync", func() error {
+	r.Until("all replicas are in sync", func() error {
 		topics, err := r.Admin().ListTopics(r.T.Context(), topic)
 		p := topics[topic].Partitions[0]
 		if err == nil && len(p.ISR) < len(r.Kafka.Brokers()) {
@@ -137,7 +137,7 @@ func oldDisk(t *testing.T, c client) {
 	a.grows(2)
 	a.grows(4)
 	for range 2 { // the first cleaning only dates the tombstones
-		ends := a.endOffsets(changelog)
+		ends := a.EndOffsets(changelog)
 		a.await("has a compacted changelog", func() error {
 			for _, r := range a.readAll(ends) {
 				if r.Value != nil && r.Offset < ends[changelog][r.Partition].Offset {
@@ -179,7 +179,7 @@ func frozenInstance(t *testing.T, c client) {
 
 // freeze stops the instance with SIGSTOP, once it has tasks.
 func (i *instance) freeze() (wake func()) {
-	i.app.await("has tasks on "+i.String(), func() error { return unless(len(i.ask("tasks")) > 0, "it has none") })
+	i.app.await("has tasks on "+i.String(), func() error { return unless(len(i.AskList("tasks")) > 0, "it has none") })
 	require.NoError(i.app.T, i.Signal(syscall.SIGSTOP))
 	delete(i.app.instances, i.number)
 	return func() {
@@ -194,17 +194,17 @@ func purgeWhileAway(t *testing.T, c client) {
 	a.grows(4)
 	topic := a.repartitionTopic()
 	away := a.instances[1]
-	if slices.Contains(away.ask("tasks"), "1_0") {
+	if slices.Contains(away.AskList("tasks"), "1_0") {
 		away = a.instances[2]
 	}
 	away.freeze()
 	away.kill()
 	rounds := a.load.rounds() + 4
 	a.await("has a backlog", func() error { return unless(a.load.rounds() > rounds, "no round is written") })
-	_, err := a.DaemonAdmin().DeleteRecords(t.Context(), a.endOffsets(topic).Offsets())
+	_, err := a.DaemonAdmin().DeleteRecords(t.Context(), a.EndOffsets(topic).Offsets())
 	require.NoError(t, err)
 	a.runsWith(8)
-	ends := a.endOffsets(topic)[topic]
+	ends := a.EndOffsets(topic)[topic]
 	a.await("still purges", func() error {
 		starts, err := a.Admin().ListStartOffsets(t.Context(), topic)
 		require.NoError(t, err)
@@ -257,7 +257,7 @@ func killsHalfway(t *testing.T, c client) {
 	s := a.stepper(4)
 	// Partition 2 gets an eighth of the entries. Partition 0 has half of them, and gets tombstones for three eighths.
 	for _, halfway := range []kadm.Offset{{Partition: 2, At: entries / 16}, {Partition: 0, At: entries * 5 / 8}} {
-		require.True(t, s.runUntil(func() bool { return a.endOffsets(changelog)[changelog][halfway.Partition].Offset > halfway.At }), s.Printed)
+		require.True(t, s.runUntil(func() bool { return a.EndOffsets(changelog)[changelog][halfway.Partition].Offset > halfway.At }), s.Printed)
 		killCommand(s, 0)
 	}
 	s.finish()
@@ -297,7 +297,7 @@ func restoredBackup(t *testing.T, c client) {
 		a.start(number)
 		a.staysDown(unread)
 		require.Contains(t, daemon.Log.String()[logged:], "lost the scaling")
-		out, err := a.try(a.scaleArgs(2)...)
+		out, err := a.Try(a.scaleArgs(2)...)
 		require.Error(t, err, "a second copy would overwrite the state: %s", out)
 	}
 	restore(2)
@@ -316,7 +316,7 @@ func (a *application) rebuilds() {
 	deleted, err := a.Admin().DeleteTopics(t.Context(), append(a.changelogs(), a.repartitionTopic())...)
 	require.NoError(t, errors.Join(err, deleted.Error()))
 	a.awaitEmpty()
-	a.must("streams", "forget", a.id)
+	a.Must("streams", "forget", a.id)
 	_, err = a.DaemonAdmin().DeleteGroup(t.Context(), a.id)
 	require.NoError(t, err)
 	a.judge = newJudge()

@@ -22,7 +22,7 @@ func TestInputs(t *testing.T) {
 		"trimmed": func(t *testing.T, c client) {
 			a := scaled(t, c)
 			a.stop()
-			deleted, err := a.Admin().DeleteRecords(t.Context(), a.endOffsets(a.Topic).Offsets())
+			deleted, err := a.Admin().DeleteRecords(t.Context(), a.EndOffsets(a.Topic).Offsets())
 			require.NoError(t, errors.Join(err, deleted.Error()))
 			a.load.resume()
 			a.settings = append(a.settings, "auto.offset.reset=none")
@@ -66,9 +66,9 @@ func TestInputs(t *testing.T) {
 // halts waits until the only instance has failed or lost its tasks, without a wrong result.
 func (a *application) halts() {
 	a.T.Helper()
-	a.until("the application halts", func() error {
+	a.Until("the application halts", func() error {
 		a.judgeOutput()
-		return unless(a.instances[1].failed() || len(a.instances[1].ask("tasks")) == 0, "it has tasks")
+		return unless(a.instances[1].failed() || len(a.instances[1].AskList("tasks")) == 0, "it has tasks")
 	})
 	a.stop()
 	a.judgeToEnd()

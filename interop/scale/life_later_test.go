@@ -30,8 +30,8 @@ func (l *life) isExportedWithoutASource() {
 	})
 	l.stopAll()
 	require.NoError(l.T, l.Producer().ProduceSync(l.T.Context(), &kgo.Record{Topic: names, Key: []byte("unread")}).FirstErr())
-	l.must("streams", "export", l.id, "--to", l.Kafka.Bootstrap())
-	require.Len(l.T, l.endOffsets(names)[names], 1)
+	l.Must("streams", "export", l.id, "--to", l.Kafka.Bootstrap())
+	require.Len(l.T, l.EndOffsets(names)[names], 1)
 	l.settings = []string{"bootstrap.servers=" + l.Kafka.Bootstrap()}
 	l.start("count")
 	l.write(1)
@@ -52,7 +52,7 @@ func (l *life) beginsWithOnePartition() {
 	l.write(1)
 	l.start("count")
 	l.gives("count", 1, 1)
-	out := l.must("streams", "scale", l.id, "--factor=2", "--assume-plain-topology", "--assume-earliest", "--dry-run")
+	out := l.Must("streams", "scale", l.id, "--factor=2", "--assume-plain-topology", "--assume-earliest", "--dry-run")
 	require.Contains(l.T, out, "--accept-late-records")
 	l.scaleTo(2)
 	l.hasTasks(2)
@@ -86,12 +86,12 @@ func (l *life) addsWindows() {
 		l.write(1)
 		l.start("count,hourly")
 		remedy := "streams scale " + l.id + " --factor 2 --accept-late-records"
-		l.until("the release is refused", func() error {
+		l.Until("the release is refused", func() error {
 			logged := slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool { return strings.Contains(n.Log.String(), remedy) })
 			return errors.Join(
-				unless(l.client != classic || l.ask("state", l.running[0]) == "ERROR", "it runs"),
+				unless(l.client != classic || l.host.Ask("state", l.running[0]) == "ERROR", "it runs"),
 				unless(logged, "no log has the remedy"),
-				unless(strings.Contains(l.must("groups", "describe", l.id), remedy), "groups describe lacks the remedy"),
+				unless(strings.Contains(l.Must("groups", "describe", l.id), remedy), "groups describe lacks the remedy"),
 				unless(l.alerts(), "there is no alert"))
 		})
 	}

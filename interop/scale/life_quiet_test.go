@@ -26,7 +26,7 @@ func (l *life) followsAGrowthWithQuietTasks() {
 	l.begins("copy")
 	l.rounds++
 	l.writeKey(0, 0)
-	l.await("one task is ahead", func() error { return unless(len(l.readAll(l.endOffsets(l.results))) > lifeKeys, "it is not") })
+	l.await("one task is ahead", func() error { return unless(len(l.readAll(l.EndOffsets(l.results))) > lifeKeys, "it is not") })
 	l.grow()
 	for key := 1; key < lifeKeys; key++ {
 		l.writeKey(key, partitions)
@@ -37,11 +37,11 @@ func (l *life) followsAGrowthWithQuietTasks() {
 // growsBesideASlowTask leaves the instance paused before the second record of the key 0, and its partition at a level.
 func (l *life) growsBesideASlowTask() {
 	l.begins("copy")
-	l.ask("pause", l.running[0])
+	l.host.Ask("pause", l.running[0])
 	l.rounds++
 	l.writeKey(0, 0)
 	daemon := scaleclient.Client{Daemon: testbed.NewClient(l.T, l.Daemons.Bootstrap())}
-	end := l.endOffsets(l.Topic)[l.Topic][0].Offset
+	end := l.EndOffsets(l.Topic)[l.Topic][0].Offset
 	l.await("the daemon has advanced the other task", func() error {
 		offsets, err := daemon.Offsets(l.T.Context(), l.id, l.Topic)
 		ahead := func(o scale.Offset) bool { return o.Partition%partitions == 0 && o.Offset == end }
@@ -60,7 +60,7 @@ func (l *life) growsBesideASlowTask() {
 func (l *life) followsAGrowthAfterRetention() {
 	l.growsBesideASlowTask()
 	l.stopAll()
-	deleted, err := l.Admin().DeleteRecords(l.T.Context(), l.endOffsets(l.Topic).Offsets())
+	deleted, err := l.Admin().DeleteRecords(l.T.Context(), l.EndOffsets(l.Topic).Offsets())
 	require.NoError(l.T, errors.Join(err, deleted.Error()))
 	l.newResults()
 	l.write(1)
@@ -74,7 +74,7 @@ func (l *life) followsAGrowthBesideASlowTask() {
 	for key := 1; key < lifeKeys; key++ {
 		l.writeKey(key, int32(key%(partitions+1)))
 	}
-	l.ask("resume", l.running[0])
+	l.host.Ask("resume", l.running[0])
 	l.gives("copy", 1, 2)
 }
 
@@ -90,7 +90,7 @@ func (l *life) followsAGrowthWithLatest() {
 	l.hasTasks(2 * partitions)
 	l.await("one task has a result", func() error {
 		l.writeKey(0, 0)
-		return unless(len(l.readAll(l.endOffsets(l.results))) > 0, "it has none")
+		return unless(len(l.readAll(l.EndOffsets(l.results))) > 0, "it has none")
 	})
 	l.grow()
 	l.hasTasks(2 * (partitions + 1))
@@ -100,7 +100,7 @@ func (l *life) followsAGrowthWithLatest() {
 	}
 	l.await("the new records have results, and the skipped ones none", func() error {
 		results := 0
-		for _, r := range l.readAll(l.endOffsets(l.results)) {
+		for _, r := range l.readAll(l.EndOffsets(l.results)) {
 			if string(r.Value) == "2" {
 				results++
 			} else {

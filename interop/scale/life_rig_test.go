@@ -4,59 +4,24 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/jvm"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // A releaseHost is the one JVM of Releases.java.
-type releaseHost struct {
-	questions io.Writer
-	answers   sync.Map // by tag: a chan string
-}
+type releaseHost struct{ jvm.Instance }
 
 func startReleaseHost(t *testing.T) *releaseHost {
-	libs, err := realkafka.Install(t.Context())
-	require.NoError(t, err)
-	program, err := suite.JavaWith(t.Context(), libs, "interop/scale/testdata/Releases.java")
-	require.NoError(t, err)
-	log, err := os.CreateTemp("", "interop-releases-") //nolint:usetesting // a failed test keeps it
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		log.Close()
-		if t.Failed() {
-			t.Log("the log of the instances is", log.Name())
-		} else {
-			os.Remove(log.Name())
-		}
-	})
-	h := &releaseHost{}
-	cmd := exec.Command("java", slices.Insert(program[1:], len(program)-2, "-Dlog4j2.configurationFile=testdata/log4j2.properties", "-Xmx768m")...)
-	cmd.Stderr = log
-	cmd.Stdout = testbed.Lines(func(line []byte) {
-		tag, answer, _ := strings.Cut(string(line), " ")
-		if waiting, ok := h.answers.LoadAndDelete(tag); ok {
-			waiting.(chan string) <- answer
-		}
-	})
-	h.questions, err = cmd.StdinPipe()
-	require.NoError(t, err)
-	testbed.StartProcess(t, "releases", cmd)
-	return h
+	program := jvm.Compile(t, "interop/scale/testdata/Releases.java").With(jvm.LogAsInTestdata, "-Xmx768m")
+	return &releaseHost{program.Run(t, jvm.Options{Disk: filepath.Join(testbed.LogDir(t), "releases"), Patience: *patience})}
 }
 
 // lifeKeys is the number of keys. Each has one record in a round, whose value is the round's number from 1.
@@ -65,7 +30,7 @@ const lifeKeys = 40
 // A life is an exactly-once application through its releases. Each of its parts gives one result for each record.
 type life struct {
 	*row
-	host     *releaseHost
+	host     jvm.Instance
 	id       string
 	client   client
 	settings []string
@@ -75,16 +40,8 @@ type life struct {
 }
 
 func (h *releaseHost) life(t *testing.T, c client) *life {
-	r := &row{Bed: testbed.Start(t, testbed.Options{
-		Topic: testbed.Topic{Partitions: partitions}, Daemons: *brokers,
-		Args: []string{"--group.streams.session.timeout.ms=10000", "--group.streams.initial.rebalance.delay.ms=0"},
-	})}
-	var err error
-	r.dir, err = os.MkdirTemp("", "interop-scale-") //nolint:usetesting // a failed row keeps its logs
-	require.NoError(t, err)
-	t.Cleanup(r.deleteTopics)
-	t.Cleanup(r.keepLogs)
-	return (&life{row: r, host: h, client: c}).beside("shop." + r.Topic)
+	r := newIdleRow(t, nil, testbed.Options{})
+	return (&life{row: r, host: h.For(t), client: c}).beside("shop." + r.Topic)
 }
 
 // beside returns another application on the same input.
@@ -100,19 +57,6 @@ func (l *life) newResults() {
 	l.CreateTopic(l.results, testbed.Topic{})
 }
 
-func (l *life) ask(words ...string) string {
-	tag, answer := rand.Text(), make(chan string, 1)
-	l.host.answers.Store(tag, answer)
-	fmt.Fprintln(l.host.questions, tag, strings.Join(words, " "))
-	select {
-	case text := <-answer:
-		return text
-	case <-time.After(*patience):
-		l.T.Fatalf("no answer to %q", words)
-		return ""
-	}
-}
-
 // start adds an instance with an empty disk.
 func (l *life) start(parts string) {
 	name := rand.Text()
@@ -125,25 +69,21 @@ func (l *life) start(parts string) {
 	if l.client == classic {
 		args = append(args, "consumer.session.timeout.ms=10000", "consumer.heartbeat.interval.ms=500")
 	}
-	l.ask(append(args, l.settings...)...)
+	l.host.Ask(append(args, l.settings...)...)
 	l.running = append(l.running, name)
 }
 
 // stop stops the oldest instances.
 func (l *life) stop(count int) {
 	for _, name := range l.running[:count] {
-		l.ask("stop", name)
+		l.host.Ask("stop", name)
 	}
 	l.running = l.running[count:]
 }
 
 func (l *life) stopAll() {
 	l.stop(len(l.running))
-	admin := l.DaemonAdmin()
-	l.until("the group is empty", func() error {
-		groups, err := admin.ListGroups(l.T.Context())
-		return unless(groups[l.id].State == "Empty", "%+v, %v", groups[l.id], err)
-	})
+	l.Until("the group is empty", l.isEmpty(l.id))
 }
 
 // deploy replaces the instance, at the factor 2. Only a classic group admits two topologies at once.
@@ -156,7 +96,7 @@ func (l *life) deployWithTasks(parts string, tasks int) {
 		return
 	}
 	l.start(parts)
-	l.await("both releases have tasks", func() error { return unless(l.ask("tasks", l.running[1]) != "0", "the new one has none") })
+	l.await("both releases have tasks", func() error { return unless(l.host.Ask("tasks", l.running[1]) != "0", "the new one has none") })
 	l.stop(1)
 	l.hasTasks(tasks) // as on Kafka, only a group leader of the new release creates its topics
 }
@@ -164,13 +104,13 @@ func (l *life) deployWithTasks(parts string, tasks int) {
 // resetAt runs Kafka's tool. Later results go to a new topic.
 func (l *life) resetAt(bootstrap string) {
 	l.stopAll()
-	require.Equal(l.T, "0", l.ask("reset", "-", "--bootstrap-server", bootstrap, "--application-id", l.id, "--input-topics", l.Topic))
+	require.Equal(l.T, "0", l.host.Ask("reset", "-", "--bootstrap-server", bootstrap, "--application-id", l.id, "--input-topics", l.Topic))
 	l.newResults()
 }
 
 func (l *life) scaleTo(factor int, flags ...string) {
 	l.T.Helper()
-	l.must(append([]string{"streams", "scale", l.id, "--factor", fmt.Sprint(factor), "--assume-plain-topology", "--assume-earliest"}, flags...)...)
+	l.Must(append([]string{"streams", "scale", l.id, "--factor", fmt.Sprint(factor), "--assume-plain-topology", "--assume-earliest"}, flags...)...)
 }
 
 func (l *life) write(rounds int) {
@@ -202,9 +142,9 @@ func (l *life) grow() {
 
 func (l *life) await(event string, check func() error) {
 	l.T.Helper()
-	l.until(event, func() error {
+	l.Until(event, func() error {
 		for _, name := range l.running {
-			require.NotContains(l.T, l.ask("state", name), "ERROR", l.id)
+			require.NotContains(l.T, l.host.Ask("state", name), "ERROR", l.id)
 		}
 		return check()
 	})
@@ -215,8 +155,8 @@ func (l *life) await(event string, check func() error) {
 func (l *life) hasTasks(want int) {
 	l.T.Helper()
 	l.await(fmt.Sprintf("it has %d tasks", want), func() error {
-		tasks := l.ask("tasks", l.running[0])
-		return unless(tasks == fmt.Sprint(want) && l.ask("state", l.running[0]) == "RUNNING", "it has %s", tasks)
+		tasks := l.host.Ask("tasks", l.running[0])
+		return unless(tasks == fmt.Sprint(want) && l.host.Ask("state", l.running[0]) == "RUNNING", "it has %s", tasks)
 	})
 }
 

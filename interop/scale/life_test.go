@@ -103,7 +103,7 @@ func (l *life) addsASource() {
 		return errors.Join(err, unless(status.App.Input(l.Topic+"-names") == nil, "%+v", status.App))
 	})
 	l.stopAll()
-	l.must("streams", "export", l.id, "--to", l.Kafka.Bootstrap())
+	l.Must("streams", "export", l.id, "--to", l.Kafka.Bootstrap())
 }
 
 func (l *life) isReset() {
@@ -123,13 +123,13 @@ func (l *life) isReset() {
 // The input grows within a backlog, where the tasks of a partition have different offsets. Afterwards it can be joined like any other.
 func (l *life) followsAGrowth() {
 	l.begins("copy")
-	l.ask("delay", l.running[0], "50")
+	l.host.Ask("delay", l.running[0], "50")
 	l.write(50)
 	l.await("it has committed a part of the backlog", func() error {
-		return unless(len(l.readAll(l.endOffsets(l.results))) > 2*lifeKeys, "it has not")
+		return unless(len(l.readAll(l.EndOffsets(l.results))) > 2*lifeKeys, "it has not")
 	})
 	l.grow()
-	l.ask("delay", l.running[0], "0")
+	l.host.Ask("delay", l.running[0], "0")
 	l.write(2)
 	l.gives("copy", 1, l.rounds)
 	l.hasTasks(2 * (partitions + 1))
@@ -150,7 +150,7 @@ func (l *life) isResetAfterAGrowth() {
 	l.grow()
 	l.write(1)
 	l.await("groups describe names the ways out", func() error {
-		out := l.must("groups", "describe", l.id)
+		out := l.Must("groups", "describe", l.id)
 		return unless(strings.Contains(out, "views move --streams --group "+l.id) && strings.Contains(out, "application-reset.sh"), "%s", out)
 	})
 	l.resetAt(l.Daemons.Bootstrap())
@@ -167,7 +167,7 @@ func (l *life) hasANeighbour() {
 	audit.gives("count", 1, 1)
 	audit.hasTasks(partitions)
 
-	out, err := l.try("streams", "scale", l.id, "--factor=2", "--remove-client-id="+l.id)
+	out, err := l.Try("streams", "scale", l.id, "--factor=2", "--remove-client-id="+l.id)
 	require.Error(l.T, err, out)
 	require.Contains(l.T, out, "outside the scope")
 	l.scaleTo(2, "--remove-client-id=till")

@@ -28,17 +28,17 @@ var (
 
 // A load writes rounds to Kafka itself: in each, one record of every customer to every stream.
 type load struct {
-	row     *row
-	streams []string
-	written atomic.Int64 // rounds
-	newest  atomic.Int64 // the round of the result that was read last
-	pause   func()       // returns once the current round is written
+	row        *row
+	background *testbed.Background
+	streams    []string
+	written    atomic.Int64 // rounds
+	newest     atomic.Int64 // the round of the result that was read last
+	pause      func()       // returns once the current round is written
 }
 
 // newLoad creates the further inputs of the row's topology, and fills the tables. The load is paused.
 func newLoad(r *row) *load {
-	l := &load{row: r, streams: []string{r.Topic}, pause: func() {}}
-	r.T.Cleanup(func() { l.pause() })
+	l := &load{row: r, streams: []string{r.Topic}, pause: func() {}, background: testbed.NewBackground(r.T)}
 	if r.topology.joins {
 		l.addJoinedInputs()
 	}
@@ -66,20 +66,13 @@ func (l *load) rounds() int { return int(l.written.Load()) }
 // resume writes with a new producer, which knows the present sizes of the topics.
 func (l *load) resume() {
 	producer := l.row.Producer()
-	ctx, cancel := context.WithCancel(l.row.T.Context())
-	done := make(chan struct{})
-	l.pause = func() {
-		cancel()
-		<-done
-	}
-	go func() {
-		defer close(done)
+	l.pause = l.background.Go(func(ctx context.Context) {
 		for ; ctx.Err() == nil; time.Sleep(roundInterval + time.Duration(l.rounds())*slowdown) {
 			if l.written.Load() < l.newest.Load()+maxBacklog {
 				l.write(producer, 1)
 			}
 		}
-	}()
+	})
 }
 
 func (l *load) write(producer *kgo.Client, rounds int) {

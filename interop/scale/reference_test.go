@@ -51,7 +51,7 @@ func (r *row) runOnPlainKafka(rounds int) [][]result {
 	reference := make([][]result, rounds)
 	for round := range reference {
 		for len(reference[round]) < r.topology.results(round)*len(customers) {
-			r.until("the application on plain Kafka has more results", func() error {
+			r.Until("the application on plain Kafka has more results", func() error {
 				a.requireAlive()
 				results := a.output.take()
 				for _, result := range results {

@@ -34,7 +34,7 @@ func (a *application) footprint() (lines []string) {
 			}
 		}
 	}
-	tombstones := slices.DeleteFunc(a.readAll(a.endOffsets(a.changelogs()[0])), func(r *kgo.Record) bool { return r.Value != nil })
+	tombstones := slices.DeleteFunc(a.readAll(a.EndOffsets(a.changelogs()[0])), func(r *kgo.Record) bool { return r.Value != nil })
 	slices.Sort(lines)
 	return append(lines, fmt.Sprint("tombstones: ", len(tombstones)))
 }
@@ -61,7 +61,7 @@ func (a *application) changesNothing(f func()) {
 func (a *application) refuses(reason string, args ...string) {
 	a.T.Helper()
 	a.changesNothing(func() {
-		out, err := a.try(args...)
+		out, err := a.Try(args...)
 		require.EqualError(a.T, err, "exit status 1", "%q: %s", args, out)
 		message := out[max(0, strings.LastIndex("\n"+out, "\ncoordinatord")):] // without the report before it
 		assert.Regexp(a.T, reason, message)
@@ -106,7 +106,7 @@ func TestRefusedApplications(t *testing.T) {
 func TestRefusedCircumstances(t *testing.T) {
 	forEach(t, protocols, func(t *testing.T, c client) {
 		a := newRow(t, count, testbed.Options{Daemons: 3}).application("count", c, steady).run(1)
-		a.changesNothing(func() { require.Contains(t, a.must(a.scaleArgs(2, "--dry-run")...), "counts") })
+		a.changesNothing(func() { require.Contains(t, a.Must(a.scaleArgs(2, "--dry-run")...), "counts") })
 		if c == classic { // the daemons see neither patterns nor optimized tables
 			for _, flag := range []string{"--assume-plain-topology", "--repartition"} {
 				a.refuses(flag, a.scaleArgsWithout(flag)...)
@@ -175,7 +175,7 @@ func (r *row) setRight(right *kadm.ACLBuilder, granted bool) {
 		_, err = r.Admin().DeleteACLs(r.T.Context(), right)
 	}
 	require.NoError(r.T, err)
-	r.until("the broker knows the ACL", func() error {
+	r.Until("the broker knows the ACL", func() error {
 		found, err := r.Admin().DescribeACLs(r.T.Context(), right)
 		require.NoError(r.T, err)
 		return errors.Join(found[0].Err, unless(len(found[0].Described) > 0 == granted, "it has %+v", found))

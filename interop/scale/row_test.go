@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
@@ -72,7 +71,7 @@ func table(t *testing.T, rows map[string]func(*testing.T, client)) {
 
 // A row has daemons, and inputs under load.
 type row struct {
-	*testbed.Bed
+	testbed.Operator
 	topology *topology
 	user     string // see testbed.Options
 	dir      string // of logs and state
@@ -81,19 +80,24 @@ type row struct {
 
 func newRow(t *testing.T, topology *topology, o testbed.Options) *row {
 	t.Helper()
-	o.Topic.Partitions = partitions
-	o.Daemons = cmp.Or(o.Daemons, *brokers)
-	o.Args = append(o.Args, "--group.streams.session.timeout.ms=10000", "--group.streams.initial.rebalance.delay.ms=0",
-		fmt.Sprint("--group.streams.num.standby.replicas=", topology.standbys))
-	r := &row{Bed: testbed.Start(t, o), topology: topology, user: o.User}
-	var err error
-	r.dir, err = os.MkdirTemp("", "interop-scale-") //nolint:usetesting // a failed row keeps its logs
-	require.NoError(t, err)
-	t.Cleanup(r.deleteTopics)
-	t.Cleanup(r.keepLogs)
+	o.Args = append(o.Args, fmt.Sprint("--group.streams.num.standby.replicas=", topology.standbys))
+	r := newIdleRow(t, topology, o)
 	r.onPlainKafka(1)
 	r.load = newLoad(r)
 	r.load.resume()
+	return r
+}
+
+// newIdleRow returns a row without a load.
+func newIdleRow(t *testing.T, topology *topology, o testbed.Options) *row {
+	t.Helper()
+	o.Topic.Partitions = partitions
+	o.Daemons = cmp.Or(o.Daemons, *brokers)
+	o.Args = append(o.Args, "--group.streams.session.timeout.ms=10000", "--group.streams.initial.rebalance.delay.ms=0")
+	r := &row{Operator: testbed.Operator{Bed: testbed.Start(t, o), Patience: *patience}, topology: topology, user: o.User, dir: testbed.LogDir(t)}
+	r.Transcript = r.logFile("commands")
+	t.Cleanup(r.deleteTopics)
+	t.Cleanup(r.keepLogs)
 	return r
 }
 
@@ -111,9 +115,9 @@ func (r *row) deleteTopics() {
 	}
 }
 
+// keepLogs adds the logs of the servers to the directory of a failed row.
 func (r *row) keepLogs() {
 	if !r.T.Failed() {
-		assert.NoError(r.T, os.RemoveAll(r.dir))
 		return
 	}
 	for _, n := range r.Daemons.Nodes {
@@ -123,7 +127,6 @@ func (r *row) keepLogs() {
 		text, _ := os.ReadFile(filepath.Join(r.Kafka.Dir(), fmt.Sprint(b.ID), "console.log"))
 		r.logFile(fmt.Sprint("broker-", b.ID)).Write(text)
 	}
-	r.T.Log("the logs are in", r.dir)
 }
 
 // logFile opens a log for appending, until the test ends.
@@ -140,13 +143,12 @@ func (r *row) note(format string, args ...any) {
 	r.T.Log(time.Now().Format("15:04:05.0"), fmt.Sprintf(format, args...))
 }
 
-// until repeats a check until it returns nil. Unlike with Await, the check may fail the test at once.
-func (r *row) until(event string, check func() error) {
-	r.T.Helper()
-	deadline := time.Now().Add(*patience)
-	for err := check(); err != nil; err = check() {
-		require.True(r.T, time.Now().Before(deadline), "waited in vain until %s: %v", event, err)
-		time.Sleep(testbed.Interval)
+// isEmpty returns a check that a group has no members.
+func (r *row) isEmpty(group string) func() error {
+	admin := r.DaemonAdmin()
+	return func() error {
+		groups, err := admin.ListGroups(r.T.Context())
+		return unless(groups[group].State == "Empty", "%+v, %v", groups[group], err)
 	}
 }
 

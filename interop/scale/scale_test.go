@@ -76,7 +76,7 @@ func (r *row) plainGroup() (requireUndisturbed func()) {
 		}
 	}()
 	return func() {
-		r.until("the plain group has all records", func() error {
+		r.Until("the plain group has all records", func() error {
 			return unless(int(read.Load()) == r.load.rounds()*len(customers), "it has %d", read.Load())
 		})
 		require.EqualValues(r.T, partitions, assigned.Load(), "partitions that were assigned to the plain group")

@@ -43,7 +43,7 @@ func TestSourceWithoutACommit(t *testing.T) {
 		}
 		copied := func() map[string]int {
 			values := map[string]int{}
-			for _, record := range r.readAll(r.endOffsets(copies)) {
+			for _, record := range r.readAll(r.EndOffsets(copies)) {
 				values[string(record.Value)]++
 			}
 			return values

@@ -38,7 +38,7 @@ func (a *application) phases() []scale.Phase {
 func (s *stepper) start() {
 	a := s.app
 	cmd := exec.Command(testbed.Binary(), a.scaleArgs(s.factor, "--bootstrap", a.Daemons.Bootstrap())...)
-	cmd.Stdout = a.logFile("commands")
+	cmd.Stdout = a.Transcript
 	s.Stepper = testbed.StartStepper(a.T, "streams scale", cmd, a.note)
 }
 

@@ -2,34 +2,28 @@ package scale
 
 import (
 	"fmt"
-	"os/exec"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/jvm"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // The example of the guide goes through refusals, two scalings, a killed command, and the way back. Each round adds one to each count.
 func TestStoreKeyExample(t *testing.T) {
 	t.Parallel()
-	libs, err := realkafka.Install(t.Context())
-	require.NoError(t, err)
-	owner, err := suite.JavaWith(t.Context(), libs, "examples/streams/VisitOwner.java", "examples/streams/CountVisits.java")
-	require.NoError(t, err)
+	owner := jvm.Compile(t, "examples/streams/VisitOwner.java", "examples/streams/CountVisits.java")
 	storeKey := `--store-key=visits="` + strings.Join(owner, `" "`) + `"`
 
-	o := testbed.Options{Daemons: *brokers, Args: []string{"--group.streams.initial.rebalance.delay.ms=0", "--group.streams.session.timeout.ms=10000"}}
-	host := &ordinaryHost{shared: &row{Bed: testbed.Start(t, o), topology: &topology{stores: []string{"visits"}}, dir: t.TempDir()}}
+	host := &ordinaryHost{shared: newIdleRow(t, &topology{stores: []string{"visits"}}, testbed.Options{})}
 	a := host.application(t, streamsProtocol, "", 1)
-	start := func() *testbed.Process {
-		main := []string{"-Djava.io.tmpdir=" + a.dir, "CountVisits", "application.id=" + a.id, "processing.guarantee=exactly_once_v2"}
-		return testbed.StartProcess(t, a.id, exec.Command("java", slices.Concat(owner[1:len(owner)-1], main, a.settings)...))
+	start := func() jvm.Instance {
+		args := append([]string{"application.id=" + a.id, "processing.guarantee=exactly_once_v2"}, a.settings...)
+		return owner.WithMain("CountVisits").Run(t, jvm.Options{Disk: filepath.Join(a.dir, "visits")}, args...)
 	}
 	round := func(count, tasks int) {
 		a.writes(a.Topic, "user-%d")
@@ -52,14 +46,10 @@ func TestStoreKeyExample(t *testing.T) {
 	round(3, 4)
 
 	require.NoError(t, instance.Stop(t.Context()))
-	admin := a.DaemonAdmin()
-	a.until("the group is empty", func() error {
-		groups, err := admin.ListGroups(t.Context())
-		return unless(groups[a.id].State == "Empty", "%+v, %v", groups[a.id], err)
-	})
+	a.Until("the group is empty", a.isEmpty(a.id))
 	move := []string{"views", "move", "--streams", "--group", a.id, "--to", a.Topic, "--application-id", a.id + "2"}
 	a.refuses("needs --store-key visits=PROGRAM", move...)
-	a.must(append(move, storeKey)...)
+	a.Must(append(move, storeKey)...)
 	a.id += "2"
 	start()
 	round(4, 1)
@@ -67,9 +57,9 @@ func TestStoreKeyExample(t *testing.T) {
 
 // hasEachEntryOnce waits until the changelog has an entry for each key, in so many partitions, and none that was left behind.
 func (a *ordinary) hasEachEntryOnce(tasks int) {
-	a.until("each entry is in one task", func() error {
+	a.Until("each entry is in one task", func() error {
 		entries, used := map[string]bool{}, map[int32]bool{}
-		for _, r := range a.readAll(a.endOffsets(a.changelogs()...)) {
+		for _, r := range a.readAll(a.EndOffsets(a.changelogs()...)) {
 			at := fmt.Sprintf("%d %q", r.Partition, r.Key)
 			entries[at], used[r.Partition] = true, true
 			if r.Value == nil {

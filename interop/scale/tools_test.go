@@ -28,7 +28,7 @@ func TestTools(t *testing.T) {
 		admin := a.DaemonAdmin()
 		atEnd := func() error {
 			offsets, err := admin.FetchOffsets(t.Context(), a.id)
-			for partition, end := range a.endOffsets(a.Topic)[a.Topic] {
+			for partition, end := range a.EndOffsets(a.Topic)[a.Topic] {
 				at := offsets[a.Topic][partition].At
 				err = errors.Join(err, unless(at == end.Offset, "partition %d is at %d of %d", partition, at, end.Offset))
 			}

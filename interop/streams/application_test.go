@@ -1,15 +1,9 @@
 package streams
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,19 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/jvm"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // patience bounds each wait: on a busy machine an application takes a minute to start.
 const patience = 3 * time.Minute
-
-// compile returns the command that runs the applications of all tests.
-var compile = sync.OnceValues(func() ([]string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	return suite.Java(ctx, "interop/drivers/java/Streams.java")
-})
 
 func TestMain(m *testing.M) { testbed.Main(m, kafkaOptions) }
 
@@ -96,54 +83,29 @@ func (l *Lab) view(t *testing.T, topic string, partitions int32, factor int) str
 
 // A questioned instance answers questions about itself.
 type questioned struct {
-	*instance
-	t       *testing.T
-	port    string // by which other instances know it; nothing listens there
-	in      *os.File
-	answers *bufio.Reader
+	jvm.Instance
+	port string // by which other instances know it; nothing listens there
 }
 
 // start starts an instance, which finds the state that an earlier one of the same number has left.
 func (a *application) start(number int) *questioned {
 	a.t.Helper()
-	q := &questioned{t: a.t, port: fmt.Sprint(number)}
-	program, err := compile()
-	require.NoError(a.t, err)
-	in, write, err := os.Pipe()
-	require.NoError(a.t, err)
-	read, out, err := os.Pipe()
-	require.NoError(a.t, err)
-	q.in, q.answers = write, bufio.NewReader(read)
-	q.instance, err = startInstance(program, a.dir(number), &pipes{in, out}, append([]string{a.topology, "application.server=127.0.0.1:" + q.port}, a.settings...)...)
-	require.NoError(a.t, errors.Join(err, in.Close(), out.Close()))
+	q := &questioned{port: fmt.Sprint(number)}
+	args := append([]string{a.topology, "application.server=127.0.0.1:" + q.port}, a.settings...)
+	program := jvm.Compile(a.t, "interop/drivers/java/Streams.java").With(jvm.LogWarnings)
+	q.Instance = program.Run(a.t, jvm.Options{Disk: a.dir(number), Patience: patience}, args...)
 	a.t.Cleanup(func() {
-		if a.t.Failed() && q.running() == nil {
+		if a.t.Failed() && q.Running() == nil {
 			_ = q.Signal(syscall.SIGCONT)
-			q.ask("threads")
+			q.Ask("threads")
 		}
-		q.Kill()
-		_, _ = write.Close(), read.Close()
 	})
 	return q
 }
 
-// dir is where an instance keeps its state and its log.
+// dir is where an instance keeps its state. Its log lies beside it.
 func (a *application) dir(number int) string {
 	return filepath.Join(a.lab.dir, a.name, fmt.Sprint(number))
-}
-
-// ask returns the words of an answer.
-func (q *questioned) ask(question string) []string {
-	q.t.Helper()
-	_, err := io.WriteString(q.in, question+"\n")
-	require.NoError(q.t, err)
-	for {
-		line, err := q.answers.ReadString('\n')
-		require.NoError(q.t, errors.Join(err, q.running()))
-		if answer, ok := strings.CutPrefix(line, "answer "); ok {
-			return strings.Fields(answer)
-		}
-	}
 }
 
 // until waits for something that takes its time.

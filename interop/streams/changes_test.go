@@ -3,8 +3,6 @@ package streams
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -74,17 +72,16 @@ func TestAStreamsGroupFollowsItsInput(t *testing.T) {
 				_, err = l.kafka.DeleteTopic(t.Context(), topic)
 				require.NoError(t, err)
 				until(t, "the application knows", func(context.Context) (bool, error) {
-					log, err := os.ReadFile(filepath.Join(f.dir(1), "log"))
-					return strings.Contains(string(log), "Source topics "+topic+" are missing"), err
+					return strings.Contains(instance.Log(), "Source topics "+topic+" are missing"), nil
 				})
 				require.NoError(t, l.CreateTopic(t.Context(), topic, 1))
 				f.rounds("the input is recreated, and longer than it was", 20)
 			}
-			require.NoError(t, instance.stop())
+			require.NoError(t, instance.StopWithin(stopPatience))
 			l.trim(t, topic)
 			instance = f.start(1)
 			f.rounds("after a restart on a trimmed input", 5)
-			require.NoError(t, instance.stop())
+			require.NoError(t, instance.StopWithin(stopPatience))
 			f.copiedOnce()
 		})
 	}
@@ -102,11 +99,11 @@ func TestStaticMembersKeepTheirTasks(t *testing.T) {
 	instances := []*questioned{start(1), start(2)}
 	g.advances("at the start")
 	g.shared(instances)
-	had := instances[1].ask("tasks")
-	require.NoError(t, instances[1].stop())
+	had := instances[1].AskList("tasks")
+	require.NoError(t, instances[1].StopWithin(stopPatience))
 	instances[1] = start(2)
 	g.advances("an instance is restarted")
-	until(t, "it has the same tasks", func(context.Context) (bool, error) { return slices.Equal(had, instances[1].ask("tasks")), nil })
+	until(t, "it has the same tasks", func(context.Context) (bool, error) { return slices.Equal(had, instances[1].AskList("tasks")), nil })
 	g.drains()
 	g.answersQueries(instances)
 	g.ends(instances...)

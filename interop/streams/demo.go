@@ -13,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 
+	"github.com/coordinatord/coordinatord/interop/jvm"
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
 
@@ -22,6 +23,8 @@ const (
 	// atLeast is how many times as fast the application must become: half of what is possible, since the machine may be busy.
 	atLeast   = factor / 2.0
 	demoLimit = 5 * time.Minute
+	// stopPatience is how long an application may take to commit and to close its state.
+	stopPatience = 30 * time.Second
 
 	// The orders are written in parts, which end at these numbers.
 	endBefore = 600  // one task counts them
@@ -37,7 +40,7 @@ const (
 type demo struct {
 	*screen
 	lab      *Lab
-	instance *instance
+	instance *jvm.Process
 	orders   Orders
 	written  int
 }
@@ -62,7 +65,8 @@ func Demo(ctx context.Context, bin, dir string, out io.Writer, terminal bool) (r
 		return false, err
 	}
 	d.say("starting examples/streams/CountOrders.java with 8 threads; its topic has one partition, and an order takes 20 ms")
-	if d.instance, err = startInstance(program, filepath.Join(dir, demoApp), nil, d.lab.daemon.Bootstrap(), "orders", demoApp); err != nil {
+	files := jvm.Options{Disk: filepath.Join(dir, demoApp)}
+	if d.instance, err = jvm.Program(program).With(jvm.LogWarnings).Start(files, d.lab.daemon.Bootstrap(), "orders", demoApp); err != nil {
 		return false, err
 	}
 	defer d.instance.Kill()
@@ -103,7 +107,7 @@ func (d *demo) play(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.instance.stop() // anything that it writes now would show in its counts
+	return d.instance.StopWithin(stopPatience) // anything that it writes now would show in its counts
 }
 
 func (d *demo) write(ctx context.Context, end int) error {
@@ -125,7 +129,7 @@ func (d *demo) count(ctx context.Context, end int) error {
 			d.show(fmt.Sprintf("%4d of %d orders counted, %3.0f/s", counted, len(d.orders), float64(counted-before)/time.Since(last).Seconds()))
 		}
 		before, last = counted, time.Now()
-		return counted >= int64(end), errors.Join(err, d.instance.running())
+		return counted >= int64(end), errors.Join(err, d.instance.Running())
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -107,7 +106,7 @@ func TestStreamsGroupUnderKills(t *testing.T) {
 				}
 				instances[victim] = g.start(victim + 1)
 				until(t, "the instance has tasks again", func(context.Context) (bool, error) {
-					return slices.ContainsFunc(slices.Concat(instances[victim].ask("standbys"), instances[victim].ask("tasks")), isTask), nil
+					return slices.ContainsFunc(slices.Concat(instances[victim].AskList("standbys"), instances[victim].AskList("tasks")), isTask), nil
 				})
 				dead = l.killLeader(t, round%4 >= 2)
 				g.advances("the leader is killed while tasks move back")
@@ -166,9 +165,9 @@ func isTask(word string) bool { return len(word) == 3 && word[1] == '_' }
 func (g *ledger) shared(instances []*questioned) {
 	g.t.Helper()
 	until(g.t, "each instance has half of the tasks, and standbys of the others", func(context.Context) (bool, error) {
-		first, second := instances[0].ask("tasks"), instances[1].ask("tasks")
+		first, second := instances[0].AskList("tasks"), instances[1].AskList("tasks")
 		return len(first) == ledgerTasks && len(second) == ledgerTasks &&
-			slices.Equal(first, instances[1].ask("standbys")) && slices.Equal(second, instances[0].ask("standbys")), nil
+			slices.Equal(first, instances[1].AskList("standbys")) && slices.Equal(second, instances[0].AskList("standbys")), nil
 	})
 }
 
@@ -178,10 +177,10 @@ func (g *ledger) answersQueries(instances []*questioned) {
 	until(g.t, "queries find every count", func(context.Context) (bool, error) {
 		counts := map[string][]string{}
 		for _, i := range instances {
-			counts[i.port] = i.ask("counts")
+			counts[i.port] = i.AskList("counts")
 		}
 		for _, i := range instances {
-			ports := i.ask("owners " + strings.Join(g.customers, " "))
+			ports := i.AskList("owners " + strings.Join(g.customers, " "))
 			for n, c := range g.customers {
 				if len(ports) != len(g.customers) || !slices.Contains(counts[ports[n]], fmt.Sprintf("%s=%d", c, g.orders()/len(g.customers))) {
 					return false, nil
@@ -207,7 +206,7 @@ func TestProtocolChangesAndBack(t *testing.T) {
 			var instance *questioned
 			for _, step := range steps {
 				if instance != nil {
-					require.NoError(t, instance.stop())
+					require.NoError(t, instance.StopWithin(stopPatience))
 					g.gone()
 				}
 				protocol, direct := strings.CutSuffix(step, " on Kafka")
@@ -238,7 +237,7 @@ func TestTasksWithAnEmptyStoreMove(t *testing.T) {
 			for n, tasks := range []int{4, 2} {
 				instance, begin := app.start(n+1), time.Now()
 				until(t, "the instance has its share", func(context.Context) (bool, error) {
-					return len(instance.ask("tasks")) == tasks && instance.ask("state")[0] == "RUNNING", nil
+					return len(instance.AskList("tasks")) == tasks && instance.AskList("state")[0] == "RUNNING", nil
 				})
 				until(t, "the table is in its changelog", func(ctx context.Context) (bool, error) {
 					topics, err := l.kafka.ListTopics(ctx)
@@ -279,14 +278,14 @@ func TestAStatelessStreamsGroupMovesToAView(t *testing.T) {
 	app.results(half)
 	args := []string{"--group", app.name, "--to", shown}
 	requireRefusal(t, "member", args...)
-	require.NoError(t, instance.stop())
+	require.NoError(t, instance.StopWithin(stopPatience))
 	app.gone()
 	require.NoError(t, orders.Produce(t.Context(), app.lab.cluster.Bootstrap(), topic, half, len(orders)))
 	move(t, args...)
 	app.settings = append(app.settings, "topic="+shown)
 	instance = app.start(1)
 	app.committed(orders, shown)
-	require.NoError(t, instance.stop())
+	require.NoError(t, instance.StopWithin(stopPatience))
 	var want, got []string
 	for n := range orders {
 		want = append(want, fmt.Sprint("order ", n))
@@ -310,8 +309,6 @@ func TestAJoinStopsWhenItsViewHasGrown(t *testing.T) {
 	grown, err := l.kafka.UpdatePartitions(t.Context(), 2, topic)
 	require.NoError(t, err)
 	require.NoError(t, grown.Error())
-	until(t, "the application stops", func(context.Context) (bool, error) { return slices.Contains(instance.ask("state"), "ERROR"), nil })
-	log, err := os.ReadFile(filepath.Join(app.dir(1), "log"))
-	require.NoError(t, err)
-	require.Contains(t, string(log), "is no longer co-partitioned with "+names)
+	until(t, "the application stops", func(context.Context) (bool, error) { return slices.Contains(instance.AskList("state"), "ERROR"), nil })
+	require.Contains(t, instance.Log(), "is no longer co-partitioned with "+names)
 }

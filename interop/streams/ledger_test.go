@@ -183,8 +183,8 @@ func (g *ledger) drains() {
 func (g *ledger) ends(instances ...*questioned) {
 	g.t.Helper()
 	for _, i := range instances {
-		require.NoError(g.t, i.running())
-		require.NoError(g.t, i.stop())
+		require.NoError(g.t, i.Running())
+		require.NoError(g.t, i.StopWithin(stopPatience))
 	}
 	require.NoError(g.t, produce(g.t.Context(), g.lab.cluster.Bootstrap(), g.name+"-results", []*kgo.Record{{Value: []byte(lastRecord)}}))
 	g.read("at the end", func(last string) bool { return last == lastRecord })

@@ -43,7 +43,7 @@ func (m *mover) runBefore(orders Orders, results int) {
 	m.produce(orders, 0, len(orders))
 	m.before.results(results)
 	m.before.caughtUp()
-	require.NoError(m.t, instance.stop())
+	require.NoError(m.t, instance.StopWithin(stopPatience))
 	m.before.gone()
 }
 
@@ -167,8 +167,8 @@ func TestStateMovesFromAViewThatHasGrown(t *testing.T) {
 			grown, err := lab.kafka.UpdatePartitions(t.Context(), tt.after, topic)
 			require.NoError(t, err)
 			require.NoError(t, grown.Error())
-			until(t, "the application stops", func(context.Context) (bool, error) { return slices.Contains(instance.ask("state"), "ERROR"), nil })
-			require.NoError(t, instance.stop())
+			until(t, "the application stops", func(context.Context) (bool, error) { return slices.Contains(instance.AskList("state"), "ERROR"), nil })
+			require.NoError(t, instance.StopWithin(stopPatience))
 			before.gone()
 			require.NoError(t, orders.Produce(t.Context(), lab.cluster.Bootstrap(), topic, third, 2*third))
 

@@ -2,12 +2,13 @@ package streams
 
 import (
 	"context"
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // An application goes over from a topic to its view and takes its state along: it goes on where it was, and reads nothing again.
@@ -49,7 +50,7 @@ func moveToAView(t *testing.T, protocol, topology string) {
 		args = append(args, "--to", shownTable)
 	}
 	requireRefusal(t, "member", args...)
-	require.NoError(t, instance.stop())
+	require.NoError(t, instance.StopWithin(stopPatience))
 	before.gone()
 	move(t, args...)
 	after.start(1)
@@ -96,8 +97,6 @@ func requireRefusal(t *testing.T, says string, args ...string) {
 
 func tryMove(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	lab := open(t)
-	args = append([]string{"views", "move", "--bootstrap", lab.daemon.Bootstrap()}, args...)
-	out, err := exec.CommandContext(t.Context(), lab.bin, args...).CombinedOutput()
-	return string(out), err
+	operator := testbed.Operator{Bed: &testbed.Bed{T: t, Daemons: open(t).daemon}, Patience: patience}
+	return operator.Try(append([]string{"views", "move"}, args...)...)
 }

@@ -25,7 +25,7 @@ func TestInstancesShareAView(t *testing.T) {
 	app := newApplication(t, "sharing", "count", shown)
 	instances := []*questioned{app.start(1), app.start(2)}
 	until(t, "each has half of the tasks", func(context.Context) (bool, error) {
-		first, second := instances[0].ask("tasks"), instances[1].ask("tasks")
+		first, second := instances[0].AskList("tasks"), instances[1].AskList("tasks")
 		all := slices.Sorted(slices.Values(slices.Concat(first, second)))
 		return len(first) == 4 && slices.Equal(all, allTasks), nil
 	})
@@ -40,11 +40,11 @@ func TestInstancesShareAView(t *testing.T) {
 
 	has := map[string][]string{}
 	for _, i := range instances {
-		has[i.port] = i.ask("keys")
+		has[i.port] = i.AskList("keys")
 	}
 	require.Len(t, slices.Concat(slices.Collect(maps.Values(has))...), len(customers), "each key is in one place")
 	for _, i := range instances {
-		ports := i.ask("owners " + strings.Join(customers, " "))
+		ports := i.AskList("owners " + strings.Join(customers, " "))
 		require.Len(t, ports, len(customers))
 		for n, c := range customers {
 			require.Contains(t, has[ports[n]], c)
@@ -70,7 +70,7 @@ func TestInstancesDie(t *testing.T) {
 			has := func(i *questioned, question string, tasks int) {
 				t.Helper()
 				until(t, fmt.Sprintf("an instance has %d %s", tasks, question), func(context.Context) (bool, error) {
-					return len(i.ask(question)) == tasks, nil
+					return len(i.AskList(question)) == tasks, nil
 				})
 			}
 			more()

@@ -142,7 +142,7 @@ func (g *scaleOut) stillWarming(when string) {
 	g.t.Helper()
 	g.advances(when)
 	g.warming(when)
-	for _, task := range g.next.ask("tasks") {
+	for _, task := range g.next.AskList("tasks") {
 		require.NotEqual(g.t, "0_", task[:2], when)
 	}
 }
@@ -150,10 +150,10 @@ func (g *scaleOut) stillWarming(when string) {
 // balances lets the warm-ups end, and waits until each instance runs half of the tasks.
 func (g *scaleOut) balances() {
 	g.t.Helper()
-	g.next.ask("release")
+	g.next.AskList("release")
 	g.describe("each instance has half of the tasks", func(group *httpapi.Group) bool {
 		return group.State == "Stable" && len(group.Members) == 4 && !slices.ContainsFunc([]*questioned{g.owner, g.next}, func(i *questioned) bool {
-			return len(tasksOf(group, i, httpapi.RoleActive)) != g.tasks || len(tasksOf(group, i, httpapi.RoleWarmup)) > 0 || len(i.ask("tasks")) != g.tasks
+			return len(tasksOf(group, i, httpapi.RoleActive)) != g.tasks || len(tasksOf(group, i, httpapi.RoleWarmup)) > 0 || len(i.AskList("tasks")) != g.tasks
 		})
 	})
 	g.advances("the tasks have moved")
@@ -176,7 +176,7 @@ func TestInstancesAreKilledInAWarmUp(t *testing.T) {
 	g.next.Kill()
 	g.next = g.startSlow(2) // with the same process id, usually within the session of the former threads
 	g.advances("the warming instance is killed")
-	until(t, "it runs again", func(context.Context) (bool, error) { return len(g.next.ask("standbys")) > 0, nil })
+	until(t, "it runs again", func(context.Context) (bool, error) { return len(g.next.AskList("standbys")) > 0, nil })
 	g.stillWarming("before the kill of the owner")
 	g.owner.Kill()
 	g.advances("the owner is killed")
@@ -222,7 +222,7 @@ func TestAFrozenOwnerReturns(t *testing.T) {
 // freezeInATransaction stops an instance at a moment when it has written to a changelog in an open transaction.
 func (g *scaleOut) freezeInATransaction(i *questioned) {
 	g.t.Helper()
-	changelog, tasks := g.name+"-counts-changelog", i.ask("tasks")
+	changelog, tasks := g.name+"-counts-changelog", i.AskList("tasks")
 	until(g.t, "a transaction is open", func(ctx context.Context) (open bool, err error) {
 		require.NoError(g.t, i.Signal(syscall.SIGSTOP))
 		ends, endErr := g.lab.kafka.ListEndOffsets(ctx, changelog)

@@ -7,18 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/jvm"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -26,40 +24,21 @@ const testdata = "interop/topologies/testdata/"
 
 // A host is the JVM of all applications of a test.
 type host struct {
-	url  string
-	java []string // the command for another of its classes, without that name
+	url     string
+	program jvm.Program
 }
 
 func startHost(t *testing.T) host {
-	libs, err := realkafka.Install(t.Context())
-	require.NoError(t, err)
-	java, err := suite.JavaWith(t.Context(), libs, testdata+"Host.java", testdata+"Composer.java", testdata+"Keys.java",
+	program := jvm.Compile(t, testdata+"Host.java", testdata+"Composer.java", testdata+"Keys.java",
 		testdata+"Examples.java", testdata+"Joins.java", testdata+"Spans.java", testdata+"StoreKeys.java")
-	require.NoError(t, err)
-	h := host{java: slices.Clone(java[:len(java)-1])}
-	java = slices.Insert(java, slices.Index(java, "-cp"), "-Xms512m", "-Xmx1g", "-Djava.io.tmpdir="+t.TempDir(), "-Dlog4j2.configurationFile=testdata/log4j2.properties")
-	ports := make(chan string, 1)
-	cmd := exec.Command(java[0], java[1:]...)
-	cmd.Stderr = createLog(t, testbed.LogDir(t), "applications")
-	cmd.Stdout = testbed.Lines(func(line []byte) {
-		if port, ok := strings.CutPrefix(string(line), "port "); ok {
-			ports <- port
-		}
-	})
-	select {
-	case port := <-ports:
-		h.url = "http://127.0.0.1:" + port
-		return h
-	case <-testbed.StartProcess(t, "the host", cmd).Done():
-	case <-time.After(*patience):
-	}
-	require.FailNow(t, "the host does not start")
-	return h
+	o := jvm.Options{Disk: t.TempDir(), Log: filepath.Join(testbed.LogDir(t), "applications.log"), Patience: *patience}
+	port := program.With("-Xms512m", "-Xmx1g", jvm.LogAsInTestdata).Run(t, o).Ask("port")
+	return host{"http://127.0.0.1:" + port, program}
 }
 
 // storeKeys returns a program for --store-key: StoreKeys.java with an argument.
 func (h host) storeKeys(layout string) string {
-	return fmt.Sprintf("'%s' StoreKeys %s", strings.Join(h.java, "' '"), layout)
+	return fmt.Sprintf("'%s' %s", strings.Join(h.program.WithMain("StoreKeys"), "' '"), layout)
 }
 
 // An application has one instance in the host.
@@ -169,7 +148,7 @@ func (a *application) drained() error {
 	if err := errors.Join(err, committed.Error()); err != nil {
 		return err
 	}
-	ends := a.offsets(a.Admin().ListEndOffsets, s.sources()...)
+	ends := a.EndOffsets(s.sources()...)
 	var rest kadm.Offsets
 	for _, end := range ends.Offsets().Sorted() {
 		at, _ := committed.Lookup(end.Topic, end.Partition)

@@ -1,17 +1,13 @@
 package topologies
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // One application has each operator that holds results back. Some wait at each step, and must be emitted once: through two scalings,
@@ -50,19 +46,13 @@ func TestHeldResults(t *testing.T) {
 // moveBack gives the subject a new id, without a factor.
 func (r *run) moveBack() {
 	r.subject.stop()
-	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
-	defer cancel()
-	command := func(args ...string) ([]byte, error) {
-		return exec.CommandContext(ctx, testbed.Binary(), append(args, "--bootstrap", r.Daemons.Bootstrap())...).CombinedOutput()
-	}
 	if r.librdkafka {
-		out, err := command("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
+		out, err := r.Try("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
 		require.Error(r.T, err)
-		require.Contains(r.T, string(out), "another partitioner")
+		require.Contains(r.T, out, "another partitioner")
 	}
 	id := r.prefix + "moved"
-	out, err := command("views", "move", "--streams", "--group", r.subject.id, "--to", r.input(r.nodes[0]), "--application-id", id)
-	require.NoError(r.T, err, "%s", out)
+	r.Must("views", "move", "--streams", "--group", r.subject.id, "--to", r.input(r.nodes[0]), "--application-id", id)
 	r.subject.id, r.subject.settings["application.id"] = id, id
 	r.tasks = tasks{r.input(r.nodes[0]): r.partitions}
 }

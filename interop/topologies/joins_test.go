@@ -5,9 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
-	"os/exec"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -174,29 +172,20 @@ func (r *joinRun) scaleTo(factor int, killed scale.Phase) {
 			}
 		}
 	})
-	command := testbed.StartStepper(r.T, "streams scale", r.scaleCommand(r.T.Context(), r.subject.id, factor, r.flags...), r.T.Logf)
-	reached := command.RunUntil(*patience, func() bool { return strings.Contains(command.Printed, "phase: "+killed.String()) })
-	require.True(r.T, reached, "the command has ended before the phase %s: %s", killed, command.Printed)
-	command.Kill()
+	r.killScaling(killed, r.subject.id, factor, r.flags...)
 	require.Empty(r.T, r.streamsScale(r.subject.id, factor, r.flags...))
 	r.expectTasks(factor)
 }
 
 func (r *joinRun) moveBack() {
 	r.subject.stop()
-	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
-	defer cancel()
-	command := func(args ...string) ([]byte, error) {
-		return exec.CommandContext(ctx, testbed.Binary(), append(args, "--bootstrap", r.Daemons.Bootstrap())...).CombinedOutput()
-	}
 	if !r.orders.whole {
-		out, err := command("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
+		out, err := r.Try("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
 		require.Error(r.T, err)
-		require.Contains(r.T, string(out), "views move --streams")
+		require.Contains(r.T, out, "views move --streams")
 	}
 	id := r.prefix + "moved"
-	out, err := command("views", "move", "--streams", "--group", r.subject.id, "--to", r.topicOf("orders"), "--to", r.topicOf("customers"), "--application-id", id)
-	require.NoError(r.T, err, "%s", out)
+	r.Must("views", "move", "--streams", "--group", r.subject.id, "--to", r.topicOf("orders"), "--to", r.topicOf("customers"), "--application-id", id)
 	r.subject.id, r.subject.settings["application.id"] = id, id
 	r.expectTasks(1)
 }

@@ -50,7 +50,7 @@ func (r keptRun) source() {
 	flags := r.proposed(2, "--store=node5=window")
 	require.Equal(r.T, []string{"--store=node5=window", "--store=node2=keep"}, flags)
 	r.execute(scaling{factor: 2, killed: scale.Cut}, plan{flags: flags, tasks: r.tasksOf(map[int]int{0: 1, 5: 2})})
-	require.Contains(r.T, r.succeeds("groups", "describe", r.subject.id, "--http", r.Daemons.Nodes[0].HTTP), "(kept: "+r.topicOf(0)+")")
+	require.Contains(r.T, r.describe(r.subject.id), "(kept: "+r.topicOf(0)+")")
 
 	r.add(node{Op: "table"}, node{Op: "joinTable", With: 6}, node{Op: "to", From: 7})
 	r.goesOn("with a new table in the kept part", 31, map[int]int{0: 1, 5: 2, 6: 1})
@@ -58,7 +58,7 @@ func (r keptRun) source() {
 	r.execute(scaling{factor: 4}, plan{flags: r.proposed(4, flags[0]), tasks: r.tasksOf(map[int]int{0: 1, 5: 4, 6: 1})})
 
 	r.finish()
-	out, err := r.command("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap(), "--bootstrap", r.Daemons.Bootstrap())
+	out, err := r.Try("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
 	require.Error(r.T, err)
 	require.Contains(r.T, out, "would not start on Kafka")
 	r.moveTo("--to", r.topicOf(0), "--to", r.topicOf(6))
@@ -94,14 +94,14 @@ func (r keptRun) fixedSize() {
 	r.reset()
 	r.execute(scaling{factor: 4}, plan{flags: r.proposed(4), tasks: r.tasksOf(map[int]int{0: 4, 3: 2})})
 	r.finish()
-	r.succeeds("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap(), "--bootstrap", r.Daemons.Bootstrap())
+	r.Must("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
 
 	// The reference cannot start on the grown input, so its results are final.
 	r.subject.settings["bootstrap.servers"] = r.Kafka.Bootstrap()
 	r.subject.groups = r.Admin()
 	r.subject.start(r.release)
-	r.until("it has its tasks on Kafka", func() error { return r.subject.status().runs(r.tasks) })
-	r.until("it has nothing to read there", r.subject.drained)
+	r.Until("it has its tasks on Kafka", func() error { return r.subject.status().runs(r.tasks) })
+	r.Until("it has nothing to read there", r.subject.drained)
 }
 
 // announced adds a source with composite keys, which is kept ahead of its release.
@@ -125,8 +125,8 @@ func (r keptRun) merged() {
 	former := r.release
 	r.add(node{Op: "merge", With: 2}, node{Op: "tumbling", From: 4, Grace: longGrace})
 	r.subject.start(r.release)
-	r.until("the release is told why it gets no tasks", func() error {
-		if out := r.succeeds("groups", "describe", r.subject.id, "--http", r.Daemons.Nodes[0].HTTP); !strings.Contains(out, "in one sub-topology") {
+	r.Until("the release is told why it gets no tasks", func() error {
+		if out := r.describe(r.subject.id); !strings.Contains(out, "in one sub-topology") {
 			return errors.New(out)
 		}
 		return nil
@@ -145,7 +145,7 @@ func (r keptRun) grown() {
 	grown, err := r.Admin().UpdatePartitions(r.T.Context(), 3, r.topicOf(0))
 	require.NoError(r.T, err)
 	require.NoError(r.T, grown.Error())
-	r.until("the reference has followed", func() error { return r.reference.status().runs(r.tasksOf(map[int]int{0: 3})) })
+	r.Until("the reference has followed", func() error { return r.reference.status().runs(r.tasksOf(map[int]int{0: 3})) })
 	r.partitions = 3
 	r.producer = r.Producer(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	r.tasks = r.tasksOf(map[int]int{0: 6, 2: 2})
@@ -213,7 +213,7 @@ func (r *pair) reset() {
 		deleted, err := r.Admin().DeleteTopics(r.T.Context(), internal()...)
 		require.NoError(r.T, err)
 		require.NoError(r.T, deleted.Error())
-		r.until("the topics are deleted", func() error {
+		r.Until("the topics are deleted", func() error {
 			if left := internal(); len(left) > 0 {
 				return fmt.Errorf("%q are left", left)
 			}
@@ -227,10 +227,10 @@ func (r *pair) reset() {
 
 func (r keptRun) requirePurged(id int) {
 	topic := r.topicOf(id)
-	end := r.offsets(r.Admin().ListEndOffsets, topic)[topic][0].Offset
-	r.until("the kept repartition topic is purged", func() error {
+	end := r.EndOffsets(topic)[topic][0].Offset
+	r.Until("the kept repartition topic is purged", func() error {
 		r.resume("before a purge") // a task purges only when it commits
-		if start := r.offsets(r.Admin().ListStartOffsets, topic)[topic][0].Offset; start < end {
+		if start := r.Offsets(r.Admin().ListStartOffsets, topic)[topic][0].Offset; start < end {
 			return fmt.Errorf("it begins at %d, before %d", start, end)
 		}
 		return nil
@@ -239,6 +239,6 @@ func (r keptRun) requirePurged(id int) {
 
 func (r keptRun) moveTo(flags ...string) {
 	id := r.prefix + "moved"
-	r.succeeds(append([]string{"views", "move", "--streams", "--group", r.subject.id, "--application-id", id, "--bootstrap", r.Daemons.Bootstrap()}, flags...)...)
+	r.Must(append([]string{"views", "move", "--streams", "--group", r.subject.id, "--application-id", id}, flags...)...)
 	r.subject.id, r.subject.settings["application.id"] = id, id
 }

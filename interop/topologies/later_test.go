@@ -24,7 +24,7 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 			r.pair = newPair(t, host, "later-"+name, setup{protocol: c.protocol, guarantee: "at_least_once", encoding: "string", stores: "InMemory"}, r)
 			r.prepare()
 			r.restartWithBacklog(7)
-			r.until("both have caught up", func() error { return errors.Join(r.subject.drained(), r.reference.drained()) })
+			r.Until("both have caught up", func() error { return errors.Join(r.subject.drained(), r.reference.drained()) })
 			require.Empty(t, r.streamsScale(r.subject.id, 2, "--assume-plain-topology", "--assume-earliest"))
 
 			r.unjoined = false
@@ -47,8 +47,8 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 
 // flagsAskedFor waits until the subject has tasks, or groups describe asks to keep its new sources. It returns those flags.
 func (r *pair) flagsAskedFor() (flags []string) {
-	r.until("the release runs, or is told why not", func() error {
-		out := r.succeeds("groups", "describe", r.subject.id, "--http", r.Daemons.Nodes[0].HTTP)
+	r.Until("the release runs, or is told why not", func() error {
+		out := r.describe(r.subject.id)
 		if _, advice, asks := strings.Cut(out, "this release adds a foreign-key join"); asks {
 			flags = keepFlags(advice)
 		} else if len(r.subject.status().Assigned) == 0 {

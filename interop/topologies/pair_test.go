@@ -67,7 +67,7 @@ func newPair(t *testing.T, h host, name string, s setup, work workload) *pair {
 	if s.daemon != "" {
 		options.Prepare = func(n *lab.Node) { n.Bin = s.daemon }
 	}
-	r.Bed = testbed.Start(t, options)
+	r.rig = newRig(testbed.Start(t, options))
 	t.Cleanup(r.deleteTopics)
 	r.producer = r.Producer(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	r.epoch = time.Now().Add(-2 * time.Hour).Truncate(time.Hour)
@@ -103,7 +103,7 @@ func (r *pair) begin() {
 	for topic, n := range r.reference.status().tasks() {
 		r.tasks[strings.Replace(topic, r.reference.id, r.subject.id, 1)] = n
 	}
-	r.until("the application has committed", func() error { return errors.Join(r.subject.status().runs(r.tasks), r.subject.drained()) })
+	r.Until("the application has committed", func() error { return errors.Join(r.subject.status().runs(r.tasks), r.subject.drained()) })
 }
 
 func (r *pair) restartWithBacklog(rounds int) {
@@ -129,10 +129,7 @@ func (s scaling) String() string {
 func (r *pair) execute(s scaling, p plan) {
 	r.underLoad(func() {
 		if s.killed != scale.None {
-			command := testbed.StartStepper(r.T, "streams scale", r.scaleCommand(r.T.Context(), r.subject.id, s.factor, p.flags...), r.T.Logf)
-			reached := command.RunUntil(*patience, func() bool { return strings.Contains(command.Printed, "phase: "+s.killed.String()) })
-			require.True(r.T, reached, "the command has ended before the phase %s", s.killed)
-			command.Kill()
+			r.killScaling(s.killed, r.subject.id, s.factor, p.flags...)
 		}
 		require.Empty(r.T, r.streamsScale(r.subject.id, s.factor, p.flags...), "the dry run has passed")
 	})
@@ -174,10 +171,10 @@ func (r *pair) underLoad(f func()) {
 // compare waits until the subject has all its tasks, and the final results of the reference.
 func (r *pair) compare(moment string) {
 	r.T.Helper()
-	r.until("the reference has caught up "+moment, r.reference.drained)
+	r.Until("the reference has caught up "+moment, r.reference.drained)
 	want := r.due(r.reference)
 	require.GreaterOrEqual(r.T, len(want), r.round*inputKeys)
-	r.until("the results are those of plain Kafka "+moment, func() error {
+	r.Until("the results are those of plain Kafka "+moment, func() error {
 		return errors.Join(r.subject.status().runs(r.tasks), r.due(r.subject).equal(want))
 	})
 	r.compared = r.round

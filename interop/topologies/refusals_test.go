@@ -139,9 +139,9 @@ func (r *pair) footprint() []string {
 	}
 	topics := r.topics(r.T.Context(), r.subject.id+"-", r.inputPrefix())
 	var ends kadm.ListedOffsets
-	r.until("the last transaction has its markers", func() error {
-		stable := r.offsets(r.Admin().ListCommittedOffsets, topics...)
-		ends = r.offsets(r.Admin().ListEndOffsets, topics...)
+	r.Until("the last transaction has its markers", func() error {
+		stable := r.Offsets(r.Admin().ListCommittedOffsets, topics...)
+		ends = r.EndOffsets(topics...)
 		for _, end := range ends.Offsets().Sorted() {
 			if stable[end.Topic][end.Partition].Offset != end.At {
 				return fmt.Errorf("it is open in %s", end.Topic)
@@ -160,7 +160,7 @@ func (r *pair) footprint() []string {
 func (r *pair) shape() (lines []string) {
 	ctx := r.T.Context()
 	topics := r.topics(ctx, r.subject.id+"-", r.inputPrefix())
-	for topic, partitions := range r.offsets(r.Admin().ListEndOffsets, topics...) {
+	for topic, partitions := range r.EndOffsets(topics...) {
 		lines = append(lines, fmt.Sprintf("%s has %d partitions", topic, len(partitions)))
 	}
 	configs, err := r.Admin().DescribeTopicConfigs(ctx, topics...)

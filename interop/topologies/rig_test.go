@@ -3,21 +3,18 @@ package topologies
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
@@ -30,16 +27,10 @@ func TestMain(m *testing.M) {
 }
 
 // A rig is a daemon beside the shared Kafka.
-type rig struct{ *testbed.Bed }
+type rig struct{ testbed.Operator }
 
-// until repeats a check until it returns nil. Unlike with Await, the check may fail the test at once.
-func (r rig) until(event string, check func() error) {
-	r.T.Helper()
-	deadline := time.Now().Add(*patience)
-	for err := check(); err != nil; err = check() {
-		require.True(r.T, time.Now().Before(deadline), "waited in vain until %s: %v", event, err)
-		time.Sleep(2 * testbed.Interval)
-	}
+func newRig(bed *testbed.Bed) rig {
+	return rig{testbed.Operator{Bed: bed, Patience: *patience, Pause: 2 * testbed.Interval}}
 }
 
 // streamsScale runs the command, and returns its error message; "" if it has succeeded.
@@ -72,34 +63,20 @@ func (r rig) scaleCommand(ctx context.Context, id string, factor int, flags ...s
 	return exec.CommandContext(ctx, r.Daemons.Nodes[0].Bin, args...)
 }
 
-func (r rig) command(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(r.T.Context(), *patience)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, testbed.Binary(), args...).CombinedOutput()
-	return string(out), err
+// killScaling starts the command, and kills it at the beginning of a phase.
+func (r rig) killScaling(at scale.Phase, id string, factor int, flags ...string) {
+	r.T.Helper()
+	command := testbed.StartStepper(r.T, "streams scale", r.scaleCommand(r.T.Context(), id, factor, flags...), r.T.Logf)
+	reached := command.RunUntil(*patience, func() bool { return strings.Contains(command.Printed, "phase: "+at.String()) })
+	require.True(r.T, reached, "the command has ended before the phase %s: %s", at, command.Printed)
+	command.Kill()
 }
 
-func (r rig) succeeds(args ...string) string {
-	out, err := r.command(args...)
+// describe returns what groups describe prints.
+func (r rig) describe(id string) string {
+	out, err := r.Run("groups", "describe", id, "--http", r.Daemons.Nodes[0].HTTP)
 	require.NoError(r.T, err, out)
 	return out
-}
-
-// offsets calls one of the methods of the admin client that list offsets.
-func (r rig) offsets(list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (listed kadm.ListedOffsets) {
-	r.T.Helper()
-	r.until("Kafka lists offsets", func() (err error) {
-		listed, err = list(r.T.Context(), topics...)
-		return errors.Join(err, listed.Error())
-	})
-	return listed
-}
-
-func createLog(t *testing.T, dir, name string) *os.File {
-	file, err := os.Create(filepath.Join(dir, name+".log"))
-	require.NoError(t, err)
-	t.Cleanup(func() { file.Close() })
-	return file
 }
 
 // results has the last value of each entry of a table, and the number of times that each record of a stream was written.
@@ -146,7 +123,7 @@ func (r rig) newOutput(topic string) *output {
 // read returns the committed results, after the transactions that are open now have ended.
 func (o *output) read() results {
 	o.T.Helper()
-	end := o.offsets(o.Admin().ListEndOffsets, o.topic)[o.topic][0].Offset
+	end := o.EndOffsets(o.topic)[o.topic][0].Offset
 	ctx, cancel := context.WithTimeout(o.T.Context(), *patience)
 	defer cancel()
 	for o.next < end {

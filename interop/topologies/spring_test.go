@@ -1,11 +1,9 @@
 package topologies
 
 import (
-	"context"
 	_ "embed"
 	"fmt"
-	"os"
-	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/jvm"
 	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
@@ -30,8 +28,7 @@ const springPartitions = 2
 func TestSpringCloudStream(t *testing.T) {
 	libs, err := realkafka.InstallMaven(t.Context(), "spring-streams", springProject)
 	require.NoError(t, err)
-	java, err := suite.JavaWith(t.Context(), libs, testdata+"spring/Visits.java")
-	require.NoError(t, err)
+	java := jvm.CompileWith(t, libs, testdata+"spring/Visits.java")
 	for name, factor := range map[string]int{"kafka": 1, "scaled": 4} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -78,15 +75,15 @@ func TestSpringCloudStream(t *testing.T) {
 type spring struct {
 	*output
 	id, bootstrap, logs string
-	java                []string
+	java                jvm.Program
 	groups              *kadm.Client // of its coordinator
 	disks               [2]string
-	instances           map[int]springInstance
+	instances           map[int]jvm.Instance
 	want                results
 }
 
-func newSpring(t *testing.T, java []string, throughDaemon bool) *spring {
-	s := &spring{java: java, logs: testbed.LogDir(t), disks: [2]string{t.TempDir(), t.TempDir()}, instances: map[int]springInstance{}, want: results{}}
+func newSpring(t *testing.T, java jvm.Program, throughDaemon bool) *spring {
+	s := &spring{java: java, logs: testbed.LogDir(t), disks: [2]string{t.TempDir(), t.TempDir()}, instances: map[int]jvm.Instance{}, want: results{}}
 	options := testbed.Options{Topic: testbed.Topic{Partitions: springPartitions}, Dir: s.logs}
 	bed := testbed.New(t, options)
 	s.bootstrap = bed.Kafka.Bootstrap()
@@ -95,28 +92,23 @@ func newSpring(t *testing.T, java []string, throughDaemon bool) *spring {
 		s.bootstrap = bed.Daemons.Bootstrap()
 	}
 	s.id = "visits-of-" + bed.Topic
-	s.output = rig{bed}.newOutput("counts-of-" + bed.Topic)
+	s.output = newRig(bed).newOutput("counts-of-" + bed.Topic)
 	s.groups = kadm.NewClient(testbed.NewClient(t, s.bootstrap))
 	return s
 }
 
 func (s *spring) start(instance, release int) {
-	name := fmt.Sprintf("instance-%d-release-%d", instance, release)
-	cmd := exec.Command(s.java[0], slices.Concat([]string{"-Djava.io.tmpdir=" + s.disks[instance]}, s.java[1:], []string{
-		fmt.Sprint("--release=", release), "--spring.application.name=" + s.id,
-		"--spring.cloud.stream.kafka.streams.binder.brokers=" + s.bootstrap,
-		"--spring.cloud.stream.bindings.count-in-0.destination=" + s.Topic,
-		"--spring.cloud.stream.bindings.count-out-0.destination=" + s.topic,
-	})...)
-	log := createLog(s.T, s.logs, name)
-	cmd.Stderr = log
-	s.instances[instance] = springInstance{testbed.StartProcess(s.T, name, cmd), log.Name()}
+	log := filepath.Join(s.logs, fmt.Sprintf("instance-%d-release-%d.log", instance, release))
+	s.instances[instance] = s.java.Run(s.T, jvm.Options{Disk: s.disks[instance], Log: log},
+		fmt.Sprint("--release=", release), "--spring.application.name="+s.id,
+		"--spring.cloud.stream.kafka.streams.binder.brokers="+s.bootstrap,
+		"--spring.cloud.stream.bindings.count-in-0.destination="+s.Topic,
+		"--spring.cloud.stream.bindings.count-out-0.destination="+s.topic,
+	)
 }
 
 func (s *spring) stop(instance int) {
-	ctx, cancel := context.WithTimeout(s.T.Context(), *patience)
-	defer cancel()
-	require.NoError(s.T, s.instances[instance].Stop(ctx))
+	require.NoError(s.T, s.instances[instance].StopWithin(*patience))
 	delete(s.instances, instance)
 }
 
@@ -134,16 +126,12 @@ func (s *spring) visit(release int) {
 	s.Produce(s.Direct, records)
 }
 
-// await is until for instances that must stay alive meanwhile.
+// await is Until for instances that must stay alive meanwhile.
 func (s *spring) await(event string, check func() error) {
 	s.T.Helper()
-	s.until(event, func() error {
+	s.Until(event, func() error {
 		for number, instance := range s.instances {
-			select {
-			case <-instance.Done():
-				s.T.Fatalf("instance %d has ended before %s: %v", number, event, instance.Err())
-			default:
-			}
+			require.NoError(s.T, instance.Running(), "instance %d, before %s", number, event)
 		}
 		return check()
 	})
@@ -178,7 +166,7 @@ func (s *spring) awaitTasks(topic string, tasks int) {
 		}
 		var assigned []string
 		for _, instance := range s.instances {
-			assigned = append(assigned, instance.assigned(s.T))
+			assigned = append(assigned, lastAssigned(instance))
 		}
 		if slices.Contains(assigned, "") || strings.Count(" "+strings.Join(assigned, " "), " "+topic+"-") != tasks {
 			return fmt.Errorf("the instances have %q", assigned)
@@ -187,19 +175,12 @@ func (s *spring) awaitTasks(topic string, tasks int) {
 	})
 }
 
-type springInstance struct {
-	*testbed.Process
-	log string // a path
-}
-
 var assignment = regexp.MustCompile(`Assigned partitions: +\[(.*)\]`)
 
-// assigned returns the partitions that the instance has logged last. DescribeGroups shows only real ones.
-func (i springInstance) assigned(t *testing.T) (partitions string) {
-	log, err := os.ReadFile(i.log)
-	require.NoError(t, err)
-	for _, match := range assignment.FindAllSubmatch(log, -1) {
-		partitions = string(match[1])
+// lastAssigned returns the partitions that an instance has logged last. DescribeGroups shows only real ones.
+func lastAssigned(instance jvm.Instance) (partitions string) {
+	for _, match := range assignment.FindAllStringSubmatch(instance.Log(), -1) {
+		partitions = match[1]
 	}
 	return partitions
 }
@@ -207,8 +188,8 @@ func (i springInstance) assigned(t *testing.T) (partitions string) {
 // awaitPurge waits until Kafka has deleted records from each partition of a topic that has had any.
 func (s *spring) awaitPurge(topic string) {
 	s.await(topic+" is purged", func() error {
-		starts := s.offsets(s.Admin().ListStartOffsets, topic)[topic]
-		for p, end := range s.offsets(s.Admin().ListEndOffsets, topic)[topic] {
+		starts := s.Offsets(s.Admin().ListStartOffsets, topic)[topic]
+		for p, end := range s.EndOffsets(topic)[topic] {
 			if end.Offset > 0 && starts[p].Offset == 0 {
 				s.visit(2) // an instance purges only after a commit
 				s.awaitCounts()

@@ -44,7 +44,7 @@ import org.apache.kafka.streams.state.WindowStore;
 /**
  * Applications of Kafka Streams, for the tests of views and of streams groups: {@code java Streams TOPOLOGY NAME=VALUE...}, where the names are those of
  * settings of Kafka Streams and of the parameters below. Results go to the topic {@code <application id>-results}. A line on standard
- * input is a question about this instance, and gets one line in answer.
+ * input, {@code TAG QUESTION}, asks about this instance, and gets the line {@code TAG ANSWER}.
  */
 public final class Streams {
   private static final Serde<String> STRING = Serdes.String();
@@ -127,7 +127,8 @@ public final class Streams {
     streams.start();
     BufferedReader questions = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String question; (question = questions.readLine()) != null;) {
-      answers.println("answer " + answer(streams, question.split(" ")));
+      String[] tagged = question.split(" ", 2);
+      answers.println(tagged[0] + " " + answer(streams, tagged[1].split(" ")));
     }
   }
 

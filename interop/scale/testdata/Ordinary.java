@@ -22,7 +22,7 @@ import org.apache.kafka.streams.state.QueryableStoreTypes;
 /**
  * Small applications whose results a scaling could change, all in one process. Each line on standard input is {@code start ID TOPOLOGY
  * NAME=VALUE...}, {@code stop ID} or {@code tasks ID}, and is answered by the number of that application's running tasks. {@code entries ID}
- * counts the entries of its store.
+ * counts the entries of its store. A tag precedes each line, and its answer.
  */
 public final class Ordinary {
   /** Reads keys in several forms and writes one, as a serde of JSON does. It ignores all that follows a semicolon. */
@@ -38,7 +38,8 @@ public final class Ordinary {
     Map<String, KafkaStreams> applications = new HashMap<>();
     BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String line; (line = lines.readLine()) != null;) {
-      String[] words = line.split(" ");
+      String[] tagged = line.split(" ", 2);
+      String[] words = tagged[1].split(" ");
       if (words[0].equals("start")) {
         applications.put(words[1], start(words));
       }
@@ -47,11 +48,11 @@ public final class Ordinary {
         streams.close();
       }
       if (words[0].equals("entries")) {
-        answers.println(entries(streams));
+        answers.println(tagged[0] + " " + entries(streams));
         continue;
       }
       boolean running = streams.state() == KafkaStreams.State.RUNNING;
-      answers.println(running ? streams.metadataForLocalThreads().stream().mapToInt(thread -> thread.activeTasks().size()).sum() : 0);
+      answers.println(tagged[0] + " " + (running ? streams.metadataForLocalThreads().stream().mapToInt(thread -> thread.activeTasks().size()).sum() : 0));
     }
   }
 

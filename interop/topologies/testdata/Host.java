@@ -17,8 +17,8 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 
 /**
- * Runs many applications in one JVM, which saves their starts. It prints its port, and serves POST /start/ID, /status/ID and /stop/ID.
- * Each responds with the application's status.
+ * Runs many applications in one JVM, which saves their starts. It answers the line "TAG port" with "TAG PORT", and serves
+ * POST /start/ID, /status/ID and /stop/ID there. Each responds with the application's status.
  */
 public final class Host {
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -29,7 +29,7 @@ public final class Host {
     server.setExecutor(Executors.newCachedThreadPool());
     server.createContext("/", Host::serve);
     server.start();
-    System.out.println("port " + server.getAddress().getPort());
+    System.out.println(IO.readln().split(" ")[0] + " " + server.getAddress().getPort());
   }
 
   private static void serve(HttpExchange exchange) throws IOException {
