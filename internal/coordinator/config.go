@@ -24,8 +24,6 @@ type Config struct {
 	// transaction.version that every daemon serves. Without both, TxnOffsetCommit gets COORDINATOR_NOT_AVAILABLE.
 	Transactions       txn.Kafka
 	TransactionVersion func() int16
-	// Gated has no effect.
-	Gated func() bool
 
 	// Metrics is the result of [NewMetrics].
 	Metrics *Metrics

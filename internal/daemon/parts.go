@@ -67,7 +67,6 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Advancer:           advancer,
 		Transactions:       p.txns,
 		TransactionVersion: p.transactionVersion,
-		Gated:              func() bool { return p.AllSupport(feature.Gate) },
 		GroupConfig:        p.directory.GroupConfig,
 		StreamsConfig:      p.directory.StreamsConfig,
 	})
