@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -54,7 +55,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
-	next.NoMerge = next.NoMerge && (current.NoMerge || m.leader.Config.Lanes.AllKeepNoMerge())
+	next.NoMerge = next.NoMerge && (current.NoMerge || m.leader.Config.Reached(version.V2))
 	// A first split may be applied before this record, which must not pass for a forced one then.
 	maySplit := !current.ForcedOff() && m.image.Group(name).SplitPartitions() == nil
 	next.Level = next.Mode == lane.Off && !s.EndParks && (maySplit || m.lanes.MayLevel(name))

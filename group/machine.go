@@ -36,7 +36,6 @@ type Machine struct {
 
 // New returns a machine with an empty image. It is not the leader until Lead.
 func New(cfg Config) *Machine {
-	cfg.Lanes.Enabled = cfg.Lanes.Enabled || cfg.Lanes.Ready != nil
 	m := &Machine{loaded: make(map[string]*loadedGroup), upserting: make(map[string][]awaiting), awaited: make(map[sender]string)}
 	m.image = image.New(func(name string, im *image.Group) {
 		if g := m.loaded[name]; g != nil {

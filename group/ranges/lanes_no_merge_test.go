@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -27,14 +28,14 @@ func TestTheLeaderKeepsTheChoiceOfAnotherOperator(t *testing.T) {
 }
 
 func TestNoMergeOutlastsTheModeOffOnlyIfAllDaemonsKnowTheRecord(t *testing.T) {
-	upgraded := false
-	w := newLaneWorld(t, func(c *group.Config) { c.Lanes.KeepsNoMerge = func() bool { return upgraded } })
-	for _, upgraded = range []bool{false, true} {
+	var common version.Version
+	w := newLaneWorld(t, func(c *group.Config) { c.ClusterVersion = func() version.Version { return common } })
+	for _, common = range []version.Version{version.V1, version.V2} {
 		w.setMode(lane.NoMerge)
 		w.setMode(lane.Off)
-		require.Equal(t, upgraded, w.Leader.Image().LaneSwitch(w.group).NoMerge)
+		require.Equal(t, common == version.V2, w.Leader.Image().LaneSwitch(w.group).NoMerge)
 	}
-	upgraded = false // a node is joining
+	common = version.V1 // a node is joining
 	w.setMode(lane.Off)
 	require.Equal(t, lane.NoMerge, w.enable(lane.On).Mode)
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/cluster/feature"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
@@ -36,14 +35,10 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		}
 		return ""
 	}
-	groups.Positions = func() bool { return p.AllSupport(feature.Positions) }
-	groups.Lanes.Ready = func() bool { return p.AllSupport(feature.Lanes) }
+	groups.ClusterVersion = p.ClusterVersion
+	groups.Lanes.Enabled = true
 	groups.Lanes.Inspects = true
-	groups.Lanes.Upgraded = func() bool { return p.AllSupport(feature.Lanes2) }
-	groups.Lanes.Parks = func() bool { return p.AllSupport(feature.Parks) }
-	groups.Lanes.KeepsNoMerge = func() bool { return p.AllSupport(feature.NoMerge) }
 	groups.Lanes.Groups = p.laneGroups.match
-	groups.Streams.Ready = func() bool { return p.AllSupport(feature.Streams) }
 	groups.Streams.Layout = p.views.Layout
 	bridge, err := p.homes.Open(registry)
 	if err != nil {

@@ -65,6 +65,3 @@ func (c *Config) configuredPeers() (addrs []string) {
 	}
 	return addrs
 }
-
-// AllSupport reports whether the cluster has reached a version.
-func (p *process) AllSupport(v version.Version) bool { return p.ClusterVersion() >= v }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 )
 
 // DrainPolicy decides the owner of a range that is not released in time.
@@ -61,8 +62,13 @@ type Config struct {
 	IsView func(topic string) bool
 	// TopicOfView returns the topic that a view shows, or "" for another name; nil: not known. It must not block.
 	TopicOfView func(name string) string
+	// ClusterVersion returns the version that all daemons have; nil: the current one. It must not block.
+	ClusterVersion func() version.Version
+}
 
-	Positions func() bool // ignored; it goes with its wiring in package daemon
+// Reached reports whether the records of a version may be written. A daemon below that version would exit at the first of them.
+func (c *Config) Reached(v version.Version) bool {
+	return c.ClusterVersion == nil || c.ClusterVersion() >= v
 }
 
 // LaneConfig holds the settings of lanes. Its functions must not block.
@@ -72,17 +78,9 @@ type LaneConfig struct {
 	AnyHost bool                    // group.lanes.scope=client-id: a member's client id is shown lanes from any host
 	// AllRequests is group.lanes.shown.to=all: producers with a member's client id are shown lanes too.
 	AllRequests bool
-	// KeepsNoMerge reports whether every daemon knows the record of lanes that are off and remember no-merge; nil: they do.
-	KeepsNoMerge func() bool
 	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.
 	Inspects bool
-
-	// These are never called, and go with their wiring in package daemon. Until then, a Ready that is set means Enabled.
-	Ready, Upgraded, Parks func() bool
 }
-
-// AllKeepNoMerge is the result of [LaneConfig.KeepsNoMerge].
-func (c *LaneConfig) AllKeepNoMerge() bool { return c.KeepsNoMerge == nil || c.KeepsNoMerge() }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
 const NewMemberJoinTimeout = 5 * time.Minute

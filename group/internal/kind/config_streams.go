@@ -16,8 +16,6 @@ type StreamsConfig struct {
 	AcceptableLag      int           // acceptable.recovery.lag, in records
 
 	Layout func(topic string) string // the config view.layout of a view, "" for any other topic; nil: there are no views
-
-	Ready func() bool // ignored; it goes with its wiring in package daemon
 }
 
 // The heartbeat and assignment intervals are those of consumer groups.
