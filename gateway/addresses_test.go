@@ -85,7 +85,7 @@ func TestEveryAddressIsKnown(t *testing.T) {
 		switch what {
 		case "rewritten":
 			newest := kmsg.ResponseForKey(key).MaxVersion()
-			require.True(t, NeedsRewrite(key, newest), f)
+			require.True(t, needsRewrite(key, newest), f)
 		case "own":
 			require.Equal(t, wire.Own, wire.ClassOf(key), f)
 		}

@@ -12,10 +12,6 @@ import (
 // errAddress is returned instead of a response that could leak a broker's address.
 var errAddress = errors.New("cannot rewrite the addresses in this response")
 
-// NeedsRewrite reports whether the responses of an API and version can carry addresses of brokers, so that they have to be read whole
-// and go through Rewrite. ApiVersions is not among them; see EditAPIVersions.
-func NeedsRewrite(key, version int16) bool { return apiOf(key).hasAddresses(version) }
-
 // Rewrite replaces the brokers' addresses in a response body with the advertised ones. A broker without a port is left out, and its
 // partitions get LEADER_NOT_AVAILABLE. The result may be body itself if nothing changed; body is never modified. After an error the
 // response is malformed, and must not reach the client.

@@ -171,7 +171,7 @@ func TestRewriteIsTheOracle(t *testing.T) {
 		d := idleDirectory(t, p)
 		for key, newest := range decodedAPIs() {
 			for version := range newest + 1 {
-				if !NeedsRewrite(key, version) {
+				if !needsRewrite(key, version) {
 					continue
 				}
 				for seed := range uint64(40) {
@@ -208,7 +208,7 @@ func TestRewriteNoAddressGetsThrough(t *testing.T) {
 			pr := kmsg.NewPtrProduceResponse()
 			pr.Brokers = []kmsg.ProduceResponseBroker{{NodeID: 1, Host: realHost}, {NodeID: 2, Host: realHost}}
 			for _, resp := range []kmsg.Response{m, f, c, q, pr} {
-				if version > apiOf(resp.Key()).maxVersion || !NeedsRewrite(resp.Key(), version) {
+				if version > apiOf(resp.Key()).maxVersion || !needsRewrite(resp.Key(), version) {
 					continue
 				}
 				resp.SetVersion(version)
@@ -234,7 +234,7 @@ func TestRewriteRefusesWhatItDoesNotKnow(t *testing.T) {
 func TestRewriteTruncated(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	for key, newest := range decodedAPIs() {
-		if !NeedsRewrite(key, newest) {
+		if !needsRewrite(key, newest) {
 			continue
 		}
 		body := newRandom(3).message(kmsg.ResponseForKey(key), newest)
@@ -252,7 +252,7 @@ func TestRewriteTruncated(t *testing.T) {
 func FuzzRewrite(f *testing.F) {
 	for key, newest := range decodedAPIs() {
 		for version := range newest + 1 {
-			if NeedsRewrite(key, version) {
+			if needsRewrite(key, version) {
 				f.Add(key, version, newRandom(uint64(version)).message(kmsg.ResponseForKey(key), version))
 			}
 		}
@@ -262,7 +262,7 @@ func FuzzRewrite(f *testing.F) {
 	require.NoError(f, err)
 	f.Cleanup(d.Close)
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		if version < 0 || !NeedsRewrite(key, version) || version > apiOf(key).maxVersion {
+		if version < 0 || !needsRewrite(key, version) || version > apiOf(key).maxVersion {
 			return
 		}
 		got, err := d.Rewrite(key, version, body)
@@ -340,3 +340,5 @@ func BenchmarkProduceWithoutEndpoints(b *testing.B) {
 		}
 	}
 }
+
+func needsRewrite(key, version int16) bool { return apiOf(key).hasAddresses(version) }

@@ -28,7 +28,7 @@ func BenchmarkOwn(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/%d", name, inFlight), func(b *testing.B) {
 				client, server := tcpPair(b)
 				cfg := Config{}.Defaults()
-				c := NewConn(&cfg, server, 0, newFakeUp(), answerer{})
+				c := newTestConn(&cfg, server, 0, newFakeUp(), answerer{})
 				end := make(chan error, 1)
 				go func() { end <- c.Run() }()
 				burst := bytes.Repeat(frame, inFlight)

@@ -95,22 +95,8 @@ type Conn struct {
 var errClosing = errors.New("the connection is closed")
 
 // NewConn returns a Conn for nc, which does nothing until [Conn.Run]. broker is the id of the broker whose port the client came to, or -1
-// for the bootstrap port. cfg must be a result of [Config.Defaults]. Unless up is an [AuthorizingUpstream], every request is permitted.
-func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *Conn {
-	authorizing, ok := up.(AuthorizingUpstream)
-	if !ok {
-		authorizing = permitAll{up}
-	}
-	c := NewAuthorizedConn(cfg, nc, broker, authorizing, local)
-	// The wrapper permitAll hides the optional interfaces of up, so they are taken from up itself.
-	c.peeker, _ = up.(Peeker)
-	c.produces, _ = up.(ProducePeeker)
-	return c
-}
-
-// NewAuthorizedConn is [NewConn] for callers that depend on authorization. With it, an upstream that lacks Permit is a compile error;
-// NewConn would silently permit every request.
-func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
+// for the bootstrap port. cfg must be a result of [Config.Defaults].
+func NewConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
 	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker}
 	c.SetPeer(nc.RemoteAddr())
 	c.peeker, _ = up.(Peeker)

@@ -169,7 +169,7 @@ func TestLeaver(t *testing.T) {
 		client, server := tcpPair(t)
 		cfg := Config{}.Defaults()
 		l := leaver{make(localChan, 1), make(chan struct{})}
-		c := NewConn(&cfg, server, 3, newFakeUp(), l)
+		c := newTestConn(&cfg, server, 3, newFakeUp(), l)
 		end := make(chan error, 1)
 		go func() { end <- c.Run() }()
 		_, err := client.Write(join(1))

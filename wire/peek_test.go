@@ -19,7 +19,7 @@ func TestPeekSelectsRequestsByContent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		up, cfg := newFakeUp(), Config{}.Defaults()
 		client, server := memoryPair(t)
-		r := &rig{t: t, nc: client, conn: NewConn(&cfg, server, 3, peekingUp{up}, nil)}
+		r := &rig{t: t, nc: client, conn: newTestConn(&cfg, server, 3, peekingUp{up}, nil)}
 		go func() { _ = r.conn.Run() }()
 		defer r.conn.Close()
 		fetch := func(corr int32, text string) []byte {

@@ -189,7 +189,7 @@ func newRigAt(t testing.TB, cfg *Config, up *fakeUp) *rig {
 func newRigOn(t testing.TB, cfg *Config, up *fakeUp, client, server net.Conn) *rig {
 	t.Helper()
 	r := &rig{t: t, nc: client, up: up, local: make(localChan, 1000), end: make(chan error, 1)}
-	r.conn = NewConn(cfg, server, 3, r.up, r.local)
+	r.conn = newTestConn(cfg, server, 3, r.up, r.local)
 	go func() { r.end <- r.conn.Run() }()
 	t.Cleanup(func() { r.conn.Close() })
 	return r
@@ -313,3 +313,20 @@ func (r *rig) ended() error {
 }
 
 func answer(req *Request) { req.Reply(req.Msg.ResponseKind()) }
+
+// newTestConn is [NewConn] for any upstream. One that does not authorize permits every request.
+func newTestConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *Conn {
+	authorizing, ok := up.(AuthorizingUpstream)
+	if !ok {
+		authorizing = permitAll{up}
+	}
+	c := NewConn(cfg, nc, broker, authorizing, local)
+	// The wrapper permitAll hides the optional interfaces of up, so they are taken from up itself.
+	c.peeker, _ = up.(Peeker)
+	c.produces, _ = up.(ProducePeeker)
+	return c
+}
+
+type permitAll struct{ Upstream }
+
+func (permitAll) Permit(*Request) (Permission, error) { return Permission{}, nil }

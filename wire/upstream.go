@@ -116,6 +116,3 @@ type AuthorizingUpstream interface {
 	Permit(req *Request) (Permission, error)
 }
 
-type permitAll struct{ Upstream }
-
-func (permitAll) Permit(*Request) (Permission, error) { return Permission{}, nil }
