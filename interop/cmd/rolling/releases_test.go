@@ -106,6 +106,15 @@ func TestReleasesBeforeTheLastAreRefused(t *testing.T) {
 			m.restart(first, old)
 			m.commitsThrough(first)
 
+			t.Log("it is upgraded while the others are down, and put back")
+			require.NoError(t, m.Stop())
+			first.Bin = current
+			require.NoError(t, first.Start(ctx))
+			require.NoError(t, m.Start(ctx, m.Others(first)...))
+			m.prints("leader none known(?s:.*)refused: node 2 runs release .*"+steps, "status", "--http", first.HTTP)
+			m.restart(first, old)
+			m.commitsThrough(m.Nodes...)
+
 			t.Log("all are stopped, and two start with this release")
 			require.NoError(t, m.Stop())
 			for _, n := range m.Others(late) {
