@@ -39,19 +39,19 @@ demo-lanes: build ## demos: plain consumers of one partition go from 1 to 8 and 
 	@exec bin/coordinatord demo --lanes
 
 cluster: build-notice ## demos: three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C (KAFKA=fake: needs only Go)
-	@exec go run ./internal/test/lab/cmd/cluster --kafka $(KAFKA)
+	@exec go run ./test/lab/cmd/cluster --kafka $(KAFKA)
 
-# Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
+# Packages of one goroutine, tests included (test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = $(filter ./group ./group/%,$(PACKAGES)) \
-	./assignment ./internal/auth/acl ./internal/balance ./internal/cluster/nodes ./internal/codec ./internal/codec/consumerproto \
+SERIAL = $(filter ./internal/group ./internal/group/%,$(PACKAGES)) \
+	./assignment ./internal/auth/acl ./internal/lane/balance ./internal/cluster/nodes ./internal/codec ./internal/codec/consumerproto \
 	./internal/dev/oracle ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/home ./internal/lane ./internal/lane/probe \
-	./internal/streams/fence ./internal/streams/scale ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim \
-	./internal/test/sim ./internal/view ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
+	./internal/streams/fence ./internal/streams/scale ./internal/streams/tasks ./internal/streams/topology ./test/groupsim \
+	./test/sim ./internal/view ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 serial-packages:
 	@echo $(SERIAL)
 # These tests check a daemon that is built without the race detector, or read source files. The detector would only slow them down.
-BLACK_BOX = ./internal/test/abuse ./internal/test/arch ./internal/test/crash ./internal/test/linear
+BLACK_BOX = ./test/abuse ./test/arch ./test/crash ./test/linear
 TEST = go test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0
@@ -59,10 +59,10 @@ export GORACE ?= atexit_sleep_ms=0
 export RAPID_SEED ?= 1
 
 # make test leaves to make test-long the packages of LONG, but for SMOKE_TESTS, and the tests that long-tests.txt names.
-LONG = $(filter-out ./internal/test/arch,$(filter ./internal/test/%,$(PACKAGES))) ./internal/dev/demo
+LONG = $(filter-out ./test/arch,$(filter ./test/%,$(PACKAGES))) ./internal/dev/demo
 SMOKE_TESTS = ^(TestDevSaysWhatToTypeNext|TestServeLifecycle|TestReferencePages|TestThreeDaemonsElectALeader)$$
-LONG_TESTS = ^($(shell awk '/^\./ {print $$2}' internal/test/long-tests.txt | paste -sd'|' -))$$
-WITH_LONG_TESTS = $(sort $(shell awk '/^\./ {print $$1}' internal/test/long-tests.txt))
+LONG_TESTS = ^($(shell awk '/^\./ {print $$2}' test/long-tests.txt | paste -sd'|' -))$$
+WITH_LONG_TESTS = $(sort $(shell awk '/^\./ {print $$1}' test/long-tests.txt))
 PACKAGES = $(patsubst github.com/coordinatord/coordinatord/%,./%,$(shell go list -e -find ./...))
 plain = $(filter $(BLACK_BOX) $(SERIAL),$(1))
 race = -race $(filter-out $(BLACK_BOX) $(SERIAL),$(1))
@@ -76,7 +76,7 @@ test-long: ## everyday: the other tests that need no more: daemons as processes,
 quick-race quick-plain: quick-%:
 	@$(TEST) -skip '$(LONG_TESTS)' $(call $*,$(filter-out $(LONG),$(PACKAGES)))
 quick-smoke:
-	@$(TEST) -run '$(SMOKE_TESTS)' -race ./internal/test/e2e
+	@$(TEST) -run '$(SMOKE_TESTS)' -race ./test/e2e
 long-packages-race long-packages-plain: long-packages-%:
 	@$(TEST) -skip '$(SMOKE_TESTS)' $(call $*,$(LONG))
 long-tests-race long-tests-plain: long-tests-%:
@@ -84,7 +84,7 @@ long-tests-race long-tests-plain: long-tests-%:
 
 # make test runs these too. The flags are the same, so that nothing is compiled twice.
 DOCS_TESTS = ^Test(Reference|Docs|LinksAndDocs|Readme|TheProtocolPage|.*Documented)
-WITH_DOCS_TESTS = ./cmd/coordinatord ./internal/daemon/setting ./internal/test/arch ./internal/test/e2e ./wire ./wire/krframe ./worker
+WITH_DOCS_TESTS = ./cmd/coordinatord ./internal/daemon/setting ./test/arch ./test/e2e ./wire ./wire/krframe ./worker
 docs-check: ## everyday: the tests that compare the docs with the code, and follow their links
 	@$(TEST) -run '$(DOCS_TESTS)' $(call plain,$(WITH_DOCS_TESTS))
 	@$(TEST) -run '$(DOCS_TESTS)' $(call race,$(WITH_DOCS_TESTS))
@@ -99,7 +99,7 @@ verify: bin/jobs ## everyday: every job that has not passed on this code; hours,
 jobs: bin/jobs ## everyday: list the jobs, with their results on this code
 	@exec bin/jobs -list -jobs '$(value JOBS)'
 bin/jobs:
-	@go build -o $@ ./internal/test/jobs
+	@go build -o $@ ./test/jobs
 
 # make interop SUITE=NAME runs the target interop-NAME; make sim and make selftest take KIND likewise.
 run-part = $(if $(filter $@-$(2),$(TABLE_TARGETS)),exec bin/jobs -run $@-$(2),echo "make $@: $(1) must be one of"; $(call describe,part,$@-) | sort; test '$(2)' = list)

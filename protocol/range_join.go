@@ -1,8 +1,8 @@
 package protocol
 
 import (
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )

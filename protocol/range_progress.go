@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 

@@ -1,6 +1,6 @@
 package protocol
 
-import "github.com/coordinatord/coordinatord/group/image"
+import "github.com/coordinatord/coordinatord/internal/group/image"
 
 // Topic is the metadata of a Kafka topic.
 type Topic struct {

@@ -22,8 +22,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	"github.com/coordinatord/coordinatord/internal/test/golden"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	"github.com/coordinatord/coordinatord/test/golden"
 )
 
 // checksums has one for each file below a directory.

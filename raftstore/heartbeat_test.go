@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 // breakpoint stops whoever logs a message, once: Raft's main loop, at a place where nothing else can be done to it.

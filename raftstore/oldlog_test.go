@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
-	"github.com/coordinatord/coordinatord/internal/test/golden"
+	"github.com/coordinatord/coordinatord/test/golden"
 )
 
 // walCases were written by raft-wal itself, with appends of five entries and segments of 8 KiB. Each is a shard's directory.

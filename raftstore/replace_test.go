@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 // replace gives a follower an empty directory, by the procedure of docs/guides/cluster.md, and returns when it votes and is up to date.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/test/leak"
+	"github.com/coordinatord/coordinatord/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/internal/test/leak"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/test/lab"
+	"github.com/coordinatord/coordinatord/test/leak"
+	"github.com/coordinatord/coordinatord/test/realkafka"
 )
 
 // daemonBinary builds the daemon once for all tests.

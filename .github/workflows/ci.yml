@@ -49,7 +49,7 @@ jobs:
       - id: list
         shell: bash
         run: |
-          names=$(go run ./internal/test/jobs -list -tier full | jq -Rnc '[inputs | split(" ")[0]]')
+          names=$(go run ./test/jobs -list -tier full | jq -Rnc '[inputs | split(" ")[0]]')
           echo "jobs=$names" >> "$GITHUB_OUTPUT"
 
   nightly:

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/coordinatord/coordinatord/internal/attention"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
 )
 
 // commandWords returns the command line of cmd without one flag. A secret is replaced by a placeholder.

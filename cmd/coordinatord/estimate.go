@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
-	"github.com/coordinatord/coordinatord/internal/estimate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/ops/estimate"
 )
 
 // maxSampleRecords bounds the memory of an estimate, which is up to 400 bytes for each different key.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/estimate"
+	"github.com/coordinatord/coordinatord/internal/ops/estimate"
 )
 
 // barWidth is the length of the longest bar, in characters. The table then fits into 80 columns.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/estimate"
+	"github.com/coordinatord/coordinatord/internal/ops/estimate"
 )
 
 func TestProgressLine(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 )
 
 // runsDaemon annotates commands that take the daemon's settings: a key of the file that such a command lacks is an error.

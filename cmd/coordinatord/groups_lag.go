@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // recordsText is the cell LAG-RECORDS: "~" marks an estimate, "?" a failed measurement, and it is empty if nothing was measured.

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // printLanes prints the state of a group's lanes, and the owner of each range.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // printRanges prints the workers and key ranges of a range group.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // printStreamsMembers shows the statuses of a streams group, its members with their tasks by role, its warm-up tasks and its sub-topologies.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/attention"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // maxShownStalls keeps the description short in an outage, which stalls every partition.

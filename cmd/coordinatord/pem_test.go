@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/test/testca"
+	"github.com/coordinatord/coordinatord/test/testca"
 )
 
 // TestCommandsReadPEMAsTheDaemonDoes gives them one file with a byte order mark, the CA first, and a key.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coordinatord/coordinatord/internal/attention"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // statusReport is the JSON output of status.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coordinatord/coordinatord/internal/attention"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // attention requests the groups that need attention. A failure becomes part of the list, and leaves time for the rest of the status.

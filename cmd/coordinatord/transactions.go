@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/daemon"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // transactionVersionValue is auto, or a level.

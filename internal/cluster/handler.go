@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/replicated"
+	"github.com/coordinatord/coordinatord/internal/cluster/replicated"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

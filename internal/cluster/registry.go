@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/replicated"
+	"github.com/coordinatord/coordinatord/internal/cluster/replicated"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"slices"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/starts"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/fetch/starts"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // The stored starts of a group are a copy of those that the leader is certain of. They outlast an election and a growth, which its

@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
-	clients "github.com/coordinatord/coordinatord/internal/test/load"
+	"github.com/coordinatord/coordinatord/internal/group"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
+	clients "github.com/coordinatord/coordinatord/test/load"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )

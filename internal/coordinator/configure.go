@@ -3,7 +3,7 @@ package coordinator
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/group"
 )
 
 // Configure changes the group settings; see [group.Machine.Configure]. change must set all that an earlier one has, since only the last

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // imagesPerTurn bounds how long [Loop.ReadGroups] keeps the loop from clients' requests.

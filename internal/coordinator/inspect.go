@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"context"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // ChangePark parks, retries or skips a slot. After an error the change may still be stored.

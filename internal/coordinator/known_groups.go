@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // knownGroups publishes the names of the groups that the image stores, whose lanes are switched on, or whose deletion has yet to reach

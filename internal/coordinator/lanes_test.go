@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 // modelLanes is a cluster whose daemons apply each table at once. The log of partition p ends at 100+p, in leader epoch 3.

@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // ErrNotStored is the error of [Loop.Replicate] for a record that another change of its group, or an election, has overtaken.

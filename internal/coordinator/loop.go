@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/group"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/raftstore"
 )

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 )
 
 // noticeLog writes a line for each notice, and counts it. Notices that clients can cause at will are

@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	clients "github.com/coordinatord/coordinatord/internal/test/load"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	clients "github.com/coordinatord/coordinatord/test/load"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"context"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // Release sets the step of a group that returns to Kafka; see [event.Release]. ReleaseClose also removes all members, whether they have

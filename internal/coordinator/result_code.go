@@ -1,8 +1,8 @@
 package coordinator
 
 import (
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // resultCode is the code that a result is counted under: its own, or the first one inside that is not None.

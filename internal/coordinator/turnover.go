@@ -3,8 +3,8 @@ package coordinator
 import (
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/internal/lag/stall"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
 )
 
 // pollTimeout is in the reason with which Java's heartbeat thread leaves the group for a consumer that hangs.

@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/coordinatord/coordinatord/assignment"
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	"github.com/coordinatord/coordinatord/internal/test/leak"
+	"github.com/coordinatord/coordinatord/internal/group"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/raftstore"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	"github.com/coordinatord/coordinatord/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }

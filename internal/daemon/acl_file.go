@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 )
 
 // aclFile caches the permissions of anonymous clients. With it, a daemon that starts while Kafka is unreachable can serve the groups.

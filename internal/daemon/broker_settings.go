@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
+	"github.com/coordinatord/coordinatord/internal/gateway"
+	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 

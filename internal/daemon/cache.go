@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
-	"github.com/coordinatord/coordinatord/internal/report"
+	"github.com/coordinatord/coordinatord/internal/ops/report"
 )
 
 // The values of --view-compression.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 

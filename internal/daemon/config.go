@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/auth/principal"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
+	"github.com/coordinatord/coordinatord/internal/gateway"
+	"github.com/coordinatord/coordinatord/internal/group"
 )
 
 // Config is the configuration of one daemon process. The command line fills it; [Config.Validate] reports errors by flag name.

@@ -11,7 +11,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/hostacl"
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
@@ -24,12 +23,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 	homeservice "github.com/coordinatord/coordinatord/internal/home/service"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
-	"github.com/coordinatord/coordinatord/internal/report"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/report"
 	streamsservice "github.com/coordinatord/coordinatord/internal/streams/service"
 	viewservice "github.com/coordinatord/coordinatord/internal/view/service"
 	"github.com/coordinatord/coordinatord/raftstore"

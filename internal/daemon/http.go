@@ -11,7 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // HTTPAccess configures authentication and TLS for the HTTP API.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 

@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/assignment"
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
-	"github.com/coordinatord/coordinatord/internal/report"
+	"github.com/coordinatord/coordinatord/internal/gateway"
+	"github.com/coordinatord/coordinatord/internal/ops/report"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/cluster/relay"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/gateway"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // relays are the sending and the receiving side of the relay, which forwards group requests to the leader. A single node has neither.

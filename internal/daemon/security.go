@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 )
 
 // encrypted reports whether connections to Kafka use TLS.

@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/auth/principal"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 )
 
 // ClientTLS configures TLS for client connections.

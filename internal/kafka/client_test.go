@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 func TestAllClientsTogetherLogAnErrorOnceAMinute(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	"github.com/coordinatord/coordinatord/internal/test/leak"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	"github.com/coordinatord/coordinatord/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }

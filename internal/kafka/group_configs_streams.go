@@ -3,7 +3,7 @@ package kafka
 import (
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 )
 
 // The group configs that apply to streams groups only.

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 func TestRegexesMatchOnlyListedViews(t *testing.T) {

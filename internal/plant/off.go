@@ -67,7 +67,7 @@ const (
 const (
 	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions
 	NullReleases = false // takes a heartbeat without owned partitions for one that owns none
-	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251; interop/differential must find it too
+	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251; test/interop/differential must find it too
 )
 
 // Faults of streams groups, which `make selftest` must find.
@@ -107,7 +107,7 @@ const (
 	StaleFilter = false // lets a response advance a range that was granted after its filter was sent
 )
 
-// Deviations from Kafka, which the self-test of interop/differential must find.
+// Deviations from Kafka, which the self-test of test/interop/differential must find.
 const (
 	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND
 	FollowerRejoin      = false // starts a rebalance when an unchanged follower rejoins

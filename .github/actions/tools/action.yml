@@ -21,7 +21,7 @@ runs:
         maven-version: 3.10.3
     - uses: actions/setup-node@v6
       with:
-        node-version-file: interop/page/package.json
+        node-version-file: test/interop/page/package.json
     - uses: actions/setup-python@v6
       with:
         python-version-file: .python-version

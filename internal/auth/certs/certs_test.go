@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/test/testca"
+	"github.com/coordinatord/coordinatord/test/testca"
 )
 
 // issuer returns a function that issues certificates, numbered from 1 on, in PEM.

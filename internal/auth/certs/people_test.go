@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/test/testca"
+	"github.com/coordinatord/coordinatord/test/testca"
 )
 
 const bom = "\ufeff"

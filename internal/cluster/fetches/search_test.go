@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	"github.com/coordinatord/coordinatord/internal/test/peertest"
 	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	"github.com/coordinatord/coordinatord/test/peertest"
 )
 
 func TestASearchOfAnySizeFitsIntoFrames(t *testing.T) {

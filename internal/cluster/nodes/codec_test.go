@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 func nodesSamples() map[string]*nodes.Image {

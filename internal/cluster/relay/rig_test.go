@@ -18,7 +18,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 	"github.com/coordinatord/coordinatord/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // kafkaTopics is the cache of topics together with the ids that seem deleted.

@@ -3,8 +3,8 @@ package resolver
 import (
 	"sync"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // ImageTopics mirrors the topics of the replicated image. The loop writes it, and the connections read it. Commits are checked against

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // LogEndBackoff is how long a log end offset is not requested again after a failure, so that the heartbeats of a connection do not

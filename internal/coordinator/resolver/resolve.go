@@ -3,7 +3,7 @@ package resolver
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // watchTopics periodically compares the topics of the image with Kafka's, while this node leads. Offsets are dropped only for a topic

@@ -18,7 +18,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 func startBrokers(t *testing.T, n int, opts ...kfake.Opt) (*kfake.Cluster, *Brokers) {

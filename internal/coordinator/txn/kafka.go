@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // OffsetsTopic is the topic into which Kafka writes the marker of a transaction that includes a group.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // ProbeMarkers returns nil if markers can be read, and makes Kafka create a missing [OffsetsTopic]. It tries until Kafka refuses or ctx

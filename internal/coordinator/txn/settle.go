@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // ErrResigned says that the node is no longer the leader.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 

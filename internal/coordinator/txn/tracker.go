@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // Config configures a [Tracker]. All fields are required.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/group"
 )
 
 // followed has the settings in which the daemon follows more generous brokers: 1 if that is a higher value, and -1 if a lower one.

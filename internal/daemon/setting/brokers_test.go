@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/group"
 )
 
 func TestFollowTakesOnlyMoreGenerousValuesOfUnsetSettings(t *testing.T) {

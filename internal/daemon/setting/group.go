@@ -5,7 +5,7 @@ package setting
 import (
 	"fmt"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/group"
 )
 
 func texts(g group.Config) map[string]string {

@@ -1,6 +1,6 @@
 package setting
 
-import "github.com/coordinatord/coordinatord/group"
+import "github.com/coordinatord/coordinatord/internal/group"
 
 func streams(c *group.StreamsConfig) []Setting {
 	return []Setting{

@@ -16,13 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	coordinator "github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/dev"
 	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	coordinator "github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // host is a daemon and a fake Kafka in this process.

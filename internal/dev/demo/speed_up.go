@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // plainAlone measures a plain consumer on a backlog, with nothing beside it.

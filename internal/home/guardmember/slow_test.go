@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 const roundTrip = 1200 * time.Millisecond

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // Offsets are stored by topic id, which the daemon cannot learn without DESCRIBE. A group with such a topic returns to Kafka.

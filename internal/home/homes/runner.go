@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // step holds the mirror's actions for one group, in the order of the fields.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // Kafka Streams stops without leaving, so its group keeps its members for a session. Meanwhile it may be reset or started at Kafka.

@@ -8,12 +8,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/homes"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 func TestKeySearchSparesKafka(t *testing.T) {

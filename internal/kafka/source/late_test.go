@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
 // delayFetches makes broker 0 take so long for each Fetch. It answers all other requests at once.

@@ -18,8 +18,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	"github.com/coordinatord/coordinatord/internal/test/leak"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	"github.com/coordinatord/coordinatord/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }

@@ -1,4 +1,4 @@
-// Package service runs one daemon's part in lanes and parked keys. The state machine in group/ranges decides; this package finds the
+// Package service runs one daemon's part in lanes and parked keys. The state machine in internal/group/ranges decides; this package finds the
 // facts that it asks for, and brings it the operators' commands.
 //
 //   - A survey asks all daemons about one topic: whether they have applied its lane table, and how its clients behave. A lane is granted

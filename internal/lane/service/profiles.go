@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/internal/balance"
 	"github.com/coordinatord/coordinatord/internal/fetch"
-	"github.com/coordinatord/coordinatord/internal/lag"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/lane/balance"
+	"github.com/coordinatord/coordinatord/internal/ops/lag"
 )
 
 const (

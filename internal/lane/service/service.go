@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
@@ -18,13 +17,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/home/homes"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
-	"github.com/coordinatord/coordinatord/internal/lag"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/ops/lag"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/test/bubble"
-	"github.com/coordinatord/coordinatord/internal/test/peertest"
+	"github.com/coordinatord/coordinatord/test/bubble"
+	"github.com/coordinatord/coordinatord/test/peertest"
 )
 
 func TestSurveyOfADaemonThatLags(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/cluster/replicated"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/internal/replicated"
 )
 
 const (

@@ -1,6 +1,6 @@
 // Writes the java-*.bin files beside it with Kafka's own code: record sets of each codec, compacted by its log cleaner, and one with transactions.
 //
-//	java -cp 'LIBS/*' WriteBatches.java    (LIBS: what "go run ./internal/test/realkafka/cmd/kafka install" prints)
+//	java -cp 'LIBS/*' WriteBatches.java    (LIBS: what "go run ./test/realkafka/cmd/kafka install" prints)
 import java.nio.ByteBuffer;
 import java.nio.file.*;
 import org.apache.kafka.common.compress.Compression;

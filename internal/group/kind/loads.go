@@ -1,0 +1,34 @@
+package kind
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane/balance"
+)
+
+// LoadKey names a real partition.
+type LoadKey struct {
+	Topic     string
+	ID        image.TopicID
+	Partition int32
+}
+
+// Loads is the leader's knowledge of the work in a group's partitions. It outlives a change of kind, since a backlog causes one.
+type Loads struct {
+	Logs map[LoadKey]*balance.Log
+	// UnevenUntil is the time up to which the group counts as having a backlog that its members do not share.
+	UnevenUntil time.Duration
+	ListedAt    time.Duration // when a group that is no range group last asked for log ends
+}
+
+// Of returns the log of a partition, and adds it if it is missing.
+func (l *Loads) Of(key LoadKey) *balance.Log {
+	if l.Logs == nil {
+		l.Logs = make(map[LoadKey]*balance.Log)
+	}
+	if l.Logs[key] == nil {
+		l.Logs[key] = new(balance.Log)
+	}
+	return l.Logs[key]
+}

@@ -1,0 +1,240 @@
+package observe
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+const (
+	// Open questions are asked in each round for this long after a join or a grant, and then once in busyInterval.
+	attentionSpan = time.Minute
+	busyInterval  = 5 * time.Second
+	// accessInterval renews the members' permissions.
+	accessInterval = 30 * time.Second
+	// resultTimeout is how long an inspection is not repeated while its result is awaited.
+	resultTimeout = 5 * time.Second
+	// lookBack is how long a member is taken to have had a part whose grant was not seen.
+	lookBack = 30 * time.Second
+	// minFetchVersion is the first with record batches, in which lanes are served.
+	minFetchVersion = 4
+)
+
+// Interest says how much depends on the facts of a group with lanes switched on.
+type Interest uint8
+
+// The levels of [Interest].
+const (
+	Unsplit Interest = iota // it needs no lanes now
+	Split                   // a partition is split, or is to be
+	Backlog                 // such a partition has unprocessed records
+	Probing                 // the next step of a probe may depend on a fetch
+)
+
+// Due reports whether the group is to be inspected. A group at rest is not, unless Kafka has ACLs.
+func (g *Group) Due(interest Interest, now time.Duration) bool {
+	waited, recent := now-g.askedAt, now-g.changedAt < attentionSpan
+	switch {
+	case g.askedAt > g.foundAt && waited < resultTimeout, g.inspected && waited == 0:
+		return false
+	case len(g.ended) > 0, recent && slices.ContainsFunc(g.held, func(h *holding) bool { return !h.judged }):
+		return true
+	case interest == Unsplit:
+		return false
+	case !g.inspected, interest == Probing:
+		return true
+	case g.lacksAccess():
+		return recent || waited >= busyInterval
+	}
+	return interest == Backlog && waited >= busyInterval || !g.unguarded && waited >= accessInterval
+}
+
+// lacksAccess reports whether a member is not known to have all its permissions.
+func (g *Group) lacksAccess() bool {
+	for _, m := range g.members { // the order is not seen
+		if m.unchecked && !g.unguarded {
+			return true
+		}
+	}
+	return false
+}
+
+// Inspect returns the questions about the members of an image, which must have some.
+func (g *Group) Inspect(st *image.State, im *image.Group, now time.Duration) event.Inspection {
+	g.follow(st, im, late, now)
+	g.askedAt = now
+	in := event.Inspection{Group: im.Name, AskedAt: now}
+	in.Holdings = slices.Grow(in.Holdings, len(g.ended)+len(g.held))
+	for _, h := range slices.Concat(g.ended, g.held) {
+		if h.id == (image.TopicID{}) {
+			h.id = st.PresentID(h.topic, h.id)
+		}
+		q := event.Holding{
+			Client: h.member.client, Topic: h.topic, ID: st.PresentID(h.topic, image.TopicID{}), Partition: h.partition, Range: h.slots, Number: h.number,
+			Age: now - h.GrantedAt, Low: h.low, Committed: h.committed(st, im).Offset, GrantedAt: h.GrantedAt,
+			High: h.high + 1, // some clients commit the offset of their last record
+			Held: h.withheld && h.isHeldWhole(st), Ended: h.sequence != g.sequence,
+		}
+		if h.timing != timely {
+			q.Age += lookBack
+		}
+		if h.timing != timely || h.judged {
+			q.Low.Offset = -1
+		}
+		in.Holdings = append(in.Holdings, q)
+	}
+	subscribers := make(map[string][]string)
+	for i := range im.Members {
+		for _, topic := range im.TopicsOf(i) {
+			subscribers[topic] = append(subscribers[topic], im.Members[i].MemberID)
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(subscribers)) {
+		in.Access = append(in.Access, event.TopicAccess{Topic: topic, Members: subscribers[topic]})
+	}
+	return in
+}
+
+// Take takes the result of [Group.Inspect], and reports whether a member's permissions have changed.
+func (g *Group) Take(in *event.Inspection, now time.Duration) (accessChanged bool) {
+	if in.AskedAt < g.foundAt || in.AskedAt > g.askedAt {
+		return false
+	}
+	for i := range in.Holdings {
+		found := &in.Holdings[i]
+		if h := g.grantOf(found); h != nil {
+			g.takeReading(h, found, in.AskedAt)
+			g.takeStart(h, found)
+			g.judge(h, found, in.Complete, now)
+			g.closeEnded(h, found, now)
+		}
+	}
+	accessChanged = g.takeAccess(in) || g.unguarded != in.Unguarded
+	g.foundAt, g.unguarded = in.AskedAt, in.Unguarded
+	g.inspected = true
+	return accessChanged
+}
+
+// Commits takes the member id of a commit. The progress of a partition alone may be a late commit of its former owner. A commit without
+// a member id may be that of any member.
+func (g *Group) Commits(memberID string) {
+	if g.members == nil || g.committers[memberID] || memberID != "" && g.members[memberID] == nil {
+		return
+	}
+	if g.committers == nil {
+		g.committers = make(map[string]bool)
+	}
+	if len(g.committers) > 2*len(g.members) {
+		maps.DeleteFunc(g.committers, func(id string, _ bool) bool { return g.members[id] == nil })
+	}
+	g.committers[strings.Clone(memberID)] = true
+}
+
+func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Duration) {
+	h.Idle = min(found.Idle, askedAt-h.GrantedAt)
+	h.DaemonGone = found.DaemonGone
+	if found.Fetched {
+		h.Fetched, h.Last = true, found.Last
+		h.Served = max(h.Served, found.Served)
+		h.Closed, h.Rewound = found.Closed, found.Rewound
+		h.Uncommitted = found.Uncommitted
+	}
+	if found.FirstKnown && h.timing == timely && !h.judged {
+		h.First, h.FirstKnown = found.First, true
+	}
+	m := h.member
+	if found.Own {
+		m.oldFetch, m.version = found.Version < minFetchVersion, found.Version
+	}
+	h.progressed = h.slots == keyrange.Whole() && found.Committed > h.high // the daemon advances lanes by itself
+	if h.fresh && (h.progressed && (g.committers[m.id] || g.committers[""]) || found.FirstKnown || found.Own && (h.kept || h.timing != timely)) {
+		m.reads = true
+	}
+}
+
+// judge compares the first fetch of a grant with the committed offset, once: later the application may seek as it likes.
+func (g *Group) judge(h *holding, found *event.Holding, complete bool, now time.Duration) {
+	if h.judged || !found.Own && !found.FirstKnown || !complete || found.Gap == event.GapUnknown {
+		h.doubtful = !complete || found.Fetched && found.Gap != event.GapUnknown
+		return
+	}
+	if found.Gap == event.GapRecords && (found.Low != h.low || found.High != h.high+1) {
+		return // OffsetFetch has since returned another offset
+	}
+	h.judged = true
+	g.noteFirstFetch(h, found.Gap == event.GapRecords, now)
+}
+
+func (g *Group) takeAccess(in *event.Inspection) (changed bool) {
+	if in.Unguarded {
+		return false
+	}
+	before := make(map[string]map[string]bool)
+	for _, t := range in.Access {
+		for _, id := range t.Members {
+			m := g.members[id]
+			if m == nil {
+				continue
+			}
+			if _, begun := before[id]; !begun {
+				before[id] = m.access
+				m.access, m.unchecked = make(map[string]bool), false
+			}
+			was, wasKnown := before[id][t.Topic]
+			if allowed, known := t.Allowed[id]; known {
+				m.access[t.Topic] = allowed
+				changed = changed || !wasKnown || was != allowed
+			} else if wasKnown {
+				m.access[t.Topic] = was
+			}
+			m.unchecked = m.unchecked || !m.access[t.Topic]
+		}
+	}
+	return changed
+}
+
+// MayRead reports whether a member has READ on a topic, and whether that is known.
+func (g *Group) MayRead(memberID, topic string) (allowed, known bool) {
+	if g.unguarded {
+		return true, true
+	}
+	if m := g.members[memberID]; m != nil {
+		allowed, known = m.access[topic]
+	}
+	return allowed, known
+}
+
+// Unguarded reports whether all members count as readers of all topics.
+func (g *Group) Unguarded() bool { return g.unguarded }
+
+// The longest delays of a split: for the first fetch of an owner, and for any sign of an owner that has not asked for its offsets.
+const (
+	fetchPatience  = 3 * time.Second
+	silentPatience = 10 * time.Second
+)
+
+// Patience returns how long the first split of a topic should wait for more facts, from the moment at which it was wanted.
+func (g *Group) Patience(topic string) (patience time.Duration) {
+	owned := false
+	for _, h := range g.held {
+		if h.topic != topic {
+			continue
+		}
+		owned = true
+		if h.fresh && !g.asked[h.member.client.ID] && !h.member.reads {
+			return silentPatience
+		}
+		if !h.judged {
+			patience = fetchPatience
+		}
+	}
+	if !owned && len(g.asked) == 0 {
+		return silentPatience
+	}
+	return patience
+}

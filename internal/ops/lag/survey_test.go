@@ -1,0 +1,166 @@
+package lag
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
+)
+
+// story is a group of one member on a log of 100 records, under a monitor.
+type story struct {
+	*model
+	t       *testing.T
+	group   Group
+	monitor *Monitor
+	pass    func(rounds int)
+}
+
+func (s *story) commit(offset int64) {
+	s.group.Topics, s.group.Active = readerAt("topic", offset).group().Topics, time.Now()
+	s.group.Topics[0].Whole = true
+}
+
+func (s *story) join() {
+	s.group.Members, s.group.Active = 1, time.Now()
+	s.group.Joins++
+	s.group.Lost = false
+}
+
+func (s *story) leave(timedOut bool) {
+	s.group.Members, s.group.Active = 0, time.Now()
+	s.group.Lost, s.group.Linger = timedOut, 0
+}
+
+// stays checks in each round of a time whether the group is stalled.
+func (s *story) stays(stalled bool, d time.Duration) {
+	s.t.Helper()
+	for round := range d / interval {
+		s.pass(1)
+		require.Equal(s.t, stalled, len(s.monitor.Last().Survey.Stalls) > 0, "after %v", round*interval)
+	}
+}
+
+func (s *story) stalls() {
+	s.t.Helper()
+	s.stays(false, stall.Patience)
+	s.stays(true, time.Minute)
+}
+
+func TestProvenStalls(t *testing.T) {
+	const long = 15 * time.Minute
+	for name, tell := range map[string]func(*story){
+		"a hang outlasts its members, and ends with a commit": func(s *story) {
+			s.stalls()
+			s.leave(false)
+			s.stays(true, long)
+			s.join()
+			s.stays(true, time.Minute)
+			s.commit(8)
+			s.stays(false, interval)
+		},
+		"a member times out early": func(s *story) {
+			s.stays(false, 2*interval)
+			s.leave(true)
+			s.stays(false, stall.Patience-2*interval)
+			s.stays(true, long)
+		},
+		"the only reader of a topic times out": func(s *story) {
+			s.stalls()
+			s.group.Lost, s.group.Topics[0].Whole = true, false
+			s.stays(true, long)
+		},
+		"members crash between the measurements": func(s *story) {
+			for start := range 6 {
+				s.join()
+				s.leave(false)
+				s.stays(start >= 3, 2*time.Minute)
+			}
+		},
+		"retention passes a hang": func(s *story) {
+			s.stalls()
+			s.start = 50
+			s.stays(true, time.Minute)
+		},
+		"a stop and a later start": func(s *story) {
+			s.stays(false, 2*interval)
+			s.leave(false)
+			s.stays(false, 5*time.Minute)
+			s.join()
+			s.stays(false, stall.Patience/2)
+		},
+		"a static member stops": func(s *story) {
+			s.group.Linger = 5 * time.Minute
+			s.stays(false, s.group.Linger)
+			s.leave(true)
+			s.stays(false, long)
+		},
+		"a quiet topic gets one record": func(s *story) {
+			s.stays(false, interval)
+			s.commit(100)
+			s.stays(false, long)
+			s.write(1, 1, evenKeys)
+			s.stalls()
+		},
+		"markers and aborted records": func(s *story) {
+			s.transaction(5, true)
+			s.transaction(5, false)
+			s.commit(105)
+			s.stays(false, long)
+		},
+		"a client commits its last record": func(s *story) {
+			s.stays(false, interval)
+			s.commit(99)
+			s.transaction(5, false)
+			s.stays(false, long)
+			s.write(1, 1, evenKeys)
+			s.stalls()
+		},
+		"a topic that is no longer read": func(s *story) {
+			s.group.Topics[0].Whole = false
+			s.stays(false, long)
+		},
+		"no commit": func(s *story) {
+			s.commit(-1)
+			s.answer.Positions = map[int32]readers.Position{0: {Began: -1, Last: -1}}
+			s.stays(false, long)
+			s.answer.Positions[0] = readers.Position{Began: 3, Last: 100}
+			s.stalls()
+		},
+		"an outage neither proves nor ends a stall": func(s *story) {
+			s.stays(false, interval)
+			require.Equal(s.t, 1, s.monitor.Last().Survey.Early)
+			s.listErr = errors.New("away")
+			s.stays(false, long)
+			require.Equal(s.t, 1, s.monitor.Last().Survey.Blind)
+			s.listErr = nil
+			s.stays(false, stall.Patience/2)
+			s.pass(int(stall.Patience / interval))
+			s.listErr = errors.New("away")
+			s.stays(true, long)
+		},
+		"records that cannot be read": func(s *story) {
+			s.fetchCode = kerr.TopicAuthorizationFailed.Code
+			s.stays(false, long)
+			require.Equal(s.t, 1, s.monitor.Last().Survey.Blind)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &story{model: newModel(), t: t}
+				s.write(100, 10, evenKeys)
+				s.join()
+				s.commit(7)
+				s.monitor, s.pass = startMonitor(t, s.model, func(context.Context) ([]Group, error) { return []Group{s.group}, nil })
+				tell(s)
+			})
+		})
+	}
+}

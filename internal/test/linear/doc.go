@@ -1,3 +1,0 @@
-// Package linear has only tests. They record what clients commit and fetch under each fault of internal/test/lab, and check that the
-// history is linearizable.
-package linear

@@ -1,0 +1,100 @@
+// Starts the daemons and the Kafka clients, from the programs that `make page` builds.
+
+/** @import { ChildProcess } from "node:child_process" */
+/** @import { AddressInfo } from "node:net" */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+
+/**
+ * @typedef {object} Target
+ * @property {string} url of the page
+ * @property {string} bootstrap
+ * @property {number} pid of the daemon that serves the page
+ * @property {number[]} peers the process ids of the other daemons
+ * @property {() => Promise<unknown>} restart brings that daemon back after a kill
+ */
+
+export const bin = fileURLToPath(new URL("../../../bin", import.meta.url));
+export const scratch = mkdtempSync(join(tmpdir(), "coordinatord-page-"));
+
+// The daemon would take the variables of the test harness for misspelled settings.
+const cleanEnv = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("COORDINATORD_")));
+
+/** @type {Set<ChildProcess>} */
+const running = new Set();
+process.on("exit", () => running.forEach((child) => child.kill()));
+
+/** Runs a program to its end, and rejects if it fails. @param {string} program @param {string[]} args */
+export const run = (program, ...args) => promisify(execFile)(join(bin, program), args, { env: cleanEnv, timeout: 300_000 });
+
+/** Runs a line as an operator's shell would. @param {string} line */
+export const paste = (line) => promisify(execFile)("bash", ["-c", line], { env: { ...cleanEnv, PATH: `${bin}:${cleanEnv.PATH}` }, timeout: 300_000 });
+
+/** Starts a program that runs until stopAll. @param {string} program @param {string[]} args */
+export function start(program, ...args) {
+  const child = spawn(join(bin, program), args, { env: program === "cluster" ? process.env : cleanEnv });
+  running.add(child.on("exit", () => running.delete(child)));
+  const streams = [child.stdout, child.stderr];
+  let output = "";
+  for (const stream of streams) stream.on("data", (chunk) => (output += chunk));
+  /** @type {(pattern: RegExp) => Promise<string[]>} */
+  const prints = (pattern) => new Promise((resolve, reject) => {
+    const check = () => {
+      const match = output.match(pattern);
+      if (match) resolve(match);
+    };
+    check();
+    for (const stream of streams) stream.on("data", check);
+    child.on("close", () => reject(new Error(`${program} ended without printing ${pattern}:\n${output}`)));
+  });
+  return Object.assign(child, { prints });
+}
+
+export async function stopAll() {
+  await Promise.all([...running].map((child) => child.kill() && once(child, "exit")));
+  rmSync(scratch, { recursive: true });
+}
+
+/** @param {number} n */
+async function freePorts(n) {
+  const servers = Array.from({ length: n }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const ports = servers.map((server) => /** @type {AddressInfo} */ (server.address()).port);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return ports;
+}
+
+/** One daemon with the stand-in for Kafka. @param {string[]} flags @returns {Promise<Target>} */
+export async function startDev(...flags) {
+  const [http, listen, broker] = await freePorts(3);
+  const bootstrap = `127.0.0.1:${listen}`;
+  async function restart() {
+    const daemon = start("coordinatord", "dev", "--data-dir", join(scratch, `data-${http}`), "--http", `127.0.0.1:${http}`, "--listen", bootstrap,
+      "--advertise-host", "127.0.0.1", "--broker-ports", `${broker}-${broker}`, ...flags);
+    await daemon.prints(/BOOTSTRAP=/);
+    return Number(daemon.pid);
+  }
+  return { url: `http://127.0.0.1:${http}/`, bootstrap, peers: [], pid: await restart(), restart };
+}
+
+/** What `make cluster` starts. A follower serves the page, so that group data takes the way through the leader. @returns {Promise<Target>} */
+export async function startCluster() {
+  const cluster = start("cluster");
+  const [, bootstrap] = await cluster.prints(/BOOTSTRAP=(\S+)\n/);
+  /** @param {number} id */
+  const node = (id) => cluster.prints(new RegExp(`node ${id}: process (\\d+),.* (http://[^,\\s]+),`));
+  const { leader_id } = await (await fetch(`${(await node(1))[2]}/v1/cluster`)).json();
+  const [, pid, url] = await node(leader_id === 1 ? 2 : 1);
+  const peers = (await Promise.all([1, 2, 3].map(node))).filter((match) => match[1] !== pid).map((match) => Number(match[1]));
+  function restart() {
+    cluster.kill("SIGUSR1");
+    return cluster.prints(/is back/);
+  }
+  return { url: `${url}/`, bootstrap, peers, pid: Number(pid), restart };
+}
