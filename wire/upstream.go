@@ -115,4 +115,3 @@ type AuthorizingUpstream interface {
 	// Permit authorizes a request for Local, and may cut Msg and Body down to the permitted part. Like Look, it may wait.
 	Permit(req *Request) (Permission, error)
 }
-

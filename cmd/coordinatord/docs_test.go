@@ -74,7 +74,7 @@ func TestDocsAndHelpLeaveOutTuning(t *testing.T) {
 	for where, text := range texts {
 		text = strings.ReplaceAll(text, `\-`, "-")
 		for _, name := range setting.Tuning {
-			require.False(t, strings.Contains(text, name), "%s names %s", where, name)
+			require.NotContains(t, text, name, where)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (s *Server) RefuseOldCluster(ctx context.Context, addrs []string) error {
 	return cmp.Or(AtAll(clients, func(c *Client) error {
 		n, err := c.announcement(ctx)
 		if err != nil {
-			return nil // its Raft connections are screened once it responds
+			return nil //nolint:nilerr // its Raft connections are screened once it responds
 		}
 		refusal := TooOld(&n, s.Release)
 		if refusal != nil && c.hasLeader(ctx) {

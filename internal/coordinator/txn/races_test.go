@@ -68,7 +68,7 @@ func TestR3CommitAfterTheEndOfItsTransaction(t *testing.T) {
 
 func TestR4LateCommitInTheNextTransactionOfVersion2(t *testing.T) {
 	for _, version := range []int16{5, 6} {
-		run(t, func(r *rig, k *fakeKafka) {
+		run(t, func(r *rig, _ *fakeKafka) {
 			r.answers(0, commitOf(version, 0, 10))
 			r.end(ending{commit: true, raiseEpoch: true})
 			r.answers(0, commitOf(version, 1, 20))

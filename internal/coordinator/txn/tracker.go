@@ -72,9 +72,11 @@ func (s *tracked) verdict() (image.Verdict, bool) {
 		return image.TxnCommitted, true
 	case Aborted:
 		return image.TxnAborted, true
-	default:
-		return image.TxnUnknown, s.outcome == Overwritten
+	case Overwritten:
+		return image.TxnUnknown, true
+	case Open, Stale:
 	}
+	return image.TxnUnknown, false
 }
 
 // New returns a tracker that works until ctx ends. The caller has to call [Tracker.Run].

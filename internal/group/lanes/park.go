@@ -16,15 +16,15 @@ import (
 // expectsParks reports whether a group with lanes has to be a range group whatever its members.
 func expectsParks(g *kind.Group) bool {
 	return g.Image != nil && g.Image.Ranges != nil &&
-		slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return needsCut(g, pi) }) || g.RunningProbe() != nil
+		slices.ContainsFunc(g.Image.Ranges.Partitions, needsCut) || g.RunningProbe() != nil
 }
 
 // forcesLanes reports whether a partition needs lanes even for a single member.
 func (pl *Planner) forcesLanes(key layout.Key) bool {
-	return pl.mode.Enabled() && (needsCut(pl.group, pl.partitionOf(key)) || pl.probed[key] != nil)
+	return pl.mode.Enabled() && (needsCut(pl.partitionOf(key)) || pl.probed[key] != nil)
 }
 
-func needsCut(g *kind.Group, pi *image.PartitionImage) bool {
+func needsCut(pi *image.PartitionImage) bool {
 	return pi.HasParks() || skippedIn(pi, keyrange.Whole()) != nil
 }
 
