@@ -10,7 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -117,14 +116,6 @@ func newClient(t *testing.T, bootstrap, clientID string, options ...kgo.Opt) *kg
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client
-}
-
-func createTopic(t *testing.T, kafka string, partitions int32) {
-	t.Helper()
-	admin := kadm.NewClient(newClient(t, kafka, "admin"))
-	admin.SetTimeoutMillis(int32(lab.Timeout.Milliseconds()))
-	_, err := admin.CreateTopic(t.Context(), partitions, 1, nil, topic)
-	require.NoError(t, err)
 }
 
 // anyLibrary is shown the lanes of its client id on every connection.

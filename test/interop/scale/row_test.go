@@ -94,7 +94,7 @@ func newIdleRow(t *testing.T, topology *topology, o testbed.Options) *row {
 	o.Topic.Partitions = partitions
 	o.Daemons = cmp.Or(o.Daemons, *brokers)
 	o.Args = append(o.Args, "--group.streams.session.timeout.ms=10000", "--group.streams.initial.rebalance.delay.ms=0")
-	r := &row{Operator: testbed.Operator{Bed: testbed.Start(t, o), Patience: *patience}, topology: topology, user: o.User, dir: testbed.LogDir(t)}
+	r := &row{Bed: testbed.Start(t, o), Patience: *patience, topology: topology, user: o.User, dir: testbed.LogDir(t)}
 	r.Transcript = r.logFile("commands")
 	t.Cleanup(r.deleteTopics)
 	t.Cleanup(r.keepLogs)
