@@ -26,7 +26,7 @@ type Advancer struct {
 	Apps func() scale.Apps
 	// Read calls a function with the replicated state, and waits for it.
 	Read func(func(*image.State))
-	// Ready reports whether this node leads and every daemon knows reversible records. Propose replicates them without waiting.
+	// Ready reports whether this node leads. Propose replicates advanced offsets without waiting.
 	Ready   func() bool
 	Propose func([]*image.OffsetRest)
 	// ReadsCommitted is true only if a group is known to skip the aborted records of a view. MayCompact is false only if a topic is known

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The APIs of consumer groups (KIP-848) and of streams groups (KIP-1071) are hidden until every daemon knows them.
+// The APIs of consumer groups (KIP-848) and of streams groups (KIP-1071) are hidden while Kafka has no topic ids.
 
 const (
 	keyConsumerHeartbeat = int16(kmsg.ConsumerGroupHeartbeat)
