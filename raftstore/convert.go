@@ -60,6 +60,12 @@ func (f *files) convert(cfg *Config, d *directory) error {
 		}
 		return checkFreeSpace(d.path, "a start", minFreeBytes) // openDirectory has left it to us
 	}
+	// One start by hand, as root, must not lock the daemon's own user out. Other users have access through a group, and keep it.
+	if os.Geteuid() == 0 {
+		if err := checkOwner(d.path); err != nil {
+			return err
+		}
+	}
 	from, began := d.id.LogStore, time.Now()
 	size, err := f.old.copySize()
 	if err != nil {

@@ -253,6 +253,20 @@ func TestConversionChangesNothingBesideDamage(t *testing.T) {
 	})
 }
 
+// The daemon's own user could not read the files that root would create.
+func TestRootDoesNotConvertTheLogOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a directory to another user")
+	}
+	f := fill(t)
+	age(t, f.cfg.Dir, storeBolt)
+	require.NoError(t, os.Chown(filepath.Join(f.cfg.Dir, metaFile), 65534, 65534))
+	before := checksums(t, f.cfg.Dir)
+	require.ErrorContains(t, convertOnly(f.cfg), "belong to user 65534")
+	require.Equal(t, before, checksums(t, f.cfg.Dir))
+}
+
 // fullLog fails its nth append as a full disk does.
 type fullLog struct {
 	closableLog
