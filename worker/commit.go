@@ -23,6 +23,16 @@ const maxCommitAttempts = 3
 // commit sends the progress since the last commit and, with release, releases drained ranges. It returns errRejoin if the member must
 // rejoin, errUnknownMember if it is no longer a member, ErrFenced, or the error of a rejected part, which the next commit retries.
 func (s *session) commit(ctx context.Context, release bool) error {
+	// This may be the member's last commit, so it must not leave a reset half done.
+	for {
+		before := s.e.PartialResets()
+		if err := s.commitOnce(ctx, release); err != nil || s.e.PartialResets() == before {
+			return err
+		}
+	}
+}
+
+func (s *session) commitOnce(ctx context.Context, release bool) error {
 	if !s.heart.joined() {
 		return ErrNotJoined
 	}

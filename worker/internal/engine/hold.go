@@ -130,6 +130,13 @@ func (e *Engine) Commits(o scheduler.CommitOptions) []scheduler.Commit {
 	return e.sched.Commits(e.now(), o)
 }
 
+// PartialResets is [scheduler.Scheduler.PartialResets].
+func (e *Engine) PartialResets() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.sched.PartialResets()
+}
+
 // Acked completes a commit.
 func (e *Engine) Acked(c *scheduler.Commit, answers []scheduler.Answer) {
 	e.mu.Lock()

@@ -266,10 +266,16 @@ func (sc *Scheduler) Acked(c *Commit, answers []Answer) Changes {
 	} else if taken && p.reset {
 		p.resetFrom = c.rest
 		p.reset = c.rest > 0
+		if p.reset {
+			sc.partialResets++
+		}
 	}
 	p.mergeHeld()
 	return out
 }
+
+// PartialResets counts the accepted commits that had no room for all of a reset. If a commit raises it, another one is due at once.
+func (sc *Scheduler) PartialResets() int { return sc.partialResets }
 
 // acked applies the outcome of one range of a commit to the held ranges that it overlaps.
 func (sc *Scheduler) acked(p *Partition, r keyrange.CommitRange, answer Answer, out *Changes) {

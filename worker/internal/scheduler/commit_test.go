@@ -84,5 +84,6 @@ func TestAResetReachesMoreRangesThanFitIntoACommit(t *testing.T) {
 			require.EqualValues(t, 40, stored.At(slot).Offset, "slot %d of %d", slot, count)
 		}
 		require.Empty(t, b.Commits(time.Minute, options), "the reset ends")
+		require.EqualValues(t, (count-1)/krframe.MaxRanges, b.PartialResets())
 	}
 }

@@ -59,6 +59,8 @@ type Scheduler struct {
 	seq     uint64
 	gen     uint64
 	fresh   volume // output since the last batch
+
+	partialResets int // see [Scheduler.PartialResets]
 }
 
 type slotKey struct {
