@@ -131,6 +131,24 @@ func TestADaemonLeavesItsDirectoryAloneBesideARunningOldCluster(t *testing.T) {
 	}
 }
 
+// An old daemon without a leader takes seconds to say so. An upgraded cluster would lack its majority for that long at each restart.
+func TestADaemonStartsWithoutAskingAnOldOneOnceAnotherIsUpgraded(t *testing.T) {
+	upgraded := nodes.Node{ID: 2, Settings: []nodes.Setting{{Key: "cluster-version.2", Value: "1"}}}
+	for _, c := range []struct {
+		third   nodes.Node
+		refused bool
+	}{{upgraded, false}, {ofV050, true}} {
+		cfg := founderConfig(t, 3)
+		cfg.Release = "v9"
+		cfg.Cluster[1].Addr, cfg.Cluster[2].Addr = startReleased(t, ofV040, true).addr, startReleased(t, c.third, true).addr
+		p := newProcess(cfg, zap.NewNop())
+		require.NoError(t, p.startDirectory())
+		err := p.openPeers(t.Context())
+		p.stop()
+		require.Equal(t, c.refused, err != nil, "%v", err)
+	}
+}
+
 func TestRaftIsSpokenOnlyWithV050AndLater(t *testing.T) {
 	for _, c := range []struct {
 		peer      nodes.Node

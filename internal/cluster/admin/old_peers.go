@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,7 +23,8 @@ import (
 // same. Nor are the announcements in the log: after a stop of the whole cluster they are all old.
 //
 //  1. Before a daemon opens its data directory, it asks the daemons that its settings name. If one is too old and has a leader, the
-//     cluster still runs with such daemons. This one exits, and the directory is as the old release has left it.
+//     cluster still runs with such daemons. This one exits, and the directory is as the old release has left it. If
+//     another daemon already runs this release, it does not wait for that answer.
 //  2. No Raft connection with an old daemon is used, whichever side has dialled. So neither votes for the other, or gets its records.
 //     An old daemon that returns to an upgraded cluster finds no leader, and therefore keeps no other from starting.
 //  3. An old daemon is not added to the cluster.
@@ -52,14 +54,29 @@ func (s *Server) RefuseOldCluster(ctx context.Context, addrs []string) error {
 	for i, addr := range addrs {
 		clients[i] = &Client{Dial: s.Dial, Addr: addr}
 	}
-	return cmp.Or(AtAll(clients, func(c *Client) error {
+	type report struct {
+		client *Client
+		node   nodes.Node
+		err    error
+	}
+	refusals := map[*Client]error{}
+	for _, r := range AtAll(clients, func(c *Client) report {
 		n, err := c.announcement(ctx)
-		if err != nil {
-			return nil //nolint:nilerr // its Raft connections are screened once it responds
+		return report{c, n, err}
+	})() {
+		switch {
+		case r.err != nil: // its Raft connections are screened once it responds
+		case r.node.Version() >= version.Current:
+			return nil // it has passed this check, so the upgrade is under way
+		case r.node.Version() < version.Minimum:
+			refusals[r.client] = TooOld(&r.node, s.Release)
 		}
-		refusal := TooOld(&n, s.Release)
-		if refusal != nil && c.hasLeader(ctx) {
-			return refusal
+	}
+	clients = slices.DeleteFunc(clients, func(c *Client) bool { return refusals[c] == nil })
+	return cmp.Or(AtAll(clients, func(c *Client) error {
+		s.Logger.Warn("asking a daemon of an old release whether its cluster still runs", zap.Error(refusals[c]))
+		if c.hasLeader(ctx) {
+			return refusals[c]
 		}
 		return nil
 	})()...)

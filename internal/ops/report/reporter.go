@@ -113,7 +113,10 @@ func (rep *Reporter) Cluster() httpapi.Cluster {
 	}
 	im := rep.node.Announcements()
 	for _, m := range store.Members() {
-		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter, Refused: rep.node.Refusal(m.ID)}
+		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter}
+		if !m.Alive { // one that responds has been upgraded since
+			n.Refused = rep.node.Refusal(m.ID)
+		}
 		if report, ok := im.Node(m.ID); ok {
 			n.Bootstrap = net.JoinHostPort(report.Host, strconv.Itoa(int(report.Bootstrap)))
 			n.Brokers, n.Draining = im.Brokers(m.ID), report.Draining
