@@ -51,7 +51,7 @@ func importsOfHubs(t *testing.T, pkgs []pkg) (chains []string) {
 
 func TestThePeerTransportKnowsNoFeature(t *testing.T) {
 	const transport = "internal/cluster/admin"
-	basics := []string{transport, everywhere, "internal/await", "internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/replicated"}
+	basics := []string{transport, everywhere, "internal/await", "internal/cluster", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/version", "internal/cluster/replicated"}
 	isFeature := func(name string) bool {
 		return !slices.Contains(basics, name) && !within(name, "raftstore", "internal/codec")
 	}
