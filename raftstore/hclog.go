@@ -3,6 +3,7 @@ package raftstore
 import (
 	"fmt"
 	"io"
+	"log"
 	"sync"
 	"time"
 
@@ -11,18 +12,19 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// zapSink writes the lines of the Raft library through zap, whose level applies.
-type zapSink struct {
+// hcLog lets the Raft library log through zap.
+type hcLog struct {
 	zap         *zap.Logger
+	name        string
 	singleVoter bool // the elections of a single voter are logged at debug level
-	repeats     repeats
+	implied     []any
+	repeats     *repeats
 }
 
 func newHCLog(z *zap.Logger, singleVoter bool) hclog.Logger {
-	// A sink gets every line, whatever the logger's own level.
-	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off, Output: io.Discard})
-	log.RegisterSink(&zapSink{zap: z, singleVoter: singleVoter, repeats: repeats{last: map[string]time.Time{}}})
-	return log
+	return &hcLog{
+		zap: z.Named("raft"), name: "raft", singleVoter: singleVoter, repeats: &repeats{last: map[string]time.Time{}},
+	}
 }
 
 // repeatedLines are logged by Raft several times a second while a node is unreachable or there is no majority. The number says how many
@@ -89,12 +91,12 @@ var electionLines = map[string]bool{
 }
 
 // level returns the level at which a line of Raft is logged.
-func (s *zapSink) level(l hclog.Level, msg string) zapcore.Level {
+func (h *hcLog) level(l hclog.Level, msg string) zapcore.Level {
 	z := zapLevel(l)
 	if closedLines[msg] || msg == oldLogLine {
 		return zapcore.DebugLevel
 	}
-	if s.singleVoter && (z == zapcore.InfoLevel || z == zapcore.WarnLevel && electionLines[msg]) {
+	if h.singleVoter && (z == zapcore.InfoLevel || z == zapcore.WarnLevel && electionLines[msg]) {
 		return zapcore.DebugLevel
 	}
 	return z
@@ -114,16 +116,15 @@ func zapLevel(l hclog.Level) zapcore.Level {
 	return zapcore.DebugLevel
 }
 
-// Accept implements [hclog.SinkAdapter].
-func (s *zapSink) Accept(name string, level hclog.Level, msg string, args ...any) {
+func (h *hcLog) Log(level hclog.Level, msg string, args ...any) {
 	if level == hclog.Off {
 		return
 	}
-	z := s.level(level, msg)
-	if z > zapcore.DebugLevel && s.repeats.again(msg, args) {
+	z := h.level(level, msg)
+	if z > zapcore.DebugLevel && h.repeats.again(msg, args) {
 		z = zapcore.DebugLevel
 	}
-	if e := s.zap.Named(name).Check(z, msg); e != nil {
+	if e := h.zap.Check(z, msg); e != nil {
 		e.Write(zapFields(args)...)
 	}
 }
@@ -151,4 +152,48 @@ func zapFields(args []any) []zap.Field {
 		}
 	}
 	return fields
+}
+
+func (h *hcLog) Trace(msg string, args ...any) { h.Log(hclog.Trace, msg, args...) }
+func (h *hcLog) Debug(msg string, args ...any) { h.Log(hclog.Debug, msg, args...) }
+func (h *hcLog) Info(msg string, args ...any)  { h.Log(hclog.Info, msg, args...) }
+func (h *hcLog) Warn(msg string, args ...any)  { h.Log(hclog.Warn, msg, args...) }
+func (h *hcLog) Error(msg string, args ...any) { h.Log(hclog.Error, msg, args...) }
+
+func (h *hcLog) IsTrace() bool { return false }
+func (h *hcLog) IsDebug() bool { return h.zap.Core().Enabled(zapcore.DebugLevel) }
+func (h *hcLog) IsInfo() bool  { return h.zap.Core().Enabled(zapcore.InfoLevel) }
+func (h *hcLog) IsWarn() bool  { return h.zap.Core().Enabled(zapcore.WarnLevel) }
+func (h *hcLog) IsError() bool { return h.zap.Core().Enabled(zapcore.ErrorLevel) }
+
+func (h *hcLog) ImpliedArgs() []any { return h.implied }
+func (h *hcLog) Name() string       { return h.name }
+
+func (h *hcLog) With(args ...any) hclog.Logger {
+	implied := append(append([]any(nil), h.implied...), args...)
+	return &hcLog{zap: h.zap.With(zapFields(args)...), name: h.name, singleVoter: h.singleVoter, implied: implied, repeats: h.repeats}
+}
+
+func (h *hcLog) Named(name string) hclog.Logger {
+	return &hcLog{zap: h.zap.Named(name), name: h.name + "." + name, singleVoter: h.singleVoter, implied: h.implied, repeats: h.repeats}
+}
+
+func (h *hcLog) ResetNamed(name string) hclog.Logger { return h.Named(name) }
+
+// SetLevel does nothing: the level is zap's.
+func (h *hcLog) SetLevel(hclog.Level) {}
+
+func (h *hcLog) GetLevel() hclog.Level {
+	if h.IsDebug() {
+		return hclog.Debug
+	}
+	return hclog.Info
+}
+
+func (h *hcLog) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
+	return zap.NewStdLog(h.zap)
+}
+
+func (h *hcLog) StandardWriter(*hclog.StandardLoggerOptions) io.Writer {
+	return zap.NewStdLog(h.zap).Writer()
 }
