@@ -45,7 +45,7 @@ cluster: build-notice ## demos: three daemons beside a real Apache Kafka of thre
 # take a fifth of the time.
 SERIAL = $(filter ./internal/group ./internal/group/%,$(PACKAGES)) \
 	./assignment ./internal/auth/acl ./internal/lane/balance ./internal/cluster/nodes ./internal/codec ./internal/codec/consumerproto \
-	./internal/dev/oracle ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/home ./internal/lane ./internal/lane/probe \
+	./internal/dev/oracle ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/home/handover ./internal/lane ./internal/lane/probe \
 	./internal/streams/fence ./internal/streams/scale ./internal/streams/tasks ./internal/streams/topology ./test/groupsim \
 	./test/sim ./internal/view ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 serial-packages:

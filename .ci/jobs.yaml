@@ -119,7 +119,7 @@ targets:
   - name: sim-streams ## part: simulate streams groups (make sim plays a fifth of the steps): SEED (1), STEPS (1000000); EPISODE prints the trace of one
     run: sim ./test/groupsim/cmd/sim -streams
   - name: sim-homes ## part: simulate hand-overs between Kafka and the daemon: SEED (1), STEPS (1000000)
-    run: go test -vet=off ./internal/home -run TestRandomRollouts -seed "$SEED" -seeds $((STEPS / 500 + 1))
+    run: go test -vet=off ./internal/home/handover -run TestRandomRollouts -seed "$SEED" -seeds $((STEPS / 500 + 1))
   - name: sim-fence ## part: simulate stale, new and restored daemons before a scaled application: SEED (1), STEPS (1000000)
     run: go test -vet=off ./internal/streams/fence -run TestRandomScalings -seed "$SEED" -seeds $((STEPS / 500 + 1))
   - name: sim-twin ## part: a view and a real topic of its size must agree, over a model of Kafka's log (only by name): SEED (1), OPERATIONS (100000; one minute)
@@ -151,7 +151,7 @@ targets:
         planted_sim ./test/groupsim/cmd/sim -streams
   - name: selftest-homes ## part: plant faults in the hand-over
     run: |
-      planted_test bin/planted/homes ./internal/home
+      planted_test bin/planted/homes ./internal/home/handover
       each_plant 'offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned stranger_ignored
         takeover_unrevoked' prints violation: bin/planted/homes -test.timeout 10m
   - name: selftest-fence ## part: plant faults in the fence around scaled applications

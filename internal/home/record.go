@@ -1,7 +1,5 @@
-// Package home is the pure state machine that hands a group over between Kafka's coordinator and the daemon (ADR 37).
-//
-// Only a [Record] is replicated. A [Machine] derives each action from that and from fresh observations, so a new leader starts with a zero
-// machine at any point.
+// Package home has the replicated record that says which side coordinates a group: Kafka or the daemon (ADR 37). Package handover decides
+// when it changes.
 package home
 
 import "github.com/coordinatord/coordinatord/internal/plant"

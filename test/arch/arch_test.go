@@ -27,7 +27,7 @@ var pureBesideGroup = []string{
 	"internal/cluster/nodes", "internal/cluster/version",
 	"internal/codec", "internal/codec/consumerproto", "internal/codec/servername", "internal/codec/streamsproto", "internal/codec/topicname",
 	"internal/fetch", "internal/fetch/summary",
-	"internal/home", "internal/plant", "internal/position", "internal/view",
+	"internal/home", "internal/home/handover", "internal/plant", "internal/position", "internal/view",
 	"internal/streams/fence", "internal/streams/fkjoin", "internal/streams/parts", "internal/streams/scale",
 	"internal/streams/tasks", "internal/streams/topology",
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
@@ -23,7 +24,7 @@ var errPending = errors.New("the daemon's group has not given up its partitions 
 type unevenError struct{ error }
 
 // perform carries out an action that was decided on a record.
-func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action) (result home.Result) {
+func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Action) (result handover.Result) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = r.cfg.Directory.WithPatience(ctx, r.timeoutOf(a), slack(a))
@@ -31,12 +32,12 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 	}
 	var err error
 	switch a.Op {
-	case home.Wait, home.Stop:
+	case handover.Wait, handover.Stop:
 		select {
 		case <-ctx.Done():
 		case <-r.wake:
 		}
-	case home.Store:
+	case handover.Store:
 		if a.Record.Phase == home.None {
 			r.mirrorDeletion(ctx)
 		}
@@ -44,43 +45,43 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 		if positions, err = r.carryPositions(ctx, record, a.Record.Phase); err == nil {
 			err = r.store(ctx, r.group, record, a.Record, r.machine.Reason(), positions...)
 		}
-	case home.Describe:
+	case handover.Describe:
 		result.Kafka, err = r.describe(ctx)
-	case home.QueryMembers:
+	case handover.QueryMembers:
 		result.Sightings, err = r.querySightings(ctx, r.group)
-	case home.Inspect:
+	case handover.Inspect:
 		err = r.inspect(ctx, a.Spec.Topics, &result)
-	case home.Probe:
+	case handover.Probe:
 		err = r.probe(ctx, a.Spec.Topics)
-	case home.Join:
+	case handover.Join:
 		err = r.asLeader(ctx, func() error { return r.join(ctx, a) })
-	case home.Resume:
+	case handover.Resume:
 		err = r.pool.Resume(ctx, r.group, guardSpec(a.Spec))
-	case home.Leave:
+	case handover.Leave:
 		err = r.asLeader(ctx, func() error { return r.pool.Leave(ctx, r.group) })
-	case home.Open:
+	case handover.Open:
 		err = r.release(ctx, event.ReleaseOff)
-	case home.Merge:
+	case handover.Merge:
 		err = errors.Join(r.loop.RemoveMembers(ctx, r.group, a.Remove), r.release(ctx, event.ReleaseMerge))
-	case home.Unpark:
+	case handover.Unpark:
 		result.Departed, err = r.unpark(ctx)
-	case home.Close:
+	case handover.Close:
 		err = r.release(ctx, event.ReleaseClose)
-	case home.Copy:
+	case handover.Copy:
 		err = r.copyOffsets(ctx, record.Spec)
-	case home.Pin:
+	case handover.Pin:
 		err = r.pin(ctx, record)
-	case home.PinAtKafka:
+	case handover.PinAtKafka:
 		err = r.pinAtKafka(ctx)
-	case home.Secure:
+	case handover.Secure:
 		err = r.secure(ctx, a.Spec, a.Members)
-	case home.FindPins:
+	case handover.FindPins:
 		err = r.findPins(ctx)
-	case home.EndPins:
+	case handover.EndPins:
 		err = r.endServedPins(ctx, record.Spec.Topics, len(a.Members) > 0)
-	case home.Write:
+	case handover.Write:
 		err = r.write(ctx, record.Phase)
-	case home.Overwrite:
+	case handover.Overwrite:
 		err = r.mirror.Overwrite(ctx, r.group)
 	}
 	if err != nil {
@@ -90,12 +91,12 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *home.Action
 }
 
 // slack returns how often the patience for slow brokers is added to the timeout of an action, which takes several round trips.
-func slack(a *home.Action) int {
+func slack(a *handover.Action) int {
 	const usual = 5
 	switch {
-	case a.Op == home.Wait || a.Brief:
+	case a.Op == handover.Wait || a.Brief:
 		return 0
-	case a.Op == home.Write || a.Op == home.Overwrite: // it first waits for the mirror's present batch
+	case a.Op == handover.Write || a.Op == handover.Overwrite: // it first waits for the mirror's present batch
 		return 2 * usual
 	}
 	return usual
@@ -108,24 +109,24 @@ func (r *runner) write(ctx context.Context, phase home.Phase) error {
 	return r.mirror.Sync(ctx, r.group)
 }
 
-func outcomeOf(err error) home.Outcome {
+func outcomeOf(err error) handover.Outcome {
 	switch {
 	case errors.As(err, new(unevenError)):
-		return home.Uneven
+		return handover.Uneven
 	case errors.Is(err, errPending), errors.Is(err, kerr.UnstableOffsetCommit):
-		return home.Pending
+		return handover.Pending
 	case errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
-		return home.Denied
+		return handover.Denied
 	case isRefusal(err):
-		return home.Refused
+		return handover.Refused
 	case errors.Is(err, guardmember.ErrNotAlone), errors.Is(err, migrate.ErrInUse):
-		return home.InUse
+		return handover.InUse
 	case errors.Is(err, migrate.ErrBehind):
-		return home.Behind
+		return handover.Behind
 	case errors.Is(err, guardmember.ErrLost):
-		return home.Lost
+		return handover.Lost
 	}
-	return home.Failed
+	return handover.Failed
 }
 
 func guardSpec(s home.Spec) guardmember.Spec {
@@ -142,16 +143,16 @@ func (r *runner) asLeader(ctx context.Context, f func() error) error {
 
 func (r *runner) client() migrate.Client { return migrate.Client{Client: r.cfg.Directory.Client()} }
 
-func (r *runner) describe(ctx context.Context) (home.Group, error) {
+func (r *runner) describe(ctx context.Context) (handover.Group, error) {
 	g, err := r.pool.Describe(ctx, r.group)
 	if err != nil || g.State != "Dead" {
 		return r.kafkaGroup(&g), err
 	}
 	other := r.client().Read(ctx, r.group)[r.group]
 	if other.HasMembers {
-		return home.Group{Members: []home.Member{{}}, Bound: "it is not a group of plain consumers", Foreign: true}, nil
+		return handover.Group{Members: []handover.Member{{}}, Bound: "it is not a group of plain consumers", Foreign: true}, nil
 	}
-	return home.Group{}, other.Err
+	return handover.Group{}, other.Err
 }
 
 func (r *runner) probe(ctx context.Context, topics []string) error {
@@ -179,7 +180,7 @@ func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
 	return err
 }
 
-// unpark returns [home.Result.Departed]. The stored members were read first, so a new one cannot pass for departed.
+// unpark returns [handover.Result.Departed]. The stored members were read first, so a new one cannot pass for departed.
 func (r *runner) unpark(ctx context.Context) (departed []string, err error) {
 	result, err := r.loop.Release(ctx, r.group, event.ReleaseRevoke)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package homes runs a [home.Machine] on the leader for each group that needs one, and carries out its actions.
+// Package homes runs a [handover.Machine] on the leader for each group that needs one, and carries out its actions.
 package homes
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -37,7 +38,7 @@ type Config struct {
 	// QueryMembers returns the gateways' notes of members, by group.
 	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
 	// Limits returns the daemon's present group settings.
-	Limits func() home.Limits
+	Limits func() handover.Limits
 	// Starts returns the evidence of each partition without a commit.
 	Starts func(ctx context.Context, q StartQuery) ([]Start, error)
 }
@@ -251,16 +252,16 @@ func (d *Driver) Follows(group string) bool {
 // Status is a group's home, for operators.
 type Status struct {
 	home.Record
-	Reason  string // see [home.Machine.Reason]; only the leader has it
-	Exposed bool   // see [home.Machine.Exposed]; likewise
-	Hidden  string // see [home.View.Hidden]; likewise
+	Reason  string // see [handover.Machine.Reason]; only the leader has it
+	Exposed bool   // see [handover.Machine.Exposed]; likewise
+	Hidden  string // see [handover.View.Hidden]; likewise
 }
 
 // StuckReturn describes a return that has kept the members without partitions for a minute or more, or for which a hidden topic waits;
 // "": there is none.
 func (s Status) StuckReturn(now time.Time) string {
 	if s.Hidden != "" {
-		return home.HiddenReason(s.Hidden)
+		return handover.HiddenReason(s.Hidden)
 	}
 	if s.Phase != home.Returning || now.Sub(time.UnixMilli(int64(s.Epoch))) < time.Minute {
 		return ""

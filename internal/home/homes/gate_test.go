@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -23,8 +24,8 @@ func TestAJoinIsNeverAdmittedToAnEmptyGroupThatThenCloses(t *testing.T) {
 				l.runners[r.group] = r
 				guarded := home.Record{}.Successor(home.Guarded, time.Now().UnixMilli())
 				require.NoError(t, r.store(ctx, r.group, home.Record{}, guarded, ""))
-				view := &home.View{Record: l.loop.Home(r.group)}
-				closing := &home.Action{Op: home.Store, Record: view.Record.Successor(home.Returning, time.Now().UnixMilli())}
+				view := &handover.View{Record: l.loop.Home(r.group)}
+				closing := &handover.Action{Op: handover.Store, Record: view.Record.Successor(home.Returning, time.Now().UnixMilli())}
 
 				join := func() bool { return l.admitJoin(r.group, &kmsg.JoinGroupRequest{Group: r.group}) }
 				admitted := joinsFirst && join()

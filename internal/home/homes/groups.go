@@ -11,13 +11,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // classify completes a group that has members. It alone decides which groups can change their home while they run. userData says that an
 // assignment has some.
-func (d *Driver) classify(g home.Group, protocolType string, userData bool) home.Group {
-	slices.SortFunc(g.Members, func(a, b home.Member) int { return strings.Compare(a.ID, b.ID) })
+func (d *Driver) classify(g handover.Group, protocolType string, userData bool) handover.Group {
+	slices.SortFunc(g.Members, func(a, b handover.Member) int { return strings.Compare(a.ID, b.ID) })
 	s := &g.Spec
 	for _, names := range []*[]string{&s.Assignors, &s.Topics, &s.ClientIDs} {
 		*names = distinct(*names)
@@ -51,15 +52,15 @@ func distinct(names []string) (list []string) {
 	return list
 }
 
-func memberOf(id string, instance *string) home.Member {
+func memberOf(id string, instance *string) handover.Member {
 	if instance == nil {
-		return home.Member{ID: id}
+		return handover.Member{ID: id}
 	}
-	return home.Member{ID: id, Instance: *instance}
+	return handover.Member{ID: id, Instance: *instance}
 }
 
-func (d *Driver) kafkaGroup(described *guardmember.Group) home.Group {
-	g := home.Group{Spec: home.Spec{Consumer: described.Consumer}, Rebalancing: described.State != "Stable" && described.State != "Empty"}
+func (d *Driver) kafkaGroup(described *guardmember.Group) handover.Group {
+	g := handover.Group{Spec: home.Spec{Consumer: described.Consumer}, Rebalancing: described.State != "Stable" && described.State != "Empty"}
 	if !described.Consumer && described.Protocol != "" {
 		g.Spec.Assignors = []string{described.Protocol}
 	}
@@ -81,7 +82,7 @@ func (d *Driver) kafkaGroup(described *guardmember.Group) home.Group {
 }
 
 // ownGroup runs on the loop.
-func (d *Driver) ownGroup(im *image.Group) (g home.Group) {
+func (d *Driver) ownGroup(im *image.Group) (g handover.Group) {
 	if len(im.Members) == 0 {
 		return g
 	}
@@ -106,7 +107,7 @@ func (d *Driver) ownGroup(im *image.Group) (g home.Group) {
 	return d.classify(g, im.ProtocolType, userData)
 }
 
-// wouldDuplicate returns [home.View.Duplicates] of a group, which may be nil. It runs on the loop.
+// wouldDuplicate returns [handover.View.Duplicates] of a group, which may be nil. It runs on the loop.
 func wouldDuplicate(st *image.State, im *image.Group) bool {
 	if im == nil || len(im.Members) > 0 {
 		return false
@@ -122,7 +123,7 @@ func wouldDuplicate(st *image.State, im *image.Group) bool {
 	})
 }
 
-// neverMirrored returns [home.View.NeverMirrored] of a group, which may be nil. It runs on the loop.
+// neverMirrored returns [handover.View.NeverMirrored] of a group, which may be nil. It runs on the loop.
 func neverMirrored(st *image.State, im *image.Group, subscribed []string) bool {
 	if im == nil || len(im.Topics) == 0 {
 		return false
@@ -155,7 +156,7 @@ func missingOnKafka(l *image.Link, topics []string) map[string]bool {
 }
 
 // joiningGroup returns the group that the sender of a join would form. It shares no memory with the request.
-func (d *Driver) joiningGroup(msg kmsg.Request) (g home.Group) {
+func (d *Driver) joiningGroup(msg kmsg.Request) (g handover.Group) {
 	protocolType, topics := image.StreamsProtocolType, []string(nil)
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 )
 
 // owner is for [guardmember.Config].
@@ -55,7 +56,7 @@ func (d *Driver) registerGauges() {
 }
 
 // publishGuard warns of each lapse and each waiting newcomer once. The caller holds Driver.mu.
-func (r *runner) publishGuard(view *home.View) {
+func (r *runner) publishGuard(view *handover.View) {
 	exposed, holdsOff := r.machine.Exposed(), r.machine.HoldsOff()
 	if exposed && !r.state.exposed {
 		r.warnings.Warn("a running group has no guard member: a consumer that starts on Kafka would get its partitions too",

@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
@@ -55,7 +56,7 @@ func (d *Driver) adopt(ctx context.Context, group string) error {
 		return ErrNoGroup
 	}
 	switch g, err := d.pool.Describe(ctx, group); {
-	case outcomeOf(err) == home.Denied, err == nil && g.State == "Dead":
+	case outcomeOf(err) == handover.Denied, err == nil && g.State == "Dead":
 		return ErrNoGroup
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrNotYet, err)

@@ -12,12 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/position"
 )
 
 // inspect reads Kafka's offsets before the gateways' notes, so that these have the commits that it finds.
-func (r *runner) inspect(ctx context.Context, topics []string, result *home.Result) error {
+func (r *runner) inspect(ctx context.Context, topics []string, result *handover.Result) error {
 	unknown := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { _, _, ok := r.cfg.Directory.LookupName(name); return ok })
 	// Kafka omits the offsets of a hidden topic. After a grant they would pass for commits that have bypassed the gateways.
 	if err := r.checkTopics(ctx, unknown); err != nil {
@@ -45,7 +46,7 @@ func (r *runner) inspect(ctx context.Context, topics []string, result *home.Resu
 		if o.Err != nil || o.At < 0 || position.Marked(o.At, &o.Metadata) || len(topics) > 0 && !slices.Contains(topics, o.Topic) {
 			continue
 		}
-		c := home.Commit{Topic: o.Topic, Number: o.Partition, Offset: o.At, Metadata: len(utf16.Encode([]rune(o.Metadata)))}
+		c := handover.Commit{Topic: o.Topic, Number: o.Partition, Offset: o.At, Metadata: len(utf16.Encode([]rune(o.Metadata)))}
 		id, _, _ := r.cfg.Directory.LookupName(o.Topic)
 		if age, ok := committers.CommitAge(o.Topic, id, o.Partition); ok {
 			c.Passed = time.Now().Add(-age)
@@ -92,8 +93,8 @@ func (c Config) sessionsOf(ctx context.Context, group string) (sessions []time.D
 const maxJoinDelay = 5 * time.Minute
 
 // timeoutOf adds the brokers' initial rebalance delay to the time for the join of an empty group.
-func (r *runner) timeoutOf(a *home.Action) time.Duration {
-	if a.Op != home.Join || len(a.Remove) > 0 {
+func (r *runner) timeoutOf(a *handover.Action) time.Duration {
+	if a.Op != handover.Join || len(a.Remove) > 0 {
 		return a.Timeout
 	}
 	if delay, known := r.cfg.Directory.GroupSettings().InitialDelay(); known {
@@ -103,7 +104,7 @@ func (r *runner) timeoutOf(a *home.Action) time.Duration {
 }
 
 // join also guesses a delay that the brokers hide: it doubles the time after each timeout.
-func (r *runner) join(ctx context.Context, a *home.Action) error {
+func (r *runner) join(ctx context.Context, a *handover.Action) error {
 	// A guard member that cannot commit would keep newcomers waiting for ever. A takeover has checked that before its revocation.
 	if r.loop.Home(r.group).Phase == home.Unguarded {
 		if err := r.checkTopics(ctx, a.Spec.Topics); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	kafkapins "github.com/coordinatord/coordinatord/internal/kafka/pins"
 	"github.com/coordinatord/coordinatord/internal/position"
@@ -44,10 +45,10 @@ func (r *runner) pinForReturn(ctx context.Context, record home.Record) error {
 	if !record.Phase.Revokes() || !r.pool.Status(r.group).Held {
 		return nil
 	}
-	ctx, cancel := r.cfg.Directory.WithPatience(ctx, pinTimeout, slack(&home.Action{Op: home.PinAtKafka}))
+	ctx, cancel := r.cfg.Directory.WithPatience(ctx, pinTimeout, slack(&handover.Action{Op: handover.PinAtKafka}))
 	defer cancel()
 	err := r.pinAtKafka(ctx)
-	if outcomeOf(err) == home.Denied || errors.Is(err, kerr.OffsetMetadataTooLarge) {
+	if outcomeOf(err) == handover.Denied || errors.Is(err, kerr.OffsetMetadataTooLarge) {
 		r.cfg.Logger.Warn("Kafka refuses the positions of partitions without a commit; they start by auto.offset.reset", zap.String("group", r.group), zap.Error(err))
 		return nil
 	}
@@ -77,7 +78,7 @@ func (r *runner) findPins(ctx context.Context) error {
 	return err
 }
 
-// endServedPins carries out [home.EndPins]. A topic that the daemon may not describe has no pin, and must not keep those of the others.
+// endServedPins carries out [handover.EndPins]. A topic that the daemon may not describe has no pin, and must not keep those of the others.
 func (r *runner) endServedPins(ctx context.Context, topics []string, inUse bool) error {
 	topics, err := r.cfg.Directory.RefreshAllowed(ctx, topics)
 	switch {

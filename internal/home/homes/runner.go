@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 )
 
 // runner runs the machine of one group.
@@ -24,9 +25,9 @@ type runner struct {
 	maxSync time.Duration // see [syncPatience], for the last join; 0: no limit of its own
 
 	// Only run uses these:
-	machine home.Machine
+	machine handover.Machine
 	hasTurn bool // it holds one of Driver.turns
-	own     home.Group
+	own     handover.Group
 	version groupVersion // of own
 
 	joinDelay time.Duration // a guess of the brokers' initial rebalance delay
@@ -38,11 +39,11 @@ type runner struct {
 // published is the part of a machine's state that requests need.
 type published struct {
 	reason    string
-	unguarded bool   // see [home.Machine.StartsUnguarded]
-	exposed   bool   // see [home.Machine.Exposed]
-	holdsOff  bool   // see [home.Machine.HoldsOff]
-	mayReturn bool   // see [home.Machine.MayReturn]
-	hidden    string // see [home.View.Hidden]
+	unguarded bool   // see [handover.Machine.StartsUnguarded]
+	exposed   bool   // see [handover.Machine.Exposed]
+	holdsOff  bool   // see [handover.Machine.HoldsOff]
+	mayReturn bool   // see [handover.Machine.MayReturn]
+	hidden    string // see [handover.View.Hidden]
 	closed    bool   // the daemon's group may refuse commits
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
 
@@ -51,7 +52,7 @@ type published struct {
 
 // joiner is the last member that has asked to join, which the image may not have yet.
 type joiner struct {
-	group home.Group
+	group handover.Group
 	at    time.Time // zero: the image has had members since
 
 	mayHaveLeft bool // some member has asked to leave since
@@ -75,14 +76,14 @@ func (r *runner) run(ctx context.Context) {
 func (r *runner) drive(ctx context.Context) {
 	defer r.pool.Forget(r.group)
 	defer r.endTurn()
-	r.machine = home.Machine{}
-	var result home.Result
+	r.machine = handover.Machine{}
+	var result handover.Result
 	for view := r.observe(ctx); view != nil && ctx.Err() == nil; view = r.observe(ctx) {
 		action := r.machine.Next(time.Now(), view, &result)
-		if action.Op == home.Stop {
+		if action.Op == handover.Stop {
 			return
 		}
-		if view.Record.Phase != home.TakingOver && action.Record.Phase != home.TakingOver && action.Op != home.Secure {
+		if view.Record.Phase != home.TakingOver && action.Record.Phase != home.TakingOver && action.Op != handover.Secure {
 			r.endTurn()
 		}
 		r.publish(view, action.Op)
@@ -92,8 +93,8 @@ func (r *runner) drive(ctx context.Context) {
 
 // performUnlessJoined closes an empty group only if it is still empty, and admits no join until the record does the same. A member
 // that joined in between would lose its first assignment at once.
-func (r *runner) performUnlessJoined(ctx context.Context, view *home.View, a *home.Action) home.Result {
-	if a.Op != home.Store || a.Record.Phase != home.Returning || len(view.Own.Members) > 0 || view.Joining {
+func (r *runner) performUnlessJoined(ctx context.Context, view *handover.View, a *handover.Action) handover.Result {
+	if a.Op != handover.Store || a.Record.Phase != home.Returning || len(view.Own.Members) > 0 || view.Joining {
 		return r.perform(ctx, view.Record, a)
 	}
 	r.mu.Lock()
@@ -101,7 +102,7 @@ func (r *runner) performUnlessJoined(ctx context.Context, view *home.View, a *ho
 	r.closing = !joined
 	r.mu.Unlock()
 	if joined {
-		return home.Result{Outcome: home.Pending}
+		return handover.Result{Outcome: handover.Pending}
 	}
 	result := r.perform(ctx, view.Record, a)
 	r.mu.Lock()
@@ -143,21 +144,21 @@ func (r *runner) end(ctx context.Context) bool {
 	return true
 }
 
-func (r *runner) publish(view *home.View, op home.Op) {
+func (r *runner) publish(view *handover.View, op handover.Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.state.reason = r.machine.Reason()
 	r.state.unguarded = r.machine.StartsUnguarded()
-	r.state.closed = view.Record.Phase == home.Returning || r.state.closed && op == home.Open
+	r.state.closed = view.Record.Phase == home.Returning || r.state.closed && op == handover.Open
 	r.state.mayReturn, r.state.hidden = r.machine.MayReturn(), view.Hidden
 	r.publishGuard(view)
-	if op == home.Write {
+	if op == handover.Write {
 		r.state.copied = view.Record.Epoch
 	}
 }
 
 // observe returns nil once the loop is closed.
-func (r *runner) observe(ctx context.Context) (v *home.View) {
+func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	select {
 	case <-r.wake:
 	default:
@@ -165,7 +166,7 @@ func (r *runner) observe(ctx context.Context) (v *home.View) {
 	r.checkJoiner(ctx)
 	parked, held := false, r.pool.Status(r.group).Held
 	r.loop.ReadImage(func(st *image.State) {
-		v = &home.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
+		v = &handover.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
 		v.Enabled = v.Enabled && st.App(r.group) == nil
 		im := st.Group(r.group)
 		parked = im.HasParks() && len(im.Members) > 0
@@ -173,7 +174,7 @@ func (r *runner) observe(ctx context.Context) (v *home.View) {
 		v.Staged = im != nil && len(im.Staged) > 0
 		v.Duplicates = wouldDuplicate(st, im)
 		if im == nil {
-			r.own, r.version = home.Group{}, groupVersion{}
+			r.own, r.version = handover.Group{}, groupVersion{}
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {
 			r.own, r.version = r.ownGroup(im), version
 		}
@@ -187,7 +188,7 @@ func (r *runner) observe(ctx context.Context) (v *home.View) {
 		v.Own.Bound, v.Own.Parked = cmp.Or(v.Own.Bound, "it has parked keys, which a return would deliver"), true
 	}
 	v.Marks = true
-	v.Guard = home.Guard(r.pool.Status(r.group))
+	v.Guard = handover.Guard(r.pool.Status(r.group))
 	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
 		r.pool.Update(r.group, guardSpec(r.own.Spec))
 	}
@@ -197,7 +198,7 @@ func (r *runner) observe(ctx context.Context) (v *home.View) {
 }
 
 // addRequests adds the joiner and the operator's wish to a view.
-func (r *runner) addRequests(v *home.View) {
+func (r *runner) addRequests(v *handover.View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(v.Own.Members) > 0 || v.Record.Phase.AtKafka() {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 )
 
@@ -22,10 +22,10 @@ type notedMembers struct {
 	list []transit.Member
 }
 
-func (n notedMembers) sightings() map[string]home.Sighting {
-	seen := make(map[string]home.Sighting)
+func (n notedMembers) sightings() map[string]handover.Sighting {
+	seen := make(map[string]handover.Sighting)
 	for _, m := range n.list {
-		s := home.Sighting{At: n.at.Add(-m.Age), Released: m.Released, Session: m.Session, Slow: m.Slow}
+		s := handover.Sighting{At: n.at.Add(-m.Age), Released: m.Released, Session: m.Session, Slow: m.Slow}
 		if m.Noted > 0 {
 			s.Since = n.at.Add(-m.Noted)
 		}
@@ -35,7 +35,7 @@ func (n notedMembers) sightings() map[string]home.Sighting {
 	return seen
 }
 
-func (d *Driver) querySightings(ctx context.Context, group string) (map[string]home.Sighting, error) {
+func (d *Driver) querySightings(ctx context.Context, group string) (map[string]handover.Sighting, error) {
 	members, err := d.queryMembers(ctx, group)
 	return members.sightings(), err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/test/bubble"
@@ -155,7 +156,7 @@ func (l *busyLeader) roundTrips(runners []*runner, record home.Record, steps ...
 			var each []float64
 			for _, op := range steps {
 				at := time.Now()
-				result := r.perform(l.t.Context(), record, &home.Action{Op: op, Timeout: time.Minute, Spec: record.Spec})
+				result := r.perform(l.t.Context(), record, &handover.Action{Op: op, Timeout: time.Minute, Spec: record.Spec})
 				assert.Empty(l.t, result.Error, "step %d", len(each))
 				each = append(each, float64(time.Since(at))/float64(roundTrip))
 			}
@@ -191,7 +192,7 @@ func handOver(t *testing.T, groups int, consumer bool) {
 	bubble.Advance(10 * roundTrip)
 
 	record := home.Record{Phase: home.TakingOver, Spec: home.Spec{Consumer: consumer, Topics: []string{"t"}, ClientIDs: []string{"app"}}}
-	assert.LessOrEqual(t, l.roundTrips(runners, record, home.Describe, home.Join, home.Copy, home.Pin, home.Write), 32)
+	assert.LessOrEqual(t, l.roundTrips(runners, record, handover.Describe, handover.Join, handover.Copy, handover.Pin, handover.Write), 32)
 	for _, r := range runners {
 		copied, err := r.ownOffsets(ctx)
 		require.NoError(t, err)
@@ -209,7 +210,7 @@ func handOver(t *testing.T, groups int, consumer bool) {
 		require.NoError(t, r.storePositions(ctx, image.Positions{Awaited: 1, List: []image.Position{{Topic: "t", ID: l.topic.ID, Partition: 1, Resume: 3, Start: 3}}}))
 	}
 	record.Phase = home.Returning
-	assert.LessOrEqual(t, l.roundTrips(runners, record, home.Write, home.PinAtKafka), 14)
+	assert.LessOrEqual(t, l.roundTrips(runners, record, handover.Write, handover.PinAtKafka), 14)
 
 	l.brake.Set(0)
 	for _, r := range runners {

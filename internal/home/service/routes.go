@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/protocol"
@@ -145,7 +146,7 @@ func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
 	status := svc.driver.Status(group)
 	h.Reason = status.Reason
 	if h.Reason == "" && status.Hidden != "" {
-		h.Reason = home.HiddenReason(status.Hidden)
+		h.Reason = handover.HiddenReason(status.Hidden)
 	}
 	if status.Phase != home.None && status.Phase != home.OnKafka {
 		h.Phase = status.Phase.String()

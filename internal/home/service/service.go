@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/group"
-	"github.com/coordinatord/coordinatord/internal/home"
+	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/homes"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
@@ -103,9 +103,9 @@ func (svc *Service) Open(metrics prometheus.Registerer) (_ *migrate.Bridge, err 
 	return svc.newBridge(metrics), nil
 }
 
-func (svc *Service) limits() home.Limits {
+func (svc *Service) limits() handover.Limits {
 	g := svc.cfg.GroupConfig()
-	return home.Limits{
+	return handover.Limits{
 		MinSession: g.MinSessionTimeout, MaxSession: g.MaxSessionTimeout, MaxSize: g.MaxSize, ConsumerMaxSize: g.Consumer.MaxSize,
 		MaxMetadata: g.OffsetMetadataMaxBytes,
 	}

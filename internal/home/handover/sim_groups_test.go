@@ -1,9 +1,11 @@
-package home
+package handover
 
 import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 const (
@@ -71,7 +73,7 @@ func (c *coordinator) endTransactions(now time.Time) {
 func (c *coordinator) group(kind podKind) (g Group) {
 	for _, m := range c.members {
 		g.Members = append(g.Members, m.Member)
-		g.Spec = Spec{Topics: []string{"t"}, ClientIDs: []string{"c"}}
+		g.Spec = home.Spec{Topics: []string{"t"}, ClientIDs: []string{"c"}}
 		if kind.bound {
 			g.Bound = "its assignor sends data of its own"
 		}
@@ -109,7 +111,7 @@ var podKinds = []podKind{
 }
 
 type gateway struct {
-	record Record // may be old
+	record home.Record // may be old
 	seen   map[string]Sighting
 }
 
@@ -131,9 +133,9 @@ type pod struct {
 }
 
 // route returns the coordinator that serves the pod's next request, or nil.
-func (p *pod) route() (*coordinator, Record) {
+func (p *pod) route() (*coordinator, home.Record) {
 	if p.gateway == nil {
-		return &p.kafka, Record{}
+		return &p.kafka, home.Record{}
 	}
 	switch r := p.gateway.record; {
 	case r.Phase.AtKafka() && !p.cut():
@@ -141,7 +143,7 @@ func (p *pod) route() (*coordinator, Record) {
 	case !r.Phase.AtKafka() && p.leader != nil && !p.record.Phase.AtKafka():
 		return &p.daemon, r
 	}
-	return nil, Record{}
+	return nil, home.Record{}
 }
 
 func (p *pod) consume() {
@@ -175,7 +177,7 @@ func (p *pod) request() {
 		if route.Phase.Revokes() || c == &p.daemon && !p.admits() {
 			return
 		}
-		if p.gateway != nil && route.Phase == OnKafka && p.record.Phase != OnKafka && p.now.Sub(p.leftKafka) >= routeDelay {
+		if p.gateway != nil && route.Phase == home.OnKafka && p.record.Phase != home.OnKafka && p.now.Sub(p.leftKafka) >= routeDelay {
 			p.mayRepeat = true // its gateway has missed a takeover, so the pod is fenced before it commits
 		}
 		p.join(c)

@@ -1,6 +1,10 @@
-package home
+package handover
 
-import "time"
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+)
 
 const (
 	// requestTimeout bounds an action. The driver extends each timeout for slow brokers.
@@ -47,7 +51,7 @@ type phaseState struct {
 	last    Op        // the action whose result Next gets; Wait at first
 	kafka   Group     // its last description
 	settled time.Time // since when that has had the same members and no rebalance; zero: not so
-	spec    Spec      // of the daemon's last members
+	spec    home.Spec // of the daemon's last members
 	pins    pinState
 
 	departed []string // the last [Result.Departed]
@@ -127,13 +131,13 @@ func (m *Machine) decide() Action {
 		return wait(retryPoll)
 	case !m.open && !phase.Revokes() && m.merging.IsZero():
 		return do(Open)
-	case phase == OnKafka:
+	case phase == home.OnKafka:
 		return m.onKafkaWithPins()
-	case phase == TakingOver:
+	case phase == home.TakingOver:
 		return m.takingOver()
-	case phase == Guarded:
+	case phase == home.Guarded:
 		return m.guarded()
-	case phase == Returning:
+	case phase == home.Returning:
 		return m.returning()
 	}
 	return m.withoutGuard()
@@ -164,7 +168,7 @@ func (m *Machine) backOff() {
 	m.failures = min(m.failures+1, maxDoublings)
 }
 
-func (m *Machine) enter(phase Phase, reason string) Action {
+func (m *Machine) enter(phase home.Phase, reason string) Action {
 	m.reason = reason
 	next := m.view.Record.Successor(phase, m.now.UnixMilli())
 	next.Spec = m.spec

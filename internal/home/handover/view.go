@@ -1,10 +1,14 @@
-package home
+package handover
 
-import "time"
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+)
 
 // View is the leader's local knowledge of a group. It needs no request to Kafka.
 type View struct {
-	Record   Record
+	Record   home.Record
 	Enabled  bool // homes are switched on; otherwise the records that remain are wound down
 	Selected bool // the operator wants the daemon to coordinate the group
 	Mirrored bool // so are the groups that began on the daemon
@@ -43,7 +47,7 @@ type Guard struct {
 // Group is a group at either home.
 type Group struct {
 	Members     []Member // by id; without guard members
-	Spec        Spec
+	Spec        home.Spec
 	Rebalancing bool // only known for Kafka's group
 	HasGuard    bool // likewise
 	// Bound is why the members cannot change their home while they run; empty: they can.
@@ -103,8 +107,8 @@ type Action struct {
 	Op      Op
 	Timeout time.Duration // 0 for Store and Stop
 	Brief   bool          // the timeout does not grow with the response time of the brokers
-	Record  Record
-	Spec    Spec
+	Record  home.Record
+	Spec    home.Spec
 	Remove  []string // member ids
 	Members []string // likewise
 }

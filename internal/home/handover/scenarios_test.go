@@ -1,14 +1,16 @@
-package home
+package handover
 
 import (
 	"testing"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
-func (w *world) expect(after time.Duration, phase Phase, home *coordinator) {
+func (w *world) expect(after time.Duration, phase home.Phase, side *coordinator) {
 	w.run(after)
-	if w.record.Phase != phase || w.holders(home) < slots || w.guardAtKafka() != (phase == Guarded) {
-		w.violate("want the phase %s; it is %s, and %d pods have work", phase, w.record.Phase, w.holders(home))
+	if w.record.Phase != phase || w.holders(side) < slots || w.guardAtKafka() != (phase == home.Guarded) {
+		w.violate("want the phase %s; it is %s, and %d pods have work", phase, w.record.Phase, w.holders(side))
 	}
 }
 
@@ -34,9 +36,9 @@ func TestRestoredGroupResumesAtKafkasOffsets(t *testing.T) {
 func TestGroupFollowsItsSelection(t *testing.T) {
 	w := takenOver(t)
 	w.unselected = true
-	w.expect(time.Minute, OnKafka, &w.kafka)
+	w.expect(time.Minute, home.OnKafka, &w.kafka)
 	w.unselected = false
-	w.expect(30*time.Second, Guarded, &w.daemon)
+	w.expect(30*time.Second, home.Guarded, &w.daemon)
 }
 
 // The first guard member may have been classic, or not have learned the group's consumer.session.timeout.ms.
@@ -50,7 +52,7 @@ func TestALaterGuardMemberMayHaveAShorterSession(t *testing.T) {
 func TestSwitchingHomesOffDropsTheRecord(t *testing.T) {
 	w := takenOver(t)
 	w.disabled = true
-	w.expect(30*time.Second, None, &w.daemon)
+	w.expect(30*time.Second, home.None, &w.daemon)
 }
 
 func TestGroupOfTheDaemonIsGuardedOnlyWhileMirrored(t *testing.T) {
@@ -62,9 +64,9 @@ func TestGroupOfTheDaemonIsGuardedOnlyWhileMirrored(t *testing.T) {
 	}
 	for range 2 {
 		w.mirrored = false
-		w.expect(30*time.Second, None, &w.daemon)
+		w.expect(30*time.Second, home.None, &w.daemon)
 		w.mirrored = true
-		w.expect(5*time.Second, Guarded, &w.daemon)
+		w.expect(5*time.Second, home.Guarded, &w.daemon)
 	}
 	w.roll(false, 30*time.Second)
 }
@@ -77,7 +79,7 @@ func TestGroupWithoutTheACLStaysOnKafkaUndisturbed(t *testing.T) {
 	}
 	w.run(10 * time.Second)
 	for range 100 {
-		w.expect(time.Second, OnKafka, &w.kafka)
+		w.expect(time.Second, home.OnKafka, &w.kafka)
 	}
 }
 
@@ -85,14 +87,14 @@ func TestRefusedOffsetsCallAReturnOff(t *testing.T) {
 	w := takenOver(t)
 	w.denied = []Op{Write}
 	w.addCanary()
-	w.expect(10*time.Minute, Guarded, &w.daemon)
+	w.expect(10*time.Minute, home.Guarded, &w.daemon)
 	w.denied = nil
-	w.expect(11*time.Minute, OnKafka, &w.kafka)
+	w.expect(11*time.Minute, home.OnKafka, &w.kafka)
 }
 
 func TestSlowMembersAreWaitedFor(t *testing.T) {
 	w := newWorld(t, t.Name(), 1, podKind{name: "slow", beat: 3 * time.Second, rounds: 150})
 	w.roll(true, 10*time.Minute)
 	w.addCanary()
-	w.expect(3*time.Minute, OnKafka, &w.kafka)
+	w.expect(3*time.Minute, home.OnKafka, &w.kafka)
 }

@@ -1,6 +1,10 @@
-package home
+package handover
 
-import "time"
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
+)
 
 // pinTime is how long Kafka's group must have been stable before its members count as having begun at their pins.
 const pinTime = 10 * time.Second
@@ -33,7 +37,7 @@ func (m *Machine) onKafkaWithPins() Action {
 		}
 	}
 	a := m.onKafka()
-	if a.Op == Store && a.Record.Phase == None || a.Op == Wait && a.Timeout > boundPoll && p.found {
+	if a.Op == Store && a.Record.Phase == home.None || a.Op == Wait && a.Timeout > boundPoll && p.found {
 		return wait(boundPoll)
 	}
 	return a

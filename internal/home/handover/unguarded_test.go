@@ -1,10 +1,12 @@
-package home
+package handover
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // runUndisturbed requires that no pod of the daemon loses its partitions.
@@ -27,7 +29,7 @@ func TestGroupGoesOnWhileKafkaIsUnreachable(t *testing.T) {
 			w.runUndisturbed(outage)
 			require.Equal(t, election || outage > session, w.leader.machine.Exposed())
 			w.runUndisturbed(10 * time.Second)
-			w.expect(0, Guarded, &w.daemon)
+			w.expect(0, home.Guarded, &w.daemon)
 			require.False(t, w.leader.machine.Exposed())
 		}
 	}
@@ -47,7 +49,7 @@ func TestGroupRegainsARefusedGuardMember(t *testing.T) {
 	w.kafka.offsets[0] = 1 << 30 // a reset
 	w.denied = nil
 	w.runUndisturbed(maxDeniedPause + 2*time.Second)
-	w.expect(0, Guarded, &w.daemon)
+	w.expect(0, home.Guarded, &w.daemon)
 	require.LessOrEqual(t, w.kafka.offsets[0], w.daemon.offsets[0])
 }
 
@@ -58,14 +60,14 @@ func TestAStrangerStopsAGroupUntilKafkaHasItsOffsets(t *testing.T) {
 		w.addCanary()
 		w.run(15 * time.Second)
 		require.Zero(t, w.holders(&w.daemon))
-		require.Equal(t, Returning, w.record.Phase)
+		require.Equal(t, home.Returning, w.record.Phase)
 		if stays {
-			w.expect(10*time.Minute, OnKafka, &w.kafka)
+			w.expect(10*time.Minute, home.OnKafka, &w.kafka)
 			continue
 		}
 		w.stopPod(w.podIn(slots))
 		w.mayRepeat, w.denied = false, nil
-		w.expect(time.Minute, Guarded, &w.daemon)
+		w.expect(time.Minute, home.Guarded, &w.daemon)
 	}
 }
 
@@ -86,24 +88,24 @@ func TestOnlyAReaderOfTheSameTopicsStopsAGroupThatCanReturn(t *testing.T) {
 		stops  bool
 	}{{[]string{"t"}, "", true}, {nil, "", true}, {[]string{"other"}, "", false}, {[]string{"t"}, "it has parked keys", false}} {
 		view := &View{
-			Record: Record{Phase: Unguarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true,
-			Own: Group{Members: []Member{{ID: "a"}}, Spec: Spec{Topics: []string{"t"}}, Bound: c.bound},
+			Record: home.Record{Phase: home.Unguarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true,
+			Own: Group{Members: []Member{{ID: "a"}}, Spec: home.Spec{Topics: []string{"t"}}, Bound: c.bound},
 		}
 		results := map[Op]Result{
-			Resume: {Outcome: Lost}, Join: {Outcome: InUse}, Describe: {Kafka: Group{Members: []Member{{ID: "x"}}, Spec: Spec{Topics: c.topics}}},
+			Resume: {Outcome: Lost}, Join: {Outcome: InUse}, Describe: {Kafka: Group{Members: []Member{{ID: "x"}}, Spec: home.Spec{Topics: c.topics}}},
 		}
 		var m Machine
 		var a Action
 		for now := time.Unix(1, 0); now.Unix() < 600 && a.Op != Store; now = now.Add(tick) {
 			a = m.Next(now, view, new(results[a.Op]))
 		}
-		require.Equal(t, c.stops, a.Record.Phase == Returning, c)
+		require.Equal(t, c.stops, a.Record.Phase == home.Returning, c)
 		require.True(t, m.Exposed(), c)
 	}
 }
 
 func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
-	view := &View{Record: Record{Phase: Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
+	view := &View{Record: home.Record{Phase: home.Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
 	var m Machine
 	var a Action
 	var result Result
@@ -123,7 +125,7 @@ func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
 			took = 25 * time.Second
 		}
 		now = now.Add(took)
-		if view.Record.Phase == Returning {
+		if view.Record.Phase == home.Returning {
 			closed += took
 		}
 	}
@@ -133,8 +135,8 @@ func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
 // runningUnguarded is a group that reads the topic t.
 func runningUnguarded() *View {
 	return &View{
-		Record: Record{Phase: Unguarded, Epoch: 1}, Enabled: true, Selected: true, Stored: true, Mirrored: true,
-		Own: Group{Members: []Member{{ID: "a"}}, Spec: Spec{Topics: []string{"t"}}},
+		Record: home.Record{Phase: home.Unguarded, Epoch: 1}, Enabled: true, Selected: true, Stored: true, Mirrored: true,
+		Own: Group{Members: []Member{{ID: "a"}}, Spec: home.Spec{Topics: []string{"t"}}},
 	}
 }
 
@@ -149,7 +151,7 @@ func stopsBeside(view *View, states ...Group) bool {
 			a = m.Next(now, view, new(results[a.Op]))
 		}
 	}
-	return a.Record.Phase == Returning
+	return a.Record.Phase == home.Returning
 }
 
 func TestAStrangerDoesNotStopAGroupWhoseOffsetsKafkaHasNeverHad(t *testing.T) {
@@ -162,16 +164,16 @@ func TestAStrangerDoesNotStopAGroupWhoseOffsetsKafkaHasNeverHad(t *testing.T) {
 
 func TestARebalanceOfReadersOfOtherTopicsStopsNoGroup(t *testing.T) {
 	view := runningUnguarded()
-	stable := Group{Members: []Member{{ID: "x"}}, Spec: Spec{Topics: []string{"other"}}}
+	stable := Group{Members: []Member{{ID: "x"}}, Spec: home.Spec{Topics: []string{"other"}}}
 	rebalancing := Group{Members: []Member{{ID: "x"}, {ID: "y"}}, Rebalancing: true}
 	require.False(t, stopsBeside(view, stable, rebalancing))
 	require.True(t, stopsBeside(view, stable, rebalancing, Group{Members: rebalancing.Members, Spec: view.Own.Spec}))
 }
 
 func TestAStoppedGroupRegainsItsGuardMemberIfKafkaWouldDuplicateItsOutput(t *testing.T) {
-	for duplicates, want := range map[bool]Phase{true: Guarded, false: None} {
-		spec := Spec{Topics: []string{"t"}}
-		view := &View{Record: Record{Phase: Guarded, Epoch: 1, Spec: spec}, Enabled: true, Selected: true, Stored: true, Mirrored: true, Duplicates: duplicates}
+	for duplicates, want := range map[bool]home.Phase{true: home.Guarded, false: home.None} {
+		spec := home.Spec{Topics: []string{"t"}}
+		view := &View{Record: home.Record{Phase: home.Guarded, Epoch: 1, Spec: spec}, Enabled: true, Selected: true, Stored: true, Mirrored: true, Duplicates: duplicates}
 		results := map[Op]Result{Resume: {Outcome: Lost}}
 		var m Machine
 		var a Action

@@ -1,10 +1,11 @@
-package home
+package handover
 
 import (
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -54,7 +55,7 @@ func (m *Machine) onKafka() Action {
 	case m.kafka.HasGuard || v.Guard.Held:
 		return do(Leave)
 	case v.Enabled && !v.Selected && !v.Stored:
-		return m.enter(None, notSelected)
+		return m.enter(home.None, notSelected)
 	case v.Enabled && !v.Selected:
 		return m.stay(kafkaPoll, notSelected)
 	case len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
@@ -72,7 +73,7 @@ func (m *Machine) onKafka() Action {
 		return m.forMembers(Secure)
 	}
 	m.spec = m.kafka.Spec
-	return m.enter(TakingOver, "all members come through the daemons")
+	return m.enter(home.TakingOver, "all members come through the daemons")
 }
 
 const (
@@ -85,8 +86,8 @@ func (m *Machine) takeOverEmpty() Action {
 	if !m.wasBound && !m.view.Urged && m.now.Sub(m.settled) < kafkaPoll {
 		return wait(kafkaPoll)
 	}
-	m.spec, m.fitness = Spec{}, fitness{}
-	return m.enter(TakingOver, "it is empty on Kafka")
+	m.spec, m.fitness = home.Spec{}, fitness{}
+	return m.enter(home.TakingOver, "it is empty on Kafka")
 }
 
 func (m *Machine) awaitMembers() Action {
@@ -145,7 +146,7 @@ func (m *Machine) takingOver() Action {
 	case m.got(PinAtKafka, Failed) && !m.lasted(&m.pinning, requestTimeout):
 		return wait(retryPoll)
 	case m.last == PinAtKafka: // if it has failed, the revocation was like any eager rebalance
-		return m.enter(OnKafka, m.abandoned)
+		return m.enter(home.OnKafka, m.abandoned)
 	case m.abandoned != "":
 		return do(PinAtKafka)
 	case !m.joined.IsZero():
@@ -214,7 +215,7 @@ func (m *Machine) copyOffsets(wasEmpty bool) Action {
 	case m.last == Wait:
 		return do(Close)
 	case m.last == Write && wasEmpty: // it only updates the link
-		return m.enter(Unguarded, "")
+		return m.enter(home.Unguarded, "")
 	case m.result.Outcome != OK:
 		return m.retryTakeover(m.joined)
 	case m.last == Close && !plant.OffsetsUncopied:
@@ -226,10 +227,10 @@ func (m *Machine) copyOffsets(wasEmpty bool) Action {
 	case !m.leased():
 		return m.postpone("the guard member has lost its session")
 	case m.view.Guard.Contested:
-		return m.enter(OnKafka, joinedAtKafka)
+		return m.enter(home.OnKafka, joinedAtKafka)
 	}
 	m.failures, m.fitness = 0, fitness{}
-	return m.enter(Guarded, "")
+	return m.enter(home.Guarded, "")
 }
 
 func (m *Machine) retryTakeover(since time.Time) Action {

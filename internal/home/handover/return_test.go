@@ -1,16 +1,18 @@
-package home
+package handover
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // The next member may abort the transaction only once it has its partitions.
 func TestAnEmptyGroupStaysOpenDuringATransaction(t *testing.T) {
-	for _, phase := range []Phase{Guarded, Returning} {
-		view := &View{Record: Record{Phase: phase, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
+	for _, phase := range []home.Phase{home.Guarded, home.Returning} {
+		view := &View{Record: home.Record{Phase: phase, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
 		var m Machine
 		var a Action
 		for now := time.Unix(1, 0); a.Op != Leave; now = now.Add(tick) {
@@ -25,7 +27,7 @@ func TestAnEmptyGroupStaysOpenDuringATransaction(t *testing.T) {
 				view.Record = a.Record
 			}
 			if now.Unix() > 3 && view.Staged {
-				require.Equal(t, Guarded, view.Record.Phase)
+				require.Equal(t, home.Guarded, view.Record.Phase)
 				require.True(t, m.open)
 			}
 		}
@@ -43,6 +45,6 @@ func TestARollbackGoesOnSoonAfterKafkaTakesTheOffsets(t *testing.T) {
 		w.run(outage)
 		require.Zero(t, w.holders(&w.kafka))
 		w.denied = nil
-		w.expect(2*arrivalTime, OnKafka, &w.kafka)
+		w.expect(2*arrivalTime, home.OnKafka, &w.kafka)
 	}
 }

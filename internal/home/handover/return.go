@@ -1,9 +1,10 @@
-package home
+package handover
 
 import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -33,7 +34,7 @@ func (m *Machine) returnStep() Action {
 	case m.last == Wait:
 		return do(Close)
 	case m.got(Close, Pending) && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger: // the next member may be the one to abort it
-		return m.enter(Guarded, "it has an open transaction")
+		return m.enter(home.Guarded, "it has an open transaction")
 	case m.got(Close, Pending) && !plant.ReturnInTransaction:
 		return m.stay(handOverPoll, "the return waits for an open transaction")
 	case m.got(Close, Failed):
@@ -47,12 +48,12 @@ func (m *Machine) returnStep() Action {
 	case m.last == Close, m.last == Pin, m.last == Resume && m.resumed:
 		m.lasted(&m.writing, 0)
 		if plant.ReturnUnwritten {
-			return m.enter(OnKafka, "")
+			return m.enter(home.OnKafka, "")
 		}
 		return m.write()
 	case m.got(Write, InUse), wrote && m.result.Outcome == OK && m.boundForKafka():
 		m.failures = 0
-		return m.enter(OnKafka, "")
+		return m.enter(home.OnKafka, "")
 	case m.got(Write, Behind):
 		m.lapse.stranger, m.lapse.exposed = true, true
 		return m.stay(2*retryPoll, m.result.Error)
@@ -60,7 +61,7 @@ func (m *Machine) returnStep() Action {
 		return do(Leave)
 	case m.last == Leave && m.result.Outcome != Failed:
 		m.lapse = lapseState{}
-		return m.enter(Unguarded, "")
+		return m.enter(home.Unguarded, "")
 	}
 	return m.returnFailed()
 }
@@ -78,7 +79,7 @@ func HiddenReason(topic string) string {
 // MayReturn reports whether, as of the last call of Next, a topic like [View.Hidden] would soon take the group to Kafka.
 func (m *Machine) MayReturn() bool {
 	v := m.view
-	return v.Enabled && v.Own.Bound == "" && !m.blind && (v.Record.Phase == Returning || m.last == Store || !m.now.Before(m.retryAt))
+	return v.Enabled && v.Own.Bound == "" && !m.blind && (v.Record.Phase == home.Returning || m.last == Store || !m.now.Before(m.retryAt))
 }
 
 func (m *Machine) returnPatience() time.Duration {
@@ -95,14 +96,14 @@ func (m *Machine) returnFailed() Action {
 	}
 	m.lapse.slowReturn = !m.boundForKafka()
 	m.backOff()
-	return m.enter(Guarded, "the return will be tried again: "+m.result.Error)
+	return m.enter(home.Guarded, "the return will be tried again: "+m.result.Error)
 }
 
 // releaseEmpty ends the guard member of an empty group. If Kafka was too slow for that once, the group stays open to members meanwhile.
 func (m *Machine) releaseEmpty() Action {
 	switch {
 	case !m.lapse.slowReturn:
-		return m.enter(Returning, "it is empty")
+		return m.enter(home.Returning, "it is empty")
 	case m.last != Write:
 		return do(Write)
 	case m.got(Write, Failed) && m.failures < maxEmptyReturns: // it must not block an export for ever

@@ -1,4 +1,4 @@
-package home
+package handover
 
 import (
 	"flag"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 var (
@@ -38,7 +40,7 @@ type world struct {
 	linked        offsets       // Kafka's, when the daemon last took or wrote them
 	guardUntil    time.Time     // the end of the guard member's session
 	guardSession  time.Duration // the session timeout that Kafka grants it
-	record        Record
+	record        home.Record
 	leftKafka     time.Time // the start of the last takeover
 	gateways      []*gateway
 	leader        *leader // nil until electedAt
@@ -96,17 +98,17 @@ func (w *world) crash() {
 	w.daemon.closed = false
 }
 
-func (w *world) store(r Record, reason string) {
+func (w *world) store(r home.Record, reason string) {
 	w.note("%s: %s", r.Phase, reason)
-	if w.record.Phase == TakingOver && r.Phase == Guarded && w.quietFetched {
+	if w.record.Phase == home.TakingOver && r.Phase == home.Guarded && w.quietFetched {
 		w.ends[quiet]++
 	}
 	for p := range partitions {
-		if w.record.Phase == Returning && r.Phase == OnKafka && w.kafkaLacks(p) {
+		if w.record.Phase == home.Returning && r.Phase == home.OnKafka && w.kafkaLacks(p) {
 			w.violate("Kafka becomes the home without the offset of partition %d", p)
 		}
 	}
-	if w.record.Phase == OnKafka {
+	if w.record.Phase == home.OnKafka {
 		w.leftKafka = w.now
 	}
 	w.record = r
@@ -158,9 +160,9 @@ func (w *world) checkOverlap() {
 	}
 }
 
-func (w *world) holders(home *coordinator) (n int) {
+func (w *world) holders(side *coordinator) (n int) {
 	for _, p := range w.pods {
-		if p.home == home && slices.Contains(p.holds[:], true) {
+		if p.home == side && slices.Contains(p.holds[:], true) {
 			n++
 		}
 	}
@@ -220,7 +222,7 @@ func (w *world) roll(toDaemon bool, within time.Duration) {
 		w.replace(slot, toDaemon)
 	}
 	arrived := func() bool {
-		onDaemon := w.holders(&w.daemon) == slots && w.record.Phase == Guarded
+		onDaemon := w.holders(&w.daemon) == slots && w.record.Phase == home.Guarded
 		onKafka := w.holders(&w.kafka) == slots && !w.guardAtKafka()
 		return toDaemon && onDaemon || (!toDaemon || w.kind.bound) && onKafka
 	}
@@ -256,7 +258,7 @@ func TestEachMoveTakesAtMostHalfAMinute(t *testing.T) {
 		w.tour(30 * time.Second)
 		w.stopAll()
 		w.run(session + 10*time.Second)
-		if w.record.Phase != Unguarded || w.guardAtKafka() || w.kafka.offsets != w.daemon.offsets {
+		if w.record.Phase != home.Unguarded || w.guardAtKafka() || w.kafka.offsets != w.daemon.offsets {
 			w.violate("an empty group keeps its guard member, or Kafka lacks its offsets")
 		}
 	}

@@ -1,10 +1,12 @@
-package home
+package handover
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // candidate scripts a group on Kafka with the members a and b, which come through a gateway.
@@ -23,8 +25,8 @@ type candidate struct {
 
 func newCandidate() *candidate {
 	return &candidate{
-		now: time.Unix(1000, 0), view: View{Enabled: true, Selected: true, Record: Record{Phase: OnKafka, Epoch: 1}},
-		kafka: Group{Members: []Member{{ID: "a"}, {ID: "b"}}, Spec: Spec{Topics: []string{"t"}, ClientIDs: []string{"c"}}},
+		now: time.Unix(1000, 0), view: View{Enabled: true, Selected: true, Record: home.Record{Phase: home.OnKafka, Epoch: 1}},
+		kafka: Group{Members: []Member{{ID: "a"}, {ID: "b"}}, Spec: home.Spec{Topics: []string{"t"}, ClientIDs: []string{"c"}}},
 		b:     func(*Sighting) {}, commits: func() {},
 	}
 }
@@ -43,7 +45,7 @@ func (c *candidate) run(d time.Duration) bool {
 		if a.Op == Store {
 			c.view.Record = a.Record
 		}
-		if a.Record.Phase == TakingOver {
+		if a.Record.Phase == home.TakingOver {
 			c.attempts++
 		}
 		if a.Op == Join {

@@ -1,16 +1,18 @@
-package home
+package handover
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // runOnKafka answers the actions for a group on Kafka whose members all come through gateways, for a minute at most. It returns when the
 // machine first takes an operation; -1: never.
 func runOnKafka(m *Machine, selected bool, kafka func(time.Duration) Group, results map[Op]Result, op Op) time.Duration {
-	v := &View{Record: Record{Phase: OnKafka, Epoch: 1, Spec: Spec{Topics: []string{"t"}}}, Enabled: true, Selected: selected}
+	v := &View{Record: home.Record{Phase: home.OnKafka, Epoch: 1, Spec: home.Spec{Topics: []string{"t"}}}, Enabled: true, Selected: selected}
 	var r Result
 	for at := time.Duration(0); at < time.Minute; at += time.Millisecond {
 		now := time.Unix(1, 0).Add(at)

@@ -1,8 +1,10 @@
-package home
+package handover
 
 import (
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 const (
@@ -39,7 +41,7 @@ func (m *Machine) guarded() Action {
 	case v.Guard.Contested:
 		return m.mergeAndReturn("a member has joined at Kafka")
 	case !v.wantsGuard():
-		return m.enter(Unguarded, "it is to have no guard member")
+		return m.enter(home.Unguarded, "it is to have no guard member")
 	case m.unselected():
 		return m.mergeAndReturn(notSelected)
 	case m.lapse.needsKafka:
@@ -75,7 +77,7 @@ func (m *Machine) mergeAndReturn(reason string) Action {
 	}
 	switch {
 	case m.lasted(&m.merging, mergeTime) && m.uneven == "", m.did(Merge):
-		return m.enter(Returning, reason)
+		return m.enter(home.Returning, reason)
 	case m.last == Merge && slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return member.Instance != "" }):
 		return do(Describe)
 	case (m.last == Merge || m.last == Describe) && m.uneven != "":

@@ -1,18 +1,20 @@
-package home
+package handover
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // Its join has passed another gateway, and Kafka waits for the joins that are held.
 func TestATakeoverGainsNoPatienceForAMemberThatWaitsAtKafka(t *testing.T) {
-	for rebalancing, want := range map[bool]Phase{true: OnKafka, false: TakingOver} {
+	for rebalancing, want := range map[bool]home.Phase{true: home.OnKafka, false: home.TakingOver} {
 		c := newCandidate()
 		c.machine.failures = maxDoublings
-		c.view.Record = Record{Phase: TakingOver, Epoch: 2, Spec: c.kafka.Spec}
+		c.view.Record = home.Record{Phase: home.TakingOver, Epoch: 2, Spec: c.kafka.Spec}
 		c.kafka.Rebalancing = rebalancing
 		joined := c.now
 		c.b = func(s *Sighting) { s.At, s.Released = joined, 0 }
@@ -22,7 +24,7 @@ func TestATakeoverGainsNoPatienceForAMemberThatWaitsAtKafka(t *testing.T) {
 }
 
 func TestAReturnWaitsOnlyForMembersThatTheGroupStillHas(t *testing.T) {
-	view := &View{Record: Record{Phase: Returning, Epoch: 1}, Enabled: true, Selected: true, Own: Group{Members: []Member{{ID: "a"}, {ID: "b"}}}}
+	view := &View{Record: home.Record{Phase: home.Returning, Epoch: 1}, Enabled: true, Selected: true, Own: Group{Members: []Member{{ID: "a"}, {ID: "b"}}}}
 	var m Machine
 	var a Action
 	now := time.Unix(1, 0)

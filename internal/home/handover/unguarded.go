@@ -1,9 +1,10 @@
-package home
+package handover
 
 import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -40,7 +41,7 @@ func (m *Machine) noteMembers() {
 	l.slowReturn = l.slowReturn && !v.active()
 	l.denied = l.denied || m.got(Join, Denied) || m.got(Probe, Denied)
 	l.unmirrored = l.unmirrored || l.denied && v.NeverMirrored
-	if v.Record.Phase != Returning { // which removes the members
+	if v.Record.Phase != home.Returning { // which removes the members
 		l.needsKafka = v.Enabled && v.Hidden != "" && v.Own.Bound == ""
 	}
 	switch {
@@ -48,7 +49,7 @@ func (m *Machine) noteMembers() {
 		*l = lapseState{}
 	case !v.active():
 		l.membersSince = time.Time{}
-	case v.Joining, m.lasted(&l.membersSince, liveTime), m.holds() && v.Record.Phase == Guarded && !l.unwritten:
+	case v.Joining, m.lasted(&l.membersSince, liveTime), m.holds() && v.Record.Phase == home.Guarded && !l.unwritten:
 		l.live = true
 	}
 }
@@ -75,8 +76,8 @@ func (m *Machine) withoutGuard() Action {
 		return m.enterGuarded()
 	case m.lapse.lost && v.Duplicates && v.wantsGuard():
 		return m.seekGuard()
-	case v.Record.Phase == Unguarded && m.needsNoRecord():
-		return m.enter(None, "")
+	case v.Record.Phase == home.Unguarded && m.needsNoRecord():
+		return m.enter(home.None, "")
 	case !v.active():
 		return Action{Op: Stop}
 	case v.Own.Foreign:
@@ -85,8 +86,8 @@ func (m *Machine) withoutGuard() Action {
 		return m.stay(kafkaPoll, "stop all members before a return to Kafka: "+v.Own.Bound)
 	case !v.wantsGuard():
 		return Action{Op: Stop}
-	case v.Record.Phase == None, v.Marks && v.Record.Mark == 0:
-		return m.enter(Unguarded, "")
+	case v.Record.Phase == home.None, v.Marks && v.Record.Mark == 0:
+		return m.enter(home.Unguarded, "")
 	}
 	return m.seekGuard()
 }
@@ -97,7 +98,7 @@ func (m *Machine) needsNoRecord() bool {
 }
 
 func (m *Machine) enterGuarded() Action {
-	a := m.enter(Guarded, "")
+	a := m.enter(home.Guarded, "")
 	if m.unguarded { // the members have their partitions already
 		a.Record.Since = m.view.Record.Since
 	}
@@ -119,7 +120,7 @@ func (m *Machine) seekGuard() Action {
 		return m.besideMembers()
 	case m.did(Describe) && m.lapse.needsKafka && !m.now.Before(m.retryAt):
 		m.backOff() // Kafka may deny the offsets too
-		return m.enter(Returning, HiddenReason(m.view.Hidden))
+		return m.enter(home.Returning, HiddenReason(m.view.Hidden))
 	case m.last != Wait && outcome != OK && outcome != Lost:
 		return m.joinLater()
 	case m.now.Before(m.joinAt) && m.last == Wait && !m.blind:
@@ -177,7 +178,7 @@ func (m *Machine) readsAny(topics []string) bool {
 
 func (m *Machine) stopForStranger() Action {
 	m.lapse.stranger = true
-	return m.enter(Returning, "it has members on Kafka too")
+	return m.enter(home.Returning, "it has members on Kafka too")
 }
 
 // findGuard learns whether a guarded group still has its guard member, after an election or a session without a heartbeat.
@@ -217,7 +218,7 @@ func (m *Machine) guardLost() Action {
 		return do(Write)
 	case m.got(Write, InUse):
 		m.lapse.stranger = true
-		return m.enter(Returning, "another client has used its group on Kafka")
+		return m.enter(home.Returning, "another client has used its group on Kafka")
 	case m.got(Write, Failed) && !m.lasted(&m.writing, requestTimeout):
 		return wait(retryPoll)
 	}
@@ -227,7 +228,7 @@ func (m *Machine) guardLost() Action {
 func (m *Machine) goOn(cause string) Action {
 	m.lapse.lost = m.view.active() || m.view.Duplicates
 	m.lapse.exposed = m.lapse.lost
-	return m.enter(Unguarded, noGuard+cause)
+	return m.enter(home.Unguarded, noGuard+cause)
 }
 
 // holdOff keeps a newcomer waiting at Kafka. Once it has gone, a new guard member takes over: the old one would not notice the next.

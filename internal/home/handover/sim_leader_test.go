@@ -1,9 +1,11 @@
-package home
+package handover
 
 import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // leader models the driver for one term.
@@ -13,7 +15,7 @@ type leader struct {
 	guard   Guard
 	joining time.Time // the last join that the daemon's group does not show
 	action  Action
-	decided Record // on which the action was decided
+	decided home.Record // on which the action was decided
 	done    time.Time
 }
 
@@ -223,24 +225,24 @@ func (w *world) kafkaLacks(partition int) bool {
 func (w *world) admits() bool {
 	l, phase := w.leader, w.record.Phase
 	switch {
-	case len(w.daemon.members) > 0 || l.guard.Held || w.cut() && phase != None:
+	case len(w.daemon.members) > 0 || l.guard.Held || w.cut() && phase != home.None:
 	case w.cut(), len(w.kafka.members) == 0 && len(w.kafka.staged) > 0:
 		return false
 	case len(w.kafka.members) > 0:
-		if !w.guardAtKafka() && (phase == None || phase == Unguarded) {
-			w.store(w.record.Successor(OnKafka, w.now.UnixMilli()), "the look")
+		if !w.guardAtKafka() && (phase == home.None || phase == home.Unguarded) {
+			w.store(w.record.Successor(home.OnKafka, w.now.UnixMilli()), "the look")
 		}
 		return false
 	case w.kafka.offsets != w.linked:
 		w.daemon.copyFrom(&w.kafka)
 		w.linked = w.kafka.offsets
-		if phase == None {
-			w.store(Record{FromKafka: true}.Successor(Unguarded, w.now.UnixMilli()), "adoption")
+		if phase == home.None {
+			w.store(home.Record{FromKafka: true}.Successor(home.Unguarded, w.now.UnixMilli()), "adoption")
 		}
 	}
 	if w.daemon.closed || phase.Revokes() {
 		return false
 	}
 	l.joining = w.now
-	return w.record.Phase.Grants(l.guard.Held, l.machine.StartsUnguarded() || w.record.Phase == None && (!w.mirrored || w.disabled))
+	return w.record.Phase.Grants(l.guard.Held, l.machine.StartsUnguarded() || w.record.Phase == home.None && (!w.mirrored || w.disabled))
 }
