@@ -261,6 +261,10 @@ targets:
       - {name: quick-rollout, tier: gate, with: INTEROP=quick, shared: true}
       - tier: full
         parts: [TestKills, TestRollingDeploys|TestOverSASLSSL, TestOverMutualTLS, TestPauses|TestMishaps, TestCopies|TestWaysBack, TestGuard, TestOdd|TestBroker|TestHidden]
+      # Kafka 3 has another group coordinator, and no consumer protocol.
+      - name: interop-rollout-3.9
+        tier: full
+        with: INTEROP=quick INTEROP_KAFKA=3.9.2 ROWS='^(return-(java-cooperative|librdkafka-eager|franz-eager-transactions|franz-cooperative-static)|steps-both-.*)'
   - name: interop-guard-member ## part: the guard member holds off newcomers of each protocol, across new leaders and moved coordinators; 1,000 groups
     tools: *kafka
     dir: test/interop

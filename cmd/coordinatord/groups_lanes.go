@@ -26,6 +26,7 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 	if l.UsefulConsumers > l.Members { // otherwise a note says so
 		lines += prefixed(fmt.Sprintf("up to %d consumers can be of use: ", l.UsefulConsumers), l.UsefulReason) + "\n"
 	}
+	lines += rollbackLine(g)
 	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, lines); err != nil || g.Shared == nil {
 		return err
 	}
@@ -38,6 +39,20 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 		return a.printRanges(g.Shared, true)
 	}
 	return nil
+}
+
+// rollbackLine says what it would cost to deploy a group with Kafka's address now. Kafka keeps one offset for a partition, which is that of
+// the slowest lane.
+func rollbackLine(g *httpapi.Group) string {
+	switch l := g.Lanes; {
+	case g.Home == httpapi.HomeKafka:
+		return ""
+	case l.Spread > 0:
+		return fmt.Sprintf("rollback: wait for lanes disable first; without that, up to %s would repeat now\n", plural(int(l.Spread), "committed record"))
+	case l.Split > 0:
+		return "rollback: no committed record would repeat now; wait for lanes disable first, so that it stays so\n"
+	}
+	return "rollback: no committed record would repeat now\n"
 }
 
 // laneTable has a row for each range. Whole partitions and the ranges of workers have no lane number.

@@ -54,6 +54,7 @@ func TestLanesOfARunningGroup(t *testing.T) {
 	d := startDev(t, "--topics", "orders:1")
 	splitUnevenly(t, d)
 	d.awaitOutput("groups describe g", ` orders:0 orders:lanes=1\d\d`, `^lanes on: 1 partition split into \d+ lanes$`,
+		`^rollback: wait for lanes disable first; without that, up to [1-9]\d+ committed records would repeat now$`,
 		`^orders +0 +1\d\d +00000000-\w{8} +coordinatord-cli-\S+ +owned +\d+ +\S+s +\d+ +\S+s +-$`)
 	d.awaitOutput("groups list", `^g +Stable +classic +consumer +lanes `)
 	d.awaitOutput("lanes list", `^g +on +command +2 +1 +\d+ +-$`)
@@ -69,6 +70,7 @@ func TestLanesOfARunningGroup(t *testing.T) {
 	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ committed records will be delivered again.\n.*not counted.*\n$`, r.stdout, r.stderr)
 	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+ +\d+ +\S+s$`)
+	d.awaitOutput("groups describe g", `^rollback: no committed record would repeat now$`)
 }
 
 func TestLanesDisableNeedsNoMember(t *testing.T) {

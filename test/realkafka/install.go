@@ -1,6 +1,7 @@
 package realkafka
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	_ "embed"
@@ -22,6 +23,9 @@ const Version = "4.4.0"
 // OldVersion is the oldest release that brokers are tested with, the one that pom-old.xml names.
 const OldVersion = "3.7.2"
 
+// LastVersion3 is the last release before Kafka 4, whose group coordinator is another implementation than that of Version.
+const LastVersion3 = "3.9.2"
+
 // VersionVariable names the environment variable that holds the default of Options.Version.
 const VersionVariable = "INTEROP_KAFKA"
 
@@ -32,15 +36,15 @@ var (
 	oldPom []byte
 )
 
-// InstallBroker is Install for the broker of Version or OldVersion. Any other version is an error.
+// InstallBroker is Install for the broker of Version, LastVersion3 or OldVersion. Any other version is an error.
 func InstallBroker(ctx context.Context, version string) (string, error) {
 	switch version {
 	case Version:
 		return Install(ctx)
-	case OldVersion:
-		return InstallMaven(ctx, "kafka-"+OldVersion, oldPom)
+	case LastVersion3, OldVersion:
+		return InstallMaven(ctx, "kafka-"+version, bytes.ReplaceAll(oldPom, []byte(OldVersion), []byte(version)))
 	}
-	return "", fmt.Errorf("realkafka: unknown version %q: take %s or %s", version, Version, OldVersion)
+	return "", fmt.Errorf("realkafka: unknown version %q: take %s, %s or %s", version, Version, LastVersion3, OldVersion)
 }
 
 // Install returns the directory of the jars of Apache Kafka Version (broker,
