@@ -26,3 +26,6 @@ func (l Limits) Within(files int) Limits {
 
 // HTTPWithin returns the most connections of the HTTP port under a limit of so many open files.
 func HTTPWithin(files int) int { return min(max(files/16, 2), 256) }
+
+// JoinsWithin returns the most connections on which guard members join at Kafka, under a limit of so many open files.
+func JoinsWithin(files int) int { return min(max(files/8, 2), 1024) }

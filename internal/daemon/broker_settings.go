@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/group"
@@ -33,8 +34,8 @@ const (
 	firstSettingsWait = time.Second
 )
 
-func readGroupSettings(ctx context.Context, client *kgo.Client) (kafka.BrokerSettings, error) {
-	var keys []string
+// readGroupSettings also reads the given keys.
+func readGroupSettings(ctx context.Context, client *kgo.Client, keys ...string) (kafka.BrokerSettings, error) {
 	for _, s := range setting.OfBrokers(new(group.Config)) {
 		keys = append(keys, s.Key)
 	}
@@ -91,7 +92,7 @@ func (f settingsFollower) refresh() error {
 	p := f.p
 	ctx, cancel := context.WithTimeout(p.ctx, p.directory.Patience(kafka.RequestTimeout))
 	defer cancel()
-	settings, err := readGroupSettings(ctx, p.directory.Client())
+	settings, err := readGroupSettings(ctx, p.directory.Client(), connlimit.TotalKey, connlimit.PerIPKey, connlimit.OverridesKey) // for guard members
 	if len(settings) == 0 {
 		return err
 	}

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // withStandardAssignors completes a list: Kafka refuses a newcomer that shares no assignor with the guard member, which ends most clients.
@@ -33,8 +33,12 @@ var errNotLeader = errors.New("another member assigns the partitions")
 // joinClassic joins before it removes the members. So the group is never empty, which would admit a reset and cost Kafka's initial
 // rebalance delay.
 func (s *session) joinClassic(ctx context.Context, remove []Member) error {
-	return s.withConnection(ctx, func(conn kmsg.Requestor) error {
-		resp, err := s.firstJoin(ctx, remove)
+	kind := prompt
+	if len(remove) == 0 {
+		kind = delayed
+	}
+	return s.withConnection(ctx, kind, func(conn *kafka.BareConn) error {
+		resp, err := s.firstJoin(ctx, conn.As(s.pool.owner(s.group).idPrefix()), remove)
 		if err != nil {
 			return err
 		}
@@ -43,7 +47,7 @@ func (s *session) joinClassic(ctx context.Context, remove []Member) error {
 			return kerr.ErrorForCode(resp.ErrorCode)
 		}
 		both, ctx := errgroup.WithContext(ctx)
-		both.Go(func() error { return s.rebalance(ctx, conn) })
+		both.Go(func() error { return s.rebalance(ctx, conn.As(ClientID)) })
 		both.Go(func() error { return s.removeOnceJoined(ctx, remove) })
 		return both.Wait()
 	})
@@ -63,27 +67,12 @@ func (s *session) removeOnceJoined(ctx context.Context, remove []Member) error {
 }
 
 // withConnection calls f with a connection of its own to the coordinator.
-func (s *session) withConnection(ctx context.Context, f func(kmsg.Requestor) error) error {
-	select {
-	case s.pool.joins <- struct{}{}:
-		defer func() { <-s.pool.joins }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	client, err := s.newClient(ctx, ClientID)
+func (s *session) withConnection(ctx context.Context, kind joinKind, f func(*kafka.BareConn) error) error {
+	addr, err := s.pool.describer.coordinator(ctx, s.group)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	return f(client.SeedBrokers()[0])
-}
-
-func (s *session) newClient(ctx context.Context, clientID string) (*kgo.Client, error) {
-	addr, err := s.pool.describer.coordinator(ctx, s.group)
-	if err != nil {
-		return nil, err
-	}
-	return s.pool.cfg.Directory.NewClient(addr, kgo.ClientID(clientID))
+	return s.pool.joins.with(ctx, addr, kind, f)
 }
 
 // idTimeout is the time between the two JoinGroups of a guard member at fast brokers. If the daemon dies in between, Kafka holds the
@@ -91,13 +80,8 @@ func (s *session) newClient(ctx context.Context, clientID string) (*kgo.Client, 
 const idTimeout = 10 * time.Second
 
 // requestID sends the first JoinGroup, whose client id begins the member id.
-func (s *session) requestID(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
-	client, err := s.newClient(ctx, s.pool.owner(s.group).idPrefix())
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	d, conn, req := s.pool.cfg.Directory, client.SeedBrokers()[0], s.joinRequest()
+func (s *session) requestID(ctx context.Context, conn kmsg.Requestor) (*kmsg.JoinGroupResponse, error) {
+	d, req := s.pool.cfg.Directory, s.joinRequest()
 	req.SessionTimeoutMillis = int32(d.GroupSettings().NearestSession(min(s.timeout, d.Patience(idTimeout))).Milliseconds())
 	resp, err := req.RequestWith(ctx, conn)
 	if err == nil && resp.ErrorCode == kerr.InvalidSessionTimeout.Code {
@@ -115,37 +99,45 @@ func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {
 	return sets
 }
 
-// joinRequest lists all partitions as owned. If a newcomer has made the group a consumer group, Kafka takes any other as released.
 func (s *session) joinRequest() *kmsg.JoinGroupRequest {
-	subscription := kmsg.ConsumerMemberMetadata{Version: 1, Topics: s.topicNames()}
-	for _, set := range s.allPartitions() {
-		subscription.OwnedPartitions = append(subscription.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition(set))
-	}
 	req := &kmsg.JoinGroupRequest{
 		Group: s.group, MemberID: s.MemberID, ProtocolType: consumerproto.Type,
 		SessionTimeoutMillis: int32(s.timeout.Milliseconds()), RebalanceTimeoutMillis: rebalanceMillis,
 	}
-	metadata := subscription.AppendTo(nil)
+	metadata := s.subscription()
 	for _, name := range s.assignors {
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: metadata})
 	}
 	return req
 }
 
-// rebalance joins, and as the leader assigns all partitions to itself.
-func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
+// joinAsLeader begins the next generation.
+func (s *session) joinAsLeader(ctx context.Context, conn kmsg.Requestor) (*kmsg.JoinGroupResponse, error) {
+	s.previous = s.Generation
 	joined, err := s.sendJoin(ctx, conn)
 	s.mustRejoin = s.mustRejoin || err != nil || joined.ErrorCode == 0
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case joined.ErrorCode != 0:
-		return kerr.ErrorForCode(joined.ErrorCode)
+		return nil, kerr.ErrorForCode(joined.ErrorCode)
 	case joined.LeaderID != "" && joined.LeaderID != s.MemberID: // a consumer group has no leader
-		return errNotLeader
+		return nil, errNotLeader
 	}
 	s.Generation = joined.Generation
 	s.Contested = s.Contested || len(joined.Members) != 1
+	return joined, nil
+}
+
+// rebalance joins, and as the leader assigns all partitions to itself.
+func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
+	joined, err := s.joinAsLeader(ctx, conn)
+	if err == nil && !s.Contested && s.announced() != noGeneration && s.announced()+1 != s.Generation { // see resume.go
+		joined, err = s.joinAsLeader(ctx, conn)
+	}
+	if err != nil {
+		return err
+	}
 	req := kmsg.SyncGroupRequest{Group: s.group, MemberID: s.MemberID, Generation: s.Generation, ProtocolType: new(consumerproto.Type), Protocol: joined.Protocol}
 	for _, m := range joined.Members {
 		var held []consumerproto.PartitionSet
@@ -162,20 +154,26 @@ func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 		return kerr.ErrorForCode(synced.ErrorCode)
 	}
 	s.mustRejoin, s.outdated = false, false
+	s.mayBeReloaded = false
 	return s.heartbeatClassic(ctx, s.Generation)
 }
 
 func (s *session) beatClassic(ctx context.Context) error {
 	if !s.mustRejoin {
 		if err := s.probeGenerations(ctx); err != nil {
-			s.outdated = true // a coordinator that has loaded the group knows only the assignor in use
+			s.mayBeReloaded = true
 			return err
+		}
+		if s.mayBeReloaded && !s.outdated && !s.Contested {
+			if err := s.checkAssignors(ctx); err != nil {
+				return err
+			}
 		}
 		if !s.outdated || s.Contested {
 			return nil
 		}
 	}
-	return s.withConnection(ctx, func(conn kmsg.Requestor) error { return s.rebalance(ctx, conn) })
+	return s.withConnection(ctx, prompt, func(conn *kafka.BareConn) error { return s.rebalance(ctx, conn.As(ClientID)) })
 }
 
 // probeGenerations sends a heartbeat, and further ones if the generation has risen, as it does when Kafka makes a consumer group classic

@@ -30,7 +30,8 @@ type Member struct {
 	Topics   []string // subscribed or assigned, sorted; in a classic group only while it is stable
 	UserData bool     // its assignment has some; likewise
 
-	guard bool
+	guard        bool
+	subscription []byte // in a stable classic group
 
 	// Only in a consumer group:
 	consumer bool // it uses the consumer protocol
@@ -115,7 +116,7 @@ func (p *Pool) describeClassic(ctx context.Context, addr, group string) (Group, 
 		}
 		g.Members = append(g.Members, Member{
 			ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: slices.Sorted(maps.Keys(topics)),
-			UserData: consumerproto.HasUserData(m.MemberAssignment),
+			UserData: consumerproto.HasUserData(m.MemberAssignment), subscription: m.ProtocolMetadata,
 		})
 	}
 	return g, kerr.ErrorForCode(d.ErrorCode)

@@ -30,13 +30,13 @@ func (s *session) sendJoin(ctx context.Context, conn kmsg.Requestor) (*kmsg.Join
 }
 
 // firstJoin asks for a member id. In a group that has reached the brokers' group.max.size, it first removes one of the given members.
-func (s *session) firstJoin(ctx context.Context, remove []Member) (*kmsg.JoinGroupResponse, error) {
-	resp, err := s.requestID(ctx)
+func (s *session) firstJoin(ctx context.Context, conn kmsg.Requestor, remove []Member) (*kmsg.JoinGroupResponse, error) {
+	resp, err := s.requestID(ctx, conn)
 	if err != nil || resp.ErrorCode != kerr.GroupMaxSizeReached.Code || len(remove) == 0 {
 		return resp, err
 	}
 	if err := s.pool.remove(ctx, s.group, remove[:1]); err != nil {
 		return nil, err
 	}
-	return s.requestID(ctx)
+	return s.requestID(ctx, conn)
 }

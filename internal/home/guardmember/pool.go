@@ -1,6 +1,7 @@
 package guardmember
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -19,8 +22,6 @@ const (
 	ClientID = "coordinatord-guard"
 	// DefaultSession is Kafka's default session timeout in both protocols.
 	DefaultSession = 45 * time.Second
-	// maxJoins bounds the classic joins in progress. Each needs a connection, because a broker serves a connection's requests in turn.
-	maxJoins = 128
 )
 
 var (
@@ -49,6 +50,8 @@ type Spec struct {
 	Session time.Duration
 }
 
+func (s *Spec) session() time.Duration { return cmp.Or(s.Session, DefaultSession) }
+
 // Status is the state of a guard member. It is zero if the pool has none for the group.
 type Status struct {
 	Held      bool          // Kafka has not reported the end of the session
@@ -64,7 +67,7 @@ type Pool struct {
 	heartbeats *kafka.Connections
 	steps      *kafka.Connections // for descriptions and removals, during which members pause
 	describer  *describer
-	joins      chan struct{} // a semaphore
+	joins      *joinConns
 
 	mu       sync.Mutex
 	sessions map[string]*session // nil: the pool is closed
@@ -75,7 +78,7 @@ func New(cfg Config) (*Pool, error) {
 	steps := cfg.Directory.NewConnections()
 	return &Pool{
 		cfg: cfg, heartbeats: cfg.Directory.NewConnections(kgo.ClientID(ClientID)), steps: steps, describer: newDescriber(cfg.Directory, steps),
-		joins: make(chan struct{}, maxJoins), sessions: make(map[string]*session),
+		joins: newJoinConns(cfg.Directory, connlimit.JoinsWithin(connlimit.OpenFiles())), sessions: make(map[string]*session),
 	}, nil
 }
 
@@ -88,6 +91,7 @@ func (p *Pool) Close() {
 	for _, s := range sessions {
 		s.stop()
 	}
+	p.joins.close()
 	p.heartbeats.Close()
 	p.steps.Close()
 }
@@ -124,6 +128,7 @@ func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []strin
 }
 
 // Resume continues the session of the guard member that Kafka's group has, or returns [ErrLost]. A newcomer stays without partitions.
+// A guard member that is alone and up to date needs one heartbeat for that, and no rebalance.
 func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	p.stop(group)
 	s, g, err := p.prepare(ctx, group, spec)
@@ -139,13 +144,19 @@ func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	s.consumer, s.assigned = m.consumer, m.assigned
 	s.checkedEpoch = m.epoch
 	s.Contested = len(g.Members) > 1
-	s.mustRejoin = !g.Consumer // DescribeGroups does not tell the generation
 	if s.consumer {
 		s.readTimeout(ctx)
+	} else if !g.Consumer {
+		s.resumeClassic(&g, m)
 	}
-	if err := s.beat(ctx); err != nil {
+	err = s.beat(ctx)
+	if errors.Is(err, kerr.IllegalGeneration) { // the subscription was far behind, and the next beat rejoins
+		err = s.beat(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("the guard member cannot resume its session: %w", err)
 	}
+	s.mayBeReloaded = true // no leader has watched for a while
 	return p.start(s)
 }
 

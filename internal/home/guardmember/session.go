@@ -52,6 +52,9 @@ type session struct {
 	assignors  []string // by preference
 	outdated   bool     // Kafka may lack an assignor, a topic or a partition
 	mustRejoin bool     // the generation is unknown, or its own rebalance is incomplete
+	previous   int32    // the generation before its last join
+
+	mayBeReloaded bool // a coordinator may have loaded the group since that join
 
 	// Of a member with the consumer protocol:
 	assigned     assignment // when the group was last checked for newcomers
@@ -76,7 +79,7 @@ func numbersBelow(n int32) []int32 {
 // prepare returns a session without a member, and Kafka's group. The spec is widened by that group's topics and assignor: the daemon's
 // group may have no members yet.
 func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, Group, error) {
-	s := &session{pool: p, group: group, timeout: cmp.Or(spec.Session, DefaultSession)}
+	s := &session{pool: p, group: group, timeout: spec.session()}
 	s.spec.Store(new(spec))
 	lookedUp := make(chan error, 1)
 	go func() { lookedUp <- s.followSpec(ctx) }() // Kafka's group seldom has further topics
