@@ -56,14 +56,14 @@ type bypass struct {
 
 // noteInspection finds the commits that have bypassed the gateways since the last one. A later commit through a gateway disproves that.
 // It reports whether both inspections have had the same members at the same gateways.
-func (m *Machine) noteInspection() (compared bool) {
-	f, now := &m.fitness, m.result.Inspection
+func (m *Machine) noteInspection(r *Result) (compared bool) {
+	f, now := &m.fitness, r.Inspection
 	// Otherwise a member that has left may have committed, or a gateway that has restarted.
 	compared = !m.settled.IsZero() && !f.last.At.Before(m.settled) && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool {
-		return m.result.Sightings[member.ID].Since.After(f.last.At)
+		return r.Sightings[member.ID].Since.After(f.last.At)
 	})
 	// Nothing is known about the commits of a member that no gateway has noted.
-	watched := compared && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool { return m.result.Sightings[member.ID].Since.IsZero() })
+	watched := compared && !slices.ContainsFunc(m.kafka.Members, func(member Member) bool { return r.Sightings[member.ID].Since.IsZero() })
 	before := make(map[Partition]int64)
 	for _, c := range f.last.Commits {
 		before[c.Partition] = c.Offset
@@ -87,8 +87,8 @@ func (m *Machine) noteInspection() (compared bool) {
 
 func (m *Machine) isMember(member Member) bool { return slices.Contains(m.kafka.Members, member) }
 
-// obstacle returns why the group would fail on the daemon, or "". The last result must have sightings.
-func (m *Machine) obstacle() string {
+// obstacle returns why the group would fail on the daemon, or "". The result must have sightings.
+func (m *Machine) obstacle(r *Result) string {
 	f := &m.fitness
 	if len(f.bypassed) > 0 {
 		return fmt.Sprintf("a client commits its offsets of %s-%d at Kafka directly; give a transactional producer the address of its consumer",
@@ -106,7 +106,7 @@ func (m *Machine) obstacle() string {
 		return fmt.Sprintf("its %d members exceed the daemon's %s", len(m.kafka.Members), flag)
 	}
 	for _, member := range m.kafka.Members {
-		switch session := m.result.Sightings[member.ID].Session; {
+		switch session := r.Sightings[member.ID].Session; {
 		case session > l.MaxSession:
 			return fmt.Sprintf("a member's session timeout of %d ms exceeds the daemon's --group.max.session.timeout.ms", session.Milliseconds())
 		case session > 0 && session < l.MinSession:

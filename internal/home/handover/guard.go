@@ -1,95 +1,152 @@
 package handover
 
 import (
-	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/home"
 )
 
+// A guarded group runs on the daemon. At each call, guardDuty says which procedure is due, and any other is interrupted.
+
 const (
 	// arrivalTime is how long the guard member waits for the first member after a takeover, and lingerTime after the last has left.
 	arrivalTime = 15 * time.Second
 	lingerTime  = time.Second
-	// mergeTime bounds the wait of a newcomer for a rebalance, or for a merge by force. The wait for the slowest lane does not count.
-	mergeTime = 150 * time.Second
+	// maxEmptyReturns is how often the guard member of an empty group stays because Kafka does not take its offsets.
+	maxEmptyReturns = 3
+
+	stoppedUneven = "it commits in transactions and has stopped on uneven lanes, so a member at Kafka would wait; " +
+		"run a member on the daemon, or accept duplicates with coordinatord lanes disable --force"
 )
 
-// guarded watches the guard member.
-func (m *Machine) guarded() Action {
-	v := m.view
+func (m *Machine) guarded(r *Result) Action {
 	switch {
-	case v.active(), m.leavesAt.IsZero() && m.lapse.unwritten:
+	case m.view.active(), m.leavesAt.IsZero() && m.lapse.unwritten:
 		m.leavesAt = m.now.Add(lingerTime)
 	case m.leavesAt.IsZero():
 		m.leavesAt = m.now.Add(arrivalTime)
 	}
-	m.holdsOff = m.holdsOff && !m.holds()
+	duty := m.guardDuty()
+	m.holdsOff = duty == holdOff || m.holdsOff && !m.holds()
 	m.lapse.exposed = m.lapse.exposed && !m.holds()
-	switch {
-	case !m.holds():
-		return m.findGuard()
-	case m.write().Op == Overwrite && !m.now.Before(m.writeAt):
-		m.writeAt = m.now.Add(firstBackoff)
-		return m.write()
-	case m.now.Before(m.retryAt) && !m.allWaitAtKafka():
-		return wait(guardPoll)
-	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Duplicates && !v.Staged:
-		return m.releaseEmpty()
-	case v.Guard.Contested && v.Own.Bound != "":
-		return m.holdOff()
-	case v.Guard.Contested:
-		return m.mergeAndReturn("a member has joined at Kafka")
-	case !v.wantsGuard():
-		return m.enter(home.Unguarded, "it is to have no guard member")
-	case m.unselected():
-		return m.mergeAndReturn(notSelected)
-	case m.lapse.needsKafka:
-		return m.mergeAndReturn(HiddenReason(v.Hidden))
+	if duty == guardFind || duty == holdOff {
+		m.callOffMerge()
 	}
-	m.merging = time.Time{}
-	if v.Duplicates {
+	switch {
+	case m.step == open, m.within(duty):
+		return m.run(r)
+	case duty == guardFind && !m.guardIsGone() && r != nil && r.Outcome != OK:
+		return m.guardInDoubt(r)
+	}
+	return m.begin(guard)
+}
+
+// guardDuty returns the first step of the most urgent procedure; guard if there is none.
+func (m *Machine) guardDuty() step {
+	switch v := m.view; {
+	case !m.holds():
+		return guardFind
+	case m.mustOverwrite() && !m.now.Before(m.writeAt):
+		return guardOverwrite
+	case m.backsOff():
+		return guard
+	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Duplicates && !v.Staged:
+		return emptyWrite
+	case v.Guard.Contested && v.Own.Bound != "":
+		return holdOff
+	case v.Guard.Contested, v.wantsGuard() && m.boundForKafka():
+		return merge
+	}
+	return guard
+}
+
+func (m *Machine) guard(*Result) Action {
+	switch duty := m.guardDuty(); {
+	case duty != guard:
+		return m.goTo(duty)
+	case m.backsOff():
+		return m.pause(guardPoll)
+	case !m.view.wantsGuard():
+		return m.enter(home.Unguarded, "it is to have no guard member")
+	}
+	m.callOffMerge()
+	if m.view.Duplicates {
 		return m.stay(guardPoll, stoppedUneven)
 	}
 	return m.stay(guardPoll, "")
 }
 
-// allWaitAtKafka reports whether no member has come back after a failed return. The next attempt then pauses nobody, and needs no backoff.
-func (m *Machine) allWaitAtKafka() bool {
-	return m.view.Guard.Contested && !m.view.active() && m.now.Sub(m.began) >= arrivalTime
+// backsOff reports whether a failed return is too recent for another. If no member has come back, the next one pauses nobody.
+func (m *Machine) backsOff() bool {
+	allWaitAtKafka := m.view.Guard.Contested && !m.view.active() && m.now.Sub(m.began) >= arrivalTime
+	return m.now.Before(m.retryAt) && !allWaitAtKafka
 }
 
-const stoppedUneven = "it commits in transactions and has stopped on uneven lanes, so a member at Kafka would wait; " +
-	"run a member on the daemon, or accept duplicates with coordinatord lanes disable --force"
+// mustOverwrite reports whether Kafka may have commits that it has accepted only because it took a running group for empty.
+func (m *Machine) mustOverwrite() bool { return m.lapse.unwritten && m.lapse.live && m.holds() }
 
-// unselected reports whether the operator wants a group back on Kafka, and it can go.
-func (m *Machine) unselected() bool {
-	v := m.view
-	return v.Enabled && !v.Selected && v.Own.Bound == ""
+// guardOverwrite ignores its result, which [Machine.learn] has kept.
+func (m *Machine) guardOverwrite(*Result) Action {
+	m.writeAt = m.now.Add(firstBackoff)
+	return m.act()
 }
 
-func (m *Machine) mergeAndReturn(reason string) Action {
-	if m.got(Merge, Uneven) {
-		m.merging = m.now
-		m.uneven = m.result.Error
-	} else if m.got(Merge, Pending) {
-		m.uneven = ""
-	}
+// emptyWrite ends the guard member of an empty group, by a return. If Kafka was too slow for that once, the group stays open to members
+// while its offsets are written.
+func (m *Machine) emptyWrite(r *Result) Action {
 	switch {
-	case m.lasted(&m.merging, mergeTime) && m.uneven == "", m.did(Merge):
-		return m.enter(home.Returning, reason)
-	case m.last == Merge && slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return member.Instance != "" }):
-		return do(Describe)
-	case (m.last == Merge || m.last == Describe) && m.uneven != "":
-		return m.stay(guardPoll, reason+"; "+m.uneven)
-	case m.last == Merge, m.last == Describe:
-		return m.stay(handOverPoll, reason+"; its lanes are being merged")
+	case !m.lapse.slowReturn:
+		return m.enter(home.Returning, "it is empty")
+	case r == nil:
+		return m.act()
+	case r.Outcome == Failed && m.failures < maxEmptyReturns: // it must not block an export for ever
+		m.backOff()
+		return m.stay(guardPoll, "its guard member waits for Kafka: "+r.Error)
 	}
-	a := do(Merge)
-	for _, member := range m.view.Own.Members {
-		if m.hasSuccessor(member) { // it has stopped, and would keep its lanes for its session
-			a.Remove = append(a.Remove, member.ID)
-		}
-	}
-	return a
+	return m.goTo(emptyLeave)
 }
+
+// emptyLeave is usually interrupted by guardFind, since the guard member is gone.
+func (m *Machine) emptyLeave(r *Result) Action {
+	if r == nil {
+		return m.act()
+	}
+	return m.pause(retryPoll)
+}
+
+// holdOff keeps a newcomer waiting at Kafka, beside a group that cannot return while it runs.
+func (m *Machine) holdOff(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+	case len(m.kafka.Members) == 0:
+		return m.goTo(holdOffJoin)
+	case m.view.Own.Parked && m.kafka.Rebalancing && !m.kafka.Spec.Consumer:
+		return m.goTo(holdOffResume)
+	}
+	return m.keepWaiting()
+}
+
+// holdOffJoin gets a new guard member once the newcomer has gone: the old one would not notice the next.
+func (m *Machine) holdOffJoin(r *Result) Action {
+	if r == nil {
+		return m.actAsGuard()
+	}
+	return m.keepWaiting()
+}
+
+// holdOffResume completes the rebalance: Kafka keeps a member that waits in its join for minutes after its exit.
+func (m *Machine) holdOffResume(r *Result) Action {
+	if r == nil {
+		return m.actAsGuard()
+	}
+	return m.keepWaiting()
+}
+
+func (m *Machine) keepWaiting() Action {
+	return m.stay(2*guardPoll, "a member waits at Kafka until the group is empty on the daemon: "+m.view.Own.Bound)
+}
+
+// HoldsOff reports whether a member waits at Kafka for a group that cannot return while it runs.
+func (m *Machine) HoldsOff() bool { return m.holdsOff }

@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/home"
@@ -32,70 +33,110 @@ type Machine struct {
 	lapse   lapseState
 	fitness fitness
 
-	open     bool // the daemon's group is known to run as usual
+	own      ownState
 	resumed  bool // Kafka has no guard member that View.Guard lacks
 	hadGuard bool // this leader has held a guard member
 	failures int  // of hand-overs in a row
 	retryAt  time.Time
 
 	// Valid during Next:
-	now    time.Time
-	view   *View
-	result *Result
+	now  time.Time
+	view *View
 }
+
+// ownState is what the machine has done to the daemon's group.
+type ownState uint8
+
+const (
+	ownRestricted ownState = iota // this leader or an earlier one may have merged, revoked or closed it
+	ownOpen                       // it runs as usual
+	ownMerging                    // its lanes are being merged for a return
+)
 
 // phaseState starts anew with each record.
 type phaseState struct {
 	epoch   uint64    // of the record; another one resets all these fields
 	began   time.Time // when Next first saw that epoch; zero before the first call
-	last    Op        // the action whose result Next gets; Wait at first
+	step    step
+	awaited awaited
+	clock   time.Time // from when the patience of the step counts; see [Machine.overdue]
+
 	kafka   Group     // its last description
 	settled time.Time // since when that has had the same members and no rebalance; zero: not so
 	spec    home.Spec // of the daemon's last members
-	pins    pinState
 
-	departed []string // the last [Result.Departed]
+	// On Kafka:
+	pins     pinState
+	wasBound bool // Kafka's group has had members that cannot change their home
 
-	joinAt   time.Time // of the next attempt to get a guard member
+	// In a takeover:
+	abandoned string // why it ends
+
+	// With a guard member:
 	writeAt  time.Time // of its next attempt to overwrite Kafka's offsets
-	visited  time.Time // since when Kafka's group has had members with unknown topics
-	blind    bool      // Kafka denies the description of its group
+	leavesAt time.Time // when an empty group gives it up
 	holdsOff bool      // see [Machine.HoldsOff]
+	uneven   string    // what a merge waits for without a time limit; empty: nothing
 
-	leavesAt  time.Time // when an empty group gives up its guard member
-	merging   time.Time // when the merge of lanes began, or last found them uneven
-	uneven    string    // what that merge waits for without a time limit; empty: nothing
-	unsafe    time.Time // since when Kafka's members may have partitions
-	writing   time.Time // when the last offsets were first written
-	joined    time.Time // when the guard member replaced Kafka's members
-	pausing   time.Time // from when the patience of a takeover counts
-	pinning   time.Time // when an abandoned takeover first failed to give Kafka the positions
-	abandoned string    // why the takeover ends; empty: it goes on
-	wasBound  bool      // Kafka's group has had members that cannot change their home
-	closed    bool      // the daemon's members have been removed
-	unguarded bool      // members may start without a guard member
+	// In a return:
+	departed []string  // the last [Result.Departed]
+	unsafe   time.Time // since when Kafka's members may have partitions
+	pinned   bool      // the positions are as complete as they will be
+
+	// Without a guard member:
+	joinAt    time.Time // of the next attempt to get one
+	visited   time.Time // since when Kafka's group has had members with unknown topics
+	blind     bool      // Kafka denies the description of its group
+	unguarded bool      // members may start without one
 }
 
 // Next takes the result of the last action, and returns the next one.
 func (m *Machine) Next(now time.Time, v *View, r *Result) Action {
-	m.now = now
-	m.view = v
-	m.result = r
+	m.now, m.view = now, v
 	if m.began.IsZero() || m.epoch != v.Record.Epoch {
-		m.phaseState = phaseState{epoch: v.Record.Epoch, began: now, spec: v.Record.Spec}
+		m.callOffMerge()
+		m.phaseState = phaseState{epoch: v.Record.Epoch, began: now, step: firstStep[v.Record.Phase], spec: v.Record.Spec}
 	}
 	if len(v.Own.Spec.Topics) > 0 {
 		m.spec = v.Own.Spec
 	}
-	m.noteResult()
-	m.noteMembers()
-	a := m.decide()
-	m.last = a.Op
-	if a.Op == Merge || a.Op == Unpark || a.Op == Close {
-		m.open = false
+	if v.Guard.Held {
+		m.resumed, m.hadGuard = true, true
 	}
-	return a
+	if m.awaited == ownAction {
+		m.learn(steps[m.step].op, r)
+	} else {
+		r = nil
+	}
+	m.noteMembers()
+
+	switch {
+	case m.awaited == aStore: // the record is still the old one
+		return m.pause(retryPoll)
+	case m.own == ownRestricted && !v.Record.Phase.Revokes():
+		if m.step != open {
+			return m.begin(open)
+		}
+		return m.run(r)
+	}
+	switch v.Record.Phase {
+	case home.OnKafka:
+		return m.onKafka(r)
+	case home.TakingOver:
+		return m.takingOver(r)
+	case home.Guarded:
+		return m.guarded(r)
+	case home.Returning:
+		return m.returning(r)
+	case home.None, home.Unguarded:
+	}
+	return m.withoutGuard(r)
 }
+
+func (m *Machine) run(r *Result) Action { return steps[m.step].run(m, r) }
+
+// within reports whether the step belongs to the procedure that begins with first.
+func (m *Machine) within(first step) bool { return steps[m.step].restart == first }
 
 // Reason says why the group is in its phase, or why it changes it. It may be empty.
 func (m *Machine) Reason() string { return m.reason }
@@ -103,50 +144,45 @@ func (m *Machine) Reason() string { return m.reason }
 // StartsUnguarded reports whether the members of a group without a guard member may get partitions, since none can be had.
 func (m *Machine) StartsUnguarded() bool { return m.unguarded }
 
-func (m *Machine) noteResult() {
-	if m.view.Guard.Held {
-		m.resumed = true
-		m.hadGuard = true
-	}
-	switch {
-	case m.did(Open):
-		m.open = true
-	case m.did(Describe):
-		m.noteKafka(&m.result.Kafka)
-	case m.did(Unpark):
-		m.departed = m.result.Departed
-	case m.got(Resume, Lost):
-		m.resumed = true
-	case m.did(Overwrite):
+// learn keeps the facts that a result proves, whichever step has asked, and even if that step is now interrupted.
+func (m *Machine) learn(op Op, r *Result) {
+	switch ok := r.Outcome == OK; {
+	case op == Open && ok:
+		m.own = ownOpen
+	case op == Describe && ok:
+		m.noteKafka(&r.Kafka)
+	case op == Overwrite && ok:
 		m.lapse.unwritten = false
-	case (m.last == Join || m.last == Resume || m.last == Leave) && m.result.Outcome != OK:
+	case op == Resume && r.Outcome == Lost:
+		m.resumed = true
+	case (op == Join || op == Resume || op == Leave) && !ok:
 		m.resumed = false
 	}
+	m.lapse.denied = m.lapse.denied || (op == Join || op == Probe) && r.Outcome == Denied
 }
 
-func (m *Machine) decide() Action {
-	phase := m.view.Record.Phase
+func (m *Machine) noteKafka(g *Group) {
 	switch {
-	case m.last == Store, m.got(Open, Failed):
-		return wait(retryPoll)
-	case !m.open && !phase.Revokes() && m.merging.IsZero():
-		return do(Open)
-	case phase == home.OnKafka:
-		return m.onKafkaWithPins()
-	case phase == home.TakingOver:
-		return m.takingOver()
-	case phase == home.Guarded:
-		return m.guarded()
-	case phase == home.Returning:
-		return m.returning()
+	case g.Rebalancing:
+		m.settled = time.Time{}
+	case m.settled.IsZero() || !slices.Equal(g.Members, m.kafka.Members):
+		m.settled = m.now
 	}
-	return m.withoutGuard()
+	m.kafka = *g
+	if len(g.Spec.Topics) > 0 {
+		m.fitness.stable = *g
+	}
 }
 
-func (m *Machine) did(op Op) bool { return m.got(op, OK) }
-
-func (m *Machine) got(op Op, outcome Outcome) bool {
-	return m.last == op && m.result.Outcome == outcome
+// open lets the daemon's group run as usual, before anything else in a phase in which no member revokes.
+func (m *Machine) open(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.pause(retryPoll)
+	}
+	return m.goTo(firstStep[m.view.Record.Phase])
 }
 
 // lasted reports whether d has passed since *start, which it sets at its first call.
@@ -156,6 +192,9 @@ func (m *Machine) lasted(start *time.Time, d time.Duration) bool {
 	}
 	return m.now.Sub(*start) >= d
 }
+
+// holds reports whether the guard member's session cannot have expired.
+func (m *Machine) holds() bool { return m.view.Guard.Held && m.now.Before(m.view.Guard.Until) }
 
 // leased reports whether the guard member has half of its session left. The other half is for an election and the revocation.
 func (m *Machine) leased() bool {
@@ -168,20 +207,9 @@ func (m *Machine) backOff() {
 	m.failures = min(m.failures+1, maxDoublings)
 }
 
-func (m *Machine) enter(phase home.Phase, reason string) Action {
-	m.reason = reason
-	next := m.view.Record.Successor(phase, m.now.UnixMilli())
-	next.Spec = m.spec
-	return Action{Op: Store, Record: next}
+func idsOf(members []Member) (ids []string) {
+	for _, member := range members {
+		ids = append(ids, member.ID)
+	}
+	return ids
 }
-
-func (m *Machine) stay(d time.Duration, reason string) Action {
-	m.reason = reason
-	return wait(d)
-}
-
-func (m *Machine) resume() Action { return Action{Op: Resume, Timeout: requestTimeout, Spec: m.spec} }
-
-func do(op Op) Action { return Action{Op: op, Timeout: requestTimeout} }
-
-func wait(d time.Duration) Action { return Action{Op: Wait, Timeout: d} }

@@ -8,67 +8,213 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
+// A return empties the daemon's group, and gives Kafka its offsets. Only then, or once Kafka has passed them, is Kafka the home. The end
+// of an empty group's guard member takes the same steps, and leaves the group on the daemon.
+
 const (
 	// urgentPatience is how long members get for their revocation when Kafka's members may have partitions.
 	urgentPatience = 5 * time.Second
 	// writePatience is how long members pause while Kafka does not take the offsets for a newcomer that waits there.
 	writePatience = 30 * time.Second
-	// maxEmptyReturns is how often the guard member of an empty group stays because Kafka does not take its offsets.
-	maxEmptyReturns = 3
 )
 
-// returning empties the daemon's group, and gives Kafka its offsets. Only then, or once Kafka has passed them, is Kafka the home.
-func (m *Machine) returning() Action {
-	a := m.returnStep()
+func (m *Machine) returning(r *Result) (a Action) {
+	if m.within(returnUnpark) && m.revocationOverdue() {
+		a = m.begin(returnClose)
+	} else {
+		a = m.run(r)
+	}
 	// The gateways hold the joins of an empty group's next start. But only a resumed session tells whether a newcomer waits.
 	a.Brief = a.Op != Resume && !m.boundForKafka() && !m.lapse.stranger
 	return a
 }
 
-func (m *Machine) returnStep() Action {
-	if !m.closed {
-		return m.awaitRevocation()
+// revocationOverdue is the deadline of the steps before returnClose.
+func (m *Machine) revocationOverdue() bool {
+	g := m.view.Guard
+	urgent := m.lapse.stranger || !m.leased() && (g.Contested || m.guardIsGone())
+	if !urgent {
+		m.unsafe = time.Time{}
 	}
-	wrote := m.last == Write || m.last == Overwrite
-	switch {
-	case m.last == Wait:
-		return do(Close)
-	case m.got(Close, Pending) && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger: // the next member may be the one to abort it
-		return m.enter(home.Guarded, "it has an open transaction")
-	case m.got(Close, Pending) && !plant.ReturnInTransaction:
-		return m.stay(handOverPoll, "the return waits for an open transaction")
-	case m.got(Close, Failed):
-		return wait(retryPoll)
-	case m.last == Close && m.writing.IsZero():
-		return do(Pin)
-	case m.last == Pin && !m.did(Pin) && m.leased() && m.now.Sub(m.began) < m.returnPatience():
-		return m.stay(retryPoll, m.result.Error)
-	case (m.last == Close || m.last == Pin) && !m.resumed:
-		return m.resume()
-	case m.last == Close, m.last == Pin, m.last == Resume && m.resumed:
-		m.lasted(&m.writing, 0)
-		if plant.ReturnUnwritten {
-			return m.enter(home.OnKafka, "")
-		}
-		return m.write()
-	case m.got(Write, InUse), wrote && m.result.Outcome == OK && m.boundForKafka():
-		m.failures = 0
-		return m.enter(home.OnKafka, "")
-	case m.got(Write, Behind):
-		m.lapse.stranger, m.lapse.exposed = true, true
-		return m.stay(2*retryPoll, m.result.Error)
-	case wrote && m.result.Outcome == OK, m.result.Outcome == Denied && m.last != Leave && !m.leased():
-		return do(Leave)
-	case m.last == Leave && m.result.Outcome != Failed:
-		m.lapse = lapseState{}
-		return m.enter(home.Unguarded, "")
-	}
-	return m.returnFailed()
+	return urgent && m.lasted(&m.unsafe, urgentPatience) || m.now.Sub(m.began) >= maxPatience || plant.ReturnUnrevoked
 }
 
-// boundForKafka tells a return from the end of an empty group's guard member, which takes the same steps.
-func (m *Machine) boundForKafka() bool {
-	return m.view.Guard.Contested || m.unselected() || m.lapse.needsKafka
+// returnUnpark sends the joins that wait in the daemon's group back to the gateways, which note that those members have revoked.
+func (m *Machine) returnUnpark(r *Result) Action {
+	if r == nil {
+		m.own = ownRestricted
+		return m.act()
+	}
+	if r.Outcome == OK {
+		m.departed = r.Departed
+	}
+	switch {
+	case !m.resumed:
+		return m.goTo(returnListen)
+	case m.view.Guard.Contested && m.leased():
+		return m.goTo(returnDescribe)
+	}
+	return m.goTo(returnRevoke)
+}
+
+// returnListen continues the guard member's session after an election, so that it lasts for the revocation.
+func (m *Machine) returnListen(r *Result) Action {
+	if r == nil {
+		return m.actAsGuard()
+	}
+	return m.goTo(returnRevoke)
+}
+
+// returnDescribe looks for the successors of static members.
+func (m *Machine) returnDescribe(r *Result) Action {
+	if r == nil {
+		return m.act()
+	}
+	return m.goTo(returnRevoke)
+}
+
+func (m *Machine) returnRevoke(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK, slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return m.holdsUpReturn(r, member) }):
+		return m.pause(handOverPoll)
+	}
+	return m.goTo(returnClose)
+}
+
+// holdsUpReturn is false for a static member with a successor, unless it still runs: Kafka's may be its predecessor.
+func (m *Machine) holdsUpReturn(r *Result, member Member) bool {
+	heard := r.Sightings[member.ID].At
+	runs := heard.After(m.began) && m.now.Sub(heard) < urgentPatience
+	return m.mayOwn(r, member) && !slices.Contains(m.departed, member.ID) && (runs || !m.hasSuccessor(member))
+}
+
+// returnClose removes the members, and waits until no transaction can change the offsets.
+func (m *Machine) returnClose(r *Result) Action {
+	switch {
+	case r == nil:
+		m.own = ownRestricted
+		return m.act()
+	case r.Outcome == Pending && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger: // the next member may be the one to abort it
+		return m.enter(home.Guarded, "it has an open transaction")
+	case r.Outcome == Pending && !plant.ReturnInTransaction:
+		return m.stay(handOverPoll, "the return waits for an open transaction")
+	case r.Outcome == Failed:
+		return m.pause(retryPoll)
+	case !m.pinned:
+		return m.goTo(returnPin)
+	}
+	return m.goToWrite()
+}
+
+// returnPin is tried again only while the guard member keeps Kafka's members waiting, and within the patience from the phase's start.
+func (m *Machine) returnPin(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK && m.leased() && m.now.Sub(m.began) < m.returnPatience():
+		return m.stay(retryPoll, r.Error)
+	}
+	return m.goToWrite()
+}
+
+func (m *Machine) goToWrite() Action {
+	if !m.resumed {
+		return m.goTo(returnResume)
+	}
+	m.pinned = true
+	m.lasted(&m.clock, 0)
+	if m.mustOverwrite() {
+		return m.goTo(returnOverwrite)
+	}
+	return m.goTo(returnWrite)
+}
+
+// returnResume finds the guard member, without which Kafka takes no commit for a group that has one.
+func (m *Machine) returnResume(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.actAsGuard()
+	case m.resumed:
+		return m.goToWrite()
+	}
+	return m.writeFailed(r)
+}
+
+func (m *Machine) returnWrite(r *Result) Action {
+	switch {
+	case plant.ReturnUnwritten:
+		return m.arriveAtKafka()
+	case r == nil:
+		return m.act()
+	case r.Outcome == InUse:
+		return m.arriveAtKafka()
+	case r.Outcome == Behind:
+		m.lapse.stranger, m.lapse.exposed = true, true
+		return m.stay(2*retryPoll, r.Error)
+	}
+	return m.afterWrite(r)
+}
+
+// returnOverwrite takes the place of returnWrite if the present guard member has not written yet.
+func (m *Machine) returnOverwrite(r *Result) Action {
+	if r == nil {
+		return m.act()
+	}
+	return m.afterWrite(r)
+}
+
+func (m *Machine) afterWrite(r *Result) Action {
+	switch {
+	case r.Outcome != OK:
+		return m.writeFailed(r)
+	case m.boundForKafka():
+		return m.arriveAtKafka()
+	}
+	return m.goTo(returnLeave)
+}
+
+func (m *Machine) arriveAtKafka() Action {
+	m.failures = 0
+	return m.enter(home.OnKafka, "")
+}
+
+func (m *Machine) writeFailed(r *Result) Action {
+	if r.Outcome == Denied && !m.leased() {
+		return m.goTo(returnLeave)
+	}
+	return m.returnFailed(r)
+}
+
+// returnLeave ends the guard member of a group that stays on the daemon.
+func (m *Machine) returnLeave(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome == Failed:
+		return m.returnFailed(r)
+	}
+	m.lapse = lapseState{}
+	return m.enter(home.Unguarded, "")
+}
+
+// returnPatience counts from the first write.
+func (m *Machine) returnPatience() time.Duration {
+	if m.boundForKafka() {
+		return writePatience
+	}
+	return requestTimeout
+}
+
+// returnFailed calls the return off in time, so that the group does not depend on Kafka. Only a stranger keeps it stopped.
+func (m *Machine) returnFailed(r *Result) Action {
+	if m.lapse.stranger || r.Outcome != Denied && !m.overdue() {
+		return m.stay(retryPoll, "the group waits for Kafka: "+r.Error)
+	}
+	m.lapse.slowReturn = !m.boundForKafka()
+	m.backOff()
+	return m.enter(home.Guarded, "the return will be tried again: "+r.Error)
 }
 
 // HiddenReason explains [View.Hidden] to an operator.
@@ -79,71 +225,5 @@ func HiddenReason(topic string) string {
 // MayReturn reports whether, as of the last call of Next, a topic like [View.Hidden] would soon take the group to Kafka.
 func (m *Machine) MayReturn() bool {
 	v := m.view
-	return v.Enabled && v.Own.Bound == "" && !m.blind && (v.Record.Phase == home.Returning || m.last == Store || !m.now.Before(m.retryAt))
-}
-
-func (m *Machine) returnPatience() time.Duration {
-	if m.boundForKafka() {
-		return writePatience
-	}
-	return requestTimeout
-}
-
-// returnFailed calls the return off in time, so that the group does not depend on Kafka. Only a stranger keeps it stopped.
-func (m *Machine) returnFailed() Action {
-	if m.lapse.stranger || m.result.Outcome != Denied && !m.lasted(&m.writing, m.returnPatience()) {
-		return m.stay(retryPoll, "the group waits for Kafka: "+m.result.Error)
-	}
-	m.lapse.slowReturn = !m.boundForKafka()
-	m.backOff()
-	return m.enter(home.Guarded, "the return will be tried again: "+m.result.Error)
-}
-
-// releaseEmpty ends the guard member of an empty group. If Kafka was too slow for that once, the group stays open to members meanwhile.
-func (m *Machine) releaseEmpty() Action {
-	switch {
-	case !m.lapse.slowReturn:
-		return m.enter(home.Returning, "it is empty")
-	case m.last != Write:
-		return do(Write)
-	case m.got(Write, Failed) && m.failures < maxEmptyReturns: // it must not block an export for ever
-		m.backOff()
-		return m.stay(guardPoll, "its guard member waits for Kafka: "+m.result.Error)
-	}
-	return do(Leave)
-}
-
-func (m *Machine) awaitRevocation() Action {
-	v := m.view
-	urgent := m.lapse.stranger || !m.leased() && (v.Guard.Contested || m.resumed && !v.Guard.Held)
-	if !urgent {
-		m.unsafe = time.Time{}
-	}
-	switch {
-	case urgent && m.lasted(&m.unsafe, urgentPatience), m.now.Sub(m.began) >= maxPatience, plant.ReturnUnrevoked,
-		m.did(QueryMembers) && !slices.ContainsFunc(v.Own.Members, m.holdsUpReturn):
-		m.closed = true
-		return do(Close)
-	case m.last == QueryMembers:
-		return wait(handOverPoll)
-	case m.last == Wait:
-		return do(Unpark)
-	case m.last == Unpark && !m.resumed:
-		return m.resume()
-	case m.last == Unpark && v.Guard.Contested && m.leased():
-		return do(Describe)
-	}
-	return do(QueryMembers)
-}
-
-// holdsUpReturn is false for a static member with a successor, unless it still runs: Kafka's may be its predecessor.
-func (m *Machine) holdsUpReturn(member Member) bool {
-	heard := m.result.Sightings[member.ID].At
-	runs := heard.After(m.began) && m.now.Sub(heard) < urgentPatience
-	return m.mayOwn(member) && !slices.Contains(m.departed, member.ID) && (runs || !m.hasSuccessor(member))
-}
-
-// hasSuccessor reports whether the instance id of a static member has joined at Kafka, which would have fenced it there.
-func (m *Machine) hasSuccessor(member Member) bool {
-	return member.Instance != "" && slices.ContainsFunc(m.kafka.Members, func(other Member) bool { return other.Instance == member.Instance })
+	return v.Enabled && v.Own.Bound == "" && !m.blind && (v.Record.Phase == home.Returning || m.awaited == aStore || !m.now.Before(m.retryAt))
 }

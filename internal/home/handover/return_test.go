@@ -28,7 +28,7 @@ func TestAnEmptyGroupStaysOpenDuringATransaction(t *testing.T) {
 			}
 			if now.Unix() > 3 && view.Staged {
 				require.Equal(t, home.Guarded, view.Record.Phase)
-				require.True(t, m.open)
+				require.Equal(t, ownOpen, m.own)
 			}
 		}
 		require.False(t, view.Staged, "the guard member has left too soon")

@@ -111,6 +111,11 @@ func (w *world) store(r home.Record, reason string) {
 	if w.record.Phase == home.OnKafka {
 		w.leftKafka = w.now
 	}
+	if r.Phase == home.None {
+		r.Mark = 0
+	} else if r.Mark == 0 {
+		r.Mark = r.Epoch
+	}
 	w.record = r
 }
 

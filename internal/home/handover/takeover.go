@@ -1,7 +1,6 @@
 package handover
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -9,180 +8,78 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
+// A takeover waits until all members have revoked, replaces them by the guard member, and makes the offsets of both sides equal while
+// neither has an owner. That of an empty group needs no revocation and no guard member.
+
 const (
-	// settleTime is how long Kafka's group must have had the same members before a takeover.
-	settleTime = 4 * time.Second
 	// firstPatience is how long members pause for a slow one, or for a transaction. It doubles with each failure, up to maxPatience.
 	firstPatience = 15 * time.Second
 	// maxPatience is the clients' default max.poll.interval.ms.
 	maxPatience = 5 * time.Minute
 	// silence is the time without a request after which a member has died, or waits at Kafka for one that has.
 	silence = 6 * time.Second
-)
 
-func (m *Machine) noteKafka(g *Group) {
-	switch {
-	case g.Rebalancing:
-		m.settled = time.Time{}
-	case m.settled.IsZero() || !slices.Equal(g.Members, m.kafka.Members):
-		m.settled = m.now
-	}
-	m.kafka = *g
-	if len(g.Spec.Topics) > 0 {
-		m.fitness.stable = *g
-	}
-}
-
-// onKafka waits until all members come through the daemons.
-func (m *Machine) onKafka() Action {
-	v := m.view
-	if v.Urged && !m.fitness.urged { // the operator's command is worth one attempt
-		m.retryAt = time.Time{}
-		m.fitness.refusal, m.fitness.blamed = "", nil
-	}
-	m.fitness.urged = v.Urged
-	switch {
-	case v.Guard.Held && m.now.Sub(m.began) < routeDelay: // the daemon's members join the rebalance that the guard member holds
-		return wait(handOverPoll)
-	case m.last == Wait || m.last == Open:
-		return do(Describe)
-	case m.got(Describe, Denied) && v.Guard.Held: // one hidden topic hides a whole consumer group
-		return do(Leave)
-	case m.result.Outcome != OK:
-		return m.stay(kafkaPoll, m.result.Error)
-	case m.last == Leave:
-		return wait(retryPoll)
-	case m.kafka.HasGuard || v.Guard.Held:
-		return do(Leave)
-	case v.Enabled && !v.Selected && !v.Stored:
-		return m.enter(home.None, notSelected)
-	case v.Enabled && !v.Selected:
-		return m.stay(kafkaPoll, notSelected)
-	case len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
-		return m.takeOverEmpty()
-	case m.kafka.Bound != "":
-		m.wasBound = true
-		return m.stay(boundPoll, "it stays on Kafka until it is next empty: "+m.kafka.Bound)
-	case m.now.Before(m.retryAt):
-		return wait(kafkaPoll)
-	case m.last == Describe:
-		return do(QueryMembers)
-	case m.last == QueryMembers, m.last == Inspect:
-		return m.awaitMembers()
-	case m.last == Probe:
-		return m.forMembers(Secure)
-	}
-	m.spec = m.kafka.Spec
-	return m.enter(home.TakingOver, "all members come through the daemons")
-}
-
-const (
-	staysOnKafka  = "it stays on Kafka: "
-	notSelected   = "--coordinate-groups does not name it"
 	joinedAtKafka = "a member has joined at Kafka during the takeover"
 )
 
-func (m *Machine) takeOverEmpty() Action {
-	if !m.wasBound && !m.view.Urged && m.now.Sub(m.settled) < kafkaPoll {
-		return wait(kafkaPoll)
-	}
-	m.spec, m.fitness = home.Spec{}, fitness{}
-	return m.enter(home.TakingOver, "it is empty on Kafka")
-}
-
-func (m *Machine) awaitMembers() Action {
-	poll, stable := kafkaPoll, &m.fitness.stable
-	if m.view.Urged || len(stable.Members) == 0 { // a group that is crashing is stable only for moments
-		poll = boundPoll
-	}
-	switch n := m.strangers(); {
-	case n > 0 && m.kafka.Rebalancing && !m.kafka.Spec.Consumer: // a static member has no id before its first join has ended
-		return m.stay(poll, fmt.Sprintf("%d of its %d members connect to Kafka directly, or are still joining", n, len(m.kafka.Members)))
-	case n > 0:
-		return m.stay(poll, fmt.Sprintf("%d of its %d members connect to Kafka directly", n, len(m.kafka.Members)))
-	case m.last == QueryMembers:
-		return m.forMembers(Inspect)
-	}
-	compared := m.noteInspection()
-	// A member that has died stays in the group for its session, and would never revoke.
-	silent := func(member Member) bool { return m.result.Sightings[member.ID].At.Before(m.settled) }
-	switch obstacle := m.obstacle(); {
-	case obstacle != "":
-		return m.stay(kafkaPoll, staysOnKafka+obstacle)
-	case m.view.Urged && len(stable.Members) > 0 && stable.Bound == "":
-		m.kafka.Spec = stable.Spec
-	case !compared || m.now.Sub(m.settled) < settleTime || slices.ContainsFunc(m.kafka.Members, silent):
-		return m.stay(poll, "the takeover waits for the group to be stable; if its members keep crashing, run keys park or stop them all")
-	}
-	if m.stillRefused() {
-		return m.stay(kafkaPoll, m.fitness.refusal)
-	}
-	return m.forMembers(Probe)
-}
-
-// strangers counts the members of Kafka's group that the last query lacks.
-func (m *Machine) strangers() (n int) {
-	for _, member := range m.kafka.Members {
-		if _, seen := m.result.Sightings[member.ID]; !seen {
-			n++
-		}
-	}
-	return n
-}
-
-// mayOwn reports whether the last query leaves it open that a member has partitions.
-func (m *Machine) mayOwn(member Member) bool {
-	return m.result.Sightings[member.ID].Released != m.epoch
-}
-
-func (m *Machine) patience() time.Duration { return min(firstPatience<<m.failures, maxPatience) }
-
-// takingOver waits for the revocation, and replaces the members by the guard member.
-func (m *Machine) takingOver() Action {
+func (m *Machine) takingOver(r *Result) Action {
 	m.spec = m.view.Record.Spec
-	m.lasted(&m.pausing, 0)
-	wasEmpty := len(m.spec.ClientIDs) == 0
+	return m.run(r)
+}
+
+// takeoverPatience counts from when members began to pause. The clock restarts while a dead or slow member goes first, and for the copy.
+func (m *Machine) takeoverPatience() time.Duration {
+	return min(firstPatience<<m.failures, maxPatience)
+}
+
+func (m *Machine) wasEmpty() bool { return len(m.view.Record.Spec.ClientIDs) == 0 }
+
+func (m *Machine) takeoverDescribe(r *Result) Action {
+	m.lasted(&m.clock, 0)
 	switch {
-	case m.got(PinAtKafka, Failed) && !m.lasted(&m.pinning, requestTimeout):
-		return wait(retryPoll)
-	case m.last == PinAtKafka: // if it has failed, the revocation was like any eager rebalance
-		return m.enter(home.OnKafka, m.abandoned)
-	case m.abandoned != "":
-		return do(PinAtKafka)
-	case !m.joined.IsZero():
-		return m.copyOffsets(wasEmpty)
-	case m.did(Join), m.did(Describe) && wasEmpty && len(m.kafka.Members) == 0 && !m.kafka.Rebalancing:
-		m.joined = m.now
-		return do(Close)
-	case m.got(Join, InUse), m.did(Describe) && wasEmpty, m.did(QueryMembers) && m.strangers() > 0:
+	case r == nil && m.wasEmpty() && m.now.Sub(m.began) < routeDelay:
+		return m.pause(handOverPoll)
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
+	case !m.wasEmpty():
+		return m.goTo(takeoverRevoke)
+	case !m.kafka.empty():
 		return m.abandon(joinedAtKafka)
-	case m.result.Outcome != OK && m.last != Wait:
-		return m.retryTakeover(m.pausing)
-	case wasEmpty && m.now.Sub(m.began) < routeDelay:
-		return wait(handOverPoll)
-	case m.last == Wait:
-		return do(Describe)
-	case m.last == Describe:
-		return do(QueryMembers)
-	case m.obstacle() != "": // a gateway that has restarted learns of a session only now
-		return m.abandon(staysOnKafka + m.obstacle())
-	case !slices.ContainsFunc(m.kafka.Members, m.mayOwn) || plant.TakeoverUnrevoked:
-		a := Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
-		for _, member := range m.kafka.Members {
-			a.Remove = append(a.Remove, member.ID)
-		}
-		return a
 	}
-	return m.awaitRelease()
+	m.clock = m.now
+	return m.goTo(takeoverClose)
+}
+
+func (m *Machine) takeoverRevoke(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
+	case m.strangers(r) > 0:
+		return m.abandon(joinedAtKafka)
+	case m.obstacle(r) != "": // a gateway that has restarted learns of a session only now
+		return m.abandon(staysOnKafka + m.obstacle(r))
+	case !slices.ContainsFunc(m.kafka.Members, func(member Member) bool { return m.mayOwn(r, member) }) || plant.TakeoverUnrevoked:
+		return m.goTo(takeoverJoin)
+	}
+	return m.awaitRelease(r)
+}
+
+// mayOwn reports whether a query leaves it open that a member has partitions.
+func (m *Machine) mayOwn(r *Result, member Member) bool {
+	return r.Sightings[member.ID].Released != m.epoch
 }
 
 // awaitRelease bounds the pause of the members that have revoked.
-func (m *Machine) awaitRelease() Action {
+func (m *Machine) awaitRelease(r *Result) Action {
 	var slow []Member // that may own partitions
 	var paused, dead, silent bool
 	for _, member := range m.kafka.Members {
-		switch s := m.result.Sightings[member.ID]; {
-		case !m.mayOwn(member):
+		switch s := r.Sightings[member.ID]; {
+		case !m.mayOwn(r, member):
 			paused = paused || !s.Slow
 		case m.view.Urged && m.now.Sub(s.At) >= silence:
 			dead = true
@@ -194,36 +91,82 @@ func (m *Machine) awaitRelease() Action {
 	}
 	switch mayWait := m.now.Sub(m.began) < maxPatience; {
 	case mayWait && dead:
-		m.pausing = m.now
+		m.clock = m.now
 		return m.stay(handOverPoll, "the takeover waits for the session of a member that has died")
 	case (slow != nil || silent) && m.kafka.Rebalancing && !m.view.Urged: // Kafka would wait for the joins that the gateways hold
 		return m.postpone("the group has begun to rebalance")
 	case mayWait && slow != nil && !paused:
-		m.pausing = m.now
+		m.clock = m.now
 		return m.stay(retryPoll, "the slow member "+slow[0].ID+" gives up its partitions first")
-	case mayWait && m.now.Sub(m.pausing) < m.patience():
-		return wait(handOverPoll)
+	case mayWait && !m.overdue():
+		return m.pause(handOverPoll)
 	case slow != nil:
 		return m.giveUp("it stays on Kafka until the member "+slow[0].ID+" has left, which does not give up its partitions in time", slow[:1])
 	}
 	return m.postpone("a member did not give up its partitions in time")
 }
 
-// copyOffsets makes the offsets of both sides equal, while neither has an owner.
-func (m *Machine) copyOffsets(wasEmpty bool) Action {
+// takeoverJoin replaces the members by the guard member.
+func (m *Machine) takeoverJoin(r *Result) Action {
 	switch {
-	case m.last == Wait:
-		return do(Close)
-	case m.last == Write && wasEmpty: // it only updates the link
+	case r == nil:
+		a := m.actAsGuard()
+		a.Remove = idsOf(m.kafka.Members)
+		return a
+	case r.Outcome == InUse:
+		return m.abandon(joinedAtKafka)
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
+	}
+	m.clock = m.now
+	return m.goTo(takeoverClose)
+}
+
+// takeoverClose keeps the daemon's group from taking a commit beside the copy.
+func (m *Machine) takeoverClose(r *Result) Action {
+	switch {
+	case r == nil:
+		m.own = ownRestricted
+		return m.act()
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
+	}
+	return m.goTo(takeoverCopy)
+}
+
+func (m *Machine) takeoverCopy(r *Result) Action {
+	switch {
+	case plant.OffsetsUncopied:
+		return m.goTo(takeoverWrite)
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
+	case m.wasEmpty(), plant.StartUnpinned:
+		return m.goTo(takeoverWrite)
+	}
+	return m.goTo(takeoverPin)
+}
+
+func (m *Machine) takeoverPin(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
+	}
+	return m.goTo(takeoverWrite)
+}
+
+// takeoverWrite proves that Kafka takes the guard member's commits, and only then makes the daemon the home.
+func (m *Machine) takeoverWrite(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case m.wasEmpty(): // it only updates the link
 		return m.enter(home.Unguarded, "")
-	case m.result.Outcome != OK:
-		return m.retryTakeover(m.joined)
-	case m.last == Close && !plant.OffsetsUncopied:
-		return do(Copy)
-	case m.last == Copy && !wasEmpty && !plant.StartUnpinned:
-		return do(Pin)
-	case m.last != Write:
-		return do(Write)
+	case r.Outcome != OK:
+		return m.takeoverFailed(r)
 	case !m.leased():
 		return m.postpone("the guard member has lost its session")
 	case m.view.Guard.Contested:
@@ -233,20 +176,32 @@ func (m *Machine) copyOffsets(wasEmpty bool) Action {
 	return m.enter(home.Guarded, "")
 }
 
-func (m *Machine) retryTakeover(since time.Time) Action {
-	if m.result.Outcome == Denied || m.result.Outcome == Refused {
-		return m.giveUp("it stays on Kafka until a member restarts: "+m.result.Error, nil)
+// takeoverAbandon gives Kafka the positions that the members have forgotten. If that fails, the revocation was like any eager rebalance.
+func (m *Machine) takeoverAbandon(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome == Failed && !m.overdue():
+		return m.pause(retryPoll)
 	}
-	if m.now.Sub(since) >= m.patience() {
-		return m.postpone(m.result.Error)
+	return m.enter(home.OnKafka, m.abandoned)
+}
+
+// takeoverFailed is how each step of a takeover fails: it is tried again until its deadline, unless Kafka has refused it.
+func (m *Machine) takeoverFailed(r *Result) Action {
+	switch {
+	case r.Outcome == Denied, r.Outcome == Refused:
+		return m.giveUp("it stays on Kafka until a member restarts: "+r.Error, nil)
+	case m.overdue():
+		return m.postpone(r.Error)
 	}
-	return m.stay(handOverPoll, m.result.Error)
+	return m.stay(handOverPoll, r.Error)
 }
 
 // abandon is safe at any point of a takeover, because Kafka has all commits until the record says otherwise.
 func (m *Machine) abandon(reason string) Action {
-	m.abandoned = reason
-	return do(PinAtKafka)
+	m.abandoned, m.clock = reason, time.Time{}
+	return m.goTo(takeoverAbandon)
 }
 
 func (m *Machine) postpone(cause string) Action {

@@ -39,7 +39,6 @@ func (m *Machine) Exposed() bool { return m.lapse.exposed }
 func (m *Machine) noteMembers() {
 	v, l := m.view, &m.lapse
 	l.slowReturn = l.slowReturn && !v.active()
-	l.denied = l.denied || m.got(Join, Denied) || m.got(Probe, Denied)
 	l.unmirrored = l.unmirrored || l.denied && v.NeverMirrored
 	if v.Record.Phase != home.Returning { // which removes the members
 		l.needsKafka = v.Enabled && v.Hidden != "" && v.Own.Bound == ""
@@ -54,43 +53,51 @@ func (m *Machine) noteMembers() {
 	}
 }
 
-// holds reports whether the guard member's session cannot have expired.
-func (m *Machine) holds() bool { return m.view.Guard.Held && m.now.Before(m.view.Guard.Until) }
-
-// write overwrites the commits that Kafka has accepted only because it took a running group for empty.
-func (m *Machine) write() Action {
-	if m.lapse.unwritten && m.lapse.live && m.holds() {
-		return do(Overwrite)
+func (m *Machine) withoutGuard(r *Result) Action {
+	m.unguarded = m.unguarded || m.lapse.lost
+	switch duty := m.idleDuty(); {
+	case m.step == open, m.within(duty):
+		return m.run(r)
+	case duty == seek && r != nil && r.Outcome != OK:
+		return m.joinLater(r)
 	}
-	return do(Write)
+	return m.begin(idle)
 }
 
-// withoutGuard gets a guard member for a group of the daemon that has members, or that must not start on Kafka.
-func (m *Machine) withoutGuard() Action {
-	v := m.view
-	m.unguarded = m.unguarded || m.lapse.lost
-	switch {
+// idleDuty returns the first step of the procedure that is due; idle if there is none. Any other is interrupted. A group needs a guard
+// member if it has members, or must not start on Kafka.
+func (m *Machine) idleDuty() step {
+	switch v := m.view; {
 	case v.Guard.Contested, v.Guard.Held && !v.wantsGuard(): // after a failed join the other member may have partitions
-		return do(Leave)
+		return idleLeave
+	case m.holds(), !v.wantsGuard():
+		return idle
+	case m.lapse.lost && v.Duplicates, v.active() && v.Record.Phase == home.Unguarded && v.Record.Mark != 0:
+		return seek
+	}
+	return idle
+}
+
+func (m *Machine) idle(*Result) Action {
+	switch v, duty := m.view, m.idleDuty(); {
+	case duty != idle:
+		return m.goTo(duty)
 	case m.holds():
 		return m.enterGuarded()
-	case m.lapse.lost && v.Duplicates && v.wantsGuard():
-		return m.seekGuard()
 	case v.Record.Phase == home.Unguarded && m.needsNoRecord():
 		return m.enter(home.None, "")
-	case !v.active():
-		return Action{Op: Stop}
-	case v.Own.Foreign:
+	case v.active() && v.Own.Foreign:
 		m.unguarded = true
 		m.lapse.exposed = false
 		return m.stay(kafkaPoll, "stop all members before a return to Kafka: "+v.Own.Bound)
-	case !v.wantsGuard():
-		return Action{Op: Stop}
-	case v.Record.Phase == home.None, v.Marks && v.Record.Mark == 0:
+	case v.active() && v.wantsGuard(): // the guard member needs a record with a mark
 		return m.enter(home.Unguarded, "")
 	}
-	return m.seekGuard()
+	return m.stop()
 }
+
+// idleLeave is repeated for as long as it is due.
+func (m *Machine) idleLeave(*Result) Action { return m.act() }
 
 func (m *Machine) needsNoRecord() bool {
 	v := m.view
@@ -108,45 +115,80 @@ func (m *Machine) enterGuarded() Action {
 	return a
 }
 
-// seekGuard joins Kafka's group, and watches it between the attempts.
-func (m *Machine) seekGuard() Action {
-	if m.did(Describe) && len(m.kafka.Members) == 0 {
-		m.visited = time.Time{}
+// seek joins Kafka's group, and watches it between the attempts.
+func (m *Machine) seek(*Result) Action {
+	if m.now.Before(m.joinAt) && !m.blind {
+		return m.goTo(seekDescribe)
 	}
-	switch outcome := m.result.Outcome; {
-	case m.got(Join, InUse):
-		return do(Describe)
-	case m.did(Describe) && len(m.kafka.Members) > 0 && !m.kafka.HasGuard:
+	return m.joinWhenDue()
+}
+
+func (m *Machine) joinWhenDue() Action {
+	switch {
+	case m.now.Before(m.joinAt):
+		return m.pause(min(m.joinAt.Sub(m.now), kafkaPoll))
+	case !m.resumed || m.view.Guard.Held:
+		return m.goTo(seekResume)
+	}
+	return m.goTo(seekJoin)
+}
+
+func (m *Machine) seekDescribe(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.joinLater(r)
+	case len(m.kafka.Members) == 0:
+		m.visited = time.Time{}
+	case !m.kafka.HasGuard:
 		return m.besideMembers()
-	case m.did(Describe) && m.lapse.needsKafka && !m.now.Before(m.retryAt):
+	}
+	if m.lapse.needsKafka && !m.now.Before(m.retryAt) {
 		m.backOff() // Kafka may deny the offsets too
 		return m.enter(home.Returning, HiddenReason(m.view.Hidden))
-	case m.last != Wait && outcome != OK && outcome != Lost:
-		return m.joinLater()
-	case m.now.Before(m.joinAt) && m.last == Wait && !m.blind:
-		return do(Describe)
-	case m.now.Before(m.joinAt):
-		return wait(min(m.joinAt.Sub(m.now), kafkaPoll))
-	case !m.resumed || m.view.Guard.Held:
-		return m.resume()
 	}
-	return Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
+	return m.joinWhenDue()
+}
+
+// seekResume looks for a guard member that an earlier leader, or a join without a response, has left.
+func (m *Machine) seekResume(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.actAsGuard()
+	case r.Outcome != OK && r.Outcome != Lost:
+		return m.joinLater(r)
+	}
+	return m.goTo(seek)
+}
+
+// seekJoin is interrupted by idle once the guard member is held.
+func (m *Machine) seekJoin(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.actAsGuard()
+	case r.Outcome == InUse:
+		return m.goTo(seekDescribe)
+	case r.Outcome != OK:
+		return m.joinLater(r)
+	}
+	return m.goTo(seek)
 }
 
 // joinLater follows a failure. A group starts while Kafka is down, but not while its coordinator moves.
-func (m *Machine) joinLater() Action {
+func (m *Machine) joinLater(r *Result) Action {
 	elapsed := m.now.Sub(m.began)
 	pause := min(retryPoll+elapsed/4, firstBackoff)
-	if m.result.Outcome != Failed {
+	if r.Outcome != Failed {
 		pause = min(firstBackoff+elapsed/4, maxDeniedPause)
 	}
 	if !m.now.Before(m.joinAt) {
 		m.joinAt = m.now.Add(pause)
 	}
-	m.blind = m.got(Describe, Denied)
-	m.unguarded = m.unguarded || m.result.Outcome != Failed || elapsed >= requestTimeout
+	m.blind = m.step == seekDescribe && r.Outcome == Denied
+	m.unguarded = m.unguarded || r.Outcome != Failed || elapsed >= requestTimeout
 	m.lapse.exposed = m.unguarded
-	return m.stay(min(pause, kafkaPoll), noGuard+m.result.Error)
+	return m.stay(min(pause, kafkaPoll), noGuard+r.Error)
 }
 
 // besideMembers stops the group for members on Kafka, unless they read other topics or the group cannot return.
@@ -180,71 +222,3 @@ func (m *Machine) stopForStranger() Action {
 	m.lapse.stranger = true
 	return m.enter(home.Returning, "it has members on Kafka too")
 }
-
-// findGuard learns whether a guarded group still has its guard member, after an election or a session without a heartbeat.
-func (m *Machine) findGuard() Action {
-	v := m.view
-	m.merging = time.Time{}
-	switch {
-	case m.resumed && !v.Guard.Held:
-		return m.guardLost()
-	case m.got(Resume, Denied), m.got(Describe, Denied):
-		return m.goOn(m.result.Error)
-	case m.last != Wait && m.result.Outcome != OK:
-		m.lapse.exposed = v.active() && m.now.Sub(m.began) >= requestTimeout
-		return m.stay(retryPoll, "its guard member may have expired: "+m.result.Error)
-	case !v.Guard.Held, m.did(Describe) && !m.kafka.HasGuard:
-		return m.resume()
-	case m.last == Describe:
-		return wait(kafkaPoll)
-	}
-	return do(Describe)
-}
-
-// guardLost lets the group go on. But if this leader has never had the guard member, the daemons may have been away or restored, and
-// Kafka's newer commits count, unless the ACLs have kept the mirror from writing offsets at which they could have begun.
-func (m *Machine) guardLost() Action {
-	switch {
-	case m.hadGuard || m.view.Own.Parked || m.lapse.unmirrored:
-	case m.last == Resume && m.view.NeverMirrored:
-		return Action{Op: Probe, Timeout: requestTimeout, Spec: m.spec}
-	case m.last != Write && m.last != Describe && m.view.active(): // a write takes many round trips, during which both sides would consume
-		return do(Describe)
-	case m.did(Describe) && len(m.kafka.Members) > 0 && !m.kafka.HasGuard && m.readsAny(m.kafka.Spec.Topics) &&
-		m.view.Own.Bound == "" && !plant.StrangerIgnored:
-		m.lapse.lost, m.lapse.exposed = true, true
-		return m.stopForStranger()
-	case m.last != Write:
-		return do(Write)
-	case m.got(Write, InUse):
-		m.lapse.stranger = true
-		return m.enter(home.Returning, "another client has used its group on Kafka")
-	case m.got(Write, Failed) && !m.lasted(&m.writing, requestTimeout):
-		return wait(retryPoll)
-	}
-	return m.goOn("its session at Kafka has ended")
-}
-
-func (m *Machine) goOn(cause string) Action {
-	m.lapse.lost = m.view.active() || m.view.Duplicates
-	m.lapse.exposed = m.lapse.lost
-	return m.enter(home.Unguarded, noGuard+cause)
-}
-
-// holdOff keeps a newcomer waiting at Kafka. Once it has gone, a new guard member takes over: the old one would not notice the next.
-func (m *Machine) holdOff() Action {
-	m.merging = time.Time{}
-	m.holdsOff = true
-	switch {
-	case m.last == Wait:
-		return do(Describe)
-	case m.did(Describe) && len(m.kafka.Members) == 0:
-		return Action{Op: Join, Timeout: joinTimeout, Spec: m.spec}
-	case m.did(Describe) && m.view.Own.Parked && m.kafka.Rebalancing && !m.kafka.Spec.Consumer:
-		return m.resume() // it completes the rebalance: Kafka keeps a member that waits in its join for minutes after its exit
-	}
-	return m.stay(2*guardPoll, "a member waits at Kafka until the group is empty on the daemon: "+m.view.Own.Bound)
-}
-
-// HoldsOff reports whether a member waits at Kafka for a group that cannot return while it runs.
-func (m *Machine) HoldsOff() bool { return m.holdsOff }

@@ -88,7 +88,7 @@ func TestOnlyAReaderOfTheSameTopicsStopsAGroupThatCanReturn(t *testing.T) {
 		stops  bool
 	}{{[]string{"t"}, "", true}, {nil, "", true}, {[]string{"other"}, "", false}, {[]string{"t"}, "it has parked keys", false}} {
 		view := &View{
-			Record: home.Record{Phase: home.Unguarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true,
+			Record: home.Record{Phase: home.Unguarded, Epoch: 1, Mark: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true,
 			Own: Group{Members: []Member{{ID: "a"}}, Spec: home.Spec{Topics: []string{"t"}}, Bound: c.bound},
 		}
 		results := map[Op]Result{
@@ -105,7 +105,7 @@ func TestOnlyAReaderOfTheSameTopicsStopsAGroupThatCanReturn(t *testing.T) {
 }
 
 func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
-	view := &View{Record: home.Record{Phase: home.Guarded, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
+	view := &View{Record: home.Record{Phase: home.Guarded, Epoch: 1, Mark: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
 	var m Machine
 	var a Action
 	var result Result
@@ -135,7 +135,7 @@ func TestASlowBrokerClosesAnEmptyGroupOnlyBriefly(t *testing.T) {
 // runningUnguarded is a group that reads the topic t.
 func runningUnguarded() *View {
 	return &View{
-		Record: home.Record{Phase: home.Unguarded, Epoch: 1}, Enabled: true, Selected: true, Stored: true, Mirrored: true,
+		Record: home.Record{Phase: home.Unguarded, Epoch: 1, Mark: 1}, Enabled: true, Selected: true, Stored: true, Mirrored: true,
 		Own: Group{Members: []Member{{ID: "a"}}, Spec: home.Spec{Topics: []string{"t"}}},
 	}
 }
@@ -173,7 +173,7 @@ func TestARebalanceOfReadersOfOtherTopicsStopsNoGroup(t *testing.T) {
 func TestAStoppedGroupRegainsItsGuardMemberIfKafkaWouldDuplicateItsOutput(t *testing.T) {
 	for duplicates, want := range map[bool]home.Phase{true: home.Guarded, false: home.None} {
 		spec := home.Spec{Topics: []string{"t"}}
-		view := &View{Record: home.Record{Phase: home.Guarded, Epoch: 1, Spec: spec}, Enabled: true, Selected: true, Stored: true, Mirrored: true, Duplicates: duplicates}
+		view := &View{Record: home.Record{Phase: home.Guarded, Epoch: 1, Mark: 1, Spec: spec}, Enabled: true, Selected: true, Stored: true, Mirrored: true, Duplicates: duplicates}
 		results := map[Op]Result{Resume: {Outcome: Lost}}
 		var m Machine
 		var a Action

@@ -12,7 +12,6 @@ type View struct {
 	Enabled  bool // homes are switched on; otherwise the records that remain are wound down
 	Selected bool // the operator wants the daemon to coordinate the group
 	Mirrored bool // so are the groups that began on the daemon
-	Marks    bool // the driver gives each new stay a [Record.Mark]
 	Guard    Guard
 	Own      Group // the daemon's group; its members are those that may have an assignment
 	Stored   bool  // the daemon has the group
@@ -57,6 +56,8 @@ type Group struct {
 	// Parked says that the daemon's group has members and parked keys, which a return would deliver. Bound is then set.
 	Parked bool
 }
+
+func (g *Group) empty() bool { return len(g.Members) == 0 && !g.Rebalancing }
 
 // Member is a member of a [Group].
 type Member struct {

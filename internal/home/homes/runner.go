@@ -187,7 +187,6 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	if parked {
 		v.Own.Bound, v.Own.Parked = cmp.Or(v.Own.Bound, "it has parked keys, which a return would deliver"), true
 	}
-	v.Marks = true
 	v.Guard = handover.Guard(r.pool.Status(r.group))
 	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
 		r.pool.Update(r.group, guardSpec(r.own.Spec))
