@@ -25,6 +25,7 @@ type options struct {
 	quick  bool
 	shrink int    // divides the topics, caches and durations of the rows of views
 	trace  string // the directory for logs and timelines; "": none are kept
+	binary string // of the daemon; "": it is built from the source
 	acls   bool   // the shared broker has an authorizer
 }
 
@@ -65,8 +66,11 @@ func (e *env) open(ctx context.Context) (err error) {
 	if e.dir, err = os.MkdirTemp("", "coordinatord-bench-"); err != nil {
 		return err
 	}
-	if e.bin, err = lab.Build(ctx, e.dir); err != nil {
-		return err
+	e.bin = e.binary
+	if e.bin == "" {
+		if e.bin, err = lab.Build(ctx, e.dir); err != nil {
+			return err
+		}
 	}
 	if e.ports, err = realkafka.ReservePorts(2); err != nil {
 		return err

@@ -28,6 +28,7 @@ func main() {
 	flag.IntVar(&o.shrink, "shrink", 1, "divide the topics, caches and durations of the rows of views by this, from 1 to 10")
 	flag.StringVar(&o.trace, "trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
 	flag.BoolVar(&o.acls, "acls", false, "give the shared broker an authorizer, so that the daemon checks the rights of each client")
+	flag.StringVar(&o.binary, "daemon", "", "measure this binary, not one built from the source")
 	flag.Parse()
 	if o.shrink < 1 || o.shrink > 10 {
 		fmt.Fprintln(os.Stderr, "bench: -shrink is a number from 1 to 10")
@@ -118,6 +119,7 @@ var measurements = slices.Concat([]measurement{
 	{"memory-brokers", memoryBrokers},
 	{"security", security},
 	{"restart", restart},
+	{"guards", guards},
 	{"soak", soak},
 	// These come last, as they leave Kafka with many partitions.
 	{"consumer", consumerProtocol},

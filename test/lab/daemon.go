@@ -119,8 +119,11 @@ func (d *Daemon) Hang() error { return d.Signal(syscall.SIGSTOP) }
 func (d *Daemon) Wake() error { return d.Signal(syscall.SIGCONT) }
 
 // CPU returns the processor time used so far, in user and system mode together.
-func (d *Daemon) CPU() (time.Duration, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.Pid()))
+func (d *Daemon) CPU() (time.Duration, error) { return CPUOf(d.Pid()) }
+
+// CPUOf is [Daemon.CPU] for any process.
+func CPUOf(pid int) (time.Duration, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
