@@ -3,7 +3,6 @@ package guardmember
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,16 +13,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
-
-// withStandardAssignors completes a list: Kafka refuses a newcomer that shares no assignor with the guard member, which ends most clients.
-func withStandardAssignors(preferred []string) (all []string) {
-	for _, name := range slices.Concat(preferred, consumerproto.StandardAssignors()) {
-		if !slices.Contains(all, name) {
-			all = append(all, name)
-		}
-	}
-	return all
-}
 
 // maxProbes bounds the search for a generation.
 const maxProbes = 64
@@ -101,7 +90,7 @@ func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {
 
 func (s *session) joinRequest() *kmsg.JoinGroupRequest {
 	req := &kmsg.JoinGroupRequest{
-		Group: s.group, MemberID: s.MemberID, ProtocolType: consumerproto.Type,
+		Group: s.group, MemberID: s.MemberID, ProtocolType: s.dialect.protocolType(),
 		SessionTimeoutMillis: int32(s.timeout.Milliseconds()), RebalanceTimeoutMillis: rebalanceMillis,
 	}
 	metadata := s.subscription()
@@ -138,24 +127,30 @@ func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 	if err != nil {
 		return err
 	}
-	req := kmsg.SyncGroupRequest{Group: s.group, MemberID: s.MemberID, Generation: s.Generation, ProtocolType: new(consumerproto.Type), Protocol: joined.Protocol}
-	for _, m := range joined.Members {
-		var held []consumerproto.PartitionSet
-		if m.MemberID == s.MemberID {
-			held = s.allPartitions()
+	if len(joined.Members) == 1 || s.dialect.assignsToOthers() {
+		if err := s.sync(ctx, conn, joined); err != nil {
+			return err
 		}
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: consumerproto.EncodeAssignment(held)})
-	}
-	synced, err := req.RequestWith(ctx, conn)
-	if err != nil {
-		return err
-	}
-	if synced.ErrorCode != 0 && synced.ErrorCode != kerr.RebalanceInProgress.Code {
-		return kerr.ErrorForCode(synced.ErrorCode)
 	}
 	s.mustRejoin, s.outdated = false, false
 	s.mayBeReloaded = false
 	return s.heartbeatClassic(ctx, s.Generation)
+}
+
+func (s *session) sync(ctx context.Context, conn kmsg.Requestor, joined *kmsg.JoinGroupResponse) error {
+	req := kmsg.SyncGroupRequest{Group: s.group, MemberID: s.MemberID, Generation: s.Generation, ProtocolType: new(s.dialect.protocolType()), Protocol: joined.Protocol}
+	for _, m := range joined.Members {
+		assignment := s.dialect.emptyAssignment(m.ProtocolMetadata)
+		if m.MemberID == s.MemberID {
+			assignment = consumerproto.EncodeAssignment(s.allPartitions())
+		}
+		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: assignment})
+	}
+	synced, err := req.RequestWith(ctx, conn)
+	if err != nil || synced.ErrorCode == kerr.RebalanceInProgress.Code {
+		return err
+	}
+	return kerr.ErrorForCode(synced.ErrorCode)
 }
 
 func (s *session) beatClassic(ctx context.Context) error {

@@ -25,14 +25,14 @@ func (s *session) joinConsumer(ctx context.Context, remove []Member) error {
 	if s.pool.classicOnly() {
 		return s.fallBack(ctx)
 	}
-	s.readTimeout(ctx)
+	s.readTimeout(ctx, consumerTimeout)
 	if err := s.pool.remove(ctx, s.group, remove); err != nil {
 		return err
 	}
 	s.MemberID = s.pool.owner(s.group).idPrefix() + "-" + rand.Text()
 	for {
 		switch err := s.beatConsumer(ctx); {
-		case errors.Is(err, kerr.UnsupportedVersion):
+		case errors.Is(err, kerr.UnsupportedVersion), errors.Is(err, kerr.GroupIDNotFound) && s.Generation == 0:
 			return s.fallBack(ctx)
 		case err != nil:
 			return err
@@ -44,15 +44,22 @@ func (s *session) joinConsumer(ctx context.Context, remove []Member) error {
 	}
 }
 
-// fallBack joins an empty group at brokers without the consumer protocol.
+// fallBack joins an empty group as a classic member. The brokers lack the members' protocol, or the group is an empty streams group, which
+// only a classic member can convert.
 func (s *session) fallBack(ctx context.Context) error {
-	s.consumer, s.MemberID = false, ""
+	s.consumer, s.streams = false, false
+	s.MemberID = ""
 	return s.joinClassic(ctx, nil)
 }
 
+// The group configs that set a session timeout.
+const (
+	consumerTimeout = "consumer.session.timeout.ms"
+	streamsTimeout  = "streams.session.timeout.ms"
+)
+
 // readTimeout caps the timeout by the group's config, or by Kafka's default if that cannot be read.
-func (s *session) readTimeout(ctx context.Context) {
-	const name = "consumer.session.timeout.ms"
+func (s *session) readTimeout(ctx context.Context, name string) {
 	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: s.group, ConfigNames: []string{name}},
 	}}
@@ -103,7 +110,7 @@ func (s *session) beatConsumer(ctx context.Context) error {
 
 // readGroup takes the member epoch and any newcomer from Kafka's description.
 func (s *session) readGroup(ctx context.Context) error {
-	g, err := s.pool.describe(ctx, s.group, true)
+	g, err := s.pool.describe(ctx, s.group, expectConsumer)
 	if errors.Is(err, errHiddenTopic) { // the guard member has no such topic
 		s.Contested = true
 		return nil

@@ -31,7 +31,7 @@ type describer struct {
 }
 
 type queueKey struct {
-	api  kmsg.Key // FindCoordinator, DescribeGroups or ConsumerGroupDescribe
+	api  kmsg.Key // FindCoordinator, DescribeGroups, ConsumerGroupDescribe or StreamsGroupDescribe
 	addr string   // empty for FindCoordinator
 }
 
@@ -57,6 +57,9 @@ func (d *describer) send(key queueKey, groups []string) (kmsg.Response, error) {
 	}
 	if key.api == kmsg.DescribeGroups {
 		return d.connections.To(key.addr).Request(ctx, &kmsg.DescribeGroupsRequest{Groups: groups})
+	}
+	if key.api == kmsg.StreamsGroupDescribe {
+		return d.connections.To(key.addr).Request(ctx, &kmsg.StreamsGroupDescribeRequest{Groups: groups})
 	}
 	return d.connections.To(key.addr).Request(ctx, &kmsg.ConsumerGroupDescribeRequest{Groups: groups})
 }

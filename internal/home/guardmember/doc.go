@@ -2,7 +2,8 @@
 // partitions, so Kafka gives none to a consumer that joins there, and refuses resets and deletions.
 //
 // It holds off a newcomer by not completing the rebalance, while its heartbeats keep its session: a classic guard member does not rejoin,
-// and one with the consumer protocol (KIP-848) acknowledges no revocation. Kafka accepts its commits meanwhile.
+// and one with the consumer protocol (KIP-848) or the streams protocol (KIP-1071) acknowledges no revocation. Kafka accepts its commits
+// meanwhile. Kafka admits a newcomer only beside members of its own kind; dialect.go has those kinds.
 //
 // All state of a session can be read back from Kafka, so none is replicated.
 package guardmember

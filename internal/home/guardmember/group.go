@@ -6,20 +6,29 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
-// Group is a classic group or a consumer group on Kafka.
+// Group is a classic group, a consumer group or a streams group on Kafka.
 type Group struct {
-	State        string // Kafka's name; "Dead" for a group that is missing, or is a streams group or a share group
+	State        string // Kafka's name; "Dead" for a group that is missing, or is a share group
 	ProtocolType string
 	Protocol     string // the assignor; of a classic group only while it is stable
 	Consumer     bool   // the group's type is consumer (KIP-848)
+	Streams      bool   // its type is streams (KIP-1071)
 	Members      []Member
+
+	notClassic bool // DescribeGroups has found it, but with another type
+
+	// Of a streams group:
+	assignmentEpoch int32
+	topology        *topology.Topology // as far as Kafka describes it
 }
 
 // Member is a member of a [Group].
@@ -33,7 +42,7 @@ type Member struct {
 	guard        bool
 	subscription []byte // in a stable classic group
 
-	// Only in a consumer group:
+	// Only in a consumer group, but for the epoch in a streams group:
 	consumer bool // it uses the consumer protocol
 	epoch    int32
 	assigned assignment // including the partitions that it has to revoke
@@ -51,15 +60,36 @@ var errHiddenTopic = fmt.Errorf("the daemon's user lacks DESCRIBE on a topic of 
 
 // Describe reads a group from Kafka.
 func (p *Pool) Describe(ctx context.Context, group string) (Group, error) {
-	s := p.session(group)
-	return p.describe(ctx, group, s != nil && s.consumer)
+	if s := p.session(group); s != nil {
+		return p.describe(ctx, group, expected(s.consumer, s.streams))
+	}
+	return p.describe(ctx, group, expectClassic)
 }
 
-// describe saves a round trip if the group is rightly expected to be a consumer group.
-func (p *Pool) describe(ctx context.Context, group string, expectConsumer bool) (Group, error) {
+// An expectation is the likely type of a group.
+type expectation uint8
+
+const (
+	expectClassic expectation = iota
+	expectConsumer
+	expectStreams
+)
+
+func expected(consumer, streams bool) expectation {
+	switch {
+	case streams:
+		return expectStreams
+	case consumer:
+		return expectConsumer
+	}
+	return expectClassic
+}
+
+// describe saves round trips if the expectation is right.
+func (p *Pool) describe(ctx context.Context, group string, expect expectation) (Group, error) {
 	var g Group
 	err := p.describer.atCoordinator(ctx, group, func(addr string) (err error) {
-		g, err = p.describeAt(ctx, addr, group, expectConsumer)
+		g, err = p.describeAt(ctx, addr, group, expect)
 		return err
 	})
 	if err != nil {
@@ -71,8 +101,13 @@ func (p *Pool) describe(ctx context.Context, group string, expectConsumer bool) 
 	return g, nil
 }
 
-func (p *Pool) describeAt(ctx context.Context, addr, group string, expectConsumer bool) (Group, error) {
-	if expectConsumer && !p.classicOnly() {
+func (p *Pool) describeAt(ctx context.Context, addr, group string, expect expectation) (Group, error) {
+	if expect == expectStreams {
+		if g, err := p.describeStreams(ctx, addr, group); err == nil && g.State != stateDead {
+			return g, nil
+		}
+	}
+	if expect == expectConsumer && !p.classicOnly() {
 		if g, err := p.describeConsumer(ctx, addr, group); err == nil && g.State != stateDead {
 			return g, nil
 		}
@@ -80,7 +115,11 @@ func (p *Pool) describeAt(ctx context.Context, addr, group string, expectConsume
 	g, err := p.describeClassic(ctx, addr, group)
 	// Kafka reports a consumer group as dead; dev's fake Kafka gives its state, without members.
 	if err == nil && len(g.Members) == 0 && g.State != "Empty" && !p.classicOnly() {
+		mayBeStreams := g.notClassic && p.hasStreams()
 		g, err = p.describeConsumer(ctx, addr, group)
+		if err == nil && g.State == stateDead && mayBeStreams {
+			g, err = p.describeStreams(ctx, addr, group)
+		}
 		if err == nil && g.State == stateDead { // it may have become classic in between
 			g, err = p.describeClassic(ctx, addr, group)
 		}
@@ -105,7 +144,8 @@ func (p *Pool) describeClassic(ctx context.Context, addr, group string) (Group, 
 	case i < 0:
 		return Group{}, errGroupOmitted
 	case resp.Groups[i].ErrorCode == kerr.GroupIDNotFound.Code:
-		return Group{State: stateDead}, nil
+		message := resp.Groups[i].ErrorMessage
+		return Group{State: stateDead, notClassic: message != nil && strings.Contains(*message, "not a classic group")}, nil
 	}
 	d := &resp.Groups[i]
 	g := Group{State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol}
@@ -164,7 +204,15 @@ func (g *Group) member(id string) (Member, bool) {
 	return g.Members[i], true
 }
 
-// remove removes members of either protocol, static ones too. Members that are gone or replaced are no error.
+// removeFrom removes members from a group of any type.
+func (p *Pool) removeFrom(ctx context.Context, group string, g *Group, members []Member) error {
+	if g.Streams && len(members) > 0 {
+		return p.leaveStreams(ctx, group, members, len(members) == len(g.Members))
+	}
+	return p.remove(ctx, group, members)
+}
+
+// remove removes classic members and those with the consumer protocol, static ones too. Members that are gone or replaced are no error.
 func (p *Pool) remove(ctx context.Context, group string, members []Member) error {
 	if len(members) == 0 {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
 const (
@@ -46,6 +48,9 @@ type Spec struct {
 	Consumer  bool     // they use the consumer protocol; the members of Kafka's group overrule this, and a session keeps its protocol
 	Assignors []string // of classic members, the one in use first; the standard ones are always added
 	Topics    []string // a view stands for its topic
+	Type      string   // their protocol type; empty: that of consumers
+	// Topology is that of members with [StreamsType]. It has passed its checks.
+	Topology *topology.Topology
 	// Session is the session timeout; 0: DefaultSession. With the consumer protocol Kafka decides, and this only caps the lease.
 	Session time.Duration
 }
@@ -56,6 +61,7 @@ func (s *Spec) session() time.Duration { return cmp.Or(s.Session, DefaultSession
 type Status struct {
 	Held      bool          // Kafka has not reported the end of the session
 	Contested bool          // a newcomer has joined at Kafka; it stays set for the session
+	Unfit     bool          // the members are now of another kind, whose newcomers Kafka would refuse; [Pool.Join] mends that
 	Until     time.Time     // the lease: the session cannot expire earlier
 	Session   time.Duration // the length of a new lease; it may differ between the guard members of a group
 }
@@ -108,13 +114,22 @@ func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []strin
 	if slices.ContainsFunc(g.Members, func(m Member) bool { return !m.IsGuard() && !slices.Contains(remove, m.ID) }) {
 		return ErrNotAlone
 	}
-	s.consumer = g.Consumer
-	if len(g.Members) == 0 {
-		s.consumer = spec.Consumer
+	if !s.dialect.equal(s.dialect.spokenIn(&g)) { // Kafka would refuse the guard member beside them
+		if err := p.removeFrom(ctx, group, &g, g.Members); err != nil {
+			return err
+		}
+		g = Group{}
 	}
-	if s.consumer {
+	s.consumer, s.streams = g.Consumer, s.dialect.topology != nil
+	if len(g.Members) == 0 {
+		s.consumer = spec.Consumer && s.dialect == dialect{}
+	}
+	switch {
+	case s.streams:
+		err = s.joinStreams(ctx, g.Members)
+	case s.consumer:
 		err = s.joinConsumer(ctx, g.Members)
-	} else {
+	default:
 		err = s.joinClassic(ctx, g.Members)
 	}
 	if err == nil && s.Contested || errors.Is(err, errNotLeader) {
@@ -144,9 +159,16 @@ func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	s.consumer, s.assigned = m.consumer, m.assigned
 	s.checkedEpoch = m.epoch
 	s.Contested = len(g.Members) > 1
-	if s.consumer {
-		s.readTimeout(ctx)
-	} else if !g.Consumer {
+	if spoken := s.dialect.spokenIn(&g); !spoken.equal(s.dialect) { // it goes on as it is, until it is replaced
+		s.dialect, s.assignors = spoken, spoken.protocols(slices.Concat(strings.Fields(g.Protocol), spec.Assignors))
+	}
+	switch {
+	case g.Streams:
+		s.streams, s.unchecked = true, true
+		s.readTimeout(ctx, streamsTimeout)
+	case s.consumer:
+		s.readTimeout(ctx, consumerTimeout)
+	case !g.Consumer:
 		s.resumeClassic(&g, m)
 	}
 	err = s.beat(ctx)
@@ -225,14 +247,15 @@ func (p *Pool) stop(group string) {
 
 // Leave removes the guard member from Kafka's group, also one of an earlier leader. It may be repeated.
 func (p *Pool) Leave(ctx context.Context, group string) error {
+	s := p.session(group)
 	own, held := p.Identity(group)
 	p.stop(group)
 	g, err := p.Describe(ctx, group)
 	if errors.Is(err, errHiddenTopic) && held {
-		return p.remove(ctx, group, []Member{{ID: own.MemberID}})
+		return p.removeFrom(ctx, group, &Group{Streams: s.streams}, []Member{{ID: own.MemberID}})
 	}
 	if err != nil {
 		return err
 	}
-	return p.remove(ctx, group, slices.DeleteFunc(g.Members, func(m Member) bool { return !m.IsGuard() }))
+	return p.removeFrom(ctx, group, &g, slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool { return !m.IsGuard() }))
 }

@@ -26,8 +26,11 @@ const noGeneration = -1
 
 // subscription lists all partitions as owned. If a newcomer has made the group a consumer group, Kafka takes any other as released.
 func (s *session) subscription() []byte {
+	if s.dialect.otherType != "" {
+		return workerMetadata(s.announced())
+	}
 	const withGeneration = 2
-	subscription := kmsg.ConsumerMemberMetadata{Version: withGeneration, Topics: s.topicNames(), Generation: s.announced()}
+	subscription := kmsg.ConsumerMemberMetadata{Version: withGeneration, Topics: s.topicNames(), UserData: s.dialect.userData(), Generation: s.announced()}
 	for _, set := range s.allPartitions() {
 		subscription.OwnedPartitions = append(subscription.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition(set))
 	}
@@ -44,7 +47,10 @@ func (s *session) announced() int32 {
 }
 
 // previousGeneration reads the result of [session.announced] from a subscription.
-func previousGeneration(subscription []byte) int32 {
+func (s *session) previousGeneration(subscription []byte) int32 {
+	if s.dialect.otherType != "" {
+		return workerGeneration(subscription)
+	}
 	m := kmsg.NewConsumerMemberMetadata()
 	if m.ReadFrom(subscription) != nil {
 		return noGeneration
@@ -55,7 +61,7 @@ func previousGeneration(subscription []byte) int32 {
 // resumeClassic prepares the first heartbeat. The guard member rejoins unless it is alone in a stable group: Kafka shows no subscription
 // during a rebalance, and only a join tells whether another member has become the leader and has assigned the partitions.
 func (s *session) resumeClassic(g *Group, own Member) {
-	previous := previousGeneration(own.subscription)
+	previous := s.previousGeneration(own.subscription)
 	s.mustRejoin = g.State != "Stable" || len(g.Members) > 1 || previous < 0
 	if !s.mustRejoin {
 		s.previous, s.Generation = previous, previous+1
@@ -68,7 +74,7 @@ func (s *session) resumeClassic(g *Group, own Member) {
 // of an unknown member tells that, and changes nothing. Without a subscription it cannot enter a group that has just been converted.
 func (s *session) checkAssignors(ctx context.Context) error {
 	// The standard ones are lost together, but another one may also be new to the spec.
-	spare := s.assignors[1:]
+	spare := s.assignors[min(1, len(s.assignors)):]
 	asked := slices.DeleteFunc(slices.Clone(spare), consumerproto.IsStandard)
 	if i := slices.IndexFunc(spare, consumerproto.IsStandard); i >= 0 {
 		asked = append(asked, spare[i])

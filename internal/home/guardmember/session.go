@@ -40,7 +40,11 @@ type session struct {
 	spec      atomic.Pointer[Spec]
 	published atomic.Pointer[state]
 	stop      func() // waits for the goroutine
-	consumer  bool   // fixed at start
+
+	// Fixed at start:
+	dialect  dialect
+	consumer bool // it uses the consumer protocol
+	streams  bool // it uses the streams protocol
 
 	// After start only its goroutine uses the fields below.
 	state
@@ -56,9 +60,10 @@ type session struct {
 
 	mayBeReloaded bool // a coordinator may have loaded the group since that join
 
-	// Of a member with the consumer protocol:
+	// Of a member with the consumer protocol or the streams protocol:
 	assigned     assignment // when the group was last checked for newcomers
 	checkedEpoch int32
+	unchecked    bool // its tasks have changed since then, or are about to
 }
 
 // topic is a subscribed topic. A missing one has no partitions.
@@ -79,13 +84,16 @@ func numbersBelow(n int32) []int32 {
 // prepare returns a session without a member, and Kafka's group. The spec is widened by that group's topics and assignor: the daemon's
 // group may have no members yet.
 func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, Group, error) {
-	s := &session{pool: p, group: group, timeout: spec.session()}
+	s := &session{pool: p, group: group, timeout: spec.session(), dialect: p.dialectOf(&spec)}
 	s.spec.Store(new(spec))
 	lookedUp := make(chan error, 1)
 	go func() { lookedUp <- s.followSpec(ctx) }() // Kafka's group seldom has further topics
-	g, err := p.describe(ctx, group, spec.Consumer)
+	g, err := p.describe(ctx, group, expected(spec.Consumer, s.dialect.topology != nil))
 	if err = cmp.Or(err, <-lookedUp); err != nil {
 		return nil, g, err
+	}
+	if !s.dialect.equal(s.dialect.spokenIn(&g)) { // the application has been replaced by one of another kind
+		return s, g, nil
 	}
 	for _, m := range g.Members {
 		spec.Topics = sortedSet(spec.Topics, m.Topics)
@@ -135,9 +143,12 @@ func (s *session) run(ctx context.Context) {
 func (s *session) beat(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	if s.consumer {
+	switch {
+	case s.streams:
+		err = s.beatStreams(ctx)
+	case s.consumer:
 		err = s.beatConsumer(ctx)
-	} else {
+	default:
 		err = s.beatClassic(ctx)
 	}
 	switch {
@@ -159,7 +170,7 @@ func (s *session) abandon(ctx context.Context) {
 	}
 	ctx, cancel := s.bounded(context.WithoutCancel(ctx))
 	defer cancel()
-	if err := s.pool.remove(ctx, s.group, []Member{{ID: s.MemberID}}); err != nil {
+	if err := s.pool.removeFrom(ctx, s.group, &Group{Streams: s.streams}, []Member{{ID: s.MemberID}}); err != nil {
 		s.pool.cfg.Logger.Warn("the guard member cannot leave", zap.String("group", s.group), zap.Error(err))
 	}
 }
@@ -192,7 +203,11 @@ func (s *session) followSpec(ctx context.Context) error {
 		return nil
 	}
 	spec, d := s.spec.Load(), s.pool.cfg.Directory
-	if assignors := withStandardAssignors(spec.Assignors); !slices.Equal(assignors, s.assignors) {
+	s.Unfit = !s.dialect.equal(s.pool.dialectOf(spec))
+	if s.Unfit {
+		return nil
+	}
+	if assignors := s.dialect.protocols(spec.Assignors); !slices.Equal(assignors, s.assignors) {
 		s.assignors, s.outdated = assignors, true
 	}
 	names := slices.Clone(spec.Topics)
