@@ -49,8 +49,9 @@
 //	takeoverPin       Pin           takeoverClose     takeoverWrite takeoverAbandon
 //	takeoverWrite     Write         takeoverClose     takeoverAbandon KAFKA GUARDED UNGUARDED
 //	takeoverAbandon   PinAtKafka    takeoverAbandon   KAFKA
-//	guard             -             guard             guardOverwrite guardFind emptyWrite holdOff merge UNGUARDED
+//	guard             -             guard             guardOverwrite guardReplace guardFind emptyWrite holdOff merge UNGUARDED
 //	guardOverwrite    Overwrite     guardOverwrite
+//	guardReplace      Join          guardReplace
 //	guardFind         Describe      guardFind         guardResume lostDescribe lostWrite UNGUARDED
 //	guardResume       Resume        guardFind         guardFind lostProbe UNGUARDED
 //	lostProbe         Probe         guardFind         guardFind

@@ -56,6 +56,8 @@ func (m *Machine) guardDuty() step {
 		return holdOff
 	case v.Guard.Contested, v.wantsGuard() && m.boundForKafka():
 		return merge
+	case v.Guard.Unfit && v.active() && v.wantsGuard():
+		return guardReplace
 	}
 	return guard
 }
@@ -89,6 +91,14 @@ func (m *Machine) mustOverwrite() bool { return m.lapse.unwritten && m.lapse.liv
 func (m *Machine) guardOverwrite(*Result) Action {
 	m.writeAt = m.now.Add(firstBackoff)
 	return m.act()
+}
+
+// guardReplace gets a guard member of the members' present kind, as when a release of Kafka Streams has a new topology.
+func (m *Machine) guardReplace(r *Result) Action {
+	if r == nil {
+		return m.actAsGuard()
+	}
+	return m.pause(retryPoll)
 }
 
 // emptyWrite ends the guard member of an empty group, by a return. If Kafka was too slow for that once, the group stays open to members
@@ -145,6 +155,9 @@ func (m *Machine) holdOffResume(r *Result) Action {
 }
 
 func (m *Machine) keepWaiting() Action {
+	if m.view.Scaled { // Kafka's offsets are those of before the scaling
+		return m.stay(2*guardPoll, "an instance waits at Kafka, where it cannot run: stop it; a scaled application returns only by streams export")
+	}
 	return m.stay(2*guardPoll, "a member waits at Kafka until the group is empty on the daemon: "+m.view.Own.Bound)
 }
 

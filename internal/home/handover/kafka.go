@@ -57,6 +57,8 @@ func (m *Machine) kafkaWatch(r *Result) Action {
 		return m.enter(home.None, notSelected)
 	case m.kafka.empty():
 		return m.takeOverEmpty()
+	case m.kafka.Stays != "":
+		return m.stay(kafkaPoll, staysOnKafka+m.kafka.Stays)
 	case m.kafka.Bound != "":
 		m.wasBound = true
 		return m.stay(boundPoll, "it stays on Kafka until it is next empty: "+m.kafka.Bound)

@@ -14,7 +14,7 @@ const mergeTime = 150 * time.Second
 
 // boundForKafka tells a return from the end of an empty group's guard member, which takes the same steps.
 func (m *Machine) boundForKafka() bool {
-	return m.view.Guard.Contested || m.unselected() || m.lapse.needsKafka
+	return !m.view.Scaled && (m.view.Guard.Contested || m.unselected() || m.lapse.needsKafka)
 }
 
 // unselected reports whether the operator wants a group back on Kafka, and it can go.

@@ -33,6 +33,7 @@ const (
 
 	guard
 	guardOverwrite
+	guardReplace
 	guardFind
 	guardResume
 	lostProbe
@@ -116,8 +117,9 @@ func init() {
 		takeoverWrite:    {"takeoverWrite", (*M).takeoverWrite, Write, takeoverClose, to{takeoverAbandon}, phases{onKafka, guarded, unguarded}, takeover},
 		takeoverAbandon:  {"takeoverAbandon", (*M).takeoverAbandon, PinAtKafka, takeoverAbandon, nil, phases{onKafka}, fixed(requestTimeout)},
 
-		guard:          {"guard", (*M).guard, Wait, guard, to{guardOverwrite, guardFind, emptyWrite, holdOff, merge}, phases{unguarded}, nil},
+		guard:          {"guard", (*M).guard, Wait, guard, to{guardOverwrite, guardReplace, guardFind, emptyWrite, holdOff, merge}, phases{unguarded}, nil},
 		guardOverwrite: {"guardOverwrite", (*M).guardOverwrite, Overwrite, guardOverwrite, nil, nil, nil},
+		guardReplace:   {"guardReplace", (*M).guardReplace, Join, guardReplace, nil, nil, nil},
 		guardFind:      {"guardFind", (*M).guardFind, Describe, guardFind, to{guardResume, lostDescribe, lostWrite}, phases{unguarded}, nil},
 		guardResume:    {"guardResume", (*M).guardResume, Resume, guardFind, to{guardFind, lostProbe}, phases{unguarded}, nil},
 		lostProbe:      {"lostProbe", (*M).lostProbe, Probe, guardFind, to{guardFind}, nil, nil},

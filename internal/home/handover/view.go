@@ -17,6 +17,7 @@ type View struct {
 	Stored   bool  // the daemon has the group
 	Joining  bool  // a member is on its way into the daemon's group
 	Urged    bool  // an operator waits for the takeover, to park a key
+	Scaled   bool  // it is scaled in place, so Kafka must not become its home; Own.Bound is then set, even without members
 	Staged   bool  // an open transaction holds offsets of the daemon's group
 	// Duplicates says that the daemon's group is empty, that a start on Kafka could repeat the output of its transactions, and that no
 	// operator has accepted that.
@@ -39,6 +40,7 @@ func (v *View) wantsGuard() bool {
 type Guard struct {
 	Held      bool
 	Contested bool          // a newcomer waits at Kafka
+	Unfit     bool          // the members are now of another kind, whose newcomers would fail beside it
 	Until     time.Time     // the session cannot expire earlier
 	Session   time.Duration // the length of a new lease
 }
@@ -53,6 +55,8 @@ type Group struct {
 	Bound string
 	// Foreign says that a newcomer of this kind would fail beside a guard member. Bound is then set.
 	Foreign bool
+	// Stays is why Kafka's group is not taken over when it is next empty either; empty: it is.
+	Stays string
 	// Parked says that the daemon's group has members and parked keys, which a return would deliver. Bound is then set.
 	Parked bool
 }
