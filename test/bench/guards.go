@@ -61,15 +61,17 @@ func guards(ctx context.Context, e *env) (err error) {
 		return err
 	}
 	defer r.direct.Close()
-	if r.daemons, err = lab.Start(ctx, lab.Options{Bin: e.bin, Kafka: e.kafka, FirstBroker: 1}); err != nil {
+	if r.daemons, err = lab.Start(ctx, lab.Options{
+		Bin: e.bin, Kafka: e.kafka, FirstBroker: 1, Args: []string{"--raft-heartbeat-timeout=3s"}, // five processes share the cores
+	}); err != nil {
 		return err
 	}
 	defer r.daemons.Close()
 	defer r.keepLogs()
-	if r.leader, err = r.daemons.Leader(ctx); err != nil {
-		return err
-	}
 	for _, step := range []func(context.Context) error{r.start, r.start, r.idle, r.elect, r.stop} {
+		if r.leader, err = r.daemons.Leader(ctx); err != nil {
+			return err
+		}
 		ctx, cancel := context.WithTimeout(ctx, guardsPatience)
 		err := step(ctx)
 		cancel()

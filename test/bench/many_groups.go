@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -34,7 +35,19 @@ func startGroups(addr, prefix string, n int) (manyGroups, error) {
 	for i := range groups {
 		groups[i] = &soleMember{Member: load.Member{Group: fmt.Sprintf("%s-%d", prefix, i)}}
 	}
-	return groups, groups.each(addr, n, func(c *load.Conn, m *soleMember) error { return m.JoinAlone(c) })
+	return groups, groups.each(addr, n, func(c *load.Conn, m *soleMember) error { return m.join(c) })
+}
+
+// join starts again, as a client does, if an election has ended the rebalance.
+func (m *soleMember) join(c *load.Conn) (err error) {
+	for range 5 {
+		if err = m.JoinAlone(c); errors.Is(err, kerr.UnknownMemberID) {
+			m.ID = ""
+		} else if !errors.Is(err, kerr.RebalanceInProgress) {
+			break
+		}
+	}
+	return err
 }
 
 func (groups manyGroups) names() (names []string) {
