@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/commitsize"
 )
 
 // timeoutMillis is short, since a member's OffsetFetch waits for a transaction that a daemon has left open.
@@ -67,14 +69,19 @@ func begin(ctx context.Context, client *kgo.Client, group, id string) (*transact
 
 // stage names no member, which Kafka accepts in a transaction even if the group has some.
 func (t *transaction) stage(ctx context.Context, offsets kadm.Offsets) error {
+	size := func(o kadm.Offset) int { return commitsize.Of(t.group, o.Topic, o.Metadata) }
+	return commitsize.Commit(new(commitsize.Limit), offsets.Sorted(), size, func(part []kadm.Offset) error { return t.stageAtOnce(ctx, part) })
+}
+
+// stageAtOnce takes offsets that are sorted by topic.
+func (t *transaction) stageAtOnce(ctx context.Context, offsets []kadm.Offset) error {
 	req := &kmsg.TxnOffsetCommitRequest{TransactionalID: t.id, ProducerID: t.producerID, ProducerEpoch: t.epoch, Group: t.group, Generation: -1}
-	for _, set := range offsets.TopicsSet().Sorted() {
-		topic := kmsg.TxnOffsetCommitRequestTopic{Topic: set.Topic}
-		for _, p := range set.Partitions {
-			o := offsets[set.Topic][p]
-			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: p, Offset: o.At, LeaderEpoch: -1, Metadata: &o.Metadata})
+	for i, o := range offsets {
+		if i == 0 || o.Topic != offsets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: o.Topic})
 		}
-		req.Topics = append(req.Topics, topic)
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: o.Partition, Offset: o.At, LeaderEpoch: -1, Metadata: &o.Metadata})
 	}
 	resp, err := t.send(ctx, kadm.NewClient(t.client).FindGroupCoordinators(ctx, t.group)[t.group], req)
 	if err != nil {
@@ -82,7 +89,7 @@ func (t *transaction) stage(ctx context.Context, offsets kadm.Offsets) error {
 	}
 	for _, topic := range resp.(*kmsg.TxnOffsetCommitResponse).Topics {
 		for _, p := range topic.Partitions {
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			err = commitsize.Decisive(err, kerr.ErrorForCode(p.ErrorCode))
 		}
 	}
 	return err

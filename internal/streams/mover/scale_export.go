@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/kafka/commitsize"
 	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
@@ -85,7 +86,11 @@ func (e *Export) Run(ctx context.Context) error {
 }
 
 func (e *Export) commitAt(ctx context.Context, side *kadm.Client, offsets kadm.Offsets) error {
-	return retry(ctx, func() error { return side.CommitAllOffsets(ctx, e.name, offsets) })
+	size := func(o kadm.Offset) int { return commitsize.Of(e.name, o.Topic, o.Metadata) }
+	send := func(part []kadm.Offset) error {
+		return side.CommitAllOffsets(ctx, e.name, kadm.OffsetsList(part).Offsets())
+	}
+	return retry(ctx, func() error { return commitsize.Commit(new(commitsize.Limit), offsets.Sorted(), size, send) })
 }
 
 func (e *Export) growInputs(ctx context.Context, m mode) error {
