@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
@@ -16,28 +17,73 @@ import (
 var ErrNotStored = errors.New("the record was stale or not replicated")
 
 // Cursor marks the changes that [Loop.Changed] has reported. The zero value, like one of an earlier term, selects all groups.
-type Cursor struct{ term, since uint64 }
+type Cursor struct {
+	term, since uint64
+	at          time.Time
+}
 
-// Changed lists the groups that have changed or were deleted since the cursor, and advances it. It omits groups that are not mirrored,
-// exist and have a link without a deletion. Names may repeat. If the cursor selects all groups, those without members or a deletion are
-// in resting instead, with the latest commit first. The error is [ErrNotLeading] or [ErrClosed].
-func (l *Loop) Changed(c *Cursor, mirrored func(group string) bool) (names, resting []string, err error) {
+// Changes is the result of [Loop.Changed].
+type Changes struct {
+	Groups []Change // a name may repeat
+	// All says that the cursor has selected all groups. Those without members or a deletion are then in Resting, with the latest commit first.
+	All     bool
+	Resting []string
+}
+
+// Change is a group that has changed or was deleted.
+type Change struct {
+	Group   string
+	At      time.Time // of its oldest commit since the cursor, or else of the cursor
+	Running bool      // it has members, or the mirror has written it before
+}
+
+// Changed lists the changes since the cursor, and advances it. It omits groups that are not mirrored, exist and have a link without a
+// deletion. The error is [ErrNotLeading] or [ErrClosed].
+func (l *Loop) Changed(c *Cursor, mirrored func(group string) bool) (changes Changes, err error) {
 	var committed map[string]int64
 	err = l.whileLeading(context.Background(), func(st *image.State) {
-		if c.term != l.core.term {
-			*c = Cursor{term: l.core.term}
+		now := l.cfg.Clock.Now()
+		if c.term != l.core.term || c.since == 0 {
+			*c = Cursor{term: l.core.term, at: now}
 		}
-		all := c.since == 0
-		names, c.since = st.Changed(c.since)
+		changes.All = c.since == 0
+		names, next := st.Changed(c.since)
 		names = slices.DeleteFunc(names, func(name string) bool {
 			link := st.Link(name)
 			return link != nil && !link.Deleted && st.Group(name) != nil && !mirrored(name)
 		})
-		if all {
+		if changes.All {
 			names, committed = splitResting(st, names)
 		}
+		for _, name := range names {
+			s := standingOf(st, name)
+			running := s.HasMembers || s.Link != nil && s.Link.Terms.RetainedSince != 0
+			changes.Groups = append(changes.Groups, Change{Group: name, At: firstCommitBetween(st.Group(name), c.at, now), Running: running})
+		}
+		c.since, c.at = next, now
 	})
-	return names, slices.SortedFunc(maps.Keys(committed), func(a, b string) int { return cmp.Compare(committed[b], committed[a]) }), err
+	changes.Resting = slices.SortedFunc(maps.Keys(committed), func(a, b string) int { return cmp.Compare(committed[b], committed[a]) })
+	return changes, err
+}
+
+// firstCommitBetween returns the time of a group's oldest offset in a period, or from if it has none. im may be nil.
+func firstCommitBetween(im *image.Group, from, to time.Time) time.Time {
+	if im == nil {
+		return from
+	}
+	low, none := from.UnixMilli(), to.UnixMilli()+1
+	first := none
+	for _, t := range im.Topics {
+		t.Each(func(_ int32, o image.Offset) {
+			if o.CommitTime >= low {
+				first = min(first, o.CommitTime)
+			}
+		})
+	}
+	if first == none {
+		return from
+	}
+	return from.Add(time.Duration(first-low) * time.Millisecond) // it keeps the monotonic clock
 }
 
 // splitResting takes the groups without members or a deletion out of names, and returns the times of their last commits.

@@ -14,17 +14,22 @@ import (
 const (
 	// maxConnections is the bound for each broker.
 	maxConnections = 64
-	// spreadFrom is the response time below which a broker gets one connection, however many requests wait.
+	// commitsPerConnection is the queue from which commits get a further connection. Each waits for Kafka's replication, however soon the
+	// broker responds to other requests.
+	commitsPerConnection = 4
+	// spreadFrom is the response time below which other requests get one connection to a broker, however many wait.
 	spreadFrom = slowResponse / 2
 	// keepIdle is how long a connection outlives its last request.
 	keepIdle = 2 * time.Minute
 )
 
 // Connections carries requests that each concern one group, and so cannot be merged. A broker serves the requests of a connection one
-// after another, so a slow one gets further connections. Concurrent requests have no order. It is safe for concurrent use.
+// after another, so a long queue gets further connections. Concurrent requests have no order. It is safe for concurrent use.
 type Connections struct {
 	d    *Directory
 	opts []kgo.Opt
+	// short reports whether a connection takes a further request, given its queue and the broker's response time.
+	short func(inFlight int, each time.Duration) bool
 
 	mu     sync.Mutex
 	byAddr map[string][]*connection // nil: closed
@@ -39,7 +44,21 @@ type connection struct {
 
 // NewConnections dials nothing yet. The caller closes the result.
 func (d *Directory) NewConnections(opts ...kgo.Opt) *Connections {
-	return &Connections{d: d, opts: slices.Clip(opts), byAddr: make(map[string][]*connection)}
+	return &Connections{d: d, opts: slices.Clip(opts), short: shortForQueries, byAddr: make(map[string][]*connection)}
+}
+
+func (d *Directory) newCommitConnections() *Connections {
+	cs := d.NewConnections()
+	cs.short = shortForCommits
+	return cs
+}
+
+func shortForQueries(inFlight int, each time.Duration) bool {
+	return each < spreadFrom || time.Duration(inFlight)*each < slowResponse
+}
+
+func shortForCommits(inFlight int, each time.Duration) bool {
+	return inFlight < commitsPerConnection && time.Duration(inFlight)*each < slowResponse
 }
 
 // To returns the sender for a broker's address. It sends each request once, and as it is. A request times out only while its connection
@@ -75,7 +94,7 @@ func (a addressee) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 	return resp, err
 }
 
-// acquire takes the first connection with a short queue, so that the others become idle once the broker is fast again.
+// acquire takes the first connection with a short queue, so that the others become idle once the queue is gone.
 func (cs *Connections) acquire(addr string) (*connection, error) {
 	each := cs.d.times.of(addr)
 	cs.mu.Lock()
@@ -84,7 +103,7 @@ func (cs *Connections) acquire(addr string) (*connection, error) {
 		return nil, errClosed
 	}
 	open := cs.byAddr[addr]
-	i := slices.IndexFunc(open, func(c *connection) bool { return each < spreadFrom || time.Duration(c.inFlight)*each < slowResponse })
+	i := slices.IndexFunc(open, func(c *connection) bool { return cs.short(c.inFlight, each) })
 	var c *connection
 	switch {
 	case i >= 0:
@@ -145,8 +164,8 @@ func (cs *Connections) Close() {
 	}
 }
 
-// SlowCoordinator returns a sender of commits on [Connections]; ok is false unless the broker is known to be slow.
-func (d *Directory) SlowCoordinator(broker int32) (to kmsg.Requestor, ok bool) {
+// Committer returns a sender of commits to a broker, on [Connections]; ok is false if the broker is not known.
+func (d *Directory) Committer(broker int32) (to kmsg.Requestor, ok bool) {
 	addr := d.Table().Broker(broker).Addr
-	return d.commits.To(addr), d.times.of(addr) >= spreadFrom
+	return d.commits.To(addr), addr != ""
 }

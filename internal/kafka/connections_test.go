@@ -18,20 +18,34 @@ func sampleResponse(d *Directory, took time.Duration) {
 	d.times.OnBrokerE2E(kgo.BrokerMetadata{Host: "broker", Port: 1}, int16(kmsg.Metadata), kgo.BrokerE2E{TimeToRead: took})
 }
 
-func TestOnlyASlowBrokerGetsFurtherConnections(t *testing.T) {
-	for took, want := range map[time.Duration]int{10 * time.Millisecond: 1, time.Second: maxConnections} {
+func TestALongQueueGetsFurtherConnections(t *testing.T) {
+	for _, row := range []struct {
+		commits        bool
+		took           time.Duration
+		requests, want int
+	}{
+		{false, 10 * time.Millisecond, 1000, 1},
+		{false, time.Second, 1000, maxConnections},
+		{true, 0, commitsPerConnection, 1},
+		{true, 0, 10 * commitsPerConnection, 10},
+		{true, 0, 1000, maxConnections},
+		{true, time.Second, 10, 10},
+	} {
 		bubble.Run(t, func(t *testing.T) {
 			d := idleDirectory(t, testPorts)
-			sampleResponse(d, took)
+			sampleResponse(d, row.took)
 			cs := d.commits
+			if !row.commits {
+				cs = d.NewConnections()
+			}
 			var busy []*connection
-			for range 1000 {
+			for range row.requests {
 				c, err := cs.acquire(sampledAddr)
 				require.NoError(t, err)
 				busy = append(busy, c)
 			}
 			bubble.Advance(2 * keepIdle)
-			require.Len(t, cs.byAddr[sampledAddr], want)
+			require.Len(t, cs.byAddr[sampledAddr], row.want)
 			for _, c := range busy {
 				cs.release(c)
 			}

@@ -139,7 +139,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 		return nil, err
 	}
 	d.client = client
-	d.commits = d.NewConnections()
+	d.commits = d.newCommitConnections()
 	d.shutdown, d.cancel = context.WithCancel(context.Background())
 	d.table.Store(&Table{ports: cfg.Ports})
 	d.topics.init(d)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -60,6 +61,18 @@ func (s BrokerSettings) NearestSession(wanted time.Duration) time.Duration {
 func (s BrokerSettings) InitialDelay() (delay time.Duration, known bool) {
 	delays := s.millis("group.initial.rebalance.delay.ms")
 	return slices.Max(append(delays, 0)), len(delays) > 0
+}
+
+// Retention returns the shortest time for which a broker keeps offsets; 0 if that is not known.
+func (s BrokerSettings) Retention() (shortest time.Duration) {
+	const maxMinutes = 100 * 365 * 24 * 60 // Kafka's maximum would overflow a Duration
+	for _, text := range s["offsets.retention.minutes"] {
+		if minutes, err := strconv.Atoi(text); err == nil && minutes > 0 {
+			retention := time.Duration(min(minutes, maxMinutes)) * time.Minute
+			shortest = min(cmp.Or(shortest, retention), retention)
+		}
+	}
+	return shortest
 }
 
 // GroupSettings returns the last value of [Directory.SetGroupSettings], or nil. It must not be changed.

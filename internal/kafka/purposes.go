@@ -24,7 +24,7 @@ const (
 	ForGroups       // the look at Kafka's group before a group starts
 	ForCoordinators // their lookup, which a guard member needs first
 	ForClients      // any other request that serves one of a client
-	ForMirror       // commits, each of which holds its connection until Kafka has replicated it
+	ForMirror       // its reads and deletions, and the commits that do not go to a [Directory.Committer]
 	purposes
 )
 

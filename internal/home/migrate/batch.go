@@ -38,7 +38,8 @@ type job struct {
 	standing standing
 	sender   guardmember.Identity
 	want     Offsets
-	broker   int32 // its coordinator, once the step is planned
+	broker   int32     // its coordinator, once the step is planned
+	renewAt  time.Time // when the offsets that it leaves out must be written again; zero: never
 	err      error
 }
 
@@ -195,6 +196,7 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 	j.step = planWithinClaim(own, j.want, onKafka, j.standing)
 	carryOver(own, covered, j.before)
 	carryOver(own, covered, j.after)
+	j.renew(onKafka, readAt, m.renewAfter())
 	j.noteRetention(onKafka, readAt)
 	if stopped && j.commit != nil {
 		m.warnOfKept(own, j.want, onKafka.Offsets)
@@ -239,7 +241,7 @@ func (m *Mirror) write(ctx context.Context, j *job) (err error) {
 	if j.commit != nil && j.urgent {
 		err = m.Urgent(m.client()).CommitAs(ctx, j.Name, j.sender, j.commit)
 	} else if j.commit != nil {
-		err = commitVia(ctx, m.committer(j.broker), j.Name, j.sender, j.commit)
+		err = m.commit(ctx, j)
 	}
 	if err == nil && j.remove != nil {
 		err = m.client().deleteOffsets(ctx, j.Name, j.remove)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/kafka/commitsize"
 )
 
 // Client reads and writes the groups of one coordinator, Kafka or the daemon, as an admin client does.
@@ -24,15 +25,18 @@ func (c Client) Commit(ctx context.Context, group string, offsets Offsets) error
 
 // CommitAs is like Commit, for a member of the group.
 func (c Client) CommitAs(ctx context.Context, group string, member guardmember.Identity, offsets Offsets) error {
-	return commitVia(ctx, c, group, member, offsets)
+	return commitVia(ctx, c, new(commitsize.Limit), group, member, offsets)
 }
 
-// committer returns the sender of commits to a coordinator. At a slow one they must not wait for each other.
-func (b *Bridge) committer(broker int32) kmsg.Requestor {
-	if to, slow := b.cfg.Directory.SlowCoordinator(broker); slow {
-		return directCommitter{to}
+// commit writes a job's offsets. Commits of different groups must not wait for each other, so they go straight to the coordinator, on as
+// many connections as their number needs. Those of one group stay in order: its lock is held until the response to the last part.
+func (m *Mirror) commit(ctx context.Context, j *job) error {
+	if to, known := m.cfg.Directory.Committer(j.broker); known {
+		if err := commitVia(ctx, directCommitter{to}, &m.commitLimit, j.Name, j.sender, j.commit); !unavailable(err) || ctx.Err() != nil {
+			return err
+		}
 	}
-	return b.client()
+	return commitVia(ctx, m.client(), &m.commitLimit, j.Name, j.sender, j.commit) // it finds the coordinator, and reconnects
 }
 
 // directCommitter sends commits past the client's routing, which would look up missing topic ids.
@@ -52,7 +56,19 @@ type commitByName struct{ kmsg.Request }
 // MaxVersion implements kmsg.Request.
 func (commitByName) MaxVersion() int16 { return 9 }
 
-func commitVia(ctx context.Context, to kmsg.Requestor, group string, member guardmember.Identity, offsets Offsets) error {
+// commitVia sends as many requests as the size of the offsets needs.
+func commitVia(ctx context.Context, to kmsg.Requestor, limit *commitsize.Limit, group string, member guardmember.Identity, offsets Offsets) error {
+	size := func(p Partition) int { return commitsize.Of(group, p.Topic, offsets[p].Metadata) }
+	return commitsize.Commit(limit, offsets.Sorted(), size, func(partitions []Partition) error {
+		part := make(Offsets, len(partitions))
+		for _, p := range partitions {
+			part[p] = offsets[p]
+		}
+		return commitAtOnce(ctx, to, group, member, part)
+	})
+}
+
+func commitAtOnce(ctx context.Context, to kmsg.Requestor, group string, member guardmember.Identity, offsets Offsets) error {
 	names := make(map[[16]byte]string)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
@@ -73,12 +89,12 @@ func commitVia(ctx context.Context, to kmsg.Requestor, group string, member guar
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return fmt.Errorf("partition %s-%d: %w", cmp.Or(t.Topic, names[t.TopicID]), p.Partition, err)
+			if cause := kerr.ErrorForCode(p.ErrorCode); cause != nil {
+				err = commitsize.Decisive(err, fmt.Errorf("partition %s-%d: %w", cmp.Or(t.Topic, names[t.TopicID]), p.Partition, cause))
 			}
 		}
 	}
-	return nil
+	return err
 }
 
 func (c Client) deleteOffsets(ctx context.Context, group string, partitions []Partition) error {

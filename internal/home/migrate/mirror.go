@@ -3,15 +3,16 @@ package migrate
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/kafka/commitsize"
 )
 
 const (
@@ -24,6 +25,9 @@ const (
 )
 
 // Mirror keeps the links of groups up to date while this daemon leads and, if switched on, writes their offsets to Kafka.
+//
+// Changed groups wait in the [backlog]. A round begins once in each interval. It serves all running groups that have changed, and then the
+// others until the next round is due, in batches of which one runs at a time.
 type Mirror struct {
 	*Bridge
 	flush chan chan struct{}
@@ -35,25 +39,31 @@ type Mirror struct {
 	// failures maps the groups that have been pending for failingAfter to their last errors.
 	failures sync.Map
 
-	// Only Run uses the fields below. A new leader rebuilds it in its first round.
-	cursor  coordinator.Cursor
-	writing bool // Config.Mirrors in this round
-	all     bool // likewise Config.FollowsAll
-	sweep   sweep
-	denied  map[string]bool      // pending groups that Kafka has denied; they wait for the next multiple of sweepRounds
-	pending map[string]time.Time // groups to mirror, and since when
-	skipped map[string]time.Time // groups in use on Kafka, and since when
-	unused  map[string]time.Time // links without a group on either side, and since when
-	parked  map[string]bool      // groups whose parked keys have been warned of
+	scrapes     chan chan struct{} // see [Mirror.awaitChanges]
+	backlog     backlog
+	skips       atomic.Int64 // the length of skipped
+	commitLimit commitsize.Limit
+
+	// collecting protects the next fields. Only Run changes writing and all, so it may read them without.
+	collecting sync.Mutex
+	cursor     coordinator.Cursor
+	sweep      sweep
+	writing    bool // Config.Mirrors in this round
+	all        bool // likewise Config.FollowsAll
+
+	// Only Run uses the fields below. A new leader rebuilds them in its first sweep.
+	renewals map[string]time.Time // groups with offsets to renew, and when
+	skipped  map[string]time.Time // groups in use on Kafka, and since when
+	unused   map[string]time.Time // links without a group on either side, and since when
+	parked   map[string]bool      // groups whose parked keys have been warned of
 }
 
 // Mirror attaches the bridge to its loop, and returns the mirror of the loop's groups.
 func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 	b.loop = loop
 	return &Mirror{
-		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest), parked: make(map[string]bool), denied: make(map[string]bool),
-		urgentSyncs: make(chan syncRequest),
-		pending:     make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time),
+		Bridge: b, flush: make(chan chan struct{}), syncs: make(chan syncRequest), urgentSyncs: make(chan syncRequest), scrapes: make(chan chan struct{}),
+		renewals: make(map[string]time.Time), skipped: make(map[string]time.Time), unused: make(map[string]time.Time), parked: make(map[string]bool),
 	}
 }
 
@@ -62,20 +72,24 @@ func (m *Mirror) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { m.serveUrgentSyncs(ctx) })
+	running.Go(func() { m.watchChanges(ctx) })
+	m.metrics.gauges.mirror.Store(m)
+	defer m.metrics.gauges.mirror.Store(nil)
+	next := m.cfg.Clock.Now().Add(m.cfg.Interval)
 	for rounds := 0; ctx.Err() == nil; rounds++ {
-		due, stop := m.cfg.Clock.NewTimer(m.cfg.Interval)
+		due, stop := m.cfg.Clock.NewTimer(max(0, next.Sub(m.cfg.Clock.Now())))
 		flushed := m.awaitRound(ctx, due)
+		stop()
+		next = m.cfg.Clock.Now().Add(m.cfg.Interval)
 		if ctx.Err() == nil {
-			m.round(ctx)
+			m.round(ctx, func() bool { return flushed == nil && !m.cfg.Clock.Now().Before(next) })
 		}
 		if rounds%sweepRounds == 0 {
-			clear(m.denied)
+			m.backlog.retryDenied()
 		}
 		if flushed != nil {
 			close(flushed)
 		}
-		stop()
-		m.setGauges()
 	}
 }
 
@@ -95,7 +109,7 @@ func (m *Mirror) awaitRound(ctx context.Context, due <-chan time.Time) chan stru
 	}
 }
 
-// Flush triggers a round, and waits until it or ctx ends.
+// Flush triggers a round that serves the whole backlog, and waits until it or ctx ends.
 func (m *Mirror) Flush(ctx context.Context) {
 	done := make(chan struct{})
 	select {
@@ -108,53 +122,61 @@ func (m *Mirror) Flush(ctx context.Context) {
 	}
 }
 
-func (m *Mirror) round(ctx context.Context) {
-	if writing, all := m.cfg.Mirrors(), m.cfg.FollowsAll(); writing != m.writing || all != m.all {
-		m.writing, m.all = writing, all
+// round serves the backlog. Once it is over, only running groups and one batch of the others are still served.
+func (m *Mirror) round(ctx context.Context, over func() bool) {
+	if m.cfg.Mirrors() != m.writing || m.cfg.FollowsAll() != m.all {
 		m.reset()
 	}
-	if !m.writing && !m.cfg.Adopts() {
-		m.reset()
-		return
-	}
-	changed, err := m.due()
-	if err != nil { // another daemon leads
+	if !m.collect() || m.queueUnchanged() != nil {
 		m.reset()
 		return
 	}
-	now := m.cfg.Clock.Now()
-	for _, name := range changed {
-		if _, ok := m.pending[name]; !ok {
-			m.pending[name] = now
-		}
-	}
-	due := slices.DeleteFunc(slices.Sorted(maps.Keys(m.pending)), func(name string) bool {
-		_, held := m.guardOf(name)
-		return m.denied[name] && !held
+	running, others := m.backlog.inOrder(func(group string) bool {
+		_, held := m.guardOf(group)
+		return held
 	})
-	for names := range slices.Chunk(due, batchGroups) {
-		m.serveSyncs(ctx) // consumers wait for these
-		m.locks.beginBatch()
-		groups, err := m.loop.Linked(ctx, names)
-		if err != nil { // leadership has ended
-			m.locks.endBatch()
+	for names := range slices.Chunk(running, batchGroups) {
+		if m.serve(ctx, names) != nil {
 			return
 		}
-		jobs := m.newJobs(groups, false)
-		m.batch(ctx, jobs)
-		m.locks.endBatch()
-		for _, j := range jobs {
-			m.account(j)
+	}
+	for names := range slices.Chunk(others, batchGroups) {
+		if m.serve(ctx, names) != nil || over() {
+			return
 		}
 	}
 }
 
+// serve runs one batch of the backlog. An error means that leadership has ended.
+func (m *Mirror) serve(ctx context.Context, names []string) error {
+	m.serveSyncs(ctx) // consumers wait for these
+	m.locks.beginBatch()
+	defer m.locks.endBatch()
+	m.backlog.begin(names)
+	groups, err := m.loop.Linked(ctx, names)
+	if err != nil {
+		return err
+	}
+	jobs := m.newJobs(groups, false)
+	m.batch(ctx, jobs)
+	for _, j := range jobs {
+		m.account(j)
+	}
+	m.skips.Store(int64(len(m.skipped)))
+	return nil
+}
+
+// reset takes the present settings, and has the next round begin as a new leader does.
 func (m *Mirror) reset() {
+	m.collecting.Lock()
+	defer m.collecting.Unlock()
+	m.writing, m.all = m.cfg.Mirrors(), m.cfg.FollowsAll()
 	m.cursor = coordinator.Cursor{}
 	m.sweep = sweep{}
-	clear(m.denied)
-	clear(m.pending)
+	m.backlog.clear()
+	clear(m.renewals)
 	clear(m.skipped)
+	m.skips.Store(0)
 	m.stopped.Clear()
 	m.failures.Clear()
 	clear(m.unused)
@@ -169,19 +191,23 @@ func (m *Mirror) account(j *job) {
 	}
 	if j.err != nil {
 		m.metrics.failures.Inc()
-		if !kerr.IsRetriable(j.err) || m.cfg.Clock.Now().Sub(m.pending[j.Name]) >= quietRetries {
+		delay := m.postpone(j)
+		if !kerr.IsRetriable(j.err) || delay >= quietRetries {
 			m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
 		}
-		m.postpone(j)
-		if since, pending := m.pending[j.Name]; pending && m.cfg.Clock.Now().Sub(since) >= failingAfter {
+		if delay >= failingAfter {
 			m.failures.Store(j.Name, j.err)
 		} else {
 			m.failures.Delete(j.Name)
 		}
 		return
 	}
-	delete(m.pending, j.Name)
-	delete(m.denied, j.Name)
+	m.backlog.succeeded(j.Name)
+	if j.renewAt.IsZero() {
+		delete(m.renewals, j.Name)
+	} else {
+		m.renewals[j.Name] = j.renewAt
+	}
 	m.failures.Delete(j.Name)
 	m.warnOfParks(j)
 	now := m.cfg.Clock.Now()
@@ -229,15 +255,14 @@ func (m *Mirror) Failure(group string) error {
 	return nil
 }
 
-func (m *Mirror) setGauges() {
-	var delay time.Duration
-	for _, since := range m.pending {
-		delay = max(delay, m.cfg.Clock.Now().Sub(since))
-	}
+// behind returns the number of groups of which Kafka may lack a commit now, and the longest time for which a group in use has not been
+// mirrored.
+func (m *Mirror) behind() (groups int, delay time.Duration) {
+	m.awaitChanges()
+	now := m.cfg.Clock.Now()
+	groups, delay = m.backlog.behind(now)
 	for _, since := range m.stopped.Range {
-		delay = max(delay, m.cfg.Clock.Now().Sub(since.(time.Time)))
+		delay = max(delay, now.Sub(since.(time.Time)))
 	}
-	m.metrics.delay.Set(delay.Seconds())
-	m.metrics.pending.Set(float64(len(m.pending)))
-	m.metrics.skipped.Set(float64(len(m.skipped)))
+	return groups, delay
 }

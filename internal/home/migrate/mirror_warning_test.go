@@ -26,7 +26,8 @@ func TestAFailureIsReportedFromAMinuteOnUntilASuccess(t *testing.T) {
 	b := &Bridge{cfg: Config{Clock: coordinator.SystemClock{}}, warnings: zap.NewNop(), metrics: newMetrics(prometheus.NewRegistry())}
 	m := b.Mirror(nil)
 	after := func(pending time.Duration, err error) error {
-		m.pending["g"] = time.Now().Add(-pending)
+		m.backlog.clear()
+		m.backlog.changed("g", time.Now().Add(-pending), true)
 		m.account(&job{LinkedGroup: &coordinator.LinkedGroup{Name: "g"}, err: err})
 		return m.Failure("g")
 	}

@@ -15,6 +15,8 @@ type step struct {
 	remove      []Partition
 	removeGroup bool
 	after       *image.Link // replicated once the writes have succeeded; nil: there are no writes
+	// renewable says that all of the group's offsets on Kafka are the mirror's, so it may write the unchanged ones again.
+	renewable bool
 }
 
 type linkedPartitions map[Partition]image.LinkedPartition
@@ -53,7 +55,7 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit), Looked: old.Looked, Topics: old.Topics}}
 	}
 
-	var s step
+	s, changed := step{renewable: len(want) > 0}, make(Offsets)
 	before, after := make(linkedPartitions), make(linkedPartitions)
 	for p, o := range want {
 		seen, ok := onKafka.Offsets[p]
@@ -61,12 +63,15 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standin
 			seen.At = -1
 		}
 		if seen.At != o.At || seen.Metadata != o.Metadata {
-			s.commit = want // all partitions, or Kafka would let the idle ones expire
+			changed[p] = o
 		}
 		before[p], after[p] = image.LinkedPartition{Seen: seen.At, Sent: o.At}, image.LinkedPartition{Seen: o.At, Sent: o.At}
 	}
-	if s.commit == nil && as < guarded && old.Looked && !linked.sent(want) {
+	if len(changed) > 0 {
+		s.commit = changed
+	} else if as < guarded && old.Looked && !linked.sent(want) {
 		// The daemon has only copied the commits of a group that has moved back. Deleting that copy must not delete them.
+		s.renewable = false
 		for p, o := range want {
 			before[p] = image.LinkedPartition{Seen: o.At, Sent: -1}
 			after[p] = before[p]

@@ -37,33 +37,35 @@ func (s *sweep) next() []string {
 	return batch
 }
 
-// due returns the groups that have changed, and those whose turn it is.
-func (m *Mirror) due() ([]string, error) {
-	first := m.cursor == coordinator.Cursor{}
-	changed, resting, err := m.loop.Changed(&m.cursor, m.mirrors)
-	switch {
-	case err != nil:
-		return nil, err
-	case first || resting != nil: // a new term
-		m.sweep.begin(resting)
-	case m.sweep.ended():
-		running, resting, err := m.loop.Changed(new(coordinator.Cursor), m.mirrors)
+// queueUnchanged queues the groups whose turn it is in this round. An error means that another daemon leads.
+func (m *Mirror) queueUnchanged() error {
+	m.collecting.Lock()
+	defer m.collecting.Unlock()
+	now := m.cfg.Clock.Now()
+	if m.sweep.ended() {
+		all, err := m.loop.Changed(new(coordinator.Cursor), m.mirrors)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		changed = append(changed, running...)
-		m.sweep.begin(resting)
+		for _, c := range all.Groups {
+			m.backlog.compare(now, c.Group)
+		}
+		m.sweep.begin(all.Resting)
 	}
-	return append(changed, m.sweep.next()...), nil
+	m.backlog.compare(now, m.sweep.next()...)
+	m.backlog.compare(now, m.dueRenewals(now)...)
+	return nil
 }
 
-// postpone spares Kafka the retries of a failed job, unless the operator has asked for the mirror. Each denial is a line in a broker's log.
-func (m *Mirror) postpone(j *job) {
-	switch idle := !j.HasMembers && m.cfg.Clock.Now().Sub(time.UnixMilli(j.LastCommit)) >= activeAfterCommit; {
-	case m.writing || !errors.Is(j.err, kerr.GroupAuthorizationFailed) && !errors.Is(j.err, kerr.TopicAuthorizationFailed):
-	case idle && (j.Link == nil || !j.Link.Deleted): // the next sweep has it again
-		delete(m.pending, j.Name)
-	default:
-		m.denied[j.Name] = true
+// postpone requeues a failed job, and returns for how long its group has not been mirrored. A denied group waits for the next multiple of
+// sweepRounds, unless the operator has asked for the mirror. Each denial is a line in a broker's log.
+func (m *Mirror) postpone(j *job) time.Duration {
+	now := m.cfg.Clock.Now()
+	denied := !m.writing && (errors.Is(j.err, kerr.GroupAuthorizationFailed) || errors.Is(j.err, kerr.TopicAuthorizationFailed))
+	idle := !j.HasMembers && now.Sub(time.UnixMilli(j.LastCommit)) >= activeAfterCommit
+	if denied && idle && (j.Link == nil || !j.Link.Deleted) { // the next sweep has it again
+		m.backlog.drop(j.Name)
+		return 0
 	}
+	return m.backlog.failed(j.Name, now, denied)
 }

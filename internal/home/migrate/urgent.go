@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/kafka/commitsize"
 )
 
 // UrgentClient sends the requests of a hand-over, during which members pause. While a broker is slow they go straight to the coordinator
@@ -34,7 +35,7 @@ func (c UrgentClient) CommitAs(ctx context.Context, group string, member guardme
 		return c.usual.CommitAs(ctx, group, member, offsets)
 	}
 	return c.pool.AtCoordinator(ctx, group, func(to kmsg.Requestor) error {
-		return commitVia(ctx, directCommitter{to}, group, member, offsets)
+		return commitVia(ctx, directCommitter{to}, new(commitsize.Limit), group, member, offsets)
 	})
 }
 
