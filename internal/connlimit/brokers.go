@@ -13,7 +13,12 @@ const OverridesKey = PerIPKey + ".overrides"
 // BrokerWarning explains a limit of the brokers that all clients of a daemon share; empty if they have none. brokers has their values
 // of [PerIPKey] and [OverridesKey].
 func (l Limits) BrokerWarning(brokers map[string][]string) string {
-	lowest := lowestOf(brokers[PerIPKey])
+	lowest := Unlimited
+	for _, text := range brokers[PerIPKey] {
+		if n, err := strconv.Atoi(text); err == nil {
+			lowest = min(lowest, n)
+		}
+	}
 	if lowest == Unlimited {
 		return ""
 	}
@@ -26,29 +31,4 @@ func (l Limits) BrokerWarning(brokers map[string][]string) string {
 		warning += ". One client can use it up: set a lower --" + PerIPKey
 	}
 	return warning + "."
-}
-
-// JoinsAt returns the most connections on which guard members join at one broker: a quarter of what it allows, since the daemon's clients
-// need the rest. brokers has their values of [TotalKey], [PerIPKey] and [OverridesKey]. Only the brokers know the daemon's address, which
-// is taken to have the highest limit.
-func JoinsAt(brokers map[string][]string) int {
-	perIP := lowestOf(brokers[PerIPKey])
-	for _, list := range brokers[OverridesKey] {
-		for override := range strings.SplitSeq(list, ",") {
-			if n, err := strconv.Atoi(strings.TrimSpace(override[strings.LastIndexByte(override, ':')+1:])); err == nil {
-				perIP = max(perIP, n)
-			}
-		}
-	}
-	return max(min(perIP, lowestOf(brokers[TotalKey]))/4, 1)
-}
-
-func lowestOf(values []string) int {
-	lowest := Unlimited
-	for _, text := range values {
-		if n, err := strconv.Atoi(text); err == nil {
-			lowest = min(lowest, n)
-		}
-	}
-	return lowest
 }

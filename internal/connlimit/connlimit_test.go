@@ -65,14 +65,3 @@ func TestBrokerWarning(t *testing.T) {
 	brokers[OverridesKey] = []string{"", "c1:5000"}
 	require.Regexp(t, `\(it is c1:5000\)\.$`, Limits{Unlimited, 20}.BrokerWarning(brokers))
 }
-
-func TestJoinsLeaveRoomForClientsAndTheLog(t *testing.T) {
-	require.Greater(t, JoinsAt(nil), JoinsWithin(Unlimited))
-	require.Equal(t, 25, JoinsAt(map[string][]string{PerIPKey: {"100", "200"}, OverridesKey: {""}}))
-	require.Equal(t, 10, JoinsAt(map[string][]string{PerIPKey: {"100"}, TotalKey: {"40"}}))
-	require.Equal(t, 500, JoinsAt(map[string][]string{PerIPKey: {"0"}, OverridesKey: {"a:10, ::1:2000"}}))
-	require.Equal(t, 1, JoinsAt(map[string][]string{PerIPKey: {"2"}}))
-	for _, files := range []int{64, 256, 1024, 8192, 262144} {
-		require.LessOrEqual(t, JoinsWithin(files), min(files/2, reservedFiles)/4)
-	}
-}

@@ -28,4 +28,4 @@ func (l Limits) Within(files int) Limits {
 func HTTPWithin(files int) int { return min(max(files/16, 2), 256) }
 
 // JoinsWithin returns the most connections on which guard members join at Kafka, under a limit of so many open files.
-func JoinsWithin(files int) int { return min(max(files/8, 2), 1024) }
+func JoinsWithin(files int) int { return max(min(files/2, reservedFiles)/4, 2) }

@@ -3,8 +3,10 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -73,6 +75,30 @@ func (s BrokerSettings) Retention() (shortest time.Duration) {
 		}
 	}
 	return shortest
+}
+
+// Connections returns how many connections each broker allows the daemon and its clients together. Only the brokers know the daemon's
+// address, which is taken to have the highest limit of any address.
+func (s BrokerSettings) Connections() int {
+	perIP := s.lowest("max.connections.per.ip")
+	for _, list := range s["max.connections.per.ip.overrides"] {
+		for override := range strings.SplitSeq(list, ",") {
+			if n, err := strconv.Atoi(strings.TrimSpace(override[strings.LastIndexByte(override, ':')+1:])); err == nil {
+				perIP = max(perIP, n)
+			}
+		}
+	}
+	return min(perIP, s.lowest("max.connections"))
+}
+
+func (s BrokerSettings) lowest(key string) int {
+	lowest := math.MaxInt32
+	for _, text := range s[key] {
+		if n, err := strconv.Atoi(text); err == nil {
+			lowest = min(lowest, n)
+		}
+	}
+	return lowest
 }
 
 // GroupSettings returns the last value of [Directory.SetGroupSettings], or nil. It must not be changed.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -21,6 +20,10 @@ import (
 //   - A failed dial fails the waiting joins only if the broker has no connection left that they could get.
 
 const (
+	// maxJoins bounds the connections at all brokers together. With Kafka's default delay, they guard 300 groups a second.
+	maxJoins = 1024
+	// brokerShare is the part of a broker's limit that joins may use. The daemon's clients need the rest.
+	brokerShare = 4
 	// maxDials bounds the handshakes in progress at one broker. It is below Kafka's default socket.listen.backlog.size, and spreads the
 	// work of TLS and SCRAM on the broker's network threads.
 	maxDials = 32
@@ -159,7 +162,7 @@ func (j *joinConns) passOn(l loan) {
 
 // allows reports whether a broker may get one more connection for a join.
 func (j *joinConns) allows(b *joinBroker, kind joinKind) bool {
-	return j.open < kind.partOf(j.limit) && b.open < kind.partOf(connlimit.JoinsAt(j.directory.GroupSettings()))
+	return j.open < kind.partOf(j.limit) && b.open < kind.partOf(max(j.directory.GroupSettings().Connections()/brokerShare, 1))
 }
 
 func (k joinKind) partOf(limit int) int {

@@ -128,9 +128,8 @@ func (k *countedKafka) newPool(files int) *Pool {
 	directory.Start(k.t.Context())
 	k.t.Cleanup(directory.Close)
 	bubble.Advance(time.Second)
-	pool, err := New(Config{Directory: directory, Logger: zap.NewNop()})
+	pool, err := New(Config{Directory: directory, Logger: zap.NewNop(), Files: connlimit.JoinsWithin(files)})
 	require.NoError(k.t, err)
-	pool.joins.limit = connlimit.JoinsWithin(files)
 	k.t.Cleanup(pool.Close)
 	return pool
 }

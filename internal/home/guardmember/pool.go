@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -33,10 +32,12 @@ var (
 	ErrLost = errors.New("the guard member is no longer in Kafka's group")
 )
 
-// Config configures a [Pool]. All fields but Owner and Sessions are required.
+// Config configures a [Pool]. Directory and Logger are required.
 type Config struct {
 	Directory *kafka.Directory
 	Logger    *zap.Logger
+	// Files is how many descriptors the classic joins in progress may use; 0: they are no limit.
+	Files int
 	// Owner must not block. Nil: guard members have no mark.
 	Owner func(group string) Owner
 	// Sessions returns session timeouts that Kafka has granted the members of a group.
@@ -84,7 +85,7 @@ func New(cfg Config) (*Pool, error) {
 	steps := cfg.Directory.NewConnections()
 	return &Pool{
 		cfg: cfg, heartbeats: cfg.Directory.NewConnections(kgo.ClientID(ClientID)), steps: steps, describer: newDescriber(cfg.Directory, steps),
-		joins: newJoinConns(cfg.Directory, connlimit.JoinsWithin(connlimit.OpenFiles())), sessions: make(map[string]*session),
+		joins: newJoinConns(cfg.Directory, min(maxJoins, cmp.Or(cfg.Files, maxJoins))), sessions: make(map[string]*session),
 	}, nil
 }
 
