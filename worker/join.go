@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/codec/reasontag"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
@@ -29,6 +30,9 @@ func (s *session) join(ctx context.Context) error {
 		if errors.Is(code, kerr.MemberIDRequired) && resp.MemberID != memberID {
 			memberID = resp.MemberID
 			continue
+		}
+		if reason, explained := reasontag.Get(&resp.UnknownTags); explained && code != nil {
+			code = fmt.Errorf("%s: %w", reason, code)
 		}
 		if code != nil {
 			return s.classifyJoinError(code)

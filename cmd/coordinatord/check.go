@@ -18,7 +18,7 @@ import (
 )
 
 // checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, those that it judges, and logging.
-var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-insecure", "tls-mode", "clients-insecure", "raft-listen", "peer-insecure", "data-dir", "assume-no-host-acls", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "advertise-template", "advertise-port-offset", "node-id", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "tls-client-principal", "tls-principal-mapping-rules", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "coordinate-groups", "lanes-groups", "mirror-offsets", "transaction-version", "rack", "max.connections.per.ip", "http", "http-token-file", "http-insecure", "tls-mode", "clients-insecure", "raft-listen", "peer-insecure", "data-dir", "assume-no-host-acls", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
@@ -41,6 +41,7 @@ Dials the brokers at their advertised listeners, and every address that the
 daemon advertises to clients, which must lead to the daemon. With --cluster it
 also dials each node's peer port. Then it says whether these brokers and the
 daemon's ACLs allow lanes, views, the hand-over of groups, and transactions.
+It fails if a group of --coordinate-groups would stay on Kafka for want of an ACL.
 
 Give it the daemon's settings (--config, or the same environment) while the
 daemon runs. The result holds for the machine that check runs on. Settings of
@@ -65,8 +66,8 @@ serve that are not listed below are accepted and ignored.`,
 			list := findingsOf(daemon.Check(ctx, cfg, client, log), true)
 			wrong, notes := daemon.CheckHostACLs(ctx, &cfg)
 			list = slices.Concat(list, findingsOf(wrong, true), findingsOf(notes, false))
-			list = append(list, findingsOf(daemon.CheckMigration(ctx, &cfg), cfg.Migration.Required())...)
-			list = append(list, findingsOf(daemon.CheckDefaultMirror(ctx, &cfg), false)...)
+			wrong, notes = daemon.CheckProof(ctx, &cfg)
+			list = slices.Concat(list, findingsOf(wrong, true), findingsOf(notes, false))
 			list = append(list, findingsOf(daemon.CheckFeatures(ctx, cfg, group), false)...)
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
 			transactions, version := daemon.CheckTransactions(ctx, cfg, transactionalID, group, log)

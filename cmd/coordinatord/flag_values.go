@@ -33,27 +33,40 @@ func (v *brokerIDValue) Set(s string) error {
 
 func (v *brokerIDValue) Type() string { return "int" }
 
-// modeValue is auto, or a boolean in any of its spellings.
-type modeValue[T ~string] struct{ mode *T }
-
-func (v *modeValue[T]) String() string {
-	if v.mode == nil {
-		return ""
-	}
-	return string(*v.mode)
-}
-
-func (v *modeValue[T]) Set(s string) error {
+// parseMode accepts auto, or a boolean in any of its spellings.
+func parseMode(s string) (daemon.Mirroring, error) {
 	if on, err := strconv.ParseBool(s); err == nil {
 		s = strconv.FormatBool(on)
-	} else if s != string(daemon.AdoptAuto) {
-		return errors.New("must be auto, true or false")
+	} else if s != string(daemon.MirrorAuto) {
+		return "", errors.New("must be auto, true or false")
 	}
-	*v.mode = T(s)
-	return nil
+	return daemon.Mirroring(s), nil
 }
 
-func (v *modeValue[T]) Type() string { return "mode" }
+// mirrorValue is a mode.
+type mirrorValue struct{ mode *daemon.Mirroring }
+
+func (v mirrorValue) String() string { return string(*v.mode) }
+
+func (v mirrorValue) Set(s string) (err error) {
+	*v.mode, err = parseMode(s)
+	return err
+}
+
+func (mirrorValue) Type() string { return "mode" }
+
+// adoptValue is a mode in which auto means true.
+type adoptValue struct{ on *bool }
+
+func (v adoptValue) String() string { return strconv.FormatBool(*v.on) }
+
+func (v adoptValue) Set(s string) error {
+	mode, err := parseMode(s)
+	*v.on = mode != daemon.MirrorNever
+	return err
+}
+
+func (adoptValue) Type() string { return "mode" }
 
 // portsValue is first-last.
 type portsValue struct{ r *daemon.PortRange }

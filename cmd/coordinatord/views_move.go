@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,6 +130,9 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 	admin := kadm.NewClient(client)
 	if err := f.refuseMembers(ctx, client, f.group); err != nil {
 		return err
+	}
+	if err := (migrate.Client{Client: client}).RequireDaemon(ctx, cmp.Or(f.application, f.group), f.to...); err != nil {
+		return fmt.Errorf("cannot move group %s: %s", printable(f.group), printable(err.Error()))
 	}
 	committed, err := f.stableOffsets(ctx, client)
 	if err == nil {

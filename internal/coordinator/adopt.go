@@ -21,8 +21,8 @@ type Adopter interface {
 	// Skips reports whether recent looks make another needless. It must be cheap.
 	Skips(group string, use Use) bool
 	// Look stores those of Kafka's offsets that replace the daemon's. For a read it returns them instead, by topic and partition. It
-	// may keep the names, which are distinct. After an error the client has to retry.
-	Look(ctx context.Context, groups []string, use Use) (map[string][]image.OffsetTopic, error)
+	// may keep the names, which are distinct, but not the request, which may be nil. After an error the client has to retry.
+	Look(ctx context.Context, groups []string, use Use, request kmsg.Request) (map[string][]image.OffsetTopic, error)
 	// NoteCopy notes that an empty group has just been exported or imported. It is called even if Enabled is false, and may keep the name.
 	NoteCopy(ctx context.Context, group string) error
 }
@@ -125,7 +125,7 @@ func (l *Loop) admit(r *Request, msg kmsg.Request, clientID string) bool {
 		return true
 	}
 	slices.Sort(groups)
-	found, err := l.cfg.Adopter.Look(l.ctx, slices.Compact(groups), use)
+	found, err := l.cfg.Adopter.Look(l.ctx, slices.Compact(groups), use, msg)
 	to, canRelay := r.To.(Decliner)
 	switch {
 	case err == nil:
@@ -141,6 +141,16 @@ func (l *Loop) admit(r *Request, msg kmsg.Request, clientID string) bool {
 		l.refuse(r, image.CoordinatorLoadInProgress)
 	}
 	return false
+}
+
+// refuseUnresolved fails a request whose topics cannot be looked up. The daemon's user may lack the right to, and then the adopter sends
+// a new group to Kafka.
+func (l *Loop) refuseUnresolved(r *Request, msg kmsg.Request, clientID string) {
+	groups, _ := groupsOf(nil, msg)
+	if slices.ContainsFunc(groups, func(group string) bool { return !l.Stores(group) }) && !l.admit(r, msg, clientID) {
+		return
+	}
+	l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka treats other codes as fatal here
 }
 
 // readThrough is an OffsetFetch that returns the offsets that its groups would take from Kafka.

@@ -44,7 +44,7 @@ func (l *Loop) Serve(c Call) {
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
-			l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka treats other codes as fatal here
+			l.refuseUnresolved(r, c.Msg, c.ClientID)
 			return
 		}
 	default:

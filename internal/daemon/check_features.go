@@ -54,7 +54,7 @@ func CheckFeatures(ctx context.Context, cfg Config, group string) []gateway.Find
 	if client.Ping(ctx) != nil {
 		return nil
 	}
-	findings, err := featureFindings(ctx, migrate.Client{Client: client}, cfg.Migration.Adopt != AdoptNever, group)
+	findings, err := featureFindings(ctx, migrate.Client{Client: client}, cfg.Migration.Adopt, group)
 	if err != nil {
 		findings = append(findings, gateway.Finding{Text: fmt.Sprintf("Cannot check %v.", err)})
 	}

@@ -137,7 +137,7 @@ func DefaultConfig() Config {
 		RelayTimeout:          5 * time.Second,
 		Raft:                  RaftTuning{HeartbeatTimeout: 500 * time.Millisecond, SnapshotInterval: 10 * time.Second, SnapshotThreshold: 20_000, WriteBehind: time.Second},
 		KafkaRefresh:          30 * time.Second,
-		Migration:             Migration{Adopt: AdoptAuto, Mirror: MirrorAuto, Groups: allGroups, Interval: time.Second},
+		Migration:             Migration{Adopt: true, Mirror: MirrorAuto, Groups: allGroups, Interval: time.Second},
 		LagInterval:           5 * time.Second,
 		LagMaxGauges:          1000,
 		HTTP:                  "127.0.0.1:9191",

@@ -194,8 +194,8 @@ func (c *Config) validateKafka() error {
 	if _, err := compileGroupPattern(c.Migration.Groups); err != nil {
 		return bad(err.Error(), CoordinateGroupsFlag)
 	}
-	if c.Migration.Adopt == AdoptNever && c.Migration.Groups != allGroups {
-		return bad("without adoption the daemon coordinates every group", CoordinateGroupsFlag, settingAdopt)
+	if !c.Migration.Adopt && c.Migration.Groups != allGroups {
+		return bad("without adoption the daemon coordinates every group", CoordinateGroupsFlag, adoptFlag)
 	}
 	if c.Migration.Interval < minMirrorInterval {
 		return bad(fmt.Sprintf("it must be at least %v", minMirrorInterval), "mirror-interval")

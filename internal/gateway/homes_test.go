@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"sync"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/home/proof"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/wire"
@@ -33,6 +35,8 @@ func (h *homes) Route(group string) transit.Route {
 func (*homes) DeletesCopy(string) bool { return false }
 
 func (*homes) ListsBoth(string) bool { return true }
+
+func (*homes) MissingACL(context.Context, string, ...string) proof.MissingACL { return "" }
 
 func (*homes) Refuse(req kmsg.Request, code int16) (kmsg.Response, error) {
 	return protocol.Refuse(req, image.Code(code))

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,11 +41,12 @@ func TestSettingsThatLeaveANewGroupUnmirrored(t *testing.T) {
 	}
 }
 
-func TestTheDefaultMirrorWaitsForAllDaemons(t *testing.T) {
+// A client of that daemon could write to any of Kafka's groups with the leader's rights.
+func TestTheDefaultMirrorWaitsUntilEachDaemonEnforcesACLs(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1)
 	args := c.node(3).Args
-	c.node(3).Args = slices.Concat(args, []string{"--mirror-offsets=false"}) // like an older release, it does not announce the default
+	c.node(3).Args = slices.Concat(args, []string{"--group-authorization=log"})
 	c.start(1, 2, 3)
 	leader := c.node(c.leader(1, 2, 3))
 	kafka := sideAt(t, lab.Flag(args, "--kafka-brokers")).fill()
@@ -55,6 +57,34 @@ func TestTheDefaultMirrorWaitsForAllDaemons(t *testing.T) {
 	c.node(3).Args = args
 	c.start(3)
 	kafka.await("g", 5)
+}
+
+func TestTheLeadersSettingsOfAdoptionAndTheMirrorApply(t *testing.T) {
+	t.Parallel()
+	for _, leaderHasThem := range []bool{true, false} {
+		c := newCluster(t, 3, 1, "--mirror-interval", "20ms", "--adopt-offsets="+strconv.FormatBool(leaderHasThem), "--mirror-offsets="+strconv.FormatBool(leaderHasThem))
+		c.start(1, 2, 3)
+		follower := c.leader(1, 2, 3)%3 + 1
+		kafka := sideAt(t, lab.Flag(c.node(1).Args, "--kafka-brokers")).fill()
+		kafka.commit("there", "t", 3)
+		c.node(follower).Kill()
+		c.node(follower).Args = slices.Concat(c.node(follower).Args, []string{"--adopt-offsets=" + strconv.FormatBool(!leaderHasThem), "--mirror-offsets=" + strconv.FormatBool(!leaderHasThem)})
+		c.start(follower)
+		if c.leader(1, 2, 3) == follower { // a stall has caused an election
+			leaderHasThem = !leaderHasThem
+		}
+		daemon := sideAt(t, c.node(follower).Bootstrap)
+		daemon.commit("here", "t", 5)
+		if leaderHasThem {
+			kafka.await("here", 5)
+			daemon.await("there", 3)
+			require.Contains(t, groupsAt(t, daemon.addr), "there Empty")
+		} else {
+			c.node(follower).awaitDescribed("here", "daemon")
+			require.Equal(t, []int64{-1, -1}, []int64{kafka.offset("here"), daemon.offset("there")})
+			require.Equal(t, []string{"here Empty"}, groupsAt(t, daemon.addr))
+		}
+	}
 }
 
 // denyJoins has Kafka deny the guard member while the result is true.

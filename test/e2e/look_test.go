@@ -149,27 +149,20 @@ func refuseLookups(cluster *kfake.Cluster, with *kerr.Error) *atomic.Bool {
 	return refusing
 }
 
-func TestALookThatKafkaDenies(t *testing.T) {
+func TestAStoredGroupStaysWhenKafkaDeniesTheLook(t *testing.T) {
 	t.Parallel()
 	cluster, d, kafka, daemon := bothSides(t, "--group-authorization", "off")
 	daemon.commit("g", "t", 5)
+	daemon.commit("exported", "t", 5)
+	d.says(exitOK, "groups export exported --execute --to "+kafka.addr, "1 group")
 	kafka.commit("g", "t", 9)
 	denying := refuseLookups(cluster, kerr.GroupAuthorizationFailed)
-	daemon.join("new")
-	d.logged(`WARN.*lacks DESCRIBE on the group.*"new"`)
-	check := append([]string{"check", "--transaction-version", "0"}, d.Args[1:]...)
-	r := runCommand(t, nil, check...)
-	require.Equal(t, exitOK, r.code, r.stdout)
-	require.Regexp(t, "note .*lacks DESCRIBE on all groups", r.stdout)
-	require.Regexp(t, "WRONG .*lacks DESCRIBE on all groups", runCommand(t, nil, append(check, "--adopt-offsets")...).stdout)
-
 	d.Kill()
-	d = start(t, append(d.Args, "--adopt-offsets", "--mirror-interval", "20ms")...)
-	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "waits", "").ErrorCode)
-	d.awaitMetric("groups_waiting 1")
-	require.Regexp(t, "waits .* waiting .*GROUP_AUTHORIZATION_FAILED", d.run("groups", "list").stdout)
-	require.Regexp(t, "waiting .*GROUP_AUTHORIZATION_FAILED", d.run("groups", "describe", "waits").stdout)
+	d.launch().serving()
 	sideAt(t, d.Bootstrap).commit("g", "t", 2)
+	d.logged(`WARN.*goes on at the daemon's offsets.*lacks READ on the group g`)
+	require.Equal(t, kerr.NotCoordinator.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "exported", "").ErrorCode)
+	require.Equal(t, httpapi.HomeKafka, d.group("exported").Home, "a copy may be outdated")
 	denying.Store(false)
 	require.EqualValues(t, 2, begins(d, "g"), "the reset is later than the commit on Kafka")
 }
@@ -181,7 +174,7 @@ func TestGroupsStartOnAKafkaThatCannotCreateItsOffsetsTopic(t *testing.T) {
 	daemon.join("g")
 }
 
-func TestTheFirstJoinSendsThreeRequestsToKafka(t *testing.T) {
+func TestTheFirstJoinSendsFourRequestsToKafka(t *testing.T) {
 	t.Parallel()
 	cluster, d, _, _ := bothSides(t, "--group-authorization", "off", "--mirror-interval", "1h") // a round would add requests
 	var mu sync.Mutex
@@ -201,7 +194,7 @@ func TestTheFirstJoinSendsThreeRequestsToKafka(t *testing.T) {
 	require.Zero(t, joinOnce(t, client, "g", joinOnce(t, client, "g", "").MemberID).ErrorCode)
 	mu.Lock()
 	defer mu.Unlock()
-	require.Equal(t, []kmsg.Key{kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.OffsetFetch}, sent)
+	require.Equal(t, []kmsg.Key{kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.OffsetFetch, kmsg.DescribeGroups}, sent)
 }
 
 // Kafka takes an unguarded group for empty, so it accepts members and resets.

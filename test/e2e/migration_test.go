@@ -271,7 +271,6 @@ func TestMirror(t *testing.T) {
 func TestAdoptionAndMirrorOutliveTheLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1, "--mirror-interval", "20ms")
-	c.node(1).Args = append(c.node(1).Args, "--adopt-offsets", "--mirror-offsets") // at least one of the two leaders lacks the flags
 	c.start(1, 2, 3)
 	leader := c.leader(1, 2, 3)
 	kafka, daemon := sideAt(t, lab.Flag(c.node(1).Args, "--kafka-brokers")).fill(), sideAt(t, c.node(leader%3+1).Bootstrap)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"net"
@@ -13,12 +14,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/gateway/errcode"
 	"github.com/coordinatord/coordinatord/internal/gateway/messages"
+	"github.com/coordinatord/coordinatord/internal/home/proof"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// Homes says whether Kafka or the daemon coordinates a group. Its methods are safe for concurrent use, and wait for no other node.
+// Homes says whether Kafka or the daemon coordinates a group. Its methods are safe for concurrent use. Only MissingACL waits for
+// another node.
 type Homes interface {
 	// Route is called for each group request. It must not keep group.
 	Route(group string) transit.Route
@@ -26,6 +29,8 @@ type Homes interface {
 	DeletesCopy(group string) bool
 	// ListsBoth reports whether a client's ListGroups includes the groups whose home is Kafka.
 	ListsBoth(clientID string) bool
+	// MissingACL returns the ACL for want of which the daemon does not take a group that is to use some topics; "": none is known.
+	MissingACL(ctx context.Context, group string, topics ...string) proof.MissingACL
 	// Refuse returns the response that fails a whole group request with an error code.
 	Refuse(req kmsg.Request, code int16) (kmsg.Response, error)
 }
@@ -55,6 +60,9 @@ func (cn *Conn) Permit(req *wire.Request) (wire.Permission, error) {
 func (cn *Conn) permitAtHome(req *wire.Request) (wire.Permission, error) {
 	if cn.cfg.Homes == nil {
 		return cn.permitOwn(req)
+	}
+	if resp, err := cn.refuseUnprovedFetch(req); resp != nil || err != nil {
+		return wire.Permission{Resp: resp}, err
 	}
 	member, ofMember, ok := messages.GroupOf(req.Msg)
 	if !ok {
@@ -89,6 +97,11 @@ func (h *groupHomes) Route() transit.Route { return h.cn.service.Route(h.group) 
 
 // Send implements transit.Homes.
 func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response, error) {
+	if route.Kafka && route.Epoch != 0 && msg.Key() != int16(kmsg.OffsetFetch) {
+		if resp, err := h.cn.refuseUnproved(h.req.ClientID, h.group, msg); resp != nil || err != nil {
+			return resp, err
+		}
+	}
 	switch {
 	case route.Expiring: // a client that looks for its coordinator sends no heartbeats
 		return h.cn.cfg.Homes.Refuse(msg, errcode.CoordinatorLoading)
@@ -106,7 +119,6 @@ func (h *groupHomes) Send(route transit.Route, msg kmsg.Request) (kmsg.Response,
 
 // needsDaemon reports whether a request is the join of a worker or of a view's consumer. Kafka could not store their progress.
 func (s *Service) needsDaemon(msg kmsg.Request) bool {
-	isView := func(topic string) bool { return s.cfg.Metadata.Views().Named(topic) != nil }
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
 		topics := make(map[string]struct{})
@@ -116,9 +128,9 @@ func (s *Service) needsDaemon(msg kmsg.Request) bool {
 			}
 			consumerproto.ReadTopics(p.Metadata, topics)
 		}
-		return req.ProtocolType == consumerproto.Type && slices.ContainsFunc(slices.Collect(maps.Keys(topics)), isView)
+		return req.ProtocolType == consumerproto.Type && slices.ContainsFunc(slices.Collect(maps.Keys(topics)), s.isView)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return req.MemberEpoch >= 0 && slices.ContainsFunc(req.SubscribedTopicNames, isView)
+		return req.MemberEpoch >= 0 && slices.ContainsFunc(req.SubscribedTopicNames, s.isView)
 	}
 	return false
 }

@@ -18,6 +18,7 @@
 //
 //   - Offsets are copied only while neither side has an owner, and the home changes only afterwards. Until then the old home has every
 //     commit, so a hand-over can be given up at any step.
+//   - A takeover begins only after a Probe has proved that the daemon could give the group back.
 //   - Each phase begins at its first step: kafkaWatch, takeoverDescribe, guard, returnUnpark, or idle for NONE and UNGUARDED. So does a
 //     new leader, which is why every action may be repeated. open comes first if the daemon's group may be closed and no member revokes.
 //   - A step has one function and one action, and sees the result of that action only. Facts that outlast a step, such as the last
@@ -33,10 +34,11 @@
 //
 //	step              action        restart           goes on to
 //	open              Open          open              kafkaWatch guard idle
-//	kafkaWatch        Describe      kafkaWatch        kafkaLeave kafkaFindPins kafkaEndPins kafkaQuery NONE TAKING-OVER
+//	kafkaWatch        Describe      kafkaWatch        kafkaLeave kafkaFindPins kafkaEndPins kafkaProbeEmpty kafkaQuery NONE
 //	kafkaLeave        Leave         kafkaWatch
 //	kafkaFindPins     FindPins      kafkaWatch        kafkaWatch
 //	kafkaEndPins      EndPins       kafkaWatch        kafkaWatch
+//	kafkaProbeEmpty   Probe         kafkaWatch        TAKING-OVER
 //	kafkaQuery        QueryMembers  kafkaWatch        kafkaInspect
 //	kafkaInspect      Inspect       kafkaWatch        kafkaProbe
 //	kafkaProbe        Probe         kafkaWatch        kafkaSecure
@@ -53,8 +55,7 @@
 //	guardOverwrite    Overwrite     guardOverwrite
 //	guardReplace      Join          guardReplace
 //	guardFind         Describe      guardFind         guardResume lostDescribe lostWrite UNGUARDED
-//	guardResume       Resume        guardFind         guardFind lostProbe UNGUARDED
-//	lostProbe         Probe         guardFind         guardFind
+//	guardResume       Resume        guardFind         guardFind UNGUARDED
 //	lostDescribe      Describe      guardFind         lostWrite RETURNING UNGUARDED
 //	lostWrite         Write         guardFind         RETURNING UNGUARDED
 //	emptyWrite        Write         emptyWrite        emptyLeave RETURNING

@@ -14,6 +14,9 @@ const (
 	// settleTime is how long Kafka's group must have had the same members before a takeover.
 	settleTime = 4 * time.Second
 
+	// unprovedPoll is the pause of a group for which an ACL is missing. Each denial is a line in a broker's log.
+	unprovedPoll = time.Hour
+
 	staysOnKafka = "it stays on Kafka: "
 	notSelected  = "--coordinate-groups does not name it"
 )
@@ -40,6 +43,8 @@ func (m *Machine) kafkaWatch(r *Result) Action {
 		return m.act()
 	case r.Outcome == Denied && v.Guard.Held: // one hidden topic hides a whole consumer group
 		return m.goTo(kafkaLeave)
+	case r.Outcome == Denied && v.Missing != "":
+		return m.awaitProof()
 	case r.Outcome != OK:
 		return m.stay(kafkaPoll, r.Error)
 	case m.kafka.HasGuard || v.Guard.Held:
@@ -55,6 +60,10 @@ func (m *Machine) kafkaWatch(r *Result) Action {
 		return m.stay(boundPoll, notSelected)
 	case unselected:
 		return m.enter(home.None, notSelected)
+	case v.Missing != "" && m.mayHavePins():
+		return m.stay(kafkaPoll, v.Missing)
+	case v.Missing != "":
+		return m.awaitProof()
 	case m.kafka.empty():
 		return m.takeOverEmpty()
 	case m.kafka.Stays != "":
@@ -68,9 +77,27 @@ func (m *Machine) kafkaWatch(r *Result) Action {
 	return m.goTo(kafkaQuery)
 }
 
+// awaitProof leaves the group alone. Without a record, its next request would be proved anew.
+func (m *Machine) awaitProof() Action {
+	if m.view.Unused && !m.view.Stored {
+		return m.enter(home.None, "none of its clients comes through the daemon")
+	}
+	return m.stay(unprovedPoll, m.view.Missing)
+}
+
 func (m *Machine) takeOverEmpty() Action {
 	if !m.wasBound && !m.view.Urged && m.now.Sub(m.settled) < kafkaPoll {
 		return m.pause(kafkaPoll)
+	}
+	return m.goTo(kafkaProbeEmpty)
+}
+
+func (m *Machine) kafkaProbeEmpty(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.act()
+	case r.Outcome != OK:
+		return m.stay(kafkaPoll, r.Error)
 	}
 	m.spec, m.fitness = home.Spec{}, fitness{}
 	return m.enter(home.TakingOver, "it is empty on Kafka")

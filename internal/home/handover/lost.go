@@ -13,9 +13,8 @@ const sessionEnded = "its session at Kafka has ended"
 
 func (m *Machine) guardIsGone() bool { return m.resumed && !m.view.Guard.Held }
 
-// ignoresKafka reports whether commits at Kafka cannot count: the group was guarded until now, has parked keys, or the ACLs have kept the
-// mirror from writing offsets at which a member there could have begun.
-func (m *Machine) ignoresKafka() bool { return m.hadGuard || m.view.Own.Parked || m.lapse.unmirrored }
+// ignoresKafka reports whether commits at Kafka cannot count: the group was guarded until now, has parked keys, or would skip records.
+func (m *Machine) ignoresKafka() bool { return m.hadGuard || m.view.Own.Parked || m.view.NeverMirrored }
 
 func (m *Machine) guardFind(r *Result) Action {
 	switch gone := m.guardIsGone(); {
@@ -38,12 +37,10 @@ func (m *Machine) guardFind(r *Result) Action {
 }
 
 func (m *Machine) guardResume(r *Result) Action {
-	switch gone := m.guardIsGone(); {
+	switch {
 	case r == nil:
 		return m.actAsGuard()
-	case gone && m.view.NeverMirrored && !m.ignoresKafka():
-		return m.goTo(lostProbe)
-	case gone, r.Outcome == OK:
+	case m.guardIsGone(), r.Outcome == OK:
 		return m.goTo(guardFind)
 	case r.Outcome == Denied:
 		return m.goOn(r.Error)
@@ -54,14 +51,6 @@ func (m *Machine) guardResume(r *Result) Action {
 func (m *Machine) guardInDoubt(r *Result) Action {
 	m.lapse.exposed = m.view.active() && m.now.Sub(m.began) >= requestTimeout
 	return m.stay(retryPoll, "its guard member may have expired: "+r.Error)
-}
-
-// lostProbe asks whether the ACLs are why the mirror has never written. [Machine.learn] keeps the answer.
-func (m *Machine) lostProbe(r *Result) Action {
-	if r == nil {
-		return m.actAsGuard()
-	}
-	return m.goTo(guardFind)
 }
 
 // lostDescribe looks for a reader of the same topics at Kafka.

@@ -86,7 +86,6 @@ type phaseState struct {
 	// Without a guard member:
 	joinAt    time.Time // of the next attempt to get one
 	visited   time.Time // since when Kafka's group has had members with unknown topics
-	blind     bool      // Kafka denies the description of its group
 	unguarded bool      // members may start without one
 }
 
@@ -158,7 +157,6 @@ func (m *Machine) learn(op Op, r *Result) {
 	case (op == Join || op == Resume || op == Leave) && !ok:
 		m.resumed = false
 	}
-	m.lapse.denied = m.lapse.denied || (op == Join || op == Probe) && r.Outcome == Denied
 }
 
 func (m *Machine) noteKafka(g *Group) {

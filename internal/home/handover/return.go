@@ -225,5 +225,5 @@ func HiddenReason(topic string) string {
 // MayReturn reports whether, as of the last call of Next, a topic like [View.Hidden] would soon take the group to Kafka.
 func (m *Machine) MayReturn() bool {
 	v := m.view
-	return v.Enabled && v.Own.Bound == "" && !m.blind && (v.Record.Phase == home.Returning || m.awaited == aStore || !m.now.Before(m.retryAt))
+	return v.Enabled && v.Own.Bound == "" && (v.Record.Phase == home.Returning || m.awaited == aStore || !m.now.Before(m.retryAt))
 }

@@ -23,15 +23,36 @@ func phasesOf(view *View, results map[Op]Result) (phases []home.Phase) {
 	return phases
 }
 
-func TestANewLeaderTakesNoCommitsOfATopicThatCannotBeMirrored(t *testing.T) {
-	for rights, want := range map[Outcome][]home.Phase{Denied: {home.Unguarded}, OK: {home.Returning, home.OnKafka}} {
+// The ACL for want of which the mirror has not written may have been granted since.
+func TestANewLeaderTakesNoCommitsOfATopicThatWasNeverMirrored(t *testing.T) {
+	for never, want := range map[bool][]home.Phase{true: {home.Unguarded}, false: {home.Returning, home.OnKafka}} {
 		for _, strangers := range [][]Member{nil, {{ID: "x"}}} {
 			view := runningUnguarded()
-			view.Record.Phase, view.NeverMirrored = home.Guarded, true
+			view.Record.Phase, view.NeverMirrored = home.Guarded, never
 			require.Equal(t, want, phasesOf(view, map[Op]Result{
-				Resume: {Outcome: Lost}, Probe: {Outcome: rights}, Join: {Outcome: rights}, Write: {Outcome: InUse},
+				Resume: {Outcome: Lost}, Join: {Outcome: InUse}, Write: {Outcome: InUse},
 				Describe: {Kafka: Group{Members: strangers, Spec: view.Own.Spec}},
 			}))
+		}
+	}
+}
+
+func TestAnUnprovedGroupLosesItsRecordOnlyIfNothingNeedsIt(t *testing.T) {
+	for _, described := range []Outcome{OK, Denied} {
+		for _, c := range []struct{ unused, stored, dropped bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+			view := &View{Record: home.Record{Phase: home.OnKafka, Epoch: 1}, Enabled: true, Selected: true, Missing: "an ACL", Unused: c.unused, Stored: c.stored}
+			var m Machine
+			now := time.Unix(1, 0)
+			require.Equal(t, Open, m.Next(now, view, new(Result)).Op)
+			require.Equal(t, Describe, m.Next(now, view, new(Result)).Op)
+			a := m.Next(now, view, &Result{Outcome: described})
+			if c.dropped {
+				require.Equal(t, Store, a.Op)
+				require.Equal(t, home.None, a.Record.Phase)
+			} else {
+				require.Equal(t, Action{Op: Wait, Timeout: unprovedPoll}, a)
+				require.Equal(t, "an ACL", m.Reason())
+			}
 		}
 	}
 }

@@ -17,6 +17,7 @@ const (
 	kafkaLeave
 	kafkaFindPins
 	kafkaEndPins
+	kafkaProbeEmpty
 	kafkaQuery
 	kafkaInspect
 	kafkaProbe
@@ -36,7 +37,6 @@ const (
 	guardReplace
 	guardFind
 	guardResume
-	lostProbe
 	lostDescribe
 	lostWrite
 	emptyWrite
@@ -99,14 +99,15 @@ func init() {
 	steps = [stepCount]stepRule{
 		open: {"open", (*M).open, Open, open, to{kafkaWatch, guard, idle}, nil, nil},
 
-		kafkaWatch:    {"kafkaWatch", (*M).kafkaWatch, Describe, kafkaWatch, to{kafkaLeave, kafkaFindPins, kafkaEndPins, kafkaQuery}, phases{none, takingOver}, nil},
-		kafkaLeave:    {"kafkaLeave", (*M).kafkaLeave, Leave, kafkaWatch, nil, nil, nil},
-		kafkaFindPins: {"kafkaFindPins", (*M).kafkaFindPins, FindPins, kafkaWatch, to{kafkaWatch}, nil, nil},
-		kafkaEndPins:  {"kafkaEndPins", (*M).kafkaEndPins, EndPins, kafkaWatch, to{kafkaWatch}, nil, nil},
-		kafkaQuery:    {"kafkaQuery", (*M).kafkaQuery, QueryMembers, kafkaWatch, to{kafkaInspect}, nil, nil},
-		kafkaInspect:  {"kafkaInspect", (*M).kafkaInspect, Inspect, kafkaWatch, to{kafkaProbe}, nil, nil},
-		kafkaProbe:    {"kafkaProbe", (*M).kafkaProbe, Probe, kafkaWatch, to{kafkaSecure}, nil, nil},
-		kafkaSecure:   {"kafkaSecure", (*M).kafkaSecure, Secure, kafkaWatch, nil, phases{takingOver}, nil},
+		kafkaWatch:      {"kafkaWatch", (*M).kafkaWatch, Describe, kafkaWatch, to{kafkaLeave, kafkaFindPins, kafkaEndPins, kafkaProbeEmpty, kafkaQuery}, phases{none}, nil},
+		kafkaLeave:      {"kafkaLeave", (*M).kafkaLeave, Leave, kafkaWatch, nil, nil, nil},
+		kafkaFindPins:   {"kafkaFindPins", (*M).kafkaFindPins, FindPins, kafkaWatch, to{kafkaWatch}, nil, nil},
+		kafkaEndPins:    {"kafkaEndPins", (*M).kafkaEndPins, EndPins, kafkaWatch, to{kafkaWatch}, nil, nil},
+		kafkaProbeEmpty: {"kafkaProbeEmpty", (*M).kafkaProbeEmpty, Probe, kafkaWatch, nil, phases{takingOver}, nil},
+		kafkaQuery:      {"kafkaQuery", (*M).kafkaQuery, QueryMembers, kafkaWatch, to{kafkaInspect}, nil, nil},
+		kafkaInspect:    {"kafkaInspect", (*M).kafkaInspect, Inspect, kafkaWatch, to{kafkaProbe}, nil, nil},
+		kafkaProbe:      {"kafkaProbe", (*M).kafkaProbe, Probe, kafkaWatch, to{kafkaSecure}, nil, nil},
+		kafkaSecure:     {"kafkaSecure", (*M).kafkaSecure, Secure, kafkaWatch, nil, phases{takingOver}, nil},
 
 		takeoverDescribe: {"takeoverDescribe", (*M).takeoverDescribe, Describe, takeoverDescribe, to{takeoverRevoke, takeoverClose, takeoverAbandon}, nil, takeover},
 		takeoverRevoke:   {"takeoverRevoke", (*M).takeoverRevoke, QueryMembers, takeoverDescribe, to{takeoverJoin, takeoverAbandon}, nil, takeover},
@@ -121,8 +122,7 @@ func init() {
 		guardOverwrite: {"guardOverwrite", (*M).guardOverwrite, Overwrite, guardOverwrite, nil, nil, nil},
 		guardReplace:   {"guardReplace", (*M).guardReplace, Join, guardReplace, nil, nil, nil},
 		guardFind:      {"guardFind", (*M).guardFind, Describe, guardFind, to{guardResume, lostDescribe, lostWrite}, phases{unguarded}, nil},
-		guardResume:    {"guardResume", (*M).guardResume, Resume, guardFind, to{guardFind, lostProbe}, phases{unguarded}, nil},
-		lostProbe:      {"lostProbe", (*M).lostProbe, Probe, guardFind, to{guardFind}, nil, nil},
+		guardResume:    {"guardResume", (*M).guardResume, Resume, guardFind, to{guardFind}, phases{unguarded}, nil},
 		lostDescribe:   {"lostDescribe", (*M).lostDescribe, Describe, guardFind, to{lostWrite}, phases{returning, unguarded}, nil},
 		lostWrite:      {"lostWrite", (*M).lostWrite, Write, guardFind, nil, phases{returning, unguarded}, fixed(requestTimeout)},
 		emptyWrite:     {"emptyWrite", (*M).emptyWrite, Write, emptyWrite, to{emptyLeave}, phases{returning}, nil},

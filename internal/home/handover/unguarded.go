@@ -25,8 +25,6 @@ type lapseState struct {
 	lost         bool      // the group has had one since it started
 	stranger     bool      // Kafka's group had a reader of the same topics, or its commits, when it was last seen
 	unwritten    bool      // Kafka may have accepted a reset before the present guard member joined
-	denied       bool      // Kafka's ACLs have denied a guard member since the last one
-	unmirrored   bool      // View.NeverMirrored has held since then; a stranger's commits can hide that later
 	needsKafka   bool      // the group is to return because of View.Hidden
 	slowReturn   bool      // a return has failed since the group became empty
 	live         bool      // the members are known to run
@@ -39,7 +37,6 @@ func (m *Machine) Exposed() bool { return m.lapse.exposed }
 func (m *Machine) noteMembers() {
 	v, l := m.view, &m.lapse
 	l.slowReturn = l.slowReturn && !v.active()
-	l.unmirrored = l.unmirrored || l.denied && v.NeverMirrored
 	if v.Record.Phase != home.Returning { // which removes the members
 		l.needsKafka = v.Enabled && v.Hidden != "" && v.Own.Bound == ""
 	}
@@ -117,7 +114,7 @@ func (m *Machine) enterGuarded() Action {
 
 // seek joins Kafka's group, and watches it between the attempts.
 func (m *Machine) seek(*Result) Action {
-	if m.now.Before(m.joinAt) && !m.blind {
+	if m.now.Before(m.joinAt) {
 		return m.goTo(seekDescribe)
 	}
 	return m.joinWhenDue()
@@ -185,10 +182,13 @@ func (m *Machine) joinLater(r *Result) Action {
 	if !m.now.Before(m.joinAt) {
 		m.joinAt = m.now.Add(pause)
 	}
-	m.blind = m.step == seekDescribe && r.Outcome == Denied
+	pause = min(pause, kafkaPoll)
+	if m.step == seekDescribe && r.Outcome == Denied { // it can neither watch Kafka's group nor return
+		pause, m.retryAt = m.joinAt.Sub(m.now), m.joinAt
+	}
 	m.unguarded = m.unguarded || r.Outcome != Failed || elapsed >= requestTimeout
 	m.lapse.exposed = m.unguarded
-	return m.stay(min(pause, kafkaPoll), noGuard+r.Error)
+	return m.stay(pause, noGuard+r.Error)
 }
 
 // besideMembers stops the group for members on Kafka, unless they read other topics or the group cannot return.
@@ -204,9 +204,7 @@ func (m *Machine) besideMembers() Action {
 		return m.stay(retryPoll, noGuard+"a member is joining at Kafka")
 	}
 	m.lapse.exposed = true
-	// They may have begun by auto.offset.reset, and the group would resume at their commits.
-	maySkip := m.view.NeverMirrored && !m.lapse.lost || m.lapse.unmirrored
-	if overlaps && m.view.Own.Bound == "" && !maySkip && !plant.StrangerIgnored {
+	if overlaps && m.view.Own.Bound == "" && !m.view.NeverMirrored && !plant.StrangerIgnored {
 		return m.stopForStranger()
 	}
 	m.unguarded = true

@@ -192,17 +192,22 @@ func TestAStoppedGroupRegainsItsGuardMemberIfKafkaWouldDuplicateItsOutput(t *tes
 	}
 }
 
-func TestAStrangersCommitsDoNotPassForMirroredOffsets(t *testing.T) {
+func TestADeniedGroupCostsKafkaFewDenials(t *testing.T) {
 	view := runningUnguarded()
-	results := map[Op]Result{Resume: {Outcome: Lost}, Join: {Outcome: Denied}}
 	var m Machine
 	var a Action
-	for now := time.Unix(1, 0); now.Unix() < 120; now = now.Add(tick) {
-		view.NeverMirrored = now.Unix() < 60
-		if !view.NeverMirrored {
-			results[Describe] = Result{Kafka: Group{Members: []Member{{ID: "x"}}, Spec: view.Own.Spec}}
+	denials := 0
+	for now := time.Unix(1, 0); now.Unix() < 3600; now = now.Add(tick) {
+		result := Result{Outcome: Denied}
+		if a.Op == Open {
+			result.Outcome = OK
 		}
-		a = m.Next(now, view, new(results[a.Op]))
-		require.NotEqual(t, Store, a.Op)
+		if a = m.Next(now, view, &result); a.Op == Wait {
+			now = now.Add(a.Timeout)
+		} else {
+			denials++
+		}
 	}
+	require.True(t, m.Exposed())
+	require.Less(t, denials, int(3*time.Hour/maxDeniedPause))
 }

@@ -22,9 +22,14 @@ type View struct {
 	// Duplicates says that the daemon's group is empty, that a start on Kafka could repeat the output of its transactions, and that no
 	// operator has accepted that.
 	Duplicates bool
-	// NeverMirrored says that the daemon's group has offsets, and that the mirror has written none, or none of a subscribed topic.
-	// A member at Kafka may have begun anywhere. It is not set while a guard member is held.
+	// NeverMirrored says that a member at Kafka may have begun past the group's position, for want of an offset there. The group must
+	// not resume at its commits. It stays set until the mirror has written, but is not set while a guard member is held.
 	NeverMirrored bool
+	// Missing says which ACL the daemon's user lacks for a group whose home is Kafka; empty: none is known. The driver repeats the proof,
+	// and ends a Wait when this or Unused changes.
+	Missing string
+	// Unused says that no client of such a group has come through the daemons lately.
+	Unused bool
 	// Hidden is a topic of the members that the daemon's user may not describe, so that only Kafka can store its offsets; empty: none.
 	Hidden string
 }
@@ -83,13 +88,13 @@ type Op uint8
 
 // All operations may be repeated. One that fails may still have had its effect.
 const (
-	Wait         Op = iota // for Action.Timeout, or until a member joins
+	Wait         Op = iota // for Action.Timeout, or until a member joins or a proof has another result
 	Stop                   // the group needs no machine until it gets a member or its record changes
 	Store                  // replace the view's record by Action.Record, unless it has changed
 	Describe               // read Result.Kafka
 	QueryMembers           // read Result.Sightings
 	Inspect                // read Result.Inspection for the topics of Action.Spec, and then Result.Sightings
-	Probe                  // wait for the group's turn, and check that the daemon may join Kafka's group
+	Probe                  // prove that the daemon may use Kafka's group; with Action.Members, first wait for the group's turn
 	Join                   // replace Action.Remove at Kafka by a guard member for Action.Spec
 	Resume                 // continue the session of a guard member for Action.Spec
 	Leave                  // remove any guard member

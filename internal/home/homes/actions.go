@@ -3,7 +3,6 @@ package homes
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -52,7 +51,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 	case handover.Inspect:
 		err = r.inspect(ctx, a.Spec.Topics, &result)
 	case handover.Probe:
-		err = r.probe(ctx, a.Spec.Topics)
+		err = r.probe(ctx, a)
 	case handover.Join:
 		err = r.asLeader(ctx, func() error { return r.join(ctx, a) })
 	case handover.Resume:
@@ -85,7 +84,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 		err = r.mirror.Overwrite(ctx, r.group)
 	}
 	if err != nil {
-		result.Outcome, result.Error = outcomeOf(err), err.Error()
+		result.Outcome, result.Error = outcomeOf(err), r.explainDenial(ctx, record, err).Error()
 	}
 	return result
 }
@@ -153,20 +152,6 @@ func (r *runner) describe(ctx context.Context) (handover.Group, error) {
 		return handover.Group{Members: []handover.Member{{}}, Bound: "it is not a group of plain consumers", Foreign: true}, nil
 	}
 	return handover.Group{}, other.Err
-}
-
-func (r *runner) probe(ctx context.Context, topics []string) error {
-	if err := r.awaitTurn(ctx); err != nil {
-		return err
-	}
-	may, err := r.client().MayJoin(ctx, r.group)
-	if err != nil {
-		return err
-	}
-	if !may {
-		return fmt.Errorf("the daemon's user lacks READ on the group: %w", kerr.GroupAuthorizationFailed)
-	}
-	return r.checkTopics(ctx, topics)
 }
 
 func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {

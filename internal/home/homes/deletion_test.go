@@ -37,7 +37,7 @@ func raceForDeletedGroup(t *testing.T, writeFirst bool) {
 
 	write := func() { _ = l.mirror.Sync(ctx, "g") } // it fails if the look has overtaken it
 	look := func() {
-		_, err := l.mirror.Look(ctx, names, coordinator.ToJoin)
+		_, err := l.mirror.Look(ctx, names, coordinator.ToJoin, nil)
 		assert.NoError(t, err)
 	}
 	racers := []func(){look, write}

@@ -142,6 +142,7 @@ func (d *Driver) runTerm(ctx context.Context) {
 	d.term, d.endTerm = ctx, cancel
 	d.mu.Unlock()
 	d.running.Go(func() { d.serveQueries(ctx) })
+	d.running.Go(func() { d.repeatProofs(ctx) })
 	for more := d.leads.Load(); more; more = await.Sleep(ctx, scanInterval) {
 		d.scan()
 	}

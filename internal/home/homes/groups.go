@@ -23,7 +23,6 @@ func (d *Driver) classify(g handover.Group, protocolType string, userData bool) 
 	for _, names := range []*[]string{&s.Assignors, &s.Topics, &s.ClientIDs} {
 		*names = distinct(*names)
 	}
-	isView := func(topic string) bool { return d.cfg.Directory.Views().Named(topic) != nil }
 	isCustom := func(assignor string) bool { return !consumerproto.IsStandard(assignor) }
 	switch {
 	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, consumerproto.StreamsAssignor):
@@ -32,7 +31,7 @@ func (d *Driver) classify(g handover.Group, protocolType string, userData bool) 
 		g.Bound, g.Foreign = "its members are not consumers", true
 	case slices.Contains(s.Assignors, krframe.ProtocolName):
 		g.Bound = "it has workers on key ranges"
-	case slices.ContainsFunc(s.Topics, isView):
+	case slices.ContainsFunc(s.Topics, d.isView):
 		g.Bound = "it reads a view"
 	case userData && slices.ContainsFunc(s.Assignors, isCustom):
 		g.Bound = "its assignor sends data of its own"
@@ -124,36 +123,52 @@ func wouldDuplicate(st *image.State, im *image.Group) bool {
 }
 
 // neverMirrored returns [handover.View.NeverMirrored] of a group, which may be nil. It runs on the loop.
-func neverMirrored(st *image.State, im *image.Group, subscribed []string) bool {
+//
+// The link has the offsets that were last seen at Kafka, which may be another client's. If one of those was the first of its partition
+// and ahead of the daemon's, the link has no time of the mirror's last write.
+func neverMirrored(st *image.State, im *image.Group, isView func(string) bool, subscribed []string) bool {
 	if im == nil || len(im.Topics) == 0 {
 		return false
 	}
 	l := st.Link(im.Name)
-	if l == nil || l.Terms.RetainedSince == 0 {
+	if l == nil {
 		return true
 	}
-	missing := missingOnKafka(l, subscribed)
+	differs := false
 	for _, t := range im.Topics {
-		if missing[t.Topic.Name] {
+		own := make(map[int32]int64)
+		t.Each(func(partition int32, o image.Offset) { own[partition] = o.Offset })
+		missing, other := compareWithKafka(l, t.Topic.Name, own)
+		if missing && slices.Contains(subscribed, t.Topic.Name) && !isView(t.Topic.Name) { // Kafka has a view's offsets under its topic
 			return true
 		}
+		differs = differs || missing || other
 	}
-	return false
+	return differs && l.Terms.RetainedSince == 0
 }
 
-// missingOnKafka returns those of some topics of which Kafka's group is not known to have an offset.
-func missingOnKafka(l *image.Link, topics []string) map[string]bool {
-	missing := make(map[string]bool)
-	for _, topic := range topics {
-		missing[topic] = true
-	}
-	for _, t := range l.Topics {
-		if slices.ContainsFunc(t.Partitions, func(p image.LinkedPartition) bool { return p.Seen >= 0 }) {
-			delete(missing, t.Name)
+// compareWithKafka reports whether Kafka's group is not known to have an offset in one of a topic's committed partitions, and whether it
+// has another offset in one.
+func compareWithKafka(l *image.Link, topic string, own map[int32]int64) (missing, other bool) {
+	seen := make(map[int32]int64)
+	if i := slices.IndexFunc(l.Topics, func(t image.LinkedTopic) bool { return t.Name == topic }); i >= 0 {
+		for _, p := range l.Topics[i].Partitions {
+			seen[p.Partition] = p.Seen
 		}
 	}
-	return missing
+	for partition, offset := range own {
+		switch at, linked := seen[partition]; {
+		case offset < 0:
+		case !linked || at < 0:
+			missing = true
+		case at != offset:
+			other = true
+		}
+	}
+	return missing, other
 }
+
+func (d *Driver) isView(topic string) bool { return d.cfg.Directory.Views().Named(topic) != nil }
 
 // joiningGroup returns the group that the sender of a join would form. It shares no memory with the request.
 func (d *Driver) joiningGroup(msg kmsg.Request) (g handover.Group) {

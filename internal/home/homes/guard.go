@@ -52,6 +52,7 @@ func (d *Driver) registerGauges() {
 		})
 	}
 	gauge("groups_unguarded", "Running groups whose guard member is lost or refused.", func(p *published) bool { return p.exposed })
+	gauge("groups_unproved", "Groups that stay on Kafka because the daemon's user lacks an ACL.", func(p *published) bool { return p.verdict.missing != "" })
 	gauge("groups_contested", "Groups that cannot return while they run, and for which a member waits at Kafka.", func(p *published) bool { return p.holdsOff })
 }
 

@@ -35,7 +35,20 @@ func TestAnOffsetThatWasOnlySentIsMissingOnKafka(t *testing.T) {
 		{Name: "denied", Partitions: []image.LinkedPartition{{Seen: -1, Sent: 7}}},
 		{Name: "mirrored", Partitions: []image.LinkedPartition{{Seen: 0, Sent: 7}}},
 	}}
-	assert.Equal(t, map[string]bool{"denied": true, "new": true}, missingOnKafka(l, []string{"denied", "mirrored", "new"}))
+	for _, c := range []struct {
+		topic          string
+		own            map[int32]int64
+		missing, other bool
+	}{
+		{"denied", map[int32]int64{0: 7}, true, false},
+		{"new", map[int32]int64{0: 7}, true, false},
+		{"mirrored", map[int32]int64{0: 7}, false, true},
+		{"mirrored", map[int32]int64{0: 0, 1: -1}, false, false},
+		{"mirrored", map[int32]int64{0: 0, 1: 3}, true, false}, // a visitor may have committed only in the first partition so far
+	} {
+		missing, other := compareWithKafka(l, c.topic, c.own)
+		assert.Equal(t, []bool{c.missing, c.other}, []bool{missing, other}, c)
+	}
 }
 
 func TestOnlyALongReturnIsStuck(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
-	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 )
 
@@ -39,6 +38,9 @@ func (d *Driver) Take(ctx context.Context, group string) error {
 	if !d.leads.Load() {
 		return coordinator.ErrNotLeading
 	}
+	if missing := d.MissingACL(ctx, group); missing != "" {
+		return errors.New(missing.Reason())
+	}
 	if !d.atKafka(group) && !d.loop.Stores(group) {
 		if err := d.adopt(ctx, group); !errors.Is(err, coordinator.ErrOnKafka) {
 			return err
@@ -56,14 +58,14 @@ func (d *Driver) adopt(ctx context.Context, group string) error {
 		return ErrNoGroup
 	}
 	switch g, err := d.pool.Describe(ctx, group); {
-	case outcomeOf(err) == handover.Denied, err == nil && g.State == "Dead":
+	case err == nil && g.State == "Dead":
 		return ErrNoGroup
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrNotYet, err)
 	case g.ProtocolType == "":
 		return ErrNoMembers
 	}
-	if _, err := d.mirror.Look(ctx, []string{group}, coordinator.ToJoin); err != nil {
+	if _, err := d.mirror.Look(ctx, []string{group}, coordinator.ToJoin, nil); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotYet, err)
 	}
 	return nil

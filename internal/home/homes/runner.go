@@ -15,7 +15,7 @@ import (
 type runner struct {
 	*Driver
 	group string
-	wake  chan struct{} // capacity 1: a member has joined
+	wake  chan struct{} // capacity 1: a member has joined, or the verdict has changed
 
 	// Driver.mu guards these:
 	state   published
@@ -48,6 +48,7 @@ type published struct {
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
 
 	urgedUntil time.Time // see [Driver.Take]
+	verdict    verdict
 }
 
 // joiner is the last member that has asked to join, which the image may not have yet.
@@ -178,7 +179,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {
 			r.own, r.version = r.ownGroup(im), version
 		}
-		v.NeverMirrored = !held && neverMirrored(st, im, r.own.Spec.Topics)
+		v.NeverMirrored = !held && neverMirrored(st, im, r.isView, r.own.Spec.Topics)
 	})
 	if v == nil {
 		return nil
@@ -204,6 +205,11 @@ func (r *runner) addRequests(v *handover.View) {
 		r.joiner = joiner{}
 	}
 	v.Urged = r.state.urged()
+	if v.Record.Phase != home.OnKafka {
+		r.state.verdict = verdict{}
+	} else if verdict := r.state.verdict; verdict.missing != "" {
+		v.Missing, v.Unused = verdict.missing.Error(), verdict.unused
+	}
 	if time.Since(r.joiner.at) < joinTime {
 		v.Own, v.Joining = r.joiner.group, true
 	}

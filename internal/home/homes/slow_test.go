@@ -148,7 +148,7 @@ func (l *busyLeader) offset(at int64) migrate.Offsets {
 }
 
 // roundTrips performs steps for all groups at once, and returns the round trips of the slowest, with its waits.
-func (l *busyLeader) roundTrips(runners []*runner, record home.Record, steps ...home.Op) int {
+func (l *busyLeader) roundTrips(runners []*runner, record home.Record, steps ...handover.Op) int {
 	began := time.Now()
 	var running sync.WaitGroup
 	for _, r := range runners {

@@ -2,7 +2,6 @@ package migrate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,48 +10,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// probeGroup stands for all groups. The requests that name it neither create nor change a group.
-const probeGroup = "coordinatord-check"
+// probeMember is a member id that no group has.
+const probeMember = "coordinatord-check"
 
-// MissingACLs names the ACLs that the client's user lacks for adoption and, if mirror is set, for the mirror.
-func (c Client) MissingACLs(ctx context.Context, mirror bool) (missing []string, err error) {
-	switch err := c.Read(ctx, probeGroup)[probeGroup].Err; {
-	case errors.Is(err, kerr.GroupAuthorizationFailed) && mirror:
-		return []string{"READ on all groups", "DELETE on all groups"}, nil // either includes DESCRIBE
-	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		return []string{"DESCRIBE on all groups"}, nil
-	case err != nil || !mirror:
-		return nil, err
-	}
-	mayJoin, err := c.MayJoin(ctx, probeGroup)
-	if err != nil {
-		return nil, err
-	}
-	if !mayJoin {
-		missing = append(missing, "READ on all groups")
-	}
-	deleted, err := (&kmsg.OffsetDeleteRequest{Group: probeGroup}).RequestWith(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	if deleted.ErrorCode == kerr.GroupAuthorizationFailed.Code {
-		missing = append(missing, "DELETE on all groups")
-	}
-	topics, err := c.ListTopicRights(ctx)
-	if len(topics.Unreadable) > 0 {
-		missing = append(missing, topics.MissingACL())
-	}
-	return missing, err
+// MayDelete reports whether the client's user has DELETE on a group. It deletes the offsets of no topic.
+func (c Client) MayDelete(ctx context.Context, group string) (bool, error) {
+	return c.allows(ctx, &kmsg.OffsetDeleteRequest{Group: group}, func(resp kmsg.Response) int16 { return resp.(*kmsg.OffsetDeleteResponse).ErrorCode })
 }
 
 // MayJoin reports whether the client's user has READ on a group. It sends the heartbeat of an unknown member, which changes nothing.
-// Any broker authorizes that before it looks for the group, so Kafka needs no offsets topic yet.
 func (c Client) MayJoin(ctx context.Context, group string) (bool, error) {
+	beat := &kmsg.HeartbeatRequest{Group: group, MemberID: probeMember}
+	return c.allows(ctx, beat, func(resp kmsg.Response) int16 { return resp.(*kmsg.HeartbeatResponse).ErrorCode })
+}
+
+// allows sends a probe to any broker. Each authorizes it before it looks for the group, so Kafka needs no offsets topic yet.
+func (c Client) allows(ctx context.Context, probe kmsg.Request, codeOf func(kmsg.Response) int16) (bool, error) {
 	var failed error
 	for _, broker := range append(c.DiscoveredBrokers(), c.SeedBrokers()...) {
-		beat, err := (&kmsg.HeartbeatRequest{Group: group, MemberID: probeGroup}).RequestWith(ctx, broker)
+		resp, err := broker.Request(ctx, probe)
 		if err == nil {
-			return beat.ErrorCode != kerr.GroupAuthorizationFailed.Code, nil
+			return codeOf(resp) != kerr.GroupAuthorizationFailed.Code, nil
 		}
 		failed = err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
+	"github.com/coordinatord/coordinatord/internal/home/proof"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -23,8 +24,10 @@ type Config struct {
 	Clock     coordinator.Clock
 	// Adopts and Mirrors report whether each is enabled now. Adopts is called for many requests and must be cheap.
 	Adopts, Mirrors func() bool
-	// MustAdopt reports whether a new group waits if Kafka denies the look.
-	MustAdopt func() bool
+	// Right returns what the proof of a group asks for.
+	Right func() Right
+	// Unproved makes Kafka the home of a group whose proof has failed for a request that names topics. It may block.
+	Unproved func(group string, missing proof.MissingACL, topics []string)
 	// OnKafka is called when a client wants to use an empty group that has members on Kafka, and no guard member. It reports whether the
 	// group's home is Kafka now, and may block. False or nil: the client waits.
 	OnKafka func(group string) bool

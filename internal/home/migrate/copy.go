@@ -67,6 +67,9 @@ var ErrNoOffsets = errors.New("no committed offsets")
 // Copy copies one group. It refuses a group with members on either side. After an error it may be called again.
 func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	report := Copied{Group: group, Partitions: []CopiedPartition{}}
+	if err := c.daemon().RequireDaemon(ctx, group); err != nil {
+		return report, err
+	}
 	from, to := c.read(ctx, group, !c.Uneven)
 	held := c.Uneven && to.Guarded
 	to.Guarded = to.Guarded && !held

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/home/proof"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -31,8 +33,9 @@ var (
 // look is one request's comparison of its empty groups with Kafka's groups of the same names.
 type look struct {
 	*Bridge
-	use   coordinator.Use
-	found map[string][]image.OffsetTopic // for a read: Kafka's offsets that replace the daemon's
+	use     coordinator.Use
+	request kmsg.Request                   // may be nil
+	found   map[string][]image.OffsetTopic // for a read: Kafka's offsets that replace the daemon's
 }
 
 // Skips implements [coordinator.Adopter].
@@ -41,8 +44,8 @@ func (b *Bridge) Skips(group string, use coordinator.Use) bool {
 }
 
 // Look implements [coordinator.Adopter].
-func (b *Bridge) Look(ctx context.Context, names []string, use coordinator.Use) (map[string][]image.OffsetTopic, error) {
-	l := &look{Bridge: b, use: use, found: make(map[string][]image.OffsetTopic)}
+func (b *Bridge) Look(ctx context.Context, names []string, use coordinator.Use, request kmsg.Request) (map[string][]image.OffsetTopic, error) {
+	l := &look{Bridge: b, use: use, request: request, found: make(map[string][]image.OffsetTopic)}
 	run := func() (err error) {
 		for range lookAttempts {
 			if err = l.run(ctx, names); !errors.Is(err, errLinkChanged) {
@@ -59,7 +62,11 @@ func (b *Bridge) Look(ctx context.Context, names []string, use coordinator.Use) 
 
 func (l *look) run(ctx context.Context, names []string) error {
 	for _, name := range names {
-		if l.use == coordinator.ToDelete && l.cfg.AtKafka(name) {
+		switch {
+		case !l.cfg.AtKafka(name):
+		case l.use != coordinator.ToDelete: // the gateway has an old record
+			return coordinator.ErrOnKafka
+		default:
 			if err := l.EndClaim(ctx, name); err != nil {
 				return err
 			}
@@ -90,7 +97,10 @@ func (l *look) run(ctx context.Context, names []string) error {
 	if empty == nil {
 		return nil
 	}
-	onKafka := l.read(ctx, empty)
+	onKafka, err := l.readAndProve(ctx, empty)
+	if err != nil {
+		return err
+	}
 	for _, g := range empty {
 		if err := l.settle(ctx, g, onKafka[g.Name]); err != nil {
 			return l.postpone(g.Name, err)
@@ -126,26 +136,36 @@ func patienceFor(use coordinator.Use, groups []coordinator.Standing) patience {
 
 // read returns Kafka's groups.
 func (l *look) read(ctx context.Context, groups []coordinator.Standing) map[string]*Group {
-	var names []string
-	for _, g := range groups {
-		names = append(names, g.Name)
-	}
+	return l.patiently(ctx, groups, func(ctx context.Context) map[string]*Group { return l.readNow(ctx, groups, false) })
+}
+
+// patiently bounds a read of groups, and fails it at once soon after one has timed out.
+func (l *look) patiently(ctx context.Context, groups []coordinator.Standing, read func(context.Context) map[string]*Group) map[string]*Group {
 	kind := patienceFor(l.use, groups)
 	if l.pace.backsOff(l.cfg.Clock.Now(), kind) {
 		failed := make(map[string]*Group)
-		for _, name := range names {
-			failed[name] = &Group{Err: errKafkaTimedOut}
+		for _, g := range groups {
+			failed[g.Name] = &Group{Err: errKafkaTimedOut}
 		}
 		return failed
 	}
 	ctx, cancel := l.cfg.Directory.WithPatience(ctx, kind.timeout, kind.slack)
 	defer cancel()
-	client := Client{l.cfg.Directory.ClientFor(kafka.ForGroups)}
-	onKafka := reading{
-		Client: client, stable: l.use != coordinator.ToRead, queues: &l.queues, lookUp: l.refresh, owns: l.cfg.Owns, baselines: l.baselinesOf(groups),
-	}.read(ctx, names)
+	onKafka := read(ctx)
 	l.pace.ended(l.cfg.Clock.Now(), kind, ctx.Err() != nil)
 	return onKafka
+}
+
+// readNow also asks for the daemon's rights on the groups if proves is set.
+func (l *look) readNow(ctx context.Context, groups []coordinator.Standing, proves bool) map[string]*Group {
+	var names []string
+	for _, g := range groups {
+		names = append(names, g.Name)
+	}
+	return reading{
+		Client: Client{l.cfg.Directory.ClientFor(kafka.ForGroups)}, stable: l.use != coordinator.ToRead, proves: proves,
+		queues: &l.queues, lookUp: l.refresh, owns: l.cfg.Owns, baselines: l.baselinesOf(groups),
+	}.read(ctx, names)
 }
 
 func (l *look) refresh(ctx context.Context, topics []string) error {
@@ -202,28 +222,25 @@ func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafk
 	return errMembersOnKafka
 }
 
-// blindly settles a request for which Kafka's group could not be read.
+// blindly settles a request for which Kafka's group could not be read. Only a group that the daemon knows can go on.
 func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error) error {
-	now, denied := l.cfg.Clock.Now(), errors.Is(cause, kerr.GroupAuthorizationFailed)
+	now := l.cfg.Clock.Now()
+	if errors.Is(cause, kerr.GroupAuthorizationFailed) {
+		cause = proof.MissingACL("READ on the group " + g.Name)
+	}
 	switch {
 	case errors.Is(cause, kerr.UnstableOffsetCommit):
 		return fmt.Errorf("a transaction holds offsets of the group on Kafka: %w", cause)
-	case (!denied || l.cfg.MustAdopt()) && (!g.Known() || l.needsKafkasOffsets(ctx, g)):
+	case !g.Known() || l.needsKafkasOffsets(ctx, g):
 		return fmt.Errorf("cannot read the group on Kafka: %w", cause)
-	case l.use.Reads(), l.use == coordinator.ToResume, l.use == coordinator.ToDelete && !g.Known():
+	case l.use.Reads(), l.use == coordinator.ToResume:
 		return nil
-	}
-	switch group := zap.String("group", g.Name); {
-	case denied:
-		l.warnings.Warn("the group goes on without a look at its members and offsets on Kafka: the daemon's user lacks DESCRIBE on the group", group)
 	case l.use.Starts() && errors.Is(l.pace.waitsFor(now, g.Name), errMembersOnKafka):
 		return errMembersOnKafka
-	default:
-		l.warnings.Warn("the group goes on at the daemon's offsets: Kafka's group cannot be read", group, zap.Error(cause))
-		if l.use.Joins() {
-			l.pace.update(now, g.Name, func(p *paced) { p.blind = now })
-		}
+	case l.use.Joins():
+		l.pace.update(now, g.Name, func(p *paced) { p.blind = now })
 	}
+	l.warnings.Warn("the group goes on at the daemon's offsets: Kafka's group cannot be read", zap.String("group", g.Name), zap.Error(cause))
 	l.metrics.blind.Inc()
 	if g.Link != nil && !g.Link.Looked {
 		return nil
@@ -236,8 +253,10 @@ func (l *look) blindly(ctx context.Context, g coordinator.Standing, cause error)
 
 // needsKafkasOffsets reports whether a request would miss offsets of a known group that only Kafka still has.
 func (l *look) needsKafkasOffsets(ctx context.Context, g coordinator.Standing) bool {
-	if g.Link != nil && g.Link.Terms.Claim == image.ClaimNone && l.use.Joins() { // it may have gone on there
-		return true
+	if g.Link != nil && g.Link.Terms.Claim == image.ClaimNone && l.use.Joins() {
+		if own, err := l.linked(ctx, g.Name); err != nil || isCopy(own) { // it may have gone on there
+			return true
+		}
 	}
 	if g.Link == nil || g.Link.Topics == nil && g.Exists || l.use == coordinator.ToResume || l.use == coordinator.ToDelete || l.use == coordinator.ToCommit && g.Exists {
 		return false

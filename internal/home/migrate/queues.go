@@ -23,6 +23,7 @@ type stage func(ctx context.Context, names []string, groups map[string]*Group)
 type queueKey struct {
 	broker int32 // noBroker: the lookup of coordinators
 	stable bool
+	proves bool
 }
 
 // queues merges the stages of concurrent reads. The zero value is ready.

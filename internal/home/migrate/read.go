@@ -31,6 +31,7 @@ type Group struct {
 	lookedUp   []string // topics for which reading.lookUp has succeeded
 	// expiresAsGroup is true for a classic group that has had members. Its retention begins when it becomes empty, and no commit renews it.
 	expiresAsGroup bool
+	rights         groupRights // only with reading.proves
 }
 
 const noBroker = -1
@@ -63,6 +64,7 @@ func (c Client) Read(ctx context.Context, names ...string) map[string]*Group {
 type reading struct {
 	Client
 	stable bool                              // offsets in an open transaction are an error
+	proves bool                              // it asks for the rights that a proof needs
 	queues *queues                           // may be nil
 	owns   func(group, memberID string) bool // see [Config.Owns]
 	// lookUp, if set, runs beside the third round trip, with the topics of the second. Calls may be concurrent.
@@ -111,7 +113,7 @@ func (r reading) readOnce(ctx context.Context, names []string, groups map[string
 		readAt := func(ctx context.Context, names []string, groups map[string]*Group) {
 			r.readAt(ctx, r.Broker(int(id)), id, names, groups)
 		}
-		running.Go(func() { r.queues.run(ctx, queueKey{id, r.stable}, readAt, names, groups) })
+		running.Go(func() { r.queues.run(ctx, queueKey{id, r.stable, r.proves}, readAt, names, groups) })
 	}
 	running.Wait()
 }
@@ -175,13 +177,14 @@ func failAll(names []string, groups map[string]*Group, err error) {
 
 // readAt reads the groups of one coordinator.
 func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, names []string, groups map[string]*Group) {
-	results := pipeline(ctx, broker, &kmsg.DescribeGroupsRequest{Groups: names}, r.fetchRequest(names))
+	results := pipeline(ctx, broker, append([]kmsg.Request{&kmsg.DescribeGroupsRequest{Groups: names}, r.fetchRequest(names)}, r.askRights(names)...)...)
 	if err := results[0].err; err != nil {
 		failAll(names, groups, err)
 		return
 	}
 	setClassic(results[0].resp.(*kmsg.DescribeGroupsResponse), groups)
 	r.setOffsets(ctx, broker, results[1], names, groups)
+	setRights(results[2:], groups)
 
 	// DescribeGroups reports the groups of KIP-848 and KIP-1071 as missing.
 	var others, topics []string
@@ -209,6 +212,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, na
 	setListed(results[0], others, groups)
 	if results[1].err == nil { // older brokers lack the API
 		setConsumers(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
+		setConsumerTopics(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
 	}
 	r.setOffsets(ctx, broker, results[2], others, groups)
 }

@@ -2,9 +2,11 @@ package service
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
@@ -152,6 +154,7 @@ func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
 		h.Phase = status.Phase.String()
 	}
 	mirror := svc.mirror
+	failure := mirror.Failure(group)
 	switch waits := mirror.WaitsFor(group); {
 	case mirror.OnBothSides(group):
 		h.Phase, h.Reason = httpapi.PhaseBothSides, "it also has members on Kafka, which consume the same records: stop one side"
@@ -160,6 +163,8 @@ func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
 	case status.Exposed && status.Phase == home.Returning:
 	case status.Exposed:
 		h.Phase = home.Unguarded.String()
+	case !onKafka && errors.Is(failure, kerr.TopicAuthorizationFailed): // a guard member could not write the last offsets
+		h.Phase, h.Reason = home.Unguarded.String(), "the daemon's user lacks READ on a topic: "+failure.Error()
 	case !onKafka && mirror.Stopped(group):
 		h.Phase, h.Reason = httpapi.PhaseMirrorStopped, "another client has used its group on Kafka, whose offsets are no longer the daemon's"
 	case svc.node.Loop().HasApp(group):

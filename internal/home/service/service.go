@@ -39,12 +39,12 @@ type Gateway interface {
 	Transit(group string) []transit.Member
 }
 
-// Settings combines the flags of all daemons.
+// Settings has the flags that apply, which are the leader's.
 type Settings interface {
-	Adopts() bool     // Kafka's group is checked before a group starts
-	MustAdopt() bool  // and that by an explicit flag
-	MirrorsAll() bool // the groups that began on the daemon are mirrored too
-	Mirrors() bool    // and that by an explicit flag
+	Adopts() bool         // Kafka's group is checked before a group starts
+	Right() migrate.Right // what the proof of a group asks for
+	MirrorsAll() bool     // the groups that began on the daemon are mirrored too
+	Mirrors() bool        // and that by an explicit flag
 }
 
 // Config configures a [Service].
@@ -71,10 +71,11 @@ type Service struct {
 	mirror *migrate.Mirror
 }
 
-// New registers the service's peer operation. Open, Attach and Run follow.
+// New registers the service's peer operations. Open, Attach and Run follow.
 func New(node Node, cfg Config) *Service {
 	svc := &Service{node: node, cfg: cfg}
 	handleTransit(cfg.Admin, svc.ownMembers)
+	opProve.Handle(cfg.Admin, svc.serveProve)
 	return svc
 }
 
@@ -117,7 +118,8 @@ func (svc *Service) newBridge(metrics prometheus.Registerer) *migrate.Bridge {
 		Watch:      svc.cfg.Watch,
 		Clock:      coordinator.SystemClock{},
 		Adopts:     svc.cfg.Settings.Adopts,
-		MustAdopt:  svc.cfg.Settings.MustAdopt,
+		Right:      svc.cfg.Settings.Right,
+		Unproved:   svc.driver.Unproved,
 		Mirrors:    svc.cfg.Settings.Mirrors,
 		FollowsAll: svc.cfg.Settings.MirrorsAll,
 		Guard:      svc.driver.Guard,

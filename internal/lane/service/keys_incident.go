@@ -35,7 +35,11 @@ func (in incident) take(ctx context.Context) error {
 	switch {
 	case in.loop.LanesSwitchedOn(in.group), !off && in.svc.cfg.LaneGroups(in.group):
 		return in.refusal(in.svc.cfg.Homes.Driver().Take(ctx, in.group))
-	case atKafka:
+	}
+	if missing := in.svc.cfg.Homes.Driver().MissingACL(ctx, in.group); missing != "" {
+		return refuseKeys(image.InvalidRequest, "%s", missing.Reason())
+	}
+	if atKafka {
 		return refuseKeys(image.GroupIDNotFound, "the group's home is Kafka, and it has no lanes; switch them on first (coordinatord lanes enable)")
 	}
 	return refuseKeys(image.GroupIDNotFound, "there is no group %.250s on the daemon; if Kafka has it, switch its lanes on first (coordinatord lanes enable)", in.group)

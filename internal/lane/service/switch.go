@@ -93,6 +93,11 @@ func (svc *Service) storeLaneSwitch(ctx context.Context, group string, update la
 	if loop == nil {
 		return raftstore.ErrNotLeader
 	}
+	if update.Keep&lane.FieldMode == 0 && update.Mode.Enabled() {
+		if missing := svc.cfg.Homes.Driver().MissingACL(ctx, group); missing != "" {
+			return fmt.Errorf("%w: %s", laneconfig.ErrRefused, missing.Reason())
+		}
+	}
 	result, err := loop.SetLanes(ctx, group, update)
 	switch {
 	case err != nil:

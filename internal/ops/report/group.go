@@ -56,8 +56,16 @@ func (rep *Reporter) EachGroup(ctx context.Context, visit func(httpapi.GroupSumm
 // Group implements httpapi.Source.
 func (rep *Reporter) Group(ctx context.Context, name string) (httpapi.Group, bool, error) {
 	d, onKafka, ok, err := rep.describeAtHome(ctx, name)
-	if err != nil || !ok {
+	if err != nil {
 		return httpapi.Group{}, false, err
+	}
+	missing := rep.missingACL(ctx, name, onKafka)
+	switch {
+	case !ok && missing == "":
+		return httpapi.Group{}, false, nil
+	case !ok: // Kafka may have it
+		d.Group, d.State = name, httpapi.StateUnknown
+		d.Generation = -1
 	}
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
@@ -71,6 +79,9 @@ func (rep *Reporter) Group(ctx context.Context, name string) (httpapi.Group, boo
 	g := groupJSON(&d, logEndsOf(&measured))
 	g.Scaling = rep.parts.Streams.Describe(name)
 	g.GroupHome = rep.parts.Homes.Describe(name, onKafka)
+	if missing != "" {
+		g.Reason = missing.Error()
+	}
 	addUncommitted(&g, &measured, topics)
 	g.Parked = rep.parkedJSON(d.Parked, &measured)
 	excludeParked(&g, &measured)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
+	"github.com/coordinatord/coordinatord/internal/home/proof"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/internal/ops/lag"
 )
@@ -108,6 +109,16 @@ func (rep *Reporter) describeAtHome(ctx context.Context, name string) (d coordin
 		return d, true, false, fmt.Errorf("the group is %w: cannot read it on Kafka: %w", httpapi.ErrUnavailable, err)
 	}
 	return d, true, false, nil
+}
+
+// missingACL returns the ACL for want of which the daemon does not take one of Kafka's groups, or "".
+func (rep *Reporter) missingACL(ctx context.Context, name string, onKafka bool) proof.MissingACL {
+	if !onKafka || !rep.parts.Homes.Takes(name) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, rep.cfg.Directory().Patience(kafkaGroupsTimeout))
+	defer cancel()
+	return rep.parts.Homes.Driver().MissingACL(ctx, name)
 }
 
 // measureKafka returns the lag of a group that Kafka has described.
