@@ -172,8 +172,9 @@ func (r *runner) pin(ctx context.Context, record home.Record) error {
 	if err = cmp.Or(ending.Wait(), err); err != nil {
 		return err
 	}
-	// A newcomer would have made eager members give up their positions on Kafka too. A group that never commits would replay everything.
-	resets := len(committed) == 0 && record.Phase == home.Returning && r.pool.Status(r.group).Contested && isEager(record.Spec)
+	// A deploy moves every partition, so on Kafka too the members would give up their positions. A group that never commits would replay
+	// all that it has read.
+	resets := len(committed) == 0 && record.Phase == home.Returning && r.pool.Status(r.group).Contested
 	ps := image.Positions{Awaited: stored.Awaited}
 	for _, s := range starts {
 		known := stored.Find(s.Topic, s.TopicID, s.Number)

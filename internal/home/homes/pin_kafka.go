@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/guardmember"
@@ -25,10 +23,6 @@ import (
 // Kafka has only commits. So a secured position goes there as a pin: a commit that its metadata marks, and that the offset -1 ends.
 
 const pinTimeout = 5 * time.Second
-
-func isEager(s home.Spec) bool {
-	return !s.Consumer && slices.ContainsFunc(s.Assignors, func(name string) bool { return !consumerproto.IsCooperative(name) })
-}
 
 func offsetsOf(ps image.Positions, metadata func(offset int64) string) migrate.Offsets {
 	offsets := make(migrate.Offsets)

@@ -278,7 +278,9 @@ func liveFeedReturns(g *quietGroup) {
 	stopOld := g.roll()
 	require.EqualValues(g.T, oldRecords, g.resumptionAfter(func() { g.awaitDescribed(g.name, "phase:guarded") }))
 	var stop func()
-	require.EqualValues(g.T, oldRecords, g.resumptionAfter(func() { stop = g.start(g.Kafka.Bootstrap()) }))
+	var read int64
+	g.locked(func() { read = g.end })
+	require.GreaterOrEqual(g.T, g.resumptionAfter(func() { stop = g.start(g.Kafka.Bootstrap()) }), read, "the return replays the feed")
 	stopOld()
 	g.awaitNoOffsetAtKafka()
 	stop()
