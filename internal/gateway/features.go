@@ -57,6 +57,9 @@ func inGroups[A, R any](method func(*groups.Conn, A, []byte) (R, error)) func(*u
 	return func(u *upstream, a A, body []byte) (R, error) { return method(u.groups, a, body) }
 }
 
+// Follow makes the slow members of a group revoke before a hand-over.
+func (s *Server) Follow(o transit.Order) { s.groups.Follow(o) }
+
 // Transit returns the members of a group that pass through to Kafka, or are being handed over.
 func (s *Server) Transit(group string) []transit.Member { return s.groups.Transit(group) }
 

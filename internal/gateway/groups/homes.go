@@ -201,5 +201,8 @@ func (s *Service) joinsLost(group string, msg kmsg.Request) bool {
 	return false
 }
 
+// Follow makes the slow members of a group revoke before a hand-over.
+func (s *Service) Follow(o transit.Order) { s.members.Follow(o) }
+
 // Transit returns the members of a group that pass through to Kafka, or are being handed over.
 func (s *Service) Transit(group string) []transit.Member { return s.members.Report(group) }

@@ -39,7 +39,8 @@
 //	kafkaFindPins     FindPins      kafkaWatch        kafkaWatch
 //	kafkaEndPins      EndPins       kafkaWatch        kafkaWatch
 //	kafkaProbeEmpty   Probe         kafkaWatch        TAKING-OVER
-//	kafkaQuery        QueryMembers  kafkaWatch        kafkaInspect
+//	kafkaQuery        QueryMembers  kafkaWatch        kafkaSlowFirst kafkaInspect
+//	kafkaSlowFirst    QueryMembers  kafkaWatch        kafkaInspect
 //	kafkaInspect      Inspect       kafkaWatch        kafkaProbe
 //	kafkaProbe        Probe         kafkaWatch        kafkaSecure
 //	kafkaSecure       Secure        kafkaWatch        TAKING-OVER
@@ -63,13 +64,18 @@
 //	holdOff           Describe      holdOff           holdOffJoin holdOffResume
 //	holdOffJoin       Join          holdOff
 //	holdOffResume     Resume        holdOff
-//	merge             Merge         merge             mergeDescribe RETURNING
-//	mergeDescribe     Describe      merge
+//	merge             Merge         merge             mergeDescribe mergeSlowFirst RETURNING
+//	mergeDescribe     Describe      merge             mergeAbort mergeSlowFirst
+//	mergeAbort        Abort         merge
+//	mergeSlowFirst    QueryMembers  merge             RETURNING
 //	returnUnpark      Unpark        returnUnpark      returnListen returnDescribe returnRevoke
 //	returnListen      Resume        returnUnpark      returnRevoke
 //	returnDescribe    Describe      returnUnpark      returnRevoke
-//	returnRevoke      QueryMembers  returnUnpark      returnClose
-//	returnClose       Close         returnClose       returnPin returnResume returnWrite returnOverwrite GUARDED
+//	returnRevoke      QueryMembers  returnUnpark      returnCallOff returnClose
+//	returnCallOff     Pin           returnUnpark      GUARDED
+//	returnClose       Close         returnClose       returnSuccessors returnPin returnResume returnWrite returnOverwrite GUARDED
+//	returnSuccessors  Describe      returnClose       returnAbort
+//	returnAbort       Abort         returnClose
 //	returnPin         Pin           returnClose       returnResume returnWrite returnOverwrite
 //	returnResume      Resume        returnClose       returnWrite returnOverwrite returnLeave GUARDED
 //	returnWrite       Write         returnClose       returnLeave KAFKA GUARDED
@@ -88,6 +94,8 @@
 //
 //   - The steps of a takeover go to takeoverAbandon after takeoverPatience, or at once if Kafka refuses. That step stores KAFKA, after
 //     requestTimeout at the latest.
+//   - A revocation that slow members hold up is called off, by takeoverAbandon or returnCallOff. kafkaSlowFirst or mergeSlowFirst then
+//     waits for them, for maxPatience at most. revocation.go has this procedure.
 //   - merge stores RETURNING after mergeTime, unless the lanes are uneven.
 //   - The steps of a return before returnClose are interrupted by it after maxPatience, or after urgentPatience if Kafka's members may
 //     have partitions. returnPin goes on after returnPatience. The later steps then store GUARDED, unless Kafka has other members.

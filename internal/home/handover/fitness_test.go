@@ -109,7 +109,7 @@ func TestARefusedTakeoverRecursOnlyWithOtherMembers(t *testing.T) {
 	for name, spoil := range map[string]func(*candidate){
 		"refused": func(c *candidate) { c.join = Refused },
 		"denied":  func(c *candidate) { c.join = Denied },
-		"slow":    func(c *candidate) { c.b = func(s *Sighting) { s.Slow, s.Released = true, 0 } },
+		"slow":    func(c *candidate) { c.b = func(s *Sighting) { s.Released = 0 } },
 	} {
 		c := newCandidate()
 		spoil(c)

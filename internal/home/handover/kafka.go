@@ -123,6 +123,27 @@ func (m *Machine) kafkaQuery(r *Result) Action {
 		return m.stay(kafkaPoll, r.Error)
 	case m.strangers(r) > 0:
 		return m.awaitStrangers(r)
+	case len(m.slow.since) > 0 && (!m.kafka.Rebalancing || m.kafka.Spec.Consumer): // a classic rebalance would wait for their held joins
+		return m.goTo(kafkaSlowFirst)
+	}
+	return m.goTo(kafkaInspect)
+}
+
+// kafkaSlowFirst waits until the members that have held up the last takeover have revoked or expired, while the others work.
+func (m *Machine) kafkaSlowFirst(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.askMembers()
+	case r.Outcome != OK:
+		return m.stay(kafkaPoll, r.Error)
+	}
+	switch p, slow := m.reviewSlowMembers(r); p {
+	case revoking, heldUp:
+		return m.stay(retryPoll, slowReason(slow))
+	case outlasted:
+		m.fitness.refusal, m.fitness.blamed = m.blameSlow(slow)
+		return m.stay(kafkaPoll, m.fitness.refusal)
+	case revoked:
 	}
 	return m.goTo(kafkaInspect)
 }
@@ -139,9 +160,10 @@ func (m *Machine) kafkaInspect(r *Result) Action {
 	}
 	compared, stable := m.noteInspection(r), &m.fitness.stable
 	// A member that has died stays in the group for its session, and would never revoke.
-	silent := func(member Member) bool { return r.Sightings[member.ID].At.Before(m.settled) }
+	silent := func(member Member) bool { return m.mayOwn(r, member) && r.Sightings[member.ID].At.Before(m.settled) }
 	switch obstacle := m.obstacle(r); {
 	case obstacle != "":
+		m.slow = slowMembers{}
 		return m.stay(kafkaPoll, staysOnKafka+obstacle)
 	case m.view.Urged && len(stable.Members) > 0 && stable.Bound == "":
 		m.kafka.Spec = stable.Spec
@@ -149,6 +171,7 @@ func (m *Machine) kafkaInspect(r *Result) Action {
 		return m.stay(m.membersPoll(), "the takeover waits for the group to be stable; if its members keep crashing, run keys park or stop them all")
 	}
 	if m.stillRefused() {
+		m.slow = slowMembers{}
 		return m.stay(kafkaPoll, m.fitness.refusal)
 	}
 	return m.goTo(kafkaProbe)
@@ -169,7 +192,8 @@ func (m *Machine) kafkaSecure(r *Result) Action {
 	switch {
 	case r == nil:
 		return m.actForMembers()
-	case r.Outcome != OK:
+	case r.Outcome != OK: // it may take long, and the slow members would stand still meanwhile
+		m.slow = slowMembers{}
 		return m.stay(kafkaPoll, r.Error)
 	}
 	m.spec = m.kafka.Spec

@@ -32,6 +32,7 @@ type Machine struct {
 	reason  string
 	lapse   lapseState
 	fitness fitness
+	slow    slowMembers
 
 	own      ownState
 	resumed  bool // Kafka has no guard member that View.Guard lacks
@@ -65,6 +66,10 @@ type phaseState struct {
 	settled time.Time // since when that has had the same members and no rebalance; zero: not so
 	spec    home.Spec // of the daemon's last members
 
+	// In a revocation:
+	foundSlow bool     // a member has turned out slow
+	departed  []string // the last [Result.Departed]
+
 	// On Kafka:
 	pins     pinState
 	wasBound bool // Kafka's group has had members that cannot change their home
@@ -79,9 +84,9 @@ type phaseState struct {
 	uneven   string    // what a merge waits for without a time limit; empty: nothing
 
 	// In a return:
-	departed []string  // the last [Result.Departed]
-	unsafe   time.Time // since when Kafka's members may have partitions
-	pinned   bool      // the positions are as complete as they will be
+	running []string  // the instance ids of the static members that were alive at the last query
+	unsafe  time.Time // since when Kafka's members may have partitions
+	pinned  bool      // the positions are as complete as they will be
 
 	// Without a guard member:
 	joinAt    time.Time // of the next attempt to get one
@@ -93,7 +98,9 @@ type phaseState struct {
 func (m *Machine) Next(now time.Time, v *View, r *Result) Action {
 	m.now, m.view = now, v
 	if m.began.IsZero() || m.epoch != v.Record.Epoch {
-		m.callOffMerge()
+		if m.own == ownMerging && v.Record.Phase != home.Guarded { // the lanes stay merged while slow members go first
+			m.own = ownRestricted
+		}
 		m.phaseState = phaseState{epoch: v.Record.Epoch, began: now, step: firstStep[v.Record.Phase], spec: v.Record.Spec}
 	}
 	if len(v.Own.Spec.Topics) > 0 {

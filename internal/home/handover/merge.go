@@ -37,35 +37,71 @@ func (m *Machine) returnCause() string {
 func (m *Machine) merge(r *Result) Action {
 	switch {
 	case r == nil:
-	case r.Outcome == Uneven:
-		m.clock, m.uneven = m.now, r.Error
+	case r.Outcome == Uneven: // the slow members must work to level their lanes
+		m.clock, m.uneven, m.slow = m.now, r.Error, slowMembers{}
 	case r.Outcome == Pending:
 		m.uneven = ""
 	}
-	switch {
-	case m.overdue() && m.uneven == "", r != nil && r.Outcome == OK:
+	if r != nil && r.Outcome != Failed {
+		m.departed = r.Departed
+	}
+	isStatic := func(member Member) bool { return member.Instance != "" }
+	switch merged := m.overdue() && m.uneven == "" || r != nil && r.Outcome == OK; {
+	case merged && !m.slowGoFirst():
 		return m.enter(home.Returning, m.returnCause())
 	case r == nil:
 		m.own = ownMerging
 		a := m.act()
 		for _, member := range m.view.Own.Members {
-			if m.hasSuccessor(member) { // it has stopped, and would keep its lanes for its session
+			if m.hasSuccessor(member) && !m.slowGoFirst() { // it has stopped, and would keep its lanes for its session
 				a.Remove = append(a.Remove, member.ID)
 			}
 		}
 		return a
-	case slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return member.Instance != "" }):
+	case slices.ContainsFunc(m.view.Own.Members, isStatic), m.view.Staged && m.uneven != "":
 		return m.goTo(mergeDescribe)
+	case m.slowGoFirst():
+		return m.goTo(mergeSlowFirst)
 	}
 	return m.awaitMerge()
 }
 
+// slowGoFirst reports whether a return was called off for slow members, and there is time to wait for them. The lanes are merged then.
+func (m *Machine) slowGoFirst() bool { return len(m.slow.since) > 0 && m.leased() }
+
 // mergeDescribe looks for the successors of static members.
 func (m *Machine) mergeDescribe(r *Result) Action {
-	if r == nil {
+	switch {
+	case r == nil:
 		return m.act()
+	case m.slowGoFirst():
+		return m.goTo(mergeSlowFirst)
+	case m.view.Staged && m.uneven != "":
+		return m.goTo(mergeAbort)
 	}
 	return m.awaitMerge()
+}
+
+// mergeAbort is returnAbort for a transaction that keeps the lanes from being level.
+func (m *Machine) mergeAbort(r *Result) Action {
+	if r == nil {
+		return m.abortSuperseded()
+	}
+	return m.awaitMerge()
+}
+
+// mergeSlowFirst waits until the members that have held up the last return have revoked or expired, while the others work.
+func (m *Machine) mergeSlowFirst(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.askMembers()
+	case r.Outcome != OK:
+		return m.pause(retryPoll)
+	}
+	if p, slow := m.reviewSlowMembers(r); p == heldUp {
+		return m.stay(retryPoll, m.returnCause()+"; "+slowReason(slow))
+	}
+	return m.enter(home.Returning, m.returnCause())
 }
 
 func (m *Machine) awaitMerge() Action {
@@ -78,7 +114,7 @@ func (m *Machine) awaitMerge() Action {
 // callOffMerge makes open the next step, if a merge is under way.
 func (m *Machine) callOffMerge() {
 	if m.own == ownMerging {
-		m.own, m.clock = ownRestricted, time.Time{}
+		m.own, m.clock, m.slow = ownRestricted, time.Time{}, slowMembers{}
 	}
 }
 

@@ -35,7 +35,7 @@ func (m *Machine) tendPins() (a Action, due bool) {
 	p, empty := &m.pins, m.kafka.empty()
 	p.hadMembers = p.hadMembers || len(m.kafka.Members) > 0
 	switch mayTry := !m.now.Before(p.retryAt); {
-	case !m.mayHavePins():
+	case !m.mayHavePins(), !empty && m.asksSlowMembers(): // those may yet resume at them
 	case p.stage == pinsUnknown:
 		if mayTry {
 			return m.goTo(kafkaFindPins), true

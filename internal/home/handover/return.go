@@ -16,6 +16,8 @@ const (
 	urgentPatience = 5 * time.Second
 	// writePatience is how long members pause while Kafka does not take the offsets for a newcomer that waits there.
 	writePatience = 30 * time.Second
+
+	waitsForTransaction = "the return waits for an open transaction"
 )
 
 func (m *Machine) returning(r *Result) (a Action) {
@@ -76,36 +78,90 @@ func (m *Machine) returnDescribe(r *Result) Action {
 func (m *Machine) returnRevoke(r *Result) Action {
 	switch {
 	case r == nil:
-		return m.act()
-	case r.Outcome != OK, slices.ContainsFunc(m.view.Own.Members, func(member Member) bool { return m.holdsUpReturn(r, member) }):
+		return m.askMembers()
+	case r.Outcome != OK:
 		return m.pause(handOverPoll)
 	}
-	return m.goTo(returnClose)
+	m.running = nil
+	paused := false
+	for _, member := range m.view.Own.Members {
+		released := r.Sightings[member.ID].Released == m.epoch
+		paused = paused || released && !m.isSlow(member)
+		if member.Instance != "" && (released || m.runs(r, member)) {
+			m.running = append(m.running, member.Instance)
+		}
+	}
+	switch p, _ := m.reviewRevocation(r); {
+	case p == revoked, p == outlasted:
+		return m.goTo(returnClose)
+	case p == heldUp && paused && m.leased() && m.boundForKafka() && !m.lapse.stranger: // nobody has partitions at Kafka meanwhile
+		return m.goTo(returnCallOff)
+	}
+	return m.pause(handOverPoll)
 }
 
-// holdsUpReturn is false for a static member with a successor, unless it still runs: Kafka's may be its predecessor.
-func (m *Machine) holdsUpReturn(r *Result, member Member) bool {
-	heard := r.Sightings[member.ID].At
-	runs := heard.After(m.began) && m.now.Sub(heard) < urgentPatience
-	return m.mayOwn(r, member) && !slices.Contains(m.departed, member.ID) && (runs || !m.hasSuccessor(member))
+// returnCallOff lets the members that have revoked work on, until the slow ones have. It first completes the positions that they have
+// forgotten; if that fails, they resume at those that the phase began with.
+func (m *Machine) returnCallOff(r *Result) Action {
+	if r == nil {
+		return m.act()
+	}
+	m.own = ownMerging
+	return m.enter(home.Guarded, "the return "+m.slowCause())
 }
 
 // returnClose removes the members, and waits until no transaction can change the offsets.
 func (m *Machine) returnClose(r *Result) Action {
 	switch {
 	case r == nil:
-		m.own = ownRestricted
+		m.own, m.slow = ownRestricted, slowMembers{}
 		return m.act()
 	case r.Outcome == Pending && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger: // the next member may be the one to abort it
 		return m.enter(home.Guarded, "it has an open transaction")
-	case r.Outcome == Pending && !plant.ReturnInTransaction:
-		return m.stay(handOverPoll, "the return waits for an open transaction")
+	case r.Outcome == Pending && plant.ReturnInTransaction:
+	case r.Outcome == Pending && m.view.Staged && m.now.Sub(m.began) >= slowAfter:
+		return m.goTo(returnSuccessors)
+	case r.Outcome == Pending:
+		return m.stay(handOverPoll, waitsForTransaction)
 	case r.Outcome == Failed:
 		return m.pause(retryPoll)
 	case !m.pinned:
 		return m.goTo(returnPin)
 	}
 	return m.goToWrite()
+}
+
+// returnSuccessors looks for the successors of static members, once a transaction has stayed open for long.
+func (m *Machine) returnSuccessors(r *Result) Action {
+	if r == nil {
+		return m.act()
+	}
+	return m.goTo(returnAbort)
+}
+
+// returnAbort ends the transactions of the members that have a successor, which may wait for the return before it does so itself.
+func (m *Machine) returnAbort(r *Result) Action {
+	switch {
+	case r == nil:
+		return m.abortSuperseded()
+	case r.Outcome != OK:
+		return m.stay(retryPoll, waitsForTransaction+": "+r.Error)
+	}
+	return m.stay(retryPoll, waitsForTransaction)
+}
+
+// abortSuperseded names the instance ids that wait at Kafka behind the guard member, unless they may still run on the daemon.
+func (m *Machine) abortSuperseded() Action {
+	a := m.act()
+	for _, successor := range m.kafka.Members {
+		isMember := slices.ContainsFunc(m.view.Own.Members, func(member Member) bool {
+			return member.Instance == successor.Instance && !slices.Contains(m.departed, member.ID)
+		})
+		if successor.Instance != "" && m.leased() && !isMember && !slices.Contains(m.running, successor.Instance) {
+			a.Members = append(a.Members, successor.Instance)
+		}
+	}
+	return a
 }
 
 // returnPin is tried again only while the guard member keeps Kafka's members waiting, and within the patience from the phase's start.

@@ -36,6 +36,7 @@ type member struct {
 
 type stagedOffset struct {
 	pod               *pod
+	instance          string
 	partition, offset int
 	ends              time.Time
 }
@@ -121,6 +122,8 @@ type pod struct {
 	slot    int
 	gateway *gateway // nil: it connects to Kafka
 	killed  bool
+	// busyUntil is the end of a long record. The pod keeps its session meanwhile, but cannot revoke for a gateway.
+	busyUntil time.Time
 
 	home     *coordinator
 	member   *member
@@ -185,11 +188,11 @@ func (p *pod) request() {
 	p.member.heard = p.now
 	p.commit()
 	sighting := Sighting{At: p.now}
-	if !route.Phase.Revokes() {
+	if !route.Phase.Revokes() && !p.isOrdered(route) {
 		p.asked = 0
 		p.reconcile()
 		p.due = p.now.Add(p.kind.beat)
-	} else if p.asked++; p.asked > p.kind.rounds {
+	} else if p.asked++; p.asked > p.kind.rounds && !p.now.Before(p.busyUntil) {
 		clear(p.holds[:]) // the home does not learn of it
 		sighting.Released = route.Epoch
 	}
@@ -214,7 +217,7 @@ func (p *pod) commit() {
 		switch {
 		case !dirty:
 		case p.kind.transactional:
-			p.home.staged = append(p.home.staged, stagedOffset{p, i, p.position[i], p.now.Add(p.between(tick, 3*time.Second))})
+			p.home.staged = append(p.home.staged, stagedOffset{p, p.member.Instance, i, p.position[i], p.now.Add(p.between(tick, 3*time.Second))})
 		default:
 			p.home.offsets[i] = p.position[i]
 		}

@@ -36,7 +36,7 @@ const (
 )
 
 func needsKafka(op Op) bool {
-	return slices.Contains([]Op{Describe, Inspect, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write, Overwrite}, op)
+	return slices.Contains([]Op{Describe, Inspect, Probe, Join, Resume, Leave, Copy, Pin, PinAtKafka, Write, Overwrite, Abort}, op)
 }
 
 func (l *leader) step() {
@@ -142,6 +142,9 @@ func (l *leader) perform() (r Result) {
 		r.Kafka = l.kafka.group(l.kind)
 		r.Kafka.HasGuard = l.guardAtKafka()
 	case QueryMembers, Inspect:
+		if len(l.action.First) > 0 {
+			l.order = order{l.action.First, l.record.Phase.AtKafka(), l.now.Add(SlowLease)}
+		}
 		r.Inspection.At = l.now
 		r.Sightings = make(map[string]Sighting)
 		for _, g := range l.gateways {
@@ -155,6 +158,8 @@ func (l *leader) perform() (r Result) {
 		l.guardUntil = time.Time{}
 	case Open, Merge, Unpark:
 		l.daemon.closed = false
+	case Abort:
+		l.abort(l.action.Members)
 	case Close:
 		l.daemon.closed = true
 		l.daemon.remove(func(*member) bool { return true })

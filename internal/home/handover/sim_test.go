@@ -43,6 +43,7 @@ type world struct {
 	record        home.Record
 	leftKafka     time.Time // the start of the last takeover
 	gateways      []*gateway
+	order         order   // all gateways have it
 	leader        *leader // nil until electedAt
 	electedAt     time.Time
 	cutUntil      time.Time
@@ -209,6 +210,11 @@ func (w *world) stopPod(p *pod) {
 	w.pods = slices.DeleteFunc(w.pods, func(other *pod) bool { return other == p })
 }
 
+func (w *world) kill(p *pod) {
+	p.killed, w.mayRepeat = true, true
+	w.stopPod(p)
+}
+
 // replace starts the new pod first, unless it is static.
 func (w *world) replace(slot int, throughDaemon bool) {
 	old := w.podIn(slot)
@@ -346,7 +352,6 @@ func (w *world) disturb(rough bool) {
 	case n == 8 && rough:
 		w.cutFor(w.between(time.Second, 2*session))
 	case n == 9 && rough && len(w.pods) > 0:
-		w.pods[0].killed, w.mayRepeat = true, true
-		w.stopPod(w.pods[0])
+		w.kill(w.pods[0])
 	}
 }

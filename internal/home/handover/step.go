@@ -19,6 +19,7 @@ const (
 	kafkaEndPins
 	kafkaProbeEmpty
 	kafkaQuery
+	kafkaSlowFirst
 	kafkaInspect
 	kafkaProbe
 	kafkaSecure
@@ -46,12 +47,17 @@ const (
 	holdOffResume
 	merge
 	mergeDescribe
+	mergeAbort
+	mergeSlowFirst
 
 	returnUnpark
 	returnListen
 	returnDescribe
 	returnRevoke
+	returnCallOff
 	returnClose
+	returnSuccessors
+	returnAbort
 	returnPin
 	returnResume
 	returnWrite
@@ -104,7 +110,8 @@ func init() {
 		kafkaFindPins:   {"kafkaFindPins", (*M).kafkaFindPins, FindPins, kafkaWatch, to{kafkaWatch}, nil, nil},
 		kafkaEndPins:    {"kafkaEndPins", (*M).kafkaEndPins, EndPins, kafkaWatch, to{kafkaWatch}, nil, nil},
 		kafkaProbeEmpty: {"kafkaProbeEmpty", (*M).kafkaProbeEmpty, Probe, kafkaWatch, nil, phases{takingOver}, nil},
-		kafkaQuery:      {"kafkaQuery", (*M).kafkaQuery, QueryMembers, kafkaWatch, to{kafkaInspect}, nil, nil},
+		kafkaQuery:      {"kafkaQuery", (*M).kafkaQuery, QueryMembers, kafkaWatch, to{kafkaSlowFirst, kafkaInspect}, nil, nil},
+		kafkaSlowFirst:  {"kafkaSlowFirst", (*M).kafkaSlowFirst, QueryMembers, kafkaWatch, to{kafkaInspect}, nil, nil},
 		kafkaInspect:    {"kafkaInspect", (*M).kafkaInspect, Inspect, kafkaWatch, to{kafkaProbe}, nil, nil},
 		kafkaProbe:      {"kafkaProbe", (*M).kafkaProbe, Probe, kafkaWatch, to{kafkaSecure}, nil, nil},
 		kafkaSecure:     {"kafkaSecure", (*M).kafkaSecure, Secure, kafkaWatch, nil, phases{takingOver}, nil},
@@ -130,19 +137,24 @@ func init() {
 		holdOff:        {"holdOff", (*M).holdOff, Describe, holdOff, to{holdOffJoin, holdOffResume}, nil, nil},
 		holdOffJoin:    {"holdOffJoin", (*M).holdOffJoin, Join, holdOff, nil, nil, nil},
 		holdOffResume:  {"holdOffResume", (*M).holdOffResume, Resume, holdOff, nil, nil, nil},
-		merge:          {"merge", (*M).merge, Merge, merge, to{mergeDescribe}, phases{returning}, fixed(mergeTime)},
-		mergeDescribe:  {"mergeDescribe", (*M).mergeDescribe, Describe, merge, nil, nil, nil},
+		merge:          {"merge", (*M).merge, Merge, merge, to{mergeDescribe, mergeSlowFirst}, phases{returning}, fixed(mergeTime)},
+		mergeDescribe:  {"mergeDescribe", (*M).mergeDescribe, Describe, merge, to{mergeAbort, mergeSlowFirst}, nil, nil},
+		mergeAbort:     {"mergeAbort", (*M).mergeAbort, Abort, merge, nil, nil, nil},
+		mergeSlowFirst: {"mergeSlowFirst", (*M).mergeSlowFirst, QueryMembers, merge, nil, phases{returning}, nil},
 
-		returnUnpark:    {"returnUnpark", (*M).returnUnpark, Unpark, returnUnpark, to{returnListen, returnDescribe, returnRevoke}, nil, nil},
-		returnListen:    {"returnListen", (*M).returnListen, Resume, returnUnpark, to{returnRevoke}, nil, nil},
-		returnDescribe:  {"returnDescribe", (*M).returnDescribe, Describe, returnUnpark, to{returnRevoke}, nil, nil},
-		returnRevoke:    {"returnRevoke", (*M).returnRevoke, QueryMembers, returnUnpark, to{returnClose}, nil, nil},
-		returnClose:     {"returnClose", (*M).returnClose, Close, returnClose, to{returnPin, returnResume, returnWrite, returnOverwrite}, phases{guarded}, nil},
-		returnPin:       {"returnPin", (*M).returnPin, Pin, returnClose, to{returnResume, returnWrite, returnOverwrite}, nil, nil},
-		returnResume:    {"returnResume", (*M).returnResume, Resume, returnClose, to{returnWrite, returnOverwrite, returnLeave}, phases{guarded}, ret},
-		returnWrite:     {"returnWrite", (*M).returnWrite, Write, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
-		returnOverwrite: {"returnOverwrite", (*M).returnOverwrite, Overwrite, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
-		returnLeave:     {"returnLeave", (*M).returnLeave, Leave, returnClose, nil, phases{guarded, unguarded}, ret},
+		returnUnpark:     {"returnUnpark", (*M).returnUnpark, Unpark, returnUnpark, to{returnListen, returnDescribe, returnRevoke}, nil, nil},
+		returnListen:     {"returnListen", (*M).returnListen, Resume, returnUnpark, to{returnRevoke}, nil, nil},
+		returnDescribe:   {"returnDescribe", (*M).returnDescribe, Describe, returnUnpark, to{returnRevoke}, nil, nil},
+		returnRevoke:     {"returnRevoke", (*M).returnRevoke, QueryMembers, returnUnpark, to{returnCallOff, returnClose}, nil, nil},
+		returnCallOff:    {"returnCallOff", (*M).returnCallOff, Pin, returnUnpark, nil, phases{guarded}, nil},
+		returnClose:      {"returnClose", (*M).returnClose, Close, returnClose, to{returnSuccessors, returnPin, returnResume, returnWrite, returnOverwrite}, phases{guarded}, nil},
+		returnSuccessors: {"returnSuccessors", (*M).returnSuccessors, Describe, returnClose, to{returnAbort}, nil, nil},
+		returnAbort:      {"returnAbort", (*M).returnAbort, Abort, returnClose, nil, nil, nil},
+		returnPin:        {"returnPin", (*M).returnPin, Pin, returnClose, to{returnResume, returnWrite, returnOverwrite}, nil, nil},
+		returnResume:     {"returnResume", (*M).returnResume, Resume, returnClose, to{returnWrite, returnOverwrite, returnLeave}, phases{guarded}, ret},
+		returnWrite:      {"returnWrite", (*M).returnWrite, Write, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
+		returnOverwrite:  {"returnOverwrite", (*M).returnOverwrite, Overwrite, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
+		returnLeave:      {"returnLeave", (*M).returnLeave, Leave, returnClose, nil, phases{guarded, unguarded}, ret},
 
 		idle:         {"idle", (*M).idle, Wait, idle, to{idleLeave, seek}, phases{none, guarded, unguarded}, nil},
 		idleLeave:    {"idleLeave", (*M).idleLeave, Leave, idleLeave, nil, nil, nil},

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 var opNames = map[Op]string{
 	Wait: "-", Describe: "Describe", QueryMembers: "QueryMembers", Inspect: "Inspect", Probe: "Probe", Join: "Join", Resume: "Resume",
 	Leave: "Leave", Open: "Open", Merge: "Merge", Unpark: "Unpark", Close: "Close", Copy: "Copy", Pin: "Pin", PinAtKafka: "PinAtKafka",
-	Write: "Write", Overwrite: "Overwrite", Secure: "Secure", FindPins: "FindPins", EndPins: "EndPins",
+	Write: "Write", Overwrite: "Overwrite", Secure: "Secure", FindPins: "FindPins", EndPins: "EndPins", Abort: "Abort",
 }
 
 func TestTheIntroductionHasTheTableOfSteps(t *testing.T) {

@@ -12,10 +12,8 @@ import (
 // neither has an owner. That of an empty group needs no revocation and no guard member.
 
 const (
-	// firstPatience is how long members pause for a slow one, or for a transaction. It doubles with each failure, up to maxPatience.
+	// firstPatience is how long members pause for a slow one, or for a step that fails. The latter doubles with each failure, up to maxPatience.
 	firstPatience = 15 * time.Second
-	// maxPatience is the clients' default max.poll.interval.ms.
-	maxPatience = 5 * time.Minute
 	// silence is the time without a request after which a member has died, or waits at Kafka for one that has.
 	silence = 6 * time.Second
 
@@ -27,7 +25,7 @@ func (m *Machine) takingOver(r *Result) Action {
 	return m.run(r)
 }
 
-// takeoverPatience counts from when members began to pause. The clock restarts while a dead or slow member goes first, and for the copy.
+// takeoverPatience counts from when members began to pause. The clock restarts while a park waits for a dead member, and for the copy.
 func (m *Machine) takeoverPatience() time.Duration {
 	return min(firstPatience<<m.failures, maxPatience)
 }
@@ -55,55 +53,33 @@ func (m *Machine) takeoverDescribe(r *Result) Action {
 func (m *Machine) takeoverRevoke(r *Result) Action {
 	switch {
 	case r == nil:
-		return m.act()
+		return m.askMembers()
 	case r.Outcome != OK:
 		return m.takeoverFailed(r)
 	case m.strangers(r) > 0:
 		return m.abandon(joinedAtKafka)
 	case m.obstacle(r) != "": // a gateway that has restarted learns of a session only now
 		return m.abandon(staysOnKafka + m.obstacle(r))
-	case !slices.ContainsFunc(m.kafka.Members, func(member Member) bool { return m.mayOwn(r, member) }) || plant.TakeoverUnrevoked:
+	}
+	dead := func(member Member) bool { return m.now.Sub(r.Sightings[member.ID].At) >= silence }
+	switch p, owners := m.reviewRevocation(r); {
+	case p == revoked, plant.TakeoverUnrevoked:
 		return m.goTo(takeoverJoin)
-	}
-	return m.awaitRelease(r)
-}
-
-// mayOwn reports whether a query leaves it open that a member has partitions.
-func (m *Machine) mayOwn(r *Result, member Member) bool {
-	return r.Sightings[member.ID].Released != m.epoch
-}
-
-// awaitRelease bounds the pause of the members that have revoked.
-func (m *Machine) awaitRelease(r *Result) Action {
-	var slow []Member // that may own partitions
-	var paused, dead, silent bool
-	for _, member := range m.kafka.Members {
-		switch s := r.Sightings[member.ID]; {
-		case !m.mayOwn(r, member):
-			paused = paused || !s.Slow
-		case m.view.Urged && m.now.Sub(s.At) >= silence:
-			dead = true
-		case s.Slow:
-			slow = append(slow, member)
-		case !m.kafka.Spec.Consumer && m.now.Sub(s.At) >= firstPatience: // its join may wait at Kafka
-			silent = true
-		}
-	}
-	switch mayWait := m.now.Sub(m.began) < maxPatience; {
-	case mayWait && dead:
+	case p == outlasted:
+		return m.giveUp(m.blameSlow(owners[0]))
+	case m.view.Urged && slices.ContainsFunc(owners, dead): // a group that keeps crashing would always have another
 		m.clock = m.now
 		return m.stay(handOverPoll, "the takeover waits for the session of a member that has died")
-	case (slow != nil || silent) && m.kafka.Rebalancing && !m.view.Urged: // Kafka would wait for the joins that the gateways hold
-		return m.postpone("the group has begun to rebalance")
-	case mayWait && slow != nil && !paused:
-		m.clock = m.now
-		return m.stay(retryPoll, "the slow member "+slow[0].ID+" gives up its partitions first")
-	case mayWait && !m.overdue():
-		return m.pause(handOverPoll)
-	case slow != nil:
-		return m.giveUp("it stays on Kafka until the member "+slow[0].ID+" has left, which does not give up its partitions in time", slow[:1])
+	case p == heldUp && m.now.Sub(m.clock) >= firstPatience:
+		return m.abandon("the takeover " + m.slowCause())
 	}
-	return m.postpone("a member did not give up its partitions in time")
+	return m.pause(handOverPoll)
+}
+
+// blameSlow returns the refusal of a takeover that a member has outlasted.
+func (m *Machine) blameSlow(slow Member) (reason string, blamed []Member) {
+	m.slow = slowMembers{}
+	return "it stays on Kafka until the member " + slow.ID + " has left, which does not give up its partitions in time", []Member{slow}
 }
 
 // takeoverJoin replaces the members by the guard member.
@@ -126,7 +102,7 @@ func (m *Machine) takeoverJoin(r *Result) Action {
 func (m *Machine) takeoverClose(r *Result) Action {
 	switch {
 	case r == nil:
-		m.own = ownRestricted
+		m.own, m.slow = ownRestricted, slowMembers{}
 		return m.act()
 	case r.Outcome != OK:
 		return m.takeoverFailed(r)

@@ -80,7 +80,6 @@ type Sighting struct {
 	Released uint64        // the epoch in which it has given up all partitions; 0: it may own some
 	Since    time.Time     // when its gateway began to note it, and its commits; zero: it notes none
 	Session  time.Duration // 0: not known
-	Slow     bool          // it has held up an earlier takeover, and revokes first
 }
 
 // Op is the kind of an [Action].
@@ -99,9 +98,10 @@ const (
 	Resume                 // continue the session of a guard member for Action.Spec
 	Leave                  // remove any guard member
 	Open                   // let the daemon's group run as usual
-	Merge                  // remove Action.Remove from it, and merge its lanes; Uneven or Pending until that is done
+	Merge                  // remove Action.Remove from it, merge its lanes, and read Result.Departed; Uneven or Pending until that is done
 	Unpark                 // send its waiting joins back to the gateways, and read Result.Departed
 	Close                  // remove its members, and refuse joins and commits; Pending while a transaction is open
+	Abort                  // abort the open transactions of the static Action.Members; Result.Error names one that is left
 	Copy                   // store Kafka's offsets on the daemon; Pending while a transaction is open
 	Pin                    // complete the secured positions of the partitions that have no commit, with the earliest possible ones
 	PinAtKafka             // commit those to Kafka, as pins
@@ -120,7 +120,8 @@ type Action struct {
 	Record  home.Record
 	Spec    home.Spec
 	Remove  []string // member ids
-	Members []string // likewise
+	Members []string // likewise; for Abort, instance ids
+	First   []string // QueryMembers: the ids of slow members, which the gateways make revoke in any phase for SlowLease
 }
 
 // Outcome classifies a [Result].

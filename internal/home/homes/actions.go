@@ -47,6 +47,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 	case handover.Describe:
 		result.Kafka, err = r.describe(ctx)
 	case handover.QueryMembers:
+		r.orderFirst(ctx, r.group, record, a.First)
 		result.Sightings, err = r.querySightings(ctx, r.group)
 	case handover.Inspect:
 		err = r.inspect(ctx, a.Spec.Topics, &result)
@@ -59,13 +60,17 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 	case handover.Leave:
 		err = r.asLeader(ctx, func() error { return r.pool.Leave(ctx, r.group) })
 	case handover.Open:
-		err = r.release(ctx, event.ReleaseOff)
+		_, err = r.release(ctx, event.ReleaseOff)
 	case handover.Merge:
-		err = errors.Join(r.loop.RemoveMembers(ctx, r.group, a.Remove), r.release(ctx, event.ReleaseMerge))
+		removal := r.loop.RemoveMembers(ctx, r.group, a.Remove)
+		result.Departed, err = r.release(ctx, event.ReleaseMerge)
+		err = errors.Join(removal, err)
 	case handover.Unpark:
-		result.Departed, err = r.unpark(ctx)
+		result.Departed, err = r.release(ctx, event.ReleaseRevoke)
 	case handover.Close:
-		err = r.release(ctx, event.ReleaseClose)
+		_, err = r.release(ctx, event.ReleaseClose)
+	case handover.Abort:
+		err = r.asLeader(ctx, func() error { return r.abortSuperseded(ctx, a.Members) })
 	case handover.Copy:
 		err = r.copyOffsets(ctx, record.Spec)
 	case handover.Pin:
@@ -154,20 +159,9 @@ func (r *runner) describe(ctx context.Context) (handover.Group, error) {
 	return handover.Group{}, other.Err
 }
 
-func (r *runner) release(ctx context.Context, step event.ReleaseStep) error {
+// release also returns [handover.Result.Departed]. The stored members were read first, so a new one cannot pass for departed.
+func (r *runner) release(ctx context.Context, step event.ReleaseStep) (departed []string, err error) {
 	result, err := r.loop.Release(ctx, r.group, step)
-	if result.WaitsFor != "" {
-		return unevenError{errors.New(result.WaitsFor)}
-	}
-	if err == nil && (step == event.ReleaseMerge && !result.Merged || step == event.ReleaseClose && !result.Final) {
-		return errPending
-	}
-	return err
-}
-
-// unpark returns [handover.Result.Departed]. The stored members were read first, so a new one cannot pass for departed.
-func (r *runner) unpark(ctx context.Context) (departed []string, err error) {
-	result, err := r.loop.Release(ctx, r.group, event.ReleaseRevoke)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +171,13 @@ func (r *runner) unpark(ctx context.Context) (departed []string, err error) {
 			departed = append(departed, member.ID)
 		}
 	}
-	return departed, nil
+	switch {
+	case result.WaitsFor != "":
+		err = unevenError{errors.New(result.WaitsFor)}
+	case step == event.ReleaseMerge && !result.Merged, step == event.ReleaseClose && !result.Final:
+		err = errPending
+	}
+	return departed, err
 }
 
 func (r *runner) copyOffsets(ctx context.Context, members home.Spec) error {

@@ -37,6 +37,8 @@ type Config struct {
 	Selected func(group string) bool
 	// QueryMembers returns the gateways' notes of members, by group.
 	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
+	// Order gives all gateways an order.
+	Order func(context.Context, transit.Order)
 	// Limits returns the daemon's present group settings.
 	Limits func() handover.Limits
 	// Starts returns the evidence of each partition without a commit.

@@ -55,6 +55,7 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 		}
 		return !d.atKafka(req.Group)
 	case *kmsg.TxnOffsetCommitRequest:
+		d.noteProducer(req)
 		return !d.atKafka(req.Group)
 	case *kmsg.OffsetDeleteRequest:
 		d.awaitReturn(ctx, req.Group)

@@ -24,6 +24,8 @@ type runner struct {
 	waiting time.Time     // since when members wait for a guard member; zero: none does
 	maxSync time.Duration // see [syncPatience], for the last join; 0: no limit of its own
 
+	producers map[string]producer // by transactional id; Driver.mu guards it
+
 	// Only run uses these:
 	machine handover.Machine
 	hasTurn bool // it holds one of Driver.turns

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 )
@@ -25,7 +27,7 @@ type notedMembers struct {
 func (n notedMembers) sightings() map[string]handover.Sighting {
 	seen := make(map[string]handover.Sighting)
 	for _, m := range n.list {
-		s := handover.Sighting{At: n.at.Add(-m.Age), Released: m.Released, Session: m.Session, Slow: m.Slow}
+		s := handover.Sighting{At: n.at.Add(-m.Age), Released: m.Released, Session: m.Session}
 		if m.Noted > 0 {
 			s.Since = n.at.Add(-m.Noted)
 		}
@@ -38,6 +40,20 @@ func (n notedMembers) sightings() map[string]handover.Sighting {
 func (d *Driver) querySightings(ctx context.Context, group string) (map[string]handover.Sighting, error) {
 	members, err := d.queryMembers(ctx, group)
 	return members.sightings(), err
+}
+
+// orderFirst makes slow members revoke before a hand-over. It returns once the gateways that respond have the order.
+func (d *Driver) orderFirst(ctx context.Context, group string, record home.Record, members []string) {
+	if len(members) == 0 {
+		return
+	}
+	o := transit.Order{Group: group, Members: members, Lease: handover.SlowLease, Kafka: record.Phase.AtKafka()}
+	d.loop.ReadImage(func(st *image.State) {
+		if im := st.Group(group); !o.Kafka && im != nil && im.Phase == image.PhaseStable {
+			o.Protocol, o.Generation = im.Protocol, im.Generation
+		}
+	})
+	d.cfg.Order(ctx, o)
 }
 
 func (d *Driver) queryMembers(ctx context.Context, group string) (notedMembers, error) {

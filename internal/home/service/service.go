@@ -34,9 +34,10 @@ type Node interface {
 	Peers() []*admin.Client // the other daemons, except those known to be down
 }
 
-// Gateway reports the members of a group that use this daemon.
+// Gateway reports the members of a group that use this daemon, and makes slow ones revoke.
 type Gateway interface {
 	Transit(group string) []transit.Member
+	Follow(transit.Order)
 }
 
 // Settings has the flags that apply, which are the leader's.
@@ -75,6 +76,7 @@ type Service struct {
 func New(node Node, cfg Config) *Service {
 	svc := &Service{node: node, cfg: cfg}
 	handleTransit(cfg.Admin, svc.ownMembers)
+	svc.handleOrders()
 	opProve.Handle(cfg.Admin, svc.serveProve)
 	return svc
 }
@@ -94,6 +96,7 @@ func (svc *Service) Open(metrics prometheus.Registerer) (_ *migrate.Bridge, err 
 		Enabled:      svc.cfg.Settings.Adopts,
 		Mirrors:      svc.cfg.Settings.MirrorsAll,
 		Selected:     svc.Takes,
+		Order:        svc.order,
 		QueryMembers: svc.queryMembers,
 		Limits:       svc.limits,
 		Starts:       svc.startOffsets,

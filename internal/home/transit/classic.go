@@ -34,7 +34,8 @@ func isCurrent(code int16) bool { return code == 0 || code == kerr.RebalanceInPr
 func (c *Conn) heartbeat(homes Homes, route Route, req *kmsg.HeartbeatRequest) (kmsg.Response, error) {
 	key := memberKey{req.Group, req.MemberID}
 	n := c.Members.get(key)
-	if route.settled() && !n.emptied {
+	mustRejoin := n.emptied || c.mustRejoin(&n, req.Group, route)
+	if route.settled() && !mustRejoin {
 		return nil, nil
 	}
 	resp, err := send[*kmsg.HeartbeatResponse](homes, route, req)
@@ -45,9 +46,8 @@ func (c *Conn) heartbeat(homes Homes, route Route, req *kmsg.HeartbeatRequest) (
 		n.generation = req.Generation
 		n.released = 0 // it no longer waits here, and may have joined through another gateway
 		n.prompted = n.prompted || route.Revoke
-		n.follow(route, false)
 	})
-	if route.Revoke && !n.opaque || n.emptied || n.outgrown(homes) {
+	if route.Revoke && !n.opaque || mustRejoin || n.outgrown(homes) {
 		resp.ErrorCode = kerr.RebalanceInProgress.Code
 	}
 	return resp, nil
@@ -104,13 +104,11 @@ func (c *Conn) join(ctx context.Context, homes Homes, route Route, req *kmsg.Joi
 			c.Members.update(key, func(n *note) {
 				n.generation, n.released = probe.Generation, 0
 				n.emptied, n.prompted = true, true
-				n.follow(route, false)
 			})
 			return joinAsFollower(req, protocol, probe.Generation), nil
 		default:
 			c.Members.update(key, func(n *note) {
 				n.released, n.session = route.Epoch, sessionOf(req)
-				n.follow(route, true)
 			})
 		}
 		if err := c.hold(ctx, homes, route, probe); err != nil {

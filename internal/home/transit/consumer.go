@@ -132,7 +132,6 @@ func (c *Conn) consumerHeartbeat(homes Homes, route Route, req *kmsg.ConsumerGro
 	if key.id != "" {
 		c.Members.update(key, func(n *note) {
 			n.released = released
-			n.follow(route, released != 0)
 			n.generation = resp.MemberEpoch
 			if !isMember {
 				n.joinedAt = n.seenAt

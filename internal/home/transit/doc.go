@@ -12,5 +12,6 @@
 // At the new home a member gets UNKNOWN_MEMBER_ID, and joins as a new one.
 //
 // If a takeover is abandoned, the gateway repeats Kafka's last JoinGroup response to a classic member, and Kafka repeats the assignment.
+// If a return is called off for slow members, the gateway answers the join as that of a follower, and the daemon repeats the assignment.
 // Otherwise the delayed join goes to the old home. For the consumer protocol, the gateway requests the member's assignment again.
 package transit

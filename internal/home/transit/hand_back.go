@@ -103,8 +103,11 @@ func (c *Conn) endRound(req *kmsg.SyncGroupRequest, resp *kmsg.SyncGroupResponse
 	c.Members.update(memberKey{req.Group, req.MemberID}, func(n *note) { n.round = new(r.round) })
 }
 
-// handBack answers a join that only an abandoned takeover has caused. It returns nil if the join is for the home.
+// handBack answers a join that only an abandoned hand-over has caused. It returns nil if the join is for the home.
 func (c *Conn) handBack(homes Homes, route Route, req *kmsg.JoinGroupRequest) (kmsg.Response, error) {
+	if route.toDaemon() {
+		return c.handBackOnDaemon(homes, route, req)
+	}
 	key := memberKey{req.Group, req.MemberID}
 	n := c.Members.get(key)
 	if !route.Kafka || !n.prompted || n.round == nil || n.round.subscription != subscriptionSum(req) || n.outgrown(homes) {

@@ -2,8 +2,6 @@ package transit
 
 import (
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -74,20 +72,4 @@ func TestAMemberIsNotedBeforeItsFirstJoinEnds(t *testing.T) {
 	r.code = kerr.MemberIDRequired.Code
 	r.join("range")
 	require.Len(t, r.conn.Members.Report("g"), 1)
-}
-
-func TestASlowMemberRevokesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := abandoned(t)
-		other := func() int16 {
-			return r.serve(&kmsg.HeartbeatRequest{Group: "g", MemberID: "other"}).(*kmsg.HeartbeatResponse).ErrorCode
-		}
-		time.Sleep(slowAfter)
-		require.NoError(t, r.heartbeat())
-		r.route = Route{Kafka: true, Revoke: true, Epoch: 4}
-		require.ErrorIs(t, r.heartbeat(), kerr.RebalanceInProgress)
-		require.Zero(t, other())
-		r.join("range")
-		require.Equal(t, kerr.RebalanceInProgress.Code, other())
-	})
 }

@@ -31,8 +31,6 @@ type Member struct {
 	Noted time.Duration `json:"noted,omitempty"`
 	// Session is the session timeout of a classic member; 0: not known.
 	Session time.Duration `json:"session,omitempty"`
-	// Slow says that it has held up an earlier takeover, and so revokes before the others.
-	Slow bool `json:"slow,omitempty"`
 	// Commits is only set for [Committers]. It has the time since the last commit, for [Member.CommitAge]. That of a
 	// transaction is 0, since it may take effect at any time.
 	Commits map[uint32]time.Duration `json:"commits,omitempty"`
@@ -61,7 +59,6 @@ func (k memberKey) size() int { return noteOverhead + len(k.group) + len(k.id) }
 
 // note is the state of a member that its connections share: franz-go joins on one, and sends heartbeats on another.
 type note struct {
-	pace
 	notedAt    time.Time
 	seenAt     time.Time
 	joinedAt   time.Time // see Member; zero: not seen
@@ -77,13 +74,14 @@ type note struct {
 	round      *round        // nil: its next join is for Kafka
 	prompted   bool          // the gateway has made it join again
 	handedBack bool          // the gateway has answered its last JoinGroup from round
+	owesJoin   bool          // it has done so for the daemon; see [Conn.mustRejoin]
 	commits    commitTimes   // only of Committers; Members.mu guards it
 }
 
 // rejoin notes a join that leads to the home's assignment.
 func (n *note) rejoin() {
 	n.released, n.emptied = 0, false
-	n.prompted, n.handedBack = false, false
+	n.prompted, n.handedBack, n.owesJoin = false, false, false
 }
 
 func (n note) roundBytes() int {
@@ -108,6 +106,7 @@ type Members struct {
 	mu      sync.RWMutex
 	groups  map[string]map[string]*note // no inner map is empty
 	bytes   int                         // at most maxNoteBytes, but for the entries of anyPartition
+	orders  map[string]leasedOrder      // by group
 	sweptAt time.Time
 }
 
@@ -119,7 +118,7 @@ func (m *Members) Report(group string) (members []Member) {
 		if age := time.Since(n.seenAt); age < memberMemory {
 			members = append(members, Member{
 				ID: id, Released: n.released, Generation: n.generation, Age: age, Joined: n.sinceJoin(),
-				Noted: time.Since(n.notedAt), Session: n.session, Slow: n.slow, Commits: n.commits.ages(),
+				Noted: time.Since(n.notedAt), Session: n.session, Commits: n.commits.ages(),
 			})
 		}
 	}

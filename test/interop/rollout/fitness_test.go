@@ -125,7 +125,7 @@ func slowNeighbour(d *deployment) {
 	busy, finish := context.WithCancel(d.T.Context())
 	defer finish()
 	if d.app.protocol == consumer {
-		d.beginWithSlowConsumer(busy)
+		d.beginWithSlowConsumer(func() bool { return busy.Err() == nil })
 	} else {
 		d.beginWithOddMember(kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) {
 			if busy.Err() == nil && d.logged("taking-over") > 0 {
@@ -145,9 +145,9 @@ func slowNeighbour(d *deployment) {
 	require.Equal(d.T, 1, d.logged("tried again"), "abandoned takeovers")
 }
 
-// beginWithSlowConsumer adds a member with the consumer protocol that revokes nothing until busy ends. It sends heartbeats meanwhile,
+// beginWithSlowConsumer adds a member with the consumer protocol that revokes nothing while it is busy. It sends heartbeats meanwhile,
 // as Java does; franz-go would lose its session.
-func (d *deployment) beginWithSlowConsumer(busy context.Context) {
+func (d *deployment) beginWithSlowConsumer(isBusy func() bool) {
 	d.CreateTopic(d.oddTopic(), testbed.Topic{})
 	d.begin(kafka)
 	client := testbed.NewClient(d.T, d.Daemons.Bootstrap())
@@ -158,11 +158,14 @@ func (d *deployment) beginWithSlowConsumer(busy context.Context) {
 	d.background.Go(func(ctx context.Context) {
 		for await.Sleep(ctx, time.Second) {
 			resp, err := req.RequestWith(d.T.Context(), client)
+			if err == nil && resp.ErrorCode == kerr.UnknownMemberID.Code { // the home has changed
+				req.MemberEpoch, req.Topics = 0, req.Topics[:0]
+			}
 			if err != nil || resp.ErrorCode != 0 {
 				continue
 			}
 			req.MemberEpoch = resp.MemberEpoch
-			if resp.Assignment == nil || len(req.Topics) > 0 && busy.Err() == nil {
+			if resp.Assignment == nil || len(req.Topics) > 0 && isBusy() {
 				continue
 			}
 			req.Topics = req.Topics[:0]
