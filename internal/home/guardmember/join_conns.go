@@ -59,7 +59,7 @@ type joinBroker struct {
 	addr    string
 	open    int // dialing or lent
 	dialing int
-	dialAt  time.Time // the end of a dialPause
+	window  int // the most dials at once: 0 for a dialPause, then 1, and one more after each success
 	waiting [joinKinds][]chan loan
 }
 
@@ -116,7 +116,7 @@ func (j *joinConns) enqueue(addr string, kind joinKind, got chan loan) *joinBrok
 	}
 	b := j.brokers[addr]
 	if b == nil {
-		b = &joinBroker{addr: addr}
+		b = &joinBroker{addr: addr, window: maxDials}
 		j.brokers[addr] = b
 	}
 	b.waiting[kind] = append(b.waiting[kind], got)
@@ -142,7 +142,7 @@ func (j *joinConns) giveBack(l loan) {
 	j.dialMore()
 }
 
-// passOn lends a connection to the next join, or closes it. It needs j.mu, as do the methods below but dial.
+// passOn lends a connection to the next join, or closes it. It needs j.mu, as do the methods from here to dialMore.
 func (j *joinConns) passOn(l loan) {
 	b := l.broker
 	b.open--
@@ -188,8 +188,7 @@ func (j *joinConns) neediest() (found *joinBroker) {
 		if b.dialing < len(b.waiting[prompt]) {
 			kind = prompt
 		}
-		needs := b.dialing < min(maxDials, b.waiters()) && (b.open == 0 || !time.Now().Before(b.dialAt))
-		if needs && (found == nil || b.open < found.open) && j.allows(b, kind) {
+		if b.dialing < min(b.window, b.waiters()) && (found == nil || b.open < found.open) && j.allows(b, kind) {
 			found = b
 		}
 	}
@@ -218,15 +217,27 @@ func (j *joinConns) dial(b *joinBroker) {
 	defer j.dialMore()
 	b.dialing--
 	if err == nil {
+		if b.window > 0 {
+			b.window = min(b.window+1, maxDials)
+		}
 		j.passOn(loan{BareConn: conn, broker: b, dialed: time.Now()})
 		return
 	}
 	b.open--
 	j.open--
-	b.dialAt = time.Now().Add(dialPause)
 	if b.open == 0 {
 		b.failAll(err)
+	} else if b.window > 0 {
+		b.window = 0
+		time.AfterFunc(dialPause, func() { j.endPause(b) })
 	}
+}
+
+func (j *joinConns) endPause(b *joinBroker) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b.window = 1
+	j.dialMore()
 }
 
 func (b *joinBroker) waiters() int { return len(b.waiting[prompt]) + len(b.waiting[delayed]) }

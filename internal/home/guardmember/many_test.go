@@ -210,6 +210,34 @@ func TestEachBrokerAndEachPausingGroupGetsAConnection(t *testing.T) {
 	})
 }
 
+func TestDialsGoOnAfterARefusal(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const waiting = 100
+		k := newCountedKafka(t)
+		joins := k.newPool(connlimit.Unlimited).joins
+		k.mu.Lock()
+		k.most = k.open + 10
+		k.mu.Unlock()
+		var lent atomic.Int32
+		for range waiting {
+			go joins.with(t.Context(), k.ListenAddrs()[0], delayed, func(*kafka.BareConn) error {
+				lent.Add(1)
+				<-t.Context().Done()
+				return nil
+			})
+		}
+		bubble.Advance(dialPause / 2)
+		before := k.dials.Load()
+		bubble.Advance(10 * dialPause)
+		require.LessOrEqual(t, int(k.dials.Load()-before), 10, "at a broker's limit")
+		k.mu.Lock()
+		k.most = 0
+		k.mu.Unlock()
+		bubble.Advance(dialPause)
+		require.EqualValues(t, waiting, lent.Load())
+	})
+}
+
 func TestJoinsLogIn(t *testing.T) {
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256"} {
 		t.Run(mechanism, func(t *testing.T) {
