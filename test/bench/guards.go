@@ -39,7 +39,12 @@ type guardRun struct {
 }
 
 // guards measures the guard members of groups that start at once, run through an election, and stop at once.
-func guards(ctx context.Context, e *env) (err error) {
+func guards(ctx context.Context, e *env) error {
+	return withGuardRun(ctx, e, func(r *guardRun) error { return r.measureGuards(ctx) })
+}
+
+// withGuardRun starts the broker and the daemons, and stops them after measure.
+func withGuardRun(ctx context.Context, e *env, measure func(*guardRun) error) error {
 	kafka, err := realkafka.Start(ctx, realkafka.Options{Measured: true, Properties: map[string]string{
 		"group.initial.rebalance.delay.ms":   "3000",
 		"group.coordinator.append.linger.ms": "10", // in place of replication
@@ -68,6 +73,10 @@ func guards(ctx context.Context, e *env) (err error) {
 	}
 	defer r.daemons.Close()
 	defer r.keepLogs()
+	return measure(r)
+}
+
+func (r *guardRun) measureGuards(ctx context.Context) (err error) {
 	for _, step := range []func(context.Context) error{r.start, r.start, r.idle, r.elect, r.stop} {
 		if r.leader, err = r.daemons.Leader(ctx); err != nil {
 			return err
@@ -79,8 +88,8 @@ func guards(ctx context.Context, e *env) (err error) {
 			return err
 		}
 	}
-	e.table.addCondition("… warnings of members or commits on Kafka, where there were none", r.logged("members on the daemon and on Kafka")+r.logged("mirror of a running group has stopped"), 0)
-	e.table.note("Guard members: three daemons beside one broker, whose initial rebalance delay is 3 s and which needs 10 ms for a write.")
+	r.table.addCondition("… warnings of members or commits on Kafka, where there were none", r.logged("members on the daemon and on Kafka")+r.logged("mirror of a running group has stopped"), 0)
+	r.table.note("Guard members: three daemons beside one broker, whose initial rebalance delay is 3 s and which needs 10 ms for a write.")
 	return nil
 }
 

@@ -25,7 +25,7 @@ func main() {
 	out := flag.String("out", "", "also write the table to this file")
 	var o options
 	flag.BoolVar(&o.quick, "quick", false, "short runs, to try the benchmark itself: the figures mean nothing")
-	flag.IntVar(&o.shrink, "shrink", 1, "divide the topics, caches and durations of the rows of views by this, from 1 to 10")
+	flag.IntVar(&o.shrink, "shrink", 1, "divide the topics, caches and durations of the rows of views, and the groups of the mirror, by this, from 1 to 10")
 	flag.StringVar(&o.trace, "trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
 	flag.BoolVar(&o.acls, "acls", false, "give the shared broker an authorizer, so that the daemon checks the rights of each client")
 	flag.StringVar(&o.binary, "daemon", "", "measure this binary, not one built from the source")
@@ -120,6 +120,7 @@ var measurements = slices.Concat([]measurement{
 	{"security", security},
 	{"restart", restart},
 	{"guards", guards},
+	{"mirror", mirror},
 	{"soak", soak},
 	// These come last, as they leave Kafka with many partitions.
 	{"consumer", consumerProtocol},
