@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// settingsFile caches the brokers' group settings. Without it, a start while Kafka is down would refuse members and expire offsets.
+	// settingsFile caches the brokers' group settings. Without it, a start while Kafka is down would refuse members.
 	settingsFile = "broker-settings.json"
 
 	settingsInterval = time.Minute
@@ -132,14 +132,15 @@ func settingFindings(ctx context.Context, client *kgo.Client, cfg *Config) (find
 		return []gateway.Finding{{Text: fmt.Sprintf("Cannot read the brokers' group settings: %v.", err)}}
 	default:
 		return []gateway.Finding{{Text: "The brokers hide their group settings, or the daemon's user lacks DESCRIBE_CONFIGS on the cluster. " +
-			"If they allow more than Kafka's defaults, as in offsets.retention.minutes, give the daemon the same values."}}
+			"If they allow more than Kafka's defaults, give the daemon the same values. Its offsets do not expire unless you set offsets.retention.minutes."}}
 	}
 	own := setting.OfBrokers(&cfg.Group)
 	for i, s := range setting.OfBrokers(cfg.groupBeside(brokers)) {
 		switch ours, theirs := s.Value.String(), strings.Join(brokers[s.Key], " or "); {
+		case theirs == "":
 		case ours != own[i].Value.String():
 			findings = append(findings, gateway.Finding{OK: true, Text: fmt.Sprintf("The daemon follows the brokers' %s of %s.", s.Key, ours)})
-		case theirs != "" && !strings.EqualFold(theirs, ours):
+		case !strings.EqualFold(theirs, ours):
 			findings = append(findings, gateway.Finding{Text: fmt.Sprintf("%s is %s on the brokers, and %s on the daemon.", s.Key, theirs, ours)})
 		}
 	}

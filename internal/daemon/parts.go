@@ -26,7 +26,7 @@ const shard = 0 // of the one Raft group that there is
 
 // openStore starts the loop and opens the log that feeds it.
 func (p *process) openStore(ctx context.Context, registry *registry, clusterID string) error {
-	groups := p.cfg.Group
+	groups := *p.cfg.groupBeside(nil) // until the brokers' settings are known
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	groups.TopicOfView = func(name string) string {

@@ -29,7 +29,7 @@ func OfBrokers(g *group.Config) []Setting {
 const maxRetentionMinutes = 100 * 365 * 24 * 60
 
 // Follow sets each followed setting of g to the most generous of own's value and the brokers'. One that is among the given keys, or is
-// not the default, keeps own's value.
+// not the default, keeps own's value. Otherwise offsets do not expire while the brokers' retention is unknown: it may be any.
 func Follow(g *group.Config, own group.Config, given []string, brokers map[string][]string) {
 	owns, defaults := Group(&own), Group(new(group.DefaultConfig()))
 	for i, s := range Group(g) {
@@ -44,8 +44,8 @@ func Follow(g *group.Config, own group.Config, given []string, brokers map[strin
 					best = max(n, 1)
 				}
 			}
-			if s.Key == "offsets.retention.minutes" {
-				best = min(best, maxRetentionMinutes)
+			if s.Key == "offsets.retention.minutes" && (len(brokers[s.Key]) == 0 || best > maxRetentionMinutes) {
+				best = maxRetentionMinutes
 			}
 			text = strconv.FormatInt(best, 10)
 		}

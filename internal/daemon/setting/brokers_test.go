@@ -18,6 +18,15 @@ func TestFollowTakesOnlyMoreGenerousValuesOfUnsetSettings(t *testing.T) {
 	})
 	want.MinSessionTimeout, want.OffsetsRetention = time.Millisecond, maxRetentionMinutes*time.Minute
 	require.Equal(t, want, g)
-	Follow(&g, own, nil, nil)
+	Follow(&g, own, nil, map[string][]string{"offsets.retention.minutes": {"60"}})
 	require.Equal(t, own, g)
+}
+
+func TestOffsetsDoNotExpireWhileTheBrokersRetentionIsUnknown(t *testing.T) {
+	own := group.DefaultConfig()
+	g := own
+	Follow(&g, own, nil, nil)
+	require.Equal(t, maxRetentionMinutes*time.Minute, g.OffsetsRetention)
+	Follow(&g, own, []string{"offsets.retention.minutes"}, nil)
+	require.Equal(t, own, g, "the operator has chosen the default")
 }
