@@ -35,12 +35,19 @@ type LinkTerms struct {
 	CopiedCommit int64
 	// RetainedSince is a time before which Kafka's retention of the mirror's offsets has not begun, in Unix milliseconds; 0: not known.
 	RetainedSince int64
+	// Confirmed is when the mirror last compared the link's offsets with both sides, in Unix milliseconds; 0: not known. The group had
+	// reached them by then, and Kafka had deleted none. It takes the stored place of CopiedCommit, so it is 0 with ClaimNone.
+	Confirmed int64 `json:",omitzero"`
 }
 
 // appendLinkTerms encodes terms like a topic without partitions, whose name begins with a zero byte. Earlier releases ignore such a
 // topic; a new kind of record for each group would prevent a downgrade.
 func appendLinkTerms(dst []byte, t LinkTerms) []byte {
-	name := codec.AppendVarint(codec.AppendVarint([]byte{0, byte(t.Claim)}, t.CopiedCommit), t.RetainedSince)
+	claimTime := t.Confirmed
+	if t.Claim == ClaimNone {
+		claimTime = t.CopiedCommit
+	}
+	name := codec.AppendVarint(codec.AppendVarint([]byte{0, byte(t.Claim)}, claimTime), t.RetainedSince)
 	return append(codec.AppendString(dst, string(name)), 0)
 }
 
@@ -49,7 +56,10 @@ func cutLinkTerms(src []byte) (LinkTerms, []byte) {
 	r := codec.Reader{Src: src}
 	r.Byte() // the length of the name and its zero byte, which the comparison checks
 	r.Byte()
-	t := LinkTerms{Claim: Claim(r.Byte()), CopiedCommit: r.Varint(), RetainedSince: r.Varint()}
+	t := LinkTerms{Claim: Claim(r.Byte()), Confirmed: r.Varint(), RetainedSince: r.Varint()}
+	if t.Claim == ClaimNone {
+		t.CopiedCommit, t.Confirmed = t.Confirmed, 0
+	}
 	if rest, ok := bytes.CutPrefix(src, appendLinkTerms(nil, t)); ok && t != (LinkTerms{}) {
 		return t, rest
 	}

@@ -54,3 +54,11 @@ func TestChangedGroups(t *testing.T) {
 	names, _ = st.Changed(0)
 	require.Empty(t, names)
 }
+
+func TestTheTermsOfEachClaimKeepTheirTime(t *testing.T) {
+	for _, terms := range []LinkTerms{{Claim: ClaimNone, CopiedCommit: 5, RetainedSince: 3}, {Claim: ClaimFull, Confirmed: 5, RetainedSince: 3}} {
+		decoded, rest := cutLinkTerms(appendLinkTerms(nil, terms))
+		require.Equal(t, terms, decoded)
+		require.Empty(t, rest)
+	}
+}

@@ -155,12 +155,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 			j.err = errOvertaken
 		case !j.urgent && m.expired(j, g):
 			j.before = &image.Link{Group: j.Name, Drop: true}
-		case g == nil || !j.writing:
-		case g.Guarded && j.standing < guarded && !m.cfg.AtKafka(j.Name):
-			j.err = errGuardPending
-		case g.Err != nil && (!g.HasMembers || j.standing >= guarded):
-			j.err = g.Err
-		default:
+		case g != nil && j.writing:
 			j.err = m.planJob(ctx, j, g, began)
 		}
 	}
@@ -180,6 +175,14 @@ func (m *Mirror) readFor(ctx context.Context, jobs []*job, names []string) map[s
 
 // planJob sets a job's step. readAt precedes the read of onKafka.
 func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt time.Time) error {
+	switch err := m.followRestore(ctx, j, onKafka); {
+	case err != nil:
+		return err
+	case onKafka.Guarded && j.standing < guarded && !m.cfg.AtKafka(j.Name):
+		return errGuardPending
+	case onKafka.Err != nil && (!onKafka.HasMembers || j.standing >= guarded):
+		return onKafka.Err
+	}
 	own, stopped := j.LinkedGroup, j.standing < guarded && !j.HasMembers && !j.final
 	if stopped && onKafka.Err == nil && m.cfg.Adopts() {
 		gone, err := m.confirmedDeletion(ctx, own, onKafka)
@@ -198,6 +201,7 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 	carryOver(own, covered, j.after)
 	j.renew(onKafka, readAt, m.renewAfter())
 	j.noteRetention(onKafka, readAt)
+	j.noteConfirmed(readAt)
 	if stopped && j.commit != nil {
 		m.warnOfKept(own, j.want, onKafka.Offsets)
 	}

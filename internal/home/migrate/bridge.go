@@ -61,6 +61,7 @@ type Bridge struct {
 	locks      groupLocks
 	queues     queues                          // of looks
 	retentions sync.Map                        // broker id to brokerRetention
+	restores   sync.Map                        // group to restore
 	bothSides  atomic.Pointer[map[string]bool] // never nil
 }
 

@@ -85,6 +85,7 @@ func (b *Bridge) endClaimOnce(ctx context.Context, group string) error {
 	next.Deleted = false
 	carryOver(own, b.covered(own), next)
 	next.Terms.Claim, next.Terms.CopiedCommit = image.ClaimNone, own.LastCommit
+	next.Terms.Confirmed = 0
 	return b.replicateOne(ctx, next)
 }
 

@@ -41,6 +41,26 @@ func (j *job) noteRetention(onKafka *Group, now time.Time) {
 	}
 }
 
+// noteConfirmed sets [image.LinkTerms.Confirmed] in a step's links. now precedes the read of Kafka's group. A commit that repeats an offset
+// is worth a record only in a group without members, since Kafka refuses to delete any other.
+func (j *job) noteConfirmed(now time.Time) {
+	if j.before == nil || !j.before.Mirrored {
+		return
+	}
+	if j.commit == nil && sameLink(j.Link, j.before) && (j.HasMembers || j.LastCommit <= j.before.Terms.Confirmed) {
+		return
+	}
+	confirm(j.before, now)
+	confirm(j.after, now)
+}
+
+// confirm sets [image.LinkTerms.Confirmed] in a link, which may be nil.
+func confirm(l *image.Link, now time.Time) {
+	if l != nil && l.Terms.Claim != image.ClaimNone {
+		l.Terms.Confirmed = now.UnixMilli()
+	}
+}
+
 // deletedAtKafka returns the offsets of an empty group that a client has deleted on Kafka. It calls retention only if any are missing.
 func deletedAtKafka(own *coordinator.LinkedGroup, onKafka Offsets, now time.Time, retention func() time.Duration) Offsets {
 	l := own.Link
@@ -88,8 +108,10 @@ func (b *Bridge) lockAndFollowDeletion(ctx context.Context, own *coordinator.Lin
 // followDeletion deletes the offsets of confirmedDeletion, which outdates own. The caller holds the group's lock, because a stale link does
 // not keep the deletion from applying. The group would then take the mirror's write back from Kafka, without the progress of its lanes.
 func (b *Bridge) followDeletion(ctx context.Context, own *coordinator.LinkedGroup, gone Offsets) error {
-	// As an expiry, the record spares later commits and is not mirrored.
-	deletion := &image.OffsetDelete{Group: own.Name, Topics: gone.partitionSets(), Expired: true, Before: own.LastCommit}
+	// As an expiry, the record is not mirrored, and spares the commits that may have followed the deletion, even if they repeat the offset.
+	terms := own.Link.Terms
+	before := min(own.LastCommit, max(terms.Confirmed, terms.CopiedCommit, terms.RetainedSince))
+	deletion := &image.OffsetDelete{Group: own.Name, Topics: gone.partitionSets(), Expired: true, Before: before}
 	linked, next := partitionsOf(own.Link), successor(own.Name, own.Link)
 	for p := range gone {
 		delete(linked, p)

@@ -15,10 +15,12 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -61,9 +63,13 @@ func newLeader(t *testing.T, partitions int32) *leader {
 	loop.Attach(&instantLog{loop: loop})
 	t.Cleanup(loop.Close)
 	loop.Lead(1)
+	brokers := source.New(directory, source.Config{Log: zap.NewNop()})
+	t.Cleanup(brokers.Close)
+	logs := watch.New(brokers)
+	t.Cleanup(logs.Close)
 	yes := func() bool { return true }
 	l.Mirror = New(Config{
-		Directory: directory, Clock: coordinator.SystemClock{}, Adopts: yes, Mirrors: func() bool { return false }, FollowsAll: yes,
+		Directory: directory, Watch: logs, Clock: coordinator.SystemClock{}, Adopts: yes, Mirrors: func() bool { return false }, FollowsAll: yes,
 		Follows: func(string) bool { return true }, AtKafka: func(string) bool { return false }, Retention: func() time.Duration { return time.Hour },
 		Interval: time.Second, Metrics: l.registry, Logger: zap.NewNop(),
 	}).Mirror(loop)

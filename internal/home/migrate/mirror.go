@@ -179,6 +179,7 @@ func (m *Mirror) reset() {
 	m.skips.Store(0)
 	m.stopped.Clear()
 	m.failures.Clear()
+	m.restores.Clear()
 	clear(m.unused)
 	clear(m.parked)
 }

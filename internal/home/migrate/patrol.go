@@ -110,7 +110,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 	var links []image.Record
 	for i := range groups {
 		switch g, theirs := standings[outdated[i]], onKafka[outdated[i]]; {
-		case groups[i].Link != g.Link:
+		case groups[i].Link != g.Link, g.HasMembers && b.mayBeRestored(limited, &groups[i], theirs.Offsets):
 		case theirs.HasMembers && !g.HasMembers:
 			links = append(links, runningOnKafka(&groups[i], theirs.Offsets))
 		default:

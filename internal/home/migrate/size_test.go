@@ -143,8 +143,6 @@ func TestIdleOffsetsAreOnlyRenewed(t *testing.T) {
 		require.NoError(t, l.client().deleteGroup(t.Context(), "g"))
 		l.backlog.compare(time.Now(), "g")
 		l.Flush(t.Context())
-		own, err := l.linked(t.Context(), "g")
-		require.NoError(t, err)
-		require.Empty(t, ownOffsets(own))
+		require.Empty(t, l.stored("g"))
 	})
 }
