@@ -77,7 +77,7 @@ func (l *leader) step() {
 
 // loseRace leaves the guard member beside a pod that has got the partitions just before it.
 func (l *leader) loseRace() {
-	if l.machine.HoldsOff() { // the group is unguarded for a round trip while a new guard member replaces the old one
+	if l.machine.HoldsOff() || l.machine.step == guardReplace { // the group is unguarded for a round trip while a new guard member replaces the old one
 		l.exposed = l.now
 	}
 	if !l.record.Phase.AtKafka() { // the mirror overwrites the commits of a pod that leaves before the leader has seen it
@@ -94,6 +94,10 @@ func (l *leader) decide(result *Result) {
 		Record: l.record, Enabled: !l.disabled, Selected: !l.unselected, Mirrored: l.mirrored,
 		Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true,
 		Joining: l.now.Sub(l.joining) < 2*time.Second, Staged: len(l.daemon.staged) > 0,
+	}
+	v.Guard.Unfit, v.Scaled = l.unfit && l.guard.Held, l.scaled
+	if l.scaled {
+		v.Own.Bound = "it is scaled"
 	}
 	l.decided = l.record
 	l.action = l.machine.Next(l.now, &v, result)
@@ -191,12 +195,15 @@ func (l *leader) join() Outcome {
 	}
 	l.kafka.remove(func(*member) bool { return true })
 	l.guard, l.guardUntil = Guard{}, l.now.Add(l.guardSession)
+	l.unfit = false
 	return l.renew()
 }
 
 func (l *leader) write() Outcome {
 	foreign := l.kafka.offsets != l.linked && l.kafka.offsets != l.daemon.offsets
 	switch {
+	case l.scaled:
+		return OK
 	case l.guard.Held != l.guardAtKafka():
 		return Failed
 	case !l.guard.Held && (foreign || len(l.kafka.members) > 0):

@@ -51,6 +51,9 @@ type world struct {
 	disabled, unselected, mirrored bool
 	denied                         []Op
 
+	unfit  bool // the guard member has another topology than the pods
+	scaled bool
+
 	nextFault func(Op) fault
 	mayRepeat bool      // a pod was killed, or the daemons were cut off
 	exposed   time.Time // when Kafka last was unreachable or denied the join, and had no guard member
@@ -338,6 +341,10 @@ func TestRandomRollouts(t *testing.T) {
 // disturb kills pods and cuts the daemons off only if rough. Otherwise no record may repeat.
 func (w *world) disturb(rough bool) {
 	w.stopPod(w.podIn(slots))
+	if w.kind.bound && w.rand.IntN(4) == 0 {
+		[]func(){w.changeTopology, w.scaleAndExport}[w.rand.IntN(2)]()
+		return
+	}
 	switch n := w.rand.IntN(10); {
 	case n < 4:
 		for slot := range slots {

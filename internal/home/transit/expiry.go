@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 )
 
 // Expires reports whether a daemon that has had no leader for so long must revoke the partitions of guarded groups, given the guard
@@ -23,6 +25,10 @@ func (c *Conn) expire(homes Homes, route Route, msg kmsg.Request) (kmsg.Response
 	case *kmsg.JoinGroupRequest:
 		if req.MemberID != "" {
 			return refuseJoin(req, kerr.UnknownMemberID.Code), nil
+		}
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		if req.MemberEpoch > 0 {
+			return streamsproto.Refusal(req.Version, kerr.UnknownMemberID.Code, "the daemons have no leader, and the group may start on Kafka"), nil
 		}
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		if req.MemberEpoch > 0 { // not fenced, for the sake of static members

@@ -18,6 +18,8 @@ func TestMembersLoseTheirPartitionsBeforeTheGuardMemberExpires(t *testing.T) {
 	require.Equal(t, kerr.UnknownMemberID.Code, r.join("cooperative-sticky", 0).ErrorCode)
 	resp := r.serve(&kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1, RebalanceTimeoutMillis: -1})
 	require.Equal(t, new(kmsg.ConsumerGroupHeartbeatResponseAssignment), resp.(*kmsg.ConsumerGroupHeartbeatResponse).Assignment)
+	resp = r.serve(&kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1})
+	require.Equal(t, kerr.UnknownMemberID.Code, resp.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode)
 
 	r.route = guarded
 	require.NoError(t, r.consumerHeartbeat(1, nil))
