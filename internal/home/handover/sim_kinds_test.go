@@ -11,7 +11,7 @@ import (
 
 // runsGuarded reports whether the group runs on the daemon, and only there.
 func (w *world) runsGuarded() bool {
-	return w.record.Phase == home.Guarded && w.leader != nil && w.leader.guard.Held && !w.cut() && len(w.kafka.members) == 0 && len(w.daemon.members) > 0
+	return w.record.Phase == home.Guarded && w.leader != nil && w.leader.guard.Held && !w.cut() && len(w.kafka.members) == 0 && w.holders(&w.daemon) > 0
 }
 
 // changeTopology stands for a release whose instances the guard member no longer fits.
