@@ -20,6 +20,7 @@ type laneKind interface {
 	Inspected(accessChanged bool)
 	BacklogsFound(results []event.Backlog)
 	DescribeLanes(d *event.LaneDescription)
+	LanesLevelled(pi *image.PartitionImage) bool
 	LaneResumed(topic string, id image.TopicID, l lane.Lane)
 }
 

@@ -36,7 +36,7 @@ func (m *Machine) release(ev event.Release) {
 	if im != nil {
 		empty = empty && len(im.Members) == 0
 		r.OpenTxns = len(im.Staged)
-		r.Merged = empty || m.laneKindOf(name) == nil || !awaitsMerge(im)
+		r.Merged = empty || m.laneKindOf(name) == nil || !awaitsMerge(im, m.laneKindOf(name))
 	}
 	if g != nil && g.id == classicKind && !empty && g.State != kind.StateStable {
 		r.Merged = false
@@ -59,11 +59,11 @@ func (m *Machine) release(ev event.Release) {
 	m.leader.Reply(ev.Req, r)
 }
 
-// awaitsMerge reports whether members read lanes that a return merges.
-func awaitsMerge(im *image.Group) bool {
+// awaitsMerge reports whether members read lanes that a return has yet to merge, or to level.
+func awaitsMerge(im *image.Group, k laneKind) bool {
 	subscribed := im.Subscribed()
 	return slices.ContainsFunc(im.SplitPartitions(), func(pi *image.PartitionImage) bool {
-		return !pi.HasParks() && (subscribed.Unknown || subscribed.Has(pi.Topic))
+		return !pi.HasParks() && !k.LanesLevelled(pi) && (subscribed.Unknown || subscribed.Has(pi.Topic))
 	})
 }
 

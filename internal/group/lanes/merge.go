@@ -69,13 +69,14 @@ type merger struct {
 	revocationRepeats bool
 }
 
-// phase is how far a [merge] has come. It only rises, except that a [levelling] may go back from revoking to holding.
+// phase is how far a [merge] has come. It only rises, except that a [levelling] may go back.
 type phase uint8
 
 const (
 	estimating phase = iota // the holds are at an estimate of the log end; see [merger.raiseHoldsToLogEnd]
 	holding                 // the members keep their lanes, and process the records below the holds
 	revoking                // no lane is granted; once all are released, a lookup shows whether they are level
+	levelled                // they are, and stay apart and without owners; see [merger.keepsLanes]
 	decided                 // the changes that make the partitions whole are queued until the image has them
 )
 
@@ -211,6 +212,12 @@ func (mg *merger) raiseSlack(m *merge) {
 }
 
 func (mg *merger) continueMerge(m *merge, cp *copartitioned) {
+	if m.phase == levelled {
+		if mg.keepsLanes(m) && !mg.holdsLanes(m.keys) {
+			return
+		}
+		m.phase = revoking
+	}
 	revoked := m.revokes()
 	// While an ordinary merge is holding, its slack must not grow: the end time of its holds was computed from it.
 	if revoked || m.level != nil {
@@ -267,6 +274,8 @@ func (mg *merger) awaitRelease(m *merge, cp *copartitioned) {
 		m.resumeLevelling(mg.leader.Now)
 	case m.level != nil && m.phase != decided && !level && !m.level.inexact:
 		mg.endTrial(m, cp)
+	case mg.keepsLanes(m):
+		mg.levelApart(m, level)
 	case known && level || cp.mustMerge != "":
 		mg.completeMerge(m, cp)
 	case known:

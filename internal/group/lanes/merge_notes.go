@@ -114,7 +114,7 @@ func (mg *merger) describeLevelling(d *event.LaneDescription) {
 	}
 	for _, key := range layout.SortedKeys(mg.merges) {
 		m := mg.merges[key]
-		if m.level == nil || key != m.keys[0] || !mg.group.Image.IsRange() {
+		if m.level == nil || m.phase == levelled || key != m.keys[0] || !mg.group.Image.IsRange() {
 			continue
 		}
 		note := mg.levellingNote(m)

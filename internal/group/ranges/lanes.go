@@ -73,6 +73,11 @@ func (g *Group) LaneResumed(topic string, id image.TopicID, l lane.Lane) {
 // DescribeLanes adds the reasons why lanes are withheld, or not merged.
 func (g *Group) DescribeLanes(d *event.LaneDescription) { g.lanes.Describe(d) }
 
+// LanesLevelled reports whether the lanes of a partition are ready for a return without a merge.
+func (g *Group) LanesLevelled(pi *image.PartitionImage) bool {
+	return g.lanes.Levelled(layout.KeyOf(pi))
+}
+
 func (g *Group) hasLanes(key layout.Key) bool {
 	pi := g.partitionOf(key)
 	return pi != nil && pi.Lanes != nil

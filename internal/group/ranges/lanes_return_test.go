@@ -1,6 +1,7 @@
 package ranges_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -54,17 +55,50 @@ func behind(t *testing.T, pause time.Duration) *laneWorld {
 }
 
 func TestReturnMergesLanesAndCanBeCalledOff(t *testing.T) {
-	for _, mode := range []lane.Mode{lane.On, lane.NoMerge} {
-		w := splitWorld(t, 4)
-		w.setMode(mode)
-		require.Zero(t, w.mergeForReturn())
-		w.run(20 * time.Second)
-		w.requireWhole()
-		w.returnStep(event.ReleaseOff)
-		w.run(10 * time.Second)
-		require.Equal(t, 4, w.working())
-		require.Zero(t, w.finish())
-	}
+	w := splitWorld(t, 4)
+	require.Zero(t, w.mergeForReturn())
+	w.run(20 * time.Second)
+	w.requireWhole()
+	w.returnStep(event.ReleaseOff)
+	w.run(10 * time.Second)
+	require.Equal(t, 4, w.working())
+	require.Zero(t, w.finish())
+}
+
+func TestAReturnThatIsCalledOffLeavesUnmergedLanesAsTheyWere(t *testing.T) {
+	w := behind(t, 2*time.Second)
+	w.setMode(lane.NoMerge)
+	cut := slices.Collect(w.part(0).Cut())
+	require.Zero(t, w.mergeForReturn())
+	w.run(time.Minute) // other partitions may take so long
+	require.True(t, w.returnStep(event.ReleaseMerge).Merged)
+	require.Zero(t, w.part(0).Spread(), "Kafka's one offset would repeat records")
+	w.returnStep(event.ReleaseOff)
+	w.run(10 * time.Second)
+	require.Equal(t, cut, slices.Collect(w.part(0).Cut()))
+	require.Zero(t, w.noticed(event.LanesMerged))
+	require.Equal(t, 4, w.working())
+	w.batchTime = 0
+	require.Zero(t, w.finish())
+}
+
+func TestUnmergedLanesReturnWithoutRepeats(t *testing.T) {
+	w := behind(t, 2*time.Second)
+	w.setMode(lane.NoMerge)
+	require.Zero(t, w.mergeForReturn())
+	require.Zero(t, w.closeForReturn().Repeated)
+	require.NotContains(t, w.processed[:w.committed(0)], 0)
+	require.NotContains(t, w.processed[w.committed(0):], 1)
+}
+
+func TestLevelledLanesMergeOnceTheOperatorAllowsIt(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.setMode(lane.NoMerge)
+	w.mergeForReturn()
+	w.setMode(lane.Off)
+	w.run(20 * time.Second)
+	w.requireWhole()
+	require.Zero(t, w.finish())
 }
 
 func TestReturnLevelsLanesInABacklog(t *testing.T) {
