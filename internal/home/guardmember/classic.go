@@ -3,14 +3,13 @@ package guardmember
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/coordinatord/coordinatord/internal/await"
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -43,16 +42,13 @@ func (s *session) joinClassic(ctx context.Context, remove []Member) error {
 }
 
 func (s *session) removeOnceJoined(ctx context.Context, remove []Member) error {
-	for len(remove) > 0 && await.Sleep(ctx, pollInterval) {
-		g, err := s.pool.Describe(ctx, s.group)
-		if err != nil {
-			return err
-		}
-		if _, joined := g.member(s.MemberID); joined {
-			return s.pool.remove(ctx, s.group, remove)
-		}
+	if len(remove) == 0 {
+		return nil
 	}
-	return ctx.Err()
+	if err := s.awaitListed(ctx); err != nil {
+		return err
+	}
+	return s.pool.remove(ctx, s.group, remove)
 }
 
 // withConnection calls f with a connection of its own to the coordinator.
@@ -79,15 +75,6 @@ func (s *session) requestID(ctx context.Context, conn kmsg.Requestor) (*kmsg.Joi
 	return resp, err
 }
 
-func (s *session) allPartitions() (sets []consumerproto.PartitionSet) {
-	for _, t := range s.topics {
-		if t.partitions > 0 {
-			sets = append(sets, consumerproto.PartitionSet{Topic: t.name, Partitions: numbersBelow(t.partitions)})
-		}
-	}
-	return sets
-}
-
 func (s *session) joinRequest() *kmsg.JoinGroupRequest {
 	req := &kmsg.JoinGroupRequest{
 		Group: s.group, MemberID: s.MemberID, ProtocolType: s.dialect.protocolType(),
@@ -103,7 +90,9 @@ func (s *session) joinRequest() *kmsg.JoinGroupRequest {
 // joinAsLeader begins the next generation.
 func (s *session) joinAsLeader(ctx context.Context, conn kmsg.Requestor) (*kmsg.JoinGroupResponse, error) {
 	s.previous = s.Generation
+	stop := s.keepLease(ctx)
 	joined, err := s.sendJoin(ctx, conn)
+	stop()
 	s.mustRejoin = s.mustRejoin || err != nil || joined.ErrorCode == 0
 	switch {
 	case err != nil:
@@ -113,15 +102,15 @@ func (s *session) joinAsLeader(ctx context.Context, conn kmsg.Requestor) (*kmsg.
 	case joined.LeaderID != "" && joined.LeaderID != s.MemberID: // a consumer group has no leader
 		return nil, errNotLeader
 	}
-	s.Generation = joined.Generation
-	s.Contested = s.Contested || len(joined.Members) != 1
+	s.Generation, s.converted = joined.Generation, joined.LeaderID == ""
 	return joined, nil
 }
 
-// rebalance joins, and as the leader assigns all partitions to itself.
+// rebalance joins, and as the leader assigns the partitions.
 func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 	joined, err := s.joinAsLeader(ctx, conn)
-	if err == nil && !s.Contested && s.announced() != noGeneration && s.announced()+1 != s.Generation { // see resume.go
+	s.releases = false
+	if err == nil && len(joined.Members) == 1 && s.announced() != noGeneration && s.announced()+1 != s.Generation { // see resume.go
 		joined, err = s.joinAsLeader(ctx, conn)
 	}
 	if err != nil {
@@ -131,6 +120,8 @@ func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 		if err := s.sync(ctx, conn, joined); err != nil {
 			return err
 		}
+	} else {
+		s.Contested = true
 	}
 	s.mustRejoin, s.outdated = false, false
 	s.mayBeReloaded = false
@@ -139,18 +130,26 @@ func (s *session) rebalance(ctx context.Context, conn kmsg.Requestor) error {
 
 func (s *session) sync(ctx context.Context, conn kmsg.Requestor, joined *kmsg.JoinGroupResponse) error {
 	req := kmsg.SyncGroupRequest{Group: s.group, MemberID: s.MemberID, Generation: s.Generation, ProtocolType: new(s.dialect.protocolType()), Protocol: joined.Protocol}
-	for _, m := range joined.Members {
-		assignment := s.dialect.emptyAssignment(m.ProtocolMetadata)
-		if m.MemberID == s.MemberID {
-			assignment = consumerproto.EncodeAssignment(s.allPartitions())
-		}
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: assignment})
+	if !s.converted {
+		req.GroupAssignment = s.assignments(ctx, joined)
 	}
 	synced, err := req.RequestWith(ctx, conn)
-	if err != nil || synced.ErrorCode == kerr.RebalanceInProgress.Code {
+	switch {
+	case err != nil, synced.ErrorCode == kerr.RebalanceInProgress.Code:
 		return err
+	case synced.ErrorCode != 0:
+		return kerr.ErrorForCode(synced.ErrorCode)
 	}
-	return kerr.ErrorForCode(synced.ErrorCode)
+	granted := inAssignment(synced.MemberAssignment)
+	s.assigned = make(assigned)
+	for _, t := range s.topics {
+		s.assigned[t.id] = slices.Sorted(slices.Values(granted(t)))
+	}
+	if s.converted {
+		err = s.followConverted(ctx)
+	}
+	s.hold(granted)
+	return err
 }
 
 func (s *session) beatClassic(ctx context.Context) error {
@@ -159,16 +158,41 @@ func (s *session) beatClassic(ctx context.Context) error {
 			s.mayBeReloaded = true
 			return err
 		}
-		if s.mayBeReloaded && !s.outdated && !s.Contested {
-			if err := s.checkAssignors(ctx); err != nil {
-				return err
-			}
-		}
-		if !s.outdated || s.Contested {
-			return nil
+		if due, err := s.rejoinIsDue(ctx); err != nil || !due {
+			return err
 		}
 	}
-	return s.withConnection(ctx, prompt, func(conn *kafka.BareConn) error { return s.rebalance(ctx, conn.As(ClientID)) })
+	return s.withConnection(ctx, prompt, func(conn *kafka.BareConn) error {
+		err := s.rebalance(ctx, conn.As(ClientID))
+		// A join between its own and its sync has erased its assignment, so a conversion of the group would free its partitions.
+		if err == nil && s.rebalancing && !s.converted && !s.mayFollow && !s.holdsRebalance() {
+			err = s.rebalance(ctx, conn.As(ClientID))
+		}
+		return err
+	})
+}
+
+// rejoinIsDue follows a heartbeat.
+func (s *session) rejoinIsDue(ctx context.Context) (due bool, err error) {
+	if s.converted && (s.Contested || s.revoking || s.rebalancing || s.outdated) {
+		if err := s.followConverted(ctx); err != nil {
+			return false, err
+		}
+	}
+	if s.mayFollow {
+		if err := s.checkLeader(ctx); err != nil || s.mayFollow {
+			return false, err
+		}
+	}
+	switch {
+	case s.holdsRebalance() && !s.rebalancing && !s.converted && s.admitsVisitors():
+		return false, s.beginRebalance(ctx)
+	case s.holdsRebalance():
+		return false, nil
+	case s.mayBeReloaded && !s.outdated && !s.rebalancing:
+		err = s.checkAssignors(ctx)
+	}
+	return s.outdated || s.rebalancing, err
 }
 
 // probeGenerations sends a heartbeat, and further ones if the generation has risen, as it does when Kafka makes a consumer group classic
@@ -176,6 +200,7 @@ func (s *session) beatClassic(ctx context.Context) error {
 func (s *session) probeGenerations(ctx context.Context) error {
 	for ahead := range int32(maxProbes) {
 		if err := s.heartbeatClassic(ctx, s.Generation+ahead); !errors.Is(err, kerr.IllegalGeneration) {
+			s.mayFollow = s.mayFollow || err == nil && ahead > 0 && s.published.Load() != nil
 			return err
 		}
 	}
@@ -189,11 +214,11 @@ func (s *session) heartbeatClassic(ctx context.Context, generation int32) error 
 	switch {
 	case err != nil:
 		return err
-	case resp.ErrorCode == kerr.RebalanceInProgress.Code:
-		s.Contested = true
-	case resp.ErrorCode != 0:
+	case resp.ErrorCode != 0 && resp.ErrorCode != kerr.RebalanceInProgress.Code:
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
+	s.rebalancing = resp.ErrorCode != 0
+	s.Contested = s.Contested || s.rebalancing && !s.admitsVisitors()
 	s.Generation = generation
 	s.renew(sent)
 	return nil

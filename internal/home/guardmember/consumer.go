@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -17,8 +16,8 @@ import (
 
 // A classic guard member would do for any group only where the brokers' group.consumer.migration.policy allows upgrades.
 
-// assignment is the number of a member's partitions, by topic id.
-type assignment map[[16]byte]int
+// assigned has a member's partitions, ascending, by topic id.
+type assigned map[[16]byte][]int32
 
 // joinConsumer removes the members first, because Kafka computes the first target of an empty group without delay.
 func (s *session) joinConsumer(ctx context.Context, remove []Member) error {
@@ -33,10 +32,13 @@ func (s *session) joinConsumer(ctx context.Context, remove []Member) error {
 	for {
 		switch err := s.beatConsumer(ctx); {
 		case errors.Is(err, kerr.UnsupportedVersion), errors.Is(err, kerr.GroupIDNotFound) && s.Generation == 0:
+			if s.besideVisitors { // the brokers' group.consumer.migration.policy may forbid the conversion
+				return ErrBesideVisitors
+			}
 			return s.fallBack(ctx)
 		case err != nil:
 			return err
-		case s.Contested || !slices.ContainsFunc(s.topics, func(t topic) bool { return s.assigned[t.id] < int(t.partitions) }):
+		case s.Contested || !slices.ContainsFunc(s.topics, func(t topic) bool { return len(s.assigned[t.id]) < int(t.partitions) }):
 			return nil
 		case !await.Sleep(ctx, pollInterval):
 			return ctx.Err()
@@ -83,33 +85,44 @@ func (s *session) readTimeout(ctx context.Context, name string) {
 }
 
 func (s *session) beatConsumer(ctx context.Context) error {
-	assigned, err := s.heartbeatConsumer(ctx)
+	has, err := s.heartbeatConsumer(ctx)
 	if errors.Is(err, kerr.FencedMemberEpoch) { // a response was lost; a join, as clients send then, would release partitions
 		if err := s.readGroup(ctx); err != nil {
 			return err
 		}
-		assigned, err = s.heartbeatConsumer(ctx)
+		s.releases = false
+		has, err = s.heartbeatConsumer(ctx)
 	}
-	if err != nil || s.Contested || s.Generation == s.checkedEpoch && maps.Equal(assigned, s.assigned) {
+	// A newcomer raises the epoch or takes partitions, but so does a change of the topics. During a revocation Kafka shows neither.
+	if err != nil || !s.Contested && !s.revoking && s.Generation == s.checkedEpoch && has.equal(s.assigned) {
 		return err
 	}
-	// A newcomer raises the epoch or takes partitions, but so does a change of the topics.
 	if err := s.readGroup(ctx); err != nil {
 		return err
 	}
-	if err := s.lookUpTopics(ctx, s.topicNames()); err != nil {
-		return err
+	if s.Generation != s.checkedEpoch || !has.equal(s.assigned) {
+		s.releases = false // it must follow a description at once
+		if err := s.lookUpTopics(ctx, s.topicNames()); err != nil {
+			return err
+		}
 	}
-	// After a newcomer has left, Kafka still waits for the revocation, and would not show the next one.
-	if slices.ContainsFunc(s.topics, func(t topic) bool { return assigned[t.id] < s.assigned[t.id] }) {
-		s.Contested = true
+	s.assigned, s.checkedEpoch = has, s.Generation
+	s.hold(has.in)
+	if s.releases {
+		_, err = s.heartbeatConsumer(ctx) // the next beat finds the new epoch
+		s.releases = false
 	}
-	s.assigned, s.checkedEpoch = assigned, s.Generation
-	return nil
+	return err
 }
 
-// readGroup takes the member epoch and any newcomer from Kafka's description.
+var errClassic = errors.New("the group is no longer a consumer group")
+
+// readGroup takes the member epoch and the other members from the description of a consumer group.
+//
+// After a reader has left, Kafka still waits for the revocation, and assigns nothing new. So the guard member then releases those
+// partitions, and gets them back in the same request. A reader that has joined since the description would get them instead.
 func (s *session) readGroup(ctx context.Context) error {
+	s.releases = false
 	g, err := s.pool.describe(ctx, s.group, expectConsumer)
 	if errors.Is(err, errHiddenTopic) { // the guard member has no such topic
 		s.Contested = true
@@ -119,24 +132,40 @@ func (s *session) readGroup(ctx context.Context) error {
 		return err
 	}
 	m, ok := g.member(s.MemberID)
-	if !ok {
+	switch {
+	case !ok:
 		return ErrLost
+	case !g.Consumer:
+		return errClassic
 	}
 	s.Generation = m.epoch
-	s.Contested = s.Contested || len(g.Members) > 1
+	s.noteOthers(g.others(s.MemberID))
+	s.revoking = m.epoch < g.assignmentEpoch
+	s.releases = s.revoking && !s.Contested && g.State != "Assigning" // the target may still have the reader
 	return nil
 }
 
-// heartbeatConsumer reports all partitions as owned, so that Kafka takes none as released. It sends all fields, for which Kafka returns
-// the assignment.
-func (s *session) heartbeatConsumer(ctx context.Context) (assignment, error) {
+// owned returns the partitions that the guard member reports in a topic: all, so that Kafka takes none as released.
+func (s *session) owned(t topic) []int32 {
+	has := s.assigned[t.id]
+	switch {
+	case s.releases:
+		return has
+	case len(has) > 0: // the broker may know more partitions than the cache
+		return numbersBelow(max(t.partitions, has[len(has)-1]+1))
+	}
+	return numbersBelow(t.partitions)
+}
+
+// heartbeatConsumer sends all fields, for which Kafka returns the assignment.
+func (s *session) heartbeatConsumer(ctx context.Context) (assigned, error) {
 	req := kmsg.ConsumerGroupHeartbeatRequest{
 		Group: s.group, MemberID: s.MemberID, MemberEpoch: s.Generation, RebalanceTimeoutMillis: rebalanceMillis,
-		SubscribedTopicNames: s.topicNames(), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		SubscribedTopicNames: s.topicNames(), ServerAssignor: s.serverAssignor, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 	for _, t := range s.topics {
-		if n := max(t.partitions, int32(s.assigned[t.id])); n > 0 && s.Generation > 0 {
-			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.id, Partitions: numbersBelow(n)})
+		if owned := s.owned(t); len(owned) > 0 && s.Generation > 0 {
+			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.id, Partitions: owned})
 		}
 	}
 	sent := time.Now()
@@ -152,9 +181,9 @@ func (s *session) heartbeatConsumer(ctx context.Context) (assignment, error) {
 	if resp.Assignment == nil {
 		return s.assigned, nil
 	}
-	assigned := make(assignment)
+	has := make(assigned)
 	for _, t := range resp.Assignment.Topics {
-		assigned[t.TopicID] = len(t.Partitions)
+		has[t.TopicID] = slices.Sorted(slices.Values(t.Partitions))
 	}
-	return assigned, nil
+	return has, nil
 }

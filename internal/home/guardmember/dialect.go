@@ -11,8 +11,8 @@ import (
 )
 
 // Kafka refuses a newcomer that shares no protocol with the guard member, and most clients then exit. So the guard member speaks the
-// dialect of the members for which it stands. In all classic dialects it holds off a newcomer by not rejoining. They differ in what a
-// newcomer can read if the guard member does have to rejoin, as after an election:
+// dialect of the members for which it stands. In the classic dialects but that of consumers, it holds off a newcomer by not rejoining.
+// They differ in what a newcomer can read if the guard member does rejoin, as after an election:
 //
 //	members          protocol type  protocols                       the newcomer gets
 //	consumers        consumer       theirs, and the standard ones   no partitions

@@ -26,9 +26,8 @@ type Group struct {
 
 	notClassic bool // DescribeGroups has found it, but with another type
 
-	// Of a streams group:
-	assignmentEpoch int32
-	topology        *topology.Topology // as far as Kafka describes it
+	assignmentEpoch int32              // of a consumer group or a streams group
+	topology        *topology.Topology // of a streams group, as far as Kafka describes it
 }
 
 // Member is a member of a [Group].
@@ -38,14 +37,16 @@ type Member struct {
 	ClientID string
 	Topics   []string // subscribed or assigned, sorted; in a classic group only while it is stable
 	UserData bool     // its assignment has some; likewise
+	HasRegex bool     // the broker matches further topics for it
 
 	guard        bool
 	subscription []byte // in a stable classic group
+	assignment   []byte // likewise
 
 	// Only in a consumer group, but for the epoch in a streams group:
 	consumer bool // it uses the consumer protocol
 	epoch    int32
-	assigned assignment // including the partitions that it has to revoke
+	assigned assigned // including the partitions that it has to revoke
 }
 
 // IsGuard reports whether m is a guard member of this installation. That of another one counts as any member.
@@ -156,7 +157,7 @@ func (p *Pool) describeClassic(ctx context.Context, addr, group string) (Group, 
 		}
 		g.Members = append(g.Members, Member{
 			ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: slices.Sorted(maps.Keys(topics)),
-			UserData: consumerproto.HasUserData(m.MemberAssignment), subscription: m.ProtocolMetadata,
+			UserData: consumerproto.HasUserData(m.MemberAssignment), subscription: m.ProtocolMetadata, assignment: m.MemberAssignment,
 		})
 	}
 	return g, kerr.ErrorForCode(d.ErrorCode)
@@ -179,18 +180,19 @@ func (p *Pool) describeConsumer(ctx context.Context, addr, group string) (Group,
 		return Group{}, errHiddenTopic
 	}
 	d := &resp.Groups[i]
-	g := Group{State: d.State, ProtocolType: consumerproto.Type, Protocol: d.AssignorName, Consumer: true}
+	g := Group{State: d.State, ProtocolType: consumerproto.Type, Protocol: d.AssignorName, Consumer: true, assignmentEpoch: d.AssignmentEpoch}
 	for _, m := range d.Members {
-		topics, assigned := slices.Clone(m.SubscribedTopics), make(assignment)
+		topics, has := slices.Clone(m.SubscribedTopics), make(assigned)
 		for _, t := range m.Assignment.TopicPartitions {
 			if t.Topic != "" { // dev's fake Kafka gives only the id
 				topics = append(topics, t.Topic)
 			}
-			assigned[t.TopicID] = len(t.Partitions)
+			has[t.TopicID] = slices.Sorted(slices.Values(t.Partitions))
 		}
 		g.Members = append(g.Members, Member{
 			ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Topics: sortedSet(topics),
-			consumer: m.MemberType != classicMember, epoch: m.MemberEpoch, assigned: assigned,
+			HasRegex: m.SubscribedTopicRegex != nil && *m.SubscribedTopicRegex != "",
+			consumer: m.MemberType != classicMember, epoch: m.MemberEpoch, assigned: has,
 		})
 	}
 	return g, kerr.ErrorForCode(d.ErrorCode)

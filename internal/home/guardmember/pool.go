@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -26,7 +27,7 @@ const (
 )
 
 var (
-	// ErrNotAlone means that Kafka's group has a member that was not to be removed.
+	// ErrNotAlone means that Kafka's group has a member that was not to be removed, and may read the same topics.
 	ErrNotAlone = errors.New("the group has other members on Kafka")
 	// ErrLost means that Kafka's group has no guard member, so others may have consumed there.
 	ErrLost = errors.New("the guard member is no longer in Kafka's group")
@@ -40,6 +41,8 @@ type Config struct {
 	Files int
 	// Owner must not block. Nil: guard members have no mark.
 	Owner func(group string) Owner
+	// Leaves reports whether a guard member is soon to leave its group to the members that wait. It must not block.
+	Leaves func(group string) bool
 	// Sessions returns session timeouts that Kafka has granted the members of a group.
 	Sessions func(ctx context.Context, group string) []time.Duration
 }
@@ -61,7 +64,7 @@ func (s *Spec) session() time.Duration { return cmp.Or(s.Session, DefaultSession
 // Status is the state of a guard member. It is zero if the pool has none for the group.
 type Status struct {
 	Held      bool          // Kafka has not reported the end of the session
-	Contested bool          // a newcomer has joined at Kafka; it stays set for the session
+	Contested bool          // Kafka's group has a reader of its topics; unless it admits visitors, that stays set for the session
 	Unfit     bool          // the members are now of another kind, whose newcomers Kafka would refuse; [Pool.Join] mends that
 	Until     time.Time     // the lease: the session cannot expire earlier
 	Session   time.Duration // the length of a new lease; it may differ between the guard members of a group
@@ -103,19 +106,20 @@ func (p *Pool) Close() {
 	p.steps.Close()
 }
 
-// Join replaces the given members of Kafka's group, and any earlier guard member, by a new guard member. Without an error that is alone
-// and holds all partitions. After an error, such as [ErrNotAlone], the members may have been removed, and only [Pool.Leave] makes sure
+// Join replaces the given members of Kafka's group, and any earlier guard member, by a new guard member. Without an error that holds
+// all partitions, alone or beside visitors. After an error, such as [ErrNotAlone], the members may have been removed, and only [Pool.Leave] makes sure
 // that no guard member is left.
 func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []string) error {
 	p.stop(group)
-	s, g, err := p.prepare(ctx, group, spec)
+	s, g, err := p.prepare(ctx, group, spec, remove)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(g.Members, func(m Member) bool { return !m.IsGuard() && !slices.Contains(remove, m.ID) }) {
+	others := slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool { return m.IsGuard() || slices.Contains(remove, m.ID) })
+	if slices.ContainsFunc(others, func(m Member) bool { return len(remove) > 0 || !m.Visits(s.own) }) {
 		return ErrNotAlone
 	}
-	if !s.dialect.equal(s.dialect.spokenIn(&g)) { // Kafka would refuse the guard member beside them
+	if len(others) == 0 && !s.dialect.equal(s.dialect.spokenIn(&g)) { // Kafka would refuse the guard member beside them
 		if err := p.removeFrom(ctx, group, &g, g.Members); err != nil {
 			return err
 		}
@@ -126,12 +130,17 @@ func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []strin
 		s.consumer = spec.Consumer && s.dialect == dialect{}
 	}
 	switch {
+	case len(others) > 0:
+		err = s.joinBesideVisitors(ctx, &g)
 	case s.streams:
 		err = s.joinStreams(ctx, g.Members)
 	case s.consumer:
 		err = s.joinConsumer(ctx, g.Members)
 	default:
 		err = s.joinClassic(ctx, g.Members)
+	}
+	if errors.Is(err, errNotLeader) && len(remove) == 0 && s.admitsVisitors() {
+		err = s.joinAfterLeader(ctx)
 	}
 	if err == nil && s.Contested || errors.Is(err, errNotLeader) {
 		err = ErrNotAlone
@@ -143,11 +152,11 @@ func (p *Pool) Join(ctx context.Context, group string, spec Spec, remove []strin
 	return p.start(s)
 }
 
-// Resume continues the session of the guard member that Kafka's group has, or returns [ErrLost]. A newcomer stays without partitions.
-// A guard member that is alone and up to date needs one heartbeat for that, and no rebalance.
+// Resume continues the session of the guard member that Kafka's group has, or returns [ErrLost]. A reader stays without partitions.
+// A guard member that is up to date, and has no reader beside it, needs one heartbeat for that, and no rebalance.
 func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	p.stop(group)
-	s, g, err := p.prepare(ctx, group, spec)
+	s, g, err := p.prepare(ctx, group, spec, nil)
 	if err != nil {
 		return err
 	}
@@ -159,9 +168,15 @@ func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	s.MemberID, s.Generation = m.ID, m.epoch
 	s.consumer, s.assigned = m.consumer, m.assigned
 	s.checkedEpoch = m.epoch
-	s.Contested = len(g.Members) > 1
+	s.converted, s.revoking = g.Consumer && !m.consumer, g.Consumer && m.epoch < g.assignmentEpoch
 	if spoken := s.dialect.spokenIn(&g); !spoken.equal(s.dialect) { // it goes on as it is, until it is replaced
 		s.dialect, s.assignors = spoken, spoken.protocols(slices.Concat(strings.Fields(g.Protocol), spec.Assignors))
+	}
+	s.noteOthers(g.others(m.ID))
+	if g.Consumer {
+		s.hold(m.assigned.in)
+	} else {
+		s.hold(inAssignment(m.assignment))
 	}
 	switch {
 	case g.Streams:
@@ -170,6 +185,7 @@ func (p *Pool) Resume(ctx context.Context, group string, spec Spec) error {
 	case s.consumer:
 		s.readTimeout(ctx, consumerTimeout)
 	case !g.Consumer:
+		_, _ = p.cfg.Directory.RefreshAllowed(ctx, s.visited) // after an error it rejoins
 		s.resumeClassic(&g, m)
 	}
 	err = s.beat(ctx)
@@ -227,6 +243,13 @@ func (p *Pool) Identity(group string) (Identity, bool) {
 func (p *Pool) Update(group string, spec Spec) {
 	if s := p.session(group); s != nil {
 		s.spec.Store(&spec)
+	}
+}
+
+// Hurry makes the next heartbeat of a guard member due now. It never blocks.
+func (p *Pool) Hurry(group string) {
+	if s := p.session(group); s != nil {
+		await.Signal(s.wake)
 	}
 }
 

@@ -31,8 +31,10 @@ func (s *session) subscription() []byte {
 	}
 	const withGeneration = 2
 	subscription := kmsg.ConsumerMemberMetadata{Version: withGeneration, Topics: s.topicNames(), UserData: s.dialect.userData(), Generation: s.announced()}
-	for _, set := range s.allPartitions() {
-		subscription.OwnedPartitions = append(subscription.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition(set))
+	for _, t := range s.topics {
+		if owned := s.owned(t); len(owned) > 0 {
+			subscription.OwnedPartitions = append(subscription.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: t.name, Partitions: owned})
+		}
 	}
 	return subscription.AppendTo(nil)
 }
@@ -58,11 +60,11 @@ func (s *session) previousGeneration(subscription []byte) int32 {
 	return m.Generation
 }
 
-// resumeClassic prepares the first heartbeat. The guard member rejoins unless it is alone in a stable group: Kafka shows no subscription
-// during a rebalance, and only a join tells whether another member has become the leader and has assigned the partitions.
+// resumeClassic prepares the first heartbeat. The guard member rejoins unless the group is stable, and it is alone or beside visitors that
+// have their partitions: Kafka shows no subscription during a rebalance, and only a join tells whether a reader has become the leader.
 func (s *session) resumeClassic(g *Group, own Member) {
 	previous := s.previousGeneration(own.subscription)
-	s.mustRejoin = g.State != "Stable" || len(g.Members) > 1 || previous < 0
+	s.mustRejoin = g.State != "Stable" || previous < 0 || len(g.Members) > 1 && !s.resumeBeside(g, own)
 	if !s.mustRejoin {
 		s.previous, s.Generation = previous, previous+1
 		s.outdated = !bytes.Equal(own.subscription, s.subscription())

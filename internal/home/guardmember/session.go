@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -31,6 +30,7 @@ const (
 type state struct {
 	Status
 	Identity
+	holdings *Holdings // nil: see [Pool.Holdings]
 }
 
 // session is one guard member.
@@ -39,18 +39,25 @@ type session struct {
 	group     string
 	spec      atomic.Pointer[Spec]
 	published atomic.Pointer[state]
-	stop      func() // waits for the goroutine
+	stop      func()        // waits for the goroutine
+	wake      chan struct{} // capacity 1: the next beat is due now
 
 	// Fixed at start:
 	dialect  dialect
 	consumer bool // it uses the consumer protocol
 	streams  bool // it uses the streams protocol
 
+	besideVisitors bool    // it has joined a group that had some
+	serverAssignor *string // nil: the broker's default
+
 	// After start only its goroutine uses the fields below.
 	state
 	timeout  time.Duration
 	topics   []topic // by name
 	topicsAt time.Time
+	own      []string // the names of topics, and those that the daemon's user may not describe
+	visitors []string // their member ids
+	visited  []string // their topics, sorted
 
 	// Of a classic member:
 	assignors  []string // by preference
@@ -59,11 +66,21 @@ type session struct {
 	previous   int32    // the generation before its last join
 
 	mayBeReloaded bool // a coordinator may have loaded the group since that join
+	rebalancing   bool // by the last heartbeat
+	converted     bool // a newcomer has made the group a consumer group
+	mayFollow     bool // Kafka has made it classic again, and may have chosen another leader
+
+	served []topic              // the visitors' topics, as they were last assigned
+	given  map[partition]string // to whom, by member id
+
+	// In a consumer group:
+	assigned assigned // when the group was last checked for newcomers
+	revoking bool     // Kafka waits for it to release partitions
+	releases bool     // its next request does so; see [session.readGroup]
 
 	// Of a member with the consumer protocol or the streams protocol:
-	assigned     assignment // when the group was last checked for newcomers
-	checkedEpoch int32
-	unchecked    bool // its tasks have changed since then, or are about to
+	checkedEpoch int32 // when the group was last checked for newcomers
+	unchecked    bool  // its tasks have changed since then, or are about to
 }
 
 // topic is a subscribed topic. A missing one has no partitions.
@@ -81,10 +98,10 @@ func numbersBelow(n int32) []int32 {
 	return numbers
 }
 
-// prepare returns a session without a member, and Kafka's group. The spec is widened by that group's topics and assignor: the daemon's
-// group may have no members yet.
-func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, Group, error) {
-	s := &session{pool: p, group: group, timeout: spec.session(), dialect: p.dialectOf(&spec)}
+// prepare returns a session without a member, and Kafka's group. The spec is widened by the topics and the assignor of the guard
+// member there, and of the members that are to be removed: the daemon's group may have no members yet.
+func (p *Pool) prepare(ctx context.Context, group string, spec Spec, remove []string) (*session, Group, error) {
+	s := &session{pool: p, group: group, wake: make(chan struct{}, 1), timeout: spec.session(), dialect: p.dialectOf(&spec)}
 	s.spec.Store(new(spec))
 	lookedUp := make(chan error, 1)
 	go func() { lookedUp <- s.followSpec(ctx) }() // Kafka's group seldom has further topics
@@ -95,10 +112,15 @@ func (p *Pool) prepare(ctx context.Context, group string, spec Spec) (*session, 
 	if !s.dialect.equal(s.dialect.spokenIn(&g)) { // the application has been replaced by one of another kind
 		return s, g, nil
 	}
+	shared := false
 	for _, m := range g.Members {
-		spec.Topics = sortedSet(spec.Topics, m.Topics)
+		if m.IsGuard() || slices.Contains(remove, m.ID) {
+			spec.Topics = sortedSet(spec.Topics, m.Topics)
+		} else {
+			shared = true
+		}
 	}
-	if !g.Consumer && g.Protocol != "" {
+	if !g.Consumer && g.Protocol != "" && !shared {
 		spec.Assignors = append([]string{g.Protocol}, spec.Assignors...)
 	}
 	s.spec.Store(&spec)
@@ -126,7 +148,7 @@ func (s *session) publish() { s.published.Store(new(s.state)) }
 func (s *session) renew(sent time.Time) { s.Until, s.Session = sent.Add(s.timeout), s.timeout }
 
 func (s *session) run(ctx context.Context) {
-	for s.Held && await.Sleep(ctx, heartbeatInterval) {
+	for s.Held && s.awaitBeat(ctx) {
 		lookupErr := s.followSpec(ctx) // the session matters more than a new partition
 		err := cmp.Or(s.beat(ctx), lookupErr)
 		if errors.Is(err, ErrLost) {
@@ -137,6 +159,18 @@ func (s *session) run(ctx context.Context) {
 			s.pool.cfg.Logger.Debug("a heartbeat of the guard member failed", zap.String("group", s.group), zap.Error(err))
 		}
 	}
+}
+
+// awaitBeat returns false once ctx has ended.
+func (s *session) awaitBeat(ctx context.Context) bool {
+	due := time.NewTimer(heartbeatInterval)
+	defer due.Stop()
+	select {
+	case <-due.C:
+	case <-s.wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }
 
 // beat renews the lease, and looks for a newcomer.
@@ -197,46 +231,57 @@ func (s *session) topicNames() []string {
 	return names
 }
 
-// followSpec brings topics and assignors up to date. Nothing changes once a newcomer waits, which would get any topic that is dropped.
+// followSpec brings topics and assignors up to date. It drops no topic while a reader waits, which would get it.
 func (s *session) followSpec(ctx context.Context) error {
-	if s.Contested {
+	if s.Contested && !s.admitsVisitors() {
 		return nil
 	}
 	spec, d := s.spec.Load(), s.pool.cfg.Directory
-	s.Unfit = !s.dialect.equal(s.pool.dialectOf(spec))
-	if s.Unfit {
+	unfit := !s.dialect.equal(s.pool.dialectOf(spec))
+	s.Unfit = unfit && !s.Contested
+	if unfit {
 		return nil
 	}
-	if assignors := s.dialect.protocols(spec.Assignors); !slices.Equal(assignors, s.assignors) {
+	if assignors := s.dialect.protocols(spec.Assignors); !s.Contested && !slices.Equal(assignors, s.assignors) {
 		s.assignors, s.outdated = assignors, true
 	}
-	names := slices.Clone(spec.Topics)
-	for i, name := range names {
-		if v := d.Views().Named(name); v != nil {
-			names[i] = v.Topic
-		}
+	names := d.RealTopics(spec.Topics)
+	if s.Contested {
+		names = sortedSet(names, s.own)
 	}
-	names = sortedSet(names)
-	if slices.Equal(slices.DeleteFunc(slices.Clone(names), d.Denied), s.topicNames()) && time.Since(s.topicsAt) < topicsMaxAge {
+	s.own = names
+	cached := s.cachedTopics(slices.DeleteFunc(slices.Clone(names), d.Denied))
+	if slices.Equal(cached, s.topics) && time.Since(s.topicsAt) < topicsMaxAge {
 		return nil
 	}
 	return s.lookUpTopics(ctx, names)
 }
 
+// lookUpTopics sets the guard member's topics. As the leader of a classic group it also follows those of the visitors.
 func (s *session) lookUpTopics(ctx context.Context, names []string) error {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
-	d := s.pool.cfg.Directory
-	names, err := d.RefreshAllowed(ctx, names) // with any other topic Kafka would deny the heartbeats
+	var served []string
+	if !s.converted {
+		for _, t := range s.served {
+			served = append(served, t.name)
+		}
+	}
+	allowed, err := s.pool.cfg.Directory.RefreshAllowed(ctx, sortedSet(names, served)) // with any other topic Kafka would deny the heartbeats
 	if err != nil {
 		return fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
-	topics := make([]topic, len(names))
-	for i, name := range names {
-		id, partitions, _ := d.LookupName(name)
-		topics[i] = topic{name, id, partitions}
-	}
-	s.outdated = s.outdated || !slices.Equal(topics, s.topics)
+	topics := s.cachedTopics(slices.DeleteFunc(allowed, func(name string) bool { return !slices.Contains(names, name) }))
+	s.outdated = s.outdated || !slices.Equal(topics, s.topics) || served != nil && !slices.Equal(s.cachedTopics(served), s.served)
 	s.topics, s.topicsAt = topics, time.Now()
 	return nil
+}
+
+func (s *session) cachedTopics(names []string) []topic {
+	topics := make([]topic, len(names))
+	for i, name := range names {
+		id, partitions, _ := s.pool.cfg.Directory.LookupName(name)
+		topics[i] = topic{name, id, partitions}
+	}
+	return topics
 }

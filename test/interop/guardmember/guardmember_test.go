@@ -99,6 +99,7 @@ type scene struct {
 	directory *kafka.Directory
 	pool      *guardmember.Pool
 	spec      guardmember.Spec
+	leaves    atomic.Bool // the guard member is soon to leave
 }
 
 func newScene(t *testing.T, k *realkafka.Cluster) *scene {
@@ -123,7 +124,7 @@ func (s *scene) newLeader() {
 		s.pool.Forget(s.Topic)
 	}
 	var err error
-	s.pool, err = guardmember.New(guardmember.Config{Directory: s.directory, Logger: zap.NewNop()})
+	s.pool, err = guardmember.New(guardmember.Config{Directory: s.directory, Logger: zap.NewNop(), Leaves: func(string) bool { return s.leaves.Load() }})
 	require.NoError(s.T, err)
 	s.T.Cleanup(s.pool.Close)
 }
@@ -270,12 +271,6 @@ func (s *scene) expiry() {
 	require.ErrorIs(s.T, s.pool.Resume(s.T.Context(), s.Topic, s.spec), guardmember.ErrLost)
 }
 
-func (s *scene) otherTopic() {
-	s.CreateTopic(s.Topic+"-other", testbed.Topic{})
-	s.consume("consumer", s.Topic+"-other")
-	s.release(s.afterNewcomer("eager"))
-}
-
 func (s *scene) afterNewcomer(protocol string) *consumer {
 	s.awaitContested()
 	second := s.consume(protocol, s.Topic)
@@ -327,7 +322,7 @@ func TestNewcomersWait(t *testing.T) {
 		})
 	}
 	for name, play := range map[string]func(*scene){
-		"expiry": (*scene).expiry, "other topic": (*scene).otherTopic, "flap": (*scene).flap, "changed topics": (*scene).changedTopics,
+		"expiry": (*scene).expiry, "flap": (*scene).flap, "changed topics": (*scene).changedTopics,
 	} {
 		for _, protocol := range []string{"classic", "consumer"} {
 			t.Run(name+" "+protocol, func(t *testing.T) {
