@@ -66,6 +66,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.leader.Reply(ev.Req, event.CheckLanesResult{Code: code})
 	case event.Release:
 		m.leader.Reply(ev.Req, event.ReleaseResult{Code: code})
+	case event.Hold:
+		m.leader.Reply(ev.Req, event.HoldResult{Code: code})
 	case event.SetLanes:
 		m.leader.Reply(ev.Req, event.SetLanesResult{Code: code})
 	case event.ChangePark:

@@ -66,6 +66,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.leader.Wall = now.UnixMilli()
 	m.leader.Timers.Arm(&m.sweep, m.leader.Config.RetentionCheckInterval)
 	m.describers = nil
+	m.leader.Holdings = make(map[string]event.Holdings)
 	m.lanes.Lead()
 	m.leveller = leveller{leader: &m.leader, lanes: &m.lanes, groups: make(map[string]*stop)}
 	m.admission = admission{leader: &m.leader, lanes: &m.lanes, leveller: &m.leveller, refused: make(map[string]refusedApplicant)}
@@ -171,6 +172,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.checkLanes(ev)
 	case event.Release:
 		m.release(ev)
+	case event.Hold:
+		m.hold(&ev)
 	case event.SetLanes:
 		m.setLanes(&ev)
 	case event.ChangePark:

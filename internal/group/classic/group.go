@@ -34,6 +34,9 @@ type Group struct {
 	refusal  refusal       // of the last assignment
 	doubtEnd time.Duration // until then a report of missing source topics is refused; 0: there was none
 
+	withheld    []image.Grant // from the last assignment, since the guard member did not hold them
+	mayWithhold bool          // the last assignment is that of an earlier Raft leader, or of another kind of group
+
 	joinEnd       kind.Deadline
 	syncEnd       kind.Deadline
 	proposed      proposalKind   // the purpose of the GroupMeta proposal in flight

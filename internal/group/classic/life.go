@@ -38,6 +38,7 @@ func (g *Group) Create() {
 
 // Activate starts the sessions of the members. After a conversion they rebalance, so that one of them assigns.
 func (g *Group) Activate(from *kind.Conversion) {
+	g.mayWithhold = g.HasGuard()
 	if from != nil {
 		g.inherit(from)
 		return

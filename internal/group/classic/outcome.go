@@ -33,6 +33,7 @@ func (g *Group) propose(purpose proposalKind, r *image.GroupMeta, was *replaceme
 				g.stale(purpose, was)
 			default:
 				g.committed(purpose, was)
+				g.followHoldings()
 			}
 		},
 		Failed: func(code image.Code) {

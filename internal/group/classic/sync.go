@@ -75,6 +75,7 @@ func (g *Group) assign(given []image.Assignment) {
 		return
 	}
 	g.withoutLanes(images)
+	g.withoutUnheld(images)
 	g.propose(proposalAssignment, g.stableMeta(images, g.Leader.Wall), nil)
 }
 

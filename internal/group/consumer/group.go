@@ -27,6 +27,8 @@ type Group struct {
 
 	assignor string             // the assignor of the current group epoch
 	config   *event.GroupConfig // from the last heartbeat
+
+	holdingsDue bool // the holdings have changed since the targets were last compared with them
 }
 
 // partition is a partition as classic members name it.

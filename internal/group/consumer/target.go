@@ -28,10 +28,37 @@ func (g *Group) bumpEpoch(reason string) {
 		because(hash != g.TopicsHash, "a topic has changed")
 		g.TopicsHash = hash
 	}
+	if g.holdingsDue {
+		g.holdingsDue = false
+		because(g.TargetEpoch == g.Epoch && g.lacksTarget(), "withheld partitions can be assigned")
+	}
 	if reason != "" {
 		g.assignor = assignor
 		g.RaiseEpoch(reason)
 	}
+}
+
+// HoldingsChanged makes the next heartbeat look for partitions that are no longer withheld.
+func (g *Group) HoldingsChanged() { g.holdingsDue = true }
+
+// lacksTarget reports whether a subscribed partition that may be assigned is in no member's target.
+func (g *Group) lacksTarget() bool {
+	targeted := make(map[partition]bool)
+	for _, mb := range g.Members {
+		for _, p := range mb.state.Target {
+			targeted[partition{p.Topic, p.Partition}] = true
+		}
+	}
+	holdings := g.Holdings()
+	return slices.ContainsFunc(g.topics(), func(name string) bool {
+		t := g.Leader.Durable.Topic(name)
+		for n := int32(0); t.Exists() && n < t.Partitions; n++ {
+			if !targeted[partition{name, n}] && holdings.Has(name, t.ID, n) {
+				return true
+			}
+		}
+		return false
+	})
 }
 
 func (g *Group) topics() []string { return slices.Sorted(maps.Keys(g.subscribers)) }
@@ -47,9 +74,11 @@ func (g *Group) retarget() {
 	}
 	in, topics := g.assignorInput()
 	targets := make([]image.Grants, len(g.Members))
+	holdings := g.Holdings() // the assignor still sees all partitions, so that joined topics stay aligned
 	for i, pieces := range assign(in).Partitions {
-		if p, w := in.Partitions[i], pieces[0].Worker; w != 0 {
-			targets[w-1] = append(targets[w-1], image.Grant{Topic: topics[p.Topic].Name, ID: topics[p.Topic].ID, Partition: p.Partition})
+		p, w := in.Partitions[i], pieces[0].Worker
+		if t := topics[p.Topic]; w != 0 && (p.Now != nil || holdings.Has(t.Name, t.ID, p.Partition)) {
+			targets[w-1] = append(targets[w-1], image.Grant{Topic: t.Name, ID: t.ID, Partition: p.Partition})
 		}
 	}
 	for i, mb := range g.Members {

@@ -16,6 +16,8 @@ type LeaderState struct {
 	Proposals Proposals     // proposals in flight
 	Delayed   int           // the number of delayed requests, which wait for their response
 
+	Holdings map[string]event.Holdings // by group; see [Group.Holdings]
+
 	Durable  *image.State      // the committed state
 	Dispatch func(event.Event) // handles a deferred request like a new one
 	Config   Config

@@ -132,13 +132,16 @@ func (g *Group) planInput() (*assignment.Input, *layout.Plan) {
 			})
 		}
 	}
-	p := &layout.Plan{}
+	p, holdings := &layout.Plan{}, g.Holdings()
 	for i, name := range in.Topics {
 		t := g.Leader.Durable.Topic(name)
 		g.notePartitionCount(t, im)
 		in.Partitions, p.Parts = slices.Grow(in.Partitions, int(t.Partitions)), slices.Grow(p.Parts, int(t.Partitions))
 		for n := range t.Partitions {
 			key := layout.NewKey(t.Name, t.ID, n)
+			if !holdings.Has(t.Name, t.ID, n) && !inUse(im.Ranges.Partition(t.Name, t.ID, n)) {
+				continue // a member at Kafka may have it
+			}
 			if s := g.starts[key]; s != nil && s.none && im.Ranges.Partition(t.Name, t.ID, n) == nil {
 				if _, ok := g.startOf(key); !ok {
 					continue // it has no start offset, and the reset policy is none
@@ -161,6 +164,29 @@ func (g *Group) planInput() (*assignment.Input, *layout.Plan) {
 	g.weigh(in, p)
 	g.keepForEager(in, p)
 	return in, p
+}
+
+// inUse reports whether a partition has an owner, lanes or parked keys. pi may be nil.
+func inUse(pi *image.PartitionImage) bool {
+	return pi != nil && (pi.Owners.Len() > 0 || pi.Lanes != nil || pi.HasParks())
+}
+
+// HoldingsChanged plans again if the target lacks a partition that may now be assigned. On Kafka it would have caused a rebalance too.
+func (g *Group) HoldingsChanged() {
+	if g.target == nil {
+		return
+	}
+	holdings := g.Holdings()
+	for _, t := range g.targetTopics {
+		for n := range t.partitions {
+			if _, planned := g.target.Index[layout.NewKey(t.name, t.id, n)]; !planned && holdings.Has(t.name, t.id, n) {
+				g.structure++
+				g.securing.NoteRebalance(g.Leader.Now)
+				g.Proceed()
+				return
+			}
+		}
+	}
 }
 
 // knownTopic is the topic metadata on which the target depends.

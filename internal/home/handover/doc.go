@@ -61,9 +61,8 @@
 //	lostWrite         Write         guardFind         RETURNING UNGUARDED
 //	emptyWrite        Write         emptyWrite        emptyLeave RETURNING
 //	emptyLeave        Leave         emptyWrite
-//	holdOff           Describe      holdOff           holdOffJoin holdOffResume
+//	holdOff           Describe      holdOff           holdOffJoin
 //	holdOffJoin       Join          holdOff
-//	holdOffResume     Resume        holdOff
 //	merge             Merge         merge             mergeDescribe mergeSlowFirst RETURNING
 //	mergeDescribe     Describe      merge             mergeAbort mergeSlowFirst
 //	mergeAbort        Abort         merge

@@ -132,22 +132,12 @@ func (m *Machine) holdOff(r *Result) Action {
 	case r.Outcome != OK:
 	case len(m.kafka.Members) == 0:
 		return m.goTo(holdOffJoin)
-	case m.view.Own.Parked && m.kafka.Rebalancing && !m.kafka.Spec.Consumer:
-		return m.goTo(holdOffResume)
 	}
 	return m.keepWaiting()
 }
 
-// holdOffJoin gets a new guard member once the newcomer has gone: the old one would not notice the next.
+// holdOffJoin gets a new guard member once the newcomer has gone: one that cannot tell the topics of newcomers would not notice the next.
 func (m *Machine) holdOffJoin(r *Result) Action {
-	if r == nil {
-		return m.actAsGuard()
-	}
-	return m.keepWaiting()
-}
-
-// holdOffResume completes the rebalance: Kafka keeps a member that waits in its join for minutes after its exit.
-func (m *Machine) holdOffResume(r *Result) Action {
 	if r == nil {
 		return m.actAsGuard()
 	}

@@ -60,7 +60,7 @@ func (m *Machine) lostDescribe(r *Result) Action {
 		return m.act()
 	case m.ignoresKafka():
 		return m.goOn(sessionEnded)
-	case r.Outcome == OK && len(m.kafka.Members) > 0 && !m.kafka.HasGuard && m.readsAny(m.kafka.Spec.Topics) &&
+	case r.Outcome == OK && len(m.kafka.Members) > 0 && !m.kafka.HasGuard && m.hasReader(&m.kafka) &&
 		m.view.Own.Bound == "" && !plant.StrangerIgnored:
 		m.lapse.lost, m.lapse.exposed = true, true
 		return m.stopForStranger()

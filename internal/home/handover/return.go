@@ -237,7 +237,7 @@ func (m *Machine) arriveAtKafka() Action {
 }
 
 func (m *Machine) writeFailed(r *Result) Action {
-	if r.Outcome == Denied && !m.leased() {
+	if (r.Outcome == Denied || r.Outcome == Refused) && !m.leased() {
 		return m.goTo(returnLeave)
 	}
 	return m.returnFailed(r)

@@ -44,7 +44,6 @@ const (
 	emptyLeave
 	holdOff
 	holdOffJoin
-	holdOffResume
 	merge
 	mergeDescribe
 	mergeAbort
@@ -134,9 +133,8 @@ func init() {
 		lostWrite:      {"lostWrite", (*M).lostWrite, Write, guardFind, nil, phases{returning, unguarded}, fixed(requestTimeout)},
 		emptyWrite:     {"emptyWrite", (*M).emptyWrite, Write, emptyWrite, to{emptyLeave}, phases{returning}, nil},
 		emptyLeave:     {"emptyLeave", (*M).emptyLeave, Leave, emptyWrite, nil, nil, nil},
-		holdOff:        {"holdOff", (*M).holdOff, Describe, holdOff, to{holdOffJoin, holdOffResume}, nil, nil},
+		holdOff:        {"holdOff", (*M).holdOff, Describe, holdOff, to{holdOffJoin}, nil, nil},
 		holdOffJoin:    {"holdOffJoin", (*M).holdOffJoin, Join, holdOff, nil, nil, nil},
-		holdOffResume:  {"holdOffResume", (*M).holdOffResume, Resume, holdOff, nil, nil, nil},
 		merge:          {"merge", (*M).merge, Merge, merge, to{mergeDescribe, mergeSlowFirst}, phases{returning}, fixed(mergeTime)},
 		mergeDescribe:  {"mergeDescribe", (*M).mergeDescribe, Describe, merge, to{mergeAbort, mergeSlowFirst}, nil, nil},
 		mergeAbort:     {"mergeAbort", (*M).mergeAbort, Abort, merge, nil, nil, nil},

@@ -8,11 +8,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// A group goes on without its guard member. The leader then watches Kafka's group, and stops the daemon's only for a member there.
+// A group goes on without its guard member. The leader then watches Kafka's group, and stops the daemon's only for a reader there.
 
 const (
 	// maxDeniedPause bounds the time between two joins that Kafka's ACLs deny. Each denial is a line in a broker's log.
 	maxDeniedPause = 30 * time.Second
+	// topicsTime is how long a rebalance at Kafka may hide its members' topics before they count as readers. It outlasts Kafka's initial
+	// rebalance delay, and ends before the members of a starting group get partitions without a guard member.
+	topicsTime = 4 * time.Second
 	// liveTime outlasts the usual session, which a new leader also gives to members that are long gone.
 	liveTime = time.Minute
 
@@ -191,20 +194,22 @@ func (m *Machine) joinLater(r *Result) Action {
 	return m.stay(pause, noGuard+r.Error)
 }
 
-// besideMembers stops the group for members on Kafka, unless they read other topics or the group cannot return.
+// besideMembers stops the group for a reader on Kafka, unless the group cannot return.
 func (m *Machine) besideMembers() Action {
-	theirs := m.kafka.Spec.Topics
+	theirs := &m.kafka
 	if known := &m.fitness.stable; slices.ContainsFunc(known.Members, m.isMember) { // a rebalance hides their topics
-		theirs = known.Spec.Topics
+		theirs = known
 	}
-	overlaps := m.readsAny(theirs)
-	if len(theirs) > 0 {
+	if len(theirs.Spec.Topics) > 0 {
 		m.visited = time.Time{}
-	} else if overlaps = m.view.Joining || m.lasted(&m.visited, requestTimeout); !overlaps { // a classic group shows no topics in a rebalance
+	} else if !m.lasted(&m.visited, topicsTime) { // a classic group shows no topics in a rebalance
 		return m.stay(retryPoll, noGuard+"a member is joining at Kafka")
 	}
+	if len(theirs.Spec.Topics) > 0 && !m.hasReader(theirs) {
+		return m.besideVisitors()
+	}
 	m.lapse.exposed = true
-	if overlaps && m.view.Own.Bound == "" && !m.view.NeverMirrored && !plant.StrangerIgnored {
+	if m.view.Own.Bound == "" && !m.view.NeverMirrored && !plant.StrangerIgnored {
 		return m.stopForStranger()
 	}
 	m.unguarded = true
@@ -212,8 +217,22 @@ func (m *Machine) besideMembers() Action {
 	return m.stay(kafkaPoll, noGuard+"Kafka's group has other members")
 }
 
-func (m *Machine) readsAny(topics []string) bool {
-	return slices.ContainsFunc(topics, func(topic string) bool { return slices.Contains(m.spec.Topics, topic) })
+// besideVisitors waits for the next attempt to join. The last one may have met their rebalance.
+func (m *Machine) besideVisitors() Action {
+	if !m.now.Before(m.joinAt) {
+		m.joinAt = m.now.Add(retryPoll)
+		m.reason = noGuard + "members of other topics rebalance at Kafka"
+	}
+	m.unguarded = m.unguarded || m.now.Sub(m.began) >= requestTimeout
+	m.lapse.exposed = m.unguarded
+	return m.joinWhenDue()
+}
+
+// hasReader reports whether a description of Kafka's group shows a member that reads one of the group's own topics, or may.
+func (m *Machine) hasReader(g *Group) bool {
+	return g.HasRegex || slices.ContainsFunc(g.Spec.Topics, func(topic string) bool {
+		return slices.Contains(m.spec.Topics, topic) || slices.Contains(m.view.Topics, topic)
+	})
 }
 
 func (m *Machine) stopForStranger() Action {

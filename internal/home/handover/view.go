@@ -30,6 +30,9 @@ type View struct {
 	Missing string
 	// Unused says that no client of such a group has come through the daemons lately.
 	Unused bool
+	// Topics are the real topics that are the group's own: those of its last members, and those in which Kafka lacks progress. A member
+	// at Kafka that reads none of them is a visitor, and any other a reader.
+	Topics []string
 	// Hidden is a topic of the members that the daemon's user may not describe, so that only Kafka can store its offsets; empty: none.
 	Hidden string
 }
@@ -44,7 +47,7 @@ func (v *View) wantsGuard() bool {
 // Guard is the state of the guard member, as far as this leader runs it.
 type Guard struct {
 	Held      bool
-	Contested bool          // a newcomer waits at Kafka
+	Contested bool          // a reader waits at Kafka
 	Unfit     bool          // the members are now of another kind, whose newcomers would fail beside it
 	Until     time.Time     // the session cannot expire earlier
 	Session   time.Duration // the length of a new lease
@@ -56,6 +59,7 @@ type Group struct {
 	Spec        home.Spec
 	Rebalancing bool // only known for Kafka's group
 	HasGuard    bool // likewise
+	HasRegex    bool // likewise: a member may come to read any topic
 	// Bound is why the members cannot change their home while they run; empty: they can.
 	Bound string
 	// Foreign says that a newcomer of this kind would fail beside a guard member. Bound is then set.
@@ -133,7 +137,7 @@ const (
 	Pending         // see the operation
 	Failed          // worth a retry
 	Denied          // by Kafka's ACLs
-	Refused         // by the brokers' group settings
+	Refused         // by the brokers' group settings, or because Kafka's group has visitors and no guard member
 	InUse           // Join, Write: Kafka's group has other members, or another client's commit
 	Behind          // Write: it has other members, and lacks commits of the daemon's group
 	Lost            // Resume: there is no guard member

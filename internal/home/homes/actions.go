@@ -56,7 +56,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 	case handover.Join:
 		err = r.asLeader(ctx, func() error { return r.join(ctx, a) })
 	case handover.Resume:
-		err = r.pool.Resume(ctx, r.group, guardSpec(a.Spec))
+		err = r.pool.Resume(ctx, r.group, r.holdings.withKept(guardSpec(a.Spec)))
 	case handover.Leave:
 		err = r.asLeader(ctx, func() error { return r.pool.Leave(ctx, r.group) })
 	case handover.Open:
@@ -121,7 +121,7 @@ func outcomeOf(err error) handover.Outcome {
 		return handover.Pending
 	case errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
 		return handover.Denied
-	case isRefusal(err):
+	case isRefusal(err), errors.Is(err, guardmember.ErrBesideVisitors), errors.Is(err, migrate.ErrVisited):
 		return handover.Refused
 	case errors.Is(err, guardmember.ErrNotAlone), errors.Is(err, migrate.ErrInUse):
 		return handover.InUse
@@ -150,6 +150,7 @@ func (r *runner) client() migrate.Client { return migrate.Client{Client: r.cfg.D
 func (r *runner) describe(ctx context.Context) (handover.Group, error) {
 	g, err := r.pool.Describe(ctx, r.group)
 	if err != nil || g.State != "Dead" {
+		r.closeVisited(&g)
 		return r.kafkaGroup(&g), err
 	}
 	other := r.client().Read(ctx, r.group)[r.group]

@@ -76,7 +76,7 @@ func New(cfg Config) (*Driver, error) {
 		cfg: cfg, warnings: cfg.Logger.WithOptions(sampled), queries: make(chan memberQuery), elected: make(chan struct{}, 1), endTerm: func() {},
 		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
 	}
-	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner, Sessions: cfg.sessionsOf})
+	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner, Leaves: d.guardLeaves, Sessions: cfg.sessionsOf})
 	if err != nil {
 		return nil, err
 	}
@@ -275,7 +275,7 @@ func (s Status) StuckReturn(now time.Time) string {
 // Status does not block.
 func (d *Driver) Status(group string) Status {
 	state := d.published(group)
-	return Status{d.loop.Home(group), state.reason, state.exposed, state.hidden}
+	return Status{d.loop.Home(group), state.explained(), state.exposed, state.hidden}
 }
 
 func (d *Driver) published(group string) published {

@@ -29,7 +29,11 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 		if req.Generation <= 0 { // no assignment has such a generation
 			return !d.atKafka(req.Group)
 		}
-		return d.awaitGuard(ctx, req.Group)
+		admitted := d.awaitGuard(ctx, req.Group)
+		if admitted {
+			d.awaitHoldings(ctx, req)
+		}
+		return admitted
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		if req.MemberEpoch == event.EpochJoin {
 			d.awaitPark(ctx, req.Group)

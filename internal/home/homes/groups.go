@@ -72,6 +72,7 @@ func (d *Driver) kafkaGroup(described *guardmember.Group) handover.Group {
 		g.Members = append(g.Members, memberOf(m.ID, m.Instance))
 		g.Spec.Topics = append(g.Spec.Topics, m.Topics...)
 		g.Spec.ClientIDs = append(g.Spec.ClientIDs, m.ClientID)
+		g.HasRegex = g.HasRegex || m.HasRegex
 		userData = userData || m.UserData
 	}
 	if len(g.Members) == 0 {

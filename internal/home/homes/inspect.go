@@ -111,7 +111,7 @@ func (r *runner) join(ctx context.Context, a *handover.Action) error {
 			return err
 		}
 	}
-	err := r.pool.Join(ctx, r.group, guardSpec(a.Spec), a.Remove)
+	err := r.pool.Join(ctx, r.group, r.holdings.withKept(guardSpec(a.Spec)), a.Remove)
 	if err != nil && ctx.Err() != nil {
 		r.joinDelay = min(2*r.joinDelay+a.Timeout, maxJoinDelay)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/handover"
@@ -32,6 +33,8 @@ type runner struct {
 	own     handover.Group
 	version groupVersion // of own
 
+	holdings holdings
+
 	joinDelay time.Duration // a guess of the brokers' initial rebalance delay
 
 	revoked      bool // the last return began with members
@@ -48,6 +51,9 @@ type published struct {
 	hidden    string // see [handover.View.Hidden]
 	closed    bool   // the daemon's group may refuse commits
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
+
+	holdings event.Holdings // that the daemon's group may assign; zero: it has no limit, or has yet to be told
+	withheld int            // partitions that the guard member lacks beside a reader
 
 	urgedUntil time.Time // see [Driver.Take]
 	verdict    verdict
@@ -79,6 +85,7 @@ func (r *runner) run(ctx context.Context) {
 func (r *runner) drive(ctx context.Context) {
 	defer r.pool.Forget(r.group)
 	defer r.endTurn()
+	defer r.endHoldings(ctx)
 	r.machine = handover.Machine{}
 	var result handover.Result
 	for view := r.observe(ctx); view != nil && ctx.Err() == nil; view = r.observe(ctx) {
@@ -167,6 +174,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	default:
 	}
 	r.checkJoiner(ctx)
+	var unsettled []string
 	parked, held := false, r.pool.Status(r.group).Held
 	r.loop.ReadImage(func(st *image.State) {
 		v = &handover.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
@@ -181,6 +189,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {
 			r.own, r.version = r.ownGroup(im), version
 		}
+		unsettled = st.Unsettled(r.group, r.own.Spec.Topics)
 		v.NeverMirrored = !held && neverMirrored(st, im, r.isView, r.own.Spec.Topics)
 	})
 	if v == nil {
@@ -191,10 +200,15 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		v.Own.Bound, v.Own.Parked = cmp.Or(v.Own.Bound, "it has parked keys, which a return would deliver"), true
 	}
 	v.Guard = handover.Guard(r.pool.Status(r.group))
-	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
-		r.pool.Update(r.group, guardSpec(r.own.Spec))
-	}
 	r.addRequests(v)
+	changed := r.noteTopics(v, unsettled)
+	r.followHoldings(ctx, v)
+	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
+		r.pool.Update(r.group, r.holdings.withKept(guardSpec(r.own.Spec)))
+	}
+	if changed {
+		r.pool.Hurry(r.group)
+	}
 	v.Hidden = r.hiddenAmong(v.Own.Spec.Topics)
 	return v
 }

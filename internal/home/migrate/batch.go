@@ -175,6 +175,7 @@ func (m *Mirror) readFor(ctx context.Context, jobs []*job, names []string) map[s
 
 // planJob sets a job's step. readAt precedes the read of onKafka.
 func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt time.Time) error {
+	m.hideVisitors(j, onKafka)
 	switch err := m.followRestore(ctx, j, onKafka); {
 	case err != nil:
 		return err
@@ -197,11 +198,19 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 	maps.Copy(covered, j.want)
 	j.broker = onKafka.broker
 	j.step = planWithinClaim(own, j.want, onKafka, j.standing)
+	if onKafka.visited && j.standing < guarded && j.commit != nil { // Kafka would refuse it
+		if j.final {
+			return ErrVisited
+		}
+		onKafka.HasMembers = true
+		j.step = planWithinClaim(own, j.want, onKafka, j.standing)
+	}
 	carryOver(own, covered, j.before)
 	carryOver(own, covered, j.after)
 	j.renew(onKafka, readAt, m.renewAfter())
 	j.noteRetention(onKafka, readAt)
 	j.noteConfirmed(readAt)
+	j.spareVisitors(onKafka)
 	if stopped && j.commit != nil {
 		m.warnOfKept(own, j.want, onKafka.Offsets)
 	}

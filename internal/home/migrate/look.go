@@ -179,6 +179,9 @@ func (l *look) refresh(ctx context.Context, topics []string) error {
 
 // settle returns nil if the request may go on.
 func (l *look) settle(ctx context.Context, g coordinator.Standing, onKafka *Group) error {
+	if err := l.hideVisitors(g, onKafka); err != nil {
+		return err
+	}
 	switch {
 	case onKafka.HasMembers && !l.use.Reads():
 		return l.besideMembers(ctx, g, onKafka)

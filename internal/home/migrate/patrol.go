@@ -84,6 +84,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 	standings := make(map[string]coordinator.Standing)
 	for i, g := range after {
 		theirs := onKafka[g.Name]
+		b.hideVisitors(g, theirs, nil, true)
 		ran := before[i].HasMembers && g.HasMembers && !b.loop.Unheard(g.Name)
 		if ran && mark && b.mayHaveMoved(g, theirs) {
 			b.loop.MarkUnheard(g.Name)

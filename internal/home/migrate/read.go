@@ -32,6 +32,7 @@ type Group struct {
 	// expiresAsGroup is true for a classic group that has had members. Its retention begins when it becomes empty, and no commit renews it.
 	expiresAsGroup bool
 	rights         groupRights // only with reading.proves
+	others
 }
 
 const noBroker = -1
@@ -183,6 +184,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, na
 		return
 	}
 	setClassic(results[0].resp.(*kmsg.DescribeGroupsResponse), groups)
+	noteClassicMembers(results[0].resp.(*kmsg.DescribeGroupsResponse), groups)
 	r.setOffsets(ctx, broker, results[1], names, groups)
 	setRights(results[2:], groups)
 
@@ -212,6 +214,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, na
 	setListed(results[0], others, groups)
 	if results[1].err == nil { // older brokers lack the API
 		setConsumers(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
+		noteConsumerMembers(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
 		setConsumerTopics(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
 	}
 	r.setOffsets(ctx, broker, results[2], others, groups)
@@ -304,7 +307,7 @@ func (r reading) setOffsets(ctx context.Context, broker kmsg.Requestor, fetched 
 		g := groups[name]
 		g.Offsets = make(Offsets)
 		if f := byName[name]; f != nil {
-			g.Err = cmp.Or(g.Err, g.Offsets.add(f))
+			g.Err, g.unstable = cmp.Or(g.Err, g.Offsets.add(f)), unstableTopics(f)
 		} else {
 			g.Err = cmp.Or(g.Err, fetched.err, errGroupOmitted)
 		}

@@ -25,6 +25,7 @@ func (m *Mirror) Return(ctx context.Context, group string) error {
 	}
 	client := m.Urgent(m.client())
 	onKafka := client.read(ctx, group)
+	m.Bridge.hideVisitors(coordinator.Standing{Name: group, Link: own.Link}, onKafka, nil, true)
 	if onKafka.Err != nil {
 		return onKafka.Err
 	}
@@ -36,6 +37,8 @@ func (m *Mirror) Return(ctx context.Context, group string) error {
 		err = client.CommitAs(ctx, group, sender, lacking)
 	case onKafka.HasMembers:
 		err = ErrBehind
+	case onKafka.visited:
+		err = ErrVisited
 	default:
 		err = client.CommitAs(ctx, group, guardmember.Identity{Generation: -1}, lacking)
 	}

@@ -68,6 +68,7 @@ func (l *look) besideUnheard(ctx context.Context, g coordinator.Standing) error 
 	}
 	marked := l.loop.Unheard(g.Name) // marking it again could undo a heartbeat during the read
 	onKafka := l.read(ctx, []coordinator.Standing{g})[g.Name]
+	l.Bridge.hideVisitors(g, onKafka, l.requestedTopics(g.Name), true)
 	own, err := l.linked(ctx, g.Name)
 	if err != nil || onKafka.Guarded {
 		return err
