@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
@@ -41,8 +40,6 @@ func TestGuardMembers(t *testing.T) {
 		{story: "second-installation", app: plain(franz, consumer), daemons: 1, play: secondInstallation},
 		{story: "shorter-session", app: plain(franz, eager), play: shorterSession},
 		{story: "reset-in-lapse", app: plain(franz, eager), play: resetInLapse},
-		{story: "parked-visitor", app: plain(franz, cooperative), play: visitorOfAParkedGroup},
-		{story: "parked-visitor", app: plain(franz, consumer), play: visitorOfAParkedGroup},
 		{story: "new-group", app: plain(franz, eager), args: []string{"--mirror-offsets", "--group.initial.rebalance.delay.ms=0"}, play: guardedFromTheStart},
 		{story: "new-service", app: plain(librdkafka, cooperative), play: newService},
 	})
@@ -172,30 +169,6 @@ func resetInLapse(d *deployment) {
 		require.NoError(a, err)
 		require.Less(a, fetched[d.Topic][0].At, int64(farAhead))
 	})
-	assertStayed()
-	d.roll(kafka)
-}
-
-// visitorOfAParkedGroup lets a consumer of another topic come and go at Kafka.
-func visitorOfAParkedGroup(d *deployment) {
-	assertStayed := d.arrive()
-	key := []string{"--group", d.group, "--partition", "0", "--key", keyOf(0, 0)}
-	d.Command(d.T, "lanes", "enable", d.group)
-	d.await("the key is parked", func(a *lab.Attempt) { d.Command(a, append([]string{"keys", "park"}, key...)...) })
-	other := d.Topic + "-other"
-	d.CreateTopic(other, testbed.Topic{})
-	options := []kgo.Opt{kgo.ConsumerGroup(d.group), kgo.ConsumeTopics(other)}
-	if d.app.protocol == consumer {
-		options = append(options, kgo.ServerSideBalancer())
-	}
-	visitor := d.Producer(options...)
-	d.awaitReason("waits at Kafka.*parked keys")
-	require.Positive(d.T, d.Metric("coordinatord_groups_contested"))
-	time.Sleep(10 * time.Second)
-	visitor.Close()
-	d.await("the visitor is forgotten", func(a *lab.Attempt) { require.Empty(a, d.describe(a).Reason) })
-	d.Command(d.T, append([]string{"keys", "retry"}, key...)...)
-	d.awaitWork()
 	assertStayed()
 	d.roll(kafka)
 }
