@@ -108,7 +108,6 @@ func TestAGatewayThatNotesNoCommitsBlamesNobody(t *testing.T) {
 func TestARefusedTakeoverRecursOnlyWithOtherMembers(t *testing.T) {
 	for name, spoil := range map[string]func(*candidate){
 		"refused": func(c *candidate) { c.join = Refused },
-		"denied":  func(c *candidate) { c.join = Denied },
 		"slow":    func(c *candidate) { c.b = func(s *Sighting) { s.Released = 0 } },
 	} {
 		c := newCandidate()
@@ -118,6 +117,15 @@ func TestARefusedTakeoverRecursOnlyWithOtherMembers(t *testing.T) {
 		c.join, c.kafka.Members = OK, []Member{{ID: "a"}, {ID: "c"}}
 		require.True(t, c.run(10*time.Second), name)
 	}
+}
+
+func TestADeniedTakeoverRecursWithTheSameMembersAfterTheGrant(t *testing.T) {
+	c := newCandidate()
+	c.join = Denied
+	require.False(t, c.run(10*time.Second))
+	require.Equal(t, 1, c.attempts)
+	c.join = OK
+	require.True(t, c.run(time.Minute))
 }
 
 func TestAParkOutwaitsADeadMember(t *testing.T) {

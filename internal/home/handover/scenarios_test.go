@@ -71,18 +71,6 @@ func TestGroupOfTheDaemonIsGuardedOnlyWhileMirrored(t *testing.T) {
 	w.roll(false, 30*time.Second)
 }
 
-func TestGroupWithoutTheACLStaysOnKafkaUndisturbed(t *testing.T) {
-	w := newWorld(t, t.Name(), 1, podKinds[0])
-	w.denied = []Op{Probe, Join, Write}
-	for slot := range slots {
-		w.replace(slot, true)
-	}
-	w.run(10 * time.Second)
-	for range 100 {
-		w.expect(time.Second, home.OnKafka, &w.kafka)
-	}
-}
-
 func TestRefusedOffsetsCallAReturnOff(t *testing.T) {
 	w := takenOver(t)
 	w.denied = []Op{Write}

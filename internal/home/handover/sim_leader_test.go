@@ -17,6 +17,7 @@ type leader struct {
 	action  Action
 	decided home.Record // on which the action was decided
 	done    time.Time
+	missing string // see [View.Missing]
 }
 
 // fault strikes one action.
@@ -41,6 +42,7 @@ func needsKafka(op Op) bool {
 
 func (l *leader) step() {
 	l.beat()
+	l.repeatProof()
 	if l.now.Before(l.done) {
 		return
 	}
@@ -92,7 +94,7 @@ func (l *leader) loseRace() {
 func (l *leader) decide(result *Result) {
 	v := View{
 		Record: l.record, Enabled: !l.disabled, Selected: !l.unselected, Mirrored: l.mirrored,
-		Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true,
+		Guard: l.guard, Own: l.daemon.group(l.kind), Stored: true, Missing: l.missing,
 		Joining: l.now.Sub(l.joining) < 2*time.Second, Staged: len(l.daemon.staged) > 0,
 	}
 	v.Guard.Unfit, v.Scaled = l.unfit && l.guard.Held, l.scaled
@@ -122,7 +124,7 @@ func (l *leader) beat() {
 }
 
 func (l *leader) renew() Outcome {
-	if !l.guardAtKafka() {
+	if !l.guardAtKafka() || l.acl != mayRead {
 		l.guard = Guard{}
 		return Lost
 	}
@@ -134,6 +136,9 @@ func (l *leader) renew() Outcome {
 func (l *leader) perform() (r Result) {
 	if slices.Contains(l.denied, l.action.Op) {
 		return Result{Outcome: Denied}
+	}
+	if l.denies(l.action.Op) {
+		return l.deny()
 	}
 	switch l.action.Op {
 	case Wait, Stop, Probe, Secure, FindPins, EndPins:
@@ -208,6 +213,8 @@ func (l *leader) write() Outcome {
 		return Failed
 	case !l.guard.Held && (foreign || len(l.kafka.members) > 0):
 		return l.completeKafka()
+	case l.acl != mayRead && l.kafka.offsets != l.daemon.offsets:
+		return Denied
 	}
 	l.kafka.copyFrom(&l.daemon)
 	l.linked = l.kafka.offsets
@@ -221,6 +228,8 @@ func (l *leader) completeKafka() Outcome {
 		case !l.record.Phase.HasGuard() || !l.kafkaLacks(p):
 		case len(l.kafka.members) > 0:
 			return Behind
+		case l.acl != mayRead:
+			return Denied
 		default:
 			l.kafka.offsets[p] = own
 		}
@@ -237,6 +246,9 @@ func (w *world) kafkaLacks(partition int) bool {
 func (w *world) admits() bool {
 	l, phase := w.leader, w.record.Phase
 	switch {
+	case !w.cut() && w.unproved():
+		return false
+	case w.acl == mayNothing && phase != home.None:
 	case len(w.daemon.members) > 0 || l.guard.Held || w.cut() && phase != home.None:
 	case w.cut(), len(w.kafka.members) == 0 && len(w.kafka.staged) > 0:
 		return false

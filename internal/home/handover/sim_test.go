@@ -50,6 +50,7 @@ type world struct {
 
 	disabled, unselected, mirrored bool
 	denied                         []Op
+	rights
 
 	unfit  bool // the guard member has another topology than the pods
 	scaled bool
@@ -133,6 +134,7 @@ func (w *world) run(d time.Duration) {
 				c.remove(func(m *member) bool { return w.now.Sub(m.heard) > session })
 			}
 		}
+		w.checkRights()
 		w.checkOverlap() // the guard member may have expired just now, and a fault of the leader's step can start a pod
 		if w.leader != nil {
 			w.leader.step()
@@ -333,6 +335,7 @@ func TestRandomRollouts(t *testing.T) {
 			w.run(w.between(0, 20*time.Second))
 		}
 		w.nextFault = calm
+		w.setACL(mayRead)
 		w.roll(true, 15*time.Minute)
 		w.roll(false, 5*time.Minute)
 	}
@@ -344,6 +347,9 @@ func (w *world) disturb(rough bool) {
 	if w.kind.bound && w.rand.IntN(4) == 0 {
 		[]func(){w.changeTopology, w.scaleAndExport}[w.rand.IntN(2)]()
 		return
+	}
+	if w.rand.IntN(8) == 0 && (rough || w.acl != mayRead || w.record.Phase == home.None || w.record.Phase == home.OnKafka) {
+		w.changeACL()
 	}
 	switch n := w.rand.IntN(10); {
 	case n < 4:

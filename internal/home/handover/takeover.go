@@ -166,9 +166,9 @@ func (m *Machine) takeoverAbandon(r *Result) Action {
 // takeoverFailed is how each step of a takeover fails: it is tried again until its deadline, unless Kafka has refused it.
 func (m *Machine) takeoverFailed(r *Result) Action {
 	switch {
-	case r.Outcome == Denied, r.Outcome == Refused:
+	case r.Outcome == Refused:
 		return m.giveUp("it stays on Kafka until a member restarts: "+r.Error, nil)
-	case m.overdue():
+	case r.Outcome == Denied, m.overdue(): // the ACL has gone since the proof, and the next attempt needs another
 		return m.postpone(r.Error)
 	}
 	return m.stay(handOverPoll, r.Error)
