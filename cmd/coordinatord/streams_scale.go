@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/streams/mover"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
@@ -57,6 +58,9 @@ that they ask for. After any failure, run the same command again.`,
 			}
 			f.words = a.commandWords(cmd, args, "dry-run")
 			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				if err := (migrate.Client{Client: client}).RequireDaemon(ctx, args[0]); err != nil {
+					return fmt.Errorf("cannot scale %s: %s", args[0], printable(err.Error()))
+				}
 				if err := a.scale(ctx, mover.NewApplication(client, args[0]), &f); err != nil {
 					return fmt.Errorf("cannot scale %s: %w", args[0], err)
 				}

@@ -165,8 +165,11 @@ func (c *proofCheck) checkMirror(ctx context.Context, samples []string) error {
 	return nil
 }
 
-// maxSamples bounds the names for one expression.
-const maxSamples = 100
+// These bound the names for one expression, and for one class of characters.
+const (
+	maxSamples      = 100
+	maxClassSamples = 10
+)
 
 // sampleNames returns a name for each alternative of an expression, such as billing and mail-coordinatord-check for billing|mail-.*.
 func sampleNames(expression string) []string {
@@ -188,9 +191,9 @@ func samplesOf(re *syntax.Regexp) (names []string) {
 	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
 		return []string{"."} // as in a name whose dots were not escaped
 	case syntax.OpCharClass:
-		for span := range slices.Chunk(re.Rune, 2) {
-			if first := max(span[0], '-'); first <= span[1] {
-				names = append(names, string(first))
+		for span := range slices.Chunk(re.Rune, 2) { // the parser also makes a class of a|b
+			for r := max(span[0], '-'); r <= span[1] && len(names) < maxClassSamples; r++ {
+				names = append(names, string(r))
 			}
 		}
 		return names
@@ -198,7 +201,8 @@ func samplesOf(re *syntax.Regexp) (names []string) {
 		if op := re.Sub[0].Op; op == syntax.OpAnyChar || op == syntax.OpAnyCharNotNL {
 			return []string{anyName}
 		}
-		return samplesOf(re.Sub[0])
+		names = samplesOf(re.Sub[0])
+		return names[:min(len(names), 1)]
 	case syntax.OpCapture:
 		return samplesOf(re.Sub[0])
 	case syntax.OpQuest:

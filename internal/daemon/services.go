@@ -41,8 +41,7 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 	})
 	p.scaling = streamsservice.New(p, streamsservice.Config{
 		Admin: p.admin, Directory: p.directory, Watch: p.watch, Mirror: p.homes.Mirror, Adopts: p.migration.Adopts, Fail: p.fail, Logger: p.log,
-		MissingACL: p.homes.MissingACL,
-		Gateway:    func() (streamsservice.Gateway, bool) { return server() },
+		Gateway: func() (streamsservice.Gateway, bool) { return server() },
 	})
 	p.views = viewservice.New(p, viewservice.Config{
 		Admin: p.admin, Directory: p.directory, Source: p.source, Cache: p.cache, Cursors: p.cursors, Fetches: p.fetches,

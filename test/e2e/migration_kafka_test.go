@@ -226,23 +226,22 @@ func TestMigrationWithACLs(t *testing.T) {
 			assert.Contains(a, runCommand(t, nil, append([]string{"check"}, args[1:]...)...).stdout, thenCheckSays)
 		})
 	}
-	grant(kadm.NewACLs().Topics("*"), kadm.OpDescribe, "lacks READ on all groups; DELETE on all groups.")
-	_, err = kadm.NewClient(kafkaClient(t, d.Bootstrap, login, kgo.RequestRetries(1))).FetchOffsets(testContext(t), "g")
-	require.ErrorIs(t, err, kerr.CoordinatorLoadInProgress)
-	d.logged("waits for Kafka's offsets.*GROUP_AUTHORIZATION_FAILED")
-
-	grant(kadm.NewACLs().Groups("*"), kadm.OpDescribe, "lacks READ on all groups; DELETE on all groups; READ on 1 of the topics, such as t.")
+	grant(kadm.NewACLs().Topics("*"), kadm.OpDescribe, "lacks READ on all groups.")
 	daemon := groupSide{kadm.NewClient(kafkaClient(t, d.Bootstrap, login)), t, d.Bootstrap}
 	require.EqualValues(t, 1, daemon.offset("g"))
+	d.awaitHome("g", "kafka", "lacks READ on the group g")
+
+	grant(kadm.NewACLs().Groups("*"), kadm.OpRead, "lacks READ on the topic t, for the group g.")
+	d.awaitHome("g", "kafka", "lacks READ on the topic t")
+	grant(kadm.NewACLs().Topics("*"), kadm.OpRead, "lacks DELETE on the groups")
+	d.logged(`"group": "g", "phase": "unguarded"`)
 	daemon.commit("g", "t", 0)
-	lab.Until(t, func() bool {
-		_, metrics := d.get("/metrics")
-		return strings.Contains(metrics, "coordinatord_mirror_pending_groups 1\n") && strings.Contains(metrics, "coordinatord_adopted_groups_total 1\n")
-	})
-	grant(kadm.NewACLs().Groups("*").Topics("*"), kadm.OpRead, "lacks DELETE on all groups.")
 	kafka.await("g", 0)
+	member, _ := daemon.join("g", login) // so that it is no longer a copy
+	member.Close()
+	kafka.awaitMembers("g", 0)
 	daemon.remove("g")
-	grant(kadm.NewACLs().Groups("*"), kadm.OpDelete, "has the ACLs for --mirror-offsets")
+	grant(kadm.NewACLs().Groups("*"), kadm.OpDelete, "has READ on the groups that the daemon is to coordinate")
 	kafka.await("g", -1)
 
 	// DescribeGroups does not show the members of a KIP-848 group.

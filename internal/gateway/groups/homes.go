@@ -73,6 +73,11 @@ func (cn *Conn) permitAtHome(req *wire.Request) (wire.Permission, error) {
 		return wire.Permission{Resp: resp}, err
 	}
 	if route := cn.service.Route(member.Group); !ofMember && !route.Kafka && !route.Unknown {
+		if route.New {
+			if err := cn.proveUnknownIDs(req.ClientID, member.Group, req.Msg); err != nil {
+				return wire.Permission{}, err
+			}
+		}
 		return cn.permitOwn(req)
 	}
 	cn.homes = groupHomes{cn, req, member.Group}

@@ -24,22 +24,43 @@ func (cn *Conn) refuseUnproved(clientID, group string, msg kmsg.Request) (kmsg.R
 	if !cn.service.needsDaemon(msg) && !asksForDaemon(msg) && !slices.ContainsFunc(topics, cn.service.isView) {
 		return nil, nil
 	}
-	if cn.cfg.GroupACLs { // a client that may not describe the group learns nothing about it
-		verdicts, err := cn.acls.Authorizer(clientID).Authorize(acl.Group, acl.Describe, []string{group})
-		if err != nil || verdicts[0] != acl.Allowed {
-			return nil, err
-		}
-	}
-	ctx, done := cn.upstream.DialContext()
-	defer done()
-	missing := cn.cfg.Homes.MissingACL(ctx, strings.Clone(group), topics...)
+	missing, err := cn.missingACL(clientID, group, topics)
 	if missing == "" {
-		return nil, nil
+		return nil, err
 	}
 	cn.cfg.Log.Warn("refused a client that needs the daemon, because its group stays on Kafka", zap.String("group", group), zap.Error(missing))
 	resp, err := cn.cfg.Homes.Refuse(msg, kerr.GroupAuthorizationFailed.Code)
 	missing.Explain(resp)
 	return resp, err
+}
+
+// missingACL asks the leader. A client that may not describe the group learns nothing about it.
+func (cn *Conn) missingACL(clientID, group string, topics []string) (proof.MissingACL, error) {
+	if cn.cfg.GroupACLs {
+		verdicts, err := cn.acls.Authorizer(clientID).Authorize(acl.Group, acl.Describe, []string{group})
+		if err != nil || verdicts[0] != acl.Allowed {
+			return "", err
+		}
+	}
+	ctx, done := cn.upstream.DialContext()
+	defer done()
+	return cn.cfg.Homes.MissingACL(ctx, strings.Clone(group), topics...), nil
+}
+
+// proveUnknownIDs has the leader prove a new group whose request has a topic id that the daemon does not know. If its user may not
+// describe that topic, the request cannot be authorized here, and would never reach the leader.
+func (cn *Conn) proveUnknownIDs(clientID, group string, msg kmsg.Request) error {
+	isUnknown := func(topic string) bool {
+		id, byID := proof.IDOfName(topic)
+		_, _, known := cn.cfg.Metadata.LookupID(id)
+		return byID && !known && !cn.service.isView(topic)
+	}
+	topics := proof.TopicsOf(msg, group)
+	if !slices.ContainsFunc(topics, isUnknown) {
+		return nil
+	}
+	_, err := cn.missingACL(clientID, group, topics)
+	return err
 }
 
 // refuseUnprovedFetch is refuseUnproved for an OffsetFetch of one group. It also covers a group that has no home yet, so that a command
@@ -53,7 +74,12 @@ func (cn *Conn) refuseUnprovedFetch(req *wire.Request) (kmsg.Response, error) {
 	if fetch.Version >= messages.FetchBatched {
 		group = fetch.Groups[0].Group
 	}
-	if route := cn.service.Route(group); !route.Kafka && !route.New {
+	switch route := cn.service.Route(group); {
+	case route.New:
+		if err := cn.proveUnknownIDs(req.ClientID, group, fetch); err != nil {
+			return nil, err
+		}
+	case !route.Kafka:
 		return nil, nil
 	}
 	return cn.refuseUnproved(req.ClientID, group, fetch)

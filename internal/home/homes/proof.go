@@ -70,6 +70,8 @@ func (d *Driver) noteVerdict(group string, missing proof.MissingACL) {
 
 // MissingACL proves now that the daemon may take a group that is about to use some topics. It returns "" for a group that the daemon
 // has already, and if Kafka cannot tell: no group is taken on that result.
+//
+// A request with topic ids may be unable to pass its gateway. So if it is the one that asks, a missing ACL also makes Kafka the home.
 func (d *Driver) MissingACL(ctx context.Context, group string, topics ...string) proof.MissingACL {
 	record := d.loop.Home(group)
 	here := record.Phase != home.OnKafka && (record.Phase != home.None || d.loop.Stores(group) || d.loop.HasApp(group))
@@ -80,6 +82,10 @@ func (d *Driver) MissingACL(ctx context.Context, group string, topics ...string)
 		return last.missing
 	}
 	missing, _ := errors.AsType[proof.MissingACL](d.prove(ctx, group, topics))
+	byID := func(topic string) bool { _, ok := proof.IDOfName(topic); return ok }
+	if missing != "" && record.Phase == home.None && slices.ContainsFunc(topics, byID) {
+		d.Unproved(group, missing, topics)
+	}
 	return missing
 }
 

@@ -129,9 +129,6 @@ func (svc *Service) Starts(ctx context.Context, q scale.Query) (scale.Starts, er
 
 // Claim implements scaling.Cluster.
 func (svc *Service) Claim(ctx context.Context, group string, check bool) error {
-	if missing := svc.cfg.MissingACL(ctx, group); missing != "" {
-		return scale.Refusef("%s", missing.Reason())
-	}
 	loop := svc.node.Loop()
 	onKafka := scale.Refusef("the group's home is Kafka: stop all instances, and start them with the daemon in bootstrap.servers")
 	switch phase := loop.Home(group).Phase; {

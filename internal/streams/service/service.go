@@ -12,7 +12,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
-	"github.com/coordinatord/coordinatord/internal/home/proof"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/scaling"
@@ -44,11 +43,9 @@ type Config struct {
 	Watch     *watch.Watch
 	Gateway   func() (Gateway, bool) // false until it exists
 	Mirror    func() *migrate.Mirror
-	// MissingACL returns the ACL for want of which the daemon does not take a group, or "".
-	MissingACL func(ctx context.Context, group string, topics ...string) proof.MissingACL
-	Adopts     func() bool // Kafka's group is checked before a group starts
-	Fail       func(error) // shuts the daemon down
-	Logger     *zap.Logger
+	Adopts    func() bool // Kafka's group is checked before a group starts
+	Fail      func(error) // shuts the daemon down
+	Logger    *zap.Logger
 }
 
 // Service implements gateway.Scaling, gateway.ScaleAdmin and scaling.Cluster, once the log is open.

@@ -18,7 +18,7 @@ func checkVerdicts(t *testing.T, node *lab.Node) {
 		"describer": `Lanes: no.*` + orders + `.*\n.*Views: no.*\n.*Hand-over: no.*READ on the group.*` + orders,
 		"grouponly": `Lanes: unknown.*\n.*Views: unknown.*\n.*Hand-over: unknown`,
 	} {
-		args := lab.WithFlags(slices.Concat(node.Args[1:], []string{"--adopt-offsets=auto"}), "--kafka-sasl-username", user, "--kafka-sasl-password", user, "--check-group", own, "--transaction-version", "0")
+		args := lab.WithFlags(slices.Concat(node.Args[1:], []string{"--adopt-offsets=auto", "--coordinate-groups="}), "--kafka-sasl-username", user, "--kafka-sasl-password", user, "--check-group", own, "--transaction-version", "0")
 		out, err := exec.CommandContext(t.Context(), node.Bin, append([]string{"check"}, args...)...).CombinedOutput()
 		require.Error(t, err, "%s: %s", user, out)
 		require.Contains(t, string(out), "WRONG The daemon will not start: the daemon cannot read Kafka's ACLs", user)

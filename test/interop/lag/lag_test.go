@@ -248,8 +248,9 @@ func TestLagWithoutACommitOfATrimmedLog(t *testing.T) {
 func TestLagWithoutReadAndWithoutKafka(t *testing.T) {
 	secured := testbed.StartWithACLs(t, realkafka.Options{Heap: "512m"}, "daemon")
 	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
+	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, "*")
 	r := &rig{Bed: testbed.Start(t, testbed.Options{
-		Kafka: secured, Name: "t", User: testbed.SuperUser, DaemonUser: "daemon", Args: []string{"--lag-interval=500ms"},
+		Kafka: secured, Name: "t", User: testbed.SuperUser, DaemonUser: "daemon", Args: []string{"--lag-interval=500ms", "--mirror-offsets=false"},
 	})}
 	r.write(r.Direct, 1000, cycle(100))
 	commit(t, r.DaemonAdmin(), "g", r.Topic, 400)

@@ -65,8 +65,9 @@ func TestNothingIsSplitWithoutRead(t *testing.T) {
 	t.Parallel()
 	secured := testbed.StartWithACLs(t, realkafka.Options{Heap: "512m"}, "daemon")
 	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
+	testbed.Allow(t, secured, "daemon", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, "*")
 	r := &rig{Bed: testbed.Start(t, testbed.Options{
-		Kafka: secured, Name: "t", User: testbed.SuperUser, DaemonUser: "daemon", Args: []string{"--lanes-groups=.*"},
+		Kafka: secured, Name: "t", User: testbed.SuperUser, DaemonUser: "daemon", Args: []string{"--lanes-groups=.*", "--mirror-offsets=false"},
 	})}
 
 	g := r.joinInProcess(testbed.Login(testbed.SuperUser))

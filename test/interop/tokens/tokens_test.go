@@ -81,7 +81,8 @@ func TestCertificates(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
 	root := l.Producer()
-	testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*")
+	testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "*")
+	testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")
 	for _, user := range []string{"alice", "bob"} {
 		testbed.Allow(t, l.Kafka, gateway, kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, "User:"+user)
 	}
