@@ -10,7 +10,12 @@ import (
 // to be slow meanwhile, so Deadline does not report it.
 func (d *Directory) WithPatience(parent context.Context, base time.Duration, n int) (context.Context, context.CancelFunc) {
 	began := time.Now()
-	return withRemaining(parent, func() time.Duration { return base + time.Duration(n)*d.Patience(0) - time.Since(began) })
+	return d.WithPatienceFrom(parent, func() time.Time { return began }, base, n)
+}
+
+// WithPatienceFrom is [Directory.WithPatience] for a time that counts from a start which may move forward.
+func (d *Directory) WithPatienceFrom(parent context.Context, start func() time.Time, base time.Duration, n int) (context.Context, context.CancelFunc) {
+	return withRemaining(parent, func() time.Duration { return base + time.Duration(n)*d.Patience(0) - time.Since(start()) })
 }
 
 // withRemaining returns a context that times out once no time remains. It asks again whenever the last answer has run out.

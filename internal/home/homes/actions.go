@@ -25,9 +25,9 @@ type unevenError struct{ error }
 // perform carries out an action that was decided on a record.
 func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Action) (result handover.Result) {
 	if a.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = r.cfg.Directory.WithPatience(ctx, r.timeoutOf(a), slack(a))
-		defer cancel()
+		var done func(handover.Outcome)
+		ctx, done = r.limit(ctx, record.Phase, a)
+		defer func() { done(result.Outcome) }()
 	}
 	var err error
 	switch a.Op {

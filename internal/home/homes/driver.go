@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
@@ -55,6 +56,8 @@ type Driver struct {
 	queries  chan memberQuery
 	elected  chan struct{} // capacity 1
 	turns    chan struct{} // a semaphore of takeovers
+	releases chan struct{} // likewise, of the releases of empty groups
+	progress progress
 	leads    atomic.Bool
 	running  sync.WaitGroup // the goroutines of a term
 
@@ -74,9 +77,12 @@ func New(cfg Config) (*Driver, error) {
 	})
 	d := &Driver{
 		cfg: cfg, warnings: cfg.Logger.WithOptions(sampled), queries: make(chan memberQuery), elected: make(chan struct{}, 1), endTerm: func() {},
-		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers),
+		runners: make(map[string]*runner), turns: make(chan struct{}, maxTakeovers), releases: make(chan struct{}, maxReleases),
 	}
-	pool, err := guardmember.New(guardmember.Config{Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner, Leaves: d.guardLeaves, Sessions: cfg.sessionsOf})
+	pool, err := guardmember.New(guardmember.Config{
+		Directory: cfg.Directory, Logger: cfg.Logger, Owner: d.owner, Leaves: d.guardLeaves, Sessions: cfg.sessionsOf,
+		Files: connlimit.JoinsWithin(connlimit.OpenFiles()),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -275,6 +281,9 @@ func (s Status) StuckReturn(now time.Time) string {
 // Status does not block.
 func (d *Driver) Status(group string) Status {
 	state := d.published(group)
+	if state.overdue() && !state.exposed {
+		state.reason, state.exposed = overdueReason, true
+	}
 	return Status{d.loop.Home(group), state.explained(), state.exposed, state.hidden}
 }
 

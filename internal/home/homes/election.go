@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/home"
 )
 
@@ -20,7 +19,7 @@ const replicaLag = time.Second
 // awaitResume holds a request until a new leader knows whether a guarded group still has its guard member, or gives up on Kafka.
 func (d *Driver) awaitResume(ctx context.Context, group string) {
 	for began := time.Now(); d.resumes(group, time.Since(began)); {
-		if !await.Sleep(ctx, guardPoll) {
+		if !awaitChange(ctx, d.nextChange(group)) {
 			return
 		}
 	}

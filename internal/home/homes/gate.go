@@ -151,14 +151,40 @@ func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
 	began := time.Now()
 	d.awaitResume(ctx, group)
 	for {
+		changed := d.nextChange(group)
 		phase := d.loop.Home(group).Phase
 		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.goesUnguarded(group, time.Since(began))) { // the loop declines on a follower
 			return true
 		}
-		if phase != home.None && phase != home.Unguarded || !await.Sleep(ctx, guardPoll) {
+		if phase != home.None && phase != home.Unguarded || !awaitChange(ctx, changed) {
 			return false
 		}
 	}
+}
+
+// nextChange returns a channel that is closed before the next action of a group's runner; nil: it has none.
+func (d *Driver) nextChange(group string) <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.runners[group]
+	if r == nil {
+		return nil
+	}
+	if r.changed == nil {
+		r.changed = make(chan struct{})
+	}
+	return r.changed
+}
+
+// awaitChange also returns after a while, for the time limits of its caller, and reports whether ctx goes on. Thousands of requests may
+// wait at once, whose polling would keep the leader from its heartbeats.
+func awaitChange(ctx context.Context, changed <-chan struct{}) bool {
+	select {
+	case <-changed:
+	case <-time.After(10 * guardPoll):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }
 
 // goesUnguarded reports whether a group's members need not wait for a guard member. Each join of a group that needs one starts a runner.

@@ -51,13 +51,26 @@ func (d *Driver) registerGauges() {
 			return n
 		})
 	}
-	gauge("groups_unguarded", "Running groups whose guard member is lost or refused.", func(p *published) bool { return p.exposed })
+	gauge("groups_unguarded", "Running groups whose guard member is lost, refused or overdue.", func(p *published) bool { return p.exposed || p.overdue() })
 	gauge("groups_unproved", "Groups that stay on Kafka because the daemon's user lacks an ACL.", func(p *published) bool { return p.verdict.missing != "" })
 	gauge("groups_contested", "Groups that cannot return while they run, and for which a member waits at Kafka.", func(p *published) bool { return p.holdsOff })
 }
 
+const overdueReason = "it has no guard member: that waits for Kafka, or for the guard members of other groups"
+
+// overdue reports whether members have stopped waiting for a guard member that is on its way. The machine learns nothing until then.
+func (p *published) overdue() bool {
+	return !p.seeking.IsZero() && time.Since(p.seeking) >= maxGuardWait
+}
+
 // publishGuard warns of each lapse and each waiting newcomer once. The caller holds Driver.mu.
-func (r *runner) publishGuard(view *handover.View) {
+func (r *runner) publishGuard(view *handover.View, op handover.Op) {
+	switch phase := view.Record.Phase; {
+	case op == handover.Wait, view.Guard.Held, phase.AtKafka(), phase.Revokes(), len(view.Own.Members) == 0 && !view.Joining:
+		r.state.seeking = time.Time{}
+	case r.state.seeking.IsZero() && (op == handover.Join || op == handover.Resume):
+		r.state.seeking = time.Now()
+	}
 	exposed, holdsOff := r.machine.Exposed(), r.machine.HoldsOff()
 	if exposed && !r.state.exposed {
 		r.warnings.Warn("a running group has no guard member: a consumer that starts on Kafka would get its partitions too",

@@ -20,6 +20,7 @@ type runner struct {
 
 	// Driver.mu guards these:
 	state   published
+	changed chan struct{} // closed when the state is published next; nil: nobody waits for that
 	joiner  joiner
 	closing bool          // the return of the empty group is being stored
 	waiting time.Time     // since when members wait for a guard member; zero: none does
@@ -36,6 +37,7 @@ type runner struct {
 	holdings holdings
 
 	joinDelay time.Duration // a guess of the brokers' initial rebalance delay
+	releasing time.Time     // since when it holds one of Driver.releases; zero: it holds none
 
 	revoked      bool // the last return began with members
 	pinsReported bool // a failure to end pins was logged
@@ -55,6 +57,7 @@ type published struct {
 	holdings event.Holdings // that the daemon's group may assign; zero: it has no limit, or has yet to be told
 	withheld int            // partitions that the guard member lacks beside a reader
 
+	seeking    time.Time // since when a group with members has waited for the join or the resumption of its guard member; zero: it does not
 	urgedUntil time.Time // see [Driver.Take]
 	verdict    verdict
 }
@@ -85,6 +88,7 @@ func (r *runner) run(ctx context.Context) {
 func (r *runner) drive(ctx context.Context) {
 	defer r.pool.Forget(r.group)
 	defer r.endTurn()
+	defer r.endRelease(home.None)
 	defer r.endHoldings(ctx)
 	r.machine = handover.Machine{}
 	var result handover.Result
@@ -96,6 +100,7 @@ func (r *runner) drive(ctx context.Context) {
 		if view.Record.Phase != home.TakingOver && action.Record.Phase != home.TakingOver && action.Op != handover.Secure {
 			r.endTurn()
 		}
+		r.endRelease(view.Record.Phase)
 		r.publish(view, action.Op)
 		result = r.performUnlessJoined(ctx, view, &action)
 	}
@@ -106,6 +111,9 @@ func (r *runner) drive(ctx context.Context) {
 func (r *runner) performUnlessJoined(ctx context.Context, view *handover.View, a *handover.Action) handover.Result {
 	if a.Op != handover.Store || a.Record.Phase != home.Returning || len(view.Own.Members) > 0 || view.Joining {
 		return r.perform(ctx, view.Record, a)
+	}
+	if !view.Guard.Contested && !r.awaitRelease(ctx) {
+		return handover.Result{Outcome: handover.Pending}
 	}
 	r.mu.Lock()
 	joined := time.Since(r.joiner.at) < joinTime
@@ -161,7 +169,11 @@ func (r *runner) publish(view *handover.View, op handover.Op) {
 	r.state.unguarded = r.machine.StartsUnguarded()
 	r.state.closed = view.Record.Phase == home.Returning || r.state.closed && op == handover.Open
 	r.state.mayReturn, r.state.hidden = r.machine.MayReturn(), view.Hidden
-	r.publishGuard(view)
+	r.publishGuard(view, op)
+	if r.changed != nil {
+		close(r.changed)
+		r.changed = nil
+	}
 	if op == handover.Write {
 		r.state.copied = view.Record.Epoch
 	}
