@@ -44,6 +44,9 @@ func (a *app) connectionFlags(cmd *cobra.Command) string {
 	return " " + shellLine(words)
 }
 
+// maxUnguardedShown bounds the entries of a problem that an outage of Kafka gives to all groups at once.
+const maxUnguardedShown = 10
+
 func attentionText(l *attention.List) string {
 	var text strings.Builder
 	switch {
@@ -54,9 +57,19 @@ func attentionText(l *attention.List) string {
 	default:
 		text.WriteString("needs attention: no group\n")
 	}
+	unguarded := 0
 	for _, item := range l.Items {
+		if item.Problem == attention.Unguarded {
+			unguarded++
+			if unguarded > maxUnguardedShown {
+				continue
+			}
+		}
 		problem := strings.ReplaceAll(string(item.Problem), "_", " ")
 		fmt.Fprintf(&text, "  %s: %s\n    %s\n", attention.ShellWord(item.Group), printable(problem+": "+item.Detail), printable(item.Next))
+	}
+	if more := unguarded - maxUnguardedShown; more > 0 {
+		fmt.Fprintf(&text, "  and %s; --output json lists them\n", attention.Count(more, "more unguarded group"))
 	}
 	if l.Omitted > 0 {
 		fmt.Fprintf(&text, "  and %d more\n", l.Omitted)

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -137,6 +138,14 @@ func (svc *Service) ListsBoth(clientID string) bool {
 // StuckReturn is [homes.Status.StuckReturn]. It does not block.
 func (svc *Service) StuckReturn(group string) string {
 	return svc.driver.Status(group).StuckReturn(time.Now())
+}
+
+// Unguarded returns why a running group lacks its guard member; "" if it does not. It does not block.
+func (svc *Service) Unguarded(group string) string {
+	if status := svc.driver.Status(group); status.Exposed && status.Phase != home.Returning {
+		return cmp.Or(status.Reason, "it has no guard member")
+	}
+	return ""
 }
 
 // Describe says where a group runs, and why. It does not block. Only the leader knows all reasons.

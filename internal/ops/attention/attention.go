@@ -22,11 +22,12 @@ const (
 	Stalled       Problem = "stalled"
 	Parked        Problem = "parked"
 	MirrorStopped Problem = "mirror_stopped"
+	Unguarded     Problem = "unguarded"
 	LanesWithheld Problem = "lanes_withheld"
 	NoCommit      Problem = "no_commit"
 )
 
-var byUrgency = []Problem{BothSides, Waiting, TasksWithheld, Stalled, Parked, MirrorStopped, LanesWithheld, NoCommit}
+var byUrgency = []Problem{BothSides, Waiting, TasksWithheld, Stalled, Parked, MirrorStopped, Unguarded, LanesWithheld, NoCommit}
 
 // Item is one problem of one group.
 type Item struct {
@@ -46,8 +47,8 @@ type List struct {
 
 // Group is the leader's knowledge of a group. A text gives the cause of the problem of its name; "": it has no such problem.
 type Group struct {
-	Name                                             string
-	BothSides, Waiting, TasksWithheld, MirrorStopped string
+	Name                                                        string
+	BothSides, Waiting, TasksWithheld, MirrorStopped, Unguarded string
 
 	Refused    string // a recent refusal of tasks; other members may have theirs
 	Empty      bool
@@ -70,6 +71,9 @@ func (l *List) Add(g *Group) {
 	add(Waiting, cmp.Or(g.Waiting, BlockedReturn(g.Findings)), describe)
 	add(TasksWithheld, cmp.Or(g.TasksWithheld, g.Refused), describe)
 	add(MirrorStopped, g.MirrorStopped, describe)
+	if g.BothSides == "" { // which is what a guard member was to prevent
+		add(Unguarded, g.Unguarded, describe)
+	}
 	if len(g.Stalls) > 0 && !g.Paused && g.TasksWithheld == "" { // without tasks, a stall is only the symptom
 		problem, detail := g.stall()
 		add(problem, detail, describe)

@@ -51,3 +51,14 @@ func TestABlockedReturnNeedsAttention(t *testing.T) {
 	l.Add(&Group{Name: "g", Empty: true, Findings: []lane.Finding{{Kind: lane.Warning, Cause: lane.CauseReturnBlocked, Text: "uneven"}}})
 	require.Equal(t, []Item{{"g", Waiting, "uneven", "coordinatord groups describe --group g"}}, l.Items)
 }
+
+func TestAnUnguardedGroupNeedsAttention(t *testing.T) {
+	var l List
+	l.Add(&Group{Name: "a", Unguarded: "no session"})
+	l.Add(&Group{Name: "b", Unguarded: "no session", BothSides: "stop one side"})
+	l.Sort()
+	require.Equal(t, []Item{
+		{"b", BothSides, "stop one side", "coordinatord groups describe --group b"},
+		{"a", Unguarded, "no session", "coordinatord groups describe --group a"},
+	}, l.Items)
+}

@@ -47,6 +47,7 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 			a.GroupsByState[s.State]++
 			g.Stalls = survey.Stalls[s.Group]
 			g.Waiting = cmp.Or(g.Waiting, rep.parts.Homes.StuckReturn(s.Group))
+			g.Unguarded = rep.parts.Homes.Unguarded(s.Group)
 			g.ParkedKeys = parked.Keys[s.Group]
 			if d := withLanes[s.Group]; d != nil {
 				g.Findings, g.LaneLimits = d.Findings, d.Limits
