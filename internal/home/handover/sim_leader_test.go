@@ -129,7 +129,7 @@ func (l *leader) renew() Outcome {
 		return Lost
 	}
 	l.guardUntil = l.now.Add(l.guardSession)
-	l.guard = Guard{Held: true, Until: l.guardUntil, Session: l.guardSession, Contested: l.guard.Contested || len(l.kafka.members) > 0}
+	l.guard = Guard{Held: true, Until: l.guardUntil, Session: l.guardSession, Contested: l.contested()}
 	return OK
 }
 
@@ -140,6 +140,9 @@ func (l *leader) perform() (r Result) {
 	if l.denies(l.action.Op) {
 		return l.deny()
 	}
+	if outcome := l.visitorPrevents(); outcome != OK {
+		return Result{Outcome: outcome}
+	}
 	switch l.action.Op {
 	case Wait, Stop, Probe, Secure, FindPins, EndPins:
 	case Store:
@@ -148,7 +151,7 @@ func (l *leader) perform() (r Result) {
 		}
 		l.store(l.action.Record, l.machine.Reason())
 	case Describe:
-		r.Kafka = l.kafka.group(l.kind)
+		r.Kafka = l.withVisitor(l.kafka.group(l.kind))
 		r.Kafka.HasGuard = l.guardAtKafka()
 	case QueryMembers, Inspect:
 		if len(l.action.First) > 0 {
@@ -250,7 +253,7 @@ func (w *world) admits() bool {
 		return false
 	case w.acl == mayNothing && phase != home.None:
 	case len(w.daemon.members) > 0 || l.guard.Held || w.cut() && phase != home.None:
-	case w.cut(), len(w.kafka.members) == 0 && len(w.kafka.staged) > 0:
+	case w.cut(), w.visitorRebalances(), len(w.kafka.members) == 0 && len(w.kafka.staged) > 0:
 		return false
 	case len(w.kafka.members) > 0:
 		if !w.guardAtKafka() && (phase == home.None || phase == home.Unguarded) {

@@ -55,6 +55,8 @@ type world struct {
 	unfit  bool // the guard member has another topology than the pods
 	scaled bool
 
+	visitor visitor
+
 	nextFault func(Op) fault
 	mayRepeat bool      // a pod was killed, or the daemons were cut off
 	exposed   time.Time // when Kafka last was unreachable or denied the join, and had no guard member
@@ -135,6 +137,7 @@ func (w *world) run(d time.Duration) {
 			}
 		}
 		w.checkRights()
+		w.checkVisit()
 		w.checkOverlap() // the guard member may have expired just now, and a fault of the leader's step can start a pod
 		if w.leader != nil {
 			w.leader.step()
@@ -163,7 +166,7 @@ func (w *world) checkOverlap() {
 	goesOn := w.kind.bound && (both || !w.guardAtKafka() && len(w.kafka.members) > 0 && len(w.daemon.members) > 0)
 
 	unreachable := w.now.Before(w.cutUntil.Add(requestTimeout)) // a request from the cut has yet to time out
-	if !w.guardAtKafka() && (unreachable || slices.Contains(w.denied, Join) && !both) || goesOn && w.mayOverlap() {
+	if !w.guardAtKafka() && (unreachable || (slices.Contains(w.denied, Join) || w.visitor.present) && !both) || goesOn && w.mayOverlap() {
 		w.exposed = w.now
 	}
 	if both && !w.mayOverlap() {
@@ -350,6 +353,9 @@ func (w *world) disturb(rough bool) {
 	}
 	if w.rand.IntN(8) == 0 && (rough || w.acl != mayRead || w.record.Phase == home.None || w.record.Phase == home.OnKafka) {
 		w.changeACL()
+	}
+	if w.rand.IntN(4) == 0 {
+		w.visit(rough)
 	}
 	switch n := w.rand.IntN(10); {
 	case n < 4:
