@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/test/bubble"
@@ -27,7 +28,11 @@ func raceForDeletedGroup(t *testing.T, writeFirst bool) {
 	t.Helper()
 	l, ctx, names := newBusyLeader(t), t.Context(), []string{"g"}
 	r := &runner{Driver: l.Driver, group: "g"}
-	require.NoError(t, r.commit(ctx, l.offset(7).ByTopic()))
+	producer, err := l.cfg.Directory.NewClusterClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	require.NoError(t, err)
+	defer producer.Close()
+	require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr()) // a shorter log would make the group go back
+	require.NoError(t, r.commit(ctx, l.offset(1).ByTopic()))
 	require.NoError(t, l.mirror.Sync(ctx, "g"))
 	before, err := l.loop.Linked(ctx, names)
 	require.NoError(t, err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
@@ -26,6 +27,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -115,6 +117,10 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	loop.Attach(&l.log)
 	t.Cleanup(loop.Close)
 	loop.Lead(1)
+	brokers := source.New(directory, source.Config{Log: log})
+	t.Cleanup(brokers.Close)
+	logs := watch.New(brokers)
+	t.Cleanup(logs.Close)
 	yes := func() bool { return true }
 	l.Driver, err = New(Config{
 		Directory: directory, Logger: log, Metrics: prometheus.NewRegistry(), Mirrors: yes,
@@ -125,7 +131,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	require.NoError(t, err)
 	t.Cleanup(l.Close)
 	l.Attach(loop, migrate.New(migrate.Config{
-		Directory: directory, Clock: coordinator.SystemClock{}, Adopts: yes, Mirrors: yes, FollowsAll: yes, Guard: l.Guard, Owns: l.Owns,
+		Directory: directory, Watch: logs, Clock: coordinator.SystemClock{}, Adopts: yes, Mirrors: yes, FollowsAll: yes, Guard: l.Guard, Owns: l.Owns,
 		AtKafka: func(string) bool { return false }, Retention: func() time.Duration { return time.Hour },
 		Interval: time.Second, Metrics: prometheus.NewRegistry(), Logger: log,
 	}).Mirror(loop))
