@@ -56,7 +56,7 @@ const (
 )
 
 // Read returns an entry for each name. Members are read before offsets, so the offsets of a group without members include the
-// commit that its last member made before it left. It takes two round trips, and a third for a group that is not classic.
+// commit that its last member made before it left. It takes two round trips, and one or two more for a group that is not classic.
 func (c Client) Read(ctx context.Context, names ...string) map[string]*Group {
 	return reading{Client: c, stable: true}.read(ctx, names)
 }
@@ -188,7 +188,6 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, na
 	r.setOffsets(ctx, broker, results[1], names, groups)
 	setRights(results[2:], groups)
 
-	// DescribeGroups reports the groups of KIP-848 and KIP-1071 as missing.
 	var others, topics []string
 	for _, name := range names {
 		g := groups[name]
@@ -210,14 +209,7 @@ func (r reading) readAt(ctx context.Context, broker kmsg.Requestor, id int32, na
 			}
 		}
 	})
-	results = pipeline(ctx, broker, new(kmsg.ListGroupsRequest), &kmsg.ConsumerGroupDescribeRequest{Groups: others}, r.fetchRequest(others))
-	setListed(results[0], others, groups)
-	if results[1].err == nil { // older brokers lack the API
-		setConsumers(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
-		noteConsumerMembers(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
-		setConsumerTopics(results[1].resp.(*kmsg.ConsumerGroupDescribeResponse), groups)
-	}
-	r.setOffsets(ctx, broker, results[2], others, groups)
+	r.readModern(ctx, broker, others, groups)
 }
 
 // setState takes the client ids by member id, if they are known.
@@ -231,7 +223,8 @@ func (g *Group) setState(state string, clientIDs map[string]string) {
 	}
 	g.Guarded = g.guards != nil
 	alone := g.Guarded && len(g.guards) == len(clientIDs)
-	g.HasMembers = g.Exists && state != "Empty" && !alone
+	abandoned := state == "PreparingRebalance" && clientIDs != nil && len(clientIDs) == 0 // by its only member, during its join
+	g.HasMembers = g.Exists && state != "Empty" && !alone && !abandoned
 }
 
 func setClassic(resp *kmsg.DescribeGroupsResponse, groups map[string]*Group) {
@@ -252,32 +245,6 @@ func setClassic(resp *kmsg.DescribeGroupsResponse, groups map[string]*Group) {
 			g.setState(d.State, clientIDs)
 			g.expiresAsGroup = d.ProtocolType != ""
 			g.notClassic = g.HasMembers && len(clientIDs) == 0 // dev's fake Kafka describes a consumer group without its members
-		}
-	}
-}
-
-func setListed(listed result, names []string, groups map[string]*Group) {
-	if listed.err != nil {
-		failAll(names, groups, listed.err)
-		return
-	}
-	resp := listed.resp.(*kmsg.ListGroupsResponse)
-	failAll(names, groups, kerr.ErrorForCode(resp.ErrorCode))
-	for _, l := range resp.Groups {
-		if groups[l.Group] != nil && slices.Contains(names, l.Group) {
-			groups[l.Group].setState(l.GroupState, nil)
-		}
-	}
-}
-
-func setConsumers(resp *kmsg.ConsumerGroupDescribeResponse, groups map[string]*Group) {
-	for _, d := range resp.Groups {
-		if g := groups[d.Group]; g != nil && d.ErrorCode == 0 {
-			clientIDs := make(map[string]string)
-			for _, m := range d.Members {
-				clientIDs[m.MemberID] = m.ClientID
-			}
-			g.setState(d.State, clientIDs)
 		}
 	}
 }
