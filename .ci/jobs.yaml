@@ -260,7 +260,7 @@ targets:
     jobs:
       - {name: quick-rollout, tier: gate, with: INTEROP=quick, shared: true}
       - tier: full
-        parts: [TestKills, TestRollingDeploys|TestOverSASLSSL, TestOverMutualTLS, TestPauses|TestMishaps, TestCopies|TestWaysBack, TestGuard, TestOdd|TestBroker|TestHidden, TestWithout, TestVisitors|TestNewPartitions]
+        parts: [TestKills, TestRollingDeploys|TestOverSASLSSL, TestOverMutualTLS, TestPauses|TestMishaps, TestCopies|TestWaysBack, TestWideGroups|TestRestoredBrokers|TestAStrayCommit, TestGuard, TestOdd|TestBroker|TestHidden, TestWithout, TestVisitors|TestNewPartitions]
       # Kafka 3 has another group coordinator, and no consumer protocol.
       - name: interop-rollout-3.9
         tier: full

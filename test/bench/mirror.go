@@ -25,7 +25,7 @@ const (
 	gaugeTolerance = 0.5
 )
 
-var delayGauge = regexp.MustCompile(`(?m)^coordinatord_mirror_delay_seconds (\S+)$`)
+var delayLine = regexp.MustCompile(`(?m)^coordinatord_mirror_delay_seconds (\S+)$`)
 
 // mirror measures how long a commit takes to reach Kafka, by reading __consumer_offsets there.
 func mirror(ctx context.Context, e *env) error {
@@ -51,6 +51,9 @@ func mirror(ctx context.Context, e *env) error {
 		}
 		for _, interval := range []time.Duration{5 * time.Second, time.Second} {
 			if err := r.until(ctx, "not mirrored", r.unmirrored); err != nil {
+				return err
+			}
+			if r.leader, err = r.daemons.Leader(ctx); err != nil {
 				return err
 			}
 			if err := r.mirrorDelay(ctx, interval); err != nil {
@@ -85,14 +88,12 @@ func (r *guardRun) mirrorDelay(ctx context.Context, interval time.Duration) erro
 		return r.groups.commitEvery(committing, r.leader.Daemon().Bootstrap, interval, lag.acknowledged)
 	})
 	work.Go(func() error {
-		for await.Sleep(committing, 230*time.Millisecond) { // out of step with the mirror's rounds
+		for await.Sleep(committing, 470*time.Millisecond) { // out of step with the mirror's rounds
 			before := lag.oldest()
-			_, metrics, err := r.leader.Get(ctx, "/metrics")
-			found := delayGauge.FindSubmatch(metrics)
-			if found == nil {
-				return fmt.Errorf("the leader has no gauge of delay (%s)", fmt.Sprint(err))
+			gauge, err := r.delayGauge(ctx)
+			if err != nil {
+				return err
 			}
-			gauge, _ := strconv.ParseFloat(string(found[1]), 64)
 			gauges = append(gauges, gauge)
 			errs = append(errs, min(math.Abs(gauge-before), math.Abs(gauge-lag.oldest())))
 		}
@@ -110,6 +111,28 @@ func (r *guardRun) mirrorDelay(ctx context.Context, interval time.Duration) erro
 	r.table.add(row{what: "… the longest, by the gauge and at Kafka, s", ours: fmt.Sprintf("%.3g", rank(gauges, 1)), theirs: fmt.Sprintf("%.3g", rank(delays, 1))})
 	r.table.addCondition("… difference between the gauge and the age of the oldest commit that Kafka lacks, p90, s", rank(errs, 0.9), gaugeTolerance)
 	return nil
+}
+
+// delayGauge returns the highest value of any daemon, as the alert does. A busy machine causes elections.
+func (r *guardRun) delayGauge(ctx context.Context) (float64, error) {
+	gauges := make([]float64, len(r.daemons.Nodes))
+	var scrapes errgroup.Group
+	for i, n := range r.daemons.Nodes {
+		scrapes.Go(func() error {
+			_, metrics, err := n.Get(ctx, "/metrics")
+			if err != nil {
+				return err
+			}
+			found := delayLine.FindSubmatch(metrics)
+			if found == nil {
+				return fmt.Errorf("daemon %d has no gauge of delay", n.ID)
+			}
+			gauges[i], err = strconv.ParseFloat(string(found[1]), 64)
+			return err
+		})
+	}
+	err := scrapes.Wait()
+	return slices.Max(gauges), err
 }
 
 // rank returns a quantile of some values; NaN if there are none.
