@@ -32,15 +32,16 @@ const (
 type job struct {
 	*coordinator.LinkedGroup
 	step
-	writing  bool // the group's offsets are to be written
-	final    bool // for [Mirror.Sync]: the group has just run, or is about to
-	urgent   bool // it is final, alone in its batch, and holds its group's lock; it must not use the fields of [Mirror.Run]
-	standing standing
-	sender   guardmember.Identity
-	want     Offsets
-	broker   int32     // its coordinator, once the step is planned
-	renewAt  time.Time // when the offsets that it leaves out must be written again; zero: never
-	err      error
+	writing   bool // the group's offsets are to be written
+	final     bool // for [Mirror.Sync]: the group has just run, or is about to
+	urgent    bool // it is final, alone in its batch, and holds its group's lock; it must not use the fields of [Mirror.Run]
+	standing  standing
+	authority authority
+	sender    guardmember.Identity
+	want      Offsets
+	broker    int32     // its coordinator, once the step is planned
+	renewAt   time.Time // when the offsets that it leaves out must be written again; zero: never
+	err       error
 }
 
 // newJobs returns a job for each group. final is for [Mirror.Sync].
@@ -197,13 +198,13 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 	covered := m.covered(own)
 	maps.Copy(covered, j.want)
 	j.broker = onKafka.broker
-	j.step = planWithinClaim(own, j.want, onKafka, j.standing)
+	j.step = planUnder(j.authority, own, j.want, onKafka, j.standing)
 	if onKafka.visited && j.standing < guarded && j.commit != nil { // Kafka would refuse it
 		if j.final {
 			return ErrVisited
 		}
 		onKafka.HasMembers = true
-		j.step = planWithinClaim(own, j.want, onKafka, j.standing)
+		j.step = planUnder(j.authority, own, j.want, onKafka, j.standing)
 	}
 	carryOver(own, covered, j.before)
 	carryOver(own, covered, j.after)

@@ -47,21 +47,6 @@ func deletesAtKafka(l *image.Link) bool {
 	return l == nil || l.Terms.Claim.DeletesAtKafka()
 }
 
-// planWithinClaim is plan without the writes that the group's claim does not cover.
-func planWithinClaim(own *coordinator.LinkedGroup, want Offsets, onKafka *Group, as standing) step {
-	if deletesAtKafka(own.Link) {
-		return plan(own, want, onKafka, as)
-	}
-	undeleted := *own
-	undeleted.Link = successor(own.Name, own.Link)
-	undeleted.Link.Deleted = false
-	s := plan(&undeleted, want, onKafka, as)
-	if s.before == nil || s.commit != nil && as < guarded && isCopy(own) {
-		return step{before: undeleted.Link}
-	}
-	return s
-}
-
 // EndClaim makes an empty group a copy of Kafka's, until a member joins it.
 func (b *Bridge) EndClaim(ctx context.Context, group string) (err error) {
 	if !b.cfg.Adopts() && !b.cfg.Mirrors() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/home"
 )
 
 // mirroredAt5 returns a group whose offset 5 of t-0 the mirror has written. Its last commit has the time 100.
@@ -38,7 +39,7 @@ func TestAGroupThatIsGoneFromTheDaemon(t *testing.T) {
 		own.Link.Deleted = c.deleted
 		for range 3 { // later rounds, before anything was written
 			require.Equal(t, c.restores, len(toRestore(own, nil, onKafka.Offsets)) > 0, name)
-			s := planWithinClaim(own, nil, onKafka, unguarded)
+			s := planUnder(authorityOf(home.None, false, termsOf(own).Claim), own, nil, onKafka, unguarded)
 			require.Equal(t, c.removes, s.removeGroup, name)
 			carryOver(own, nil, s.before)
 			own.Link = s.before
@@ -61,9 +62,9 @@ func TestACopyIsWrittenOnlyAfterACommit(t *testing.T) {
 	for _, as := range []standing{unguarded, followed} {
 		for _, onKafka := range []*Group{{}, {Exists: true, Offsets: at("t", 5)}} {
 			own := mirroredAt5(image.ClaimNone, at("t", 2))
-			require.Nil(t, planWithinClaim(own, at("t", 2), onKafka, as).commit)
+			require.Nil(t, planUnder(authorityOf(home.None, false, termsOf(own).Claim), own, at("t", 2), onKafka, as).commit)
 			own.LastCommit++
-			require.Equal(t, at("t", 2), planWithinClaim(own, at("t", 2), onKafka, as).commit)
+			require.Equal(t, at("t", 2), planUnder(authorityOf(home.None, false, termsOf(own).Claim), own, at("t", 2), onKafka, as).commit)
 		}
 	}
 }

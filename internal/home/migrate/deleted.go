@@ -86,6 +86,9 @@ func (b *Bridge) confirmedDeletion(ctx context.Context, own *coordinator.LinkedG
 	if confirmed, err := b.kafkaLacks(ctx, onKafka.broker, own.Name, gone.partitionSets()); !confirmed {
 		return nil, err
 	}
+	if b.authority(own) == unknownAuthority {
+		return nil, errUnknownAuthority
+	}
 	return gone, nil
 }
 

@@ -54,18 +54,23 @@ func (m *Mirror) mirrors(group string) bool {
 }
 
 func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
-	switch sender, held := m.guardOf(g.Name); {
-	case !held && !final && !m.writing && !g.HasMembers:
-		return &job{LinkedGroup: g, writing: m.mirrors(g.Name), standing: followed, sender: guardmember.Identity{Generation: -1}}
-	case !held && final && m.loop.Home(g.Name).Phase.HasGuard():
-		return &job{LinkedGroup: g, writing: true, standing: lapsed, sender: guardmember.Identity{Generation: -1}}
-	case !held:
-		return &job{LinkedGroup: g, writing: final || m.mirrors(g.Name), sender: guardmember.Identity{Generation: -1}}
-	case final:
-		return &job{LinkedGroup: g, writing: true, standing: handingOver, sender: sender}
-	default:
-		return &job{LinkedGroup: g, writing: true, standing: guarded, sender: sender}
+	sender, held := m.guardOf(g.Name)
+	if !held {
+		sender = guardmember.Identity{Generation: -1}
 	}
+	j := &job{LinkedGroup: g, writing: held || final || m.mirrors(g.Name), sender: sender}
+	j.authority = authorityOf(m.loop.Home(g.Name).Phase, held, termsOf(g).Claim)
+	switch {
+	case held && final:
+		j.standing = handingOver
+	case held:
+		j.standing = guarded
+	case final && j.authority == unknownAuthority:
+		j.standing = lapsed
+	case !final && !m.writing && !g.HasMembers:
+		j.standing = followed
+	}
+	return j
 }
 
 type syncRequest struct {

@@ -213,7 +213,7 @@ func (l *look) besideMembers(ctx context.Context, g coordinator.Standing, onKafk
 	switch {
 	case l.use == coordinator.ToDelete: // it concerns only the daemon's group
 		return l.EndClaim(ctx, g.Name)
-	case l.use != coordinator.ToResume && onKafka.Guarded && l.loop.Home(g.Name).Phase.HasGuard():
+	case l.use != coordinator.ToResume && onKafka.Guarded && l.authority(own) == unknownAuthority:
 		return fmt.Errorf("%w, which wait behind the guard member until this leader has resumed its session", errMembersOnKafka)
 	case l.use != coordinator.ToResume && len(unmirrored(own, l.viewsOf(own), onKafka.Offsets)) > 0:
 		return fmt.Errorf("%w, which lacks the daemon's offsets: stop them, or delete the daemon's group", errMembersOnKafka)

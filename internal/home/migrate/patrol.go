@@ -98,7 +98,7 @@ func (b *Bridge) patrolBatch(ctx context.Context, names []string, mark bool, bot
 		case errors.Is(theirs.Err, kerr.GroupAuthorizationFailed):
 			denied[g.Name] = true
 		case theirs.Err != nil || theirs.Guarded || g.Link != before[i].Link || upToDate(g.Link, theirs.Offsets):
-		case b.loop.Home(g.Name).Phase.HasGuard(): // the daemons may have been away, and its members gone
+		case b.inDoubt(g): // the daemons may have been away, and its members gone
 		case ran || !hasBaseline(g.Link):
 			outdated = append(outdated, g.Name)
 			standings[g.Name] = g

@@ -20,7 +20,7 @@ func (m *Mirror) renewAfter() time.Duration {
 
 // renew widens a job's commit to all offsets if that is due, or else notes when it will be. now precedes the read of onKafka.
 func (j *job) renew(onKafka *Group, now time.Time, after time.Duration) {
-	if !j.renewable || j.standing < guarded && (onKafka.expiresAsGroup || isCopy(j.LinkedGroup)) {
+	if !j.renewable || j.standing < guarded && onKafka.expiresAsGroup || j.authority == kafkaAuthority {
 		return
 	}
 	last := termsOf(j.LinkedGroup).RetainedSince

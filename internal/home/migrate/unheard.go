@@ -57,7 +57,7 @@ func (l *look) mayHaveStopped(g coordinator.Standing) bool {
 		return true
 	}
 	runs := l.OnBothSides(g.Name) || errors.Is(l.WaitsFor(g.Name), errRanOnKafka)
-	return !runs && l.commitsCount(g) && !l.loop.Home(g.Name).Phase.HasGuard()
+	return !runs && l.commitsCount(g) && !l.inDoubt(g)
 }
 
 // besideUnheard settles a join of a group whose members may be gone. If it has gone on or was reset at Kafka, the newcomer waits until they
