@@ -76,16 +76,16 @@
 //	returnSuccessors  Describe      returnClose       returnAbort
 //	returnAbort       Abort         returnClose
 //	returnPin         Pin           returnClose       returnResume returnWrite returnOverwrite
-//	returnResume      Resume        returnClose       returnWrite returnOverwrite returnLeave GUARDED
+//	returnResume      Resume        returnClose       returnClose returnLeave GUARDED
 //	returnWrite       Write         returnClose       returnLeave KAFKA GUARDED
 //	returnOverwrite   Overwrite     returnClose       returnLeave KAFKA GUARDED
 //	returnLeave       Leave         returnClose       GUARDED UNGUARDED
 //	idle              -             idle              idleLeave seek NONE GUARDED UNGUARDED
 //	idleLeave         Leave         idleLeave
 //	seek              -             seek              seekDescribe seekResume seekJoin
-//	seekDescribe      Describe      seek              seekResume seekJoin RETURNING
+//	seekDescribe      Describe      seek              seekResume RETURNING
 //	seekResume        Resume        seek              seek
-//	seekJoin          Join          seek              seek seekDescribe
+//	seekJoin          Join          seek              seekDescribe
 //
 // # Deadlines and failures
 //

@@ -28,7 +28,7 @@ func (m *Machine) onKafka(r *Result) Action {
 	}
 	m.fitness.urged = m.view.Urged
 	a := m.run(r)
-	if a.Op == Wait && m.pins.stage == pinsFound { // they may have to end in a moment in which the group is empty
+	if a.Op == Wait && m.pins.stage == pinsFound && m.view.Missing == "" { // they may have to end in a moment in which the group is empty
 		a.Timeout = min(a.Timeout, boundPoll)
 	}
 	return a

@@ -32,6 +32,7 @@ type Machine struct {
 	reason  string
 	lapse   lapseState
 	fitness fitness
+	earlier []Member // of the daemon's group, when no reader was last known to wait at Kafka
 	slow    slowMembers
 
 	own      ownState
@@ -105,6 +106,9 @@ func (m *Machine) Next(now time.Time, v *View, r *Result) Action {
 	}
 	if len(v.Own.Spec.Topics) > 0 {
 		m.spec = v.Own.Spec
+	}
+	if !v.Guard.Contested || !m.hadGuard {
+		m.earlier = v.Own.Members
 	}
 	if v.Guard.Held {
 		m.resumed, m.hadGuard = true, true

@@ -118,7 +118,9 @@ func (m *Machine) callOffMerge() {
 	}
 }
 
-// hasSuccessor reports whether the instance id of a static member has joined at Kafka, which would have fenced it there.
+// hasSuccessor reports whether the instance id of a static member has joined at Kafka, which would have fenced it there. If the member has
+// joined the daemon while a reader was waiting already, that one may be its predecessor.
 func (m *Machine) hasSuccessor(member Member) bool {
-	return member.Instance != "" && slices.ContainsFunc(m.kafka.Members, func(other Member) bool { return other.Instance == member.Instance })
+	return member.Instance != "" && slices.ContainsFunc(m.kafka.Members, func(other Member) bool { return other.Instance == member.Instance }) &&
+		slices.Contains(m.earlier, member)
 }

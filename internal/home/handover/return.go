@@ -193,7 +193,8 @@ func (m *Machine) returnResume(r *Result) Action {
 	case r == nil:
 		return m.actAsGuard()
 	case m.resumed:
-		return m.goToWrite()
+		m.pinned = true
+		return m.goTo(returnClose)
 	}
 	return m.writeFailed(r)
 }

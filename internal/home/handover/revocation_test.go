@@ -119,3 +119,18 @@ func TestOnlyTheTransactionOfAMemberWithASuccessorIsAborted(t *testing.T) {
 		require.Equal(t, killed, w.record.Phase == home.OnKafka)
 	}
 }
+
+// Kafka keeps a static member that has stopped for its session.
+func TestAStaticMemberIsNotMistakenForItsPredecessor(t *testing.T) {
+	now := time.Unix(1, 0)
+	view := &View{Record: home.Record{Phase: home.Returning, Epoch: 1, FromKafka: true}, Enabled: true, Selected: true, Stored: true}
+	view.Guard = Guard{Held: true, Contested: true, Until: now.Add(session), Session: session}
+	results := map[Op]Result{Describe: {Kafka: Group{Members: []Member{{ID: "old", Instance: "pod-0"}}}}}
+	var m Machine
+	a := m.Next(now, view, new(Result))
+	view.Own.Members = []Member{{ID: "new", Instance: "pod-0"}}
+	for range 20 {
+		a = m.Next(now, view, new(results[a.Op]))
+		require.NotEqual(t, Close, a.Op, "it has not been heard yet, and has its partitions")
+	}
+}

@@ -149,7 +149,7 @@ func init() {
 		returnSuccessors: {"returnSuccessors", (*M).returnSuccessors, Describe, returnClose, to{returnAbort}, nil, nil},
 		returnAbort:      {"returnAbort", (*M).returnAbort, Abort, returnClose, nil, nil, nil},
 		returnPin:        {"returnPin", (*M).returnPin, Pin, returnClose, to{returnResume, returnWrite, returnOverwrite}, nil, nil},
-		returnResume:     {"returnResume", (*M).returnResume, Resume, returnClose, to{returnWrite, returnOverwrite, returnLeave}, phases{guarded}, ret},
+		returnResume:     {"returnResume", (*M).returnResume, Resume, returnClose, to{returnClose, returnLeave}, phases{guarded}, ret},
 		returnWrite:      {"returnWrite", (*M).returnWrite, Write, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
 		returnOverwrite:  {"returnOverwrite", (*M).returnOverwrite, Overwrite, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
 		returnLeave:      {"returnLeave", (*M).returnLeave, Leave, returnClose, nil, phases{guarded, unguarded}, ret},
@@ -157,9 +157,9 @@ func init() {
 		idle:         {"idle", (*M).idle, Wait, idle, to{idleLeave, seek}, phases{none, guarded, unguarded}, nil},
 		idleLeave:    {"idleLeave", (*M).idleLeave, Leave, idleLeave, nil, nil, nil},
 		seek:         {"seek", (*M).seek, Wait, seek, to{seekDescribe, seekResume, seekJoin}, nil, nil},
-		seekDescribe: {"seekDescribe", (*M).seekDescribe, Describe, seek, to{seekResume, seekJoin}, phases{returning}, nil},
+		seekDescribe: {"seekDescribe", (*M).seekDescribe, Describe, seek, to{seekResume}, phases{returning}, nil},
 		seekResume:   {"seekResume", (*M).seekResume, Resume, seek, to{seek}, nil, nil},
-		seekJoin:     {"seekJoin", (*M).seekJoin, Join, seek, to{seek, seekDescribe}, nil, nil},
+		seekJoin:     {"seekJoin", (*M).seekJoin, Join, seek, to{seekDescribe}, nil, nil},
 	}
 }
 

@@ -172,7 +172,7 @@ func (m *Machine) seekJoin(r *Result) Action {
 	case r.Outcome != OK:
 		return m.joinLater(r)
 	}
-	return m.goTo(seek)
+	return m.pause(handOverPoll)
 }
 
 // joinLater follows a failure. A group starts while Kafka is down, but not while its coordinator moves.
