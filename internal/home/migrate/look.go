@@ -320,6 +320,9 @@ func (l *look) take(ctx context.Context, g coordinator.Standing, onKafka *Group)
 	maps.Copy(covered, taken)
 	carryOver(own, covered, next)
 	next.Terms = termsAfter(own, l.use)
+	if topics != nil { // an earlier time would make the records below these offsets look like a restore
+		confirm(next, l.cfg.Clock.Now())
+	}
 	if sameLink(own.Link, next) {
 		return nil
 	}
