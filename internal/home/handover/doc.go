@@ -103,5 +103,6 @@
 // # Adding a step
 //
 // Give it a constant and a row in step.go, and a method of its name. The tests refuse a transition that the row lacks, and
-// "go test -run Introduction -update" rewrites the table above. Then give the simulation a random step that leads to it.
+// "go test -run Introduction -update" rewrites the table above. Then give the simulation a random step that leads to it, as in
+// sim_situations_test.go: TestRandomRollouts fails unless it takes every transition.
 package handover

@@ -141,6 +141,8 @@ func (p *pod) route() (*coordinator, home.Record) {
 		return &p.kafka, home.Record{}
 	}
 	switch r := p.gateway.record; {
+	case r.Phase == home.None && p.lasts(p.copyDeleted):
+		return &p.kafka, r
 	case r.Phase.AtKafka() && !p.cut():
 		return &p.kafka, r
 	case !r.Phase.AtKafka() && p.leader != nil && !p.record.Phase.AtKafka():

@@ -56,8 +56,9 @@ func (w *world) scaleAndExport() {
 
 // calmly runs f without faults.
 func (w *world) calmly(f func()) {
-	faults := w.nextFault
+	faults, brittle := w.nextFault, w.brittle
+	w.brittle, w.failingUntil, w.ambush = false, nil, nil
 	w.nextFault = func(Op) fault { return noFault }
 	f()
-	w.nextFault = faults
+	w.nextFault, w.brittle = faults, brittle
 }

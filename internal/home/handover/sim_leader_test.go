@@ -101,6 +101,7 @@ func (l *leader) decide(result *Result) {
 	if l.scaled {
 		v.Own.Bound = "it is scaled"
 	}
+	l.amend(&v)
 	l.decided = l.record
 	l.action = l.machine.Next(l.now, &v, result)
 	l.done = l.now.Add(l.between(0, 2*tick))
@@ -142,6 +143,9 @@ func (l *leader) perform() (r Result) {
 	}
 	if outcome := l.visitorPrevents(); outcome != OK {
 		return Result{Outcome: outcome}
+	}
+	if outcome := l.obstruct(); outcome != OK {
+		return Result{Outcome: outcome, Error: "a situation"}
 	}
 	switch l.action.Op {
 	case Wait, Stop, Probe, Secure, FindPins, EndPins:

@@ -14,12 +14,14 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of TestRandomRollouts")
-	seeds     = flag.Uint64("seeds", 300, "its number of seeds")
+	seeds     = flag.Uint64("seeds", usualSeeds, "its number of seeds")
 )
 
 const (
 	tick  = 100 * time.Millisecond
 	slots = 3
+
+	usualSeeds = 300
 )
 
 // world is a simulation of one group, its pods, both homes and three gateways around the real [Machine].
@@ -51,6 +53,7 @@ type world struct {
 	disabled, unselected, mirrored bool
 	denied                         []Op
 	rights
+	situations
 
 	unfit  bool // the guard member has another topology than the pods
 	scaled bool
@@ -137,6 +140,7 @@ func (w *world) run(d time.Duration) {
 			}
 		}
 		w.checkRights()
+		w.excuseSituations()
 		w.checkVisit()
 		w.checkOverlap() // the guard member may have expired just now, and a fault of the leader's step can start a pod
 		if w.leader != nil {
@@ -320,7 +324,9 @@ func TestFaultAtEachStep(t *testing.T) {
 	}
 }
 
+// With the usual number of seeds or more, the simulation must take every transition of the table.
 func TestRandomRollouts(t *testing.T) {
+	taken = transitions{}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		w := newWorld(t, fmt.Sprintf("-seed %d", seed), seed, podKinds[seed%uint64(len(podKinds))])
 		rough, calm := w.rand.IntN(2) == 0, w.nextFault
@@ -333,14 +339,22 @@ func TestRandomRollouts(t *testing.T) {
 			w.note("fault %d at operation %d", f, op)
 			return f
 		}
+		w.brittle = rough && w.rand.IntN(2) == 0
 		for range 25 {
+			if w.rand.IntN(2) == 0 {
+				w.beginSituation(rough)
+			}
 			w.disturb(rough)
 			w.run(w.between(0, 20*time.Second))
 		}
 		w.nextFault = calm
+		w.endSituations()
 		w.setACL(mayRead)
 		w.roll(true, 15*time.Minute)
 		w.roll(false, 5*time.Minute)
+	}
+	if missed := taken.missed(); *firstSeed == 1 && *seeds >= usualSeeds && missed != nil {
+		t.Errorf("no random step has led to these transitions:\n%s", strings.Join(missed, "\n"))
 	}
 }
 

@@ -17,7 +17,9 @@ type visitor struct {
 	causeToMove bool      // since it came, the group has had a reason of its own to go to Kafka
 }
 
-func (w *world) visitorRebalances() bool { return w.visitor.present && w.now.Before(w.visitor.stableAt) }
+func (w *world) visitorRebalances() bool {
+	return w.visitor.present && w.now.Before(w.visitor.stableAt)
+}
 
 func (w *world) rebalanceVisitor() { w.visitor.stableAt = w.now.Add(w.between(tick, 3*time.Second)) }
 
@@ -86,7 +88,7 @@ func (w *world) visit(rough bool) {
 		w.run(w.between(0, 5*time.Second))
 	}
 	w.note("a visitor starts")
-	w.visitor = visitor{present: true, staysAlone: w.rand.IntN(3) == 0, causeToMove: w.record.Phase.AtKafka()}
+	w.visitor = visitor{present: true, staysAlone: w.rand.IntN(3) == 0, causeToMove: w.record.Phase.AtKafka() || w.leader != nil && w.leader.guard.Contested}
 	w.rebalanceVisitor()
 	for range 4 {
 		w.disturbVisit(rough)

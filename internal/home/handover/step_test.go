@@ -17,9 +17,28 @@ import (
 var update = flag.Bool("update", false, "rewrite the table of steps in doc.go")
 
 // taken counts the transitions of all machines. No test of this package is parallel.
-var taken struct {
+var taken transitions
+
+type transitions struct {
 	next  [stepCount][stepCount]int
 	exits [stepCount][home.Unguarded + 1]int
+}
+
+// missed returns the transitions of the table that no machine has taken.
+func (c *transitions) missed() (missed []string) {
+	for from, rule := range steps {
+		for _, to := range rule.next {
+			if c.next[from][to] == 0 {
+				missed = append(missed, fmt.Sprint(step(from), " to ", to))
+			}
+		}
+		for _, to := range rule.exits {
+			if c.exits[from][to] == 0 {
+				missed = append(missed, fmt.Sprint(step(from), " to the phase ", to))
+			}
+		}
+	}
+	return missed
 }
 
 // Any test fails on a transition that the table lacks.
