@@ -1,6 +1,7 @@
 package handover
 
 import (
+	_ "embed"
 	"flag"
 	"fmt"
 	"os"
@@ -64,9 +65,10 @@ var opNames = map[Op]string{
 	Write: "Write", Overwrite: "Overwrite", Secure: "Secure", FindPins: "FindPins", EndPins: "EndPins", Abort: "Abort",
 }
 
+//go:embed doc.go
+var doc string
+
 func TestTheIntroductionHasTheTableOfSteps(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
-	require.NoError(t, err)
 	var rows []string
 	for s, rule := range steps {
 		require.Contains(t, opNames, rule.op)
@@ -80,11 +82,11 @@ func TestTheIntroductionHasTheTableOfSteps(t *testing.T) {
 		row := fmt.Sprintf("//\t%-17s %-13s %-17s %s", step(s), opNames[rule.op], rule.restart, strings.Join(then, " "))
 		rows = append(rows, strings.TrimSpace(row))
 	}
-	want := regexp.MustCompile(`(?m)^//\topen .*(\n//\t.*)*`).ReplaceAllLiteralString(string(doc), strings.Join(rows, "\n"))
+	want := regexp.MustCompile(`(?m)^//\topen .*(\n//\t.*)*`).ReplaceAllLiteralString(doc, strings.Join(rows, "\n"))
 	require.Contains(t, want, rows[stepCount-1])
 	if *update {
 		require.NoError(t, os.WriteFile("doc.go", []byte(want), 0o644))
 		return
 	}
-	require.Equal(t, want, string(doc), "run the test with -update")
+	require.Equal(t, want, doc, "run the test with -update")
 }
