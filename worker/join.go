@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/codec/reasontag"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
@@ -31,11 +30,8 @@ func (s *session) join(ctx context.Context) error {
 			memberID = resp.MemberID
 			continue
 		}
-		if reason, explained := reasontag.Get(&resp.UnknownTags); explained && code != nil {
-			code = fmt.Errorf("%s: %w", reason, code)
-		}
 		if code != nil {
-			return s.classifyJoinError(code)
+			return s.classifyJoinError(withReason(code, &resp.UnknownTags))
 		}
 		if resp.Protocol == nil || *resp.Protocol != krframe.ProtocolName {
 			return fmt.Errorf("the coordinator chose the protocol %q, which was not offered", deref(resp.Protocol))
@@ -101,6 +97,17 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 		return err
 	}
 	return s.openProducer(ctx)
+}
+
+// withReason adds the daemon's explanation of a refusal, if it gives one.
+func withReason(code error, tags *kmsg.Tags) error {
+	const reasonTag = 10002 // see docs/reference/protocol.md
+	tags.Each(func(tag uint32, reason []byte) {
+		if tag == reasonTag {
+			code = fmt.Errorf("%s: %w", reason, code)
+		}
+	})
+	return code
 }
 
 // classifyJoinError maps an error code of JoinGroup or SyncGroup to the error that the session acts on.

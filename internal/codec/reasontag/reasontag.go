@@ -4,7 +4,7 @@ package reasontag
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// tag follows the daemon's other ones, far above those that Apache Kafka uses.
+// tag follows the daemon's other ones, far above those that Apache Kafka uses. Package worker reads it too.
 const tag = 10002
 
 // Put sets the field. In an OffsetFetch request it is empty, and says that the client needs the daemon to be the group's home.
