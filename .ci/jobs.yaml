@@ -289,13 +289,13 @@ targets:
     dir: test/interop
     run: suite -timeout 30m -run TestAutoscaling ./lag
     jobs: [{tier: full}]
-  - name: interop-streams ## part: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
+  - name: interop-streams ## part: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills, rollbacks (INTEROP=quick)
     tools: *kafka
     dir: test/interop
     run: |
       short='TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$|TestStreamsGroupUnderKills/brief'
       suite -timeout 60m ${quick:+-run "$short"} ./streams $PART
-    jobs: [{tier: full, parts: [TestStreamsGroup, TestState|TestInstances, TestA, TestMany|TestChangelogs]}]
+    jobs: [{tier: full, parts: [TestStreamsGroup, TestState|TestInstances, TestA, TestMany|TestChangelogs, TestRollback]}]
   - name: interop-scale ## part: Kafka Streams scales in place, beside the same application on plain Kafka: kills, refusals, the ways back (INTEROP=quick: two rows; ROWS=TestCount/running; BROKERS=1; DAEMON: another binary)
     tools: *kafka
     dir: test/interop

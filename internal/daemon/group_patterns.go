@@ -31,8 +31,10 @@ func compileGroupPattern(expression string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(expression); err != nil { // by itself: "a)|(b" is valid only between parentheses
 		return nil, err
 	}
-	return regexp.Compile(`^(?s:` + expression + `)$`)
+	return regexp.Compile(wholeName(expression))
 }
+
+func wholeName(expression string) string { return `^(?s:` + expression + `)$` }
 
 // patternSettings announces a flag's expression. The node id is part of the key: daemons must agree on the value of a key, and the
 // expressions differ during a rolling restart.
@@ -71,6 +73,11 @@ func (g *groupPatterns) follow(cfg *Config, im *nodes.Image, flag, own string) {
 
 func (g *groupPatterns) match(group string) bool {
 	return slices.ContainsFunc(*g.expressions.Load(), func(re *regexp.Regexp) bool { return re.MatchString(group) })
+}
+
+// names is match without the expression for all groups, which is the default of --coordinate-groups.
+func (g *groupPatterns) names(group string) bool {
+	return slices.ContainsFunc(*g.expressions.Load(), func(re *regexp.Regexp) bool { return re.String() != wholeName(allGroups) && re.MatchString(group) })
 }
 
 // followPatterns takes the expressions of the other daemons from their announcements.

@@ -34,7 +34,8 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 	meter := lag.NewMeter(lag.Config{Directory: p.directory, Source: p.source, Watch: p.watch, Known: p.cursors.Known, Readers: p.fetches.Tracker.Poll})
 	p.homes = homeservice.New(p, homeservice.Config{
 		Admin: p.admin, Directory: p.directory, Watch: p.watch, Fetches: p.fetches, Logger: p.log,
-		Settings: &p.migration, Selected: p.selected, Leaderless: p.advertiser.leaderless, MirrorInterval: p.cfg.Migration.Interval,
+		Settings: &p.migration, Selected: p.selected, Named: p.migration.groups.names,
+		Leaderless: p.advertiser.leaderless, MirrorInterval: p.cfg.Migration.Interval,
 		Gateway:     func() (homeservice.Gateway, bool) { return server() },
 		GroupConfig: func() *group.Config { return p.cfg.groupBeside(p.directory.GroupSettings()) },
 		MayBeStale:  func() bool { return p.lanes.Doubt() != nil },

@@ -103,5 +103,7 @@ func TestKafkaStreamsStaysOnKafkaUntilItIsEmpty(t *testing.T) {
 	require.EqualValues(t, 1, record.Offset)
 	require.NoError(t, member.CommitRecords(testContext(t), record))
 	kafka.await("g", 2)
+	kafka.awaitMembers("g", 1) // its guard member
+	member.Close()
 	kafka.awaitMembers("g", 0)
 }

@@ -153,7 +153,7 @@ func (s *session) beatStreams(ctx context.Context) error {
 	}
 	// After a newcomer has left, Kafka still waits for the revocation, and would not show the next one.
 	s.Contested = s.Contested || s.Generation < g.assignmentEpoch && g.State == "Reconciling" && s.revokes(ctx, g.assignmentEpoch)
-	s.unchecked, s.checkedEpoch = g.State != "Stable" && g.State != "NotReady", s.Generation
+	s.unchecked, s.checkedEpoch = g.State != "Stable", s.Generation // a group that is not ready may hide a revocation
 	return nil
 }
 

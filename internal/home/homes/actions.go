@@ -40,6 +40,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 		if a.Record.Phase == home.None {
 			r.mirrorDeletion(ctx)
 		}
+		r.doubtMembers(record.Phase, a.Record.Phase)
 		var positions []image.Record
 		if positions, err = r.carryPositions(ctx, record, a.Record.Phase); err == nil {
 			err = r.store(ctx, r.group, record, a.Record, r.machine.Reason(), positions...)
@@ -56,7 +57,7 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 	case handover.Join:
 		err = r.asLeader(ctx, func() error { return r.join(ctx, a) })
 	case handover.Resume:
-		err = r.pool.Resume(ctx, r.group, r.holdings.withKept(guardSpec(a.Spec)))
+		err = r.pool.Resume(ctx, r.group, r.holdings.withKept(r.kind.guardSpec(a.Spec)))
 	case handover.Leave:
 		err = r.asLeader(ctx, func() error { return r.pool.Leave(ctx, r.group) })
 	case handover.Open:
@@ -83,10 +84,8 @@ func (r *runner) perform(ctx context.Context, record home.Record, a *handover.Ac
 		err = r.findPins(ctx)
 	case handover.EndPins:
 		err = r.endServedPins(ctx, record.Spec.Topics, len(a.Members) > 0)
-	case handover.Write:
-		err = r.write(ctx, record.Phase)
-	case handover.Overwrite:
-		err = r.mirror.Overwrite(ctx, r.group)
+	case handover.Write, handover.Overwrite:
+		err = r.write(ctx, a.Op, record.Phase)
 	}
 	if err != nil {
 		result.Outcome, result.Error = outcomeOf(err), r.explainDenial(ctx, record, err).Error()
@@ -106,8 +105,13 @@ func slack(a *handover.Action) int {
 	return usual
 }
 
-func (r *runner) write(ctx context.Context, phase home.Phase) error {
-	if phase.HasGuard() {
+func (r *runner) write(ctx context.Context, op handover.Op, phase home.Phase) error {
+	switch {
+	case r.loop.HasApp(r.group): // no offset of a real partition fits the state of a scaled application
+		return nil
+	case op == handover.Overwrite:
+		return r.mirror.Overwrite(ctx, r.group)
+	case phase.HasGuard():
 		return r.mirror.Return(ctx, r.group)
 	}
 	return r.mirror.Sync(ctx, r.group)
@@ -133,10 +137,6 @@ func outcomeOf(err error) handover.Outcome {
 	return handover.Failed
 }
 
-func guardSpec(s home.Spec) guardmember.Spec {
-	return guardmember.Spec{Consumer: s.Consumer, Assignors: s.Assignors, Topics: s.Topics}
-}
-
 // asLeader verifies leadership before f, which could remove the guard member of a later leader.
 func (r *runner) asLeader(ctx context.Context, f func() error) error {
 	if _, err := r.loop.Linked(ctx, []string{r.group}); err != nil {
@@ -151,11 +151,13 @@ func (r *runner) describe(ctx context.Context) (handover.Group, error) {
 	g, err := r.pool.Describe(ctx, r.group)
 	if err != nil || g.State != "Dead" {
 		r.closeVisited(&g)
-		return r.kafkaGroup(&g), err
+		theirs := r.kafkaGroup(&g)
+		theirs.Stays = r.whyNotTaken(r.group, g.ProtocolType)
+		return theirs, err
 	}
 	other := r.client().Read(ctx, r.group)[r.group]
 	if other.HasMembers {
-		return handover.Group{Members: []handover.Member{{}}, Bound: "it is not a group of plain consumers", Foreign: true}, nil
+		return handover.Group{Members: []handover.Member{{}}, Bound: "it is not a group of plain consumers"}, nil
 	}
 	return handover.Group{}, other.Err
 }
@@ -197,7 +199,7 @@ func (r *runner) copyOffsets(ctx context.Context, members home.Spec) error {
 
 // mirrorDeletion runs before a record is dropped, which ends the mirroring of a group from Kafka. After an error Kafka keeps its offsets.
 func (r *runner) mirrorDeletion(ctx context.Context) {
-	if r.Follows(r.group) && !r.loop.Stores(r.group) {
+	if r.Follows(r.group) && !r.loop.Stores(r.group) && !r.loop.HasApp(r.group) {
 		if err := r.mirror.Sync(ctx, r.group); err != nil && ctx.Err() == nil {
 			r.cfg.Logger.Warn("a group is gone from the daemon, and Kafka may keep its offsets", zap.String("group", r.group), zap.Error(err))
 		}

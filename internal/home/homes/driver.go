@@ -36,6 +36,8 @@ type Config struct {
 	Enabled, Mirrors func() bool
 	// Selected reports whether the operator wants the daemon to coordinate a group.
 	Selected func(group string) bool
+	// Named is Selected without the default, which matches all groups.
+	Named func(group string) bool
 	// QueryMembers returns the gateways' notes of members, by group.
 	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
 	// Order gives all gateways an order.
@@ -112,6 +114,7 @@ func (d *Driver) guardsEmptyGroup() (found bool) {
 		for name, record := range d.loop.Homes() {
 			im := st.Group(name)
 			leaves := (im == nil || len(im.Members) == 0 && len(im.Staged) == 0) && !wouldDuplicate(st, im)
+			leaves = leaves && (st.App(name) == nil || !d.pool.Status(name).Contested)
 			found = found || leaves && (record.Phase == home.Returning || d.pool.Status(name).Held)
 		}
 	})

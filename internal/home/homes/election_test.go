@@ -47,7 +47,7 @@ func TestANewLeaderLooksForTheGuardMemberBeforeItGrantsPartitions(t *testing.T) 
 		"no members":       {func(l *busyLeader) { l.enter(home.Unguarded) }, true, lookup},
 		"no response":      {func(*busyLeader) {}, true, maxGuardWait},
 		"the guard member": {func(l *busyLeader) {
-			require.NoError(l.t, l.pool.Join(l.t.Context(), "g", guardSpec(home.Spec{Consumer: true, Topics: []string{"t"}}), nil))
+			require.NoError(l.t, l.pool.Join(l.t.Context(), "g", kind{}.guardSpec(home.Spec{Consumer: true, Topics: []string{"t"}}), nil))
 		}, true, lookup},
 	}
 	for kind, req := range requests {

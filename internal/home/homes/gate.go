@@ -24,7 +24,7 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
 		d.awaitPark(ctx, req.Group)
-		return d.admitJoin(req.Group, msg)
+		return !d.staysOnKafka(req) && d.admitJoin(req.Group, msg)
 	case *kmsg.SyncGroupRequest:
 		if req.Generation <= 0 { // no assignment has such a generation
 			return !d.atKafka(req.Group)
@@ -47,7 +47,7 @@ func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
 		}
 		return !d.atKafka(req.Group)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		return !d.atKafka(req.Group)
+		return d.admitStreams(ctx, req)
 	case *kmsg.HeartbeatRequest:
 		return !d.atKafka(req.Group)
 	case *kmsg.LeaveGroupRequest:
@@ -92,7 +92,7 @@ func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
 	case phase == home.None && (group == "" || !d.guardsAll()):
 		return true
 	}
-	joining := joiner{group: d.joiningGroup(msg), at: time.Now()}
+	joining := joiner{group: d.joiningGroup(msg), kind: joiningKind(msg), at: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.startLocked(group); r != nil {

@@ -26,9 +26,11 @@ func (d *Driver) classify(g handover.Group, protocolType string, userData bool) 
 	isCustom := func(assignor string) bool { return !consumerproto.IsStandard(assignor) }
 	switch {
 	case protocolType == image.StreamsProtocolType || slices.Contains(s.Assignors, consumerproto.StreamsAssignor):
-		g.Bound, g.Foreign = "it is a Kafka Streams application", true
+		g.Bound = "it is a Kafka Streams application"
+	case protocolType == guardmember.ConnectType:
+		g.Bound = "its members are workers of Kafka Connect"
 	case protocolType != consumerproto.Type:
-		g.Bound, g.Foreign = "its members are not consumers", true
+		g.Bound = "its members are not consumers"
 	case slices.Contains(s.Assignors, krframe.ProtocolName):
 		g.Bound = "it has workers on key ranges"
 	case slices.ContainsFunc(s.Topics, d.isView):
@@ -88,6 +90,9 @@ func (d *Driver) ownGroup(im *image.Group) (g handover.Group) {
 	}
 	if slices.ContainsFunc(im.Members[0].Protocols, func(p image.Protocol) bool { return p.Name == im.Protocol }) {
 		g.Spec.Assignors = []string{im.Protocol}
+	}
+	if im.Streams != nil {
+		g.Spec.Topics = im.Streams.Topology.Inputs()
 	}
 	userData := false
 	for i := range im.Members {
@@ -185,6 +190,10 @@ func (d *Driver) joiningGroup(msg kmsg.Request) (g handover.Group) {
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		g.Spec.Consumer = true
 		protocolType, topics = consumerproto.Type, req.SubscribedTopicNames
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		if t := joiningKind(req).topology; t != nil {
+			topics = t.Inputs()
+		}
 	}
 	for _, topic := range topics {
 		g.Spec.Topics = append(g.Spec.Topics, strings.Clone(topic))

@@ -111,7 +111,10 @@ func (r *runner) join(ctx context.Context, a *handover.Action) error {
 			return err
 		}
 	}
-	err := r.pool.Join(ctx, r.group, r.holdings.withKept(guardSpec(a.Spec)), a.Remove)
+	if err := r.checkMembers(); err != nil {
+		return err
+	}
+	err := r.pool.Join(ctx, r.group, r.holdings.withKept(r.kind.guardSpec(a.Spec)), a.Remove)
 	if err != nil && ctx.Err() != nil {
 		r.joinDelay = min(2*r.joinDelay+a.Timeout, maxJoinDelay)
 	}

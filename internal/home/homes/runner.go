@@ -33,6 +33,7 @@ type runner struct {
 	hasTurn bool // it holds one of Driver.turns
 	own     handover.Group
 	version groupVersion // of own
+	kind    kind         // of own, or of the joiner
 
 	holdings holdings
 
@@ -65,6 +66,7 @@ type published struct {
 // joiner is the last member that has asked to join, which the image may not have yet.
 type joiner struct {
 	group handover.Group
+	kind  kind
 	at    time.Time // zero: the image has had members since
 
 	mayHaveLeft bool // some member has asked to leave since
@@ -190,7 +192,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	parked, held := false, r.pool.Status(r.group).Held
 	r.loop.ReadImage(func(st *image.State) {
 		v = &handover.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
-		v.Enabled = v.Enabled && st.App(r.group) == nil
+		v.Scaled = st.App(r.group) != nil
 		im := st.Group(r.group)
 		parked = im.HasParks() && len(im.Members) > 0
 		v.Stored = im != nil
@@ -202,7 +204,8 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 			r.own, r.version = r.ownGroup(im), version
 		}
 		unsettled = st.Unsettled(r.group, r.own.Spec.Topics)
-		v.NeverMirrored = !held && neverMirrored(st, im, r.isView, r.own.Spec.Topics)
+		r.kind = kindOf(im, r.own.Spec)
+		v.NeverMirrored = !held && !v.Scaled && neverMirrored(st, im, r.isView, r.own.Spec.Topics)
 	})
 	if v == nil {
 		return nil
@@ -213,10 +216,13 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	}
 	v.Guard = handover.Guard(r.pool.Status(r.group))
 	r.addRequests(v)
+	if v.Scaled {
+		v.Own.Bound = "it is scaled in place"
+	}
 	changed := r.noteTopics(v, unsettled)
 	r.followHoldings(ctx, v)
-	if v.Record.Phase == home.Guarded && len(r.own.Spec.Topics) > 0 {
-		r.pool.Update(r.group, r.holdings.withKept(guardSpec(r.own.Spec)))
+	if v.Record.Phase == home.Guarded && (len(r.own.Spec.Topics) > 0 || len(r.own.Members) > 0 && !r.kind.ofConsumers()) {
+		r.pool.Update(r.group, r.holdings.withKept(r.kind.guardSpec(r.own.Spec)))
 	}
 	if changed {
 		r.pool.Hurry(r.group)
@@ -240,5 +246,6 @@ func (r *runner) addRequests(v *handover.View) {
 	}
 	if time.Since(r.joiner.at) < joinTime {
 		v.Own, v.Joining = r.joiner.group, true
+		r.kind = r.joiner.kind
 	}
 }

@@ -138,7 +138,7 @@ func newBusyLeader(t *testing.T) *busyLeader {
 	go l.mirror.Run(ctx)
 	for i := range 9 {
 		r := &runner{Driver: l.Driver, group: fmt.Sprint("busy", i)}
-		require.NoError(t, l.pool.Join(ctx, r.group, guardSpec(home.Spec{Consumer: true, Topics: []string{"t"}}), nil))
+		require.NoError(t, l.pool.Join(ctx, r.group, kind{}.guardSpec(home.Spec{Consumer: true, Topics: []string{"t"}}), nil))
 		go func() {
 			for at := int64(1); await.Sleep(ctx, time.Second); at++ { // errors only end the load
 				_ = r.commit(ctx, l.offset(at).ByTopic())

@@ -55,6 +55,7 @@ func (m *Mirror) mirrors(group string) bool {
 
 func (m *Mirror) newJob(g *coordinator.LinkedGroup, final bool) *job {
 	sender, held := m.guardOf(g.Name)
+	held = held && !m.loop.HasApp(g.Name) // the guard member of a scaled application commits nothing
 	if !held {
 		sender = guardmember.Identity{Generation: -1}
 	}

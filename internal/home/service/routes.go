@@ -176,7 +176,7 @@ func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
 		h.Phase, h.Reason = home.Unguarded.String(), "the daemon's user lacks READ on a topic: "+failure.Error()
 	case !onKafka && mirror.Stopped(group):
 		h.Phase, h.Reason = httpapi.PhaseMirrorStopped, "another client has used its group on Kafka, whose offsets are no longer the daemon's"
-	case svc.node.Loop().HasApp(group):
+	case h.Reason == "" && svc.node.Loop().HasApp(group):
 		h.Reason = "it is scaled in place, and returns to Kafka only by streams export"
 	case h.Reason != "" || !svc.cfg.Settings.Adopts():
 	case onKafka && !svc.Takes(group):

@@ -57,6 +57,7 @@ type Config struct {
 	Gateway        func() (Gateway, bool) // false until it exists
 	Settings       Settings
 	Selected       func(group string) bool // a flag gives the group to the daemon
+	Named          func(group string) bool // and not by matching all groups
 	GroupConfig    func() *group.Config    // as it applies now
 	MayBeStale     func() bool             // the replica has not caught up since the start, a freeze or the loss of its leader
 	Leaderless     func() time.Duration    // for how long no leader has been known
@@ -96,6 +97,7 @@ func (svc *Service) Open(metrics prometheus.Registerer) (_ *migrate.Bridge, err 
 		Enabled:      svc.cfg.Settings.Adopts,
 		Mirrors:      svc.cfg.Settings.MirrorsAll,
 		Selected:     svc.Takes,
+		Named:        svc.cfg.Named,
 		Order:        svc.order,
 		QueryMembers: svc.queryMembers,
 		Limits:       svc.limits,

@@ -5,14 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka/commitsize"
-	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/layout"
@@ -41,13 +43,28 @@ func (a Application) PlanExport(ctx context.Context, kafka *kgo.Client, acceptMi
 	if err := e.plan(ctx); err != nil {
 		return nil, err
 	}
-	switch g, err := groupinfo.Describe(ctx, kafka, a.name); {
-	case err != nil:
-		return nil, fmt.Errorf("cannot describe its group at Kafka: %w", unwrapShards(err))
-	case g.Members > 0 && !e.atKafka:
-		return nil, errors.New("its group has members at Kafka: stop them")
+	if err := e.awaitGuardMember(ctx, kafka); err != nil {
+		return nil, err
 	}
 	return e, errors.Join(e.refuseOthers(ctx), e.growInputs(ctx, onlyValidate), e.checkRemoval(ctx, e.snapshot, e.witnesses(e.details)))
+}
+
+// awaitGuardMember waits until Kafka's group is empty. The daemon's guard member leaves it a moment after the last instance's session has ended.
+func (e *Export) awaitGuardMember(ctx context.Context, kafka *kgo.Client) error {
+	const patience, pause = 30 * time.Second, 100 * time.Millisecond
+	for range patience / pause {
+		switch g := (migrate.Client{Client: kafka}).Read(ctx, e.name)[e.name]; {
+		case g.HasMembers && !e.atKafka:
+			return errors.New("its group has members at Kafka: stop them")
+		case !g.HasMembers && g.Err != nil:
+			return fmt.Errorf("cannot describe its group at Kafka: %w", g.Err)
+		case g.HasMembers || !g.Guarded:
+			return nil
+		case !await.Sleep(ctx, pause):
+			return ctx.Err()
+		}
+	}
+	return errors.New("the daemon's guard member still holds its group at Kafka: try again in a minute")
 }
 
 // Report returns the inputs, which will have a partition for each task.

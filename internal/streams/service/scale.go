@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
@@ -127,15 +128,26 @@ func (svc *Service) Starts(ctx context.Context, q scale.Query) (scale.Starts, er
 	return all, nil
 }
 
+// How long and how often a claim looks for the end of a return.
+const (
+	leaveTimeout = 5 * time.Second
+	leavePoll    = 50 * time.Millisecond
+)
+
 // Claim implements scaling.Cluster.
 func (svc *Service) Claim(ctx context.Context, group string, check bool) error {
 	loop := svc.node.Loop()
 	onKafka := scale.Refusef("the group's home is Kafka: stop all instances, and start them with the daemon in bootstrap.servers")
+	for range leaveTimeout / leavePoll { // the guard member of a group that has just stopped is leaving
+		if loop.Home(group).Phase != home.Returning || !await.Sleep(ctx, leavePoll) {
+			break
+		}
+	}
 	switch phase := loop.Home(group).Phase; {
 	case phase.AtKafka(), !loop.Stores(group), svc.cfg.Mirror().OnBothSides(group):
 		return onKafka
-	case phase != home.None && phase != home.Unguarded:
-		return scale.Refusef("the group is being handed over from Kafka: try again in a minute")
+	case phase == home.Returning:
+		return scale.Refusef("the group is being handed over to Kafka: try again in a minute")
 	case check || !svc.cfg.Adopts():
 		return nil
 	}

@@ -22,10 +22,11 @@ import (
 
 const connectWorker = "org.apache.kafka.connect.cli.ConnectDistributed"
 
-// Each row has a distributed worker, whose own group and topics go through the daemon too, and a file sink.
+// Each row has a distributed worker, whose own group and topics go through the daemon too, and a file connector.
 var connect = engine{"connect", classOf(connectWorker), []scenario{
 	{"lanes", connectOnLanes},
 	{"view", connectOnView},
+	{"rollback", connectRollback},
 }}
 
 // The sink goes from one task to four and back. The records of k0 have no fields to insert into, and become dead letters.
@@ -71,7 +72,8 @@ func connectOnView(r *row) {
 // A sink is a connector of a worker.
 type sink struct {
 	*row
-	url string
+	url    string
+	worker *process
 }
 
 // startSink starts a worker and a file sink, which has further settings.
@@ -108,8 +110,7 @@ func (r *row) startWorker(settings map[string]string) *sink {
 	for _, store := range []string{"config", "offset", "status"} {
 		worker[store+".storage.topic"], worker[store+".storage.replication.factor"] = r.Topic+"-"+store, "1"
 	}
-	r.startProcess(r.writeProperties(worker))
-	return &sink{r, listener + "/connectors/" + r.job}
+	return &sink{r, listener + "/connectors/" + r.job, r.startProcess(r.writeProperties(worker))}
 }
 
 // create creates the connector. It adds each record's topic and partition to its value.

@@ -104,6 +104,11 @@ func (l *life) deployWithTasks(parts string, tasks int) {
 // resetAt runs Kafka's tool. Later results go to a new topic.
 func (l *life) resetAt(bootstrap string) {
 	l.stopAll()
+	l.Until("the guard member has left Kafka's group", func() error {
+		groups, err := l.Admin().ListGroups(l.T.Context())
+		state := groups[l.id].State
+		return unless(err == nil && (state == "" || state == "Empty"), "it is %s: %v", state, err)
+	})
 	require.Equal(l.T, "0", l.host.Ask("reset", "-", "--bootstrap-server", bootstrap, "--application-id", l.id, "--input-topics", l.Topic))
 	l.newResults()
 }

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/test/lab"
+)
+
+// joinAsType starts a member of the group g with a protocol type, and returns once it has its assignment.
+func joinAsType(side groupSide, protocolType string) *kgo.Client {
+	member, _ := side.join("g", kgo.GroupProtocol(protocolType))
+	return member
+}
+
+// awaitOnKafka waits until Kafka's group g has one member, and reports whether that is a guard member.
+func awaitOnKafka(kafka groupSide, protocolType string) (guard bool) {
+	lab.Await(kafka.t, func(a *lab.Attempt) {
+		described, err := kafka.DescribeGroups(testContext(kafka.t), "g")
+		require.NoError(a, err)
+		require.Equal(a, protocolType, described["g"].ProtocolType)
+		require.Len(a, described["g"].Members, 1)
+		guard = described["g"].Members[0].ClientID != "kgo"
+	})
+	return guard
+}
+
+func TestAnUnknownProtocolTypeStaysOnKafkaUntilItIsNamed(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t, noInitialDelay)
+	member := joinAsType(daemon, "sr")
+	require.False(t, awaitOnKafka(kafka, "sr"))
+	d.awaitDescribed("g", `it stays on Kafka: its members have the unknown protocol type .+sr.+ name it in --coordinate-groups`)
+	member.Close()
+
+	_, d, kafka, daemon = bothSides(t, noInitialDelay, "--coordinate-groups", ".*|g")
+	joinAsType(daemon, "sr")
+	require.True(t, awaitOnKafka(kafka, "sr"))
+
+	// A group that has run on the daemon stays there.
+	require.Zero(t, d.terminate())
+	d.set("--coordinate-groups", ".*")
+	d.launch().serving()
+	d.awaitDescribed("g", `"phase": ?"guarded"`)
+	require.NotEqual(t, kerr.NotCoordinator.Code, joinOnce(t, kafkaClient(t, d.Bootstrap), "g", "").ErrorCode)
+}
+
+func TestWorkersOfConnectGetAGuardMemberOfTheirType(t *testing.T) {
+	t.Parallel()
+	_, _, kafka, daemon := bothSides(t, noInitialDelay)
+	joinAsType(daemon, "connect")
+	require.True(t, awaitOnKafka(kafka, "connect"))
+}
+
+// v0.5.0 ran Kafka Streams without a guard member, as a daemon without the mirror does.
+func TestRunningKafkaStreamsGetsAGuardMemberWithoutARebalance(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t, noInitialDelay, "--mirror-offsets=false")
+	member, _ := daemon.join("g", kgo.Balancers(streamsBalancer{kgo.RangeBalancer()}))
+	id, generation := member.GroupMetadata()
+	require.Zero(t, d.terminate())
+	d.SetArgs(append(d.Args, "--mirror-offsets=auto"))
+	d.launch().serving()
+	d.awaitDescribed("g", `"phase": ?"guarded"`)
+	require.True(t, awaitOnKafka(kafka, "consumer"))
+	stored := d.group("g")
+	require.EqualValues(t, generation, stored.Generation)
+	require.Equal(t, "Stable", stored.State)
+	require.Equal(t, id, stored.Members[0].MemberID)
+}
