@@ -52,7 +52,7 @@
 //	takeoverPin       Pin           takeoverClose     takeoverWrite takeoverAbandon
 //	takeoverWrite     Write         takeoverClose     takeoverAbandon KAFKA GUARDED UNGUARDED
 //	takeoverAbandon   PinAtKafka    takeoverAbandon   KAFKA
-//	guard             -             guard             guardOverwrite guardReplace guardFind emptyWrite holdOff merge UNGUARDED
+//	guard             -             guard             rewind guardOverwrite guardReplace guardFind emptyWrite holdOff merge UNGUARDED
 //	guardOverwrite    Overwrite     guardOverwrite
 //	guardReplace      Join          guardReplace
 //	guardFind         Describe      guardFind         guardResume lostDescribe lostWrite UNGUARDED
@@ -80,12 +80,13 @@
 //	returnWrite       Write         returnClose       returnLeave KAFKA GUARDED
 //	returnOverwrite   Overwrite     returnClose       returnLeave KAFKA GUARDED
 //	returnLeave       Leave         returnClose       GUARDED UNGUARDED
-//	idle              -             idle              idleLeave seek NONE GUARDED UNGUARDED
+//	idle              -             idle              rewind idleLeave seek NONE GUARDED UNGUARDED
 //	idleLeave         Leave         idleLeave
 //	seek              -             seek              seekDescribe seekResume seekJoin
 //	seekDescribe      Describe      seek              seekResume RETURNING
 //	seekResume        Resume        seek              seek
 //	seekJoin          Join          seek              seekDescribe
+//	rewind            -             rewind            RETURNING
 //
 // # Deadlines and failures
 //

@@ -44,6 +44,8 @@ func (m *Machine) guarded(r *Result) Action {
 // guardDuty returns the first step of the most urgent procedure; guard if there is none.
 func (m *Machine) guardDuty() step {
 	switch v := m.view; {
+	case m.mustRewind():
+		return rewind
 	case !m.holds():
 		return guardFind
 	case m.mustOverwrite() && !m.now.Before(m.writeAt):

@@ -34,7 +34,7 @@ func (m *Machine) returning(r *Result) (a Action) {
 // revocationOverdue is the deadline of the steps before returnClose.
 func (m *Machine) revocationOverdue() bool {
 	g := m.view.Guard
-	urgent := m.lapse.stranger || !m.leased() && (g.Contested || m.guardIsGone())
+	urgent := m.lapse.stranger || m.view.Restored || !m.leased() && (g.Contested || m.guardIsGone())
 	if !urgent {
 		m.unsafe = time.Time{}
 	}
@@ -116,7 +116,7 @@ func (m *Machine) returnClose(r *Result) Action {
 	case r == nil:
 		m.own, m.slow = ownRestricted, slowMembers{}
 		return m.act()
-	case r.Outcome == Pending && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger: // the next member may be the one to abort it
+	case r.Outcome == Pending && m.view.Staged && !m.boundForKafka() && !m.lapse.stranger && !m.view.Restored: // the next member may be the one to abort it
 		return m.enter(home.Guarded, "it has an open transaction")
 	case r.Outcome == Pending && plant.ReturnInTransaction:
 	case r.Outcome == Pending && m.view.Staged && m.now.Sub(m.began) >= slowAfter:

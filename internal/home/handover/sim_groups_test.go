@@ -263,6 +263,7 @@ func (p *pod) start(partition int) {
 	case at < p.handled[partition] && !p.mayRepeat:
 		p.violate("partition %d repeats from %d to %d", partition, at, p.handled[partition])
 	}
+	p.restore.started(partition, at)
 	p.holds[partition], p.position[partition] = true, at
 	p.quietFetched = p.quietFetched || partition == quiet && p.gateway != nil
 }

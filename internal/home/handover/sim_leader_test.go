@@ -11,13 +11,14 @@ import (
 // leader models the driver for one term.
 type leader struct {
 	*world
-	machine Machine
-	guard   Guard
-	joining time.Time // the last join that the daemon's group does not show
-	action  Action
-	decided home.Record // on which the action was decided
-	done    time.Time
-	missing string // see [View.Missing]
+	machine  Machine
+	guard    Guard
+	restored bool      // its mirror has found a restore
+	joining  time.Time // the last join that the daemon's group does not show
+	action   Action
+	decided  home.Record // on which the action was decided
+	done     time.Time
+	missing  string // see [View.Missing]
 }
 
 // fault strikes one action.
@@ -102,6 +103,7 @@ func (l *leader) decide(result *Result) {
 		v.Own.Bound = "it is scaled"
 	}
 	l.amend(&v)
+	v.Restored = l.restored && l.restore.pending
 	l.decided = l.record
 	l.action = l.machine.Next(l.now, &v, result)
 	l.done = l.now.Add(l.between(0, 2*tick))
@@ -115,6 +117,9 @@ func (l *leader) decide(result *Result) {
 
 // beat is the guard member's heartbeat, and the mirror.
 func (l *leader) beat() {
+	if !l.cut() && l.once(time.Second) {
+		l.followRestore()
+	}
 	if !l.guard.Held || l.cut() || !l.once(time.Second) {
 		return
 	}
@@ -212,6 +217,9 @@ func (l *leader) join() Outcome {
 }
 
 func (l *leader) write() Outcome {
+	if !l.followRestore() {
+		return Failed
+	}
 	foreign := l.kafka.offsets != l.linked && l.kafka.offsets != l.daemon.offsets
 	switch {
 	case l.scaled:

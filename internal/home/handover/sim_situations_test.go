@@ -166,7 +166,11 @@ func (w *world) loseGuard() {
 	if !w.removeGuard() {
 		return
 	}
-	w.pick(w.addCanary, w.stopAll, func() { w.at(seekJoin, w.addCanary) }, func() { w.fail(Join) })
+	w.pick(w.addCanary, w.stopAll, func() { w.at(seekJoin, w.addCanary) }, func() {
+		w.fail(Join)
+		w.run(3 * time.Second)
+		w.restoreBrokers()
+	})
 	w.run(w.between(0, time.Minute))
 }
 

@@ -48,6 +48,7 @@ type world struct {
 	order         order   // all gateways have it
 	leader        *leader // nil until electedAt
 	electedAt     time.Time
+	restore       restoreState
 	cutUntil      time.Time
 
 	disabled, unselected, mirrored bool
@@ -361,6 +362,9 @@ func TestRandomRollouts(t *testing.T) {
 // disturb kills pods and cuts the daemons off only if rough. Otherwise no record may repeat.
 func (w *world) disturb(rough bool) {
 	w.stopPod(w.podIn(slots))
+	if rough && w.rand.IntN(8) == 0 {
+		w.restoreBrokers()
+	}
 	if w.kind.bound && w.rand.IntN(4) == 0 {
 		[]func(){w.changeTopology, w.scaleAndExport}[w.rand.IntN(2)]()
 		return

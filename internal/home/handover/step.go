@@ -70,6 +70,8 @@ const (
 	seekResume
 	seekJoin
 
+	rewind
+
 	stepCount
 )
 
@@ -124,7 +126,7 @@ func init() {
 		takeoverWrite:    {"takeoverWrite", (*M).takeoverWrite, Write, takeoverClose, to{takeoverAbandon}, phases{onKafka, guarded, unguarded}, takeover},
 		takeoverAbandon:  {"takeoverAbandon", (*M).takeoverAbandon, PinAtKafka, takeoverAbandon, nil, phases{onKafka}, fixed(requestTimeout)},
 
-		guard:          {"guard", (*M).guard, Wait, guard, to{guardOverwrite, guardReplace, guardFind, emptyWrite, holdOff, merge}, phases{unguarded}, nil},
+		guard:          {"guard", (*M).guard, Wait, guard, to{rewind, guardOverwrite, guardReplace, guardFind, emptyWrite, holdOff, merge}, phases{unguarded}, nil},
 		guardOverwrite: {"guardOverwrite", (*M).guardOverwrite, Overwrite, guardOverwrite, nil, nil, nil},
 		guardReplace:   {"guardReplace", (*M).guardReplace, Join, guardReplace, nil, nil, nil},
 		guardFind:      {"guardFind", (*M).guardFind, Describe, guardFind, to{guardResume, lostDescribe, lostWrite}, phases{unguarded}, nil},
@@ -154,12 +156,14 @@ func init() {
 		returnOverwrite:  {"returnOverwrite", (*M).returnOverwrite, Overwrite, returnClose, to{returnLeave}, phases{onKafka, guarded}, ret},
 		returnLeave:      {"returnLeave", (*M).returnLeave, Leave, returnClose, nil, phases{guarded, unguarded}, ret},
 
-		idle:         {"idle", (*M).idle, Wait, idle, to{idleLeave, seek}, phases{none, guarded, unguarded}, nil},
+		idle:         {"idle", (*M).idle, Wait, idle, to{rewind, idleLeave, seek}, phases{none, guarded, unguarded}, nil},
 		idleLeave:    {"idleLeave", (*M).idleLeave, Leave, idleLeave, nil, nil, nil},
 		seek:         {"seek", (*M).seek, Wait, seek, to{seekDescribe, seekResume, seekJoin}, nil, nil},
 		seekDescribe: {"seekDescribe", (*M).seekDescribe, Describe, seek, to{seekResume}, phases{returning}, nil},
 		seekResume:   {"seekResume", (*M).seekResume, Resume, seek, to{seek}, nil, nil},
 		seekJoin:     {"seekJoin", (*M).seekJoin, Join, seek, to{seekDescribe}, nil, nil},
+
+		rewind: {"rewind", (*M).rewind, Wait, rewind, nil, phases{returning}, nil},
 	}
 }
 

@@ -68,6 +68,8 @@ func (m *Machine) withoutGuard(r *Result) Action {
 // member if it has members, or must not start on Kafka.
 func (m *Machine) idleDuty() step {
 	switch v := m.view; {
+	case m.mustRewind():
+		return rewind
 	case v.Guard.Contested, v.Guard.Held && !v.wantsGuard(): // after a failed join the other member may have partitions
 		return idleLeave
 	case m.holds(), !v.wantsGuard():

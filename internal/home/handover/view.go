@@ -33,6 +33,8 @@ type View struct {
 	// Topics are the real topics that are the group's own: those of its last members, and those in which Kafka lacks progress. A member
 	// at Kafka that reads none of them is a visitor, and any other a reader.
 	Topics []string
+	// Restored says that Kafka has returned from a copy, and that the daemon's offsets are still those of records that it has lost.
+	Restored bool
 	// Hidden is a topic of the members that the daemon's user may not describe, so that only Kafka can store its offsets; empty: none.
 	Hidden string
 }

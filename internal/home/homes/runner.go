@@ -205,6 +205,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		}
 		unsettled = st.Unsettled(r.group, r.own.Spec.Topics)
 		r.kind = kindOf(im, r.own.Spec)
+		v.Restored = r.mirror.Restored(r.group, st.Link(r.group))
 		v.NeverMirrored = !held && !v.Scaled && neverMirrored(st, im, r.isView, r.own.Spec.Topics)
 	})
 	if v == nil {
