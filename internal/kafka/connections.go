@@ -169,3 +169,6 @@ func (d *Directory) Committer(broker int32) (to kmsg.Requestor, ok bool) {
 	addr := d.Table().Broker(broker).Addr
 	return d.commits.To(addr), addr != ""
 }
+
+// Writer returns a sender on the connections for commits, for other requests that wait for Kafka's replication.
+func (d *Directory) Writer(addr string) kmsg.Requestor { return d.commits.To(addr) }

@@ -216,21 +216,25 @@ func (p *Pool) removeFrom(ctx context.Context, group string, g *Group, members [
 
 // remove removes classic members and those with the consumer protocol, static ones too. Members that are gone or replaced are no error.
 func (p *Pool) remove(ctx context.Context, group string, members []Member) error {
+	return p.removeVia(ctx, p.steps.To, group, members)
+}
+
+func (p *Pool) removeVia(ctx context.Context, to func(addr string) kmsg.Requestor, group string, members []Member) error {
 	if len(members) == 0 {
 		return nil
 	}
-	if err := p.describer.atCoordinator(ctx, group, func(addr string) error { return p.removeAt(ctx, addr, group, members) }); err != nil {
+	if err := p.describer.atCoordinator(ctx, group, func(addr string) error { return removeAt(ctx, to(addr), group, members) }); err != nil {
 		return fmt.Errorf("cannot remove members from Kafka's group: %w", err)
 	}
 	return nil
 }
 
-func (p *Pool) removeAt(ctx context.Context, addr, group string, members []Member) error {
+func removeAt(ctx context.Context, coordinator kmsg.Requestor, group string, members []Member) error {
 	req := kmsg.LeaveGroupRequest{Group: group}
 	for _, m := range members {
 		req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.ID, InstanceID: m.Instance, Reason: new("coordinatord hands the group over")})
 	}
-	resp, err := req.RequestWith(ctx, p.steps.To(addr))
+	resp, err := req.RequestWith(ctx, coordinator)
 	if err != nil {
 		return err
 	}

@@ -281,5 +281,10 @@ func (p *Pool) Leave(ctx context.Context, group string) error {
 	if err != nil {
 		return err
 	}
-	return p.removeFrom(ctx, group, &g, slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool { return !m.IsGuard() }))
+	guards := slices.DeleteFunc(slices.Clone(g.Members), func(m Member) bool { return !m.IsGuard() })
+	if g.Streams {
+		return p.removeFrom(ctx, group, &g, guards)
+	}
+	// Kafka replicates the empty group before it responds, so thousands of these would hold up the descriptions.
+	return p.removeVia(ctx, p.cfg.Directory.Writer, group, guards)
 }

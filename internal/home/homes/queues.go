@@ -12,10 +12,11 @@ import (
 
 // Thousands of groups may start, resume or stop at once, and their actions then queue: for a connection, for the mirror, at a broker. A
 // time limit is for a Kafka that does not respond. If it also counted the queue, it would turn the queue into failures, and their retries
-// would lengthen it. So time limits start after the queue, in one of two ways:
+// would lengthen it. So time limits start after the queue:
 //
-//   - While a group runs, the limit of its action starts anew whenever an action of the same kind that was ahead of it gets a response.
-//   - The release of an empty group holds up its next members, so its limits stay as they are. It waits for a turn before it begins.
+//   - The limit of an action starts anew whenever an action of the same kind that was ahead of it gets a response. Only the steps of a
+//     hand-over, during which members pause, have fixed limits.
+//   - The release of an empty group holds up its next members. It first waits for a turn, which keeps the queue of its actions short.
 
 // sameTime is by how much an action may have begun later than another, and yet be ahead of it in a queue.
 const sameTime = time.Second
@@ -58,7 +59,7 @@ func (p *progress) advancedAt(op handover.Op, began time.Time) time.Time {
 
 // limit gives an action its time limit. The caller reports the outcome to done.
 func (r *runner) limit(ctx context.Context, phase home.Phase, a *handover.Action) (_ context.Context, done func(handover.Outcome)) {
-	if a.Op == handover.Wait || phase.AtKafka() || phase.Revokes() {
+	if a.Op == handover.Wait || phase.AtKafka() || phase.Revokes() && r.releasing.IsZero() {
 		ctx, cancel := r.cfg.Directory.WithPatience(ctx, r.timeoutOf(a), slack(a))
 		return ctx, func(handover.Outcome) { cancel() }
 	}

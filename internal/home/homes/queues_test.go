@@ -71,6 +71,29 @@ func TestAQueueThatAdvancesEndsNoAction(t *testing.T) {
 	})
 }
 
+func TestReleasesOutlastTheirQueue(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const limit = 5 * time.Second
+		l := newBusyLeader(t)
+		runners := l.runnersOf(maxReleases)
+		for _, r := range runners {
+			require.NoError(t, l.store(t.Context(), r.group, home.Record{}, home.Record{}.Successor(home.Guarded, 1), ""))
+			require.NoError(t, l.pool.Join(t.Context(), r.group, guardSpec(home.Spec{Topics: []string{"t"}}), nil))
+			require.True(t, r.awaitRelease(t.Context()))
+		}
+		l.cluster.ControlKey(int16(kmsg.LeaveGroup), func(kmsg.Request) (kmsg.Response, error, bool) {
+			l.cluster.KeepControl()
+			time.Sleep(100 * time.Millisecond) // all brokers together serve ten leaves a second
+			return nil, nil, false
+		})
+		began := time.Now()
+		require.Equal(t, map[handover.Outcome]int{handover.OK: maxReleases}, outcomes(runners, func(r *runner) handover.Result {
+			return r.perform(t.Context(), home.Record{Phase: home.Returning}, &handover.Action{Op: handover.Leave, Timeout: limit, Brief: true})
+		}))
+		require.Greater(t, time.Since(began), 2*limit, "the queue")
+	})
+}
+
 func TestEmptyGroupsStayOpenUntilTheirRelease(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const more = 20
