@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -74,6 +75,10 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 	if len(had) == 0 || !b.cfg.Adopts() || isCopy(own) {
 		return nil, nil
 	}
+	b.dropGoneBack(own.Name, had, covered)
+	if len(had) == 0 {
+		return nil, nil
+	}
 	if err := b.cfg.Directory.RefreshTopics(ctx, had.Topics(), nil); err != nil {
 		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
@@ -88,6 +93,26 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 	b.restores.Store(own.Name, restore{own.Link, intact})
 	b.cfg.Logger.Warn("Kafka's offsets and logs have gone back, as after a restore; the group goes back too", zap.String("group", own.Name))
 	return intact, nil
+}
+
+// dropGoneBack removes the partitions in which lanes or workers have gone back by themselves. They never go beyond the unchanged records,
+// so a rewind would only repeat new ones. A plain consumer may have been reset to the log end instead.
+func (b *Bridge) dropGoneBack(group string, had, covered Offsets) {
+	split, onlyWorkers := make(map[Partition]bool), false
+	b.loop.ReadImage(func(st *image.State) {
+		im := st.Group(group)
+		if im == nil {
+			return
+		}
+		for _, pi := range im.SplitPartitions() {
+			split[Partition{pi.Topic, pi.Partition}] = true
+		}
+		onlyWorkers = len(im.Members) > 0
+		for i := range im.Members {
+			onlyWorkers = onlyWorkers && im.IsWorker(i)
+		}
+	})
+	maps.DeleteFunc(had, func(p Partition, o Offset) bool { return (onlyWorkers || split[p]) && covered[p].At < o.At })
 }
 
 // lostRecords finds the partitions whose logs have lost records below the offsets in had, which the group had reached at the time
