@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/test/lab"
 )
@@ -70,4 +72,21 @@ func TestRunningKafkaStreamsGetsAGuardMemberWithoutARebalance(t *testing.T) {
 	require.EqualValues(t, generation, stored.Generation)
 	require.Equal(t, "Stable", stored.State)
 	require.Equal(t, id, stored.Members[0].MemberID)
+}
+
+// The reset tool with --force removes the members of Kafka's group. A new guard member would overwrite its offsets.
+func TestStoppedKafkaStreamsGetsNoNewGuardMember(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t, noInitialDelay)
+	member, record := daemon.join("g", kgo.Balancers(streamsBalancer{kgo.RangeBalancer()}), kgo.InstanceID("pod-0"), kgo.SessionTimeout(5*time.Minute))
+	require.NoError(t, member.CommitRecords(testContext(t), record))
+	kafka.await("g", 1)
+	member.Close() // it stays in its group
+	described, err := kafka.DescribeGroups(testContext(t), "g")
+	require.NoError(t, err)
+	leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: described["g"].Members[0].MemberID}}}
+	_, err = leave.RequestWith(testContext(t), kafkaClient(t, kafka.addr))
+	require.NoError(t, err)
+	d.awaitDescribed("g", "its instances may have stopped")
+	kafka.awaitMembers("g", 0)
 }
