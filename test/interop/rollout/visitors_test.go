@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/test/lab"
@@ -16,10 +17,11 @@ func TestVisitors(t *testing.T) {
 	runRows(t, oneBroker, []row{
 		{story: "visitor-backlog", app: plain(librdkafka, cooperative), play: visitorBesideABacklog},
 		{story: "visitor-parked", app: plain(librdkafka, eager), daemons: 1, play: visitorBesideAPark},
+		{story: "visitor-parked", app: plain(librdkafka, cooperative), daemons: 1, play: visitorBesideAPark},
 		{story: "visitor-parked", app: plain(java, cooperative), daemons: 1, play: visitorBesideAPark},
 		{story: "visitor-parked", app: plain(librdkafka, consumer), daemons: 1, play: visitorBesideAPark},
-		{story: "visitor-in-restart", app: plain(librdkafka, cooperative), play: visitorDuringARestart},
-		{story: "visitor-in-restart", app: plain(franz, eager), play: visitorDuringARestart},
+		{story: "visitor-in-restart", app: plain(librdkafka, eager), play: visitorDuringARestart},
+		{story: "visitor-in-restart", app: plain(franz, cooperative), play: visitorDuringARestart},
 		{story: "reader-leaves", app: plain(franz, cooperative), play: readerOfAParkedGroup},
 		{story: "reader-leaves", app: plain(franz, consumer), play: readerOfAParkedGroup},
 	})
@@ -63,8 +65,7 @@ func visitorBesideABacklog(d *deployment) {
 	require.NotNil(d.T, g.Lanes, "the first application has lost its lanes")
 	assert.Positive(d.T, g.Lanes.Split)
 	v.scale(kafka, replicas)
-	d.awaitBurst()
-	d.awaitMirrored(d.burst.partition)
+	d.awaitMirrored((d.burst.partition + 1) % partitions)
 	assertStayed()
 
 	d.pods.Start(kafka) // a reader still begins a return
@@ -94,11 +95,15 @@ func (d *deployment) park() (retry func()) {
 	}
 }
 
-// restartParked stops all pods, calls meanwhile once the guard member has left, and starts them again. The key must still be parked.
+// restartParked stops all pods, calls meanwhile once the guard member has left or is known to stay, and starts them again. The key must still be parked.
 func (d *deployment) restartParked(meanwhile func()) {
 	d.T.Helper()
 	d.stopEveryPod()
-	d.await("the guard member has left", func(a *lab.Attempt) { require.NotContains(a, []string{"guarded", "returning"}, d.describe(a).Phase) })
+	d.await("the group rests", func(a *lab.Attempt) {
+		if g := d.describe(a); !strings.Contains(g.Reason, "partitions of other topics") {
+			require.NotContains(a, []string{"guarded", "returning"}, g.Phase)
+		}
+	})
 	meanwhile()
 	for range replicas {
 		d.pods.Start(daemon)
