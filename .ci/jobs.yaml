@@ -153,7 +153,7 @@ targets:
     run: |
       planted_test bin/planted/homes ./internal/home/handover
       each_plant 'offsets_uncopied return_in_transaction return_unrevoked return_unwritten start_before_guard start_unpinned stranger_ignored
-        takeover_unrevoked' prints violation: bin/planted/homes -test.timeout 10m
+        takeover_unrevoked visitor_returns' prints violation: bin/planted/homes -test.timeout 10m
   - name: selftest-fence ## part: plant faults in the fence around scaled applications
     run: |
       planted_test bin/planted/fence ./internal/streams/fence

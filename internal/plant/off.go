@@ -85,6 +85,7 @@ const (
 // Faults of the hand-over, which `make selftest` must find.
 const (
 	StrangerIgnored     = false // lets a group without a guard member run on beside a member on Kafka
+	VisitorReturns      = false // takes a member of another topic at Kafka for a reader
 	OffsetsUncopied     = false // takes a group over at the daemon's own offsets
 	ReturnInTransaction = false // returns a group while a transaction holds offsets
 	ReturnUnrevoked     = false // returns a group before its members have revoked

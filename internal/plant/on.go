@@ -78,6 +78,7 @@ var (
 	NoRejoinHint        = named("no_rejoin_hint")
 	ShortAssignment     = named("short_assignment")
 
+	VisitorReturns      = named("visitor_returns")
 	StrangerIgnored     = named("stranger_ignored")
 	OffsetsUncopied     = named("offsets_uncopied")
 	ReturnInTransaction = named("return_in_transaction")

@@ -20,7 +20,7 @@ func (im *Group) Begun() map[string][]int32 {
 			}
 		})
 	}
-	for _, set := range im.owned() {
+	for _, set := range im.Owned() {
 		begun[set.Topic] = append(begun[set.Topic], set.Partitions...)
 	}
 	for topic, partitions := range begun { // the order is not seen
@@ -30,9 +30,10 @@ func (im *Group) Begun() map[string][]int32 {
 	return begun
 }
 
-// owned lists the partitions that members have, or are about to pass to each other. They may repeat.
-func (im *Group) owned() (sets []PartitionSet) {
+// Owned lists the partitions that members have, or are about to pass to each other. They may repeat, and im may be nil.
+func (im *Group) Owned() (sets []PartitionSet) {
 	switch {
+	case im == nil:
 	case im.IsRange():
 		for _, pi := range im.Ranges.Partitions {
 			sets = append(sets, PartitionSet{Topic: pi.Topic, Partitions: []int32{pi.Partition}})

@@ -66,6 +66,7 @@ type Status struct {
 	Held      bool          // Kafka has not reported the end of the session
 	Contested bool          // Kafka's group has a reader of its topics; unless it admits visitors, that stays set for the session
 	Unfit     bool          // the members are now of another kind, whose newcomers Kafka would refuse; [Pool.Join] mends that
+	Leads     bool          // it assigns the partitions of visitors, and a later guard member might not get that role
 	Until     time.Time     // the lease: the session cannot expire earlier
 	Session   time.Duration // the length of a new lease; it may differ between the guard members of a group
 }

@@ -142,7 +142,10 @@ func (s *session) start() {
 	}()
 }
 
-func (s *session) publish() { s.published.Store(new(s.state)) }
+func (s *session) publish() {
+	s.Leads = !s.consumer && !s.converted && len(s.visitors) > 0
+	s.published.Store(new(s.state))
+}
 
 // renew extends the lease by a heartbeat that Kafka has accepted.
 func (s *session) renew(sent time.Time) { s.Until, s.Session = sent.Add(s.timeout), s.timeout }

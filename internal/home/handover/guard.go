@@ -52,7 +52,7 @@ func (m *Machine) guardDuty() step {
 		return guardOverwrite
 	case m.backsOff():
 		return guard
-	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Duplicates && !v.Staged:
+	case !v.active() && !m.now.Before(m.leavesAt) && !v.Guard.Contested && !v.Guard.Leads && !v.Duplicates && !v.Staged:
 		return emptyWrite
 	case v.Guard.Contested && v.Own.Bound != "":
 		return holdOff
@@ -76,6 +76,9 @@ func (m *Machine) guard(*Result) Action {
 	m.callOffMerge()
 	if m.view.Duplicates {
 		return m.stay(guardPoll, stoppedUneven)
+	}
+	if m.view.Guard.Leads && !m.view.active() {
+		return m.stay(guardPoll, "it is empty, and its guard member assigns the partitions of other topics at Kafka")
 	}
 	return m.stay(guardPoll, "")
 }

@@ -135,7 +135,7 @@ func (l *leader) renew() Outcome {
 		return Lost
 	}
 	l.guardUntil = l.now.Add(l.guardSession)
-	l.guard = Guard{Held: true, Until: l.guardUntil, Session: l.guardSession, Contested: l.contested()}
+	l.guard = Guard{Held: true, Until: l.guardUntil, Session: l.guardSession, Contested: l.contested(), Leads: l.visitor.present && l.visitor.staysAlone}
 	return OK
 }
 

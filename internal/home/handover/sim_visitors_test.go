@@ -138,3 +138,16 @@ func TestAGroupRestartsBesideAVisitor(t *testing.T) {
 		w.expect(0, home.Guarded, &w.daemon)
 	}
 }
+
+func TestAGuardMemberThatLeadsVisitorsOutlastsARestart(t *testing.T) {
+	w := takenOver(t)
+	w.visitor = visitor{present: true, staysAlone: true}
+	w.run(2 * time.Second)
+	w.stopAll()
+	w.run(2 * session)
+	require.True(t, w.guardAtKafka())
+
+	w.visitor = visitor{}
+	w.run(10 * time.Second)
+	require.False(t, w.guardAtKafka())
+}

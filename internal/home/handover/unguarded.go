@@ -232,7 +232,7 @@ func (m *Machine) besideVisitors() Action {
 
 // hasReader reports whether a description of Kafka's group shows a member that reads one of the group's own topics, or may.
 func (m *Machine) hasReader(g *Group) bool {
-	return g.HasRegex || slices.ContainsFunc(g.Spec.Topics, func(topic string) bool {
+	return g.HasRegex || plant.VisitorReturns || slices.ContainsFunc(g.Spec.Topics, func(topic string) bool {
 		return slices.Contains(m.spec.Topics, topic) || slices.Contains(m.view.Topics, topic)
 	})
 }

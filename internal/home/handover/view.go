@@ -51,6 +51,7 @@ type Guard struct {
 	Held      bool
 	Contested bool          // a reader waits at Kafka
 	Unfit     bool          // the members are now of another kind, whose newcomers would fail beside it
+	Leads     bool          // it assigns the partitions of visitors, and so stays while the group is empty
 	Until     time.Time     // the session cannot expire earlier
 	Session   time.Duration // the length of a new lease
 }

@@ -115,7 +115,8 @@ func (d *Driver) guardsEmptyGroup() (found bool) {
 			im := st.Group(name)
 			leaves := (im == nil || len(im.Members) == 0 && len(im.Staged) == 0) && !wouldDuplicate(st, im)
 			leaves = leaves && (st.App(name) == nil || !d.pool.Status(name).Contested)
-			found = found || leaves && (record.Phase == home.Returning || d.pool.Status(name).Held)
+			guard := d.pool.Status(name)
+			found = found || leaves && (record.Phase == home.Returning || guard.Held && (!guard.Leads || awaitsDeletion(st, name)))
 		}
 	})
 	return found

@@ -355,6 +355,12 @@ func (p published) explained() string {
 	return fmt.Sprintf("%s; its guard member does not hold %d new partitions, which are read at Kafka or wait", p.reason, p.withheld)
 }
 
+// awaitsDeletion reports whether a group or offsets of it were deleted. Kafka refuses that until the guard member has left.
+func awaitsDeletion(st *image.State, group string) bool {
+	link := st.Link(group)
+	return st.Group(group) == nil || link != nil && link.Deleted
+}
+
 // guardLeaves is for [guardmember.Config].
 func (d *Driver) guardLeaves(group string) bool {
 	phase := d.loop.Home(group).Phase

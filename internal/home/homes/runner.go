@@ -189,6 +189,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	}
 	r.checkJoiner(ctx)
 	var unsettled []string
+	var deleted bool
 	parked, held := false, r.pool.Status(r.group).Held
 	r.loop.ReadImage(func(st *image.State) {
 		v = &handover.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
@@ -203,6 +204,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		} else if version := (groupVersion{im.Sequence, im.StateTime}); version != r.version {
 			r.own, r.version = r.ownGroup(im), version
 		}
+		deleted = awaitsDeletion(st, r.group)
 		unsettled = st.Unsettled(r.group, r.own.Spec.Topics)
 		r.kind = kindOf(im, r.own.Spec)
 		v.Restored = r.mirror.Restored(r.group, st.Link(r.group))
@@ -220,6 +222,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	if v.Scaled {
 		v.Own.Bound = "it is scaled in place"
 	}
+	v.Guard.Leads = v.Guard.Leads && !deleted
 	changed := r.noteTopics(v, unsettled)
 	r.followHoldings(ctx, v)
 	if v.Record.Phase == home.Guarded && (len(r.own.Spec.Topics) > 0 || len(r.own.Members) > 0 && !r.kind.ofConsumers()) {

@@ -109,7 +109,7 @@ func (g *Group) hide(link *image.Link, own, changed []string, isGuard func(membe
 	if len(own) == 0 {
 		return
 	}
-	theirs := slices.DeleteFunc(changed, func(topic string) bool { return slices.Contains(own, topic) })
+	theirs := append(slices.DeleteFunc(changed, func(topic string) bool { return slices.Contains(own, topic) }), g.theirs...)
 	visitors, readers := 0, 0
 	for _, m := range g.members {
 		switch {
@@ -198,12 +198,35 @@ func (m *Mirror) hideVisitors(j *job, onKafka *Group) {
 			}
 		}
 	}
+	if j.standing == guarded && j.HasMembers && hasBaseline(j.Link) {
+		m.hideUnassigned(j, onKafka)
+	}
 	for p, o := range j.want { // the link has no metadata
 		if onKafka.isTheirs(p) && onKafka.Offsets.has(p) {
 			onKafka.Offsets[p] = o
 		}
 	}
 	onKafka.Exists = onKafka.Exists && len(onKafka.theirs) == 0 // a deletion then removes only the group's own offsets
+}
+
+// hideUnassigned also hides a visitor's topic to which a member has just subscribed. The group takes Kafka's commits before it assigns it.
+func (m *Mirror) hideUnassigned(j *job, onKafka *Group) {
+	changed := partitionsOf(j.Link).unexplained(onKafka.Offsets).Topics()
+	if len(changed) == 0 {
+		return
+	}
+	var own []string
+	m.loop.ReadImage(func(st *image.State) {
+		for _, set := range st.Group(j.Name).Owned() {
+			if !slices.Contains(own, set.Topic) {
+				own = append(own, set.Topic)
+			}
+		}
+		if own != nil {
+			own = append(own, st.Unsettled(j.Name, own)...)
+		}
+	})
+	onKafka.hide(j.Link, m.cfg.Directory.RealTopics(own), changed, func(string) bool { return true })
 }
 
 // spareVisitors takes the visitors' topics out of a job's step.

@@ -49,6 +49,7 @@ type growth struct {
 	*deployment
 	first, second string
 	topics        []string // of its members
+	earliest      string   // a topic in which they reset to the start
 	stopDaemons   func()   // ends its member on the daemon
 
 	lock     sync.Mutex
@@ -80,7 +81,7 @@ func (g *growth) member(s side, protocol string, topics ...string) (stop func())
 			for topic, partitions := range offsets {
 				for p, o := range partitions {
 					g.atKafka[place{topic, p}] = g.atKafka[place{topic, p}] || s == kafka
-					if first && o.EpochOffset().Offset < 0 && (s == kafka || topic == g.first && p == 0) {
+					if o.EpochOffset().Offset < 0 && (topic == g.earliest || first && (s == kafka || topic == g.first && p == 0)) {
 						partitions[p] = kgo.NewOffset().AtStart()
 					}
 				}
@@ -256,10 +257,12 @@ func (g *growth) growAndReturn() {
 	g.finish(g.first, 6)
 }
 
+// createAndStay has members that subscribe to a topic only once it exists, so the daemon cannot tell that all its records are new.
 func (g *growth) createAndStay() {
+	g.earliest = g.second
 	g.topics = append(g.topics, g.second)
 	g.readAView()
-	stopReader := g.addReader(g.second)
+	stopReader := g.addReader(g.first, g.second)
 	g.CreateTopic(g.second, testbed.Topic{Partitions: 4})
 	g.write(g.second, 4)
 	g.awaitReadAtKafka()
