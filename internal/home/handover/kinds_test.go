@@ -35,7 +35,7 @@ func TestKafkaNeverBecomesTheHomeOfAScaledApplication(t *testing.T) {
 
 	// The newcomer has joined while the guard member of the empty group was leaving.
 	_, a := decisions(new(Machine), stopped(home.Returning), newcomer)
-	require.Equal(t, home.Unguarded, a.Record.Phase)
+	require.Equal(t, home.Guarded, a.Record.Phase)
 }
 
 func TestAnUnfitGuardMemberIsReplacedOnlyWhileNobodyWaits(t *testing.T) {

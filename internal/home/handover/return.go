@@ -228,6 +228,8 @@ func (m *Machine) afterWrite(r *Result) Action {
 		return m.writeFailed(r)
 	case m.boundForKafka():
 		return m.arriveAtKafka()
+	case m.view.Scaled && m.view.Guard.Contested:
+		return m.enter(home.Guarded, "an instance has joined at Kafka")
 	}
 	return m.goTo(returnLeave)
 }

@@ -88,10 +88,6 @@ func (m *Machine) idle(*Result) Action {
 		return m.enterGuarded()
 	case v.Record.Phase == home.Unguarded && m.needsNoRecord():
 		return m.enter(home.None, "")
-	case v.active() && v.Own.Foreign:
-		m.unguarded = true
-		m.lapse.exposed = false
-		return m.stay(kafkaPoll, "stop all members before a return to Kafka: "+v.Own.Bound)
 	case v.active() && v.wantsGuard(): // the guard member needs a record with a mark
 		return m.enter(home.Unguarded, "")
 	}

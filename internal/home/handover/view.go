@@ -43,7 +43,7 @@ func (v *View) active() bool { return len(v.Own.Members) > 0 || v.Joining }
 
 // wantsGuard reports whether the group is to have a guard member while it has members.
 func (v *View) wantsGuard() bool {
-	return v.Enabled && (v.Record.FromKafka || v.Mirrored) && !v.Own.Foreign
+	return v.Enabled && (v.Record.FromKafka || v.Mirrored)
 }
 
 // Guard is the state of the guard member, as far as this leader runs it.
@@ -65,8 +65,6 @@ type Group struct {
 	HasRegex    bool // likewise: a member may come to read any topic
 	// Bound is why the members cannot change their home while they run; empty: they can.
 	Bound string
-	// Foreign says that a newcomer of this kind would fail beside a guard member. Bound is then set.
-	Foreign bool
 	// Stays is why Kafka's group is not taken over when it is next empty either; empty: it is.
 	Stays string
 	// Parked says that the daemon's group has members and parked keys, which a return would deliver. Bound is then set.
