@@ -76,7 +76,7 @@ func (m *Machine) isOutlasted(member Member) bool {
 // askMembers is act for a query that also makes the slow members revoke.
 func (m *Machine) askMembers() Action {
 	if !m.asksSlowMembers() { // they have had their partitions back
-		for id := range m.slow.since {
+		for id := range m.slow.since { // the order is not seen
 			m.slow.since[id] = m.now
 		}
 	}
