@@ -94,8 +94,12 @@ func (s *session) beatConsumer(ctx context.Context) error {
 		has, err = s.heartbeatConsumer(ctx)
 	}
 	// A newcomer raises the epoch or takes partitions, but so does a change of the topics. During a revocation Kafka shows neither.
-	if err != nil || !s.Contested && !s.revoking && s.Generation == s.checkedEpoch && has.equal(s.assigned) {
+	if err != nil {
 		return err
+	}
+	if !s.Contested && !s.revoking && s.Generation == s.checkedEpoch && has.equal(s.assigned) {
+		s.hold(has.in) // the id of a new topic may have become known only after its assignment
+		return nil
 	}
 	if err := s.readGroup(ctx); err != nil {
 		return err
