@@ -59,8 +59,9 @@ type Bridge struct {
 	pool       *guardmember.Pool // set by [Bridge.Attach], before the first hand-over
 	pace       *pace
 	locks      groupLocks
-	queues     queues                          // of looks
-	retentions sync.Map                        // broker id to brokerRetention
+	queues     queues   // of looks
+	retentions sync.Map // broker id to brokerRetention
+	topics     topicHistory
 	restores   sync.Map                        // group to restore
 	bothSides  atomic.Pointer[map[string]bool] // never nil
 }

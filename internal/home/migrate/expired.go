@@ -21,7 +21,11 @@ func folded(own *coordinator.LinkedGroup, views []*view.View) Offsets {
 }
 
 // covered returns the real partitions in which a group has an offset, of a topic or of a view.
-func (b *Bridge) covered(own *coordinator.LinkedGroup) Offsets { return folded(own, b.viewsOf(own)) }
+func (b *Bridge) covered(own *coordinator.LinkedGroup) Offsets {
+	offsets := folded(own, b.viewsOf(own))
+	b.topics.note(offsets)
+	return offsets
+}
 
 // expiredHere returns the linked partitions whose offsets have expired on the daemon, or have gone with a mere copy.
 func expiredHere(own *coordinator.LinkedGroup, covered Offsets) linkedPartitions {

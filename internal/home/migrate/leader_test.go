@@ -58,7 +58,7 @@ func newLeader(t *testing.T, partitions int32) *leader {
 	l.topic.ID, l.topic.Partitions, _ = directory.LookupName("t")
 
 	loop := coordinator.New(coordinator.Config{
-		Group: group.DefaultConfig(), Topics: l.topic, Offsets: l.topic, Logger: zap.NewNop(), Metrics: coordinator.NewMetrics(prometheus.NewRegistry()),
+		Group: group.DefaultConfig(), Topics: &l.topic, Offsets: &l.topic, Logger: zap.NewNop(), Metrics: coordinator.NewMetrics(prometheus.NewRegistry()),
 	})
 	loop.Attach(&instantLog{loop: loop})
 	t.Cleanup(loop.Close)

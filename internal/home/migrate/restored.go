@@ -75,6 +75,7 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 	if len(had) == 0 || !b.cfg.Adopts() || isCopy(own) {
 		return nil, nil
 	}
+	b.topics.dropRecreated(had, onKafka)
 	b.dropGoneBack(own.Name, had, covered)
 	if len(had) == 0 {
 		return nil, nil
