@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
@@ -38,6 +39,8 @@ type Config struct {
 	Selected func(group string) bool
 	// Named is Selected without the default, which matches all groups.
 	Named func(group string) bool
+	// ClusterVersion returns the version that all daemons have.
+	ClusterVersion func() version.Version
 	// QueryMembers returns the gateways' notes of members, by group.
 	QueryMembers func(ctx context.Context, groups []string) map[string][]transit.Member
 	// Order gives all gateways an order.

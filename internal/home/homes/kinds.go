@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/group/event"
@@ -139,7 +140,10 @@ func (d *Driver) lacksInternalTopic(ctx context.Context, join *kmsg.StreamsGroup
 // Kafka Streams stops without leaving its group, and its reset tool removes such members with --force. At Kafka's address it removes the
 // guard member instead. A new one would take the reset for that of a running group, and overwrite it.
 
-var errUnheard = errors.New("its instances may have stopped, since none has sent a request")
+var (
+	errUnheard     = errors.New("its instances may have stopped, since none has sent a request")
+	errNotUpgraded = errors.New("a group with the streams protocol gets one only once all daemons are upgraded")
+)
 
 func (r *runner) hasStreamsMembers() bool {
 	return len(r.own.Members) > 0 && (r.kind.topology != nil || slices.Contains(r.own.Spec.Assignors, consumerproto.StreamsAssignor))
@@ -154,6 +158,10 @@ func (r *runner) doubtMembers(old, next home.Phase) {
 
 // checkMembers fails while a group that has no guard member must not get one.
 func (r *runner) checkMembers() error {
+	// A leader of v0.5.0 would take this guard member for an instance at Kafka, and stop the application.
+	if r.kind.protocolType == guardmember.StreamsType && r.cfg.ClusterVersion() < version.V2 {
+		return errNotUpgraded
+	}
 	if r.hasStreamsMembers() && r.loop.Unheard(r.group) {
 		return errUnheard
 	}

@@ -78,7 +78,7 @@ func TestReleasesOutlastTheirQueue(t *testing.T) {
 		runners := l.runnersOf(maxReleases)
 		for _, r := range runners {
 			require.NoError(t, l.store(t.Context(), r.group, home.Record{}, home.Record{}.Successor(home.Guarded, 1), ""))
-			require.NoError(t, l.pool.Join(t.Context(), r.group, guardSpec(home.Spec{Topics: []string{"t"}}), nil))
+			require.NoError(t, l.pool.Join(t.Context(), r.group, kind{}.guardSpec(home.Spec{Topics: []string{"t"}}), nil))
 			require.True(t, r.awaitRelease(t.Context()))
 		}
 		l.cluster.ControlKey(int16(kmsg.LeaveGroup), func(kmsg.Request) (kmsg.Response, error, bool) {

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/group"
@@ -26,6 +27,7 @@ import (
 type Node interface {
 	ID() uint64
 	Clustered() bool
+	ClusterVersion() version.Version
 	HasLeader() bool
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
@@ -91,17 +93,18 @@ func (svc *Service) Mirror() *migrate.Mirror { return svc.mirror }
 // Open makes the driver, and returns the adopter for the loop.
 func (svc *Service) Open(metrics prometheus.Registerer) (_ *migrate.Bridge, err error) {
 	svc.driver, err = homes.New(homes.Config{
-		Directory:    svc.cfg.Directory,
-		Logger:       svc.cfg.Logger.Named("homes"),
-		Metrics:      metrics,
-		Enabled:      svc.cfg.Settings.Adopts,
-		Mirrors:      svc.cfg.Settings.MirrorsAll,
-		Selected:     svc.Takes,
-		Named:        svc.cfg.Named,
-		Order:        svc.order,
-		QueryMembers: svc.queryMembers,
-		Limits:       svc.limits,
-		Starts:       svc.startOffsets,
+		Directory:      svc.cfg.Directory,
+		Logger:         svc.cfg.Logger.Named("homes"),
+		Metrics:        metrics,
+		Enabled:        svc.cfg.Settings.Adopts,
+		Mirrors:        svc.cfg.Settings.MirrorsAll,
+		Selected:       svc.Takes,
+		Named:          svc.cfg.Named,
+		ClusterVersion: svc.node.ClusterVersion,
+		Order:          svc.order,
+		QueryMembers:   svc.queryMembers,
+		Limits:         svc.limits,
+		Starts:         svc.startOffsets,
 	})
 	if err != nil {
 		return nil, err
