@@ -96,7 +96,7 @@ func TestTheBrokersTransactionVersionNeedsProof(t *testing.T) {
 	require.NoError(t, err)
 	start := func(t *testing.T, o testbed.Options) versionBed {
 		o.Kafka, o.Authority, o.User = cluster, authority, super
-		o.Args = append(o.Args, "--adopt-offsets=false") // or the groups that the daemon's user may not read would stay on Kafka
+		o.Args = append(o.Args, "--adopt-offsets=false")              // or the groups that the daemon's user may not read would stay on Kafka
 		if user := o.DaemonUser; user == "least" || user == "blind" { // the test bed would let a DaemonUser read the ACLs
 			o.DaemonUser = ""
 			o.Args = append(o.Args, "--assume-no-host-acls")

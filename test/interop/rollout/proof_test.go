@@ -17,7 +17,7 @@ func TestWithoutAProof(t *testing.T) {
 	runRows(t, func(t *testing.T) testbed.Options {
 		cluster, authority := testbed.StartSecured(t, kafkaOptions(1), daemonUser, podUser)
 		for _, acls := range []*kadm.ACLBuilder{
-			kadm.NewACLs().Allow("User:"+podUser).Groups("unproved-").Operations(kadm.OpRead),
+			kadm.NewACLs().Allow("User:" + podUser).Groups("unproved-").Operations(kadm.OpRead),
 			kadm.NewACLs().Allow("User:"+daemonUser, "User:"+podUser).Topics("t", "p").Operations(kadm.OpRead),
 			kadm.NewACLs().Allow("User:" + daemonUser).Groups("unproved-described").Operations(kadm.OpDescribe),
 		} {

@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/kafka/pins"
+	"github.com/coordinatord/coordinatord/worker"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/pins"
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
-	"github.com/coordinatord/coordinatord/worker"
 )
 
 // The broker's disk is copied after copiedRecords. lostRecords follow, and then the broker returns from the copy and gets refilledRecords.

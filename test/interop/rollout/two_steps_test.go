@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 

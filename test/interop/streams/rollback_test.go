@@ -45,8 +45,8 @@ func newRollback(t *testing.T, name, protocol, topology string, onView bool) *ro
 	r := &rollback{
 		application: l.application(t, name, topology, input, exactlyOnce, "group.protocol="+protocol, "num.stream.threads=1",
 			"consumer.session.timeout.ms=15000"),
-		Operator: testbed.Operator{Bed: &testbed.Bed{T: t, Kafka: l.cluster, Daemons: l.daemon}, Patience: patience},
-		orders:   Rounds(Customers(2, 10), 36),
+		Bed: &testbed.Bed{T: t, Kafka: l.cluster, Daemons: l.daemon}, Patience: patience,
+		orders: Rounds(Customers(2, 10), 36),
 	}
 	reader := testbed.NewClient(t, l.cluster.Bootstrap(), kgo.ConsumeTopics(name+"-results"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	testbed.NewBackground(t).Go(func(ctx context.Context) {
