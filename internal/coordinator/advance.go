@@ -220,7 +220,7 @@ func (l *Loop) StoreStarts(records []*image.ViewStarts) { l.rest(event.Rest{Star
 func (l *Loop) rest(ev event.Rest) {
 	l.do(func(now time.Time) {
 		if l.core.leading {
-			l.core.effects(now, l.core.m.Step(now, ev))
+			l.core.step(now, ev)
 		}
 	})
 }

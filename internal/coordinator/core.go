@@ -105,7 +105,7 @@ func (c *Core) Serve(now time.Time, r *Request) {
 		return
 	}
 	c.addLogEnds(ev)
-	c.effects(now, c.m.Step(now, ev))
+	c.step(now, ev)
 }
 
 // ReportTopic reports a topic to the state machine.
@@ -114,13 +114,13 @@ func (c *Core) ReportTopic(now time.Time, t Topic) {
 		return
 	}
 	c.seenTopics[t.Name] = seenTopic{t, now.Add(seenPause)}
-	c.effects(now, c.m.Step(now, event.TopicSeen{Name: t.Name, ID: t.ID, Partitions: t.Partitions}))
+	c.step(now, event.TopicSeen{Name: t.Name, ID: t.ID, Partitions: t.Partitions})
 }
 
 // Gone reports a deleted topic to the state machine.
 func (c *Core) Gone(now time.Time, t Topic) {
 	delete(c.seenTopics, t.Name)
-	c.effects(now, c.m.Step(now, event.TopicGone{Name: t.Name, ID: t.ID}))
+	c.step(now, event.TopicGone{Name: t.Name, ID: t.ID})
 }
 
 // Listed takes the responses to [Output.OffsetRequests], for one or more groups, in any order.
@@ -134,7 +134,7 @@ func (c *Core) Listed(now time.Time, responses []event.ListedOffset) {
 		byGroup[a.Group] = append(byGroup[a.Group], a)
 	}
 	for _, name := range order {
-		c.effects(now, c.m.Step(now, event.OffsetsListed{Group: name, Answers: byGroup[name]}))
+		c.step(now, event.OffsetsListed{Group: name, Answers: byGroup[name]})
 	}
 }
 
@@ -148,7 +148,7 @@ func (c *Core) Tick(now time.Time) {
 		c.fail(now, ref, image.CoordinatorNotAvailable)
 	}
 	if at, ok := c.m.NextDeadline(); ok && !at.After(now) {
-		c.effects(now, c.m.Step(now, event.Tick{}))
+		c.step(now, event.Tick{})
 	}
 }
 

@@ -64,7 +64,7 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 		if took != nil {
 			took(now.Sub(p.proposedAt))
 		}
-		c.effects(now, c.m.Step(now, event.Committed{Token: p.token, Outcome: out}))
+		c.step(now, event.Committed{Token: p.token, Outcome: out})
 	}
 	return nil
 }

@@ -73,6 +73,14 @@ func (c *Core) Reset() {
 	c.arena = c.arena[:0]
 }
 
+// step is the only way from an event to the machine. Any step may propose a record, and a group whose proposal was dropped would stay busy
+// until the next election. The result is for the caller of [event.ListBacklogs], which takes the backlogs and inspections itself.
+func (c *Core) step(now time.Time, ev event.Event) event.LaneLookups {
+	e := c.m.Step(now, ev)
+	c.effects(now, e)
+	return e.Lanes
+}
+
 // effects adds the effects of a step to the output. It does not call the state machine, so that e stays valid.
 func (c *Core) effects(now time.Time, e event.Effects) {
 	c.out.Notices = append(c.out.Notices, e.Notices...)

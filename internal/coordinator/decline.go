@@ -44,7 +44,7 @@ func (c *Core) Failed(now time.Time, refs []uint64, code image.Code, maybe bool)
 
 func (c *Core) fail(now time.Time, ref uint64, code image.Code) {
 	if p, ok := c.pending.take(ref); ok {
-		c.effects(now, c.m.Step(now, event.ProposalFailed{Token: p.token, Err: code}))
+		c.step(now, event.ProposalFailed{Token: p.token, Err: code})
 	}
 }
 

@@ -33,7 +33,7 @@ func (l *Loop) LaneTables() (tables *lane.Tables, replaced <-chan struct{}) {
 
 // LanesLookedUp takes results of [Output.LaneLookups].
 func (c *Core) LanesLookedUp(now time.Time, results *event.LanesLookedUp) {
-	c.effects(now, c.m.Step(now, results))
+	c.step(now, results)
 }
 
 // addLogEnds completes the lanes of a commit. The resolver has just made sure that the known log ends cover them.
@@ -85,7 +85,7 @@ func (l *Loop) Backlogs() (lookups []event.Backlog, deliver func([]event.Backlog
 	if l.leading.Load() {
 		_ = l.call(func(now time.Time) { // after Close nothing is due
 			term = l.core.term
-			due := l.core.m.Step(now, event.ListBacklogs{}).Lanes
+			due := l.core.step(now, event.ListBacklogs{})
 			lookups = due.Backlogs
 			if len(due.Inspections) > 0 {
 				l.done.Go(func() { l.inspect(l.ctx, term, now, due.Inspections) })

@@ -79,7 +79,7 @@ func (l *Loop) decideTransactions(now time.Time) {
 		l.cfg.Metrics.txns.ended.WithLabelValues(verdict.String()).Inc()
 	}
 	if len(decisions) > 0 {
-		l.core.effects(now, l.core.m.Step(now, event.TxnsEnded{Decisions: decisions}))
+		l.core.step(now, event.TxnsEnded{Decisions: decisions})
 	}
 }
 
