@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +18,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// Config configures adoption and the mirror. All fields but Guard, Owns, OnKafka and Adopted are required.
+// Config configures adoption and the mirror. All fields but Guard, Owns, OnKafka, Adopted and Reread are required.
 type Config struct {
 	Directory *kafka.Directory
 	Watch     *watch.Watch
@@ -33,6 +34,8 @@ type Config struct {
 	OnKafka func(group string) bool
 	// Adopted is called when a group has taken Kafka's offsets in order to start. It may block.
 	Adopted func(group string)
+	// Reread answers each question by the fetches under some client ids since a time, with false in any doubt. It may block.
+	Reread func(ctx context.Context, group string, clientIDs []string, since time.Time, questions []Rereading) []bool
 	// Guard returns the guard member of a group whose home is the daemon. Such a group is mirrored whatever Mirrors says. It runs on the
 	// loop, and must not block. Nil: no group has one.
 	Guard func(group string) (guardmember.Identity, bool)
@@ -62,7 +65,7 @@ type Bridge struct {
 	queues     queues   // of looks
 	retentions sync.Map // broker id to brokerRetention
 	topics     topicHistory
-	restores   sync.Map                        // group to restore
+	restores   sync.Map                        // group to *restore
 	bothSides  atomic.Pointer[map[string]bool] // never nil
 }
 

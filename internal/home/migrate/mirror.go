@@ -129,6 +129,7 @@ func (m *Mirror) round(ctx context.Context, over func() bool) {
 	}
 	if !m.collect() || m.queueUnchanged() != nil {
 		m.reset()
+		m.restores.Clear() // only with the leadership: a finding knows members that may be gone
 		return
 	}
 	running, others := m.backlog.inOrder(func(group string) bool {
@@ -179,7 +180,6 @@ func (m *Mirror) reset() {
 	m.skips.Store(0)
 	m.stopped.Clear()
 	m.failures.Clear()
-	m.restores.Clear()
 	clear(m.unused)
 	clear(m.parked)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,26 +25,31 @@ import (
 //  1. Before the mirror or the patrol changes the link of a running group, fallen lists the offsets that Kafka has lost or lowered.
 //  2. lostRecords asks whether the log has lost records below such an offset. While Kafka cannot tell, nothing is written.
 //  3. If it has, the finding is kept with the link, which stays as it is. [Bridge.Restored] has the group's members revoked.
-//  4. Once the group is empty, rewind gives it Kafka's offsets, and only then updates the link.
+//  4. Once the group is empty, rewind gives it Kafka's offsets, and only then updates the link. It spares the partitions in which the
+//     group has gone back by itself (restored_readers.go).
 //
 // The link is the only evidence that has to last: a new leader finds the restore again by the same steps.
 
 // clockSlack allows for producers whose clocks are ahead of the daemon's. No broker returns from a copy that fast.
 const clockSlack = 2 * time.Second
 
-var errRestored = fmt.Errorf("%w: Kafka was restored, and the group goes back once its members have revoked", coordinator.ErrNotStored)
+var (
+	errRestored  = fmt.Errorf("%w: Kafka was restored, and the group goes back once its members have revoked", coordinator.ErrNotStored)
+	errGoingBack = fmt.Errorf("%w: Kafka was restored, and the group's lanes or workers have yet to go back", coordinator.ErrNotStored)
+)
 
 // restore is the finding that Kafka has returned from a copy. It holds for one link, since the log may regrow and hide the evidence.
 type restore struct {
 	link *image.Link
 	// intact has the offset below which a partition's log is unchanged, for those that have lost records.
-	intact map[Partition]int64
+	intact  map[Partition]int64
+	readers readership
 }
 
 // Restored reports whether a group with this link has to go back to the offsets of a restored Kafka. It does not block.
 func (b *Bridge) Restored(group string, link *image.Link) bool {
 	found, ok := b.restores.Load(group)
-	return ok && found.(restore).link == link
+	return ok && found.(*restore).link == link
 }
 
 // fallen returns those of the offsets that Kafka has had, and that are lower or missing there now. covered is [Bridge.covered].
@@ -64,10 +68,10 @@ func fallen(link *image.Link, covered, onKafka Offsets) Offsets {
 	return had
 }
 
-// findRestore returns the evidence of a restore, as in [restore]; nil if there is none. After an error the question is open.
-func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, onKafka Offsets) (map[Partition]int64, error) {
-	if found, ok := b.restores.Load(own.Name); ok && found.(restore).link == own.Link {
-		return found.(restore).intact, nil
+// findRestore returns nil if there is no evidence of a restore. After an error the question is open.
+func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, onKafka Offsets) (*restore, error) {
+	if found, ok := b.restores.Load(own.Name); ok && found.(*restore).link == own.Link {
+		return found.(*restore), nil
 	}
 	b.restores.Delete(own.Name)
 	covered := b.covered(own)
@@ -76,7 +80,8 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 		return nil, nil
 	}
 	b.topics.dropRecreated(had, onKafka)
-	b.dropGoneBack(own.Name, had, covered)
+	readers := b.readershipOf(own.Name)
+	readers.dropGoneBack(had, covered)
 	if len(had) == 0 {
 		return nil, nil
 	}
@@ -91,29 +96,13 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 		}
 		return nil, nil
 	}
-	b.restores.Store(own.Name, restore{own.Link, intact})
+	if own.HasMembers && readers.willGoBack(had, intact, b.cfg.Watch) {
+		return nil, errGoingBack
+	}
+	found := &restore{own.Link, intact, readers}
+	b.restores.Store(own.Name, found)
 	b.cfg.Logger.Warn("Kafka's offsets and logs have gone back, as after a restore; the group goes back too", zap.String("group", own.Name))
-	return intact, nil
-}
-
-// dropGoneBack removes the partitions in which lanes or workers have gone back by themselves. They never go beyond the unchanged records,
-// so a rewind would only repeat new ones. A plain consumer may have been reset to the log end instead.
-func (b *Bridge) dropGoneBack(group string, had, covered Offsets) {
-	split, onlyWorkers := make(map[Partition]bool), false
-	b.loop.ReadImage(func(st *image.State) {
-		im := st.Group(group)
-		if im == nil {
-			return
-		}
-		for _, pi := range im.SplitPartitions() {
-			split[Partition{pi.Topic, pi.Partition}] = true
-		}
-		onlyWorkers = len(im.Members) > 0
-		for i := range im.Members {
-			onlyWorkers = onlyWorkers && im.IsWorker(i)
-		}
-	})
-	maps.DeleteFunc(had, func(p Partition, o Offset) bool { return (onlyWorkers || split[p]) && covered[p].At < o.At })
+	return found, nil
 }
 
 // lostRecords finds the partitions whose logs have lost records below the offsets in had, which the group had reached at the time
@@ -209,14 +198,14 @@ func (m *Mirror) followRestore(ctx context.Context, j *job, onKafka *Group) erro
 	if onKafka.Err != nil || stopped && !m.Restored(j.Name, j.Link) {
 		return nil
 	}
-	intact, err := m.findRestore(ctx, j.LinkedGroup, onKafka.Offsets)
+	found, err := m.findRestore(ctx, j.LinkedGroup, onKafka.Offsets)
 	switch {
-	case intact == nil:
+	case found == nil:
 		return err
 	case j.HasMembers:
 		return errRestored
 	}
-	if err := m.rewind(ctx, j, onKafka.Offsets, intact); err != nil {
+	if err := m.rewind(ctx, j, onKafka.Offsets, found); err != nil {
 		return err
 	}
 	own, err := m.linked(ctx, j.Name)
@@ -229,16 +218,19 @@ func (m *Mirror) followRestore(ctx context.Context, j *job, onKafka *Group) erro
 
 // rewind lowers each fallen offset of an empty group to Kafka's, or without one to the end of the unchanged records. It stores them as an
 // adoption does, so they also apply to the group's lanes and views.
-func (m *Mirror) rewind(ctx context.Context, j *job, onKafka Offsets, intact map[Partition]int64) error {
+func (m *Mirror) rewind(ctx context.Context, j *job, onKafka Offsets, found *restore) error {
 	lowered, linked := make(Offsets), partitionsOf(j.Link)
-	for p := range fallen(j.Link, j.want, onKafka) {
+	had := fallen(j.Link, j.want, onKafka)
+	names, stored := m.namesOf(j.LinkedGroup, had), ownOffsets(j.LinkedGroup)
+	gone := m.goneBack(ctx, j.LinkedGroup, found.readers, had, names, func(p Partition) int64 { return max(onKafka[p].At, found.intact[p]) })
+	for p := range had {
 		own := j.want[p]
 		to, present := onKafka[p]
 		if present {
 			linked[p] = image.LinkedPartition{Seen: to.At, Sent: to.At}
 		} else {
 			delete(linked, p)
-			end, lost := intact[p]
+			end, lost := found.intact[p]
 			if !lost {
 				continue
 			}
@@ -248,7 +240,7 @@ func (m *Mirror) rewind(ctx context.Context, j *job, onKafka Offsets, intact map
 		if own.At < to.At { // only its slowest keys may have gone back, so it is stored all the same
 			to = own
 		}
-		lowered[p] = to
+		lowered.lower(p, to, names[p], stored, gone)
 	}
 	if topics := lowered.ByTopic(); topics != nil {
 		adoption := &image.OffsetAdopt{Group: j.Name, CommitTime: m.cfg.Clock.Now().UnixMilli(), Topics: topics}
@@ -269,6 +261,6 @@ func (m *Mirror) rewind(ctx context.Context, j *job, onKafka Offsets, intact map
 
 // mayBeRestored is findRestore for the patrol, whose new baseline would hide a restore.
 func (b *Bridge) mayBeRestored(ctx context.Context, own *coordinator.LinkedGroup, onKafka Offsets) bool {
-	intact, err := b.findRestore(ctx, own, onKafka)
-	return intact != nil || err != nil
+	found, err := b.findRestore(ctx, own, onKafka)
+	return found != nil || err != nil
 }

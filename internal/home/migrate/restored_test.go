@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -9,6 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -101,5 +106,111 @@ func TestARepeatedOffsetIsANewCommit(t *testing.T) {
 			require.Equal(t, []Partition{{"t", 0}}, offsets.Sorted())
 			require.EqualValues(t, 5, offsets.in("t")(0))
 		}
+	})
+}
+
+// setMember gives the group one member, or none.
+func (l *leader) setMember(group string, present bool) {
+	l.t.Helper()
+	meta := &image.GroupMeta{Group: group, ProtocolType: consumerproto.Type}
+	l.loop.ReadImage(func(st *image.State) { meta.Sequence = st.Group(group).NextSequence() })
+	if present {
+		meta.Phase, meta.Generation, meta.Protocol, meta.Leader = image.PhaseStable, 1, "range", "m"
+		meta.Members = []image.MemberImage{{
+			MemberID: "m", Client: image.Client{ID: "app"}, Protocols: []image.Protocol{{Name: "range"}},
+		}}
+	}
+	require.NoError(l.t, l.loop.Replicate(l.t.Context(), []image.Record{meta})[0])
+}
+
+// The group has committed 10. The log then ends at 8, and Kafka has 5. The consumer commits once more as it revokes.
+func TestAConsumerThatHasGoneBackByItselfIsNotRewoundAgain(t *testing.T) {
+	for name, row := range map[string]struct {
+		commit int64
+		reread bool
+		want   int64
+	}{
+		"it has read the new records":     {commit: 8, reread: true, want: 8},
+		"it has skipped them":             {commit: 8, want: 5},
+		"it has fetched, and not handled": {commit: 10, reread: true, want: 5},
+		"it has not reached them yet":     {commit: 3, want: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				l, ctx := newLeader(t, 1), t.Context()
+				l.cfg.Reread = func(_ context.Context, _ string, clientIDs []string, _ time.Time, questions []Rereading) []bool {
+					require.Equal(t, []string{"app"}, clientIDs)
+					require.Equal(t, []Rereading{{fetch.Log{Topic: "t", TopicID: l.topic.ID}, 5, row.commit}}, questions)
+					return []bool{row.reread}
+				}
+				l.produce(8, 0)
+				l.store(at("t", 10), "g")
+				l.Flush(ctx)
+				bubble.Advance(10 * time.Second)
+				require.NoError(t, l.client().Commit(ctx, "g", at("t", 5)))
+				l.setMember("g", true)
+				require.ErrorIs(t, l.Sync(ctx, "g"), errRestored)
+
+				l.reset() // as when the settings change, which they may soon after a start
+				l.setMember("g", false)
+				l.store(at("t", row.commit), "g")
+				require.NoError(t, l.Sync(ctx, "g"))
+				require.Equal(t, row.want, l.stored("g").in("t")(0))
+			})
+		})
+	}
+}
+
+func TestOnlyTheVirtualPartitionsThatHaveNotGoneBackAreRewound(t *testing.T) {
+	whole, first, second := Partition{"t", 0}, Partition{"v", 0}, Partition{"v", 1}
+	view := []Partition{first, second}
+	for name, row := range map[string]struct {
+		names, gone  []Partition
+		stored, want Offsets
+	}{
+		"none has":                {names: view, stored: at("v", 8, 10), want: at("t", 5)},
+		"both have":               {names: view, gone: view, stored: at("v", 8, 7), want: Offsets{}},
+		"one has":                 {names: view, gone: view[1:], stored: at("v", 10, 8), want: at("v", 5)},
+		"the other has no offset": {names: view, gone: view[:1], stored: at("v", 8), want: at("t", 5)},
+		"the topic is read too":   {names: []Partition{whole, first, second}, gone: view, stored: at("v", 8, 7), want: at("t", 5)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lowered, gone := make(Offsets), make(map[Partition]bool)
+			for _, p := range row.gone {
+				gone[p] = true
+			}
+			lowered.lower(whole, at("t", 5)[whole], row.names, row.stored, gone)
+			require.Equal(t, row.want.Sorted(), lowered.Sorted())
+			for p, o := range lowered {
+				require.Equal(t, row.want[p].At, o.At)
+			}
+		})
+	}
+}
+
+func TestWorkersAreNotRevokedWhileTheLogIsShorter(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		l, ctx := newLeader(t, 1), t.Context()
+		l.produce(8, 0)
+		l.store(at("t", 10), "g")
+		l.Flush(ctx)
+		bubble.Advance(10 * time.Second)
+		require.NoError(t, l.client().Commit(ctx, "g", at("t", 5)))
+		update := &image.RangeUpdate{
+			Group: "g", Begin: true, Generation: 1, ProtocolType: consumerproto.Type,
+			Members: []image.RangeMember{{
+				Member:     image.MemberImage{MemberID: "m", SessionTimeout: 60_000, Protocols: []image.Protocol{{Name: image.RangeProtocol}}},
+				Generation: 1, Topics: []string{"t"}, Workers: []image.WorkerImage{{ID: "w", Number: 1, Weight: 1}},
+			}},
+			Changes: []image.RangeChange{{Kind: image.ChangeOpen, Topic: "t", ID: l.topic.ID, Range: keyrange.Whole()}},
+		}
+		l.loop.ReadImage(func(st *image.State) { update.Sequence = st.Group("g").NextSequence() })
+		require.NoError(t, l.loop.Replicate(ctx, []image.Record{update})[0])
+		require.ErrorIs(t, l.Sync(ctx, "g"), errGoingBack)
+		require.EqualValues(t, 5, l.onKafka("g").in("t")(0))
+
+		l.produce(8, 0)
+		bubble.Advance(5 * time.Second)
+		require.ErrorIs(t, l.Sync(ctx, "g"), errRestored)
 	})
 }

@@ -135,6 +135,7 @@ func (svc *Service) newBridge(metrics prometheus.Registerer) *migrate.Bridge {
 		Follows:    svc.driver.Follows,
 		OnKafka:    svc.driver.OnKafka,
 		Adopted:    svc.driver.Adopted,
+		Reread:     svc.reread,
 		AtKafka:    func(group string) bool { return svc.node.Loop().Home(group).Phase.AtKafka() },
 		Retention:  func() time.Duration { return svc.cfg.GroupConfig().OffsetsRetention },
 		Interval:   svc.cfg.MirrorInterval,

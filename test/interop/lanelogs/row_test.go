@@ -39,8 +39,6 @@ type row struct {
 	view      string
 	cells     []*cell  // the controls come first
 	written   []*entry // a record's value is its index
-	// rewound has the indexes of the records that a running group can read before the daemon has noticed a restore: from, and up to.
-	rewound [2]int
 }
 
 // An entry is a record that was written.
@@ -351,9 +349,6 @@ func (r *row) judge(c *cell) *oracle.Verdict {
 	evidence := oracle.Evidence{Keys: map[int32][]*string{0: keys}, Explain: func(_, again *oracle.HandlerCall) oracle.Cause {
 		if control[indexes[again.Offset]] > 1 {
 			return "as on Kafka"
-		}
-		if i := indexes[again.Offset]; !c.resumed && r.rewound[0] <= i && i < r.rewound[1] {
-			return "the restore"
 		}
 		return oracle.Unexplained
 	}}

@@ -198,13 +198,10 @@ func shrunkenLog(t *testing.T, o testbed.Options) {
 		require.NoError(t, os.CopyFS(data, os.DirFS(snapshot)))
 		require.NoError(t, broker.Start(t.Context()))
 		truncated = time.Now()
-		r.rewound[0] = len(r.written)
 		r.replace(restoredEnd, 2)
 		require.Equal(t, formerEpoch, r.FirstPartition(t).LeaderEpoch)
 	})
 	r.rest("while the log is shorter")
-	r.awaitMirror()
-	r.rewound[1] = len(r.written)
 	r.replaceOwners(truncated)
 	r.send(r.Direct, spread, int(formerEnd)/spread)
 	r.end()
@@ -250,18 +247,6 @@ func regrownLog(t *testing.T, o testbed.Options) {
 		require.NoError(t, r.Daemons.Nodes[0].Wake())
 	})
 	r.end()
-}
-
-// awaitMirror waits until Kafka has an offset of each group again, which it gets only once the daemon has judged the restore.
-func (r *row) awaitMirror() {
-	r.T.Helper()
-	r.Await("the groups are mirrored again", func(c *assert.CollectT) {
-		for _, cell := range r.cellsWith(func(cell *cell) bool { return cell.failure == nil }) {
-			offsets, err := r.Admin().FetchOffsets(r.T.Context(), cell.group)
-			require.NoError(c, err)
-			require.NotEmpty(c, offsets, cell.name)
-		}
-	})
 }
 
 // replaceOwners gives the lanes to new members, which begin at offsets that the lost log had too. They must not be taken for its readers,
