@@ -143,6 +143,9 @@ func (l *Loop) SeeTopics(topics []image.OffsetTopic) {
 	}
 }
 
+// TopicReplaced is [resolver.ImageTopics.Replaced]. It does not block.
+func (l *Loop) TopicReplaced(name string) bool { return l.core.topics.Replaced(name) }
+
 // LinkedGroup is a group's offsets and its link, at one moment.
 type LinkedGroup struct {
 	Name       string

@@ -33,7 +33,7 @@ type soleMember struct {
 func startGroups(addr, prefix string, n int) (manyGroups, error) {
 	groups := make(manyGroups, n)
 	for i := range groups {
-		groups[i] = &soleMember{Member: load.Member{Group: fmt.Sprintf("%s-%d", prefix, i)}}
+		groups[i] = &soleMember{Group: fmt.Sprintf("%s-%d", prefix, i)}
 	}
 	return groups, groups.each(addr, n, func(c *load.Conn, m *soleMember) error { return m.join(c) })
 }

@@ -69,7 +69,7 @@ func TestRunningKafkaStreamsGetsAGuardMemberWithoutARebalance(t *testing.T) {
 	d.awaitDescribed("g", `"phase": ?"guarded"`)
 	require.True(t, awaitOnKafka(kafka, "consumer"))
 	stored := d.group("g")
-	require.EqualValues(t, generation, stored.Generation)
+	require.Equal(t, generation, stored.Generation)
 	require.Equal(t, "Stable", stored.State)
 	require.Equal(t, id, stored.Members[0].MemberID)
 }

@@ -1,6 +1,7 @@
 package resolver
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/coordinatord/coordinatord/internal/group"
@@ -13,11 +14,16 @@ type ImageTopics struct {
 	mu     sync.RWMutex
 	byName map[string]Topic
 	byID   map[image.TopicID]Topic
+	// replaced has the names whose topics this process has seen dropped, or with another id.
+	replaced map[string]bool
 }
+
+// maxReplaced bounds ImageTopics.replaced where topics come and go all the time.
+const maxReplaced = 1 << 16
 
 // NewImageTopics returns the topics of an empty image.
 func NewImageTopics() *ImageTopics {
-	return &ImageTopics{byName: make(map[string]Topic), byID: make(map[image.TopicID]Topic)}
+	return &ImageTopics{byName: make(map[string]Topic), byID: make(map[image.TopicID]Topic), replaced: make(map[string]bool)}
 }
 
 // ByName implements [protocol.Lookup].
@@ -39,6 +45,20 @@ func (t *ImageTopics) ByID(id image.TopicID) (Topic, bool) {
 // Deleted implements [protocol.DeletedLookup]. It is always false, because a dropped topic leaves no trace in the image.
 func (t *ImageTopics) Deleted(image.TopicID) bool { return false }
 
+// Replaced reports whether this process has seen a topic of that name deleted or recreated.
+func (t *ImageTopics) Replaced(name string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.replaced[name]
+}
+
+func (t *ImageTopics) noteReplaced(name string) {
+	if len(t.replaced) >= maxReplaced {
+		clear(t.replaced)
+	}
+	t.replaced[strings.Clone(name)] = true
+}
+
 // Applied mirrors the effect of a record on the image.
 func (t *ImageTopics) Applied(rec image.Record) {
 	switch r := rec.(type) {
@@ -54,6 +74,7 @@ func (t *ImageTopics) Applied(rec image.Record) {
 		t.mu.Unlock()
 	case *image.TopicDrop:
 		t.mu.Lock()
+		t.noteReplaced(r.Name)
 		if old, ok := t.byID[r.ID]; ok {
 			delete(t.byID, r.ID)
 			if now, ok := t.byName[old.Name]; ok && now.ID == r.ID {
@@ -67,6 +88,7 @@ func (t *ImageTopics) Applied(rec image.Record) {
 func (t *ImageTopics) put(topic Topic) {
 	if old, ok := t.byName[topic.Name]; ok && old.ID != topic.ID {
 		delete(t.byID, old.ID)
+		t.noteReplaced(topic.Name)
 	}
 	t.byName[topic.Name] = topic
 	if topic.ID != (image.TopicID{}) {

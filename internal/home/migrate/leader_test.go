@@ -79,7 +79,7 @@ func newLeader(t *testing.T, partitions int32) *leader {
 	return l
 }
 
-func (l *leader) intercept(msg kmsg.Request) (kmsg.Response, error, bool) {
+func (l *leader) intercept(msg kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive // the signature is kfake's
 	l.cluster.KeepControl()
 	req := msg.(*kmsg.OffsetCommitRequest)
 	l.mu.Lock()
@@ -144,7 +144,8 @@ func (l *leader) gauge(name string) float64 {
 // onlyTopic is the loop's Kafka.
 type onlyTopic struct{ coordinator.Topic }
 
-func (o onlyTopic) ByName(name string) (coordinator.Topic, bool)           { return o.Topic, name == o.Name }
+func (o onlyTopic) ByName(name string) (coordinator.Topic, bool) { return o.Topic, name == o.Name }
+
 func (o onlyTopic) ByID(id image.TopicID) (coordinator.Topic, bool)        { return o.Topic, id == o.ID }
 func (onlyTopic) Fresh(string, time.Duration) bool                         { return true }
 func (onlyTopic) Refresh(context.Context, []string, []image.TopicID) error { return nil }

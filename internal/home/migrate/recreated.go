@@ -9,7 +9,8 @@ import (
 
 // Suppose that a group has committed 1,000, and its topic is deleted and created again. Kafka has then lost the group's offset, and the
 // log ends below it, just as after a restore. Only the topic's id tells the two apart, and a link stores none. So the daemon remembers
-// which of the mirrored topics it has seen with a second id.
+// which of the mirrored topics it has seen with a second id. The image shows that also to a daemon that was down meanwhile, or did not
+// lead, but it lacks the topics that are read only through views.
 
 // topicHistory is safe for concurrent use. The zero value is ready.
 type topicHistory struct {
@@ -27,10 +28,10 @@ func (h *topicHistory) note(offsets Offsets) {
 
 // dropRecreated removes from had the offsets that Kafka has deleted with their topic. If a restore had lost one of them instead, the
 // group goes by auto.offset.reset, as it would on Kafka.
-func (h *topicHistory) dropRecreated(had, onKafka Offsets) {
+func (b *Bridge) dropRecreated(had, onKafka Offsets) {
 	maps.DeleteFunc(had, func(p Partition, o Offset) bool {
 		_, present := onKafka[p]
-		first, known := h.firstIDs.Load(p.Topic)
-		return !present && known && first != o.TopicID
+		first, known := b.topics.firstIDs.Load(p.Topic)
+		return !present && (known && first != o.TopicID || b.loop.TopicReplaced(p.Topic))
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // A rewind would have the group process the new topic's records again.
 func TestARecreatedTopicIsNoRestore(t *testing.T) {
-	for name, records := range map[string]int{"a shorter log": 3, "a longer log": 30} {
+	for name, records := range map[string]int{"a shorter log": 3, "a longer log": 30, "a new leader": 30} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Run(t, func(t *testing.T) {
 				l, ctx := newLeader(t, 1), t.Context()
@@ -31,6 +31,9 @@ func TestARecreatedTopicIsNoRestore(t *testing.T) {
 				require.NoError(t, l.cfg.Directory.RefreshTopics(ctx, []string{"t"}, nil))
 				bubble.Advance(0)
 				l.topic.ID, _ = l.topicID("t")
+				if name == "a new leader" { // which has never mirrored the topic
+					l.topics.firstIDs.Clear()
+				}
 				l.produce(records, 0)
 				l.store(at("t", int64(records)), "g")
 

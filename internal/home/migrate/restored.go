@@ -79,7 +79,7 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 	if len(had) == 0 || !b.cfg.Adopts() || isCopy(own) {
 		return nil, nil
 	}
-	b.topics.dropRecreated(had, onKafka)
+	b.dropRecreated(had, onKafka)
 	readers := b.readershipOf(own.Name)
 	readers.dropGoneBack(had, covered)
 	if len(had) == 0 {
@@ -196,7 +196,7 @@ func (c Client) firstRecordsAfter(ctx context.Context, partitions []Partition, t
 func (m *Mirror) followRestore(ctx context.Context, j *job, onKafka *Group) error {
 	stopped := j.standing < guarded && !j.HasMembers && !j.final
 	if onKafka.Err != nil || stopped && !m.Restored(j.Name, j.Link) {
-		return nil
+		return nil //nolint:nilerr // the job reports that error itself
 	}
 	found, err := m.findRestore(ctx, j.LinkedGroup, onKafka.Offsets)
 	switch {

@@ -100,7 +100,7 @@ func TestTheGaugesAreTrueWhileAWriteWaits(t *testing.T) {
 		requireBehind := func(groups int, delay time.Duration) {
 			t.Helper()
 			require.InDelta(t, delay.Seconds(), l.gauge("mirror_delay_seconds"), 0.01)
-			require.EqualValues(t, groups, l.gauge("mirror_pending_groups"))
+			require.Equal(t, groups, int(l.gauge("mirror_pending_groups")))
 		}
 		l.delayCommits(2500 * time.Millisecond)
 		bubble.Advance(100 * time.Millisecond)
