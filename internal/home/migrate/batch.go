@@ -211,6 +211,7 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 	j.renew(onKafka, readAt, m.renewAfter())
 	j.noteRetention(onKafka, readAt)
 	j.noteConfirmed(readAt)
+	m.noteEpochs(j)
 	j.spareVisitors(onKafka)
 	if stopped && j.commit != nil {
 		m.warnOfKept(own, j.want, onKafka.Offsets)

@@ -65,6 +65,7 @@ type Bridge struct {
 	queues     queues   // of looks
 	retentions sync.Map // broker id to brokerRetention
 	topics     topicHistory
+	epochs     sync.Map                        // group to logEpochs
 	restores   sync.Map                        // group to *restore
 	bothSides  atomic.Pointer[map[string]bool] // never nil
 }

@@ -23,7 +23,7 @@ func folded(own *coordinator.LinkedGroup, views []*view.View) Offsets {
 // covered returns the real partitions in which a group has an offset, of a topic or of a view.
 func (b *Bridge) covered(own *coordinator.LinkedGroup) Offsets {
 	offsets := folded(own, b.viewsOf(own))
-	b.topics.note(offsets)
+	b.noteTopics(offsets)
 	return offsets
 }
 

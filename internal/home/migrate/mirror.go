@@ -196,7 +196,7 @@ func (m *Mirror) account(j *job) {
 		if !kerr.IsRetriable(j.err) || delay >= quietRetries {
 			m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
 		}
-		if delay >= failingAfter {
+		if delay >= failingAfter || errors.Is(j.err, kerr.TopicAuthorizationFailed) {
 			m.failures.Store(j.Name, j.err)
 		} else {
 			m.failures.Delete(j.Name)

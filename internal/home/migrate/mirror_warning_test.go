@@ -34,4 +34,5 @@ func TestAFailureIsReportedFromAMinuteOnUntilASuccess(t *testing.T) {
 	require.NoError(t, after(0, kerr.NotCoordinator))
 	require.ErrorIs(t, after(failingAfter, kerr.NotCoordinator), kerr.NotCoordinator)
 	require.NoError(t, after(failingAfter, nil))
+	require.ErrorIs(t, after(0, kerr.TopicAuthorizationFailed), kerr.TopicAuthorizationFailed, "a denial does not pass by itself")
 }

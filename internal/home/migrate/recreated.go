@@ -9,29 +9,39 @@ import (
 
 // Suppose that a group has committed 1,000, and its topic is deleted and created again. Kafka has then lost the group's offset, and the
 // log ends below it, just as after a restore. Only the topic's id tells the two apart, and a link stores none. So the daemon remembers
-// which of the mirrored topics it has seen with a second id. The image shows that also to a daemon that was down meanwhile, or did not
-// lead, but it lacks the topics that are read only through views.
+// when it found a mirrored topic with another id. The image shows that also to a daemon that was down meanwhile, or did not lead, but it
+// lacks the topics that are read only through views.
 
 // topicHistory is safe for concurrent use. The zero value is ready.
 type topicHistory struct {
-	firstIDs sync.Map // topic name to the id under which it was first mirrored
+	byName sync.Map // topic name to knownTopic
 }
 
-// note remembers the ids of offsets, unless their topics are known.
-func (h *topicHistory) note(offsets Offsets) {
+type knownTopic struct {
+	id        image.TopicID
+	recreated int64 // when that was noticed, in Unix milliseconds; 0: never
+}
+
+// noteTopics remembers the ids of offsets.
+func (b *Bridge) noteTopics(offsets Offsets) {
 	for p, o := range offsets {
-		if _, known := h.firstIDs.Load(p.Topic); !known && o.TopicID != (image.TopicID{}) {
-			h.firstIDs.LoadOrStore(p.Topic, o.TopicID)
+		old, known := b.topics.byName.Load(p.Topic)
+		if o.TopicID == (image.TopicID{}) || known && old.(knownTopic).id == o.TopicID {
+			continue
 		}
+		next := knownTopic{id: o.TopicID}
+		if known || b.loop.TopicReplaced(p.Topic) {
+			next.recreated = b.cfg.Clock.Now().UnixMilli()
+		}
+		b.topics.byName.Store(p.Topic, next)
 	}
 }
 
-// dropRecreated removes from had the offsets that Kafka has deleted with their topic. If a restore had lost one of them instead, the
-// group goes by auto.offset.reset, as it would on Kafka.
-func (b *Bridge) dropRecreated(had, onKafka Offsets) {
-	maps.DeleteFunc(had, func(p Partition, o Offset) bool {
+// dropRecreated removes from had the offsets that Kafka may have deleted with their topic, after the link was last confirmed.
+func (h *topicHistory) dropRecreated(link *image.Link, had, onKafka Offsets) {
+	maps.DeleteFunc(had, func(p Partition, _ Offset) bool {
 		_, present := onKafka[p]
-		first, known := b.topics.firstIDs.Load(p.Topic)
-		return !present && (known && first != o.TopicID || b.loop.TopicReplaced(p.Topic))
+		t, known := h.byName.Load(p.Topic)
+		return !present && known && t.(knownTopic).recreated > 0 && t.(knownTopic).recreated >= link.Terms.Confirmed
 	})
 }

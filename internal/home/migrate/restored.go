@@ -79,7 +79,13 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 	if len(had) == 0 || !b.cfg.Adopts() || isCopy(own) {
 		return nil, nil
 	}
-	b.dropRecreated(had, onKafka)
+	b.topics.dropRecreated(own.Link, had, onKafka)
+	for p, epoch := range b.epochsOf(own.Link) {
+		if o, ok := had[p]; ok {
+			o.LeaderEpoch = epoch
+			had[p] = o
+		}
+	}
 	readers := b.readershipOf(own.Name)
 	readers.dropGoneBack(had, covered)
 	if len(had) == 0 {
@@ -109,6 +115,7 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 // confirmed, in Unix milliseconds; 0: not known. Any of these is evidence:
 //
 //   - The log ends below the offset, or the watch has seen it shrink or get a lower leader epoch since that time.
+//   - The leader epoch that the log had at that time, if had has it, ends before the offset, but not before Kafka's.
 //   - The leader epoch of the group's commit ends before the commit's offset, but not before Kafka's. Some clients commit stale epochs,
 //     which fail that second test, and a tool's reset has none.
 //   - A record below the offset was produced after that time. Only this shows a log that has regrown under the same epoch.
@@ -138,6 +145,9 @@ func (b *Bridge) lostRecords(ctx context.Context, had, covered, onKafka Offsets,
 			continue
 		}
 		judge(i, keyrange.Position{Offset: had[p].At, LeaderEpoch: keyrange.NoLeaderEpoch}, seen, 0)
+		if epoch := had[p].LeaderEpoch; epoch >= 0 {
+			judge(i, keyrange.Position{Offset: had[p].At, LeaderEpoch: epoch}, seen, onKafka[p].At)
+		}
 		if own, theirs := covered[p], onKafka[p]; own.LeaderEpoch >= 0 && theirs.LeaderEpoch >= 0 {
 			judge(i, keyrange.Position{Offset: own.At, LeaderEpoch: own.LeaderEpoch}, seen, theirs.At)
 		}

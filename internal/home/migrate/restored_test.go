@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -213,4 +214,43 @@ func TestWorkersAreNotRevokedWhileTheLogIsShorter(t *testing.T) {
 		bubble.Advance(5 * time.Second)
 		require.ErrorIs(t, l.Sync(ctx, "g"), errRestored)
 	})
+}
+
+// Many clients commit no leader epoch, and producers may set old timestamps. The log's own epochs then tell.
+func TestALeaderEpochThatEndsBelowTheOffsetShowsARestore(t *testing.T) {
+	for name, row := range map[string]struct {
+		restored bool
+		want     int64
+	}{"a restore": {true, 5}, "an election, and later a reset": {false, 10}} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				l, ctx := newLeader(t, 1), t.Context()
+				goOnUnderANewEpoch := func() {
+					require.NoError(t, l.cluster.MoveTopicPartition("t", 0, 0)) // to the same broker, under a new epoch
+					l.produce(8, -24*time.Hour)
+				}
+				l.produce(6, -24*time.Hour)
+				if !row.restored {
+					goOnUnderANewEpoch()
+				}
+				l.mirror(at("t", 9))
+				l.setMember("g", true) // only a running group's epochs are kept
+				commit := (&image.OffsetAdopt{Group: "g", CommitTime: time.Now().UnixMilli(), Topics: l.withIDs(at("t", 10))}).Commit()
+				commit.Precondition = image.Precondition{Generation: 1, MemberID: "m"}
+				require.NoError(t, l.loop.Replicate(ctx, []image.Record{commit})[0])
+				require.NoError(t, l.Sync(ctx, "g"))
+				require.NoError(t, l.client().Commit(ctx, "g", at("t", 5)))
+				if row.restored {
+					goOnUnderANewEpoch()
+				}
+
+				require.Equal(t, row.restored, errors.Is(l.Sync(ctx, "g"), errRestored))
+				l.setMember("g", false)
+				if err := l.Sync(ctx, "g"); row.restored {
+					require.NoError(t, err)
+				}
+				require.Equal(t, row.want, l.stored("g").in("t")(0))
+			})
+		})
+	}
 }
