@@ -39,7 +39,7 @@ func TestAWorkerThatMissesATruncationIsRewound(t *testing.T) {
 			b.End.LeaderEpoch = keyrange.NoLeaderEpoch
 			if b.Partition == 0 {
 				b.End.Offset = 8
-				b.Evidence = []event.Evidence{{Position: keyrange.Position{Offset: 10, LeaderEpoch: keyrange.NoLeaderEpoch}, Truncated: true, At: 5}}
+				b.Evidence = []event.Evidence{{Offset: 10, LeaderEpoch: keyrange.NoLeaderEpoch, Truncated: true, At: 5}}
 			}
 		}
 		deliver(lookups)

@@ -116,6 +116,24 @@ func (h *history) idlePartitions(since int64) (idle []int) {
 	return idle
 }
 
+// unreadAtRevocation returns the partitions without a handler call before the latest revocation.
+func (h *history) unreadAtRevocation() (unread []int32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var revoked int64
+	for _, t := range h.tenures {
+		if t.To != open {
+			revoked = max(revoked, t.To)
+		}
+	}
+	for p := range int32(partitions) {
+		if !slices.ContainsFunc(h.calls, func(c oracle.HandlerCall) bool { return c.Partition == p && c.Begun < revoked }) {
+			unread = append(unread, p)
+		}
+	}
+	return unread
+}
+
 // restsAtEnd reports whether the last record of each partition is handled, and none has been since an instant.
 func (h *history) restsAtEnd(since int64) bool {
 	h.mu.Lock()

@@ -230,6 +230,6 @@ func unreadPartition(d *deployment) {
 		d.fill(p, int64(takeoverLimit/handlerTime)/(partitions-1))
 	}
 	d.awaitHome(daemon)
-	require.NotEmpty(d.T, d.idlePartitions(1), "the pod has come to all partitions")
+	require.NotEmpty(d.T, d.unreadAtRevocation(), "the pod has come to all partitions")
 	d.pods.Start(daemon)
 }
