@@ -213,6 +213,13 @@ func TestConversionLoop(t *testing.T) {
 		offset := int64(i * 1000 / rounds)
 		w := newWorker(t, d.Bootstrap, "g", "steady", "a", "b")
 		require.NoError(t, w.Join(w.c))
+		// The plain member reads another topic, so the guard member may have to get this one back first.
+		lab.Await(t, func(a *lab.Attempt) {
+			if len(w.Ranges("steady", 0)) == 0 {
+				w.beat(offset)
+			}
+			require.NotEmpty(a, w.Ranges("steady", 0))
+		})
 		for _, r := range w.Ranges("steady", 0) {
 			for _, st := range r.Steps {
 				require.GreaterOrEqual(t, st.Position.Offset, max(0, offset-1000/int64(rounds)-1), "round %d", i)

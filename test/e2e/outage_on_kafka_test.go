@@ -44,7 +44,7 @@ func TestCommitsOnKafkaDuringAnOutageCountUnlessTheMembersStillRun(t *testing.T)
 	}
 }
 
-// Kafka Streams has no guard member, and stops without leaving.
+// Kafka Streams stops without leaving. Its reset tool then removes the members of Kafka's group, and with them the guard member.
 func TestCommitsOnKafkaCountBesideMembersThatHaveStopped(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -77,7 +77,14 @@ func TestCommitsOnKafkaCountBesideMembersThatHaveStopped(t *testing.T) {
 			require.NoError(t, err)
 			require.Zero(t, synced.ErrorCode)
 
+			described, err := kafka.DescribeGroups(ctx, "g")
+			require.NoError(t, err)
+			require.Len(t, described["g"].Members, 1)
+			leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: described["g"].Members[0].MemberID}}}
+			_, err = leave.RequestWith(ctx, kafkaClient(t, kafka.addr))
+			require.NoError(t, err)
 			kafka.commit("g", "t", c.onKafka)
+			d.awaitDescribed("g", "its instances may have stopped") // at the guard member's next heartbeat
 			if c.runs {
 				lab.Await(t, func(a *lab.Attempt) {
 					_, err := (&kmsg.HeartbeatRequest{Group: "g", MemberID: old.MemberID, Generation: old.Generation}).RequestWith(ctx, client)
