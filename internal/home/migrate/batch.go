@@ -184,6 +184,10 @@ func (m *Mirror) planJob(ctx context.Context, j *job, onKafka *Group, readAt tim
 		return errGuardPending
 	case onKafka.Err != nil && (!onKafka.HasMembers || j.standing >= guarded):
 		return onKafka.Err
+	case j.standing >= guarded && !onKafka.Guarded && hasForeignCommit(partitionsOf(j.Link), j.want, onKafka.Offsets):
+		// A tool has removed the guard member, which will notice at its next heartbeat. The write would fail, but its link would already
+		// have taken the tool's reset for known.
+		return errGuardPending
 	}
 	own, stopped := j.LinkedGroup, j.standing < guarded && !j.HasMembers && !j.final
 	if stopped && onKafka.Err == nil && m.cfg.Adopts() {
