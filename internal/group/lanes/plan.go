@@ -267,6 +267,8 @@ func (pl *Planner) admitToLanes(ts *topicSet) bool {
 	for _, mb := range members {
 		w := mb.Workers[0].Number
 		switch {
+		case len(ts.copartitions) == 0: // its partitions are withheld, or do not exist yet
+			continue
 		case places <= 0:
 			mb.noLanes = "there is no place for it: " + strconv.Itoa(pl.leader.Config.MaxOwners) +
 				" members at most share a partition (group.keyrange.max.owners.per.partition)"

@@ -153,3 +153,17 @@ func TestAGroupWithoutAGuardMemberAssignsAll(t *testing.T) {
 		require.Equal(t, []int32{0, 1}, read())
 	})
 }
+
+// The member is idle because it has no partition yet, and not because too many members share one.
+func TestAMemberOfAWithheldTopicIsNotReportedAsOneTooMany(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(2)
+	w.run(time.Minute)
+	require.NotNil(t, w.part(0).Lanes)
+	w.do(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: w.group, Phase: home.Guarded, Epoch: 1}}})
+	w.hold(nil, 0)
+	w.do(event.TopicSeen{Name: "u", ID: image.TopicID{9}, Partitions: 1})
+	w.topics = []string{"u"}
+	w.add(1)
+	require.NotContains(t, w.notes(), "at most share a partition")
+}
