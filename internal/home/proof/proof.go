@@ -74,10 +74,12 @@ func TopicsOf(msg kmsg.Request, group string) []string {
 		}
 	}
 	addEither := func(name string, id [16]byte) {
-		if name == "" {
-			name = NameOfID(id)
+		switch {
+		case name != "":
+			add(name)
+		case id != [16]byte{}: // no topic has the zero id, and Kafka cannot be asked for it
+			add(NameOfID(id))
 		}
-		add(name)
 	}
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
