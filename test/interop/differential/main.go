@@ -59,7 +59,7 @@ func Main(ctx context.Context, o Options) (err error) {
 			return -1
 		case s.Long:
 			return 0
-		case s.Profile == Plain, s.Profile == Fresh:
+		case s.Profile == Plain, s.Profile == Unguarded, s.Profile == Fresh:
 			return 1
 		default:
 			return 2

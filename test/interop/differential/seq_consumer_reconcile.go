@@ -26,6 +26,13 @@ func epochSequences(add consumerAdder) {
 		g.shows("Assigning", 4, 3)
 		a.short().is("4 null")
 	})
+	add("a guarded group gets a further topic", "C4.1", func(s *Script, g *Group) {
+		a := g.consumer("a").subscribe("orders")
+		a.join().is("2 orders[0 1 2 3]")
+		a.subscribe("orders", "extra").full().diverges("D43", "3 extra[0 1] orders[0 1 2 3]", "3 orders[0 1 2 3]")
+		s.patient("the further topic", noticed, func() bool { a.poll(); return len(a.owned) == 2 })
+		s.DivergesAs("D43", "the epoch", "3", "4", fmt.Sprint(a.epoch))
+	})
 	add("names that no topic can have", "C4.6", func(_ *Script, g *Group) {
 		g.consumer("a").subscribe("", "not a name!", "extra").join().is("2 extra[0 1]")
 		g.shows("Stable", 2, 2)

@@ -101,10 +101,15 @@ func staticConsumerSequences(add consumerAdder) {
 func consumerRestartSequences(add consumerAdder) {
 	add("restart while revoking", "C6.7", func(s *Script, g *Group) {
 		a, b := revoking(g.consumer("a"), g.consumer("b"))
-		z := g.consumer("z").static("i").subscribe("extra")
-		z.join().is("4 extra[0 1]")
+		z := g.consumer("z").static("i").subscribe("nosuch")
+		z.join().is("4 none")
 		z.away().is("-2 null")
+		other := s.Group("h", g.era) // a further topic would give g one more epoch on the daemon (D43)
+		owner := other.consumer("owner").static("i").subscribe("extra")
+		owner.join().is("2 extra[0 1]")
+		owner.away().is("-2 null")
 		s.Restart()
+		other.shows("Reconciling", 2, 2)
 		a.conn, b.conn = s.Conn("a"), s.Conn("b")
 		g.shows("Reconciling", 4, 4)
 		b.short().is("4 null")

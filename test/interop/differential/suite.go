@@ -1,6 +1,18 @@
 package differential
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
+
+// addingTopics are the sequences of the consumer protocol that give a running group further topics. With a guard member, that takes one
+// more epoch (D43), which would shift all that they compare afterwards. One sequence of its own has that difference.
+var addingTopics = []string{
+	"a known member joins again", "a static member returns changed", "a topic appears and grows", "a topic is dropped while revoking",
+	"downgrade by a static member with other topics", "epochs are skipped", "regex and names", "regex changes",
+	"regex is not inherited by a classic member", "regex matches internal topics", "regex matches whole names",
+	"what does not wait for the interval", "what raises the group epoch",
+}
 
 // Suite lists all sequences.
 func Suite() []Sequence {
@@ -9,6 +21,9 @@ func Suite() []Sequence {
 		return func(name, rules string, focus []int16, run func(*Script)) {
 			q := s
 			q.Name, q.Rules, q.Focus, q.Run = name, strings.Fields(rules), focus, run
+			if slices.ContainsFunc(addingTopics, func(title string) bool { return strings.HasPrefix(name, "consumer/"+title+"/") }) {
+				q.Profile = Unguarded
+			}
 			out = append(out, q)
 		}
 	}

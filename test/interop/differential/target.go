@@ -20,6 +20,8 @@ type Profile string
 const (
 	// Plain has no initial rebalance delay, sessions from 100 ms to 60 s and at most four members in a group.
 	Plain Profile = "plain"
+	// Unguarded is like Plain, but the daemon gives its groups no guard member.
+	Unguarded Profile = "unguarded"
 	// Fresh is like Plain, but Kafka has no __consumer_offsets when the daemon starts.
 	Fresh Profile = "fresh"
 	// Restart is like Plain; in the middle of its sequences both sides are stopped in order and started again.
@@ -29,8 +31,8 @@ const (
 	Slow Profile = "slow"
 )
 
-// migrationPolicies gives each profile another group.consumer.migration.policy, so that none needs a broker of its own.
-var migrationPolicies = map[Profile]string{Plain: "bidirectional", Fresh: "downgrade", Slow: "upgrade", Restart: "disabled"}
+// migrationPolicies spreads the values of group.consumer.migration.policy over the profiles, so that none needs a broker of its own.
+var migrationPolicies = map[Profile]string{Plain: "bidirectional", Unguarded: "bidirectional", Fresh: "downgrade", Slow: "upgrade", Restart: "disabled"}
 
 // The settings that sequences rely on.
 const (
@@ -82,6 +84,9 @@ func (p Profile) flags() []string {
 	var out []string
 	for _, n := range slices.Sorted(maps.Keys(settings)) {
 		out = append(out, "--"+n+"="+settings[n])
+	}
+	if p == Unguarded {
+		out = append(out, "--mirror-offsets=false")
 	}
 	if p != Slow {
 		out = append(out, "--group.consumer.rebalance.heartbeat.interval.ms=0", "--group.consumer.static.rejoin.enable=false",
