@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -80,6 +81,10 @@ func (b *Bridge) findRestore(ctx context.Context, own *coordinator.LinkedGroup, 
 		return nil, nil
 	}
 	b.topics.dropRecreated(own.Link, had, onKafka)
+	if retention, since := b.cfg.Directory.GroupSettings().Retention(), own.Link.Terms.RetainedSince; retention > 0 && since > 0 &&
+		b.cfg.Clock.Now().Sub(time.UnixMilli(since)) >= retention { // an offset that Kafka lacks may simply have expired
+		maps.DeleteFunc(had, func(p Partition, _ Offset) bool { _, present := onKafka[p]; return !present })
+	}
 	for p, epoch := range b.epochsOf(own.Link) {
 		if o, ok := had[p]; ok {
 			o.LeaderEpoch = epoch
