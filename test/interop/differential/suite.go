@@ -24,6 +24,9 @@ func Suite() []Sequence {
 			if slices.ContainsFunc(addingTopics, func(title string) bool { return strings.HasPrefix(name, "consumer/"+title+"/") }) {
 				q.Profile = Unguarded
 			}
+			if strings.HasPrefix(name, "streams/an internal topic is created, deleted and created again/") {
+				q.Profile = Unguarded // or Kafka may create it again for the guard member, before a member is told that it is missing
+			}
 			out = append(out, q)
 		}
 	}
