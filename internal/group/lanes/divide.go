@@ -81,6 +81,10 @@ func (pl *Planner) planMerges(copartitions []*copartitioned, members int, awaite
 		ts, laneHolders := cp.topicSet, cp.topicSet.laneHolders()
 		cp.mustMerge = pl.mustMerge(cp, laneHolders)
 		cp.levels = pl.levels && !ts.hasWorkers && pl.whyUnserved(cp, laneHolders) == "" // no hold stops a worker
+		if cp.mustMerge == "" && !ts.hasWorkers {
+			cp.mustMerge = pl.watchdog.whyLevelledBack()
+			cp.levels = cp.mustMerge != ""
+		}
 		needless := !cp.crowded && !cp.hot || ts.lacksHolders() || cp.besideDenied
 		spare := len(cp.pieces) - 2*len(cp.parked)
 		worn := 4*spare >= 3*(MaxPerPartition(&pl.leader.Config)-2*len(cp.parked)) && spare*len(copartitions) > 8*members && !ts.balance.Searching()

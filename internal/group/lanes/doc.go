@@ -28,6 +28,7 @@
 //
 // A first split waits for facts about the members (split_check.go), and its lanes are held until their first fetches are judged
 // (opening.go). A parked slot is a lane without an owner (park.go), and a running probe overrides the division (probe.go).
+// The lanes of a member that reads fewer than it holds take turns (turns.go).
 //
 // Each topic is divided among all members by itself, since any topic may be the only busy one. Topics with the same partition count get
 // the same cut: always with the range assignor, and otherwise where that leaves no member without work.

@@ -125,6 +125,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 			pl.setTarget(p, cp)
 		}
 	}
+	pl.restLanes(p)
 	pl.planDeliveries(p)
 	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.copartitions[key] == nil })
 	for _, note := range pl.notes {

@@ -96,6 +96,7 @@ func (pl *Planner) FinishReconcile(promptUntil time.Duration) {
 			pl.watcher.advanceLanes(key, pi, w)
 		}
 	}
+	pl.stepTurns()
 	pl.watchdog.endFetchWarnings()
 	pl.watchdog.step()
 	pl.promptCommits(promptUntil)

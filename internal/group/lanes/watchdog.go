@@ -322,7 +322,7 @@ func (wd *Watchdog) appendHeld(held []heldLane, f *trust.Facts, pi *image.Partit
 }
 
 // unfetched returns one lane for each member that has left any unfetched for trust.MinPatience. One that is losing its lanes has been
-// judged.
+// judged, and one whose lanes take turns is not yet.
 func (wd *Watchdog) unfetched(held []heldLane) (out []trust.Unfetched) {
 	moved := slices.ContainsFunc(wd.memory.Kept, func(k trust.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
 	for _, h := range held {
@@ -330,7 +330,8 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []trust.Unfetched) {
 		if sum := h.split.addNeglect(h, idle); moved && idle >= regrantPatience {
 			idle = sum // moving one member's lanes makes eager members rejoin, which must not begin their time anew
 		}
-		if idle < trust.MinPatience || h.owner.noLanes != "" || slices.ContainsFunc(out, func(u trust.Unfetched) bool { return u.Member == h.owner.ID }) {
+		if idle < trust.MinPatience || h.owner.noLanes != "" || h.owner.turns.running != nil ||
+			slices.ContainsFunc(out, func(u trust.Unfetched) bool { return u.Member == h.owner.ID }) {
 			continue
 		}
 		taker, fetchesOthers := false, false

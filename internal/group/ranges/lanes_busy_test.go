@@ -138,6 +138,6 @@ func TestUnfetchedWaitsForAMemberThatWorksThroughAnotherLane(t *testing.T) {
 	w.requireNoBlame()
 
 	w.rate, w.batchTime = 1, 0
-	run(time.Minute)
+	run(2 * time.Minute) // a turn comes first
 	w.requireFindings("warning unfetched")
 }
