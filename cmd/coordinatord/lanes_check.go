@@ -22,9 +22,9 @@ func (a *app) lanesCheckCommand() *cobra.Command {
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "check GROUP",
-		Short: "Show whether a running group is fit for lanes",
-		Long: `Prints what the daemon has seen of a running group that speaks against lanes,
-whether they are on or not, and the habits that it cannot see. It does not disturb
+		Short: "Show whether a group is fit for lanes",
+		Long: `Prints what speaks against lanes for a group, on the daemon or still on Kafka,
+what could not be checked, and the habits that no request shows. It does not disturb
 the group. The exit code is 0 with any findings, and 1 if there is no such group.`,
 		Args: oneLaneGroup,
 		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
@@ -37,7 +37,7 @@ the group. The exit code is 0 with any findings, and 1 if there is no such group
 			} else {
 				_, err = fmt.Fprint(a.stdout, r.text())
 			}
-			if err == nil && !r.Exists {
+			if err == nil && !r.found() {
 				return errReported
 			}
 			return err
@@ -47,33 +47,38 @@ the group. The exit code is 0 with any findings, and 1 if there is no such group
 	return cmd
 }
 
+// found reports whether the group exists, here or on Kafka.
+func (r *laneReport) found() bool { return r.Exists || r.OnKafka || r.CheckedOnKafka }
+
 func (r *laneReport) text() string {
-	verdict := r.absence()
+	verdict, members := r.absence(), plural(r.Members, "member")
 	switch {
-	case verdict != "" || len(r.Notes) > 0:
-	case r.Members == 0:
-		verdict = "The daemon can check only a running group: start a consumer first.\n"
-	default:
-		verdict = "The daemon has seen nothing that speaks against lanes.\n"
-	}
-	members := plural(r.Members, "member")
-	if r.OnKafka {
+	case r.OnKafka:
 		members = "its members are on Kafka"
+	case r.CheckedOnKafka:
+		members = "it is on Kafka, without members"
 	}
-	return fmt.Sprintf("Lanes are %s for %s (%s).\n%s%s%s",
-		modeWords(&r.Group), printable(r.Group.Group), members, verdict, noteLines(&r.Group), unseenLines(r.Unseen))
+	switch {
+	case !r.found() || len(r.Notes) > 0:
+	case r.Members == 0 && !r.CheckedOnKafka:
+		verdict += "The daemon can check only a running group: start a consumer first.\n"
+	default:
+		verdict += "The daemon has seen nothing that speaks against lanes.\n"
+	}
+	return fmt.Sprintf("Lanes are %s for %s (%s).\n%s%s%s%s",
+		modeWords(&r.Group), printable(r.Group.Group), members, verdict, noteLines(&r.Group), r.uncheckedLines(), habitLines())
 }
 
-// absence returns a line if the name is likely a mistake, or the consumers do not use the daemon.
+// absence returns a line if the name is likely a mistake, or the daemon does not coordinate the group yet.
 func (r *laneReport) absence() string {
 	name := printable(r.Group.Group)
 	switch {
 	case r.OnKafka:
-		return "The group " + name + " runs on Kafka itself. For lanes, all its consumers need the daemon in bootstrap.servers.\n" +
-			"A rolling deploy suffices; groups list shows what the takeover waits for.\n"
+		return "The group " + name + " runs on Kafka itself. With lanes on, the daemon takes it over once all its consumers use the daemon's address;\n" +
+			"groups list shows what the takeover waits for.\n"
 	case r.IsTopic:
 		return "The group " + name + " does not exist: that is the name of a topic. Lanes are switched by the consumers' group.id; see groups list.\n"
-	case !r.Exists:
+	case !r.found():
 		return "The group " + name + " does not exist yet; groups list shows those that do.\n"
 	}
 	return ""
@@ -83,11 +88,25 @@ func (r *laneReport) limited() bool {
 	return slices.ContainsFunc(r.Findings, func(f laneconfig.Finding) bool { return f.Kind != lane.Warning })
 }
 
-func unseenLines(habits []string) string {
+// uncheckedLines lists the facts that this check could not find out, and that another may.
+func (r *laneReport) uncheckedLines() string {
+	return listLines("The daemon could not check:", slices.DeleteFunc(slices.Clone(r.Unseen), func(s string) bool { return slices.Contains(laneconfig.Habits, s) }))
+}
+
+// habitLines lists what the operator has to vouch for.
+func habitLines() string {
+	return listLines("No request shows these habits, with which lanes lose or reorder records. Make sure that the application has none:", laneconfig.Habits)
+}
+
+// listLines returns "" without items.
+func listLines(heading string, items []string) string {
+	if len(items) == 0 {
+		return ""
+	}
 	var b strings.Builder
-	b.WriteString("The daemon cannot see these beforehand, so check them yourself:\n")
-	for _, habit := range habits {
-		b.WriteString("  - " + printable(habit) + "\n")
+	b.WriteString(heading + "\n")
+	for _, item := range items {
+		b.WriteString("  - " + printable(item) + "\n")
 	}
 	return b.String()
 }
@@ -123,6 +142,9 @@ func optionWords(o lane.Options) string {
 	var words []string
 	if o.NoMerge {
 		words = append(words, "--no-merge")
+	}
+	if o.NoBalance {
+		words = append(words, "--no-balance")
 	}
 	if o.Force {
 		words = append(words, "--force")

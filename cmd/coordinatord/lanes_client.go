@@ -123,7 +123,7 @@ func (c *laneClient) check(ctx context.Context, group string) (report laneReport
 		if err := json.Unmarshal([]byte(*r.Configs[0].Value), &report.Report); err != nil {
 			return report, fmt.Errorf("cannot parse %s: %w", laneconfig.Check, err)
 		}
-		report.IsTopic = !report.Exists && c.isTopic(ctx, group)
+		report.IsTopic = !report.found() && c.isTopic(ctx, group)
 		return report, nil
 	}
 	return report, errNoCheck

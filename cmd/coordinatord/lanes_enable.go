@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
@@ -15,6 +16,7 @@ import (
 
 type enableFlags struct {
 	force, merge, noMerge bool
+	noBalance, yes        bool
 	deadLetterTopics      []string
 	parkAfter             time.Duration
 	given                 func(flag string) bool
@@ -30,43 +32,46 @@ func (a *app) lanesEnableCommand() *cobra.Command {
 of lanes check. The user needs Kafka's ALTER_CONFIGS on the group (with brokers
 before Kafka 4.0, DELETE) and on each dead-letter topic.
 
-An option stays until a call names it, also after lanes disable. To end one, use
---no-merge=false, --merge=false, --force=false, --dead-letter-topic '' or
---park-after 0. That time must exceed the consumers' commit interval plus their
-longest poll.
+Order then holds per key, no longer per partition, and a record's partition is its
+lane. The command first lists the habits that this breaks. On a terminal it asks
+whether the application is free of them, unless the group has lanes already.
 
-` + laneEffects,
+An option stays until a call names it, also after lanes disable. To end one, use
+--no-merge=false, --merge=false, --no-balance=false, --force=false,
+--dead-letter-topic '' or --park-after 0. That time must exceed the consumers'
+commit interval plus their longest poll.`,
 		Args: oneLaneGroup,
-		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
+		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			update, err := f.update()
 			if err != nil {
 				return err
 			}
-			g, err := client.set(ctx, args[0], update)
+			kafka, err := c.client()
+			if err != nil {
+				return err
+			}
+			defer kafka.Close()
+			client := &laneClient{&c, kafka}
+			if err = a.askAboutHabits(cmd.Context(), client, args[0], f.yes); err == nil {
+				err = a.enableLanes(cmd.Context(), client, args[0], update)
+			}
 			if err != nil {
 				return fmt.Errorf("cannot enable lanes for %s: %w", printable(args[0]), err)
 			}
-			report, err := client.check(ctx, args[0])
-			if err != nil {
-				if !errors.Is(err, errNoCheck) {
-					a.warnf("lanes are on, but the group could not be checked: %v", err)
-				}
-				report = laneReport{Group: g, Exists: true, Unseen: laneconfig.Unseen}
-			}
-			return a.printEnabled(&report, c.output)
+			return nil
 		}),
 	}
 	fs := cmd.Flags()
 	fs.BoolVar(&f.noMerge, "no-merge", false, "keep partitions split when consumers leave")
 	fs.BoolVar(&f.merge, "merge", false, "merge lanes in a group connect-*, whose sink must resume from its commits; other groups merge anyway")
+	fs.BoolVar(&f.noBalance, "no-balance", false, "rebalance only when members join or leave, never for a backlog or a slow key")
+	fs.BoolVar(&f.yes, "yes", false, "do not ask on a terminal")
 	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except acl (a missing permission), assignor and producer")
 	fs.StringArrayVar(&f.deadLetterTopics, "dead-letter-topic", nil,
 		"a `topic` to which the application writes with a record's partition number; can be repeated; Spring's default names need no flag")
 	fs.DurationVar(&f.parkAfter, "park-after", 0, "find and park the key of a record that has stalled its consumer for this long; 0: never")
 	f.given = fs.Changed
-	for _, name := range []string{"no-merge", "merge", "force", "dead-letter-topic", "park-after"} {
-		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
-	}
+	onlyOnCommandLine(cmd, "no-merge", "merge", "no-balance", "yes", "force", "dead-letter-topic", "park-after")
 	c.kafkaFlags(cmd)
 	return cmd
 }
@@ -80,10 +85,11 @@ func (f *enableFlags) update() (lane.Update, error) {
 	if err != nil {
 		return lane.Update{}, usagef("--dead-letter-topic: %w", err)
 	}
-	u := lane.Update{Mode: lane.EnabledMode(f.noMerge), Force: f.force, Merge: f.merge, DeadLetterTopics: topics, ParkAfter: f.parkAfter}
+	u := lane.Update{Mode: lane.EnabledMode(f.noMerge), Force: f.force, Merge: f.merge, NoBalance: f.noBalance, DeadLetterTopics: topics, ParkAfter: f.parkAfter}
 	for field, named := range map[lane.Fields]bool{
 		lane.FieldNoMerge:          f.given("no-merge") || f.merge, // each of the two ends the other
 		lane.FieldMerge:            f.given("merge") || f.noMerge,
+		lane.FieldNoBalance:        f.given("no-balance"),
 		lane.FieldForce:            f.given("force"),
 		lane.FieldDeadLetterTopics: f.given("dead-letter-topic"),
 		lane.FieldParkAfter:        f.given("park-after"),
@@ -98,11 +104,43 @@ func (f *enableFlags) update() (lane.Update, error) {
 	return u, nil
 }
 
+// askAboutHabits prints the habits that no request shows. On a terminal it fails unless the operator vouches for the application, or the
+// group has lanes already. --timeout does not run while it waits for the answer.
+func (a *app) askAboutHabits(ctx context.Context, client *laneClient, group string, yes bool) error {
+	limited, cancel := context.WithTimeout(ctx, client.flags.timeout)
+	defer cancel()
+	before, err := client.status(limited, group)
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) { // a user may change a config that it may not read
+		return err
+	}
+	fmt.Fprint(a.stderr, habitLines())
+	if yes || err == nil && before.Mode != lane.Off.String() {
+		return nil
+	}
+	return a.ask(ctx, "Does "+printable(group)+" have none of these habits, or the option for each?", func(*app) error { return nil })
+}
+
+func (a *app) enableLanes(ctx context.Context, client *laneClient, group string, update lane.Update) error {
+	ctx, cancel := context.WithTimeout(ctx, client.flags.timeout)
+	defer cancel()
+	g, err := client.set(ctx, group, update)
+	if err != nil {
+		return err
+	}
+	report, err := client.check(ctx, group)
+	if err != nil {
+		if !errors.Is(err, errNoCheck) {
+			a.warnf("lanes are on, but the group could not be checked: %v", err)
+		}
+		report = laneReport{Group: g, Exists: true}
+	}
+	return a.printEnabled(&report, client.flags.output)
+}
+
 // printEnabled keeps the JSON to the fields of /v1/lanes, and then prints the advice to standard error.
 func (a *app) printEnabled(r *laneReport, output format) error {
-	advice := laneEffects + "\n" + unseenLines(r.Unseen)
 	if output == formatJSON {
-		_, _ = fmt.Fprint(a.stderr, r.absence(), advice)
+		_, _ = fmt.Fprint(a.stderr, r.absence(), r.uncheckedLines())
 		return a.printJSON(r.Group)
 	}
 	effect := ": consumers beyond its partitions get work"
@@ -110,6 +148,6 @@ func (a *app) printEnabled(r *laneReport, output format) error {
 		effect = ", but limited for the reasons below"
 	}
 	_, err := fmt.Fprintf(a.stdout, "Lanes are %s for %s%s.\n%s%s%s",
-		modeWords(&r.Group), printable(r.Group.Group), effect, r.absence(), noteLines(&r.Group), advice)
+		modeWords(&r.Group), printable(r.Group.Group), effect, r.absence(), noteLines(&r.Group), r.uncheckedLines())
 	return err
 }

@@ -29,6 +29,6 @@ func TestAGroupOnKafkaIsToldToRollOver(t *testing.T) {
 	var r laneReport
 	r.Group.Group = "billing"
 	r.OnKafka = true
-	require.Contains(t, r.text(), "rolling deploy")
+	require.Contains(t, r.text(), "once all its consumers use the daemon's address")
 	require.NotContains(t, r.text(), "0 members", "its members are on Kafka")
 }

@@ -70,6 +70,8 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = invalid.Error()
 	case !cfg.Lanes.Enabled || cfg.Assign == nil:
 		refusal.Message = "this coordinator has no lanes"
+	case next.NoBalance && !current.NoBalance && !cfg.Reached(version.V2):
+		refusal.Message = lane.NoBalanceTooEarly
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
 	case m.endsParks(name, next.Mode) && !s.EndParks:

@@ -19,6 +19,9 @@ const (
 	MaxParkAfter = 24 * time.Hour
 )
 
+// NoBalanceTooEarly refuses [Options.NoBalance] while a daemon of the cluster would ignore the option, or exit at its record.
+const NoBalanceTooEarly = "some daemon's release cannot switch off the balancing of one group: upgrade every daemon first"
+
 // Options are an operator's choices for a group's lanes, beside the mode.
 type Options struct {
 	// Force splits partitions in spite of findings, other than [CauseACL], [CauseAssignor] and [CauseProducer].
@@ -27,6 +30,8 @@ type Options struct {
 	Merge bool `json:"merge,omitempty"`
 	// NoMerge remembers the mode NoMerge while the mode is Off, for [FieldNoMerge]. [Update.Apply] derives it.
 	NoMerge bool `json:"no_merge,omitempty"`
+	// NoBalance keeps the load from beginning a rebalance: members get shares by count, and keep them until the members change.
+	NoBalance bool `json:"no_balance,omitempty"`
 	// DeadLetterTopics get records that are addressed to the partition number of a lane. They are sorted and distinct, and shared
 	// between copies.
 	DeadLetterTopics []string `json:"dead_letter_topics,omitempty"`
@@ -39,7 +44,7 @@ func (o Options) IsZero() bool { return !o.Merge && o.fitMode() }
 
 // fitMode reports whether a mode can stand for the options.
 func (o Options) fitMode() bool {
-	return !o.Force && !o.NoMerge && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0
+	return !o.Force && !o.NoMerge && !o.NoBalance && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0
 }
 
 // Validate returns an error unless the dead-letter topics are legal names, sorted, distinct, and at most [MaxDeadLetterTopics], and
@@ -99,8 +104,9 @@ const (
 	FieldParkAfter
 	// FieldNoMerge is the choice between the modes On and NoMerge. An update that keeps it switches lanes on as they last were.
 	FieldNoMerge
+	FieldNoBalance
 
-	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics | FieldParkAfter
+	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics | FieldParkAfter | FieldNoBalance
 )
 
 // Update replaces the fields of a group's switch, except those in Keep.
@@ -137,6 +143,9 @@ func (u Update) Apply(s Switch) Switch {
 	}
 	if u.Keep&FieldMerge == 0 {
 		s.Merge = u.Merge
+	}
+	if u.Keep&FieldNoBalance == 0 {
+		s.NoBalance = u.NoBalance
 	}
 	if u.Keep&FieldParkAfter == 0 {
 		s.ParkAfter = u.ParkAfter

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -60,6 +61,15 @@ func TestLanesOptionStaysUntilItIsNamed(t *testing.T) {
 	options("lanes enable g --merge=false --park-after 0", "--no-merge")
 	options("lanes enable g --no-merge=false", "")
 
+	options("lanes enable g --no-balance", "--no-balance")
+	d.says(exitOK, "lanes disable g", "next lanes enable: --no-balance")
+	require.NoError(t, d.Stop())
+	d = start(t, args...)
+	options("lanes enable g --force", "--no-balance --force")
+	d.says(exitOK, "lanes list", `^g +on .* options: --no-balance --force$`)
+	d.says(exitOK, "lanes list --output json", `"no_balance": true`)
+	options("lanes enable g --no-balance=false", "--force")
+
 	options("lanes enable connect-s", "")
 	options("lanes enable connect-s --merge", "--merge")
 	options("lanes enable connect-s --force", "--force --merge")
@@ -71,11 +81,10 @@ func TestLanesOptionStaysUntilItIsNamed(t *testing.T) {
 func TestLanesCheck(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--topics", "orders:1")
-	kafkaClient(t, upstreamOf(d), kgo.ConsumerGroup("direct"), kgo.ConsumeTopics("orders"))
 	kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("own"), kgo.ConsumeTopics("orders"), kgo.Balancers(ownAssignor{kgo.RangeBalancer()}))
 	laneMember(t, d, "member")
 
-	r := d.awaitOutput("lanes check g", `^Lanes are off for g \(1 member\)`, "nothing that speaks against", "keyed by partition", "a pause")
+	r := d.awaitOutput("lanes check g", `^Lanes are off for g \(1 member\)`, "nothing that speaks against", "without a key", "to produce", "outside Kafka", "pauses")
 	require.Equal(t, exitOK, r.code)
 	require.Equal(t, exitOK, d.awaitOutput("lanes check own", `^note: withheld: .*view`).code)
 	var report laneconfig.Report
@@ -84,8 +93,39 @@ func TestLanesCheck(t *testing.T) {
 	require.Equal(t, report.Group, getJSON[laneconfig.Report](d, "/v1/groups/own/lanes").Group)
 	require.Empty(t, getJSON[laneconfig.Groups](d, "/v1/lanes").Groups, "a check stores nothing")
 
-	for group, says := range map[string]string{"taem": "does not exist yet", "orders": "name of a topic", "direct": "runs on Kafka"} {
+	for group, says := range map[string]string{"taem": "does not exist yet", "orders": "name of a topic"} {
 		require.Equal(t, exitFailed, d.awaitOutput("lanes check "+group, says).code)
 		require.Equal(t, exitOK, d.awaitOutput("lanes enable "+group, "^Lanes are on", says).code)
 	}
+}
+
+func TestLanesCheckOfAGroupOnKafka(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "--topics", "orders:1", "--coordinate-groups", "none")
+	kafka := upstreamOf(d)
+	join := func(addr, group string, options ...kgo.Opt) {
+		kafkaClient(t, addr, append(options, kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.HeartbeatInterval(100*time.Millisecond))...)
+	}
+	produce(t, kafka, "orders", 0, 1)
+	for _, group := range []string{"passing", "stopped", "connect-s", "connect-s-coord"} {
+		sideAt(t, kafka).commit(group, "orders", 0)
+	}
+	join(d.Bootstrap, "passing")
+	join(kafka, "direct", kgo.ClientID("sarama"))
+	join(kafka, "own", kgo.Balancers(ownAssignor{kgo.RangeBalancer()}))
+
+	for group, says := range map[string][]string{
+		"passing":   {"its members are on Kafka", "nothing that speaks against", `could not check:\n  - whether its members resume`, laneHabits},
+		"stopped":   {"on Kafka, without members", "nothing that speaks against", "none is running"},
+		"direct":    {`1 of 1 members have not been seen at a daemon, such as client id "sarama"`, "no offset of topic orders", "mistake a producer"},
+		"own":       {`^note: withheld: .*own protocol "stream".*view`},
+		"connect-s": {`^note: withheld: .*"connect-s-coord"`},
+	} {
+		require.Equal(t, exitOK, d.awaitOutput("lanes check "+group, says...).code, group)
+	}
+	report := getJSON[laneconfig.Report](d, "/v1/groups/own/lanes")
+	require.True(t, report.OnKafka && report.CheckedOnKafka && !report.Exists)
+	require.Equal(t, lane.CauseAssignor, report.Findings[0].Cause)
+	require.Empty(t, getJSON[laneconfig.Groups](d, "/v1/lanes").Groups, "a check stores nothing")
+	d.says(exitOK, "lanes enable direct", "^Lanes are on.*\n.*runs on Kafka")
 }

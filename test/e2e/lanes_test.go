@@ -39,12 +39,13 @@ func TestLanesSwitch(t *testing.T) {
 	d := startDev(t, "--topics", "orders:1", "--lanes-groups", "auto-.*")
 	require.JSONEq(t, `{"groups":[]}`, d.run("lanes", "list", "--output", "json").stdout)
 
-	require.Equal(t, result{stdout: "Lanes are on for new: consumers beyond its partitions get work.\n" +
-		"The group new does not exist yet; groups list shows those that do.\n" + laneEffects +
-		"\nThe daemon cannot see these beforehand, so check them yourself:\n  - " + strings.Join(laneconfig.Unseen, "\n  - ") + "\n"}, d.run("lanes", "enable", "new"))
+	require.Equal(t, result{
+		stdout: "Lanes are on for new: consumers beyond its partitions get work.\nThe group new does not exist yet; groups list shows those that do.\n",
+		stderr: laneHabits + "\n  - " + strings.Join(laneconfig.Habits, "\n  - ") + "\n",
+	}, d.run("lanes", "enable", "new"))
 	r := d.run("lanes", "enable", "a\x1bb", "--no-merge", "--output", "json")
 	require.JSONEq(t, `{"group":"a\u001bb","mode":"no-merge","by_setting":false,"members":0,"split_partitions":0,"lanes":0,"repeated":0}`, r.stdout, r.stderr)
-	require.Contains(t, r.stderr, laneEffects)
+	require.Contains(t, r.stderr, laneHabits)
 	produce(t, d.Bootstrap, "orders", 0, 1)
 	consumeGroup(t, d.Bootstrap, "auto-1", "orders", 1)
 	d.awaitOutput("lanes list", `^a\x{FFFD}b +no-merge +command +0 `, `^auto-1 +on +setting +0 `, `^new +on +command +0 `)

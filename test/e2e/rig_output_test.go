@@ -7,7 +7,7 @@ import (
 
 // Warnings of the commands.
 const (
-	laneEffects    = "Order holds per key, no longer per partition; a record's partition is its lane."
+	laneHabits     = "No request shows these habits, with which lanes lose or reorder records. Make sure that the application has none:"
 	patternRisk    = "a pattern subscription that matches both the view and its topic reads every record twice"
 	ownOffsetsRisk = "Readers that keep their own offsets, such as Flink and Spark, would skip records without an error"
 )
@@ -65,6 +65,7 @@ type resetReport struct {
 	Moves    []struct {
 		Current *int64
 		New     int64
+		Repeats int64
 	}
 }
 

@@ -65,8 +65,8 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 	switch {
 	case r.Options == nil:
 		kind = codec.KindLaneSwitch
-	case r.Options.NoMerge:
-		kind = codec.KindNoMergeSwitch
+	case r.Options.NoMerge || r.Options.NoBalance:
+		kind = codec.KindFlagSwitch
 	case r.Level:
 		kind = codec.KindLevelSwitch
 	case r.Options.ParkAfter != 0:
@@ -80,11 +80,11 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 			dst = codec.AppendString(dst, topic)
 		}
 	}
-	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch || kind == codec.KindNoMergeSwitch {
+	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch || kind == codec.KindFlagSwitch {
 		dst = codec.AppendVarint(dst, int64(r.Options.ParkAfter))
 	}
-	if kind == codec.KindNoMergeSwitch {
-		dst = appendFlag(dst, r.Level)
+	if kind == codec.KindFlagSwitch {
+		dst = appendFlag(appendFlag(appendFlag(dst, r.Level), r.Options.NoMerge), r.Options.NoBalance)
 	}
 	return dst
 }
@@ -96,14 +96,15 @@ func readLaneOptions(r *reader, kind byte) *LaneSwitch {
 		s.Options.DeadLetterTopics = append(s.Options.DeadLetterTopics, r.Name())
 	}
 	s.Level = kind == codec.KindLevelSwitch
-	s.Options.NoMerge = kind == codec.KindNoMergeSwitch
 	if kind != codec.KindLaneOptions {
 		s.Options.ParkAfter = time.Duration(r.Varint())
 	}
-	if s.Options.NoMerge {
+	if kind == codec.KindFlagSwitch {
 		s.Level = r.flag()
+		s.Options.NoMerge, s.Options.NoBalance = r.flag(), r.flag()
 	}
-	if s.Options.Validate() != nil || kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || (s.Level || s.Options.NoMerge) && s.Mode != lane.Off {
+	fitsOlderKind := kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || kind == codec.KindFlagSwitch && !s.Options.NoMerge && !s.Options.NoBalance
+	if s.Options.Validate() != nil || fitsOlderKind || (s.Level || s.Options.NoMerge) && s.Mode != lane.Off {
 		r.Fail(codec.ErrRange)
 	}
 	return s

@@ -32,3 +32,9 @@ func (l *Loads) Of(key LoadKey) *balance.Log {
 	}
 	return l.Logs[key]
 }
+
+// Balances reports whether the load may begin a rebalance of the group.
+func (g *Group) Balances() bool { return !g.LaneState.Options(g.Name).NoBalance }
+
+// SplitsByCounts reports whether a backlog splits none of the group's partitions, and its workers get shares by their declared weights.
+func (g *Group) SplitsByCounts() bool { return g.Leader.Config.SplitByCounts || !g.Balances() }

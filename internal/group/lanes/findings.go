@@ -2,7 +2,6 @@ package lanes
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
@@ -70,13 +69,11 @@ func (wd *Watchdog) hasHolder(topic string) bool {
 	})
 }
 
-// controlSuffix makes the name of the group in which the elected task of an Iceberg sink reads its control topic.
-const controlSuffix = "-coord"
-
 func isConnectSink(group string) bool { return !lane.MergesByDefault(group) }
 
 func hasControlGroup(g *kind.Group) bool {
-	return isConnectSink(g.Name) && g.Leader.Durable.Group(g.Name+controlSuffix) != nil
+	control, isSink := lane.ControlGroup(g.Name)
+	return isSink && g.Leader.Durable.Group(control) != nil
 }
 
 // mayElect reports whether a group could be a sink whose control group appears only once a task holds partition 0.
@@ -86,11 +83,8 @@ func (g *common) mayElect() bool {
 }
 
 func electionFinding(group string) lane.Finding {
-	return lane.Finding{
-		Kind: lane.Withheld, Cause: lane.CauseElection, Restraint: lane.KeepWhole,
-		Text: "the group " + strconv.Quote(group+controlSuffix) + " shows a sink, such as Iceberg's, whose tasks elect the holder of the lowest partition; " +
-			"with lanes no task would commit; give it a view (coordinatord views create)",
-	}
+	control, _ := lane.ControlGroup(group)
+	return lane.Election(control)
 }
 
 // StoredFindings returns the findings that follow from the image alone, for a group of any kind. It does not apply --force.

@@ -115,8 +115,7 @@ func Unfit(g *kind.Group) string {
 		return ""
 	}
 	if !im.IsConsumer() && (im.ProtocolType != consumerproto.Type || !consumerproto.IsReplaceable(im.Protocol)) {
-		return "its members assign partitions by their own protocol " + strconv.Quote(im.Protocol) +
-			", as Kafka Streams does; give such an application a view (coordinatord views create)"
+		return lane.OwnAssignor(im.Protocol).Text
 	}
 	for _, s := range plainSubscribers(im) {
 		if v := layout.ViewAmong(&g.Leader.Config, s.topics); v != "" {

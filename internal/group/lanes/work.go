@@ -19,10 +19,13 @@ type topicSetBalance struct {
 	divisible int           // co-partitioned sets that may be split to give each member a share
 }
 
+// balances reports whether the balancers may measure and decide.
+func (pl *Planner) balances() bool { return pl.mode.Enabled() && pl.group.Balances() }
+
 // balanceOf returns the balancer of the former topic set with the same first topic, or a new one.
 func (pl *Planner) balanceOf(ts *topicSet, former []*topicSet) *topicSetBalance {
 	for _, f := range former {
-		if f.topics[0].Name == ts.topics[0].Name && pl.mode.Enabled() {
+		if f.topics[0].Name == ts.topics[0].Name && pl.balances() {
 			return f.balance
 		}
 	}
@@ -31,6 +34,9 @@ func (pl *Planner) balanceOf(ts *topicSet, former []*topicSet) *topicSetBalance 
 
 // divideByWork keeps a division by work, and renews it for other members or pieces. It returns false if the topic set is divided by slots.
 func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
+	if !pl.group.Balances() {
+		return false
+	}
 	pool := slices.SortedFunc(slices.Values(ts.pool), func(a, b lane.Member) int { return int(a.Worker) - int(b.Worker) })
 	divisible, orphans := 0, false
 	employed := make([]bool, len(pool))
@@ -62,7 +68,7 @@ func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
 
 // balance lets the balancers measure and decide, while the group has its target.
 func (pl *Planner) balance() {
-	if !pl.mode.Enabled() || pl.host.ReplanIsDue() || pl.leader.Now < pl.balanceAt || pl.probeImminent() {
+	if !pl.balances() || pl.host.ReplanIsDue() || pl.leader.Now < pl.balanceAt || pl.probeImminent() {
 		return
 	}
 	pl.balanceAt = pl.leader.Now + layout.LookupInterval/4
@@ -189,7 +195,7 @@ func (ws *Watcher) AddProgress(p *balance.Piece, key layout.Key, owner *balance.
 
 // isHot reports whether any of some partitions is divided by its work, or has a backlog for which it may be.
 func (pl *Planner) isHot(ts *topicSet, keys ...layout.Key) bool {
-	return ts.owners > 1 && !pl.leader.Config.SplitByCounts && pl.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
+	return ts.owners > 1 && !pl.group.SplitsByCounts() && pl.mode.Enabled() && slices.ContainsFunc(keys, func(key layout.Key) bool {
 		l := loads.Of(pl.group, key)
 		return l.Hot() || l.Behind() && pl.leader.Now < pl.group.Loads.UnevenUntil
 	})

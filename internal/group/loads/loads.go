@@ -40,7 +40,7 @@ func ForgetDeleted(g *kind.Group) {
 
 // ListLogEnds adds the lookups of a classic or consumer group with lanes switched on to the effects.
 func ListLogEnds(g *kind.Group) {
-	if g.Leader.Config.SplitByCounts || g.Leader.Now-g.Loads.ListedAt < layout.LookupInterval/2 {
+	if g.SplitsByCounts() || g.Leader.Now-g.Loads.ListedAt < layout.LookupInterval/2 {
 		return
 	}
 	g.Loads.ListedAt = g.Leader.Now
@@ -73,7 +73,9 @@ func Note(g *kind.Group, results []event.Backlog) (behind bool) {
 		}
 		behind = behind || l.Behind()
 	}
-	if behind && !g.Leader.Config.SplitByCounts && g.Loads.UnevenUntil < g.Leader.Now+unevenFor/2 && isUneven(g) {
+	if g.SplitsByCounts() {
+		g.Loads.UnevenUntil = 0
+	} else if behind && g.Loads.UnevenUntil < g.Leader.Now+unevenFor/2 && isUneven(g) {
 		g.Loads.UnevenUntil = g.Leader.Now + unevenFor
 	}
 	return behind

@@ -35,7 +35,7 @@ type workerBalance struct {
 
 // balancesWorkers reports whether a group has only workers, all with the same topics, and is to be divided by work.
 func (g *Group) balancesWorkers() bool {
-	return g.Leader.Config.Lanes.Enabled && len(g.workers) > 1 && !g.Leader.Config.SplitByCounts &&
+	return g.Leader.Config.Lanes.Enabled && len(g.workers) > 1 && !g.SplitsByCounts() &&
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Plain || !slices.Equal(mb.Topics, g.Members[0].Topics) })
 }
 

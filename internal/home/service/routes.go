@@ -105,6 +105,11 @@ func (svc *Service) Takes(group string) bool {
 	return svc.node.Loop().LanesSwitchedOn(group) || svc.cfg.Selected(group)
 }
 
+// Passing returns the members of one of Kafka's groups whose requests pass through a daemon.
+func (svc *Service) Passing(ctx context.Context, group string) []transit.Member {
+	return svc.queryMembers(ctx, []string{group})[group]
+}
+
 // queryMembers returns the members of groups that the gateways have noted. Those of a daemon that does not respond are missing.
 func (svc *Service) queryMembers(ctx context.Context, groups []string) map[string][]transit.Member {
 	ctx, cancel := context.WithTimeout(ctx, transitTimeout)

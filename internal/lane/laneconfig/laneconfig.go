@@ -12,9 +12,10 @@ import (
 const (
 	// Mode is a group's own mode: on, no-merge or off.
 	Mode = "coordinatord.lanes"
-	// Force and Merge, true or false, and DeadLetterTopics, a list with commas, are the fields of [lane.Options].
+	// Force, Merge and NoBalance, true or false, and DeadLetterTopics, a list with commas, are the fields of [lane.Options].
 	Force            = "coordinatord.lanes.force"
 	Merge            = "coordinatord.lanes.merge"
+	NoBalance        = "coordinatord.lanes.no.balance"
 	DeadLetterTopics = "coordinatord.lanes.dead.letter.topics"
 	// ParkAfter is the option of that name, in milliseconds.
 	ParkAfter = "coordinatord.lanes.park.after.ms"

@@ -16,14 +16,17 @@ type Report struct {
 	Group
 	Exists bool `json:"exists"` // at the daemon
 	// OnKafka says that the group has no members here, and some at Kafka's own coordinator. It is false if Kafka does not tell.
-	OnKafka bool     `json:"on_kafka"`
-	Unseen  []string `json:"unseen"` // see [Unseen]
+	OnKafka bool `json:"on_kafka"`
+	// CheckedOnKafka says that the findings are those of Kafka's group, which may be stopped.
+	CheckedOnKafka bool `json:"checked_on_kafka,omitempty"`
+	// Unseen has the facts that this check could not find out, and then the [Habits].
+	Unseen []string `json:"unseen"`
 }
 
-// Unseen are the habits that lanes break, and that no request shows before a split.
-var Unseen = []string{
-	"state, deduplication or file names keyed by partition: take a view",
-	"offsets stored outside Kafka: use --no-merge, or a view if commits can run ahead of them",
-	"a seek at the first assignment of each partition: take a view",
-	"a pause that outlives an assignment: use --no-merge",
+// Habits are those that lanes break, and that no request shows. An operator has to vouch that the application has none.
+var Habits = []string{
+	"It needs the order of a whole partition, or of records without a key. Lanes keep only the order of each key.",
+	"It uses a record's partition number for state, deduplication or file names (take a view), or to produce (use --dead-letter-topic).",
+	"It stores its offsets outside Kafka (use --no-merge, or a view if its commits can run ahead of them).",
+	"It pauses its partitions, and ignores its polls or resumes only some: lanes come unpaused, at any backlog (use --no-balance --no-merge).",
 }

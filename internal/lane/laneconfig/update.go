@@ -12,7 +12,7 @@ import (
 )
 
 // Writable are the configs that operators can set.
-var Writable = []string{Mode, Force, Merge, DeadLetterTopics, ParkAfter}
+var Writable = []string{Mode, Force, Merge, DeadLetterTopics, ParkAfter, NoBalance}
 
 // Modifiers are the configs that qualify a change of the [Mode], and are not stored.
 var Modifiers = []string{EndParks, KeepNoMerge}
@@ -30,6 +30,8 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 		u.Force, err = parseBool(value)
 	case Merge:
 		u.Merge, err = parseBool(value)
+	case NoBalance:
+		u.NoBalance, err = parseBool(value)
 	case DeadLetterTopics:
 		u.DeadLetterTopics, err = parseTopics(value)
 	case ParkAfter:
@@ -57,6 +59,7 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 // fields has the field of each [Writable] config.
 var fields = map[string]lane.Fields{
 	Mode: lane.FieldMode, Force: lane.FieldForce, Merge: lane.FieldMerge, DeadLetterTopics: lane.FieldDeadLetterTopics, ParkAfter: lane.FieldParkAfter,
+	NoBalance: lane.FieldNoBalance,
 }
 
 // Configs returns the names and values from which [Set] builds an update. Its mode must not be [lane.Default].
@@ -143,6 +146,8 @@ func (g *Group) Config(name string) (value string, set bool) {
 		return fmt.Sprint(g.Force), g.Force
 	case Merge:
 		return fmt.Sprint(g.Merge), g.Merge
+	case NoBalance:
+		return fmt.Sprint(g.NoBalance), g.NoBalance
 	case DeadLetterTopics:
 		return strings.Join(g.DeadLetterTopics, ","), len(g.DeadLetterTopics) > 0
 	case ParkAfter:

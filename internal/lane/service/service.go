@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -32,6 +33,7 @@ import (
 type Node interface {
 	ID() uint64
 	Clustered() bool
+	ClusterVersion() version.Version
 	Leads() bool
 	HasLeader() bool
 	Loop() *coordinator.Loop // nil early in the start

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -32,6 +33,9 @@ type laneSwitch struct {
 
 // UpdateLanes implements gateway.LaneAdmin.
 func (svc *Service) UpdateLanes(ctx context.Context, group string, update lane.Update) error {
+	if update.NoBalance && svc.node.ClusterVersion() < version.V2 { // an older leader would drop the field, and report success
+		return fmt.Errorf("%w: %s", laneconfig.ErrRefused, lane.NoBalanceTooEarly)
+	}
 	_, err := opSwitch.AtLeader(ctx, svc.cfg.Admin, switchRequest{&laneSwitch{group, &update}})
 	return err
 }

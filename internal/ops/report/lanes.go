@@ -4,17 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
-	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
-
-// kafkaGroupTimeout bounds the wait for Kafka's own coordinator, whose answer only adds a hint to a check.
-const kafkaGroupTimeout = 2 * time.Second
 
 // CheckLanes implements httpapi.Source.
 func (rep *Reporter) CheckLanes(ctx context.Context, group string) (laneconfig.Report, error) {
@@ -31,6 +26,11 @@ func (rep *Reporter) CheckLanes(ctx context.Context, group string) (laneconfig.R
 		return laneconfig.Report{}, unavailable(err)
 	}
 	d := &checked.Lanes
+	var onKafka kafkaCheck
+	if d.Members == 0 && (!checked.Exists || rep.shownFromKafka(group) || rep.runsOnKafka(ctx, group)) {
+		onKafka = rep.checkOnKafka(ctx, group)
+	}
+	findings = append(findings, onKafka.findings...)
 	for _, f := range findings {
 		if d.Options.Force {
 			f = f.Forced()
@@ -39,16 +39,11 @@ func (rep *Reporter) CheckLanes(ctx context.Context, group string) (laneconfig.R
 			d.Add(f)
 		}
 	}
+	d.Notes = append(d.Notes, onKafka.notes...)
 	return laneconfig.Report{
-		Group: *lanesJSON(d), Exists: checked.Exists, OnKafka: d.Members == 0 && rep.runsOnKafka(ctx, group), Unseen: slices.Concat(unseen, laneconfig.Unseen),
+		Group: *lanesJSON(d), Exists: checked.Exists, OnKafka: onKafka.running, CheckedOnKafka: onKafka.exists,
+		Unseen: slices.Concat(unseen, onKafka.unseen, laneconfig.Habits),
 	}, nil
-}
-
-func (rep *Reporter) runsOnKafka(ctx context.Context, group string) bool {
-	ctx, cancel := context.WithTimeout(ctx, kafkaGroupTimeout)
-	defer cancel()
-	g, err := groupinfo.Describe(ctx, rep.cfg.Directory().Client(), group)
-	return err == nil && g.InUse()
 }
 
 // Lanes implements httpapi.Source.
