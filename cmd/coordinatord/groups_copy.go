@@ -269,18 +269,26 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 	return export.Copy(ctx, group)
 }
 
+// importOne warns of the parked keys that the import spares, and of the keys that it takes back.
 func (f *copyFlags) importOne(ctx context.Context, copier *migrate.Copier, group string) (migrate.Copied, error) {
+	keys := (&laneClient{&f.clientFlags, copier.To.Client.Client}).keysForNote(ctx, group)
 	report, err := copier.Copy(ctx, group)
-	if !slices.ContainsFunc(report.Partitions, func(p migrate.CopiedPartition) bool { return p.Current != nil && *p.Current < p.New }) {
-		return report, err
-	}
-	keys, spared := (&laneClient{&f.clientFlags, copier.To.Client.Client}).parkedKeysForNote(ctx, group), 0
+	var spared int
+	var repeats int64
 	for _, p := range report.Partitions {
-		spared += countSpared(keys, p.Topic, p.Partition, p.New)
+		spared += countSpared(keys.Keys, p.Topic, p.Partition, p.New)
+		if at, uneven := unevenAt(&keys, p.Topic, p.Partition, p.Current); uneven {
+			repeats += max(0, at.Highest-p.New)
+		}
 	}
+	var warnings []string
 	if spared > 0 {
-		report.Warning = sparedText(spared)
+		warnings = append(warnings, sparedText(spared))
 	}
+	if repeats > 0 {
+		warnings = append(warnings, repeatsText(repeats))
+	}
+	report.Warning = strings.Join(warnings, "; ")
 	return report, err
 }
 

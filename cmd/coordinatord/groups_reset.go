@@ -26,7 +26,7 @@ type resetFlags struct {
 	toOffset, shiftBy    int64
 	toDatetime           string
 
-	execute, dryRun bool
+	execute, dryRun, force bool
 }
 
 // The targets, of which exactly one is given.
@@ -40,7 +40,12 @@ func (a *app) groupsResetCommand() *cobra.Command {
 		Long: `Shows the new offsets, and commits them with --execute. A target outside the log
 is clamped to its start or end. A group that has members is refused: their next
 commit would undo the reset. A parked key goes back with the others, but never
-forward: only keys skip drops its records.`,
+forward: only keys skip drops its records.
+
+With lanes or workers, keys can be at different offsets, and CURRENT is the lowest.
+A reset moves them all, so one that passes a bad record repeats the other keys. The
+command says how many records repeat, and needs --force unless it is a replay:
+--to-earliest, or an offset or a time below all keys that are not parked.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usagef("expected exactly one GROUP")
@@ -66,6 +71,7 @@ forward: only keys skip drops its records.`,
 	fs.Int64Var(&f.shiftBy, "shift-by", 0, "by this many offsets from the committed one; a negative number rewinds")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the new offsets")
+	forceFlag(cmd, &f.force, "reset although keys that are ahead would repeat records")
 	for _, name := range append([]string{"topic", "all-topics", "dry-run", "execute"}, resetTargets...) {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
@@ -115,7 +121,11 @@ type move struct {
 	Note      string `json:"note,omitempty"`
 	// SparedKeys counts the parked keys that stay below the new offset.
 	SparedKeys int `json:"spared_keys,omitempty"`
+	// Repeats bounds the processed records that come again, in a partition whose keys are at different offsets.
+	Repeats int64 `json:"repeats,omitempty"`
 }
+
+func (m *move) addNote(note string) { m.Note = strings.TrimPrefix(m.Note+"; "+note, "; ") }
 
 // resetReport is the JSON output of reset-offsets.
 type resetReport struct {
@@ -146,8 +156,14 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	if err != nil {
 		return err
 	}
-	keys := (&laneClient{&f.clientFlags, client}).keysForNote(ctx, group)
-	spared := noteSpared(moves, keys.Keys)
+	keys, err := f.readKeys(ctx, &laneClient{&f.clientFlags, client}, group)
+	if err != nil {
+		return err
+	}
+	spared, uneven := noteSpared(moves, keys.Keys), noteRepeats(moves, &keys, f.intent(cmd))
+	if uneven.unasked > 0 && f.execute && !f.force {
+		return fmt.Errorf("group %s: %s. To reset all keys, add --force", printable(group), uneven.repeatsText(group))
+	}
 	if f.execute {
 		if err := commitMoves(ctx, admin, group, moves); err != nil {
 			return err
@@ -170,7 +186,7 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	if spared > 0 {
 		fmt.Fprintln(a.stdout, prefixed("note: ", sparedText(spared)))
 	}
-	if note := unevenText(moves, keys.Spread); note != "" {
+	for _, note := range uneven.notes(group, !f.execute && !f.force) {
 		fmt.Fprintln(a.stdout, prefixed("note: ", note))
 	}
 	if !f.execute {

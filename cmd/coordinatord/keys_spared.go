@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -21,10 +20,6 @@ func (c *laneClient) parkedKeys(ctx context.Context, group string) (list lanecon
 		}
 	}
 	return list, err
-}
-
-func (c *laneClient) parkedKeysForNote(ctx context.Context, group string) []laneconfig.ParkedKey {
-	return c.keysForNote(ctx, group).Keys
 }
 
 // keysForNote is parkedKeys for a note, whose lack must not fail the command. It takes a third of --timeout at most.
@@ -57,25 +52,9 @@ func noteSpared(moves []move, keys []laneconfig.ParkedKey) (sum int) {
 		m := &moves[i]
 		m.SparedKeys = countSpared(keys, m.Topic, m.Partition, m.New)
 		if m.SparedKeys > 0 {
-			m.Note = strings.TrimPrefix(m.Note+"; spares "+plural(m.SparedKeys, "parked key"), "; ")
+			m.addNote("spares " + plural(m.SparedKeys, "parked key"))
 		}
 		sum += m.SparedKeys
 	}
 	return sum
-}
-
-// unevenText warns that moves which are a replay for some keys may pass records of slower ones; "" if none can. spread is
-// [laneconfig.Keys.Spread].
-func unevenText(moves []move, spread int64) string {
-	var passed int64
-	for _, m := range moves {
-		if m.Current != nil && m.SparedKeys == 0 && m.New > *m.Current && m.New-*m.Current <= spread {
-			passed += m.New - *m.Current
-		}
-	}
-	if passed == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the group's keys are at different offsets, and CURRENT is the lowest: slower keys skip up to %s. "+
-		"A retried key that still has its own lane keeps its records, unless NEW is beyond all keys", plural(int(passed), "record"))
 }

@@ -24,12 +24,16 @@ func forceFlag(cmd *cobra.Command, force *bool, usage string) {
 	onlyOnCommandLine(cmd, "force")
 }
 
+func repeatsText(records int64) string {
+	return "some keys are ahead of others, so up to " + plural(int(records), "record") + " would be processed again"
+}
+
 // allowRepeats returns the warning about so many repeated records, "" for none, or else the refusal.
 func allowRepeats(records int64, allowed bool) (warning string, err error) {
 	if records == 0 {
 		return "", nil
 	}
-	warning = "some keys are ahead of others, so up to " + plural(int(records), "record") + " would be processed again"
+	warning = repeatsText(records)
 	if !allowed {
 		return "", fmt.Errorf("%s; let the consumers catch up first, or add --force", warning)
 	}

@@ -32,6 +32,7 @@ var countKeys = map[event.NoticeKind]string{
 	event.StagedDropped:         "offsets",
 	event.RecordsGone:           "offsets",
 	event.LanesRepeat:           "offsets",
+	event.ResetRepeats:          "offsets",
 	event.RequestRefused:        "offsets",
 	event.RangesGranted:         "ranges",
 	event.RangesDraining:        "ranges",

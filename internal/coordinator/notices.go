@@ -35,6 +35,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 		event.RequestRefused, event.CommitStale, event.MemberFenced, event.MemberIDIssued, event.MemberIDExpired,
 		event.WorkerFenced, event.ResetPoliciesDiffer, event.SlotIsHot, event.LanesWithheld, event.LanesUnassigned,
 		event.TopologyNotReady, event.InternalTopicsMissing, event.TasksWillStall, event.LanesFellBack, event.LanesWarning, event.TasksWithheld,
+		event.ResetRepeats,
 	} {
 		n.limits[k] = new(limit)
 	}
@@ -52,7 +53,7 @@ func level(k event.NoticeKind) zapcore.Level {
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
 		event.ProbeBegun, event.ProbeEnded, event.ProbeImpossible,
-		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned,
+		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.ResetRepeats, event.LanesUnassigned,
 		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning,
 		event.KeyParked, event.KeySkipped, event.ParkEnded, event.ParkSpared, event.ParkedRecordsGone, event.TasksWithheld:
 		return zapcore.WarnLevel

@@ -94,6 +94,7 @@ func (g *loadedGroup) commitForTool(c *event.Commit) bool {
 		}
 		r.Topics = append(r.Topics, topic)
 	}
+	g.LaneState.NoteRepeats(g.Image, c.Topics)
 	g.Leader.AwaitCommit(g.Leader.Propose(r, nil), g.Name, c, nil)
 	return true
 }

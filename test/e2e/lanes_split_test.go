@@ -138,8 +138,10 @@ func TestOffsetsOfASplitGroup(t *testing.T) {
 	require.GreaterOrEqual(t, exported[0], int64(10))
 	require.Less(t, exported[0], ahead, "the offset of the slowest lane")
 
+	d.says(exitOK, "groups import --group g --from "+kafka, repeats)
+
 	r := d.run("groups", "reset-offsets", "g", "--topic", "orders", "--to-offset", "5", "--execute")
-	require.Regexp(t, `^TOPIC.*\norders +0 +\d+ +5 +0 +210 +-\n$`, r.stdout, r.stderr)
+	require.Regexp(t, `^TOPIC.*\norders +0 +\d+ +5 +0 +210 +repeats up to \d+ records\n$`, r.stdout, r.stderr)
 	require.Equal(t, map[int32]int64{0: 5}, offsets(d.Bootstrap))
 	lab.Until(t, func() bool { return offsets(kafka)[0] == 5 }) // by the mirror
 	sideAt(t, kafka).commit("g", "orders", exported[0])

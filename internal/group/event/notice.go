@@ -74,6 +74,7 @@ const (
 	LanesMerged      NoticeKind = "lanes merged"
 	LanesNotMerged   NoticeKind = "lanes not merged"
 	LanesRepeat      NoticeKind = "lanes merged at their lowest offset"
+	ResetRepeats     NoticeKind = "reset repeats committed records"
 	WorkDivided      NoticeKind = "work divided anew"
 	LanesHalved      NoticeKind = "lanes of a late member halved"
 	LanesRenumbered  NoticeKind = "lanes renumbered for a grown topic"

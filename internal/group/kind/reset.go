@@ -51,7 +51,31 @@ func (s *LaneState) SpareParks(c *image.OffsetCommit) bool {
 	if n.Count > 0 {
 		s.leader.Notice(n)
 	}
+	s.NoteRepeats(im, c.Topics)
 	return true
+}
+
+// NoteRepeats logs the records that a reset repeats in partitions whose keys are at different offsets. Kafka's tools know only the lowest
+// of these offsets, so a reset that seems to skip one record takes all other keys back.
+func (s *LaneState) NoteRepeats(im *image.Group, topics []image.OffsetTopic) {
+	for i := 0; im.Ranges != nil && i < len(topics); i++ {
+		t := &topics[i]
+		for _, at := range t.Partitions {
+			p := im.Ranges.Partition(t.Name, s.leader.Durable.PresentID(t.Name, t.ID), at.Partition)
+			if p == nil || p.Spread() == 0 || at.Offset < 0 {
+				continue
+			}
+			low := p.Frontier.LowWatermark().Offset
+			if high := low + p.Spread(); at.Offset < high {
+				s.leader.Notice(event.Notice{
+					Kind: event.ResetRepeats, Group: im.Name, Generation: im.Generation, Count: int(high - at.Offset),
+					Subject: event.AboutPartition(t.Name, at.Partition).At(at.Offset),
+					Reason: fmt.Sprintf("%s-%d: its keys were at offsets %d to %d, so up to %d records are processed again; "+
+						"keys skip passes a bad record without that", t.Name, at.Partition, low, high, high-at.Offset),
+				})
+			}
+		}
+	}
 }
 
 // SparingParks is [LaneState.SpareParks] for offsets from Kafka, whose refusal would keep the group from starting. It returns a copy, in which

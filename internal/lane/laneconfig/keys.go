@@ -33,11 +33,21 @@ type Keys struct {
 	ResumesAfter bool `json:"resumes_after,omitempty"`
 	// Spread bounds the processed records that come again if all partitions are read whole, with or without parked keys.
 	Spread int64 `json:"spread,omitempty"`
+	// Uneven has the partitions that add to Spread.
+	Uneven []UnevenPartition `json:"uneven,omitempty"`
 	// ParksLeft says for how many further keys each topic with a parked key has lane numbers, at most.
 	ParksLeft map[string]int `json:"parks_left,omitempty"`
 	// Skipped and Copied count the records of keys skip.
 	Skipped int `json:"skipped,omitempty"`
 	Copied  int `json:"copied,omitempty"`
+}
+
+// UnevenPartition is a real partition whose keys are committed at different offsets.
+type UnevenPartition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Lowest    int64  `json:"lowest"`  // of the keys that are not parked
+	Highest   int64  `json:"highest"` // of all keys
 }
 
 // ParkedKey is a parked slot, as the commands and the HTTP API show it.

@@ -28,7 +28,7 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}, ParksLeft: make(map[string]int)}
 	rep.node.Loop().ReadImage(func(st *image.State) {
 		im := st.Group(group)
-		list.Spread = im.Spread()
+		list.Spread, list.Uneven = im.Spread(), unevenPartitions(st, im)
 		for i := 0; im != nil && i < len(im.Members); i++ { // members that keep crashing seldom have an assignment
 			list.Topics = append(list.Topics, im.TopicsOf(i)...)
 		}
@@ -46,6 +46,22 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 		rep.node.Loop().ReadImage(func(st *image.State) { list.ResumesAfter = st.LaneTrust(group).ResumesAfter })
 	}
 	return list, nil
+}
+
+// unevenPartitions lists the partitions of a group, which may be nil, whose keys are at different offsets.
+func unevenPartitions(st *image.State, im *image.Group) (uneven []laneconfig.UnevenPartition) {
+	if im == nil || im.Ranges == nil {
+		return nil
+	}
+	for _, p := range im.Ranges.Partitions {
+		if spread := p.Spread(); spread > 0 && (p.ID == st.PresentID(p.Topic, image.TopicID{}) || !st.Topic(p.Topic).Exists()) {
+			uneven = append(uneven, laneconfig.UnevenPartition{
+				Topic: p.Topic, Partition: p.Partition,
+				Lowest: p.UnparkedFrontier().LowWatermark().Offset, Highest: p.Frontier.LowWatermark().Offset + spread,
+			})
+		}
+	}
+	return uneven
 }
 
 // ParkedGroups implements httpapi.Source.
