@@ -76,10 +76,6 @@ func (u fetchClient) Sender(clientID string) lane.Client { return u.client.Sende
 
 func (u fetchClient) Lease() *memory.Lease { return u.lease.current }
 
-func (u fetchClient) WarnSelfAssigned(topic, clientID string) {
-	u.client.WarnSelfAssigned(topic, clientID)
-}
-
 func (u fetchClient) Format(version int16) (cache.Marker, split.Codecs) {
 	return u.client.Format(version)
 }

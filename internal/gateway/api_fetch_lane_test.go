@@ -116,7 +116,7 @@ func TestLanesBesideBlanksViewsAndPartitions(t *testing.T) {
 				req.Topics = append(req.Topics, newFetch(version, v.Name).Topics...)
 				orders := &req.Topics[0]
 				orders.TopicID, req.Topics[1].TopicID = id, v.ID
-				for _, number := range []int32{100, 101, 2, 127, 128} {
+				for _, number := range []int32{100, 101, 102, 127, 128} {
 					p := orders.Partitions[0]
 					p.Partition, p.CurrentLeaderEpoch = number, 77
 					orders.Partitions = append(orders.Partitions, p)
@@ -126,6 +126,7 @@ func TestLanesBesideBlanksViewsAndPartitions(t *testing.T) {
 				for i := range 3 { // the first two may end before the cache has read all: after an error, or with some records
 					if i == 1 {
 						orders.Partitions = orders.Partitions[:5]
+						bubble.Advance(11 * time.Second) // blanks hold the lanes of their connection back for a while
 					}
 					bubble.Advance(10 * time.Millisecond)
 					for _, topic := range c.ask(1, req).(*kmsg.FetchResponse).Topics {
@@ -138,7 +139,7 @@ func TestLanesBesideBlanksViewsAndPartitions(t *testing.T) {
 					}
 				}
 				require.Equal(t, map[string]any{
-					"false 0": []int64{0}, "false 100": []int64{0, 2}, "false 101": []int64{1, 3}, "false 2": []int64(nil), "false 127": []int64(nil),
+					"false 0": []int64{0}, "false 100": []int64{0, 2}, "false 101": []int64{1, 3}, "false 102": []int64(nil), "false 127": []int64(nil),
 					"false 128": kerr.UnknownTopicOrPartition, "true 0": []int64{0},
 				}, got, "version %d", version)
 			}
@@ -266,9 +267,8 @@ func TestALaneOfOneSlotIsServedAndHeldByItself(t *testing.T) {
 			t.Add([]lane.Numbered{{Number: 175, Range: one}, {Number: 176, Range: above}})
 			t.Holds = []lane.Hold{{Ranges: []keyrange.Range{one}, Offset: 3, Until: time.Now().Add(time.Minute).UnixMilli(), Clients: []lane.Client{{ID: "load"}}}}
 		})
-		f := s.fetcher().opened()
 		for number, want := range map[int32][]int64{100: {0, 2, 4}, 150: nil, 175: {0, 2}, 176: {1, 3, 5}} {
-			require.Equal(t, want, f.offsetsAt(number, 0), "number %d", number)
+			require.Equal(t, want, s.fetcher().opened().offsetsAt(number, 0), "number %d", number)
 		}
 	})
 }

@@ -178,16 +178,3 @@ func TestAdminRequestsOfAScopedClientChangeNoRealPartition(t *testing.T) {
 		require.Zero(t, grow(outsiderID, 130).ErrorCode)
 	})
 }
-
-func TestAConsumerThatFetchesBlanksIsLogged(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		s := newScopeStand(t, 1, 1)
-		c := dialRaw(t, s.port(0))
-		for _, step := range [][2]int32{{0, 0}, {100, 0}, {99, 1}, {99, 1}} {
-			req := newFetch(11, "orders")
-			req.Topics[0].Partitions[0].Partition = step[0]
-			c.ask(1, req)
-			require.EqualValues(t, step[1], s.warnings.FilterMessageSnippet("may read records twice").Len(), step)
-		}
-	})
-}

@@ -58,6 +58,7 @@ type cachedFetch struct {
 type cachedPartition struct {
 	*session.Partition
 	lane             *cachedLane // nil: none
+	passed           *fetch.Log  // the log of a lane that a bystander fetches; nil: the part is none
 	preferredReplica int32       // -1: none
 	marked           bool        // its batches get the mark of the scope
 	listed           bool        // in the response

@@ -27,6 +27,7 @@ type fetchTopic struct {
 	// name and id are those of the real topic behind a view or a filter. The name is empty if there is neither.
 	name string
 	id   [16]byte
+	odd  oddNumbers
 }
 
 // resolveTopics fills f.topics, and returns the real topics that the cache would read.
@@ -72,6 +73,7 @@ func (f *cachedFetch) plan() error {
 	if err != nil {
 		return err
 	}
+	f.findOddNumbers()
 	f.parts = f.parts[:0]
 	f.cached = f.cached[:0]
 	f.direct = nil
@@ -98,8 +100,8 @@ func (f *cachedFetch) plan() error {
 		case target.Kind == Withheld:
 			f.withhold(&part, t)
 		case target.Numbered():
-			if r.Partition == t.lanes.First-1 { // a blank that no member is assigned
-				f.conn.client.WarnSelfAssigned(target.Topic, f.clientID)
+			if f.hideLane(p.Topic, t.odd, &target) {
+				c.passed = new(target.Log)
 			}
 			c.lane = f.lanePart(&part, &target, denied[target.Topic])
 		case !f.filteredPart(&part, t, denied[t.name], now):
@@ -120,6 +122,7 @@ func (f *cachedFetch) plan() error {
 		c.preferredReplica = f.preferReplica(&part, shown, rack, now)
 		f.parts, f.cached = append(f.parts, part), append(f.cached, c)
 	}
+	f.requestEnds()
 	f.planLanes()
 	return nil
 }

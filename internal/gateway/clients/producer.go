@@ -59,5 +59,5 @@ func (cn *Conn) NoteTranslated(c *Producer, t *lane.Table, transactional bool) {
 	if c.library.distinct && (transactional || !c.library.unqueued) {
 		cn.registry.activity.note(lane.NeedsCount, c.Client, t.Topic, time.Now())
 	}
-	cn.warnCollision(collidingProducer, t.Topic, c.ID)
+	cn.warnCollision(t.Topic, c.ID)
 }
