@@ -63,6 +63,13 @@ const (
 	NumberReused       = false // gives the numbers of lanes to new partitions while members hold them
 )
 
+// Faults of the fence of lanes, which `make selftest` must find.
+const (
+	LostMarkTrusted = false // stores a commit above the mark of a lane that a former leader has granted
+	UnfencedCommit  = false // stores any commit above a mark
+	UnfencedFetch   = false // serves a fetch above the mark
+)
+
 // Faults of consumer groups, which `make selftest` must find.
 const (
 	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions

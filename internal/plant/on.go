@@ -41,6 +41,10 @@ var (
 	MergeAboveLowest   = named("merge_above_lowest")
 	NumberReused       = named("number_reused")
 
+	LostMarkTrusted = named("lost_mark_trusted")
+	UnfencedCommit  = named("unfenced_commit")
+	UnfencedFetch   = named("unfenced_fetch")
+
 	MergePassesPark  = named("merge_passes_park")
 	ParkForgotten    = named("park_forgotten")
 	ParkedInInterim  = named("parked_in_interim")
