@@ -42,6 +42,8 @@ type Config struct {
 	Lanes LaneSource
 	// Inspector is needed if the machine's lanes are configured to inspect members.
 	Inspector Inspector
+	// Prover is needed if they are configured to be fenced.
+	Prover Prover
 	// Adopter lets empty groups begin at Kafka's offsets; nil: Kafka's groups are ignored.
 	Adopter Adopter
 	// Admit is asked after the Adopter, and may block. A request that it refuses gets NOT_COORDINATOR. nil: it admits all.

@@ -97,11 +97,12 @@ type Loop struct {
 	stale   bool             // an update of the gauges was skipped, and the timer must make up for it
 }
 
-// input is one entry of the inbox; exactly one field is set.
+// input is one entry of the inbox; exactly one of its first three fields is set.
 type input struct {
 	req   *Request            // a request of a client, or a query of the daemon itself
 	batch *Batch              // a committed Raft entry
 	do    func(now time.Time) // anything else; the two frequent kinds have fields, which saves a closure for each
+	check *markCheck          // may come with req
 }
 
 // mayTakeLong reports whether the cost of an input can grow with the size of a group. round flushes before such an input, so that the
@@ -238,6 +239,8 @@ func (l *Loop) round(batch []input, since time.Time) {
 			l.flush(now)
 		}
 		switch {
+		case in.check != nil:
+			l.serveIfProven(now, in.req, in.check)
 		case in.req != nil:
 			l.core.Serve(now, in.req)
 		case in.batch != nil:

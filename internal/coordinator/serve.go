@@ -14,7 +14,8 @@ import (
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while it queries
 // Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, for the offsets that an empty
-// group adopts or takes from another name of a topic, or to verify advanced offsets. A commit also waits for its [Turn].
+// group adopts or takes from another name of a topic, or to verify advanced offsets. A commit also waits for its [Turn],
+// and that of a lane for the fence.
 func (l *Loop) Serve(c Call) {
 	turn := l.turnOf(&c)
 	defer turn.End()
@@ -65,6 +66,9 @@ func (l *Loop) Serve(c Call) {
 		l.verifyAdvances(r, image.Client{ID: c.ClientID, Host: c.Host})
 	}
 	turn.await()
+	if commit := l.laneCommitOf(r); commit != nil && !l.passFence(r, commit) {
+		return
+	}
 	if commit, ok := req.(*protocol.TxnOffsetCommit); ok && !commit.Empty() {
 		l.serveTxnCommit(r, commit)
 		return

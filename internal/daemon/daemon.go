@@ -27,6 +27,7 @@ import (
 	homeservice "github.com/coordinatord/coordinatord/internal/home/service"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
+	"github.com/coordinatord/coordinatord/internal/lane/fencing"
 	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/internal/ops/report"
@@ -100,6 +101,7 @@ type process struct {
 	fetches  *fetches.Service
 	homes    *homeservice.Service
 	lanes    *laneservice.Service
+	fence    *fencing.Service
 	scaling  *streamsservice.Service
 	views    *viewservice.Service
 

@@ -38,6 +38,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.ClusterVersion = p.ClusterVersion
 	groups.Lanes.Enabled = true
 	groups.Lanes.Inspects = true
+	groups.Lanes.Fenced = true
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Layout = p.views.Layout
 	bridge, err := p.homes.Open(registry)
@@ -54,6 +55,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Lanes:   p.lanes,
 
 		Inspector: p.lanes,
+		Prover:    p.fence,
 		Logger:    p.log.Named("groups"),
 		Metrics:   coordinator.NewMetrics(registry),
 		Owner:     func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
@@ -164,6 +166,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Cache:        p.cache,
 		Readers:      &p.fetches.Notes,
 		Truncations:  p.truncations,
+		Fence:        p.fence,
 		Views:        p.views.Registry,
 		Scaling:      p.scaling,
 		Lanes:        p.loop.Load(),

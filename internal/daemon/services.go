@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/group"
 	homeservice "github.com/coordinatord/coordinatord/internal/home/service"
+	"github.com/coordinatord/coordinatord/internal/lane/fencing"
 	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
 	"github.com/coordinatord/coordinatord/internal/ops/lag"
 	"github.com/coordinatord/coordinatord/internal/ops/report"
@@ -55,6 +56,15 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 		Group: &p.cfg.Group, LaneGroups: p.laneGroups.match, DataDir: p.cfg.DataDir, SaveFile: p.saveFile, Logger: p.log,
 		Gateway: func() (laneservice.Gateway, bool) { return server() },
 	})
+	p.fence = fencing.New(p, fencing.Config{
+		Admin: p.admin, LookUp: p.cursors.LookUp, DataDir: p.cfg.DataDir, SaveFile: p.saveFile, Logger: p.log,
+		Machine: func() fencing.Machine { return p.loop.Load() },
+		Leader: func() uint64 {
+			id, _ := p.store.Load().Leader()
+			return id
+		},
+		CutOff: func() bool { return p.lanes.Doubt() != nil },
+	})
 	p.reporter.Attach(report.Parts{
 		Source: p.source, Watch: p.watch, Meter: meter, Fetches: p.fetches, Homes: p.homes, Lanes: p.lanes, Streams: p.scaling, Views: p.views,
 	}, registry)
@@ -64,7 +74,7 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 func (p *process) runServices() {
 	p.lanes.FollowRangeGroups()
 	p.scaling.Start(p.store.Load())
-	for _, run := range []func(context.Context){p.reporter.Run, p.fetches.Run, p.homes.Run, p.scaling.Run, p.views.Run} {
+	for _, run := range []func(context.Context){p.reporter.Run, p.fetches.Run, p.fence.Run, p.homes.Run, p.scaling.Run, p.views.Run} {
 		p.workers.Go(func() { run(p.ctx) })
 	}
 }

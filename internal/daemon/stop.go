@@ -36,6 +36,9 @@ func (p *process) stop() {
 		}
 		unpark.Stop()
 	}
+	if p.fence != nil && p.store.Load() != nil {
+		p.fence.Stop(context.WithoutCancel(ctx)) // it has its own timeout
+	}
 	p.closeCache()
 	if p.views != nil {
 		p.views.Flush(context.WithoutCancel(ctx)) // it has its own timeout

@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/fetch/serve"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/gateway/admin"
 	"github.com/coordinatord/coordinatord/internal/gateway/catalog"
@@ -72,6 +73,8 @@ type Config struct {
 	LaneSwitch LaneAdmin
 	// Truncations withholds lanes after an unclean election. It must be set if both Cache and Lanes are.
 	Truncations *truncation.Guard
+	// Fence keeps members from fetching lanes beyond what they were served. nil: they may.
+	Fence serve.Fence
 	// Readers notes how clients fetch. May be nil.
 	Readers *readers.Registry
 	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.

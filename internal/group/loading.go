@@ -74,6 +74,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.leader.Reply(ev.Req, event.ChangeParkResult{Code: code})
 	case event.ListLanes:
 		m.leader.Reply(ev.Req, event.ListLanesResult{Code: code})
+	case event.ClaimLanes:
+		m.leader.Reply(ev.Req, event.ClaimLanesResult{Code: code})
 	case event.List:
 		m.leader.Reply(ev.Req, event.ListResult{Code: code})
 	case event.DeleteGroups:

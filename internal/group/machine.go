@@ -184,6 +184,10 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.listBacklogs()
 	case *event.LanesLookedUp:
 		m.lanesLookedUp(ev)
+	case event.LanesServed:
+		m.lanesServed(&ev)
+	case event.ClaimLanes:
+		m.claimLanes(&ev)
 	case event.Tick:
 		m.tick()
 	}

@@ -34,7 +34,7 @@ type Dial interface {
 	Dial(ctx context.Context, kind peer.Kind, addr string, id uint64) (*peer.Conn, error)
 }
 
-// Client sends requests to one node. They are rare, so each has a connection of its own.
+// Client sends requests to one node. Most are rare, so each has a connection of its own, unless it takes a [Line].
 type Client struct {
 	Dial Dial
 	Addr string // host:port
@@ -166,6 +166,11 @@ func (c *Client) roundTrip(ctx context.Context, head request, req, resp any) (r 
 		return r, err
 	}
 	defer func() { _ = conn.Close() }()
+	return c.exchange(ctx, conn, head, req, resp)
+}
+
+// exchange is roundTrip on an open connection.
+func (c *Client) exchange(ctx context.Context, conn *peer.Conn, head request, req, resp any) (r response, err error) {
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	if deadline, ok := ctx.Deadline(); ok {
 		head.WaitMs = max(1, time.Until(deadline).Milliseconds()*2/3)

@@ -50,7 +50,7 @@ func TestEachFieldHasOneRow(t *testing.T) {
 		field := fields[0]
 		var g group.Config
 		switch v := reflect.ValueOf(&g).Elem().FieldByIndex(field.Index); {
-		case v.Kind() == reflect.Func || field.Name == "Inspects" || field.Name == "Enabled": // the daemon wires these itself
+		case v.Kind() == reflect.Func || field.Name == "Inspects" || field.Name == "Fenced" || field.Name == "Enabled": // the daemon wires these itself
 			continue
 		case v.Kind() == reflect.Struct:
 			for inner := range v.Type().Fields() {

@@ -80,6 +80,9 @@ type LaneConfig struct {
 	AllRequests bool
 	// Inspects says that the machine's owner answers [event.Inspection]. Otherwise all members count as fit for lanes.
 	Inspects bool
+	// Fenced says that the machine's owner passes [event.LanesServed] and [event.ClaimLanes], and looks into the unproven offsets of each
+	// commit first. Otherwise a member may commit any offset of its lanes.
+	Fenced bool
 }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).

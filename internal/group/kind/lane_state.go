@@ -3,6 +3,7 @@ package kind
 import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/mark"
 )
 
 // LaneState is what the Raft leader knows of lanes beyond the image and beyond any loaded group. The machine owns it, and each [Group]
@@ -12,6 +13,7 @@ type LaneState struct {
 	Releases map[string]*Release // the groups that are about to return to Kafka
 	Probes   map[string]*Probing // by group
 	Repeated map[string]int64    // by group: see [event.LaneDescription.Repeated]
+	Marks    *mark.Book          // empty unless [LaneConfig.Fenced]
 
 	leader *LeaderState
 }
@@ -27,6 +29,7 @@ func (s *LaneState) Lead() {
 	s.Releases = make(map[string]*Release)
 	s.Probes = make(map[string]*Probing)
 	s.Repeated = make(map[string]int64)
+	s.Marks = mark.NewBook(s.fenceTerms)
 }
 
 // Resign ends the probes, when leadership is lost.

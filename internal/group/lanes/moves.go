@@ -70,7 +70,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 			m.Awaits(mb)
 		case mb.Profile == nil && number >= mb.sees[key.ID]:
 			m.Refresh(mb)
-		case held, pl.lacksHold(mb, pi, p.Range):
+		case held, pl.lacksHold(mb, pi, p.Range), pl.keepsPosition(mb, pi, p.Range):
 		case grantable && pi.FreeIn(p.Range) && !pl.host.AwaitsTransaction(key, p.Range):
 			m.Grant(mb, p.Worker, p.Range)
 		default:
@@ -85,7 +85,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 		}
 		m.Holds(mb)
 		moves := ready && !hasPiece(pieces, r, w) && !hasPiece(pl.host.Adopted().Of(key), r, w)
-		if d := pi.DrainAt(r.Lo); (d == nil || d.Returning) && (withdrawn && pi.Lanes != nil || moves) {
+		if d := pi.DrainAt(r.Lo); (d == nil || d.Returning) && (withdrawn && pi.Lanes != nil || moves || pl.lostMark(mb, pi, r)) {
 			m.Revoke(mb, w, r, -1)
 			if plant.ChildBeforeParent && !slices.ContainsFunc(pieces, func(p assignment.Piece) bool { return p.Range.Covers(r) }) {
 				pl.host.RevokeByForce(layout.ChangeOf(image.ChangeFree, key, r, w, 0))

@@ -2,52 +2,55 @@ package lanes
 
 import (
 	"slices"
+	"strconv"
 
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
-	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/mark"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
+// This file acts on an offset that the fence of package mark has refused.
+//
 // Each lane is a new partition to the application, which may begin those at the log end. On Kafka it would have kept the whole partition and
-// skipped nothing. So the split is undone: the frontier returns to where the lanes were granted, whatever has been committed since, and the
-// partition to its former owner, the one process that is known to go on with it.
+// skipped nothing. So after a breach the split is undone: the lanes merge at their stored offsets, which the fence has kept below the skipped
+// records, and the partition returns to its former owner, the one process that is known to go on with it.
+//
+// If the mark was lost, the member is not to blame. It only has to read the lane again from the stored offset.
 
-// takeSkips begins that for the skips that an inspection has found.
-func (pl *Planner) takeSkips() {
-	if s := pl.group.Observed.TakeWholeSkip(); s != nil {
-		pl.seeksToEnd = pl.wasAtEnd(layout.NewKey(s.Topic, pl.leader.Durable.PresentID(s.Topic, image.TopicID{}), s.Partition), s.Offset)
-	}
-	evidence, from := pl.group.Observed.TakeSkips()
-	if evidence == "" || pl.seeksToEnd || pl.lanes.Options(pl.group.Name).Force {
+// TakeBreach begins to undo the splits of the group, if the fence has found a skip.
+func (pl *Planner) TakeBreach() {
+	b := pl.lanes.Marks.TakeBreach(pl.group.Name)
+	if b == nil {
 		return
 	}
-	pl.watchdog.memory.Skipped(evidence)
-	for _, pi := range pl.group.Image.Ranges.Partitions {
-		if pi.Lanes == nil {
-			continue
-		}
-		u := trust.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: trust.NoLimit, Owner: pl.group.Observed.LastOwner(pi)}
-		for _, s := range from {
-			if s.Topic == pi.Topic && s.Partition == pi.Partition {
-				u.Offset = min(u.Offset, s.Offset)
-			}
-		}
-		pl.watchdog.memory.AddUndo(u)
+	pl.watchdog.memory.Skipped(pl.breachText(b))
+	for _, pi := range pl.group.Image.SplitPartitions() {
+		pl.watchdog.memory.AddUndo(trust.Undo{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: trust.NoLimit, Owner: pl.group.Observed.LastOwner(pi)})
 	}
+	pl.watchdog.storeMemory()
 }
 
-// wasAtEnd reports whether a first fetch had reached the log end from about the time of its grant. The verdict comes seconds later.
-func (pl *Planner) wasAtEnd(key layout.Key, offset int64) bool {
-	if o := pl.openings[key]; o != nil && o.end > 0 {
-		return offset >= o.end
+func (pl *Planner) takeSkips() { pl.group.Observed.TakeSkips() }
+
+func (pl *Planner) breachText(b *mark.Breach) string {
+	place, verb := &b.Reader.Place, " fetched"
+	if b.ByCommit {
+		verb = " committed"
 	}
-	w := pl.watcher.watches[key]
-	return w != nil && len(w.ends) > 0 && offset >= w.ends[0].end
+	client := "client id " + strconv.Quote(b.Reader.Client.ID)
+	if b.Reader.Client.Host != "" {
+		client += " on host " + b.Reader.Client.Host
+	}
+	number, _ := NumberOf(pl.group, layout.NewKey(place.Topic, place.ID, place.Lane.Partition), place.Lane.Range)
+	return client + verb + " lane " + strconv.Itoa(int(number)) + " of topic " + place.Topic + " at offset " + strconv.FormatInt(b.Offset, 10) +
+		", but was served it only up to offset " + strconv.FormatInt(b.Mark, 10) + ", which skips records"
 }
 
-// undoSkips takes back the commits that came before the verdict, and forgets the partitions that are whole again and have an owner.
+// undoSkips forgets the partitions that are whole again and have an owner.
 func (wd *Watchdog) undoSkips() {
 	wd.memory.DropUndos(func(u trust.Undo) bool {
 		pi := wd.partitionOf(layout.NewKey(u.Topic, u.ID, u.Partition))
@@ -55,15 +58,6 @@ func (wd *Watchdog) undoSkips() {
 	})
 	if !wd.mode.Enabled() { // the watchdog takes no step that would store it
 		wd.storeMemory()
-	}
-	for _, u := range wd.memory.Undos {
-		key := layout.NewKey(u.Topic, u.ID, u.Partition)
-		pi, offset := wd.partitionOf(key), max(u.Offset, wd.host.Log(key).Start)
-		if high, _ := pi.Frontier.High(keyrange.Whole()); high.Offset > offset {
-			lower := layout.ChangeOf(image.ChangeLower, key, keyrange.Whole(), 0, 0)
-			lower.Position = keyrange.Position{Offset: offset, LeaderEpoch: keyrange.NoLeaderEpoch}
-			wd.host.QueueChange(lower)
-		}
 	}
 }
 
@@ -75,17 +69,6 @@ func (wd *Watchdog) UndoOf(key layout.Key) *trust.Undo {
 	return wd.memory.UndoOf(key.ID, key.Partition)
 }
 
-// undoHolds keeps the records that would come again from the lanes of a partition, until their members have released them.
-func (wd *Watchdog) undoHolds(key layout.Key, scoped []lane.Client) []lane.Hold {
-	u := wd.UndoOf(key)
-	if u == nil || u.Offset == trust.NoLimit || !wd.hasLanes(key) {
-		return nil
-	}
-	return []lane.Hold{{
-		Group: wd.group.Name, Partition: key.Partition, Ranges: slices.Collect(wd.partitionOf(key).Cut()), Offset: u.Offset, Until: holdEnd(wd.leader.Wall), Clients: scoped,
-	}}
-}
-
 // restoreOwner gives a co-partitioned set whose split was undone to its former owner.
 func (wd *Watchdog) restoreOwner(cp *copartitioned) {
 	u, ts := wd.UndoOf(cp.keys[0]), cp.topicSet
@@ -95,4 +78,25 @@ func (wd *Watchdog) restoreOwner(cp *copartitioned) {
 	if i := slices.IndexFunc(ts.members, func(mb *Member) bool { return mb.ID == u.Owner }); i >= 0 {
 		cp.pieces[0].Owner = ts.members[i].Workers[0].Number
 	}
+}
+
+// lostMark reports whether a lane has to be revoked because its mark is lost. The first call for a loss logs it.
+func (pl *Planner) lostMark(mb *Member, pi *image.PartitionImage, r keyrange.Range) bool {
+	lost, news := pl.lanes.Marks.Of(pl.group.Name, kind.PlaceOf(pi, r)).Lost()
+	if news {
+		number, _ := NumberOf(pl.group, layout.KeyOf(pi), r)
+		pl.leader.Notice(event.Notice{
+			Kind: event.LaneGrantedAgain, Group: pl.group.Name, Generation: pl.group.Generation, Member: mb.ID, Subject: layout.KeyOf(pi).Subject(),
+			Reason: "it is not known whether the member was served lane " + strconv.Itoa(int(number)) + " up to its position, as after a daemon's crash; " +
+				"uncommitted records may repeat",
+		})
+	}
+	return lost
+}
+
+// keepsPosition reports whether a member has given up a lane with a lost mark, and has yet to get an assignment without it. An eager client
+// such as kafka-python would otherwise go on where it was.
+func (pl *Planner) keepsPosition(mb *Member, pi *image.PartitionImage, r keyrange.Range) bool {
+	owner, at := pl.lanes.Marks.Of(pl.group.Name, kind.PlaceOf(pi, r)).LostBy()
+	return owner == mb.ID && !mb.Cooperative && mb.SyncedAt < at
 }

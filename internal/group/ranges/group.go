@@ -24,6 +24,7 @@ type Group struct {
 	sharedMembers []*sharedMember // parallel to Members
 
 	active     bool // between Activate and Deactivate
+	inherited  bool // it was a range group before this leader loaded it
 	converting bool // the record that makes the group a range group is in flight
 
 	imageSequence uint64                      // the sequence of the image that the members mirror

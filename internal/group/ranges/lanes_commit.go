@@ -36,7 +36,8 @@ import (
 //   - A member can still rewind what it holds. A lower offset is stored unless it is recognized as a stale entry.
 //   - A transaction is refused if dropping an entry that its member does not hold could publish output twice, since the next owner
 //     processes those records again. See addsNoOutput.
-//   - The offset of a lane is never stored beyond a known log end. Its fetches would wait there, and skip the records up to that offset.
+//   - The offset of a lane is never stored beyond the records that its member was served (lanes_fence.go). Where the fence is lifted, it is
+//     never stored beyond a known log end: its fetches would wait there, and skip the records up to that offset.
 //
 // What members have sent is known only to the present Raft leader. After an election, the other entries of the same request have to show
 // whether it comes from a map.
@@ -135,6 +136,8 @@ func (pc *plainCommit) fill(at int, p *image.RangePartition) image.Code {
 		return image.OffsetMetadataTooLarge
 	case e.held && e.Offset < e.low && pc.repeats(e), pc.skipsReplay(e):
 		drop(e, p)
+	case e.held && e.slots != keyrange.Whole() && pc.passesMark(e):
+		return pc.dropPassing(e, p)
 	case e.held && e.slots != keyrange.Whole():
 		pc.fillLane(e, p, pc.c.Ranges[at].LogEnd)
 	case e.held:
@@ -323,14 +326,13 @@ func (pc *plainCommit) remember(codes []image.Code) func() {
 	}
 }
 
-// passesSkipped reports whether the watchdog is undoing the split of an entry's partition, because a member has skipped records, and the
-// entry would move its lane past the offset to which the partition returns.
+// passesSkipped reports whether an entry would move its lane past [trust.Undo.Offset].
 func (pc *plainCommit) passesSkipped(e *plainEntry) bool {
 	u := pc.g.lanes.Watchdog().UndoOf(e.Key)
 	return u != nil && e.Offset > u.Offset
 }
 
-// dropPassing drops an entry for which passesSkipped holds. A transaction is refused instead, since its output must not be published
+// dropPassing drops an entry that would pass skipped records. A transaction is refused instead, since its output must not be published
 // without its offset.
 func (pc *plainCommit) dropPassing(e *plainEntry, p *image.RangePartition) image.Code {
 	if pc.inTxn {

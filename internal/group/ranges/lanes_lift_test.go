@@ -193,7 +193,7 @@ func (w *laneWorld) stopUnevenly() {
 
 func TestASkipIsUndoneOnTheWayBack(t *testing.T) {
 	for _, elects := range []bool{false, true} {
-		w := newLookWorld(t, application{})
+		w := newFencedLookWorld(t)
 		w.begin()
 		w.grow(2, w.app)
 		w.stopUnevenly()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -35,10 +36,17 @@ func (w *lookWorld) runUntil(done func() bool) {
 
 func (w *lookWorld) isSplit() bool { return w.image().IsRange() && w.part(0).Lanes != nil }
 
+func newFencedLookWorld(t *testing.T) *lookWorld {
+	t.Helper()
+	w := &lookWorld{watchdogWorld: &watchdogWorld{laneWorld: newLaneWorld(t, fenced, func(c *group.Config) { c.Lanes.Inspects = true }), app: new(application)}}
+	w.inspect = w.answerInspection
+	return w
+}
+
 // newSeekingWorld has a member with a backlog, and three processes that have just joined it.
 func newSeekingWorld(t *testing.T, cooperative bool) *lookWorld {
 	t.Helper()
-	w := newLookWorld(t, application{})
+	w := newFencedLookWorld(t)
 	w.cooperative, w.rate = cooperative, 60
 	w.app = w.seeksToEndOnce(0)
 	w.begin()
@@ -52,13 +60,6 @@ func TestASkipInANewLaneIsUndone(t *testing.T) {
 	found := func(w *lookWorld) { w.runUntil(func() bool { return len(w.describe().Lanes.Findings) > 0 }) }
 	for name, disturb := range map[string]func(*lookWorld){
 		"at once": func(*lookWorld) {},
-		"after commits": func(w *lookWorld) {
-			w.runUntil(w.isSplit)
-			w.inspect = func(in *event.Inspection) { in.Complete, in.Unguarded = true, true }
-			w.run(3 * time.Second)
-			require.Greater(w.T, w.committed(0), w.firstWaiting())
-			w.inspect = w.answerInspection
-		},
 		"across an election": func(w *lookWorld) { found(w); w.Failover(true) },
 	} {
 		for _, cooperative := range []bool{false, true} {
@@ -94,10 +95,9 @@ func TestASkipStaysUndoneIfLanesAreDisabledAtOnce(t *testing.T) {
 }
 
 func TestASkipInAFurtherSplitIsUndone(t *testing.T) {
-	w := newLookWorld(t, application{})
+	w := newFencedLookWorld(t)
 	w.begin()
 	w.grow(1, w.app)
-	w.unordered = true // only a first split holds its lanes
 	w.rate = 120
 	*w.app = *w.seeksToEndOnce(slices.Concat([]int32{0}, w.consumers[0].numbers(), w.consumers[1].numbers())...)
 	w.start(2, w.app)
@@ -113,50 +113,6 @@ func (c *plainConsumer) numbers() (numbers []int32) {
 		numbers = append(numbers, n)
 	}
 	return numbers
-}
-
-func TestSkipsThatAreLeftAlone(t *testing.T) {
-	for name, prepare := range map[string]func(*lookWorld){
-		"force":              func(w *lookWorld) { w.setSwitch(lane.On, lane.Options{Force: true}) },
-		"at each assignment": func(w *lookWorld) { w.app.seek = func(int32, int64) int64 { return int64(len(w.keys)) } },
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newSeekingWorld(t, false)
-			w.unordered = true
-			prepare(w)
-			w.run(15 * time.Second)
-			w.requireFindings("warning first_fetch")
-			require.Equal(t, 4, w.working())
-		})
-	}
-}
-
-func TestASeekAtEachAssignmentIsKnownByALateVerdict(t *testing.T) {
-	w := newSeekingWorld(t, true)
-	w.unordered = true
-	w.app.seek = func(number int32, committed int64) int64 {
-		if number == 0 && !w.table().HoldsWhole(lane.Client(w.consumers[0].client), 0, 0) {
-			return committed // the model asks again at each sync
-		}
-		return int64(len(w.keys))
-	}
-	w.inspect = func(in *event.Inspection) {
-		w.answerInspection(in)
-		for i := range in.Holdings {
-			if h := &in.Holdings[i]; h.Held && h.Age < 6*time.Second {
-				h.FirstKnown, h.Gap = false, event.GapUnknown
-			}
-		}
-	}
-	w.run(20 * time.Second)
-	w.requireFindings("warning first_fetch")
-}
-
-func TestATransactionCannotPassSkippedRecords(t *testing.T) {
-	w := newSeekingWorld(t, false)
-	w.runUntil(func() bool { return len(w.describe().Lanes.Findings) > 0 })
-	c := w.consumers[slices.IndexFunc(w.consumers, func(c *plainConsumer) bool { return len(c.positions) > 0 })]
-	require.Equal(t, image.IllegalGeneration, c.transact(c.positions, image.TxnAborted))
 }
 
 // newLateWorld has four members, of which the first has never resumed from a commit. Lanes are still off.

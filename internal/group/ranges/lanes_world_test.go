@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
+	"github.com/coordinatord/coordinatord/internal/lane/mark"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/test/grouptest"
 )
@@ -57,6 +58,7 @@ type laneWorld struct {
 	metadata   func(offset int64) string // of commits; nil: none
 	unfinished int64                     // how far commits stay behind
 	saved      grouptest.Copy
+	gateway    *gateway // nil: the lanes are not fenced
 
 	oldFrom, oldTo int64 // the offsets of an old message format, which no lane passes
 }
@@ -92,6 +94,9 @@ func newLaneWorld(t testing.TB, options ...func(*group.Config)) *laneWorld {
 	w.rangeWorld = newRangeWorld(t, cfg, 1)
 	w.logOf("t", 0)[1] = 0
 	w.search = w.findBacklog
+	if cfg.Lanes.Fenced {
+		w.startGateway()
+	}
 	w.setMode(lane.On)
 	return w
 }
@@ -313,6 +318,9 @@ func (c *plainConsumer) poll() {
 		if offset < 0 {
 			return
 		}
+		if l, isLane := w.table().Lane(number); isLane {
+			w.gateway.serve(w.gateway.fetch(c, lane.Client(c.client), l, c.positions[number]), offset+1)
+		}
 		c.positions[number] = offset + 1
 		w.processed[offset]++
 		c.handled++
@@ -355,6 +363,9 @@ func (c *plainConsumer) nextRecord() (number int32, offset int64) {
 		if w.table().HoldsWhole(lane.Client(c.client), n, w.Now.UnixMilli()) {
 			end = 0
 		}
+		if isLane && w.gateway.fetch(c, lane.Client(c.client), l, position).Admission != mark.Admitted {
+			end = 0
+		}
 		if isLane && position < w.oldTo {
 			end = min(end, w.oldFrom)
 		}
@@ -392,6 +403,7 @@ func (c *plainConsumer) commitEvent(offsets map[int32]int64) *event.Commit {
 		}
 		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, w.end)
 	}
+	w.gateway.beforeCommit(ev)
 	return ev
 }
 

@@ -40,7 +40,7 @@ func (g *Group) Activate(from *kind.Conversion) {
 	if from == nil {
 		g.securing.Inherit()
 	}
-	g.active = true
+	g.active, g.inherited = true, from == nil
 	g.sweepAt = g.Leader.Now + max(g.Leader.Config.LogCheck, kind.RetryDelay)
 	g.mirror()
 	g.recallDeleted()
@@ -50,6 +50,7 @@ func (g *Group) Activate(from *kind.Conversion) {
 // Deactivate answers the delayed syncs, and passes the waiting joins and leaves on to the kind of group that takes over.
 func (g *Group) Deactivate() kind.Conversion {
 	g.active = false
+	g.LaneState.Marks.Forget(g.Name)
 	g.Leader.Timers.Disarm(&g.timer)
 	g.dropRemovedMembers()
 	conversion := kind.Conversion{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last range member has left"}

@@ -73,6 +73,7 @@ func (g *Group) mirror() {
 	g.State = kind.StateStable
 	g.Generation = im.Generation
 	g.ProtocolType = consumerproto.Type
+	defer g.followMarks(g.workers == nil && g.inherited)
 	changed := g.dropRemovedMembers() || g.workers == nil
 	for i := range im.Members {
 		changed = g.mirrorMember(&im.Members[i], im.Ranges.MemberAt(i)) || changed

@@ -54,6 +54,7 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 	} else {
 		g.imageSequence = g.Image.Sequence
 		g.version++
+		g.followMarks(false)
 	}
 	if clock := g.Image.Ranges.Epoch(); clock > g.clock {
 		g.clock = clock

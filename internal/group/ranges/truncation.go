@@ -123,6 +123,8 @@ func (g *Group) takeVerdicts(key layout.Key, l *logState, b *event.Backlog) bool
 	}
 	if l.truncation == nil {
 		l.forgetResets()
+	} else if pi := g.partitionOf(key); pi != nil {
+		g.voidMarks(pi)
 	}
 	return l.truncation != nil
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-// Undo is a split partition that returns to its former owner, because a member has skipped records of a new lane.
+// Undo is a split partition that returns to its former owner, because a member has skipped records of a lane.
 type Undo struct {
 	Topic     string
 	ID        [16]byte
 	Partition int32
-	Offset    int64  // no lane may be committed beyond it; NoLimit if none of its lanes can have skipped
-	Owner     string // the member id of its last owner as a whole; "": not known
+	// Offset is NoLimit, unless a leader of v0.5.0 has stored the entry. It had no fence, so no lane may be committed beyond this offset.
+	Offset int64
+	Owner  string // the member id of its last owner as a whole; "": not known
 }
 
 // NoLimit is an [Undo.Offset].
@@ -36,14 +37,12 @@ func (m *Memory) UndoOf(id [16]byte, partition int32) *Undo {
 	return nil
 }
 
-// AddUndo adds the entry of a partition, or lowers its offset.
+// AddUndo adds the entry of a partition, unless there is one.
 func (m *Memory) AddUndo(u Undo) {
-	if have := m.UndoOf(u.ID, u.Partition); have != nil {
-		have.Offset = min(have.Offset, u.Offset)
-	} else {
+	if m.UndoOf(u.ID, u.Partition) == nil {
 		m.Undos = append(m.Undos, u)
+		m.changed = true
 	}
-	m.changed = true
 }
 
 // DropUndos removes the entries that match.

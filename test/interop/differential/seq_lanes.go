@@ -46,10 +46,7 @@ func laneValues(g *lanedGroup) {
 		g.answers("beyond the log end", g.commitRequest(g.owner.sender(), c), 0)
 		ours := c
 		if g.split {
-			ours.offset = laneRecords
-		}
-		if g.s.target.Daemon { // a slow broker tells the end after the commit
-			g.s.until("the offset to settle", func() bool { return g.stored(c) == ours.value() })
+			ours = g.at(42, "")
 		}
 		g.s.DivergesAs("D39", "beyond the log end, fetched", c.value(), ours.value(), g.stored(c))
 	}

@@ -3,15 +3,26 @@ package habits
 import (
 	"strconv"
 	"sync"
+	"testing"
 
 	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 
 // startHabits choose by themselves where a partition begins. None may lose a record for it.
 var startHabits = []row{
 	{name: "seeks to the end once in each process", app: seeksToEndOnceEach, play: enableUnderBacklog, enablesLate: true, fromLatest: true, reason: noteSkipped},
+	{
+		name: "seeks to the end after its first poll", short: true, app: seeksAfterFirstPoll, play: enableUnderBacklog, enablesLate: true,
+		reason: noteSkipped, repeatsWith: noteSkipped,
+	},
+	{
+		name: "seeks to the end after its first poll, in a cluster", app: seeksAfterFirstPoll, play: enableUnderBacklog, enablesLate: true,
+		reason: noteSkipped, repeatsWith: noteSkipped, bed: func(*testing.T) testbed.Options { return testbed.Options{Daemons: 3} },
+	},
 	{name: "seeks to the end at each assignment", app: franz(kgo.ClientID("bystander")), play: besideLiveFeed},
 	{name: "stores offsets behind its commits, cooperative", app: librdkafka("cooperative-sink"), play: sinkScalesOut, enable: noMerge, reason: noteNotResuming},
 	{name: "stores offsets behind its commits, consumer protocol", app: librdkafka("sink-848"), play: sinkScalesOut, enable: noMerge, reason: noteNotResuming},
@@ -29,6 +40,21 @@ func seeksToEndOnceEach(m *instance) error {
 		}
 		return logEnd
 	}))
+}
+
+// seeksAfterFirstPoll skips the backlog of a partition that is new to the service, once it has had some of its records. It has known the
+// real partition for long.
+func seeksAfterFirstPoll(m *instance) error {
+	handle := m.slowly(m.processAndCommit)
+	return m.consume(func(client *kgo.Client, records []*kgo.Record) error {
+		err := handle(client, records)
+		for _, r := range records {
+			if _, known := m.store.LoadOrStore(r.Partition, true); !known && r.Partition > 0 {
+				client.SetOffsets(map[string]map[int32]kgo.EpochOffset{m.Topic: {r.Partition: {Epoch: -1, Offset: logEnd}}})
+			}
+		}
+		return err
+	})
 }
 
 // besideLiveFeed adds a group that wants no backlog at any assignment. It skips on Kafka too, and keeps its lanes with a warning.

@@ -1,0 +1,61 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/kind"
+	"github.com/coordinatord/coordinatord/internal/lane/mark"
+)
+
+// This file connects a group to the fence of package mark: it shows the fence who holds which lane, and asks it about commits.
+// lanes/skip.go has the consequences of an offset above a mark.
+
+// followMarks shows the fence the owners in the image. inherits says that a former leader has granted their lanes.
+func (g *Group) followMarks(inherits bool) {
+	if g.Leader.Config.Lanes.Fenced {
+		g.LaneState.Marks.Follow(g.Name, g.eachGrant, inherits, g.Leader.Now)
+	}
+}
+
+func (g *Group) eachGrant(yield func(mark.Grant) bool) {
+	for _, pi := range g.Image.SplitPartitions() {
+		for r := range pi.Cut() {
+			grant, owner := mark.Grant{Place: kind.PlaceOf(pi, r)}, pi.SoleOwner(r)
+			if mb := g.workers[owner.Worker]; mb != nil && mb.Plain {
+				grant.Member, grant.Client = mb.ID, g.LaneState.Client(mb.Client)
+				grant.Lease, grant.Unset = owner.Lease, pi.LaneCommit(r).Offset < 0
+			}
+			if !yield(grant) {
+				return
+			}
+		}
+	}
+}
+
+// voidMarks follows a truncation of a partition's log.
+func (g *Group) voidMarks(pi *image.PartitionImage) {
+	for r := range pi.Cut() {
+		g.LaneState.Marks.Truncated(g.Name, kind.PlaceOf(pi, r))
+	}
+}
+
+// MarkExceeded makes the group act on a breach or a lost mark. It may be called in the middle of a commit, so the timer takes the next step.
+func (g *Group) MarkExceeded() {
+	if g.active && g.lanes != nil {
+		g.lanes.TakeBreach()
+		g.version++
+		g.Leader.Timers.Arm(&g.timer, g.Leader.Now)
+	}
+}
+
+// passesMark reports whether the entry of a lane that the member holds would pass records that it was not served.
+func (pc *plainCommit) passesMark(e *plainEntry) bool {
+	g := pc.g
+	if !g.Leader.Config.Lanes.Fenced || e.Offset < 0 { // a negative offset is stored as the lane's own, or as the log start
+		return false
+	}
+	admitted, changed := g.LaneState.Marks.Commit(g.Name, kind.PlaceOf(e.pi, e.slots), e.low, e.Offset)
+	if changed {
+		g.MarkExceeded()
+	}
+	return !admitted
+}
