@@ -26,7 +26,9 @@ type options struct {
 	shrink int    // divides the topics, caches and durations of the rows of views
 	trace  string // the directory for logs and timelines; "": none are kept
 	binary string // of the daemon; "": it is built from the source
-	acls   bool   // the shared broker has an authorizer
+	// baseline is the binary with which lane-commits compares; "": the same one, with --force.
+	baseline string
+	acls     bool // the shared broker has an authorizer
 }
 
 // env is what the measurements share: one real broker, the daemon's binary, and the table.

@@ -29,6 +29,7 @@ func main() {
 	flag.StringVar(&o.trace, "trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
 	flag.BoolVar(&o.acls, "acls", false, "give the shared broker an authorizer, so that the daemon checks the rights of each client")
 	flag.StringVar(&o.binary, "daemon", "", "measure this binary, not one built from the source")
+	flag.StringVar(&o.baseline, "baseline", "", "compare lane-commits with this binary, not with a group that has --force")
 	flag.Parse()
 	if o.shrink < 1 || o.shrink > 10 {
 		fmt.Fprintln(os.Stderr, "bench: -shrink is a number from 1 to 10")
@@ -90,6 +91,7 @@ var measurements = slices.Concat([]measurement{
 }, laneLoads, []measurement{
 	{"lane-join", laneJoin},
 	{"lane-batches", laneBatches},
+	{"lane-commits", laneCommits},
 	{"fast-lanes", fastLanes},
 	{"fast-views", fastViews},
 	{"slow-broker", slowBroker},
@@ -139,7 +141,7 @@ var alsoSelects = map[string][]string{
 	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
 	"view-conditions": {"memory-mixed", "view-memory", "view-read", "view-connections"},
 	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
-	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-many-groups", "lane-many-members"),
+	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-commits", "lane-many-groups", "lane-many-members"),
 	"lane-loads":      namesOf(laneLoads),
 	"memory":          {"memory-mixed", "memory-connections", "memory-brokers", "memory-consumers"},
 	"fast":            {"fast-lanes", "fast-views"},
