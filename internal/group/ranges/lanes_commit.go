@@ -137,7 +137,7 @@ func (pc *plainCommit) fill(at int, p *image.RangePartition) image.Code {
 	case e.held && e.Offset < e.low && pc.repeats(e), pc.skipsReplay(e):
 		drop(e, p)
 	case e.held && e.slots != keyrange.Whole() && pc.passesMark(e):
-		return pc.dropPassing(e, p)
+		return pc.stopAtMark(e, p)
 	case e.held && e.slots != keyrange.Whole():
 		pc.fillLane(e, p, pc.c.Ranges[at].LogEnd)
 	case e.held:

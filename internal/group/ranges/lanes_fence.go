@@ -59,3 +59,16 @@ func (pc *plainCommit) passesMark(e *plainEntry) bool {
 	}
 	return !admitted
 }
+
+// stopAtMark decides an entry for which passesMark holds. After a lost mark the member may have processed those records, and must not be
+// told that they are committed. It gets the error with which Kafka fails a commit in a rebalance. In the consumer protocol that would be
+// STALE_MEMBER_EPOCH, but Java repeats such a commit until its rebalance timeout before it gives the lane up.
+func (pc *plainCommit) stopAtMark(e *plainEntry, p *image.RangePartition) image.Code {
+	switch g := pc.g; {
+	case pc.inTxn || !g.LaneState.Marks.Of(g.Name, kind.PlaceOf(e.pi, e.slots)).IsLost():
+		return pc.dropPassing(e, p)
+	case pc.mb.Profile != nil:
+		return image.UnknownMemberID
+	}
+	return image.RebalanceInProgress
+}

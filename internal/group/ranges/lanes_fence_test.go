@@ -147,6 +147,7 @@ func TestALostMarkRepeatsOnlyUncommittedRecords(t *testing.T) {
 				w.run(15 * time.Second)
 				w.requireFindings()
 				require.Equal(t, 4, w.working())
+				require.NotZero(t, w.gateway.refusals, "a commit that is not stored was acknowledged")
 				repeats := w.finish()
 				require.NotZero(t, repeats)
 				require.LessOrEqual(t, repeats, uncommitted)

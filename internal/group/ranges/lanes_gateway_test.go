@@ -18,6 +18,7 @@ type gateway struct {
 	ledger     *mark.Ledger
 	tracks     map[any]*mark.Tracks // by connection
 	recalledBy *group.Machine
+	refusals   int // of commits
 }
 
 func (w *laneWorld) startGateway() {

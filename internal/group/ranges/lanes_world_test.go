@@ -412,7 +412,12 @@ func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
 	w, ev := c.w, c.commitEvent(offsets)
 	w.do(ev)
 	r := w.replies[ev.Req].(*event.CommitResult)
-	require.Equal(w.T, image.None, cmp.Or(append([]image.Code{r.Code}, r.Partitions...)...))
+	code := cmp.Or(append([]image.Code{r.Code}, r.Partitions...)...)
+	if w.gateway != nil && code == image.RebalanceInProgress { // a mark is lost
+		w.gateway.refusals++
+		return
+	}
+	require.Equal(w.T, image.None, code)
 }
 
 // finish stops the producer, lets the consumers end, and returns how many records came twice. None may be lost.

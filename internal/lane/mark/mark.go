@@ -86,6 +86,9 @@ func (m *Mark) Lost() (yes, news bool) {
 	return true, news
 }
 
+// IsLost is [Mark.Lost] without the news. m may be nil.
+func (m *Mark) IsLost() bool { return m != nil && m.standing == lost }
+
 // LostBy returns the member that has given up a lane with a lost mark, and when; "" if none has. m may be nil.
 func (m *Mark) LostBy() (member string, at time.Duration) {
 	if m == nil || m.held || m.standing != lost {
