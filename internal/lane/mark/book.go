@@ -78,7 +78,7 @@ func (b *Book) Follow(group string, grants iter.Seq[Grant], inherits bool, now t
 		m.seen = b.follows
 		m.follow(&g, terms, now)
 		if isNew && inherits && m.held {
-			m.origin = inherited
+			m.origin, m.unbegun = inherited, false
 		}
 	}
 	b.sweep(c)
@@ -170,6 +170,9 @@ func (b *Book) Claim(c *Claim, final bool, now time.Duration) (v Verdict, gaps [
 	if v.Admitted {
 		return v, nil, ""
 	}
+	for _, m := range marks {
+		m.stopped = m.stopped || final
+	}
 	m := marks[slices.IndexFunc(marks, func(m *Mark) bool { return m.held })]
 	alone := c.OthersIdle > min(now-m.gotAt, c.AdmittedAgo)
 	if final && held == 1 && alone && c.RefusedFor >= claimPatience && b.exceed(m, c.Offset, false) {
@@ -218,6 +221,9 @@ func (b *Book) exceed(m *Mark, offset int64, byCommit bool) (changed bool) {
 	case m.standing == doubtful, m.since < b.complete, b.absent && m.origin != regranted, 0 < m.offer.round && m.offer.round < offerRounds:
 		m.standing = lost
 		return true
+	// Some clients commit a revoked partition late, or keep its offset in a map. A member that has sought forward also fetches there.
+	case byCommit && m.origin == regranted && !m.stopped:
+		return false
 	}
 	m.standing = breached
 	if c := b.groups[m.group]; c.breach == nil {

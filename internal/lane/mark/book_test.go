@@ -50,7 +50,9 @@ func (w *world) commit(offset int64) string {
 	case isLost:
 		return "lost"
 	}
-	require.NotNil(w.t, w.TakeBreach("g"))
+	if w.TakeBreach("g") == nil {
+		return "dropped"
+	}
 	return "breach"
 }
 
@@ -91,7 +93,14 @@ func TestWhatACommitOf700Means(t *testing.T) {
 			w.Cover(Coverage{For: time.Minute, Absent: true}, w.now)
 			w.commit(700)
 			w.grant("g", "m", reader.Client)
+			w.Claim(&Claim{Reader: reader, Offset: 700}, true, w.now)
 		}, "breach"},
+		"it comes late from the grant before": {func(w *world) {
+			w.Cover(Coverage{For: time.Minute, Absent: true}, w.now)
+			w.commit(690)
+			w.grant("g", "m", reader.Client)
+		}, "dropped"},
+		"a connection resumes after the commit without a claim": {func(w *world) { w.terms.ResumesAfter = true; w.serve(Served, 501, 700) }, "stored"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -107,6 +116,25 @@ func TestTheAllowanceIsOneOffsetAfterTheStoredOne(t *testing.T) {
 	w.terms.ResumesAfter = true
 	require.True(t, w.admits(501))
 	require.False(t, w.admits(502))
+}
+
+func TestTheAllowanceIsForTheFirstFetchOfAGrant(t *testing.T) {
+	w := newWorld(t)
+	w.terms.ResumesAfter = true
+	require.True(t, w.admits(500))
+	require.False(t, w.admits(501), "a seek by one")
+
+	w.grant("g", "m", reader.Client)
+	w.serve(Served, 500, 600)
+	w.terms.Stored = 600
+	require.False(t, w.admits(601), "a seek by one after a commit")
+
+	w.grant("g", "m", reader.Client)
+	require.True(t, w.admits(601))
+
+	w.Forget("g")
+	w.Follow("g", slices.Values([]Grant{{Place: place, Member: "m", Client: reader.Client}}), true, w.now)
+	require.False(t, w.admits(601), "a new leader cannot know that it is the first")
 }
 
 func TestWhenAFetchCountsAgainstTheMember(t *testing.T) {

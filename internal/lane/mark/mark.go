@@ -60,6 +60,10 @@ type Mark struct {
 	open bool
 	// void says that the log was truncated, so that the offsets below the mark may now be those of other records.
 	void bool
+	// unbegun says that this leader has made the grant, and has seen no fetch under it.
+	unbegun bool
+	// stopped says that a fetch above the mark was refused.
+	stopped bool
 
 	refused   int64 // the highest offset that was refused
 	announced bool  // see [Mark.Lost]
@@ -114,6 +118,7 @@ func (m *Mark) follow(g *Grant, t func() Terms, now time.Duration) {
 		m.begin(g.Member, terms, now)
 	}
 	m.held, m.lease = true, g.Lease
+	m.unbegun = true
 	m.client = g.Client
 	m.open = m.open || g.Unset || terms.Lifted
 }
@@ -159,7 +164,7 @@ func (m *Mark) settle(offset int64, t Terms, shared bool) {
 // take raises the mark by a run that continues it.
 func (m *Mark) take(r *Run, t Terms, shared bool) {
 	m.update(t)
-	continues := r.From <= m.to
+	continues := r.From <= m.to || r.Kind == Served && m.mayBegin(r.From, t) // a connection that has read the lane before makes no claim
 	switch r.Kind {
 	case Empty:
 		if continues {
@@ -181,11 +186,17 @@ func (m *Mark) take(r *Run, t Terms, shared bool) {
 			m.settle(r.To, t, shared)
 		case continues:
 			m.to, m.offer = r.To, offer{}
+			m.unbegun = false
 		case m.origin != regranted:
 			// A connection was admitted for another mark. It may still be the member's, such as one that it has had under a former member id.
 			m.doubt()
 		}
 	}
+}
+
+// mayBegin reports whether the first fetch of a grant may be at an offset above the mark.
+func (m *Mark) mayBegin(offset int64, t Terms) bool {
+	return t.ResumesAfter && m.unbegun && offset == t.Stored+1 || offset <= m.offer.upTo
 }
 
 // admits reports whether the member may fetch at an offset, and raises the mark to it.
@@ -194,8 +205,9 @@ func (m *Mark) admits(offset int64, t Terms, shared bool) bool {
 	switch {
 	case m.open:
 		m.settle(offset, t, shared)
-	case offset <= m.to, t.ResumesAfter && offset == t.Stored+1, offset <= m.offer.upTo:
+	case offset <= m.to, m.mayBegin(offset, t):
 		m.to, m.offer = max(m.to, offset), offer{}
+		m.unbegun = m.unbegun && (shared || offset < t.Stored) // that may be another reader
 	default:
 		return false
 	}
