@@ -51,7 +51,7 @@ type fetchedByID struct {
 }
 
 func newOffsetFetch(msg *kmsg.OffsetFetchRequest, client image.Client) *offsetFetch {
-	f := &offsetFetch{version: msg.Version, msg: msg, ev: event.Fetch{RequireStable: msg.RequireStable, ClientID: clone(&client.ID)}}
+	f := &offsetFetch{version: msg.Version, msg: msg, ev: event.Fetch{RequireStable: msg.RequireStable, ClientID: clone(&client.ID), ClientHost: strings.Clone(client.Host)}}
 	if msg.Version < offsetFetchBatched {
 		g := event.FetchGroup{Group: strings.Clone(msg.Group), MemberEpoch: -1, All: msg.Topics == nil}
 		for _, t := range msg.Topics {

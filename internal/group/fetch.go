@@ -50,6 +50,7 @@ func (m *Machine) fetch(f *event.Fetch) {
 			hideUnstable(im, to.Topics)
 		}
 		m.noteTold(f, to)
+		m.challenge(f, from, to)
 	}
 	m.leader.Reply(f.Req, r)
 }

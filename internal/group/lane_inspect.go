@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
@@ -20,6 +21,15 @@ func (m *Machine) followGrants(g *kind.Group) {
 func (m *Machine) noteTold(f *event.Fetch, r *event.FetchedGroup) {
 	if g := m.loaded[r.Group]; g != nil && f.ClientID != nil && m.leader.Config.Lanes.Inspects {
 		g.Observed.Told(m.image, g.Image, *f.ClientID, r.Topics, m.leader.Now)
+	}
+}
+
+// challenge lets a group with lanes replace offsets in the response to a member's OffsetFetch. No member asks for all topics to begin.
+func (m *Machine) challenge(f *event.Fetch, asked *event.FetchGroup, r *event.FetchedGroup) {
+	if g := m.loaded[r.Group]; g != nil && f.ClientID != nil && !asked.All {
+		if k, ok := g.Kind.(laneKind); ok {
+			k.Challenge(image.Client{ID: *f.ClientID, Host: f.ClientHost}, asked.MemberID, r.Topics)
+		}
 	}
 }
 
@@ -64,7 +74,12 @@ func (m *Machine) Inspect(now time.Time, group string) []event.Inspection {
 // Observed returns the reasons against lanes that the inspections of a group have found, and the facts that they lack.
 func (m *Machine) Observed(group string) (findings []lane.Finding, unseen []string) {
 	if g := m.loaded[group]; m.inspects(g) {
-		return g.Observed.Findings(), g.Observed.Unseen()
+		memory := m.image.LaneTrust(group)
+		findings = g.Observed.Findings()
+		if !memory.Resumed && memory.KeptFor(lane.CauseFirstFetch) == nil {
+			findings = append(findings, g.Observed.Forecast()...)
+		}
+		return findings, g.Observed.Unseen(memory.Resumed)
 	}
 	return nil, nil
 }

@@ -21,6 +21,7 @@ type laneKind interface {
 	BacklogsFound(results []event.Backlog)
 	DescribeLanes(d *event.LaneDescription)
 	LanesLevelled(pi *image.PartitionImage) bool
+	Challenge(client image.Client, memberID *string, topics []event.FetchedTopic)
 	LaneResumed(topic string, id image.TopicID, l lane.Lane)
 }
 

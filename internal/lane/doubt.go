@@ -10,6 +10,8 @@ type Doubt struct {
 	// The partition counts of large topics, from a time at which the tables were still current.
 	ByName map[string]int32
 	ByID   map[[16]byte]int32
+	// Challenges has the holds of the challenges that the daemon knew before its start, until it has caught up for the first time.
+	Challenges *Tables
 }
 
 // MayBeDoubted reports whether a topic of so many partitions has a number that a lane could have.

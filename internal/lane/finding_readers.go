@@ -4,8 +4,8 @@ import "strconv"
 
 // The causes that follow from how members read, and from the log.
 const (
-	CauseNoOffsetFetch Cause = "no_offset_fetch" // a member never asks for its committed offsets
-	CauseFirstFetch    Cause = "first_fetch"     // a member did not begin at its committed offset
+	CauseNoOffsetFetch Cause = "no_offset_fetch" // only v0.5.0 and earlier have stored it; it counts as CauseFirstFetch
+	CauseFirstFetch    Cause = "first_fetch"     // a member did not begin at the offset that OffsetFetch has for it
 	CauseSkip          Cause = "skip"            // a member has passed records at the start of a new lane
 	CauseFetchVersion  Cause = "fetch_version"   // a member's Fetch requests are too old for lanes
 	CauseFormat        Cause = "format"          // the backlog has a batch that cannot be divided

@@ -56,6 +56,9 @@ const (
 // Faults of lanes, which `make selftest` must find.
 const (
 	ChildBeforeParent  = false // takes a lane for released as soon as it is to be halved, and grants its halves
+	ChallengeAtCommit  = false // challenges with the real commit, so that a sink with its own offsets passes
+	ChallengeForgotten = false // lets a new leader lift the hold of a challenge while the member is at the chosen offset
+	ChallengeStored    = false // stores a commit of the chosen offset
 	LateLaneCommit     = false // accepts a lane's commit above the offset at which the log was truncated
 	FallBackPastCommit = false // takes lanes back although committed records come again
 	BacklogIgnored     = false // leaves a backlog to its member while others are idle

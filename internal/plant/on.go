@@ -33,6 +33,9 @@ var (
 	StagedLost    = named("staged_lost")
 
 	ChildBeforeParent  = named("child_before_parent")
+	ChallengeAtCommit  = named("challenge_at_commit")
+	ChallengeForgotten = named("challenge_forgotten")
+	ChallengeStored    = named("challenge_stored")
 	LateLaneCommit     = named("late_lane_commit")
 	FallBackPastCommit = named("fall_back_past_commit")
 	NoWitness          = named("no_witness")

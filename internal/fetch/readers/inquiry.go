@@ -65,6 +65,8 @@ type Grant struct {
 	Low, High int64
 	// Held says that the member has been served no record since, so that it still fetches at its first offset.
 	Held bool
+	// Chosen is the offset of a challenge, or 0. No other reader has a reason to be there, so that fetch needs no further attribution.
+	Chosen int64
 }
 
 // heldDoubt is for how long after a held grant an unexpected offset may be that of another reader, before the member's own first fetch.
@@ -87,6 +89,8 @@ type Reading struct {
 	// First is its first fetch offset, if FirstKnown. Of several candidates it is an expected one, if there is any.
 	First      int64
 	FirstKnown bool
+	// AtChosen says that a connection waits at [Grant.Chosen], which is then First.
+	AtChosen bool
 	// Lowest is an offset below which it has not begun, if LowestKnown. They are set only if First is not known.
 	Lowest      int64
 	LowestKnown bool
@@ -134,6 +138,9 @@ func (t *Tracker) Attribute(g Grant, replies []*Reply, index int) Reading {
 		a.FirstKnown = slices.Min(a.firsts) == slices.Max(a.firsts)
 	}
 	switch expected := slices.IndexFunc(a.firsts, g.expects); {
+	case a.AtChosen:
+		a.First, a.FirstKnown = g.Chosen, true
+		a.Ambiguous = false
 	case !a.FirstKnown:
 	case expected >= 0:
 		a.First = a.firsts[expected]
@@ -193,8 +200,11 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	} else if run.Client == a.Client {
 		a.closed++
 	}
+	a.AtChosen = a.AtChosen || a.Chosen > 0 && run.Last.Offset == a.Chosen
 	var first Mark
 	switch {
+	case a.Chosen > 0 && run.Resumed.Offset == a.Chosen && run.Resumed.Age <= maybeSince: // it gets no record there, so any move is a seek
+		first = run.Last
 	case run.First.Age <= surelySince, run.First.Age <= maybeSince && run.First.Offset >= a.Low:
 		first = run.First
 	case run.Resumed.Age <= surelySince && run.Resumed.Offset < a.Low: // at a higher offset it may be a retry

@@ -16,6 +16,7 @@ type grantRig struct {
 	at          time.Time
 	uncommitted bool
 	held        bool
+	chosen      int64
 	transit     time.Duration // of the inquiry, and again of its reply
 }
 
@@ -46,7 +47,7 @@ func (r *grantRig) reading() Reading {
 	if r.silent {
 		replies = append(replies, nil)
 	}
-	g := Grant{Group: "g", Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101, Held: r.held}
+	g := Grant{Group: "g", Client: ClientOf("app", host), Topic: "orders", At: r.at, Low: 100, High: 101, Held: r.held, Chosen: r.chosen}
 	if r.uncommitted {
 		g.Low, g.High = -1, 0
 	}
@@ -77,9 +78,16 @@ func TestFirstFetchOfAGrant(t *testing.T) {
 		"another reader":    {func(r *grantRig, _ *Conn) { r.connect(0); r.connect(101) }, 101},
 		"another group":     {func(r *grantRig, _ *Conn) { r.assign("h", assignment{"x": {0}}); r.connect(0) }, unknown},
 		"source NAT":        {func(r *grantRig, _ *Conn) { r.fetchFrom(r.registry.Open(), "/nat", 100).Close(); r.connect(150) }, 100},
-		"a silent daemon":   {func(r *grantRig, _ *Conn) { r.silent = true; r.connect(150) }, unknown},
-		"a restart":         {func(r *grantRig, _ *Conn) { r.registry.CoverFrom(r.now.Add(1)); r.connect(150) }, unknown},
-		"a crash":           {func(r *grantRig, _ *Conn) { r.connect(40).Close() }, 40},
+		"a challenge beside a neighbour": {func(r *grantRig, old *Conn) {
+			r.chosen = 40
+			r.assign("h", assignment{"x": {0}})
+			r.fetchFrom(old, host, 100, 150)
+			r.connect(40, 40)
+		}, 40},
+		"a seek away from the chosen offset": {func(r *grantRig, _ *Conn) { r.chosen = 40; r.connect(40, 100) }, 100},
+		"a silent daemon":                    {func(r *grantRig, _ *Conn) { r.silent = true; r.connect(150) }, unknown},
+		"a restart":                          {func(r *grantRig, _ *Conn) { r.registry.CoverFrom(r.now.Add(1)); r.connect(150) }, unknown},
+		"a crash":                            {func(r *grantRig, _ *Conn) { r.connect(40).Close() }, 40},
 		"many reconnects": {func(r *grantRig, _ *Conn) {
 			for i := range int64(maxClosedRuns + 1) {
 				r.connect(100 + 10*i).Close()

@@ -111,7 +111,7 @@ func (f *cachedFetch) plan() error {
 			}
 			last := &f.direct[len(f.direct)-1]
 			last.Partitions = append(last.Partitions, *r)
-			if f.isHeldWhole(t, r.Partition) {
+			if f.isHeldWhole(t, r.Partition, r.FetchOffset) {
 				last.Partitions[len(last.Partitions)-1].PartitionMaxBytes = 1
 				f.lanes.withheld = true
 			}

@@ -109,6 +109,7 @@ type Fetch struct {
 	RequireStable bool // refuse offsets that an open transaction may still change (KIP-447)
 	Groups        []FetchGroup
 	ClientID      *string // nil: the daemon itself asks
+	ClientHost    string
 }
 
 // DeleteOffsets is an OffsetDelete request (key 47) reduced to partitions that exist; it may have none.

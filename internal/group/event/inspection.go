@@ -36,6 +36,8 @@ type Holding struct {
 	Committed int64
 	// Held says that a hold has kept all records from the member since the grant.
 	Held bool
+	// Chosen is the offset of a challenge, at which the member is expected in place of Low; 0: none.
+	Chosen int64
 	// Ended says that the member has given the lane up, before its first fetch was judged.
 	Ended bool
 
@@ -54,7 +56,7 @@ type Holding struct {
 // GapOffsets returns the offsets that the first fetch has skipped or repeats, from inclusive. There are none if it was as expected.
 func (h *Holding) GapOffsets() (from, to int64) {
 	switch {
-	case !h.FirstKnown || h.Low.Offset < 0:
+	case !h.FirstKnown || h.Low.Offset < 0 || h.Chosen > 0 && h.First == h.Chosen:
 		return 0, 0
 	case h.First < h.Low.Offset:
 		return h.First, h.Low.Offset

@@ -55,7 +55,19 @@ type Survey struct {
 	Activity []lane.Activity
 	// DeadLetters is a result: the existing topics of DeadLetterNames and of [lane.SpringDeadLetters], by name.
 	DeadLetters []TopicSeen
+	// Spread is a result, if Sequence is not 0.
+	Spread Spread
 }
+
+// Spread says which daemons are known to apply the table of a [Survey].
+type Spread uint8
+
+// The values of [Spread].
+const (
+	SpreadToAll       Spread = iota
+	SpreadUnconfirmed        // a daemon that counts as alive has not confirmed it in time
+	SpreadToLiving           // a daemon is gone; it may be cut off, and still serve fetches
+)
 
 // GroupPartition names the group and the real partition of a lookup.
 type GroupPartition struct {

@@ -44,9 +44,8 @@ type Group struct {
 	Commits trust.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }
 
-// MeterCommit takes a commit for [Group.Commits] and [Group.Observed].
+// MeterCommit takes a commit for [Group.Commits].
 func (g *Group) MeterCommit(c *event.Commit) {
-	g.Observed.Commits(c.MemberID)
 	if !g.Commits.Follows(c.MemberID, c.Generation, g.Leader.Now) {
 		return
 	}

@@ -37,12 +37,15 @@ type LaneTables struct {
 type TopicLanes struct {
 	// AppliedByAll is the newest table that every reachable daemon has applied; nil: none is known to be. Only its numbers are granted.
 	AppliedByAll *lane.Table
+	// Spread says how sure that is.
+	Spread event.Spread
 
 	tables   *LaneTables
 	name     string
 	id       image.TopicID                // never changes: a recreated topic gets a new TopicLanes
 	busy     bool                         // a proposal or a survey other than a poll is in flight; there is one at most
 	retryAt  time.Duration                // the earliest time for the next one, after a proposal has failed
+	proposed *lane.Table                  // the table of the proposal in flight; nil: there is none
 	surveyed *lane.Table                  // the table that the survey in flight waits for
 	grown    int32                        // Kafka's partition count, while it exceeds the first lane number
 	results  map[lane.Client]surveyResult // of the last survey of each client; dropped with its entry in usedAt
@@ -50,6 +53,8 @@ type TopicLanes struct {
 	usedAt   map[lane.Client]time.Duration
 	waiting  map[string]struct{} // the groups that have stated their needs since they were last woken
 	scope    scopeState
+
+	surveyedAt time.Duration // when the last survey other than a poll began
 
 	staleCheck *staleCheck // nil: there was none
 
@@ -77,6 +82,8 @@ type LaneNeeds struct {
 	Holds   []lane.Hold
 	// SharedHolds apply even if they stop another group, unlike Holds. The group must then end them soon.
 	SharedHolds []lane.Hold
+	// Confirms asks again while a daemon has not confirmed the table.
+	Confirms bool
 	// BlanksOnly leaves the holds of the group alone: it may also read the topic.
 	BlanksOnly bool
 }
@@ -194,7 +201,7 @@ func (t *TopicLanes) Provide(group string, needs *LaneNeeds) {
 		t.survey(unsurveyed)
 	case changed || slices.ContainsFunc(needs.Members, t.lacksReach): // maintain sees to the other scoped clients
 		t.propose(t.updateReach(next), nil)
-	case t.AppliedByAll != table:
+	case t.AppliedByAll != table, needs.Confirms && t.Spread == event.SpreadUnconfirmed && r.Now >= t.surveyedAt+RetryDelay:
 		t.survey(nil)
 	}
 }
@@ -209,6 +216,16 @@ func (t *TopicLanes) confine(needs *LaneNeeds) []lane.Hold {
 		}
 	}
 	return holds
+}
+
+// KeepsHold reports whether the table has a matching hold of a group, and is not about to lose it.
+func (t *TopicLanes) KeepsHold(group string, match func(lane.Hold) bool) bool {
+	return slices.ContainsFunc(t.Table().HoldsOf(group), match) && (t.proposed == nil || slices.ContainsFunc(t.proposed.HoldsOf(group), match))
+}
+
+// MayHaveChallenge reports whether the table has a challenge of a group, or is about to get one.
+func (t *TopicLanes) MayHaveChallenge(group string) bool {
+	return t.Table().HasChallenge(group) || t.proposed.HasChallenge(group)
 }
 
 func (t *TopicLanes) free() bool {
@@ -227,14 +244,17 @@ func (t *TopicLanes) successor() *lane.Table {
 
 func (t *TopicLanes) propose(next *lane.Table, stored func()) {
 	r := t.tables.leader
-	t.busy = true
-	failed := func(image.Code) { t.busy, t.retryAt = false, r.Now+RetryDelay }
+	t.busy, t.proposed = true, next
+	failed := func(image.Code) {
+		t.busy, t.proposed = false, nil
+		t.retryAt = r.Now + RetryDelay
+	}
 	r.Propose(&image.LaneDiff{Diff: t.Table().DiffTo(next)}, &Waiter{Failed: failed, Committed: func(o image.Outcome) {
 		if o.Stale {
 			failed(o.Code)
 			return
 		}
-		t.busy = false
+		t.busy, t.proposed = false, nil
 		t.tables.arm()
 		if stored != nil {
 			stored()
@@ -245,6 +265,7 @@ func (t *TopicLanes) propose(next *lane.Table, stored func()) {
 
 func (t *TopicLanes) survey(clients []lane.Client) {
 	t.busy, t.surveyed = true, t.Table()
+	t.surveyedAt = t.tables.leader.Now
 	s := event.Survey{Topic: t.name, ID: t.id, Clients: clients, Narrow: t.narrows()}
 	if t.surveyed != nil {
 		s.Sequence = t.surveyed.Sequence
@@ -266,6 +287,7 @@ func (ts *LaneTables) Surveyed(s *event.Survey) {
 	t.noteRises(s)
 	t.takeActivity(s)
 	t.busy, t.AppliedByAll = false, t.surveyed
+	t.Spread = s.Spread
 	for _, c := range s.Clients {
 		t.results[c] = surveyResult{produces: slices.Contains(s.Producers, c), at: ts.leader.Now}
 	}

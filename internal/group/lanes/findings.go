@@ -93,7 +93,7 @@ func StoredFindings(g *kind.Group) (findings []lane.Finding) {
 		findings = append(findings, electionFinding(g.Name))
 	}
 	for _, k := range g.Leader.Durable.LaneTrust(g.Name).Kept {
-		if !k.Ended(g.Leader.Wall) && !g.Observed.Clears(&k.Finding) && len(findings) < maxNotes {
+		if !k.Ended(g.Leader.Wall) && len(findings) < maxNotes {
 			findings = append(findings, k.Finding)
 		}
 	}
@@ -142,11 +142,6 @@ func (wd *Watchdog) findRetries() {
 			})
 		}
 	}
-}
-
-func (wd *Watchdog) rememberHabits() {
-	wd.group.Observed.Remember(&wd.memory, layout.HasSplit(wd.group.Image))
-	wd.storeMemory()
 }
 
 // endFetchWarnings drops the warnings about missing fetches that have come since.

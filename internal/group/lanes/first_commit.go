@@ -18,6 +18,8 @@ import (
 const (
 	// PromptWithin is for how long after a join owners are told to rejoin. It covers the waits for facts and for cached Metadata.
 	PromptWithin = 15 * time.Second
+	// longFirstPoll exceeds the default interval of automatic commits.
+	longFirstPoll = 7 * time.Second
 	// commitPatience is how long a missing first commit is not worth a warning: the default of max.poll.interval.ms.
 	commitPatience = 5 * time.Minute
 )
@@ -26,7 +28,6 @@ const (
 func (pl *Planner) awaitFirstCommit(ts *topicSet, key layout.Key, w *watch) {
 	text := key.String() + " stays whole until the group has committed an offset of it"
 	ts.uncommitted = append(ts.uncommitted, key)
-	w.awaitedCommit = true
 	if pl.leader.Now >= w.since+commitPatience {
 		pl.note(text)
 		return

@@ -17,7 +17,7 @@ func (pl *Planner) Splits(key layout.Key, pi *image.PartitionImage) bool {
 	if pl == nil {
 		return false
 	}
-	return pi.Lanes != nil || pl.copartitions[key] != nil && len(pl.host.Target().Of(key)) > 1
+	return pi.Lanes != nil || pl.copartitions[key] != nil && len(pl.host.Target().Of(key)) > 1 || pl.challenges.running[key] != nil
 }
 
 // OpensUncommitted reports whether only plain members read a partition, who need no start offset from the coordinator. pl may be nil.
@@ -38,7 +38,7 @@ type Moves struct {
 
 // EachMove visits the steps that are possible now, and reports whether the partition has reached its target.
 func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, m *Moves) (settled bool) {
-	if pl.eachResumptionMove(key, pi, pieces, m) {
+	if pl.eachChallengeMove(key, pi, pieces, m) {
 		return false
 	}
 	t, withdrawn := pl.lanes.Tables.Of(key.Topic), pl.merger.withdrawn(key)
@@ -113,7 +113,7 @@ func (pl *Planner) ReconcilePartition(key layout.Key, pi *image.PartitionImage, 
 	settled := pl.EachMove(key, pi, pieces, m)
 	pl.settled = pl.settled && settled
 	pl.markTransactional(key, pi)
-	if pl.copartitions[key] == nil && layout.HasTarget(pieces) && !pl.group.Image.Ranges.PlainHolds(pi) { // only workers are left
+	if pi.Lanes != nil && pl.copartitions[key] == nil && layout.HasTarget(pieces) && !pl.group.Image.Ranges.PlainHolds(pi) { // only workers are left
 		pl.host.QueueChange(layout.ChangeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 	}
 }

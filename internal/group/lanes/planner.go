@@ -26,10 +26,13 @@ type Planner struct {
 	// The facts that the last target was computed from.
 	observed     []lane.Finding
 	oldFetchers  []*Member
+	silent       bool   // see [observe.Group.IsSilent]
 	plannedProbe uint64 // the version of the probe
 
+	challenges challenges
+	suspects   suspects
 	openings   map[layout.Key]*opening
-	hurriedAt  time.Duration // when an opening last asked for a round
+	hurriedAt  time.Duration // when a challenge last asked for a round
 	seeksToEnd bool          // a member has begun a whole partition at the log end, so it skips on Kafka too
 
 	postponed bool          // the target of a co-partitioned set is not its pieces yet
@@ -47,6 +50,7 @@ func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
 	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
 	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
 	pl.watchdog.loadMemory()
+	pl.inheritChallenges()
 	return pl
 }
 
@@ -77,6 +81,7 @@ func (pl *Planner) Prepare() {
 func (pl *Planner) BeginReconcile() {
 	pl.watchLanes()
 	pl.watchdog.undoSkips()
+	pl.reconcileChallenges()
 	pl.reconcileOpenings()
 	pl.merger.reconcileMerges()
 	pl.settled = !pl.postponed

@@ -1,6 +1,7 @@
 package lanes
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -21,10 +22,9 @@ const (
 
 // splitCheck is the part of a [watch] that can keep its partition whole.
 type splitCheck struct {
-	wantedAt      time.Duration // when the split began to await facts; 0: not yet
-	checked       bool          // it awaits none; this stays, since members rejoin for the split itself
-	refusal       *refusal
-	awaitedCommit bool // the split had to wait for the first commit
+	wantedAt time.Duration // when the split began to await facts; 0: not yet
+	checked  bool          // it awaits none; this stays, since members rejoin for the split itself
+	refusal  *refusal
 }
 
 // refusal is a batch in the backlog that cannot be divided.
@@ -35,12 +35,15 @@ type refusal struct {
 	blocked bool // the lanes have to be merged now
 }
 
-// Interest returns how much depends on the inspections of the group. ws may be nil.
-func (ws *Watcher) Interest() observe.Interest {
-	if ws == nil || len(ws.watches) == 0 {
+// Interest returns how much depends on the inspections of the group. pl may be nil.
+func (pl *Planner) Interest() observe.Interest {
+	switch {
+	case pl == nil || len(pl.watcher.watches) == 0:
 		return observe.Unsplit
+	case len(pl.challenges.running) > 0:
+		return observe.Probing
 	}
-	for _, w := range ws.watches { // the order is not seen
+	for _, w := range pl.watcher.watches { // the order is not seen
 		for _, b := range w.backlogs { // the order is not seen
 			if !b.atEnd {
 				return observe.Backlog
@@ -61,7 +64,7 @@ func (pl *Planner) Inspected() (news bool) {
 	if pl.group.Observed.ExpectsFirstFetch(pl.leader.Now) {
 		pl.leader.Effects.Lanes.BacklogsDue = true
 	}
-	return news || pl.openingsDue()
+	return news || pl.openingsDue() || pl.challengesDue()
 }
 
 // ReviewFacts reports whether the facts about the members call for a new target. pl may be nil.
@@ -71,9 +74,9 @@ func (pl *Planner) ReviewFacts() (news bool) {
 	}
 	before := pl.host.Replans()
 	pl.takeSkips()
-	pl.watchdog.rememberHabits()
+	pl.rememberHabits()
 	news = pl.watcher.endSplitChecks() || !slices.Equal(pl.observed, pl.group.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
-		pl.host.Replans() != before
+		pl.silent != pl.group.Observed.IsSilent() || pl.host.Replans() != before
 	if news {
 		pl.host.Replan()
 	}
@@ -84,19 +87,15 @@ func (pl *Planner) ReviewFacts() (news bool) {
 func (ws *Watcher) endSplitChecks() bool {
 	var waiting []*watch
 	var until time.Duration
-	patience := make(map[string]time.Duration)
 	for key, w := range ws.watches { // the order is not seen
 		if w.checked || ws.hasLanes(key) {
 			continue
 		}
-		if w.wantedAt == 0 {
-			w.wantedAt = ws.leader.Now
-		}
-		if _, known := patience[key.Topic]; !known {
-			patience[key.Topic] = ws.group.Observed.Patience(key.Topic)
-		}
+		w.wantedAt = cmp.Or(w.wantedAt, ws.leader.Now)
 		waiting = append(waiting, w)
-		until = max(until, w.wantedAt+patience[key.Topic])
+		if w.wantedAt+observe.FetchPatience > until && ws.group.Observed.AwaitsFetch(key.Topic) {
+			until = w.wantedAt + observe.FetchPatience
+		}
 	}
 	ended := ws.leader.Now >= until || ws.lanes.Options(ws.group.Name).Force
 	for _, w := range waiting {
@@ -110,12 +109,11 @@ func (pl *Planner) findObserved() {
 	if !pl.serves() {
 		return
 	}
-	pl.watchdog.rememberHabits()
+	pl.rememberHabits()
 	pl.observed, pl.oldFetchers = pl.group.Observed.Findings(), pl.findOldFetchers()
+	pl.silent = pl.group.Observed.IsSilent()
 	for _, f := range pl.observed {
-		if !observe.IsHabit(f.Cause) {
-			pl.watchdog.find(f)
-		}
+		pl.watchdog.find(f)
 	}
 	for _, key := range layout.SortedKeys(pl.watcher.watches) {
 		if r := pl.watcher.watches[key].refusal; r != nil {

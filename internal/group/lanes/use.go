@@ -83,7 +83,7 @@ func needsLanes(g *kind.Group, subscribers []subscriber, enabled bool) (needs, c
 	}
 	for _, s := range subscribers {
 		for _, name := range s.topics {
-			if table := g.Leader.Durable.LaneTable(name); table != nil && (table.CountOf(lane.Client(s.client)) > 0 || isSplit(g.Image, table)) {
+			if table := g.Leader.Durable.LaneTable(name); table != nil && (table.CountOf(lane.Client(s.client)) > 0 || isSplit(g.Image, table) || table.HasChallenge(g.Name)) {
 				return true, true
 			}
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,14 +16,14 @@ import (
 type firstFetches struct {
 	begun map[part]bool // the lanes of the present cuts that are not new
 	// ended has the grants of new lanes that were given up before they were judged. Their commits may have passed records.
-	ended     []*holding
-	skips     []*holding
-	resumed   bool
-	after     *bool            // whether the latest member that began as expected did so after the committed offset; nil: none has
-	wholeSkip *PartitionOffset // the latest
+	ended      []*holding
+	skips      []*holding
+	wholeStray *holding         // the latest whole partition that was not
+	stray      string           // the evidence of the latest lane that was not begun at its committed offset
+	after      *bool            // whether the latest member that began as expected did so after the committed offset; nil: none has
+	wholeSkip  *PartitionOffset // the latest
 
-	committers map[string]bool // by member id; a commit shows a fetch that was not seen
-	anew       bool            // see [Group.BeginAnew]
+	anew bool // see [Group.BeginAnew]
 }
 
 // BeginAnew says whether all lanes count as new to the first members of a group. On the way back to whole partitions they do: those members
@@ -48,10 +47,6 @@ type PartitionOffset struct {
 
 func (g *Group) isNewLane(h *holding) bool {
 	return h.slots != keyrange.Whole() && !g.begun[h.part] && h.timing == timely && h.low.Offset >= 0
-}
-
-func (h *holding) isHeldWhole(st *image.State) bool {
-	return h.slots == keyrange.Whole() && st.LaneTable(h.topic).HoldsWhole(lane.Client(h.member.client), h.partition, 0)
 }
 
 // followLanes takes the cuts of an image, and the grants of the one before. With unseen, the lanes may have had owners before.
@@ -99,25 +94,27 @@ func (g *Group) closeEnded(h *holding, found *event.Holding, now time.Duration) 
 }
 
 // noteFirstFetch takes a grant that has just been judged. passes says that records lie between its first fetch and its committed offset.
-func (g *Group) noteFirstFetch(h *holding, passes bool, now time.Duration) {
-	if beyond := h.First - h.high; h.showsResumption() && !h.kept && (beyond == 1 || h.First == h.low.Offset) {
+func (g *Group) noteFirstFetch(h *holding, passes bool) {
+	if beyond := h.First - h.high; h.showsResumption() && (!h.kept || h.chosen > 0 && h.told) && (beyond == 1 || h.First == h.low.Offset) {
 		g.after = new(beyond == 1)
 	}
 	h.skipped = passes && h.First > h.low.Offset
 	switch {
 	case h.skipped && g.isNewLane(h):
 		g.skips = append(g.skips, h)
-		g.stray = &stray{*h, now}
+		g.stray = h.startText()
 		return
 	case h.slots != keyrange.Whole():
 		g.begun[h.part] = true
 	case h.skipped && (!h.kept || h.told): // else it may have gone on with records that it had fetched before
 		g.wholeSkip = &PartitionOffset{h.topic, h.partition, h.First}
-	case !passes && h.showsResumption():
-		g.resumed = true
 	}
-	if passes && (!h.skipped || !h.kept) {
-		g.stray = &stray{*h, now}
+	switch {
+	case !passes || h.skipped && h.kept:
+	case h.slots != keyrange.Whole():
+		g.stray = h.startText()
+	case h.chosen == 0:
+		g.wholeStray = h
 	}
 }
 
@@ -147,37 +144,20 @@ func (g *Group) TakeWholeSkip() *PartitionOffset {
 	return s
 }
 
-// LastOwner returns the id of the member that was the last to hold a whole partition; "" if it has left, or is not known.
-func (g *Group) LastOwner(pi *image.PartitionImage) string {
-	if h := g.holdings[part{pi.Topic, pi.Partition, keyrange.Whole()}]; h != nil {
-		return h.member.id
-	}
-	return ""
-}
-
 // Settled reports whether the first fetch of the present grant of a lane or a whole partition has been judged, or cannot be.
 func (g *Group) Settled(pi *image.PartitionImage, slots keyrange.Range) bool {
 	h := g.holdings[part{pi.Topic, pi.Partition, slots}]
 	if h == nil || h.sequence != g.sequence {
 		return false
 	}
-	keptRecords := h.withheld && h.progressed && !h.told
-	return h.judged || keptRecords || h.doubtful && g.foundAt-h.GrantedAt >= fetchPatience
+	return h.judged || h.doubtful && g.foundAt-h.GrantedAt >= FetchPatience
 }
 
-// WentOnUnfetched reports whether the last owner of a whole partition has got it back in a rebalance, and committed further records without
-// a fetch. It has kept its position and its records, as kafka-python does, and so has not gone back to a stored offset.
-func (g *Group) WentOnUnfetched(pi *image.PartitionImage) bool {
-	h := g.holdings[part{pi.Topic, pi.Partition, keyrange.Whole()}]
-	return h != nil && h.kept && h.timing == timely && h.Idle >= time.Second && !h.Fetched && pi.Frontier.LowWatermark().Offset > h.high
+// TakeStray describes a lane that was not begun at its committed offset, if one was found since the last call; else it returns "".
+func (g *Group) TakeStray() (evidence string) {
+	evidence, g.stray = g.stray, ""
+	return evidence
 }
 
-// hurryAfterGrant covers the usual time from a grant to the first fetch.
-const hurryAfterGrant = 2 * time.Second
-
-// ExpectsFirstFetch reports whether a recent grant has yet to be judged on which a split depends.
-func (g *Group) ExpectsFirstFetch(now time.Duration) bool {
-	return now-g.changedAt < hurryAfterGrant && slices.ContainsFunc(g.held, func(h *holding) bool {
-		return !h.judged && now-h.GrantedAt < hurryAfterGrant && (h.withheld || g.isNewLane(h))
-	})
-}
+// ResumesAfter reports whether the latest member that began as expected did so one offset after the committed one, and whether any has.
+func (g *Group) ResumesAfter() (after, known bool) { return g.after != nil && *g.after, g.after != nil }

@@ -36,18 +36,15 @@ type Group struct {
 	unguarded        bool
 	resumes          resumption
 	changedAt        time.Duration // the last join or grant
-	stray            *stray        // the latest
 	firstFetches
 }
 
 type member struct {
 	id         string
 	client     image.Client
-	seenAt     time.Duration
 	generation int32           // of an eager member's assignment; else 0
 	access     map[string]bool // READ by topic; missing: not known
 	unchecked  bool            // access may lack a subscribed topic
-	reads      bool            // it has fetched or committed a part of which it knew no position
 	oldFetch   bool
 	version    int16 // of Fetch, if oldFetch
 
@@ -72,18 +69,20 @@ type holding struct {
 	generation int32
 	sequence   uint64 // of the last image that had it
 
-	timing     timing
-	fresh      bool // this leader has seen the member get the part from another member, or from none
-	kept       bool // the member was also its last owner, and may have kept its position
-	judged     bool
-	told       bool // the member has got its offset from OffsetFetch
-	doubtful   bool // an inspection could not judge it, although the member may have fetched
-	withheld   bool // it is a whole partition that was granted under a hold
-	skipped    bool // its first fetch has passed records
-	progressed bool // it is a whole partition that has been committed further
+	timing   timing
+	kept     bool // the member was also its last owner, and may have kept its position
+	judged   bool
+	told     bool // the member has got its offset from OffsetFetch
+	doubtful bool // an inspection could not judge it, although the member may have fetched
+	withheld bool // it is a whole partition that was granted under a hold
+	skipped  bool // its first fetch has passed records
 	// The lowest and the highest of the committed offset at the grant and those that OffsetFetch has returned since.
 	low  keyrange.Position
 	high int64
+
+	chosen       int64 // the offset of the challenge under which it was granted; 0: none
+	answer       Answer
+	answerOffset int64
 }
 
 // timing says whether the GrantedAt of a holding precedes the member's first fetch.
@@ -268,12 +267,12 @@ func (g *Group) follow(st *image.State, im *image.Group, t timing, now time.Dura
 			unseen := g.inherited[m.id] && (first || t == late || h == nil && p.slots == keyrange.Whole())
 			h = &holding{
 				part: p, GrantedAt: now, member: m, number: number, generation: m.generation,
-				timing: t, kept: kept, fresh: kept && h.fresh || !kept && !unseen, low: p.committed(st, im),
+				timing: t, kept: kept, low: p.committed(st, im),
 			}
 			h.id = st.PresentID(topic, image.TopicID{})
 			h.high = h.low.Offset
-			h.withheld = h.isHeldWhole(st)
-			if unseen {
+			h.noteHolds(st, im.Name)
+			if unseen && (first || !h.withheld && h.chosen == 0) { // a challenge is always this leader's grant
 				h.timing = late
 			}
 			g.holdings[p], g.changedAt = h, now
@@ -300,7 +299,7 @@ func (g *Group) followMembers(im *image.Group, now time.Duration) []*member {
 		mi := &im.Members[i]
 		m := g.members[mi.MemberID]
 		if m == nil {
-			m = &member{id: mi.MemberID, seenAt: now, unchecked: true}
+			m = &member{id: mi.MemberID, unchecked: true}
 			g.members[m.id] = m
 			g.changedAt = now
 		}

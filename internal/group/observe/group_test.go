@@ -12,7 +12,7 @@ import (
 )
 
 func TestOnlyAMembersOffsetFetchCounts(t *testing.T) {
-	for asker, findings := range map[string]int{"predecessor": 0, "replacement": 0, "exporter": 1} {
+	for asker, silent := range map[string]bool{"predecessor": false, "replacement": false, "exporter": true} {
 		st := image.New(func(string, *image.Group) {})
 		im := &image.Group{Sequence: 1, Phase: image.PhaseStable, ProtocolType: consumerproto.Type, Members: []image.MemberImage{{
 			MemberID: "m", InstanceID: new("i"), Client: image.Client{ID: "predecessor"},
@@ -25,14 +25,7 @@ func TestOnlyAMembersOffsetFetchCounts(t *testing.T) {
 			g.Changed(st, atJoin, true, 1)
 			g.Changed(st, im, true, 1)
 			g.Told(st, im, asker, nil, 2)
-			in := g.Inspect(st, im, 3)
-			in.Holdings[0].Committed = 10
-			g.Commits("former owner")
-			g.Take(&in, 4)
-			require.Empty(t, g.Findings())
-			g.Commits("m")
-			g.Take(&in, 4)
-			require.Len(t, g.Findings(), findings, asker)
+			require.Equal(t, silent, g.IsSilent(), asker)
 		}
 	}
 }

@@ -3,12 +3,10 @@ package observe
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
@@ -33,7 +31,7 @@ const (
 	Unsplit Interest = iota // it needs no lanes now
 	Split                   // a partition is split, or is to be
 	Backlog                 // such a partition has unprocessed records
-	Probing                 // the next step of a probe may depend on a fetch
+	Probing                 // the next step of a probe or a challenge may depend on a fetch
 )
 
 // Due reports whether the group is to be inspected. A group at rest is not, unless Kafka has ACLs.
@@ -78,7 +76,7 @@ func (g *Group) Inspect(st *image.State, im *image.Group, now time.Duration) eve
 			Client: h.member.client, Topic: h.topic, ID: st.PresentID(h.topic, image.TopicID{}), Partition: h.partition, Range: h.slots, Number: h.number,
 			Age: now - h.GrantedAt, Low: h.low, Committed: h.committed(st, im).Offset, GrantedAt: h.GrantedAt,
 			High: h.high + 1, // some clients commit the offset of their last record
-			Held: h.withheld && h.isHeldWhole(st), Ended: h.sequence != g.sequence,
+			Held: h.withheld && h.isHeldWhole(st), Chosen: h.chosen, Ended: h.sequence != g.sequence,
 		}
 		if h.timing != timely {
 			q.Age += lookBack
@@ -108,9 +106,10 @@ func (g *Group) Take(in *event.Inspection, now time.Duration) (accessChanged boo
 	for i := range in.Holdings {
 		found := &in.Holdings[i]
 		if h := g.grantOf(found); h != nil {
+			h.takeAnswer(found, in.Complete)
 			g.takeReading(h, found, in.AskedAt)
 			g.takeStart(h, found)
-			g.judge(h, found, in.Complete, now)
+			g.judge(h, found, in.Complete)
 			g.closeEnded(h, found, now)
 		}
 	}
@@ -118,21 +117,6 @@ func (g *Group) Take(in *event.Inspection, now time.Duration) (accessChanged boo
 	g.foundAt, g.unguarded = in.AskedAt, in.Unguarded
 	g.inspected = true
 	return accessChanged
-}
-
-// Commits takes the member id of a commit. The progress of a partition alone may be a late commit of its former owner. A commit without
-// a member id may be that of any member.
-func (g *Group) Commits(memberID string) {
-	if g.members == nil || g.committers[memberID] || memberID != "" && g.members[memberID] == nil {
-		return
-	}
-	if g.committers == nil {
-		g.committers = make(map[string]bool)
-	}
-	if len(g.committers) > 2*len(g.members) {
-		maps.DeleteFunc(g.committers, func(id string, _ bool) bool { return g.members[id] == nil })
-	}
-	g.committers[strings.Clone(memberID)] = true
 }
 
 func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Duration) {
@@ -147,19 +131,14 @@ func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Durat
 	if found.FirstKnown && h.timing == timely && !h.judged {
 		h.First, h.FirstKnown = found.First, true
 	}
-	m := h.member
 	if found.Own {
-		m.oldFetch, m.version = found.Version < minFetchVersion, found.Version
-	}
-	h.progressed = h.slots == keyrange.Whole() && found.Committed > h.high // the daemon advances lanes by itself
-	if h.fresh && (h.progressed && (g.committers[m.id] || g.committers[""]) || found.FirstKnown || found.Own && (h.kept || h.timing != timely)) {
-		m.reads = true
+		h.member.oldFetch, h.member.version = found.Version < minFetchVersion, found.Version
 	}
 }
 
 // judge compares the first fetch of a grant with the committed offset, once: later the application may seek as it likes.
-func (g *Group) judge(h *holding, found *event.Holding, complete bool, now time.Duration) {
-	if h.judged || !found.Own && !found.FirstKnown || !complete || found.Gap == event.GapUnknown {
+func (g *Group) judge(h *holding, found *event.Holding, complete bool) {
+	if h.judged || !found.FirstKnown && (!found.Own || h.chosen > 0) || !complete || found.Gap == event.GapUnknown {
 		h.doubtful = !complete || found.Fetched && found.Gap != event.GapUnknown
 		return
 	}
@@ -167,7 +146,7 @@ func (g *Group) judge(h *holding, found *event.Holding, complete bool, now time.
 		return // OffsetFetch has since returned another offset
 	}
 	h.judged = true
-	g.noteFirstFetch(h, found.Gap == event.GapRecords, now)
+	g.noteFirstFetch(h, found.Gap == event.GapRecords)
 }
 
 func (g *Group) takeAccess(in *event.Inspection) (changed bool) {
@@ -212,29 +191,13 @@ func (g *Group) MayRead(memberID, topic string) (allowed, known bool) {
 // Unguarded reports whether all members count as readers of all topics.
 func (g *Group) Unguarded() bool { return g.unguarded }
 
-// The longest delays of a split: for the first fetch of an owner, and for any sign of an owner that has not asked for its offsets.
-const (
-	fetchPatience  = 3 * time.Second
-	silentPatience = 10 * time.Second
-)
+// FetchPatience is the longest delay of a first split for a fetch that shows the version of its owner, or where that has begun.
+const FetchPatience = 3 * time.Second
 
-// Patience returns how long the first split of a topic should wait for more facts, from the moment at which it was wanted.
-func (g *Group) Patience(topic string) (patience time.Duration) {
-	owned := false
-	for _, h := range g.held {
-		if h.topic != topic {
-			continue
-		}
-		owned = true
-		if h.fresh && !g.asked[h.member.client.ID] && !h.member.reads {
-			return silentPatience
-		}
-		if !h.judged {
-			patience = fetchPatience
-		}
-	}
-	if !owned && len(g.asked) == 0 {
-		return silentPatience
-	}
-	return patience
+// AwaitsFetch reports whether an owner in a topic has yet to be seen fetching.
+func (g *Group) AwaitsFetch(topic string) bool {
+	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.topic == topic && !h.judged })
 }
+
+// IsSilent reports whether this leader has seen all members join, and none of them send OffsetFetch.
+func (g *Group) IsSilent() bool { return g.inherited == nil && len(g.asked) == 0 }

@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
+	"github.com/coordinatord/coordinatord/internal/group/lanes"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/group/stuck"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -194,12 +195,24 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, pc *plainCommit, fro
 		}
 	}
 	if pc != nil {
+		if e := &pc.entries[at]; lanes.DropsCommit(g.Group, g.lanes, e.pi, e.Offset) {
+			return pc.dropChallenged(e, p), ""
+		}
 		return pc.fill(at, p), ""
 	}
 	if g.Leader.MetadataTooLarge(from.Metadata) {
 		return image.OffsetMetadataTooLarge, ""
 	}
 	return g.wholeCommit(mb, from, p), ""
+}
+
+// dropChallenged drops an entry for which [lanes.DropsCommit] holds. A transaction that may have output of new records is refused instead.
+func (pc *plainCommit) dropChallenged(e *plainEntry, p *image.RangePartition) image.Code {
+	if pc.inTxn && e.Offset > e.low {
+		return image.IllegalGeneration
+	}
+	drop(e, p)
+	return image.None
 }
 
 // wholeCommit fills in the plain form.

@@ -36,8 +36,7 @@ func ResumesLanes(g *kind.Group, topics []string) bool { return lanes.Resumed(g,
 // StoredFindings returns the findings that follow from the image alone, for a group of any kind. It does not apply --force.
 func StoredFindings(g *kind.Group) (findings []lane.Finding) { return lanes.StoredFindings(g) }
 
-// RememberHabits stores the habits that an inspection has found or disproved in a group that is no range group. It may need lanes only
-// later, for a park, when none of these members is left.
+// RememberHabits is [lanes.RememberHabits].
 func RememberHabits(g *kind.Group) { lanes.RememberHabits(g) }
 
 // ChangePark answers an operator's request for a group of any kind, which need not be loaded.

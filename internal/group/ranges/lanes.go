@@ -54,7 +54,7 @@ func (g *Group) updateLaneState() {
 }
 
 // Interest returns how much depends on the inspections of the group.
-func (g *Group) Interest() observe.Interest { return g.lanes.Watcher().Interest() }
+func (g *Group) Interest() observe.Interest { return g.lanes.Interest() }
 
 // Inspected plans again if an inspection has brought news.
 func (g *Group) Inspected(accessChanged bool) {
@@ -67,6 +67,13 @@ func (g *Group) Inspected(accessChanged bool) {
 func (g *Group) LaneResumed(topic string, id image.TopicID, l lane.Lane) {
 	if g.active && g.lanes != nil && g.Image.IsRange() {
 		g.lanes.Watchdog().LaneResumed(topic, id, l)
+	}
+}
+
+// Challenge puts the chosen offsets of challenges into the response to an OffsetFetch, if that is their member's.
+func (g *Group) Challenge(client image.Client, memberID *string, topics []event.FetchedTopic) {
+	if g.active && g.Image.IsRange() {
+		g.lanes.Challenge(client, memberID, topics)
 	}
 }
 

@@ -26,6 +26,9 @@ type application struct {
 	onlyProgress bool // it commits no number in which it has processed nothing
 	transacts    bool // it commits in transactions
 
+	idPrefix      string // of its default client id
+	keepsPosition bool   // it does not ask for a number that it gets back in the same rebalance, like kafka-python
+
 	neverAsks bool // it sends no OffsetFetch
 	oldFetch  bool
 	stranger  bool                                      // it lacks READ
@@ -39,6 +42,7 @@ func skipsAll(int32) bool          { return true }
 type conduct struct {
 	app                           *application // nil: it behaves well
 	grantedAt, loadedAt, commitAt time.Time
+	kept                          map[int32]int64 // its positions during a rebalance
 	starts                        map[int32]int64
 	fetchedAt                     map[int32]time.Time
 }
@@ -95,7 +99,11 @@ func (c *plainConsumer) commitAtPoll() {
 		return
 	}
 	if app.store != nil {
-		maps.Copy(app.store, c.positions)
+		for n, position := range c.positions {
+			if position != c.starts[n] { // it stores offsets with rows
+				app.store[n] = position
+			}
+		}
 	}
 	if _, elected := c.positions[0]; app.elects && !elected || len(c.positions) == 0 || c.silent {
 		return

@@ -18,9 +18,10 @@ type lookWorld struct {
 	inspections int
 }
 
-func newLookWorld(t *testing.T, app application) *lookWorld {
+func newLookWorld(t *testing.T, app application, options ...func(*group.Config)) *lookWorld {
 	t.Helper()
-	w := &lookWorld{watchdogWorld: &watchdogWorld{laneWorld: newLaneWorld(t, func(c *group.Config) { c.Lanes.Inspects = true }), app: &app}}
+	options = append(options, func(c *group.Config) { c.Lanes.Inspects = true })
+	w := &lookWorld{watchdogWorld: &watchdogWorld{laneWorld: newLaneWorld(t, options...), app: &app}}
 	w.inspect = w.answerInspection
 	return w
 }
@@ -62,9 +63,8 @@ func (w *lookWorld) grow(n int, app *application) {
 
 func TestUnfitMembersStayWhole(t *testing.T) {
 	for cause, app := range map[string]application{
-		"no_offset_fetch": {neverAsks: true},
-		"first_fetch":     {seek: func(_ int32, committed int64) int64 { return max(0, committed-20) }},
-		"fetch_version":   {oldFetch: true},
+		"first_fetch":   {seek: func(_ int32, committed int64) int64 { return max(0, committed-20) }},
+		"fetch_version": {oldFetch: true},
 	} {
 		t.Run(cause, func(t *testing.T) {
 			for _, fix := range []string{"force", "rolling deployment"} {
@@ -75,7 +75,7 @@ func TestUnfitMembersStayWhole(t *testing.T) {
 				w.Failover(true)
 				w.run(15 * time.Second)
 				w.requireFindings("withheld " + cause)
-				require.Nil(t, w.table())
+				require.False(t, w.isSplit())
 
 				if fix == "force" {
 					w.setSwitch(lane.On, lane.Options{Force: true})
@@ -95,10 +95,10 @@ func TestUnfitMembersStayWhole(t *testing.T) {
 }
 
 func TestAnEmptyPartitionIsNotSplitBeforeAMemberIsSeen(t *testing.T) {
-	w := newLookWorld(t, application{neverAsks: true})
+	w := newLookWorld(t, application{neverAsks: true, onlyProgress: true})
 	w.rate = 0
 	w.grow(4, w.app)
-	w.requireFindings("withheld no_offset_fetch")
+	w.requireNote("until a member has asked")
 	require.Nil(t, w.table())
 }
 
@@ -114,10 +114,9 @@ func TestASeekInLanesOnlyIsWarnedOf(t *testing.T) {
 
 func TestFitMembersGetNoFinding(t *testing.T) {
 	for name, disturb := range map[string]func(*lookWorld){
-		"commits of the last record": func(w *lookWorld) { w.lastProcessed = true },
-		"elections":                  func(w *lookWorld) { w.Failover(true) },
-		"a daemon that is down":      func(w *lookWorld) { w.daemonDown = true },
-		"ACLs and elections":         func(w *lookWorld) { w.guarded = true; w.Failover(true) },
+		"elections":                      func(w *lookWorld) { w.Failover(true) },
+		"a daemon that stops responding": func(w *lookWorld) { w.daemonDown = len(w.consumers) > 1 },
+		"ACLs and elections":             func(w *lookWorld) { w.guarded = true; w.Failover(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newLookWorld(t, application{})

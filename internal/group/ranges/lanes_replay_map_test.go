@@ -18,7 +18,7 @@ func replayWorld(t *testing.T) (*laneWorld, *plainConsumer, map[int32]int64) {
 	w.inspect, w.rebalance = fetchedTo(0), 30*time.Second
 	w.add(2)
 	w.run(30 * time.Second)
-	require.Equal(t, 2, w.working())
+	require.Equal(t, 2, w.working(), w.describe().Lanes.Notes)
 	w.keep(1)
 	w.run(30 * time.Second)
 	w.requireWhole()
@@ -101,6 +101,7 @@ func fetchedTo(offset int64) func(*event.Inspection) {
 		for i := range in.Holdings {
 			in.Holdings[i].Fetched, in.Holdings[i].Last = true, offset
 		}
+		passChallenges(in)
 	}
 }
 

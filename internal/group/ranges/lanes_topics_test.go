@@ -112,7 +112,8 @@ func (w *topicsWorld) follow(c *plainConsumer) {
 			Assignments: []image.Assignment{{MemberID: c.id, Bytes: consumerproto.EncodeAssignment(nil)}},
 		})
 	default:
-		w.do(event.Fetch{Req: w.Request("fetch"), ClientID: &c.client.ID, Groups: []event.FetchGroup{{Group: w.group}}})
+		asked := event.FetchGroup{Group: w.group, Topics: []image.PartitionSet{{Topic: "a", Partitions: []int32{0}}}}
+		w.do(event.Fetch{Req: w.Request("fetch"), ClientID: &c.client.ID, ClientHost: c.client.Host, Groups: []event.FetchGroup{asked}})
 		req := w.Request("beat")
 		w.do(event.Heartbeat{Req: req, Group: w.group, MemberID: c.id, Generation: c.generation})
 		if w.replies[req] != (event.HeartbeatResult{}) {
@@ -232,10 +233,11 @@ func TestAQuietJoinedTopicIsCutLikeTheBusyOne(t *testing.T) {
 					h.FirstKnown, h.First = true, firstFetch
 				}
 			}
+			passChallenges(in)
 		}
 		w.resize(2)
 		w.resize(4)
-		require.Equal(t, holders, w.holders("a"))
+		require.Equal(t, holders, w.holders("a"), w.describe().Lanes.Notes)
 		require.Equal(t, w.owners("a"), w.owners("q"))
 	}
 }

@@ -54,6 +54,7 @@ type laneWorld struct {
 
 	unordered bool // a record may overtake one that was skipped
 	joins     int
+	idPrefix  string // of the client ids; default: c
 
 	metadata   func(offset int64) string // of commits; nil: none
 	unfinished int64                     // how far commits stay behind
@@ -194,7 +195,7 @@ func (w *laneWorld) run(d time.Duration) {
 func (w *laneWorld) add(n int) {
 	for range n {
 		w.Fresh++
-		c := &plainConsumer{w: w, client: image.Client{ID: fmt.Sprint("c", w.Fresh), Host: "/h"}}
+		c := &plainConsumer{w: w, client: image.Client{ID: fmt.Sprint(cmp.Or(w.idPrefix, "c"), w.Fresh), Host: "/h"}}
 		w.consumers = append(w.consumers, c)
 		c.join()
 	}
@@ -213,6 +214,9 @@ func (c *plainConsumer) join() {
 	w := c.w
 	w.joins++
 	c.mustJoin = false
+	if c.positions != nil && c.app != nil && c.app.keepsPosition {
+		c.kept = c.positions
+	}
 	c.positions, c.waitsFor = nil, w.Request("join")
 	c.readMetadata()
 	assignor, subscription := "range", &event.Subscription{Topics: w.topics, Cooperative: w.cooperative}
@@ -267,6 +271,7 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 		return
 	}
 	c.waitsFor, c.positions, c.beatAt = 0, make(map[int32]int64), c.w.Now.Add(time.Second)
+	clear(c.fetchedAt)
 	var numbers []int32
 	if sets, _ := consumerproto.ReadAssignment(r.Assignment); len(sets) > 0 && sets[0].Topic == "t" {
 		numbers = sets[0].Partitions
@@ -281,6 +286,10 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 	for _, n := range numbers {
 		known := n < c.count || n < c.w.Leader.Image().Topic("t").Partitions
 		require.True(c.w.T, known || c.w.refresh == lane.RefreshThrottled, "%s was given a number that its Metadata lacks", c.id)
+		if position, ok := c.kept[n]; ok {
+			c.positions[n] = position
+			continue
+		}
 		at := c.startOf(n)
 		if c.w.validates && at.LeaderEpoch >= 0 && at.LeaderEpoch < c.w.epochs["t-0"] {
 			at.Offset = min(at.Offset, c.w.epochEnd)
@@ -290,6 +299,7 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 		}
 		c.positions[n] = max(0, at.Offset)
 	}
+	c.kept = nil
 }
 
 func (w *laneWorld) committed(number int32) int64 { return w.fetched(number).Offset }
@@ -298,7 +308,7 @@ func (w *laneWorld) fetched(number int32) event.FetchedPartition { return w.fetc
 
 func (w *laneWorld) fetchedBy(clientID *string, number int32) event.FetchedPartition {
 	req := w.Request("fetch")
-	w.do(event.Fetch{Req: req, ClientID: clientID, Groups: []event.FetchGroup{{Group: w.group, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{number}}}}}})
+	w.do(event.Fetch{Req: req, ClientID: clientID, ClientHost: "/h", Groups: []event.FetchGroup{{Group: w.group, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{number}}}}}})
 	return w.replies[req].(event.FetchResult).Groups[0].Topics[0].Partitions[0]
 }
 
@@ -360,7 +370,7 @@ func (c *plainConsumer) nextRecord() (number int32, offset int64) {
 		} else if at, held := w.table().HeldAt(lane.Client(c.client), l, w.Now.UnixMilli()); held {
 			end = min(end, at)
 		}
-		if w.table().HoldsWhole(lane.Client(c.client), n, w.Now.UnixMilli()) {
+		if w.table().Withholds(lane.Client(c.client), n, position, w.Now.UnixMilli()) {
 			end = 0
 		}
 		if isLane && w.gateway.fetch(c, lane.Client(c.client), l, position).Admission != mark.Admitted {

@@ -100,6 +100,7 @@ func (w *probeWorld) answerInspection(in *event.Inspection) {
 			}
 		}
 	}
+	passChallenges(in)
 }
 
 // write appends records, and returns the offset of the last.
@@ -140,7 +141,7 @@ func (w *probeWorld) run(d time.Duration) {
 func (w *probeWorld) await(what string, done func() bool) {
 	w.T.Helper()
 	for end := w.Now.Add(5 * time.Minute); !done(); w.run(laneStep) {
-		require.True(w.T, w.Now.Before(end), "awaiting %s; the last notices: %+v", what, w.told[max(0, len(w.told)-12):])
+		require.True(w.T, w.Now.Before(end), "awaiting %s; %q; the last notices: %+v", what, w.describe().Lanes.Notes, w.told[max(0, len(w.told)-12):])
 	}
 }
 
@@ -176,6 +177,9 @@ func (w *probeWorld) fetch(c *plainConsumer, number int32) []lane.Record {
 	l, isLane := w.table().Lane(number)
 	if !isLane {
 		l.Partition, l.Range.Hi = number, 1<<32-1
+		if w.table().Withholds(lane.Client(c.client), number, c.positions[number], w.Now.UnixMilli()) {
+			end = 0
+		}
 	} else if at, held := w.table().HeldAt(lane.Client(c.client), l, w.Now.UnixMilli()); held {
 		end = min(end, at)
 	}

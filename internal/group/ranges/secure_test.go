@@ -52,7 +52,7 @@ func newQuietWorld(t *testing.T, blur func(*event.Holding)) *quietWorld {
 
 func seeAll(*event.Holding) {}
 
-func missFirstFetch(h *event.Holding) { h.FirstKnown = false }
+func missFirstFetch(h *event.Holding) { h.FirstKnown = h.Chosen > 0 && h.First == h.Chosen }
 
 func (w *quietWorld) requireResumedAt(offset int64) {
 	w.T.Helper()

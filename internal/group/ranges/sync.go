@@ -178,7 +178,7 @@ func (c *composer) composeSyncs() {
 	}
 	for _, st := range states {
 		mb := st.mb
-		if !st.changed && !st.holds && c.g.Leader.Now < mb.syncAt+st.wait() {
+		if !st.changed && !st.holds && c.g.Leader.Now < mb.syncAt+st.wait() && !c.g.lanes.MustLosePosition(mb.shared()) {
 			continue // it stays delayed
 		}
 		if !st.changed {

@@ -333,7 +333,7 @@ func (k *Keeper) cannotWait(mb *lanes.Member) bool {
 	if mb == nil {
 		return slices.ContainsFunc(k.host.Members(), func(mb *lanes.Member) bool { return mb.Plain && k.cannotWait(mb) })
 	}
-	if mb.MissesLanes() || mb.HasReturning || mb.Owes || mb.MustRevoke && mb.WhyNoLanes() != "" {
+	if mb.MissesLanes() || mb.HasReturning || mb.Owes || mb.MustRevoke && mb.WhyNoLanes() != "" || mb.IsDue() && k.host.Lanes().Challenges(mb) {
 		return true
 	}
 	for i := 0; mb.CanAcquire && i < len(k.host.Target().Parts); i++ {

@@ -35,6 +35,7 @@ type replica interface {
 	countsInKafka(ctx context.Context) (counts []topicCount, ok bool)
 	saveCounts(counts []topicCount)
 	loadCounts() []topicCount
+	loadChallenges() *lane.Tables
 }
 
 // doubter finds out when the lane tables of a cluster's daemon may be out of date: from its start, a freeze or the loss of its leader,
@@ -43,10 +44,13 @@ type doubter struct {
 	replica replica
 	next    atomic.Pointer[lane.Doubt]   // applies from its Since on, so a frozen daemon doubts as soon as it wakes
 	counts  atomic.Pointer[[]topicCount] // Kafka's, from the last time at which the tables were trusted
+	// challenges are those that were saved before the start; nil once the tables have been trusted. Only [doubter.run] changes it.
+	challenges *lane.Tables
+	saving     sync.Mutex // keeps older challenges from replacing newer ones in their file
 }
 
 func newDoubter(r replica) *doubter {
-	d := &doubter{replica: r}
+	d := &doubter{replica: r, challenges: r.loadChallenges()}
 	d.counts.Store(new(r.loadCounts()))
 	d.doubtFrom(time.Now())
 	return d
@@ -54,7 +58,7 @@ func newDoubter(r replica) *doubter {
 
 // doubtFrom sets the next doubt, with all counts that are known.
 func (d *doubter) doubtFrom(since time.Time) {
-	next := &lane.Doubt{Since: since}
+	next := &lane.Doubt{Since: since, Challenges: d.challenges}
 	for _, c := range *d.counts.Load() {
 		next.Know(c.Topic, c.ID, c.Partitions)
 	}
@@ -111,6 +115,7 @@ func (d *doubter) check(ctx context.Context, counted bool) bool {
 	trusted := now.Before(since)
 	if d.replica.hasLeader() && (trusted || d.replica.catchUp(ctx)) {
 		d.next.Store(&lane.Doubt{Since: now.Add(tablesTrustedFor)})
+		d.challenges = nil
 		return false
 	}
 	if counted || since.Sub(now) > tablesTrustedFor-countsAfter {
@@ -143,6 +148,8 @@ type ownReplica struct {
 }
 
 func (r ownReplica) hasLeader() bool { return r.node.HasLeader() }
+
+func (r ownReplica) loadChallenges() *lane.Tables { return r.cfg.loadChallenges() }
 
 func (r ownReplica) catchUp(ctx context.Context) bool {
 	store := r.node.Store()

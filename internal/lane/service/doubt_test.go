@@ -26,6 +26,7 @@ func (*fakeReplica) storedCounts(d *lane.Doubt)     { d.Know("stored", [16]byte{
 
 func (r *fakeReplica) saveCounts(counts []topicCount) { r.saved = counts }
 func (r *fakeReplica) loadCounts() []topicCount       { return r.saved }
+func (*fakeReplica) loadChallenges() *lane.Tables     { return nil }
 
 func (r *fakeReplica) countsInKafka(context.Context) ([]topicCount, bool) {
 	return []topicCount{{"t", [16]byte{2}, r.inKafka}}, true

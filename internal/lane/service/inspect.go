@@ -54,12 +54,12 @@ func (svc *Service) Inspect(ctx context.Context, asked time.Time, all []event.In
 	for i, h := range holdings {
 		r := svc.cfg.Fetches.Tracker.Attribute(readers.Grant{
 			Client: readers.ClientOf(h.Client.ID, h.Client.Host), Topic: h.Topic, Number: h.Number, At: asked.Add(-h.Age), Low: h.Low.Offset, High: h.High,
-			Group: groups[i], Held: h.Held,
+			Group: groups[i], Held: h.Held, Chosen: h.Chosen,
 		}, replies, i)
 		// A daemon that is gone serves no fetch now, but may have served the first one.
 		someGone := len(replies)+len(gone) < daemons || gone.mayHaveServed(h.Age+time.Since(asked))
 		h.Reading = event.Reading{
-			GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && !someGone,
+			GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && (!someGone || r.AtChosen),
 			Served: r.Served, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted, DaemonGone: len(gone) > 0,
 		}
 		h.Lowest, h.LowestKnown = r.Lowest, r.LowestKnown && !someGone

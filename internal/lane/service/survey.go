@@ -2,7 +2,9 @@ package service
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -22,7 +24,21 @@ const (
 
 // Survey implements coordinator.LaneSource.
 func (svc *Service) Survey(ctx context.Context, s *event.Survey) {
-	s.Producers = findProducers(ctx, s, svc.surveyAll)
+	var unconfirmed atomic.Bool
+	s.Producers = findProducers(ctx, s, func(ctx context.Context, part *Survey) []Surveyed {
+		_, daemons := svc.goneDaemons()
+		responses := svc.surveyAll(ctx, part)
+		if len(responses) < daemons || slices.ContainsFunc(responses, func(r Surveyed) bool { return !r.Applied }) {
+			unconfirmed.Store(true)
+		}
+		return responses
+	})
+	if unconfirmed.Load() {
+		s.Spread = event.SpreadUnconfirmed
+	}
+	if gone, _ := svc.goneDaemons(); len(gone) > 0 {
+		s.Spread = event.SpreadToLiving
+	}
 	if s.Poll {
 		s.DeadLetters = svc.findDeadLetters(ctx, s)
 	}
@@ -99,6 +115,7 @@ func (svc *Service) ownSurvey(ctx context.Context, s *Survey) (r Surveyed) {
 		return r // no client has been served
 	}
 	awaitLaneTable(ctx, svc.node.Loop().LaneTables, s.ID, s.Sequence)
+	r.Applied = s.Sequence > 0 && svc.saveChallenges(s.ID, s.Sequence)
 	for i, c := range s.Clients {
 		r.Refreshes = append(r.Refreshes, server.RefreshOf(c.Client()))
 		r.Activity = append(r.Activity, server.Activity(c.Client(), s.Topic, s.ID))

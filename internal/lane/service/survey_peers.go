@@ -65,6 +65,8 @@ type Surveyed struct {
 	Activity []lane.Activity `json:"activity,omitempty"`
 	// Served is the highest offset up to which the daemon has served lanes from batches of the epoch or an earlier one; 0: none.
 	Served int64 `json:"served,omitempty"`
+	// Applied says that the daemon has the table of the sequence, and would know its challenges after a crash too.
+	Applied bool `json:"applied,omitempty"`
 }
 
 func surveyAt(ctx context.Context, c *admin.Client, s *Survey) (Surveyed, error) {

@@ -125,6 +125,26 @@ func storesOffsets(m *instance) error {
 	}))
 }
 
+// storesOffsetsLater passes the challenge, because it ignores its database until it has had a lane.
+func storesOffsetsLater(m *instance) error {
+	const hadLane = "had a lane"
+	return m.consume(func(client *kgo.Client, records []*kgo.Record) error {
+		for _, r := range records {
+			m.store.Store(r.Partition, r.Offset+1)
+		}
+		return m.processAndCommit(client, records)
+	}, m.startAt(func(number int32, committed int64) int64 {
+		if number >= m.row.partitions {
+			m.store.Store(hadLane, true)
+		}
+		_, uses := m.store.Load(hadLane)
+		if stored, ok := m.store.Load(number); ok && uses {
+			return stored.(int64)
+		}
+		return committed
+	}))
+}
+
 // seeksToEndOnce is one process whose consumers skip the backlog of a partition that none of them has had.
 func seeksToEndOnce(m *instance) error {
 	return m.consume(m.slowly(m.processAndCommit), m.startAt(func(number int32, committed int64) int64 {

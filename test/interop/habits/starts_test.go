@@ -1,7 +1,6 @@
 package habits
 
 import (
-	"strconv"
 	"sync"
 	"testing"
 
@@ -26,7 +25,6 @@ var startHabits = []row{
 	{name: "seeks to the end at each assignment", app: franz(kgo.ClientID("bystander")), play: besideLiveFeed},
 	{name: "stores offsets behind its commits, cooperative", app: librdkafka("cooperative-sink"), play: sinkScalesOut, enable: noMerge, reason: noteNotResuming},
 	{name: "stores offsets behind its commits, consumer protocol", app: librdkafka("sink-848"), play: sinkScalesOut, enable: noMerge, reason: noteNotResuming},
-	{name: "ignores its commits and exits before a park", app: library{ignoresCommits: true}.run, play: parkAfterExit, fromLatest: true},
 }
 
 const logEnd = -1
@@ -57,7 +55,7 @@ func seeksAfterFirstPoll(m *instance) error {
 	})
 }
 
-// besideLiveFeed adds a group that wants no backlog at any assignment. It skips on Kafka too, and keeps its lanes with a warning.
+// besideLiveFeed adds a group that wants no backlog at any assignment. It fails the challenge, and its neighbour does not suffer from that.
 func besideLiveFeed(g *group) {
 	g.begin()
 	live := g.newGroup("live", func(m *instance) error {
@@ -68,9 +66,9 @@ func besideLiveFeed(g *group) {
 	live.awaitWork("")
 	g.write(2000)
 	live.resize(4)
-	live.awaitWork("")
+	live.awaitWork(noteNotResuming)
 	g.advance(3)
-	live.awaitWork("")
+	live.awaitWork(noteNotResuming)
 	if g.onLanes {
 		require.Regexp(g.T, noteNotResuming, live.notes(g.T))
 	}
@@ -83,31 +81,54 @@ func sinkScalesOut(g *group) {
 	g.pass(2)
 	g.resize(4)
 	g.awaitMembers()
+	g.awaitLanesOrReason()
+	g.endOutage()
+	g.scaleOut(4)
+}
+
+// thereAndBack goes from one member to two and back. After a merge, a sink would resume at its offset from before the split.
+func thereAndBack(g *group) {
+	g.begin()
+	g.scaleOut(2)
+	g.scaleIn()
+}
+
+// flushedAtSplit adds a member while the sink's stored offset equals its commit, and another while it has a buffer that it cannot write.
+func flushedAtSplit(g *group) {
+	g.begin()
+	g.stopFeed()
+	g.catchUp()
+	g.await("the last record is committed", func(a *lab.Attempt) {
+		offsets, err := g.admin.FetchOffsets(g.T.Context(), g.name)
+		require.NoError(a, err)
+		require.Equal(a, g.fed.Load(), offsets[g.Topic][0].At)
+	})
+	g.resize(2)
+	g.awaitMembers()
+	g.awaitLanesOrReason()
+	g.beginOutage()
+	g.startFeed()
+	g.pass(3)
+	g.resize(3)
+	g.awaitMembers()
+	g.pass(4)
+	g.endOutage()
+	g.advance(2)
+}
+
+func (g *group) awaitLanesOrReason() {
 	if g.onLanes {
 		g.await("lanes or a finding", func(a *lab.Attempt) {
 			require.True(a, g.status(a).Split > 0 || matches(g.row.reason, g.notes(a)))
 		})
 	}
-	g.endOutage()
-	g.scaleOut(4)
 }
 
-// parkAfterExit parks a key when the member that has shown the habit is gone.
-func parkAfterExit(g *group) {
+// neighbourFirst has another group read the partition with the same client id and host, from before the first split.
+func neighbourFirst(g *group) {
 	g.begin()
-	g.stopFeed()
-	g.catchUp()
-	if !g.onLanes {
-		return
-	}
-	out, err := g.Cmd("lanes", "check", g.name).CombinedOutput()
-	require.NoError(g.T, err)
-	require.Contains(g.T, string(out), "OffsetFetch")
-	g.resize(0)
-	g.awaitMembers()
-	g.restartDaemon(func(*lab.Node) error { return nil })
-	bad := g.Produce(g.Direct, []*kgo.Record{{Topic: g.Topic, Key: []byte("bad")}})[0]
-	out, err = g.Cmd("keys", "park", "--group", g.name, "--topic", g.Topic, "--partition", "0", "--offset", strconv.FormatInt(bad.Offset, 10)).CombinedOutput()
-	require.Error(g.T, err, "%s", out)
-	require.Contains(g.T, string(out), "has never sent OffsetFetch")
+	audit := g.addGroup("audit", g.app)
+	audit.scaleOut(1)
+	g.scaleOut(4)
+	audit.awaitWork("")
 }

@@ -46,7 +46,9 @@ var unsafeHabits = []row{
 	{name: "elects by partition", app: electsByPartition, reason: noteNoCommits},
 	{name: "elects by partition in Connect", app: electsByPartition, play: withControlGroup, groupPrefix: "connect-", reason: noteControlGroup + "|" + noteNoCommits},
 	{name: "ignores its commits", short: true, app: library{ignoresCommits: true}.run, fromLatest: true, reason: noteNotResuming},
-	{name: "stores offsets", app: storesOffsets, play: replaysOnce, staysSplit: true, reason: noteNotResuming, repeatsWith: noteRewound},
+	{name: "stores offsets", short: true, app: storesOffsets, play: thereAndBack, reason: noteNotResuming},
+	{name: "stores offsets from its first split on", app: storesOffsetsLater, play: replaysOnce, staysSplit: true, reason: noteRewound, repeatsWith: noteRewound},
+	{name: "stores offsets and has flushed at the split", app: librdkafka("sink"), play: flushedAtSplit, reason: noteNotResuming},
 	{name: "stores offsets in Connect", short: true, app: storesOffsets, groupPrefix: "connect-", staysSplit: true},
 	{name: "stores offsets behind its commits", app: librdkafka("sink"), enable: noMerge, reason: noteNotResuming},
 	{name: "seeks to the end once", app: seeksToEndOnce, play: enableUnderBacklog, enablesLate: true, fromLatest: true, reason: noteSkipped},
@@ -67,7 +69,7 @@ var consumerHabits = []row{
 	{name: "has a long first poll", app: script("kafka-python", "slow_poll.py", "slow"), play: joinsInFirstPoll},
 	{name: "pauses its assignment", app: librdkafka("pause"), play: pauseAcrossSplit},
 	{name: "is ready at the log end", short: true, app: script("aiokafka", "ready.py", "ready"), play: readiness, uncommitted: onePoll},
-	{name: "commits the last processed offset", app: commitsLastProcessed, play: oneByOne, staysSplit: true},
+	{name: "commits the last processed offset", app: commitsLastProcessed, play: oneByOne, reason: noteNotResuming},
 	{name: "commits a map and restarts", short: true, app: commitsAMap, play: restartAfterMerge},
 	{name: "commits a map through two splits", app: commitsAMap, play: twoCycles},
 	{name: "is rewound by kafkajs", app: hangsInPoll, play: rewindByAdmin},
@@ -90,7 +92,7 @@ var consumerHabits = []row{
 
 // logHabits depend on the offsets that the daemon gives to lanes by itself.
 var logHabits = []row{
-	{name: "resumes after its commit", app: librdkafka("last-processed"), play: oneByOne, staysSplit: true},
+	{name: "resumes after its commit", app: librdkafka("last-processed"), play: oneByOne, reason: noteNotResuming},
 	{name: "resumes after its commit in a new topic", app: librdkafka("last-processed"), play: restartAfterFirstKey, staysSplit: true},
 	{name: "starts at the end of a new topic", app: librdkafka("latest"), play: restartAfterFirstKey},
 	{name: "never commits", app: librdkafka("no-commits"), play: restartWithoutCommits},
@@ -113,6 +115,7 @@ var bystanders = []row{
 	{name: "dead letters of Spring", short: true, app: deadLetters(springTopics).run, play: deadLetters(springTopics).play},
 	{name: "dead letters by option", app: deadLetters(customTopic).run, play: deadLetters(customTopic).play, enablesLate: true},
 	{name: "neighbour without lanes", short: true, app: librdkafka("plain"), play: plainNeighbour, partitions: 3},
+	{name: "neighbour before the first split", short: true, app: librdkafka("plain"), play: neighbourFirst},
 	{name: "neighbour during growth", app: hangsInPoll, play: growthDuringLongPoll},
 	{name: "neighbour during a merge", app: hangsInRevocation(), play: stuckMerge},
 	{name: "neighbour during a merge of its lanes", app: hangsInRevocation(), play: stuckMergeOfHalves},
