@@ -12,7 +12,6 @@ import (
 // followGrants shows a change of the image to the group's observer.
 func (m *Machine) followGrants(g *kind.Group) {
 	if m.leader.Config.Lanes.Inspects {
-		g.Observed.BeginAnew(g.Image != nil && g.Image.Ranges != nil && !m.lanes.Mode(g.Name).Enabled())
 		g.Observed.Changed(m.image, g.Image, m.servesLanes(g.Name) || g.Image != nil && g.Image.Positions.AnySecured(), m.leader.Now)
 	}
 }
@@ -51,7 +50,7 @@ func (m *Machine) inspects(g *loadedGroup) bool {
 
 func (m *Machine) takeInspection(in *event.Inspection) {
 	if g := m.enter(in.Group); m.inspects(g) {
-		accessChanged := g.Observed.Take(in, m.leader.Now)
+		accessChanged := g.Observed.Take(in)
 		g.tendPositions(in)
 		if r, ok := g.Kind.(laneKind); ok {
 			r.Inspected(accessChanged)

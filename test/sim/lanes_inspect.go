@@ -38,9 +38,6 @@ func (c *cursorLoop) inspect(all []event.Inspection) {
 }
 
 func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
-	if q.Ended { // the members know the first fetches of their present grants only
-		return
-	}
 	p := c.w.kafka.partition(q.Topic, q.Partition)
 	for _, m := range c.w.consumers() {
 		i := slices.IndexFunc(m.held, func(h *numbered) bool { return h.means.part == p && h.number == q.Number && h.next >= 0 && !h.revoked })

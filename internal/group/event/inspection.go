@@ -38,8 +38,6 @@ type Holding struct {
 	Held bool
 	// Chosen is the offset of a challenge, at which the member is expected in place of Low; 0: none.
 	Chosen int64
-	// Ended says that the member has given the lane up, before its first fetch was judged.
-	Ended bool
 
 	Reading // result, but for GrantedAt
 	// Own is a result: the member itself is among the readers, with a Fetch version of at most Version.

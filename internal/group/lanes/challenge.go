@@ -7,11 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/internal/cluster/version"
-	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/group/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -41,9 +38,11 @@ import (
 //   - The hold stays until the owner has been sent an assignment without the partition. A new leader finds the hold, and sees to that.
 //   - While the hold stands, no commit lowers the partition's offset.
 //
-// In three cases no other offset is safe, and the real commit is told: the log has no room below it, a daemon is gone and may still serve
-// fetches, or a daemon runs a release that does not know the hold. That weaker test misses a sink whose offsets agree, so its pass counts
-// for one split only. A partition without a commit has no offset to compare, and a park cannot wait, so neither is challenged.
+// In two cases no other offset is safe, and the real commit is told: the log has no room below it, or a daemon stays away and may still
+// serve fetches. That weaker test misses a sink whose offsets agree, so its pass counts for one split only. A partition without a commit has no
+// offset to compare, and a park cannot wait, so neither is challenged.
+//
+// challenge_offset.go chooses, tells and holds the offset, and challenge_moves.go grants and revokes the partition.
 
 const (
 	// challengeDepth is how far the chosen offset lies below the commit. A sink passes by chance if it is exactly that far behind, which
@@ -51,6 +50,8 @@ const (
 	challengeDepth = 251
 	// challengePatience is how long a challenge may go on in doubt. It is also the first pause before another.
 	challengePatience = 30 * time.Second
+	// fetchPatience is how long the weaker test waits for a fetch that can be attributed. It then passes, since no retry would do better.
+	fetchPatience = 3 * time.Second
 )
 
 // challengePhase is the state of a [challenge].
@@ -69,9 +70,10 @@ const (
 
 // challenge is the state of one partition, from its release for a split until that is made or called off.
 type challenge struct {
-	phase challengePhase
-	owner *Member
-	since time.Duration // when nothing was in doubt for the last time
+	phase  challengePhase
+	owner  *Member
+	client image.Client  // the owner's at the beginning, for which the holds are
+	since  time.Duration // when nothing was in doubt for the last time
 
 	commit    int64
 	chosen    int64  // the offset that OffsetFetch returns in place of commit; 0: it returns the real one
@@ -100,10 +102,10 @@ func (c *challenge) misled() bool { return c.asked && c.chosen > 0 }
 func (pl *Planner) inheritChallenges() {
 	pl.challenges.running = make(map[layout.Key]*challenge)
 	for _, pi := range pl.group.Image.Ranges.Partitions {
-		if h := pl.leader.Durable.LaneTable(pi.Topic).ChallengeOf(pl.group.Name, pi.Partition); h != nil {
+		if h := pl.leader.Durable.LaneTable(pi.Topic).ChallengeOf(pl.group.Name, pi.Partition); h != nil && len(h.Clients) > 0 {
 			pl.challenges.noteTopic(pi.Topic)
 			if !plant.ChallengeForgotten {
-				pl.challenges.running[layout.KeyOf(pi)] = &challenge{phase: abandoned, chosen: h.Offset, asked: true}
+				pl.challenges.running[layout.KeyOf(pi)] = &challenge{phase: abandoned, client: image.Client(h.Clients[0]), chosen: h.Offset, asked: true}
 			}
 		}
 	}
@@ -160,7 +162,7 @@ func (pl *Planner) reconcileChallenges() {
 			continue
 		}
 		if owner := pl.candidateOf(key); owner != nil {
-			c := &challenge{phase: asking, owner: owner, since: pl.leader.Now, cleared: owner.Cooperative}
+			c := &challenge{phase: asking, owner: owner, client: owner.Client, since: pl.leader.Now, cleared: owner.Cooperative}
 			if !c.cleared && (pl.challenges.doubts > 0 || pl.mayKeepPosition(owner, pi)) {
 				c.phase = clearing
 			}
@@ -198,7 +200,7 @@ func (c *challenge) step(pl *Planner, pi *image.PartitionImage) bool {
 	}
 	// An eager member gives up everything when it rejoins, but may keep its position if the next assignment has the partition again.
 	lostPosition := !holds && (c.owner.Cooperative || c.owner.SyncedAt != *c.releasedAfter)
-	if !pl.mayChallenge(key) || pl.candidateOf(key) == nil || !slices.Contains(pl.copartitions[key].topicSet.members, c.owner) {
+	if c.owner.Client != c.client || !pl.mayChallenge(key) || pl.candidateOf(key) == nil || !slices.Contains(pl.copartitions[key].topicSet.members, c.owner) {
 		c.phase = abandoned
 	}
 	if c.phase == clearing && lostPosition {
@@ -221,46 +223,6 @@ func (pl *Planner) firstTargetOf(key layout.Key) *Member {
 	return nil
 }
 
-// prepare chooses the offset, and follows its holds to all daemons.
-func (c *challenge) prepare(pl *Planner, pi *image.PartitionImage) {
-	key := layout.KeyOf(pi)
-	if commit := pi.Frontier.LowWatermark().Offset; c.heldFrom == 0 || commit != c.commit { // a transaction may end after the release
-		c.commit, c.chosen = commit, pl.chooseOffset(key, commit)
-		c.heldFrom, c.confirmed = 0, false
-	}
-	t := pl.lanes.Tables.Of(key.Topic)
-	if c.heldFrom == 0 && t.KeepsHold(pl.group.Name, func(h lane.Hold) bool {
-		return h.Partition == key.Partition && h.IsWhole() && h.Offset == c.chosen && h.IsChallenge() == (c.chosen > 0)
-	}) {
-		c.heldFrom = t.Table().Sequence
-	}
-	if c.confirmed || c.heldFrom == 0 || t.AppliedByAll == nil || t.AppliedByAll.Sequence < c.heldFrom {
-		return
-	}
-	if t.Spread == event.SpreadToLiving {
-		c.chosen = 0
-	}
-	c.confirmed = c.chosen == 0 || t.Spread == event.SpreadToAll
-}
-
-// chooseOffset returns 0 if only the real commit may be told. It avoids the log start, where an application may seek by itself, and the
-// offset of another group's challenge, whose answer would look the same.
-func (pl *Planner) chooseOffset(key layout.Key, commit int64) int64 {
-	start := pl.host.Log(key).Start
-	chosen := max(commit-challengeDepth, start+1)
-	for table := pl.leader.Durable.LaneTable(key.Topic); table != nil && slices.ContainsFunc(table.Holds, func(h lane.Hold) bool {
-		return h.IsChallenge() && h.Group != pl.group.Name && h.Partition == key.Partition && h.Offset == chosen
-	}); {
-		chosen++
-	}
-	// With --no-merge the member may answer at the commit, where it cannot be told from a neighbour however often it is asked.
-	hopeless := pl.mode == lane.NoMerge && pl.challenges.doubts > 0
-	if start < 0 || chosen >= commit || hopeless || !pl.leader.Config.Reached(version.V2) || plant.ChallengeAtCommit {
-		return 0
-	}
-	return chosen
-}
-
 // judge takes the owner's answer, if there is one.
 func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 	key, now := layout.KeyOf(pi), pl.leader.Now
@@ -268,6 +230,7 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 	if answer == observe.AtChosen && !c.misled() { // the owner cannot know that offset yet
 		answer = observe.Unclear
 	}
+	mayBeginAtCommit := pl.mode == lane.NoMerge || c.chosen == 0 && c.asked
 	switch {
 	case !holds && !c.confirmed:
 		if now >= c.since+challengePatience {
@@ -281,9 +244,8 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 		c.phase = passed
 		pl.watchdog.memory.SetResumed(pl.watchdog.memory.KeptFor(lane.CauseFirstFetch) == nil)
 		pl.watchdog.storeMemory()
-	case answer == observe.AtCommit && pl.mode == lane.NoMerge,
-		c.chosen == 0 && c.asked && (answer == observe.AtCommit || answer == observe.Unclear && now >= c.since+observe.FetchPatience),
-		c.chosen == 0 && pl.mode == lane.NoMerge && answer == observe.Unclear && now >= c.since+observe.FetchPatience:
+	case answer == observe.AtCommit && mayBeginAtCommit,
+		answer == observe.Unclear && mayBeginAtCommit && c.chosen == 0 && now >= c.since+fetchPatience:
 		c.phase = passed
 	case c.chosen > 0 && (pl.host.Log(key).Start > c.chosen || pi.Frontier.LowWatermark().Offset <= c.chosen):
 		c.giveUp(pl, key, "the log has lost the offset that its member was to fetch")
@@ -323,13 +285,20 @@ func (c *challenge) evidence(key layout.Key, offset int64) string {
 	return text + ", not at the committed offset " + strconv.FormatInt(c.commit, 10)
 }
 
-// awaitsRetry reports whether a partition stays whole because a challenge has ended in doubt, and notes that.
-func (pl *Planner) awaitsRetry(key layout.Key) bool {
-	if pl.leader.Now >= pl.challenges.retryAt || !pl.needsChallenge(key) {
+// postponesChallenge reports whether a partition stays whole because its challenge has to wait, and notes why.
+func (pl *Planner) postponesChallenge(key layout.Key) bool {
+	switch {
+	case !pl.needsChallenge(key):
+		return false
+	case !pl.leader.Config.Reached(version.V2): // an older daemon would misread the hold, and has no fence
+		pl.note("the first split waits until all daemons of the cluster have started with a release after v0.5.0")
+		pl.replanBy(pl.leader.Now + layout.LookupInterval)
+	case pl.leader.Now < pl.challenges.retryAt:
+		pl.note(pl.challenges.doubt)
+		pl.replanBy(pl.challenges.retryAt)
+	default:
 		return false
 	}
-	pl.note(pl.challenges.doubt)
-	pl.replanBy(pl.challenges.retryAt)
 	return true
 }
 
@@ -343,145 +312,4 @@ func (pl *Planner) challengesDue() bool {
 		}
 	}
 	return false
-}
-
-// Challenge puts the chosen offsets into the response to an owner's OffsetFetch. A classic member's request has no member id, so it is
-// known by its client id and host. pl may be nil.
-func (pl *Planner) Challenge(client image.Client, memberID *string, topics []event.FetchedTopic) {
-	if pl == nil || len(pl.challenges.running) == 0 {
-		return
-	}
-	for _, t := range topics {
-		for i := range t.Partitions {
-			p, key := &t.Partitions[i], layout.NewKey(t.Topic, t.ID, t.Partitions[i].Partition)
-			c := pl.challenges.running[key]
-			if c == nil || c.phase != asking || !c.confirmed || p.Code != image.None || p.Offset < c.chosen || !pl.host.HoldsWhole(c.owner, key) ||
-				pl.lanes.Client(client) != pl.lanes.Client(c.owner.Client) || memberID != nil && *memberID != "" && *memberID != c.owner.ID {
-				continue
-			}
-			c.asked = true
-			if c.chosen > 0 { // the metadata may list finished records by their distance from the real offset
-				p.Offset, p.LeaderEpoch = c.chosen, keyrange.NoLeaderEpoch
-				p.Metadata = ""
-			}
-		}
-	}
-}
-
-// DropsCommit reports whether a challenge keeps an offset of a whole partition from being stored. Besides a lower one, that is any of a
-// member that was told the chosen offset: it may have reset to the log end. With --no-merge it may rightly have gone on from its own offset.
-// pl may be nil.
-func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, offset int64) bool {
-	if pi == nil || g.Leader.Durable.LaneTable(pi.Topic).ChallengeOf(g.Name, pi.Partition) == nil || plant.ChallengeStored {
-		return false
-	}
-	if offset < pi.Frontier.LowWatermark().Offset {
-		return true
-	}
-	return pl != nil && pl.mode != lane.NoMerge && pl.challenges.running[layout.KeyOf(pi)] != nil && pl.challenges.running[layout.KeyOf(pi)].misled()
-}
-
-// addHolds asks for the hold of all records, which must not stop another group, and for that of the chosen offset, which may. c may be nil.
-func (c *challenge) addHolds(pl *Planner, n *kind.LaneNeeds, key layout.Key) {
-	if c == nil {
-		return
-	}
-	n.Holds = append(n.Holds, lane.Hold{
-		Group: pl.group.Name, Partition: key.Partition, Ranges: []keyrange.Range{keyrange.Whole()}, Until: holdEnd(pl.leader.Wall),
-		Clients: []lane.Client{pl.lanes.Client(c.owner.Client)},
-	})
-	if c.chosen > 0 {
-		n.SharedHolds = append(n.SharedHolds, lane.Challenge(pl.group.Name, key.Partition, c.chosen, c.owner.Client.ID))
-		n.Confirms = n.Confirms || c.phase == asking && !c.confirmed
-	}
-}
-
-// provideStrayHolds keeps and lifts the holds of challenges in the topics that the target no longer divides, since these never expire.
-func (pl *Planner) provideStrayHolds() {
-	pl.challenges.topics = slices.DeleteFunc(pl.challenges.topics, func(topic string) bool {
-		keys := slices.DeleteFunc(layout.SortedKeys(pl.challenges.running), func(key layout.Key) bool { return key.Topic != topic })
-		t := pl.lanes.Tables.Of(topic)
-		if len(keys) == 0 && !t.MayHaveChallenge(pl.group.Name) {
-			return true
-		}
-		if !slices.ContainsFunc(pl.topicSets, func(ts *topicSet) bool { return slices.Contains(ts.topics, pl.leader.Durable.Topic(topic)) }) {
-			needs := new(kind.LaneNeeds)
-			for _, key := range keys {
-				pl.challenges.running[key].addHolds(pl, needs, key)
-			}
-			t.Provide(pl.group.Name, needs)
-		}
-		return false
-	})
-}
-
-// Challenges reports whether a challenge keeps records from a member. pl may be nil.
-func (pl *Planner) Challenges(mb *Member) bool {
-	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb })
-}
-
-// MustLosePosition reports whether a member is to be sent its assignment at once, because that lacks a challenged partition. pl may be nil.
-func (pl *Planner) MustLosePosition(mb *Member) bool {
-	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb && (c.phase == clearing || c.phase == abandoned) })
-}
-
-func (pl *Planner) hasChallenge(match func(*challenge) bool) bool {
-	if pl == nil {
-		return false
-	}
-	for _, c := range pl.challenges.running { // the order is not seen
-		if match(c) {
-			return true
-		}
-	}
-	return false
-}
-
-// awaitsPass reports whether a challenge of a partition has yet to allow its split.
-func (pl *Planner) awaitsPass(key layout.Key) bool {
-	if c := pl.challenges.running[key]; c != nil && c.phase != abandoned {
-		return c.phase != passed
-	}
-	return pl.needsChallenge(key) && pl.candidateOf(key) != nil
-}
-
-// eachChallengeMove is [Planner.EachMove] for a whole partition that a challenge keeps from its target, which it reports.
-func (pl *Planner) eachChallengeMove(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, m *Moves) (kept bool) {
-	if pi.Lanes != nil {
-		return false
-	}
-	c, free := pl.challenges.running[key], pi.Owners.Len() == 0
-	maySplit := len(pieces) > 1 && pl.copartitions[key] != nil && !slices.ContainsFunc(pl.copartitions[key].keys, pl.awaitsPass)
-	if c == nil && !free || maySplit && free {
-		return false
-	}
-	t := pl.lanes.Tables.Of(key.Topic)
-	for _, p := range pieces {
-		mb := pl.host.Owner(p.Worker)
-		if mb == nil || !mb.Plain {
-			continue
-		}
-		// The next owners read Metadata meanwhile, and then wait in a SyncGroup, so that their lanes cost them no further heartbeat.
-		if number, spread := pl.spreadNumber(t, mb, key, p.Range); spread && mb.Profile == nil && number >= mb.sees[key.ID] &&
-			mb.staleUntil(t, number) == 0 && !pl.Challenges(mb) {
-			m.Refresh(mb)
-		} else {
-			m.Awaits(mb)
-		}
-	}
-	switch {
-	case c == nil:
-	case !free:
-		m.Holds(c.owner)
-		if d := pi.DrainAt(0); c.phase != asking && (d == nil || d.Returning) {
-			m.Revoke(c.owner, c.owner.Workers[0].Number, keyrange.Whole(), -1)
-		}
-	case c.phase == clearing || c.phase == abandoned:
-		m.Refresh(c.owner) // it rejoins after its assignment without the partition
-	case c.phase == asking && c.confirmed && !pl.host.AwaitsTransaction(key, keyrange.Whole()):
-		m.Grant(c.owner, c.owner.Workers[0].Number, keyrange.Whole())
-	default:
-		m.Awaits(c.owner)
-	}
-	return true
 }

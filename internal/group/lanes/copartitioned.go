@@ -86,7 +86,7 @@ func (pl *Planner) awaitsFirstLookups(ts *topicSet) bool {
 		denied, known := pl.watcher.denied[topicKey{t.Name, t.ID}]
 		for n := int32(0); known && !denied && pl.leader.Config.Lanes.Inspects && n < t.Partitions; n++ {
 			key := layout.NewKey(t.Name, t.ID, n)
-			known = pl.hasLanes(key) || pl.watcher.watchAt(key) != nil && pl.watcher.watchAt(key).checked
+			known = pl.hasLanes(key) || pl.watcher.watchAt(key) != nil && len(pl.watcher.watchAt(key).ends) > 0
 		}
 		if !known {
 			pl.replanBy(pl.since + firstLookupsWithin)

@@ -11,8 +11,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
-// Findings are the one way in which the daemon's knowledge of an application limits its lanes. Each target collects them anew, so a source
-// whose facts have changed must call [Host.Replan].
+// Findings are the one way in which the daemon's knowledge of an application limits its lanes. They have three outcomes:
+//
+//   - Refuse before a split: a failed challenge (challenge.go), or members or records that are unfit (split_check.go, metadata.go).
+//   - Undo a skip that the fence has stopped (skip.go).
+//   - Report a stall after a split or a merge (watchdog.go, watchdog_merged.go). The lanes then move or merge, if that repeats nothing.
+//
+// Each target collects them anew, so a source whose facts have changed must call [Host.Replan].
 
 // find adds a finding to those of the target that is being computed, and logs it unless the last target had it too.
 func (wd *Watchdog) find(f lane.Finding) {

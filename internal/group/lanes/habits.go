@@ -43,7 +43,8 @@ func (pl *Planner) rememberHabits() {
 	pl.watchdog.storeMemory()
 }
 
-// refuse keeps the cut of all partitions as it is, because a member has not begun at the offset from OffsetFetch.
+// refuse keeps the cut of all partitions as it is, because a member has not begun at the offset from OffsetFetch. Before a split
+// that is a refusal; in a lane, whose fence stops only skips, it is a warning.
 func (pl *Planner) refuse(kind lane.FindingKind, evidence string) {
 	pl.suspects = suspects{}
 	pl.watchdog.memory.SetResumed(false)

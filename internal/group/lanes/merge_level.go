@@ -213,10 +213,7 @@ func (mg *merger) laggardsOf(m *merge) (laggards []laggard) {
 func (mg *merger) mayBeLevel(m *merge) bool {
 	v := m.level
 	delay := min(firstTryDelay<<min(v.failures, 8), maxMergeDelay)
-	switch {
-	case mg.group.Observed.AwaitsVerdict(mg.leader.Now): // the commits after a skip look level
-		return false
-	case v.behind == 0:
+	if v.behind == 0 {
 		return v.failures == 0 || mg.leader.Now >= v.failedAt+delay/8
 	}
 	if !v.attempts.shared { // a neighbour cannot wait for rare commits

@@ -44,7 +44,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 	t, withdrawn := pl.lanes.Tables.Of(key.Topic), pl.merger.withdrawn(key)
 	grantable := !withdrawn && pl.host.LogVerified(key, pi)
 	ready := grantable // no lane is revoked before its successors can be granted
-	grantable = grantable && !pl.watcher.awaitsClaims(key, pi) && !pl.openings[key].awaitsHolds(pl, key)
+	grantable = grantable && !pl.watcher.awaitsClaims(key, pi)
 	settled = len(pi.Drains) == 0
 	if cp := pl.copartitions[key]; cp.awaitsHolder() {
 		ready, settled = false, false

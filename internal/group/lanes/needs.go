@@ -96,7 +96,6 @@ func (pl *Planner) appendLanes(all []lane.Lane, cp *copartitioned, partition int
 func (pl *Planner) addHolds(n *kind.LaneNeeds, key layout.Key, scoped []lane.Client) {
 	pl.challenges.running[key].addHolds(pl, n, key)
 	n.Holds = append(n.Holds, pl.deliveryHolds(key, scoped)...)
-	n.Holds = append(n.Holds, pl.openings[key].holds(pl, key, scoped)...)
 	if m := pl.merger.merges[key]; m != nil && m.holdUntil > pl.leader.Wall {
 		if offset, held := m.holds[key]; held && pl.hasLanes(key) {
 			hold := lane.Hold{

@@ -197,7 +197,7 @@ func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 	case pl.group.Image.Uncommitted(pi) && pl.silent && pl.leader.Config.Lanes.Inspects && !pl.lanes.Options(pl.group.Name).Force:
 		// No challenge is possible without a commit, so this is the only sign that a lane's next owner would go on from one.
 		pl.noteWait(key.String() + " stays whole until a member has asked for its committed offset with OffsetFetch")
-	case pl.awaitsRetry(key):
+	case pl.postponesChallenge(key):
 	case w != nil && w.claim.state == claimDoubted:
 		pl.note(key.String() + " stays whole until its member has committed again: the log does not have the committed offset under its leader epoch")
 	default:

@@ -31,9 +31,7 @@ type Planner struct {
 
 	challenges challenges
 	suspects   suspects
-	openings   map[layout.Key]*opening
 	hurriedAt  time.Duration // when a challenge last asked for a round
-	seeksToEnd bool          // a member has begun a whole partition at the log end, so it skips on Kafka too
 
 	postponed bool          // the target of a co-partitioned set is not its pieces yet
 	replanAt  time.Duration // when the target expires; 0: never
@@ -45,7 +43,7 @@ type Planner struct {
 // NewPlanner begins with the stored findings of a range group.
 func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
 	c := &common{group: g, leader: g.Leader, lanes: g.LaneState, host: host, doubts: doubts, remembered: make(map[layout.Key][]lane.Piece)}
-	pl := &Planner{common: c, openings: make(map[layout.Key]*opening), tickAt: g.Leader.Now, since: g.Leader.Now}
+	pl := &Planner{common: c, tickAt: g.Leader.Now, since: g.Leader.Now}
 	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool)}
 	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
 	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
@@ -82,7 +80,6 @@ func (pl *Planner) BeginReconcile() {
 	pl.watchLanes()
 	pl.watchdog.undoSkips()
 	pl.reconcileChallenges()
-	pl.reconcileOpenings()
 	pl.merger.reconcileMerges()
 	pl.settled = !pl.postponed
 }

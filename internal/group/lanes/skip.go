@@ -34,8 +34,6 @@ func (pl *Planner) TakeBreach() {
 	pl.watchdog.storeMemory()
 }
 
-func (pl *Planner) takeSkips() { pl.group.Observed.TakeSkips() }
-
 func (pl *Planner) breachText(b *mark.Breach) string {
 	place, verb := &b.Reader.Place, " fetched"
 	if b.ByCommit {

@@ -1,7 +1,6 @@
 package lanes
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -13,19 +12,8 @@ import (
 
 // This file checks whether a partition is safe to split, by the facts of package observe and the format of the log.
 
-const (
-	// hurryFor is how long a split that awaits facts asks for extra rounds.
-	hurryFor = time.Second
-	// refusedPatience is how long a lane waits at a refused batch for the other lanes, so that the merge repeats nothing.
-	refusedPatience = 30 * time.Second
-)
-
-// splitCheck is the part of a [watch] that can keep its partition whole.
-type splitCheck struct {
-	wantedAt time.Duration // when the split began to await facts; 0: not yet
-	checked  bool          // it awaits none; this stays, since members rejoin for the split itself
-	refusal  *refusal
-}
+// refusedPatience is how long a lane waits at a refused batch for the other lanes, so that the merge repeats nothing.
+const refusedPatience = 30 * time.Second
 
 // refusal is a batch in the backlog that cannot be divided.
 type refusal struct {
@@ -56,15 +44,10 @@ func (pl *Planner) Interest() observe.Interest {
 // Inspected takes the result of an inspection, and reports whether the group has to plan again.
 func (pl *Planner) Inspected() (news bool) {
 	news = pl.ReviewFacts()
-	for _, w := range pl.watcher.watches { // the order is not seen
-		if !w.checked && w.wantedAt > 0 && pl.leader.Now < w.wantedAt+hurryFor {
-			pl.leader.Effects.Lanes.BacklogsDue = true
-		}
-	}
 	if pl.group.Observed.ExpectsFirstFetch(pl.leader.Now) {
 		pl.leader.Effects.Lanes.BacklogsDue = true
 	}
-	return news || pl.openingsDue() || pl.challengesDue()
+	return news || pl.challengesDue()
 }
 
 // ReviewFacts reports whether the facts about the members call for a new target. pl may be nil.
@@ -73,35 +56,13 @@ func (pl *Planner) ReviewFacts() (news bool) {
 		return false
 	}
 	before := pl.host.Replans()
-	pl.takeSkips()
 	pl.rememberHabits()
-	news = pl.watcher.endSplitChecks() || !slices.Equal(pl.observed, pl.group.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
+	news = !slices.Equal(pl.observed, pl.group.Observed.Findings()) || !slices.Equal(pl.oldFetchers, pl.findOldFetchers()) ||
 		pl.silent != pl.group.Observed.IsSilent() || pl.host.Replans() != before
 	if news {
 		pl.host.Replan()
 	}
 	return news
-}
-
-// endSplitChecks ends the wait of all partitions at once, so that joined ones are split together. It reports whether it has.
-func (ws *Watcher) endSplitChecks() bool {
-	var waiting []*watch
-	var until time.Duration
-	for key, w := range ws.watches { // the order is not seen
-		if w.checked || ws.hasLanes(key) {
-			continue
-		}
-		w.wantedAt = cmp.Or(w.wantedAt, ws.leader.Now)
-		waiting = append(waiting, w)
-		if w.wantedAt+observe.FetchPatience > until && ws.group.Observed.AwaitsFetch(key.Topic) {
-			until = w.wantedAt + observe.FetchPatience
-		}
-	}
-	ended := ws.leader.Now >= until || ws.lanes.Options(ws.group.Name).Force
-	for _, w := range waiting {
-		w.checked = ended
-	}
-	return ended && len(waiting) > 0
 }
 
 // findObserved is a source of [Planner.collectFindings].
@@ -175,7 +136,7 @@ func (ws *Watcher) isSafeToSplit(ts *topicSet, key layout.Key) bool {
 		return false
 	case !ws.leader.Config.Lanes.Inspects || ws.hasLanes(key):
 		return true
-	case w == nil || !w.checked || len(w.ends) == 0:
+	case w == nil || len(w.ends) == 0:
 		return false
 	case ws.group.Observed.Unguarded():
 		return true

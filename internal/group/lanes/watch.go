@@ -35,7 +35,7 @@ type watch struct {
 	advanced map[keyrange.Range]advance
 	claim    claim
 	service  kafkaService
-	splitCheck
+	refusal  *refusal // keeps the partition whole; nil: none
 	trails   map[keyrange.Range]metadataTrail
 	retrying bool // see [Watcher.takeRetries]
 	// As of the last result: the partition had no commit, and besides that no record for the group.

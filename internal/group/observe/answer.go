@@ -91,6 +91,6 @@ const hurryAfterGrant = 2 * time.Second
 // ExpectsFirstFetch reports whether a recent grant has yet to be judged on which a split depends.
 func (g *Group) ExpectsFirstFetch(now time.Duration) bool {
 	return now-g.changedAt < hurryAfterGrant && slices.ContainsFunc(g.held, func(h *holding) bool {
-		return !h.judged && now-h.GrantedAt < hurryAfterGrant && (h.withheld || h.chosen > 0 || g.isNewLane(h))
+		return !h.judged && now-h.GrantedAt < hurryAfterGrant && (h.withheld || h.chosen > 0)
 	})
 }

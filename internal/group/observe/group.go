@@ -36,7 +36,10 @@ type Group struct {
 	unguarded        bool
 	resumes          resumption
 	changedAt        time.Duration // the last join or grant
-	firstFetches
+
+	after      *bool    // whether the latest member that began as expected did so after the committed offset; nil: none has
+	laneStray  string   // the evidence of the latest lane that was begun below its committed offset
+	wholeStray *holding // the latest whole partition that was not begun at its committed offset
 }
 
 type member struct {
@@ -73,9 +76,7 @@ type holding struct {
 	kept     bool // the member was also its last owner, and may have kept its position
 	judged   bool
 	told     bool // the member has got its offset from OffsetFetch
-	doubtful bool // an inspection could not judge it, although the member may have fetched
 	withheld bool // it is a whole partition that was granted under a hold
-	skipped  bool // its first fetch has passed records
 	// The lowest and the highest of the committed offset at the grant and those that OffsetFetch has returned since.
 	low  keyrange.Position
 	high int64
@@ -250,8 +251,7 @@ func (g *Group) follow(st *image.State, im *image.Group, t timing, now time.Dura
 	}
 	g.sequence = im.Sequence
 	members := g.followMembers(im, now)
-	former := g.held
-	g.held = make([]*holding, 0, len(former))
+	g.held = make([]*holding, 0, len(g.held))
 	st.EachHeld(im, func(i int, topic string, _, number int32) {
 		if im.IsWorker(i) {
 			return
@@ -280,7 +280,6 @@ func (g *Group) follow(st *image.State, im *image.Group, t timing, now time.Dura
 		h.sequence = im.Sequence
 		g.held = append(g.held, h)
 	})
-	g.followLanes(im, former, first || t != timely)
 	if len(g.holdings) == len(g.held) {
 		return
 	}

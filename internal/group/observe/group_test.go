@@ -81,7 +81,7 @@ func TestLanesEnabledInARebalanceDoNotBlameAMemberForItsPredecessor(t *testing.T
 	g.Changed(st, stable, true, grant)
 	in := g.Inspect(st, stable, inspection)
 	in.Holdings[0].FirstKnown = inspection-in.Holdings[0].Age <= lastFetch
-	g.Take(&in, inspection)
+	g.Take(&in)
 	require.Empty(t, g.Findings())
 
 	// An assignment from before that rebalance may have been kept, and so its grant was not seen.

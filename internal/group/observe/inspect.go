@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
@@ -40,7 +41,7 @@ func (g *Group) Due(interest Interest, now time.Duration) bool {
 	switch {
 	case g.askedAt > g.foundAt && waited < resultTimeout, g.inspected && waited == 0:
 		return false
-	case len(g.ended) > 0, recent && slices.ContainsFunc(g.held, func(h *holding) bool { return !h.judged }):
+	case recent && slices.ContainsFunc(g.held, func(h *holding) bool { return !h.judged }):
 		return true
 	case interest == Unsplit:
 		return false
@@ -67,8 +68,8 @@ func (g *Group) Inspect(st *image.State, im *image.Group, now time.Duration) eve
 	g.follow(st, im, late, now)
 	g.askedAt = now
 	in := event.Inspection{Group: im.Name, AskedAt: now}
-	in.Holdings = slices.Grow(in.Holdings, len(g.ended)+len(g.held))
-	for _, h := range slices.Concat(g.ended, g.held) {
+	in.Holdings = slices.Grow(in.Holdings, len(g.held))
+	for _, h := range g.held {
 		if h.id == (image.TopicID{}) {
 			h.id = st.PresentID(h.topic, h.id)
 		}
@@ -76,7 +77,7 @@ func (g *Group) Inspect(st *image.State, im *image.Group, now time.Duration) eve
 			Client: h.member.client, Topic: h.topic, ID: st.PresentID(h.topic, image.TopicID{}), Partition: h.partition, Range: h.slots, Number: h.number,
 			Age: now - h.GrantedAt, Low: h.low, Committed: h.committed(st, im).Offset, GrantedAt: h.GrantedAt,
 			High: h.high + 1, // some clients commit the offset of their last record
-			Held: h.withheld && h.isHeldWhole(st), Chosen: h.chosen, Ended: h.sequence != g.sequence,
+			Held: h.withheld && h.isHeldWhole(st), Chosen: h.chosen,
 		}
 		if h.timing != timely {
 			q.Age += lookBack
@@ -99,18 +100,17 @@ func (g *Group) Inspect(st *image.State, im *image.Group, now time.Duration) eve
 }
 
 // Take takes the result of [Group.Inspect], and reports whether a member's permissions have changed.
-func (g *Group) Take(in *event.Inspection, now time.Duration) (accessChanged bool) {
+func (g *Group) Take(in *event.Inspection) (accessChanged bool) {
 	if in.AskedAt < g.foundAt || in.AskedAt > g.askedAt {
 		return false
 	}
 	for i := range in.Holdings {
 		found := &in.Holdings[i]
-		if h := g.grantOf(found); h != nil {
+		if h := g.holdings[part{found.Topic, found.Partition, found.Range}]; h != nil && h.GrantedAt == found.GrantedAt && h.sequence == g.sequence {
 			h.takeAnswer(found, in.Complete)
 			g.takeReading(h, found, in.AskedAt)
 			g.takeStart(h, found)
 			g.judge(h, found, in.Complete)
-			g.closeEnded(h, found, now)
 		}
 	}
 	accessChanged = g.takeAccess(in) || g.unguarded != in.Unguarded
@@ -139,15 +139,32 @@ func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Durat
 // judge compares the first fetch of a grant with the committed offset, once: later the application may seek as it likes.
 func (g *Group) judge(h *holding, found *event.Holding, complete bool) {
 	if h.judged || !found.FirstKnown && (!found.Own || h.chosen > 0) || !complete || found.Gap == event.GapUnknown {
-		h.doubtful = !complete || found.Fetched && found.Gap != event.GapUnknown
 		return
 	}
 	if found.Gap == event.GapRecords && (found.Low != h.low || found.High != h.high+1) {
 		return // OffsetFetch has since returned another offset
 	}
 	h.judged = true
-	g.noteFirstFetch(h, found.Gap == event.GapRecords)
+	if beyond := h.First - h.high; h.FirstKnown && h.low.Offset >= 0 && (!h.kept || h.chosen > 0 && h.told) && (beyond == 1 || h.First == h.low.Offset) {
+		g.after = new(beyond == 1)
+	}
+	switch skips := h.First > h.low.Offset; {
+	case found.Gap != event.GapRecords, h.chosen > 0:
+	case h.slots == keyrange.Whole() && (!skips || !h.kept): // else it may have gone on with records that it had fetched before
+		g.wholeStray = h
+	case !skips: // the fence sees to a skip
+		g.laneStray = h.startText()
+	}
 }
+
+// TakeStray describes a lane that was begun below its committed offset, if one was found since the last call; else it returns "".
+func (g *Group) TakeStray() (evidence string) {
+	evidence, g.laneStray = g.laneStray, ""
+	return evidence
+}
+
+// ResumesAfter reports whether the latest member that began as expected did so one offset after the committed one, and whether any has.
+func (g *Group) ResumesAfter() (after, known bool) { return g.after != nil && *g.after, g.after != nil }
 
 func (g *Group) takeAccess(in *event.Inspection) (changed bool) {
 	if in.Unguarded {
@@ -190,14 +207,6 @@ func (g *Group) MayRead(memberID, topic string) (allowed, known bool) {
 
 // Unguarded reports whether all members count as readers of all topics.
 func (g *Group) Unguarded() bool { return g.unguarded }
-
-// FetchPatience is the longest delay of a first split for a fetch that shows the version of its owner, or where that has begun.
-const FetchPatience = 3 * time.Second
-
-// AwaitsFetch reports whether an owner in a topic has yet to be seen fetching.
-func (g *Group) AwaitsFetch(topic string) bool {
-	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.topic == topic && !h.judged })
-}
 
 // IsSilent reports whether this leader has seen all members join, and none of them send OffsetFetch.
 func (g *Group) IsSilent() bool { return g.inherited == nil && len(g.asked) == 0 }

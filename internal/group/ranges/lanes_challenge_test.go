@@ -325,13 +325,23 @@ func TestNoOffsetIsChosenThatSomeDaemonMayServe(t *testing.T) {
 	w.requireLanesWithoutHarm()
 }
 
+func TestADaemonThatRestartsSparesNoSinkItsChallenge(t *testing.T) {
+	w := newLateWorld(t, false, application{store: map[int32]int64{}})
+	w.observe = func(s *event.Survey) { s.Spread = event.SpreadToLiving }
+	w.setMode(lane.On)
+	w.run(15 * time.Second)
+	w.requireNote("a daemon is down")
+	w.observe = nil
+	w.run(30 * time.Second)
+	w.requireFindings("withheld first_fetch")
+}
+
 func TestTheRealCommitIsToldWhereNoOtherOffsetIsSafe(t *testing.T) {
-	for name, prepare := range map[string]func(*lookWorld, *version.Version){
-		"an old daemon": func(_ *lookWorld, v *version.Version) { *v = version.V1 },
-		"a daemon is gone": func(w *lookWorld, _ *version.Version) {
+	for name, prepare := range map[string]func(*lookWorld){
+		"a daemon is gone": func(w *lookWorld) {
 			w.observe = func(s *event.Survey) { s.Spread = event.SpreadToLiving }
 		},
-		"the commit is at the log start": func(w *lookWorld, _ *version.Version) {
+		"the commit is at the log start": func(w *lookWorld) {
 			w.rate = 0
 			w.run(time.Second)
 			w.logOf("t", 0)[0] = w.committed(0)
@@ -339,9 +349,8 @@ func TestTheRealCommitIsToldWhereNoOtherOffsetIsSafe(t *testing.T) {
 	} {
 		for _, skips := range []int64{0, 20} {
 			t.Run(fmt.Sprint(name, " skips=", skips), func(t *testing.T) {
-				v := version.Current
-				w := newLateWorld(t, false, application{}, func(c *group.Config) { c.ClusterVersion = func() version.Version { return v } })
-				prepare(w, &v)
+				w := newLateWorld(t, false, application{})
+				prepare(w)
 				w.app.seek = func(number int32, told int64) int64 {
 					require.Equal(t, w.committed(number), told)
 					w.rate = 5
@@ -350,7 +359,7 @@ func TestTheRealCommitIsToldWhereNoOtherOffsetIsSafe(t *testing.T) {
 				w.setMode(lane.On)
 				if skips > 0 {
 					w.unordered, w.consumers[0].silent = true, true
-					w.run(15 * time.Second)
+					w.run(45 * time.Second)
 					w.requireFindings("withheld first_fetch")
 					return
 				}
@@ -359,6 +368,19 @@ func TestTheRealCommitIsToldWhereNoOtherOffsetIsSafe(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAFirstSplitWaitsForTheUpgradeOfAllDaemons(t *testing.T) {
+	v := version.V1
+	w := newLateWorld(t, false, application{}, func(c *group.Config) { c.ClusterVersion = func() version.Version { return v } })
+	w.setMode(lane.On)
+	for range 150 {
+		w.run(laneStep)
+		require.False(t, w.isSplit() || w.chosen() > 0)
+	}
+	w.requireNote("all daemons")
+	v = version.V2
+	w.requireLanesWithoutHarm()
 }
 
 func TestAParkNeedsNoChallenge(t *testing.T) {

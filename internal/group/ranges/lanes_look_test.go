@@ -40,7 +40,7 @@ func (w *lookWorld) answerInspection(in *event.Inspection) {
 		allowed[c.id] = !c.app.stranger
 		for i := range in.Holdings {
 			h := &in.Holdings[i]
-			if _, fetched := c.fetchedAt[h.Number]; h.Client != c.client || c.positions == nil || !fetched || w.daemonDown || h.Ended {
+			if _, fetched := c.fetchedAt[h.Number]; h.Client != c.client || c.positions == nil || !fetched || w.daemonDown {
 				continue
 			}
 			h.Fetched, h.Last = true, c.positions[h.Number]

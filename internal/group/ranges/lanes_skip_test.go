@@ -57,7 +57,7 @@ func newSeekingWorld(t *testing.T, cooperative bool) *lookWorld {
 func TestASkipInANewLaneIsUndone(t *testing.T) {
 	found := func(w *lookWorld) { w.runUntil(func() bool { return len(w.describe().Lanes.Findings) > 0 }) }
 	for name, disturb := range map[string]func(*lookWorld){
-		"at once": func(*lookWorld) {},
+		"at once":            func(*lookWorld) {},
 		"across an election": func(w *lookWorld) { found(w); w.Failover(true) },
 	} {
 		for _, cooperative := range []bool{false, true} {

@@ -15,7 +15,7 @@ type Memory struct {
 	Kept      []Kept  // at most MaxKept, beside those about the whole group
 	Merges    []Merge // at most MaxMerges
 	Undos     []Undo  // at most one for each partition
-	// Resumed says that a member has been seen to resume a whole partition at its committed offset.
+	// Resumed says that a member has passed a challenge, or was seen by v0.5.0 to resume a whole partition at its committed offset.
 	Resumed bool
 	// ResumesAfter says that the last member that was seen to begin has done so one offset after the committed one.
 	ResumesAfter bool
