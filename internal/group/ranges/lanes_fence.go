@@ -22,7 +22,7 @@ func (g *Group) eachGrant(yield func(mark.Grant) bool) {
 			grant, owner := mark.Grant{Place: kind.PlaceOf(pi, r)}, pi.SoleOwner(r)
 			if mb := g.workers[owner.Worker]; mb != nil && mb.Plain {
 				grant.Member, grant.Client = mb.ID, g.LaneState.Client(mb.Client)
-				grant.Lease, grant.Unset = owner.Lease, pi.LaneCommit(r).Offset < 0
+				grant.Lease, grant.Unset = owner.Lease, g.Image.Uncommitted(pi) || pi.LaneCommit(r).Offset < 0
 			}
 			if !yield(grant) {
 				return
