@@ -79,7 +79,7 @@ func (c *composer) syncLanes(by map[keyrange.Worker]*syncState, key layout.Key, 
 		},
 		Revoke: func(mb *sharedMember, w keyrange.Worker, r keyrange.Range, until int64) {
 			if st := stateOf(mb); st != nil && (!mb.Plain || mb.Cooperative) { // an eager member releases everything when it rejoins
-				c.drain(st, key, r, w, until)
+				c.drain(st, key, r, w, c.keepTruncation(key, r, until))
 			}
 		},
 		Grant: func(mb *sharedMember, w keyrange.Worker, r keyrange.Range) {
@@ -114,6 +114,21 @@ func (c *composer) syncLanes(by map[keyrange.Worker]*syncState, key layout.Key, 
 	}
 	moves.Workers = func(ready bool) { c.g.eachWorkerMove(key, pi, pieces, ready, &moves) }
 	c.g.lanes.EachMove(key, pi, pieces, &moves)
+}
+
+// keepTruncation returns the offset for the drain of a lane. The same record may already drain it for a truncation, whose offset keeps the
+// commits of the lost log from being stored, and a later change would replace that.
+func (c *composer) keepTruncation(key layout.Key, r keyrange.Range, until int64) int64 {
+	if !slices.Contains(c.fl.lowered, key) {
+		return until
+	}
+	for i := range c.r.Changes {
+		ch := &c.r.Changes[i]
+		if ch.Kind == image.ChangeDrain && ch.Until >= 0 && ch.Range == r && layout.NewKey(ch.Topic, ch.ID, ch.Partition) == key {
+			return ch.Until
+		}
+	}
+	return until
 }
 
 // concernsAny reports whether a member that syncs holds a part of a partition, or is to.
