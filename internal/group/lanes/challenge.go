@@ -58,7 +58,7 @@ const (
 //
 //	clearing → asking → passed
 //	asking → clearing, once, if an eager owner may have kept its position
-//	any → abandoned
+//	any → abandoned → lifting
 type challengePhase uint8
 
 const (
@@ -66,6 +66,7 @@ const (
 	asking                          // it gets the partition back, and its first fetch is awaited
 	passed                          // it gives the partition up for the lanes
 	abandoned                       // it has to lose its position at the chosen offset before anything else
+	lifting                         // nobody gets the partition until the hold is gone, which a new leader would take for a running challenge
 )
 
 // challenge is the state of one partition, from its release for a split until that is made or called off.
@@ -152,7 +153,13 @@ func (pl *Planner) candidateOf(key layout.Key) *Member {
 func (pl *Planner) reconcileChallenges() {
 	running := pl.challenges.running
 	for _, key := range layout.SortedKeys(running) {
-		if pi := pl.partitionOf(key); pi == nil || pi.Lanes != nil || !running[key].step(pl, pi) {
+		switch pi, c := pl.partitionOf(key), running[key]; {
+		case pi == nil || pi.Lanes != nil:
+			delete(running, key)
+		case c.phase != lifting && c.step(pl, pi):
+		case pi.Owners.Len() == 0 && pl.leader.Durable.LaneTable(key.Topic).ChallengeOf(pl.group.Name, key.Partition) != nil:
+			*c = challenge{phase: lifting}
+		default:
 			delete(running, key)
 		}
 	}
@@ -202,6 +209,9 @@ func (c *challenge) step(pl *Planner, pi *image.PartitionImage) bool {
 	lostPosition := !holds && (c.owner.Cooperative || c.owner.SyncedAt != *c.releasedAfter)
 	if c.owner.Client != c.client || !pl.mayChallenge(key) || pl.candidateOf(key) == nil || !slices.Contains(pl.copartitions[key].topicSet.members, c.owner) {
 		c.phase = abandoned
+	}
+	if !holds && pi.Owners.Len() > 0 { // a grant to a worker was on its way when the challenge began
+		return false
 	}
 	if c.phase == clearing && lostPosition {
 		c.phase, c.since = asking, pl.leader.Now

@@ -16,6 +16,9 @@ func (pl *Planner) Challenges(mb *Member) bool {
 	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb })
 }
 
+// IsChallenged reports whether a partition has a challenge. Its member may be none of those that the target gives the lanes.
+func (pl *Planner) IsChallenged(key layout.Key) bool { return pl.challenges.running[key] != nil }
+
 // MustLosePosition reports whether a member is to be sent its assignment at once, because that lacks a challenged partition. pl may be nil.
 func (pl *Planner) MustLosePosition(mb *Member) bool {
 	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb && (c.phase == clearing || c.phase == abandoned) })
@@ -35,7 +38,7 @@ func (pl *Planner) hasChallenge(match func(*challenge) bool) bool {
 
 // awaitsPass reports whether a challenge of a partition has yet to allow its split.
 func (pl *Planner) awaitsPass(key layout.Key) bool {
-	if c := pl.challenges.running[key]; c != nil && c.phase != abandoned {
+	if c := pl.challenges.running[key]; c != nil && c.phase < abandoned {
 		return c.phase != passed
 	}
 	if !pl.needsChallenge(key) || pl.candidateOf(key) == nil {
@@ -70,7 +73,7 @@ func (pl *Planner) eachChallengeMove(key layout.Key, pi *image.PartitionImage, p
 		}
 	}
 	switch {
-	case c == nil:
+	case c == nil, c.phase == lifting:
 	case !free:
 		m.Holds(c.owner)
 		if d := pi.DrainAt(0); c.phase != asking && (d == nil || d.Returning) {

@@ -97,7 +97,7 @@ func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, offset in
 
 // addHolds asks for the hold of all records, which must not stop another group, and for that of the chosen offset, which may. c may be nil.
 func (c *challenge) addHolds(pl *Planner, n *kind.LaneNeeds, key layout.Key) {
-	if c == nil {
+	if c == nil || c.phase == lifting {
 		return
 	}
 	n.Holds = append(n.Holds, lane.Hold{

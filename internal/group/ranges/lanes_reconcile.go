@@ -67,7 +67,7 @@ func (g *Group) reconcileLanes(key layout.Key, pi *image.PartitionImage, pieces 
 
 // syncLanes is syncPartition for a laned partition.
 func (c *composer) syncLanes(by map[keyrange.Worker]*syncState, key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece) {
-	if !concernsAny(by, pi, pieces) {
+	if !concernsAny(by, pi, pieces) && !c.g.lanes.IsChallenged(key) {
 		return
 	}
 	stateOf := func(mb *sharedMember) *syncState { return by[mb.Workers[0].Number] }
