@@ -136,10 +136,13 @@ targets:
       each_plant 'lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant
         release_after_return delayed_omission plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored' \
         planted_sim ./test/sim/cmd/sim -steps 3000000
-  - name: selftest-lanes ## part: plant faults in lanes, parked keys and probes
+  - name: selftest-lanes ## part: plant faults in lanes, their fence and challenge, parked keys and probes
     run: |
       lanes() { planted_sim ./test/sim/cmd/sim -lanes "$@"; }
       each_plant 'child_before_parent merge_above_lowest number_reused late_lane_commit fall_back_past_commit backlog_ignored' lanes -steps 3000000
+      each_plant 'unfenced_commit unfenced_fetch lost_mark_trusted' lanes -world seeks -steps 3000000
+      each_plant 'challenge_stored challenge_forgotten' lanes -world challenges -steps 3000000
+      each_plant challenge_at_commit lanes -world sinks -steps 3000000
       each_plant 'merge_passes_park park_forgotten parked_in_interim parked_loss_unseen skips_backlog' lanes -world parks -steps 6000000
       each_plant 'reset_passes_park fold_below_start' lanes -world operators -steps 3000000
       each_plant 'no_witness trial_leaks' lanes -world probes -steps 6000000

@@ -100,7 +100,11 @@ func (c *cluster) deliver(r *request) {
 			c.answer(event.Reply{Req: c.nextReq, Result: &event.CommitResult{Code: image.IllegalGeneration}})
 			return
 		}
-		c.deliverTxn(txn)
+		if c.w.lanes != nil && c.leader == none { // it is verified before it is served, and must not meet a leader that has not proven it
+			c.answer(event.Reply{Req: c.nextReq, Result: &event.CommitResult{Code: image.NotCoordinator}})
+			return
+		}
+		c.w.lanes.passFence(&txn.Commit, func() { c.deliverTxn(txn) })
 		return
 	}
 	if commit, ok := ev.(*event.Commit); ok {
@@ -115,7 +119,13 @@ func (c *cluster) deliver(r *request) {
 		if c.nextReq%2 == 0 {
 			condense(commit)
 		}
+		c.w.lanes.passFence(commit, func() { c.route(commit.Req, ev) })
+		return
 	}
+	c.route(c.nextReq, ev)
+}
+
+func (c *cluster) route(id event.ReqID, ev event.Event) {
 	switch {
 	case c.stale != none && c.dice.chance(500):
 		fx := c.nodes[c.stale].m.Step(c.w.time(), ev)
@@ -129,8 +139,20 @@ func (c *cluster) deliver(r *request) {
 			c.answer(reply)
 		}
 	default:
-		c.answer(event.Reply{Req: c.nextReq, Result: refused(ev, image.NotCoordinator)})
+		c.answer(event.Reply{Req: id, Result: refused(ev, image.NotCoordinator)})
 	}
+}
+
+// query gives the leader a request of a daemon, which it answers at once.
+func (c *cluster) query(request func(event.ReqID) event.Event) event.Result {
+	c.nextReq++
+	id := c.nextReq
+	fx := c.leading().Step(c.w.time(), request(id))
+	i := slices.IndexFunc(fx.Replies, func(r event.Reply) bool { return r.Req == id })
+	result := fx.Replies[i].Result
+	fx.Replies = slices.Delete(fx.Replies, i, i+1)
+	c.take(fx)
+	return result
 }
 
 // complete adds to a commit what the codec and the gateway would: the ids of topics and the ends of logs.

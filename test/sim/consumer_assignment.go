@@ -39,12 +39,24 @@ func (m *consumer) take(assigned []image.PartitionSet) bool {
 			h.takenAt = m.w.now
 			h.inherited = m.instance != nil && !m.assigned
 			m.w.lanes.checkAssigned(h)
+			h.keepPosition()
 			m.held = append(m.held, h)
 		}
 	}
-	m.assigned = true
+	m.assigned, m.kept = true, nil
 	m.fetchOffsets(slices.Clone(m.held[before:]))
 	return len(m.held) > before
+}
+
+// keepPosition goes on without an OffsetFetch if the consumer has held the number before this rebalance. See [LaneSetting.KeepsPositions].
+func (h *numbered) keepPosition() {
+	if i := slices.IndexFunc(h.of.kept, h.sameNumber); i >= 0 {
+		was := h.of.kept[i]
+		h.next, h.first = was.next, was.next
+		h.done, h.told = was.done, was.told
+		h.epoch, h.challenged = was.epoch, was.challenged
+		h.unplaced = was.unplaced
+	}
 }
 
 // giveUp drops the revoked numbers, or all.
@@ -66,7 +78,7 @@ func (m *consumer) lost() {
 	for _, h := range m.held {
 		h.refusable = h.refusable || m.w.lanes.lately(m.w.lanes.classicAt)
 	}
-	m.poll = nil
+	m.poll, m.kept = nil, nil
 	m.giveUp(true)
 }
 
@@ -90,7 +102,7 @@ func (m *consumer) fetchOffsets(of []*numbered) {
 		return
 	}
 	sets, ids := byTopic(of)
-	f := event.Fetch{ClientID: &m.client.ID, RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: m.group, MemberEpoch: -1, Topics: sets, IDs: ids}}}
+	f := event.Fetch{ClientID: &m.client.ID, ClientHost: m.client.Host, RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: m.group, MemberEpoch: -1, Topics: sets, IDs: ids}}}
 	sent := m.w.now
 	m.conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, m.w.ep.Setting.Session/2, func(res event.Result) {
 		if r, ok := res.(event.FetchResult); ok {
@@ -114,6 +126,7 @@ func (m *consumer) fetchOffsets(of []*numbered) {
 // begin takes the committed offset of an OffsetFetch that was sent at some time.
 func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
 	m, p := h.of, h.means.part
+	h.challenged, h.unplaced = h.isChallenge(at.Offset, sent), at.Offset < 0
 	switch {
 	case at.Offset < 0 && m.w.ep.Setting.Lanes.Latest:
 		h.next = p.end()
@@ -124,7 +137,7 @@ func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
 		if at.Offset == p.end() && m.w.ep.Setting.Lanes.Latest { // out of range
 			h.next = p.end()
 		}
-	case h.means.isLane() || m.w.ep.Setting.Lanes.StaleEpochs:
+	case h.means.isLane() || h.challenged || m.w.ep.Setting.Lanes.StaleEpochs:
 		h.next = at.Offset
 	default:
 		h.next = p.validate(at)
@@ -137,22 +150,8 @@ func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
 	}
 	h.told, h.first = at.Offset, h.next
 	m.w.lanes.checkBegin(h, at.Offset, sent)
-}
-
-// rewind seeks back by so many offsets in all numbers, and commits that.
-func (m *consumer) rewind(by int64) {
-	if m.stand != settled || m.out || !m.idle() {
-		return
+	if h.seekByHabit(SeeksAtAssignment); m.isSink() {
+		h.openSink()
+		h.first = h.next
 	}
-	for _, h := range m.held {
-		if p := h.means.part; h.next >= 0 && !h.revoked && h.epoch == p.epoch() && h.next <= p.end() && max(h.next-by, p.start) < h.next {
-			h.next = max(h.next-by, p.start)
-			h.done, h.stored = p.position(h.next), min(h.stored, h.next)
-			m.w.stats.add(Rewind)
-			if m.judged() {
-				h.means.forget(h.next)
-			}
-		}
-	}
-	m.sendCommit()
 }

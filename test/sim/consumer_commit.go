@@ -25,6 +25,7 @@ func (m *consumer) ready() bool {
 func (m *consumer) depart() bool { return m.ready() }
 
 func (m *consumer) commit() {
+	m.flushIdle()
 	if !m.out && m.gen > 0 && m.stand == settled && m.producer == nil {
 		m.sendCommit()
 	}
@@ -44,7 +45,7 @@ func (m *consumer) due() (due []*numbered) {
 		if ends {
 			h.done = h.means.part.position(min(h.next, h.means.part.forkedAt(h.epoch)))
 		}
-		if h.done.Offset >= 0 && (h.done.Offset != h.told || again && (!m.has(TraitRecordsOnly) || ends)) {
+		if h.done.Offset >= 0 && (h.done.Offset != h.told || h.challenged || again && (!m.has(TraitRecordsOnly) || ends)) {
 			due = append(due, h)
 		}
 	}
@@ -91,6 +92,7 @@ func (m *consumer) addNumber(c *event.Commit, h *numbered, at keyrange.Position)
 	if m.commitsLastProcessed() {
 		at.Offset = max(0, at.Offset-1)
 	}
+	h.noteCommit(at.Offset)
 	if n := len(c.Topics); n == 0 || c.Topics[n-1].ID != h.topic.id {
 		c.Topics = append(c.Topics, image.OffsetTopic{Name: h.topic.name, ID: h.topic.id})
 	}
@@ -166,10 +168,20 @@ func (m *consumer) committed(r *event.CommitResult, due []*numbered, offsets []i
 			continue
 		}
 		if h.told = offsets[i]; slices.Contains(m.held, h) && m.w.oracle.excused(m.process) == "" && !h.mayBeGivenUp() {
-			h.stored = offsets[i]
+			h.stored = h.storedOf(offsets[i])
 		}
 	}
 	return code
+}
+
+// storedOf returns how far the group has got by a commit that was acknowledged. That of a member which has sought forward may be dropped.
+func (h *numbered) storedOf(offset int64) int64 {
+	l, pi := h.of.w.lanes, h.means.part.view.image
+	if pi == nil || !l.suspicious {
+		return offset
+	}
+	low, _ := pi.Frontier.Low(h.means.slots)
+	return min(offset, low.Offset)
 }
 
 // transact puts a poll of each number into one transaction. Positions move only when it commits, so an abort needs no seek.
@@ -188,7 +200,7 @@ func (m *consumer) transact() {
 		if !ok {
 			to = h.next
 		}
-		if len(offsets) == 0 && (!again || h.next < 0 || h.revoked || to == h.told && !h.overtaken()) {
+		if len(offsets) == 0 && (!again || h.next < 0 || h.revoked || to == h.told && !h.challenged && !h.overtaken()) {
 			continue
 		}
 		for _, o := range offsets {

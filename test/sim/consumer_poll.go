@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/mark"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -15,9 +16,14 @@ type consumer struct {
 	traits  Trait
 	topics  []string
 	maxPoll int
-	daemon  *daemon
+
+	daemon      *daemon
+	tracks      mark.Tracks // of its connection to that daemon
+	connections int         // how many it has closed
+	failingOver bool
 
 	noFetches bool // see [LaneSetting.NoFetches]
+	failsNext bool // the next record is a bad one, which the application passes
 
 	known      map[*topic]int32 // the highest partition count that Metadata has shown
 	cachedTo   time.Duration    // see [LaneSetting.Caches]
@@ -27,6 +33,8 @@ type consumer struct {
 
 	held    []*numbered
 	former  []*numbered // given up, and still to be committed
+	kept    []*numbered // given up for this rebalance, with their positions
+	sought  []*numbered // see [Seeking]
 	poll    []polled
 	turn    int
 	running *handler
@@ -55,6 +63,13 @@ type numbered struct {
 	inherited bool          // from the static member that its consumer has replaced, under another client id perhaps
 	withheld  time.Duration // until then the daemon serves nothing, after a truncation
 	refusable bool          // Kafka would have refused its last commit, too
+
+	challenged bool    // OffsetFetch has told it an offset that the group had not stored
+	claiming   bool    // its fetch waits for the verdict of the leader
+	unplaced   bool    // its reset policy has yet to show in a fetch that is served
+	wish       int64   // by how many offsets it seeks forward before the next poll
+	buffer     []int64 // of a sink: the records that it has handled and not written
+	bufferFrom int64   // the offset at which they began
 }
 
 // polled is a record of a poll.
@@ -84,6 +99,7 @@ func (m *consumer) pump() {
 	if !m.idle() || !m.alive {
 		return
 	}
+	m.seekAsWished()
 	if m.assignedBy != nil && !slices.Equal(m.assignedBy, m.counts()) {
 		m.wantJoin()
 	}
@@ -136,9 +152,15 @@ func (m *consumer) handleNext() {
 	if m.crashesOn(&p.records[r.offset]) {
 		return
 	}
+	if m.failsNext {
+		m.passBadRecord(r)
+		return
+	}
 	m.running = m.handle(p.records[r.offset].key, r.offset, "", 0, func(*handler) {
 		m.running, h.done = nil, r.after
-		if r.offset < p.forkedAt(r.epoch) {
+		if m.isSink() { // it repeats what it has dropped, so its rows are judged instead
+			h.collect(r.offset)
+		} else if r.offset < p.forkedAt(r.epoch) {
 			p.records[r.offset].receipt = receipt{h, m.w.now}
 		}
 	})
@@ -149,6 +171,13 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	m, w := h.of, h.of.w
 	if h.next < 0 || h.revoked || h.topic.gone || !m.knows(h) || h.unfetched() {
 		return nil, 0, false
+	}
+	if m.daemon.ledger == nil {
+		m.failOver()
+		return nil, 0, false
+	}
+	if !h.fetched {
+		h.first = h.next
 	}
 	if !h.fetched && w.ep.Setting.Lanes.ParkAfter > 0 {
 		w.lanes.fetchers = append(w.lanes.fetchers, h)
@@ -164,14 +193,24 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	}
 	p, limit := served.part, served.part.end()
 	h.crossEpochs()
-	if served.isLane() {
-		if held, ok := m.daemon.tables.ByID(h.topic.id).HeldAt(m.client, lane.Lane{Partition: p.number, Range: served.slots}, w.time().UnixMilli()); ok {
+	var fenced *mark.Fetch
+	switch table := m.daemon.tables.ByID(h.topic.id); {
+	case served.isLane() && w.now < h.withheld:
+		return nil, 0, false
+	case served.isLane():
+		if fenced = h.admit(); fenced == nil || h.outOfRange(fenced) {
+			return nil, 0, false
+		}
+		if held, ok := table.HeldAt(m.client, lane.Lane{Partition: p.number, Range: served.slots}, w.time().UnixMilli()); ok {
 			limit = min(limit, held)
 		}
-	} else if m.daemon.tables.ByID(h.topic.id).HoldsWhole(m.client, p.number, w.time().UnixMilli()) {
-		limit = 0
+	case table.Withholds(m.client, p.number, h.next, w.time().UnixMilli()):
+		return nil, 0, false
+	default:
+		w.lanes.checkUnheld(h)
 	}
-	if to = max(h.next, p.start); to >= limit && to == h.next || w.now < h.withheld {
+	h.unplaced = false
+	if to = max(h.next, p.start); to >= limit && to == h.next {
 		return nil, 0, false
 	}
 	for ; to < limit && len(offsets) < most; to++ {
@@ -181,9 +220,27 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	}
 	if served.isLane() {
 		m.daemon.serve(p, to)
+		fenced.Reached = to
+		m.daemon.note(fenced)
 	}
 	h.served = to
+	if w.lanes.delivered(h, offsets); len(offsets) > 0 {
+		h.seekByHabit(SeeksAfterPoll)
+	}
 	return offsets, to, true
+}
+
+// outOfRange answers some fetches of a lane below the log start with OFFSET_OUT_OF_RANGE, after which the consumer goes to the log start.
+func (h *numbered) outOfRange(f *mark.Fetch) bool {
+	m, p := h.of, h.means.part
+	if h.next >= p.start || m.w.ep.Setting.Lanes.Latest || m.dice.chance(500) {
+		return false
+	}
+	f.OutOfRange = true
+	m.daemon.note(f)
+	h.next, h.unplaced = p.start, true
+	m.wake(m.again())
+	return true
 }
 
 // crossEpochs handles a new leader epoch. The reader of a whole partition notices a truncation (KIP-320). That of a lane does not: the

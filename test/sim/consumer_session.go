@@ -15,6 +15,9 @@ import (
 // A consumer's part in the two group protocols.
 
 func (m *consumer) describe(j *event.Join) {
+	if m.eager && m.w.ep.Setting.Lanes.KeepsPositions {
+		m.kept = slices.Clone(m.held)
+	}
 	m.giveUp(m.eager)
 	if m.has(TraitStalls) || m.dice.chance(300) {
 		m.refresh()

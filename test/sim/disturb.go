@@ -37,6 +37,10 @@ func (w *world) doProcess(p *process, op Op) {
 		if m, ok := p.member.(interface{ rewind(by int64) }); ok {
 			m.rewind(op.Arg)
 		}
+	case OpSeek:
+		p.member.(*consumer).wishSeek(op.Arg, int(op.Arg2))
+	case OpBadRecord:
+		p.member.(*consumer).failsNext = true
 	case OpMischief:
 		p.mischief(int(op.Arg))
 	case OpHot:

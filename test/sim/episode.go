@@ -144,6 +144,13 @@ const (
 	OpDelete    // the group is deleted, or one offset of it
 	OpExport    // Kafka gets the offsets, and its group goes on by Arg records
 	OpImport    // the group gets Kafka's offsets
+
+	// The operations of the worlds of habits.
+	OpSeek       // a consumer seeks forward by Arg offsets
+	OpBadRecord  // the next record of a consumer fails, and it seeks past that one
+	OpRenew      // the operator switches lanes off, and after Arg milliseconds on again
+	OpKillDaemon // the gateway of daemon Who crashes, and is back after Arg milliseconds
+	OpStopDaemon // likewise, but it stops gracefully
 	opKinds
 )
 
@@ -151,7 +158,7 @@ var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
 	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip", "poison", "outage",
-	"stop", "set offset", "delete", "export", "import",
+	"stop", "set offset", "delete", "export", "import", "seek", "bad record", "renew", "kill daemon", "stop daemon",
 }
 
 func (k OpKind) String() string { return opNames[k] }

@@ -21,6 +21,11 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"lanes are enabled again just after a merge":          11950082468641944157,
 		"a member has begun in a topic that is now recreated": 16493394908951976567,
 		"a transaction commits only former lanes":             7831843896242766881,
+		"a lane moves in the record of a truncation":          13656899044689792303,
+		"latest begins a lane without a commit":               10339616153268538931,
+		"the challenged member gets none of the lanes":        2988194806534054915,
+		"a worker's grant overtakes a challenge":              16689487960139897354,
+		"a new leader finds the hold of a former challenge":   8346100818921284029,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, failure := Play(WalkLanes(seed))

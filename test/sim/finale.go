@@ -202,6 +202,9 @@ func (w *world) unfinishedPart(p *partition, hung map[*key]bool) string {
 	if offset := p.unpaid(); offset >= 0 {
 		return fmt.Sprintf("not processed after a truncation: offset %d of %s", offset, p)
 	}
+	if offset := w.lanes.unwritten(p); offset >= 0 {
+		return fmt.Sprintf("dropped: offset %d of %s was never written", offset, p)
+	}
 	for _, k := range p.nulls {
 		if !hung[k] && k.next == 0 {
 			return "not processed: " + w.oracle.describeKey(k)

@@ -21,6 +21,13 @@ func (l *laneWorld) finale(last func()) {
 		return
 	}
 	w := l.w
+	if !l.reformed && (w.ep.has(OpSeek) || w.ep.Setting.Lanes.Seeking != SeeksNever) {
+		l.reform(func() { l.finale(last) })
+		return
+	}
+	if w.ep.Setting.Lanes.LastProcessed {
+		l.force(true)
+	}
 	if w.now < l.drainedAt {
 		w.after(time.Second, func() { l.finale(last) })
 		return
@@ -35,6 +42,10 @@ func (l *laneWorld) finale(last func()) {
 		if len(m.topics) < w.ep.Setting.Topics || m.has(TraitMap) && l.hasWorkers() && !l.modes[groupName].Enabled() {
 			w.soon(w.now, m.awake(m.leave))
 		}
+	}
+	if w.ep.Setting.Lanes.Sink != NoSink {
+		l.endSinks(last)
+		return
 	}
 	l.balance(func() {
 		w.stats.add(GroupBalanced)

@@ -67,6 +67,10 @@ type record struct {
 	repeatable bool         // transactions may publish it more than once
 	publisher  *transaction // the last that did
 
+	delivered bool // a member of the judged group has been sent it
+	waived    bool // a member has passed it by its own doing: see oracle_delivery.go
+	sunk      bool // a sink has written it
+
 	receipt receipt
 	owed    bool // it counts as done, and must be handled all the same: see [laneWorld.diverge]
 }

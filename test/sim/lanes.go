@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/mark"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -27,6 +28,11 @@ type LaneSetting struct {
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
 	LastProcessed bool // they commit the offset of their last record, and resume after the committed one
+
+	KeepsPositions bool // eager consumers go on at their position in a number that they get back, as kafka-python does
+	Seeking        Seeking
+	Sink           Sink
+	Force          bool // the operator enables lanes with --force
 
 	Work bool // bursts are backlogs, keys are even, and every third seat is slow
 
@@ -57,26 +63,28 @@ type laneWorld struct {
 	wasByWork bool
 	byWork    bool // shares may follow the work instead of the slots
 
+	deliveries
+	forced   bool               // the operator gives --force
+	reformed bool               // no consumer seeks forward any more
+	store    map[storeKey]int64 // of sinks
+
 	faultsEnd time.Duration // until then a fault may have effects
 	cutEnd    time.Duration // until then a daemon that was unreachable may have effects
+	goneTo    time.Duration // until then a daemon is down or cut off
+	marksLost bool          // a daemon has crashed, was cut off, or was down in an election
 	deniedTo  time.Duration // until then the daemon's user may not read
 	classicAt time.Duration // when the group was last seen as no range group
 	movedAt   time.Duration // of the last rebalance
 	moved     string        // what that was
 }
 
-// daemon is a gateway. It serves lanes by the tables that it has applied.
-type daemon struct {
-	tables  *lane.Tables
-	applies time.Duration // when it will have the newest tables
-	cutTo   time.Duration // until then its peers cannot reach it, while clients can
-	served  map[*partition][]keyrange.Position
-}
-
 func newLaneWorld(w *world) *laneWorld {
 	l := &laneWorld{w: w, dice: newDice(w.ep.Seed, 4), producers: make(map[lane.Client]time.Duration), modes: make(map[string]lane.Mode)}
+	l.planForce()
+	l.store = make(map[storeKey]int64)
+	l.judged = !w.ep.has(OpStartRange, OpDiverge, OpSetOffset, OpImport)
 	for i := range l.daemons {
-		l.daemons[i].served = make(map[*partition][]keyrange.Position)
+		l.daemons[i] = daemon{l: l, served: make(map[*partition][]keyrange.Position), ledger: mark.NewLedger(l.now())}
 	}
 	if w.ep.Setting.Lanes.Work {
 		w.after(time.Second, l.watchWork)
@@ -114,7 +122,12 @@ func (l *laneWorld) do(op Op) {
 		d := &l.daemons[op.Who%len(l.daemons)]
 		d.cutTo = max(d.cutTo, w.now+time.Duration(op.Arg)*time.Millisecond)
 		l.cutEnd = max(l.cutEnd, d.cutTo+w.ep.Setting.Session)
+		l.goneTo, l.marksLost = max(l.goneTo, d.cutTo), true
 		w.stats.add(DaemonCut)
+	case OpKillDaemon, OpStopDaemon:
+		l.endDaemon(op)
+	case OpRenew:
+		l.renew(time.Duration(op.Arg) * time.Millisecond)
 	case OpDeny:
 		l.deniedTo = max(l.deniedTo, w.now+time.Duration(op.Arg)*time.Millisecond)
 	case OpPoison:
@@ -166,6 +179,7 @@ func (l *laneWorld) switchGroup(name string) {
 	admin, mode := newProcess(l.w, 0), l.modes[name]
 	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
 	options.ParkAfter = l.w.ep.Setting.Lanes.ParkAfter
+	options.Force = l.forced
 	force := l.w.ep.Setting.Retention == 0 || l.dice.chance(500) // in the world of operators, half of the switches wait for the slowest lane
 	request := func(id event.ReqID) event.Event {
 		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: force}

@@ -2,13 +2,12 @@ package sim
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-// inspect answers inspections, late or never. All members resume from their commits and may read, so any finding is false.
+// inspect answers inspections, late or never. All members may read.
 func (c *cursorLoop) inspect(all []event.Inspection) {
 	if len(all) == 0 || c.w.faults() && c.dice.chance(30) {
 		return
@@ -16,7 +15,7 @@ func (c *cursorLoop) inspect(all []event.Inspection) {
 	w, term := c.w, c.w.cluster.term
 	for i := range all {
 		in := &all[i]
-		in.Complete, in.Unguarded = true, term%2 == 0
+		in.Complete, in.Unguarded = !w.lanes.someDaemonIsGone(), term%2 == 0
 		for j := range in.Access {
 			t := &in.Access[j]
 			t.Allowed = make(map[string]bool)
@@ -45,19 +44,25 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 			continue
 		}
 		h := m.held[i]
+		if !h.fetched && !h.means.isLane() || m.daemon.isGone() {
+			continue
+		}
 		q.Own, q.Version = true, 17
 		if c.w.ep.Setting.Lanes.ParkAfter > 0 {
 			q.Fetched, q.Last = h.fetched, h.next
 			q.Served = h.next
 		}
 		q.First, q.FirstKnown = h.first, c.w.now-h.takenAt <= q.Age
+		if from, to := q.GapOffsets(); from < to && h.hasRival() { // the fetch may be that of the other group
+			q.FirstKnown = false
+		}
 		q.FromStart = h.told < 0 && !c.w.ep.Setting.Lanes.Latest
 	}
 	if !q.Own {
 		c.fillClosed(group, p, q)
 	}
 	from, to := q.GapOffsets()
-	if from >= to || p.epoch() > 0 || q.Low.Offset < p.start || to > p.end() {
+	if from >= to || p.cutWhen > 0 || q.Low.Offset < p.start || to > p.end() {
 		return
 	}
 	for offset := from; offset < to; offset++ {
@@ -81,8 +86,9 @@ func (c *cursorLoop) fillClosed(group string, p *partition, q *event.Holding) {
 	}
 }
 
-func (o *oracle) checkFinding(n event.Notice) {
-	if strings.Contains(n.Reason, "resume from its commits") {
-		o.w.fail("false finding: %s", n.Reason)
-	}
+// hasRival tells whether a consumer of the other group reads the same number with the same client id and host.
+func (h *numbered) hasRival() bool {
+	return slices.ContainsFunc(h.of.w.consumers(), func(m *consumer) bool {
+		return m.group != h.of.group && m.client == h.of.client && slices.ContainsFunc(m.held, h.sameNumber)
+	})
 }

@@ -17,7 +17,7 @@ func (l *laneWorld) lookUp(surveys []event.Survey) {
 		s.Clients = slices.Clone(s.Clients)
 		applied := l.w.now
 		for i := range l.daemons {
-			if d := &l.daemons[i]; d.cutTo <= l.w.now {
+			if d := &l.daemons[i]; !d.isGone() {
 				applied = max(applied, d.applies)
 			}
 		}
@@ -35,6 +35,14 @@ func (l *laneWorld) lookUp(surveys []event.Survey) {
 
 func (l *laneWorld) survey(s event.Survey) event.Survey {
 	s.Producers = nil
+	for i := range l.daemons {
+		switch d := &l.daemons[i]; {
+		case d.isGone():
+			s.Spread = event.SpreadToLiving
+		case s.Sequence > 0 && (d.tables.ByID(s.ID) == nil || d.tables.ByID(s.ID).Sequence < s.Sequence):
+			s.Spread = max(s.Spread, event.SpreadUnconfirmed)
+		}
+	}
 	if l.w.ep.Setting.Lanes.Caches {
 		s.Refreshes = slices.Repeat([]lane.Refresh{lane.RefreshOnExpiry}, len(s.Clients))
 	}

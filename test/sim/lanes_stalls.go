@@ -43,7 +43,7 @@ func (l *laneWorld) reading(group string, of meaning) event.Reading {
 	for _, m := range l.w.consumers() {
 		for _, h := range m.held {
 			switch {
-			case m.group != group || h.means != of || h.revoked || l.w.now < l.cutEnd:
+			case m.group != group || h.means != of || h.revoked || l.w.now < l.cutEnd || l.someDaemonIsGone():
 			case h.fetched:
 				return event.Reading{Fetched: true, Last: h.next}
 			default:
@@ -56,7 +56,7 @@ func (l *laneWorld) reading(group string, of meaning) event.Reading {
 
 // fellBack judges a fall-back.
 func (l *laneWorld) fellBack(n event.Notice) {
-	if s := &l.w.ep.Setting.Lanes; s.NoFetches == 0 && !s.NoCommits && !s.NeverCommits && l.w.now > l.faultsEnd {
+	if s := &l.w.ep.Setting.Lanes; s.NoFetches == 0 && !s.NoCommits && !s.NeverCommits && !l.suspicious && l.w.now > l.faultsEnd {
 		l.w.fail("false fall-back: %s", n.Reason)
 	}
 	l.w.stats.add(FellBack)
@@ -99,13 +99,18 @@ func (l *laneWorld) fix(then func()) {
 	l.await("relief", l.stalledLane, func() {
 		l.cured = true
 		l.w.wakeAll()
-		mode := l.modes[groupName]
-		l.modes[groupName] = lane.Off
+		l.switchOffAndOn(then)
+	})
+}
+
+// switchOffAndOn ends all findings of the judged group.
+func (l *laneWorld) switchOffAndOn(then func()) {
+	mode := l.modes[groupName]
+	l.modes[groupName] = lane.Off
+	l.switchGroup(groupName)
+	l.await("merge", l.stillSplit, func() {
+		l.modes[groupName] = mode
 		l.switchGroup(groupName)
-		l.await("merge", l.stillSplit, func() {
-			l.modes[groupName] = mode
-			l.switchGroup(groupName)
-			then()
-		})
+		then()
 	})
 }

@@ -16,6 +16,7 @@ func (c *cluster) lead(survive int, lease time.Duration) {
 		return
 	}
 	c.w.stats.add(LeaderChange)
+	c.w.lanes.elected()
 	old := c.leader
 	c.term++
 	c.leader, c.loading = none, 1-old

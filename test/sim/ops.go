@@ -17,7 +17,7 @@ func (w *world) do(op Op) {
 	switch op.Kind {
 	case OpStartRange, OpStartEager, OpStartCoop, OpTwin, OpClaim:
 		w.doStart(op)
-	case OpLeave, OpCrash, OpPause, OpReset, OpIsolate, OpHang, OpRewind, OpMischief, OpHot, OpRelease, OpRejoin:
+	case OpLeave, OpCrash, OpPause, OpReset, OpIsolate, OpHang, OpRewind, OpMischief, OpHot, OpRelease, OpRejoin, OpSeek, OpBadRecord:
 		p := w.pick(op)
 		switch {
 		case p == nil && op.Kind == OpLeave && w.ep.Setting.Busy: // there is nobody: somebody comes instead
@@ -57,7 +57,8 @@ func (w *world) do(op Op) {
 		w.heal()
 	case OpClock:
 		w.wallClockError = ms
-	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny, OpPoison, OpOutage:
+	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny, OpPoison, OpOutage,
+		OpRenew, OpKillDaemon, OpStopDaemon:
 		w.lanes.do(op)
 	case OpPark:
 		w.doPark(op)

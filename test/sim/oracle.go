@@ -79,6 +79,7 @@ type partView struct {
 
 	revoked []revocation
 	positionView
+	challengeView
 
 	// Kept in worlds with transactions.
 	offset      int64 // that plain clients see
@@ -86,6 +87,8 @@ type partView struct {
 
 	// Kept in worlds with lanes.
 	firstCommit time.Duration // 0: there was none
+	undelivered int64         // no record below it has yet to be delivered
+	hidden      bool          // the sink that began it last could be given the weaker test only
 	lanes       int
 	mustMerge   bool // since it was last split, lanes were switched off or had no member to hold them
 	mayMerge    bool // likewise, the mode was not no-merge

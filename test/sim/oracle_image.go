@@ -238,7 +238,7 @@ func (j *judgement) bounds(p *partition, pi *image.PartitionImage) {
 		for _, s := range t.Partitions {
 			if s.Partition == pi.Partition {
 				found = true
-				if uncommitted := j.w.lanes != nil && s.Offset == -1 && p.view.firstCommit == 0; s.Offset != low.Offset && !uncommitted {
+				if uncommitted := j.w.lanes != nil && s.Offset == -1 && (p.view.firstCommit == 0 || p.topic.gone); s.Offset != low.Offset && !uncommitted {
 					j.w.fail("plain clients see offset %d of %s, and its low watermark is %d", s.Offset, p, low.Offset)
 				}
 			}

@@ -30,8 +30,10 @@ func (l *laneWorld) applied(rec image.Record, active bool) {
 		}
 		for _, p := range t.parts {
 			l.followPartition(p)
+			l.followOffset(p, rec)
 		}
 	}
+	l.checkHonest()
 	if im := w.oracle.image; im == nil || len(im.Meta.Members) == 0 { // as in Kafka, an empty group of another type begins anew
 		clear(w.oracle.handed)
 	}
@@ -55,7 +57,7 @@ func (l *laneWorld) followPartition(p *partition) {
 	if p.split() {
 		lanes = len(v.image.Lanes.Starts)
 	}
-	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.onlyOutsiders(p.topic) || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
+	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.hasSkipped() || l.onlyOutsiders(p.topic) || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
 	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
 	switch {
 	case v.lanes == 0 && lanes > 0:
@@ -167,7 +169,9 @@ func (l *laneWorld) checkAssigned(h *numbered) {
 		w.fail("scope: %s is assigned number %d, which is %s, and is shown %d partitions", m, h.number, h.means, shown)
 	}
 	if h.means.isLane() {
-		w.stats.add(LaneGranted)
+		if w.stats.add(LaneGranted); m.isSink() {
+			l.grantedToSink(h)
+		}
 	} else if _, produces := l.producers[m.client]; produces && w.oracle.active {
 		w.stats.add(WholeForProducer)
 	}
@@ -209,6 +213,10 @@ func (l *laneWorld) checkBegin(h *numbered, committed int64, sent time.Duration)
 	if !h.of.judged() {
 		return
 	}
+	if h.challenged {
+		w.stats.add(Challenged)
+		return
+	}
 	w.oracle.checkStart(h, committed)
 	if committed < 0 {
 		if first := p.view.firstCommit; first != 0 && first < sent && !h.outOfStep() {
@@ -216,6 +224,7 @@ func (l *laneWorld) checkBegin(h *numbered, committed int64, sent time.Duration)
 		}
 		w.stats.add(BegunByPolicy)
 		h.means.skip(h.next)
+		h.means.waive(0, h.next)
 		return
 	}
 	// One offset stands for slots that may be further. That repeats records, which only a merge by force or a worker may cause.

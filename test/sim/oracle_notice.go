@@ -10,7 +10,6 @@ func (o *oracle) noticed(n event.Notice) {
 	if o.w.trace != nil {
 		o.w.trace("notice %s member=%s count=%d %s", n.Kind, n.Member, n.Count, n.Reason)
 	}
-	o.checkFinding(n)
 	switch n.Kind { //nolint:exhaustive // the others are counted by what they do
 	case event.MemberExpired:
 		o.w.stats.add(Expiry)
@@ -27,6 +26,8 @@ func (o *oracle) noticed(n event.Notice) {
 	case event.LanesHalved, event.WorkDivided:
 		o.w.lanes.byWork = o.w.lanes.byWork || n.Group == groupName
 		o.w.stats.add(LateMemberRelieved)
+	case event.LaneGrantedAgain:
+		o.w.lanes.grantedAgain(n)
 	case event.LanesFellBack:
 		o.w.lanes.fellBack(n)
 	default:

@@ -21,7 +21,7 @@ func hasParks(seed uint64) bool { return newDice(seed, 41).chance(120) }
 
 // withParks adds the operator's requests to an episode, by dice of their own.
 func withParks(ep *Episode) *Episode {
-	if !hasParks(ep.Seed) {
+	if !hasParks(ep.Seed) || ep.Setting.Lanes.Sink != NoSink { // a park splits without a challenge
 		return ep
 	}
 	d, end := newDice(ep.Seed, 42), ep.Ops[len(ep.Ops)-1].At
@@ -193,5 +193,5 @@ func (w *world) parksAlwaysHold() bool {
 	s := &w.ep.Setting
 	switches := slices.DeleteFunc(slices.Clone(w.ep.Ops), func(o Op) bool { return o.Kind != OpSwitch })
 	return s.Lanes.On && !s.Lanes.StaleEpochs && !s.Lanes.NoCommits && s.Lanes.NoFetches == 0 && len(switches) <= 1 && w.lanes.mode().Enabled() &&
-		!w.ep.has(OpProduce, OpDeny, OpDiverge, OpRewind, OpStartRange)
+		!w.ep.has(OpProduce, OpDeny, OpDiverge, OpRewind, OpStartRange, OpRenew, OpSeek) && s.Lanes.Seeking == SeeksNever
 }

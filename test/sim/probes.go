@@ -22,7 +22,8 @@ const blameWithin = 20 * time.Minute
 
 func hasProbes(seed uint64) bool {
 	_, p := startLanes(seed)
-	return newDice(seed, 43).chance(150) && p != &stallsProfile && p != &workProfile && p != &laneOperators && p.weights[OpSlowKey]+p.weights[OpGrowFar] == 0
+	return newDice(seed, 43).chance(150) && p != &stallsProfile && p != &workProfile && p != &laneOperators && habitsOf(seed) == nil &&
+		p.weights[OpSlowKey]+p.weights[OpGrowFar] == 0
 }
 
 // withProbes adds the option and the failures to an episode, by dice of their own.

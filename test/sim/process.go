@@ -243,6 +243,9 @@ func (p *process) end() {
 	}
 	p.handlers = nil
 	p.conn.giveUp()
+	if m, ok := p.member.(*consumer); ok {
+		m.disconnect()
+	}
 	if p.w.seats[p.seat] == p {
 		p.w.seats[p.seat] = nil
 	}

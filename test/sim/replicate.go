@@ -108,6 +108,9 @@ func (c *cluster) observe(rec image.Record) image.Outcome {
 	c.observer.TakeDirty(c.w.oracle.changed)
 	active := c.w.oracle.active
 	c.w.oracle.takeCommit(rec, &o)
+	if c.w.lanes != nil {
+		c.w.lanes.checkDeliveries(rec)
+	}
 	c.w.oracle.applied(rec)
 	c.w.oracle.judgePositions(rec)
 	if c.w.lanes != nil {

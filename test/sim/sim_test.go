@@ -41,6 +41,26 @@ func TestLanes(t *testing.T) {
 	require.Positive(t, stats.Count[PartitionMerged])
 }
 
+// TestHabits shows that the worlds of the fence and the challenge reach what they are for.
+func TestHabits(t *testing.T) {
+	for world, events := range map[string][]Event{
+		"seeks":      {SoughtPastUndelivered, FetchFenced, SkipFound, BadRecordPassed},
+		"sinks":      {RowWritten, ChallengeFailed},
+		"challenges": {Challenged, ChallengeCommitted, DaemonKilled, GroupBalanced},
+		"restarts":   {DaemonStopped, GroupBalanced},
+	} {
+		t.Run(world, func(t *testing.T) {
+			stats, ep, f := RunLanes(world, 20260601, 25_000, nil)
+			if f != nil {
+				fail(t, ep, f)
+			}
+			for _, e := range events {
+				require.Positive(t, stats.Count[e], e.String())
+			}
+		})
+	}
+}
+
 func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"a split after a merge by force":          14278190344327520055,

@@ -105,6 +105,17 @@ const (
 	OffsetExpired
 	OffsetExported
 	OffsetImported
+	SoughtPastUndelivered
+	BadRecordPassed
+	RowWritten
+	FetchFenced
+	SkipFound
+	MarkLost
+	Challenged
+	ChallengeCommitted
+	ChallengeFailed
+	DaemonKilled
+	DaemonStopped
 	events
 )
 
@@ -130,6 +141,8 @@ var eventNames = [events]string{
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
 	"parked key delivered in part", "record blamed", "offset deleted", "offset expired", "offset exported", "offset imported",
+	"seek past an undelivered record", "seek past a bad record", "row written by a sink", "fetch refused by the fence", "episode with a skip found",
+	"lane granted again", "member challenged", "chosen offset committed", "episode with a challenge failed", "daemon killed", "daemon stopped",
 }
 
 func (e Event) String() string { return eventNames[e] }

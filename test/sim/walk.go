@@ -262,6 +262,10 @@ func detail(d dice, s *Setting, op *Op) {
 		if s.Lanes.Work {
 			op.Arg *= backlogFactor
 		}
+	case OpSeek:
+		op.Arg = []int64{1, 2, int64(3 + d.below(10)), toEnd, toEnd}[d.below(5)]
+	case OpRenew, OpKillDaemon, OpStopDaemon:
+		op.Arg = ms(100*time.Millisecond, 5*time.Second)
 	case OpRetain:
 		op.Arg = int64(1 + d.below(30))
 	case OpTruncate, OpDiverge, OpGrowFar:
@@ -280,6 +284,6 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(2))
 	case OpReset:
 		op.Arg = []int64{0, 1, 1, 2, 3}[d.below(5)]
-	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpRetry, OpPoison, OpOutage, OpImport, opKinds:
+	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpRetry, OpPoison, OpOutage, OpImport, OpBadRecord, opKinds:
 	}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -91,6 +92,9 @@ func twoGroups(d dice, s *Setting) {
 // startLanes returns the dice of an episode of lanes and the world that they choose.
 func startLanes(seed uint64) (dice, *profile) {
 	d := dice{rand.New(rand.NewPCG(seed, 0x1a9e5))}
+	if p := habitsOf(seed); p != nil {
+		return d, p
+	}
 	if hasOperator(seed) {
 		return d, &laneOperators
 	}
@@ -105,7 +109,7 @@ func startLanes(seed uint64) (dice, *profile) {
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {
-	return append(names(laneProfiles), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld)
+	return append(names(slices.Concat(laneProfiles, habitProfiles)), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld)
 }
 
 // WalkLanes makes the episode of lanes of a seed.
@@ -149,7 +153,7 @@ func shareHabits(d dice, s *Setting, of *weights) {
 		return
 	}
 	s.Lanes.StaleEpochs = d.chance(200)
-	s.Lanes.LastProcessed = d.chance(200) && s.Transactional == 0 && of[OpRetain] == 0
+	s.Lanes.LastProcessed = d.chance(200) && s.Transactional == 0 && of[OpRetain] == 0 && s.Lanes.Sink == NoSink && of[OpSeek] == 0
 }
 
 func laneSetting(d dice) Setting {

@@ -251,7 +251,7 @@ func (w *world) config() group.Config {
 	}
 	if s.Lanes.On {
 		cfg.Consumer.SessionTimeout = s.Session
-		cfg.Lanes = group.LaneConfig{Inspects: true, Enabled: true, Groups: func(string) bool { return s.Lanes.BySetting }}
+		cfg.Lanes = group.LaneConfig{Inspects: true, Fenced: true, Enabled: true, Groups: func(string) bool { return s.Lanes.BySetting }}
 	}
 	return cfg
 }
