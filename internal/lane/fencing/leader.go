@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,8 +18,13 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// searchTimeout bounds the reads of logs for some gaps.
-const searchTimeout = 3 * time.Second
+const (
+	// searchTimeout bounds the reads of logs for some gaps.
+	searchTimeout = 3 * time.Second
+	// silencePatience is how long nothing is decided without the runs of a daemon that does not respond, unless it is known to be down. It
+	// may only be stalled, and a lost mark repeats records.
+	silencePatience = 10 * time.Second
+)
 
 // opClaim asks the leader for the verdicts on some claims.
 var opClaim = admin.Op[claimRequest, claimResponse]{Name: "lane-claim", Place: admin.Leader}
@@ -96,7 +102,8 @@ func (svc *Service) Prove(ctx context.Context, recheck func() []mark.Gap) bool {
 	if recheck() == nil {
 		return true
 	}
-	if svc.collect(term) != nil {
+	awaited, err := svc.collect(term)
+	if err != nil {
 		return false
 	}
 	gaps := recheck()
@@ -105,7 +112,7 @@ func (svc *Service) Prove(ctx context.Context, recheck func() []mark.Gap) bool {
 	}
 	empty, conclusive := svc.search(ctx, gaps)
 	_, err = svc.cfg.Machine().LanesServed(event.LanesServed{Runs: empty})
-	return err == nil && (recheck() == nil || conclusive)
+	return err == nil && (recheck() == nil || conclusive && !awaited)
 }
 
 // collector is the leader's state of its rounds, in each of which it asks all daemons for their runs. Callers share a round.
@@ -114,6 +121,7 @@ type collector struct {
 
 	mu      sync.Mutex // is held during a round
 	done    uint64     // the last round that has succeeded
+	awaited bool       // it has missed a daemon that may yet respond
 	term    uint64
 	daemons map[uint64]*daemon // by node id, with this one
 }
@@ -161,23 +169,26 @@ type listing struct {
 	err    error
 }
 
-// collect returns once the machine has the runs that the daemons had at the call, and their coverage.
-func (svc *Service) collect(term uint64) error {
+// collect returns once the machine has the runs that the daemons had at the call, and their coverage. awaited says that some are missing,
+// and may yet come.
+func (svc *Service) collect(term uint64) (awaited bool, err error) {
 	c := &svc.collector
 	needed := c.begun.Load() + 1
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term < c.term {
-		return coordinator.ErrNotLeading
+		return false, coordinator.ErrNotLeading
 	}
 	if term > c.term {
 		c.forget()
 		c.term = term
 	}
 	if c.done >= needed {
-		return nil
+		return c.awaited, nil
 	}
-	round, listings := c.begun.Add(1), svc.listAll()
+	round := c.begun.Add(1)
+	peers := svc.node.Peers()
+	listings := svc.listAll(peers)
 	ev, now := event.LanesServed{Coverage: &mark.Coverage{For: mark.Never}}, time.Now()
 	for id, d := range c.daemons {
 		l, responded := listings[id]
@@ -190,23 +201,24 @@ func (svc *Service) collect(term uint64) error {
 			d.missedAt = now
 		}
 		ev.Coverage.For, ev.Coverage.Absent = min(ev.Coverage.For, now.Sub(d.missedAt)), true
+		awaited = awaited || now.Sub(d.missedAt) < silencePatience && slices.ContainsFunc(peers, func(p *admin.Client) bool { return p.ID == id })
 	}
 	if taken, err := svc.cfg.Machine().LanesServed(ev); err != nil || taken != term {
-		return coordinator.ErrNotLeading
+		return false, coordinator.ErrNotLeading
 	}
 	for id := range listings {
 		c.daemons[id].recalled = true
 	}
-	c.done = round
-	return nil
+	c.done, c.awaited = round, awaited
+	return awaited, nil
 }
 
 // listAll returns the listings of the daemons that respond, by node id. The caller holds the collector's lock.
-func (svc *Service) listAll() map[uint64]listing {
+func (svc *Service) listAll(peers []*admin.Client) map[uint64]listing {
 	// The round serves other callers too, so it does not end with the context of the first.
 	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
 	defer cancel()
-	c, self, peers := &svc.collector, svc.node.ID(), svc.node.Peers()
+	c, self := &svc.collector, svc.node.ID()
 	ids := map[uint64]bool{self: true}
 	if svc.node.Clustered() {
 		_, members := svc.node.Membership()

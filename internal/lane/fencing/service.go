@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// peerTimeout is how long a frozen daemon holds up a request for runs. After it, a lane may be granted again.
+	// peerTimeout is how long a frozen daemon holds up a request for runs.
 	peerTimeout = 2 * time.Second
 	// listBytes bounds the runs or claims of a message, as [mark.Ledger] counts them. It leaves room for base64 in a frame.
 	listBytes = admin.MaxFrame / 8
