@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coordinatord/coordinatord/test/lab"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -15,11 +16,11 @@ import (
 var startHabits = []row{
 	{name: "seeks to the end once in each process", app: seeksToEndOnceEach, play: enableUnderBacklog, enablesLate: true, fromLatest: true, reason: noteSkipped},
 	{
-		name: "seeks to the end after its first poll", short: true, app: seeksAfterFirstPoll, play: enableUnderBacklog, enablesLate: true,
+		name: "seeks to the end after its first poll", short: true, app: seeksAfterFirstPoll, play: endsLanesBySkip, enablesLate: true,
 		reason: noteSkipped, repeatsWith: noteSkipped,
 	},
 	{
-		name: "seeks to the end after its first poll, in a cluster", app: seeksAfterFirstPoll, play: enableUnderBacklog, enablesLate: true,
+		name: "seeks to the end after its first poll, in a cluster", app: seeksAfterFirstPoll, play: endsLanesBySkip, enablesLate: true,
 		reason: noteSkipped, repeatsWith: noteSkipped, bed: func(*testing.T) testbed.Options { return testbed.Options{Daemons: 3} },
 	},
 	{name: "seeks to the end at each assignment", app: franz(kgo.ClientID("bystander")), play: besideLiveFeed},
@@ -40,19 +41,42 @@ func seeksToEndOnceEach(m *instance) error {
 	}))
 }
 
-// seeksAfterFirstPoll skips the backlog of a partition that is new to the service, once it has had some of its records. It has known the
-// real partition for long.
+// seeksAfterFirstPoll skips a long backlog of a partition that it is newly assigned, once it has had some of its records. It has held the real
+// partition for long. Its responses are small, since no daemon can keep a client from discarding what it has prefetched.
 func seeksAfterFirstPoll(m *instance) error {
+	const longBacklog = 500
+	var polled sync.Map
 	handle := m.slowly(m.processAndCommit)
 	return m.consume(func(client *kgo.Client, records []*kgo.Record) error {
-		err := handle(client, records)
+		if err := handle(client, records); err != nil {
+			return err
+		}
 		for _, r := range records {
-			if _, known := m.store.LoadOrStore(r.Partition, true); !known && r.Partition > 0 {
-				client.SetOffsets(map[string]map[int32]kgo.EpochOffset{m.Topic: {r.Partition: {Epoch: -1, Offset: logEnd}}})
+			if _, known := polled.LoadOrStore(r.Partition, true); known || r.Partition == 0 {
+				continue
+			}
+			ends, err := m.admin.ListEndOffsets(m.ctx, m.Topic)
+			if err != nil {
+				return err
+			}
+			if end := ends[m.Topic][0].Offset; end-r.Offset > longBacklog {
+				client.SetOffsets(map[string]map[int32]kgo.EpochOffset{m.Topic: {r.Partition: {Epoch: -1, Offset: end}}})
 			}
 		}
-		return err
-	})
+		return nil
+	}, kgo.FetchMaxPartitionBytes(1), m.onRevoked(func(_ *kgo.Client, numbers []int32) {
+		for _, number := range numbers {
+			polled.Delete(number)
+		}
+	}))
+}
+
+// endsLanesBySkip also requires that the group is told why it is whole.
+func endsLanesBySkip(g *group) {
+	enableUnderBacklog(g)
+	if g.onLanes {
+		assert.Regexp(g.T, noteSkipped, g.notes(g.T))
+	}
 }
 
 // besideLiveFeed adds a group that wants no backlog at any assignment. It fails the challenge, and its neighbour does not suffer from that.
