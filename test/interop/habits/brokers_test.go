@@ -56,6 +56,19 @@ func scaleOutInBacklog(g *group) {
 	g.scaleIn()
 }
 
+// checkOldFormat is scaleOutInBacklog after a check, which must find the format while the group is still on Kafka.
+func checkOldFormat(g *group) {
+	if !g.onLanes {
+		require.NoError(g.T, g.admin.CommitAllOffsets(g.T.Context(), g.name, kadm.OffsetsList{{Topic: g.Topic, LeaderEpoch: -1}}.Offsets()))
+		g.await("the check finds the format", func(a *lab.Attempt) {
+			out, err := g.Cmd("lanes", "check", g.name).CombinedOutput()
+			require.NoError(a, err, "%s", out)
+			require.Regexp(a, "on Kafka(?s:.*)withheld: .*cannot be divided at offset 0", string(out))
+		})
+	}
+	scaleOutInBacklog(g)
+}
+
 func securedKafka(t *testing.T) testbed.Options {
 	options := kafkaOptions()
 	options.SASL = &realkafka.SASL{Users: map[string]string{"owner": "owner", "stranger": "stranger"}}

@@ -34,7 +34,7 @@ var (
 )
 
 func table() []row {
-	rows := slices.Concat(unsafeHabits, startHabits, consumerHabits, logHabits, bystanders, reportedHabits)
+	rows := slices.Concat(unsafeHabits, startHabits, consumerHabits, logHabits, bystanders, reportedHabits, vouchedHabits)
 	if *long {
 		rows = append(rows, row{name: "idle producers outlast the scope", app: threeLibraries, play: idleProducers(outlastScope)})
 	}
@@ -54,7 +54,7 @@ var unsafeHabits = []row{
 	{name: "seeks to the end once", app: seeksToEndOnce, play: enableUnderBacklog, enablesLate: true, fromLatest: true, reason: noteSkipped},
 	{name: "notes progress in metadata", app: notesProgressInMetadata, play: keyRetries, reason: noteMetadata},
 	{name: "old Fetch version", app: saramaConsumer(sarama.V0_10_2_0), bed: oldKafka, reason: noteFetchVersion},
-	{name: "old message format", app: slowHandler, play: scaleOutInBacklog, bed: oldKafka, prepare: writeOldFormat, reason: noteFormat},
+	{name: "old message format", app: slowHandler, play: checkOldFormat, bed: oldKafka, prepare: writeOldFormat, reason: noteFormat},
 	{name: "own assignor", app: library{assignor: "custom"}.run, reason: noteAssignor},
 	{name: "source NAT", app: behindNAT, reason: noteUnfetched},
 }
