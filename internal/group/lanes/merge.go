@@ -359,9 +359,9 @@ func (mg *merger) completeMerge(m *merge, cp *copartitioned) {
 
 // levelLanes advances each lane as near to the highest offset as its records allow, and returns the largest distance that remains.
 //
-// Some clients commit the offset of their last processed record, and resume after it. For their sake, a lane stops one offset short of its
-// next record, as in [Watcher.advanceLanes]. If all lanes are level, they all go to the highest offset. That is safe for those clients too,
-// because one of them has committed that very offset.
+// Some clients commit the offset of their last processed record, and resume after it. If the members may be such, a lane stops one offset
+// short of its next record, as in [Watcher.advanceLanes]. If all lanes are level, they all go to the highest offset. That is safe for those
+// clients too, because one of them has committed that very offset.
 func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread int64) {
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if mg.verifiedUpTo(key, pi, high.Offset) {
@@ -381,9 +381,12 @@ func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread i
 		lanes = append(lanes, b)
 	}
 	level := !slices.ContainsFunc(lanes, func(b event.RangeBacklog) bool { return b.Next.Offset < high.Offset })
+	exact := mg.watcher.resumesAtCommit()
 	for _, b := range lanes {
 		to := b.Next
-		to.Offset = max(b.From, to.Offset-1)
+		if !exact {
+			to.Offset = max(b.From, to.Offset-1)
+		}
 		if mg.watchdog.memory.State == trust.FallingBack {
 			// The record just before this lane's next one may belong to another lane, and be committed. Stopping short would repeat it.
 			to.Offset = max(to.Offset, min(b.Next.Offset, mg.watchdog.splitOf(pi).committed))

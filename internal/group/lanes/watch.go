@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -88,6 +89,7 @@ func (ws *Watcher) CursorsOf(pi *image.PartitionImage) (cursors []event.RangeBac
 	}
 	key := layout.KeyOf(pi)
 	w, logStart := ws.watchAt(key), ws.host.Log(key).Start
+	exact := ws.resumesAtCommit()
 	for r := range pi.Cut() {
 		low, _ := pi.Frontier.Low(r)
 		c := event.RangeBacklog{Range: r, From: low.Offset, Reading: ws.group.Observed.Reading(pi, r)}
@@ -97,7 +99,7 @@ func (ws *Watcher) CursorsOf(pi *image.PartitionImage) (cursors []event.RangeBac
 		if mb := ws.host.Owner(pi.SoleOwner(r).Worker); mb != nil && mb.CommittedAt > mb.SyncedAt {
 			c.CommittedAt = mb.CommittedAt
 		}
-		c.WantsAgeAfter = w.hasRecordAtCommit(r) && !pi.IsParked(r)
+		c.WantsAgeAfter = !exact && w.hasRecordAtCommit(r) && !pi.IsParked(r)
 		cursors = append(cursors, c)
 	}
 	return cursors
@@ -204,9 +206,10 @@ func (ws *Watcher) Lateness(key layout.Key, r keyrange.Range) (delay time.Durati
 // advanceLanes moves each lane up to its next record. A member commits the offset after its own last record, so a quiet lane would
 // otherwise hold back the low watermark, and with it the lag (ADR 18).
 //
-// Some clients commit the offset of their last processed record, and resume after the committed one. So a lane stops one offset short,
-// where it is known to have no record. It takes the last step only when no lane has a record at or after its committed offset, which is
-// never so for such a client, until compaction removes its last records. So the watch remembers that there were some.
+// Tools then show the offset of a record that blocks a lane, and a reset by one passes it, as on Kafka. But some clients commit the offset of
+// their last processed record, and resume after the committed one. So unless the group is known not to, a lane stops one offset short,
+// where it has no record. It takes the last step only when no lane has a record at or after its committed offset, which is never so for
+// such a client, until compaction removes its last records. So the watch remembers that there were some.
 func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *watch) {
 	atRest, end := true, ws.host.Log(key).End
 	for r := range layout.UnparkedCut(pi) {
@@ -222,10 +225,11 @@ func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *wat
 	if high, _ := pi.Frontier.High(keyrange.Whole()); mayResumeAfter && high.Offset < end {
 		atRest = false
 	}
+	exact := ws.resumesAtCommit()
 	for r := range pi.Cut() {
 		b, ok := w.backlogs.find(r)
 		to := b.Next
-		if !atRest || !b.atEnd {
+		if !exact && (!atRest || !b.atEnd) {
 			to.Offset--
 		}
 		low, _ := pi.Frontier.Low(r)
@@ -239,6 +243,17 @@ func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *wat
 		}
 		w.advanced[r] = advance{a.origin, to}
 	}
+}
+
+// resumesAtCommit reports whether the members are known to fetch exactly at their committed offsets. The first fetch of a grant shows that.
+// A new leader has seen none, and relies on the stored memory. It does so only once the group has worked on lanes, since the memory that
+// v0.5.0 has stored before that does not tell the two kinds of clients apart.
+func (ws *Watcher) resumesAtCommit() bool {
+	memory := ws.leader.Durable.LaneTrust(ws.group.Name)
+	if memory.ResumesAfter || ws.group.Observed.SeenToResumeAfter() {
+		return false
+	}
+	return memory.Resumed && memory.State == trust.Trusted || ws.group.Observed.ResumesAtCommit()
 }
 
 // mayHaveParkedCommit reports whether a parked slot has a record at its committed offset, or may have had one.

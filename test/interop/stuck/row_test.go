@@ -40,7 +40,7 @@ func kafkaOptions() realkafka.Options {
 }
 
 func TestTable(t *testing.T) {
-	runRows(t, slices.Concat(incidentRows(), innocentRows(), inputRows(), logRows(), operationRows(), sparedRows(), arrivalRows()))
+	runRows(t, slices.Concat(incidentRows(), innocentRows(), inputRows(), logRows(), operationRows(), sparedRows(), resetRows(), arrivalRows()))
 }
 
 // A row is one application on a topic of its own, and a story. In the end the application must have handled each required record, in order.
