@@ -190,7 +190,9 @@ func (l *laneWorld) switchGroup(name string) {
 			l.w.fail("refused switch: %s", r.Message)
 		}
 		admin.after(admin.again(), func() {
-			if l.switching--; !ok || r.Code != image.None || l.w.cluster.observer.Image().LaneMode(name) != l.modes[name] {
+			l.switching--
+			stored := l.w.cluster.observer.Image().LaneSwitch(name) // an earlier request may have overtaken this one
+			if !ok || r.Code != image.None || stored.Mode != l.modes[name] || name == groupName && stored.Force != l.forced {
 				l.switchGroup(name)
 			}
 		})
