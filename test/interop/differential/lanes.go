@@ -99,7 +99,6 @@ func (g *lanedGroup) plainMember(name string, classic bool) *plainMember {
 		m.consumer = g.consumer(name).static(name)
 	}
 	m.subscribe(g.topic)
-	m.conn().Send(g.FetchRequest(tp{g.topic, []int32{0}})).unrecorded() // lanes are for members that resume from their commits
 	return m
 }
 
@@ -126,11 +125,30 @@ func (g *lanedGroup) settle() {
 		if g.rebalance() {
 			return false
 		}
+		if g.number != 0 {
+			g.answerChallenge()
+		}
 		if g.other.topic == g.topic && slices.Contains(g.other.held, g.number) {
 			g.owner, g.other = g.other, g.owner
 		}
 		return slices.Equal(g.owner.held, []int32{g.number}) && (g.number == 0 || len(g.other.held) > 0)
 	})
+}
+
+// answerChallenge lets the holder of the whole partition fetch where OffsetFetch tells it to. The daemon splits nothing before that.
+func (g *lanedGroup) answerChallenge() {
+	for _, m := range []*plainMember{g.owner, g.other} {
+		if !slices.Equal(m.held, []int32{0}) {
+			continue
+		}
+		ask := g.stableRequest(tp{g.topic, []int32{0}})
+		ask.Version = 7
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.FetchOffset = m.conn().Send(ask).unrecorded().(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset
+		fetch := kmsg.NewPtrFetchRequest()
+		fetch.Version, fetch.Topics = 11, []kmsg.FetchRequestTopic{{Topic: g.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		m.conn().Send(fetch).unrecorded()
+	}
 }
 
 // rebalance sends a round of heartbeats, and reports whether a member had to act.
