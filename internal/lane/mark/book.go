@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -71,7 +72,10 @@ func (b *Book) Follow(group string, grants iter.Seq[Grant], inherits bool, now t
 			m, isNew = &Mark{group: group, place: g.Place, since: now}, true
 			c.marks[g.Place] = m
 			b.byPlace[g.Place] = append(b.byPlace[g.Place], m)
-			if inherits || first && terms().OwnOffsets { // former members have read the lane
+			if inherits || first { // former members have read the lane
+				m.former = math.MaxInt64
+			}
+			if inherits || first && terms().OwnOffsets {
 				m.doubt()
 			}
 		}
@@ -221,8 +225,9 @@ func (b *Book) exceed(m *Mark, offset int64, byCommit bool) (changed bool) {
 	case m.standing == doubtful, m.since < b.complete, b.absent && m.origin != regranted, 0 < m.offer.round && m.offer.round < offerRounds:
 		m.standing = lost
 		return true
-	// Some clients commit a revoked partition late, or keep its offset in a map. A member that has sought forward also fetches there.
-	case byCommit && m.origin == regranted && !m.stopped:
+	// Some clients commit a revoked partition late, even under a new member id, or keep its offset in a map. That is no proof of a skip:
+	// a member that has sought forward also fetches there.
+	case byCommit && offset <= m.former && !m.stopped:
 		return false
 	}
 	m.standing = breached

@@ -79,7 +79,19 @@ func TestWhatACommitOf700Means(t *testing.T) {
 			w.grant("h", "n", elsewhere)
 			w.Take([]Run{{Reader{elsewhere, place}, Served, 500, 700}})
 		}, "breach"},
-		"to the former owner": {func(w *world) { w.serve(Served, 500, 700); w.grant("g", "n", reader.Client) }, "breach"},
+		"under its former member id": {func(w *world) { w.serve(Served, 500, 700); w.grant("g", "n", reader.Client) }, "dropped"},
+		"before another member had the lane": {func(w *world) {
+			w.serve(Served, 500, 700)
+			w.grant("g", "n", lane.Client{ID: "d", Host: "/h"})
+			w.grant("g", "m", reader.Client)
+		}, "dropped"},
+		"before the group was empty": {func(w *world) { w.Forget("g"); w.grant("g", "n", reader.Client) }, "dropped"},
+		"less to the former owner":   {func(w *world) { w.serve(Served, 500, 699); w.grant("g", "n", reader.Client) }, "breach"},
+		"to the former owner, and the member fetches there": {func(w *world) {
+			w.serve(Served, 500, 700)
+			w.grant("g", "n", reader.Client)
+			w.Claim(&Claim{Reader: reader, Offset: 700}, true, w.now)
+		}, "breach"},
 		"under its former grant": {func(w *world) {
 			w.serve(Served, 500, 700)
 			w.grant("g", "", lane.Client{})

@@ -1,6 +1,7 @@
 package mark
 
 import (
+	"math"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -53,6 +54,7 @@ type Mark struct {
 	freedAt time.Duration // when it gave the lane up, unless held
 
 	to       int64
+	former   int64         // no earlier mark of the lane was higher; math.MaxInt64 if that is not known
 	since    time.Duration // it rests on the runs from then on
 	origin   origin
 	standing standing
@@ -127,6 +129,10 @@ func (m *Mark) follow(g *Grant, t func() Terms, now time.Duration) {
 func (m *Mark) begin(member string, t Terms, now time.Duration) {
 	old := *m
 	*m = Mark{group: old.group, place: old.place, seen: old.seen, member: member, gotAt: now, since: now, to: t.Stored}
+	m.former = max(old.former, old.to)
+	if old.standing != sound {
+		m.former = math.MaxInt64
+	}
 	switch {
 	case old.standing == lost:
 		m.origin = regranted
