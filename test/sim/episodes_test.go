@@ -26,6 +26,7 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"the challenged member gets none of the lanes":        2988194806534054915,
 		"a worker's grant overtakes a challenge":              16689487960139897354,
 		"a new leader finds the hold of a former challenge":   8346100818921284029,
+		"the chosen offset is committed after the challenge":  5340201999838139698,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, failure := Play(WalkLanes(seed))

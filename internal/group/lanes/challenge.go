@@ -90,9 +90,10 @@ type challenge struct {
 // challenges is the planner's state of all of them.
 type challenges struct {
 	running map[layout.Key]*challenge
-	topics  []string // those whose tables may have holds of a challenge
-	doubts  int      // attempts that have ended in doubt
-	doubt   string   // the note of the last one
+	told    map[layout.Key]int64 // the last chosen offset that OffsetFetch may have returned
+	topics  []string             // those whose tables may have holds of a challenge
+	doubts  int                  // attempts that have ended in doubt
+	doubt   string               // the note of the last one
 	retryAt time.Duration
 }
 
@@ -102,9 +103,11 @@ func (c *challenge) misled() bool { return c.asked && c.chosen > 0 }
 // inheritChallenges abandons the challenges of a former leader, which may have told their offsets.
 func (pl *Planner) inheritChallenges() {
 	pl.challenges.running = make(map[layout.Key]*challenge)
+	pl.challenges.told = make(map[layout.Key]int64)
 	for _, pi := range pl.group.Image.Ranges.Partitions {
 		if h := pl.leader.Durable.LaneTable(pi.Topic).ChallengeOf(pl.group.Name, pi.Partition); h != nil && len(h.Clients) > 0 {
 			pl.challenges.noteTopic(pi.Topic)
+			pl.challenges.told[layout.KeyOf(pi)] = h.Offset
 			if !plant.ChallengeForgotten {
 				pl.challenges.running[layout.KeyOf(pi)] = &challenge{phase: abandoned, client: image.Client(h.Clients[0]), chosen: h.Offset, asked: true}
 			}

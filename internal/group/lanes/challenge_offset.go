@@ -77,6 +77,7 @@ func (pl *Planner) Challenge(client image.Client, memberID *string, topics []eve
 			if c.chosen > 0 { // the metadata may list finished records by their distance from the real offset
 				p.Offset, p.LeaderEpoch = c.chosen, keyrange.NoLeaderEpoch
 				p.Metadata = ""
+				pl.challenges.told[layout.KeyOf(pl.partitionOf(key))] = c.chosen
 			}
 		}
 	}
@@ -86,8 +87,12 @@ func (pl *Planner) Challenge(client image.Client, memberID *string, topics []eve
 // member that was told the chosen offset: it may have reset to the log end. With --no-merge it may rightly have gone on from its own offset.
 // pl may be nil.
 func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, offset int64) bool {
-	if pi == nil || g.Leader.Durable.LaneTable(pi.Topic).ChallengeOf(g.Name, pi.Partition) == nil || plant.ChallengeStored {
+	if pi == nil || plant.ChallengeStored {
 		return false
+	}
+	if g.Leader.Durable.LaneTable(pi.Topic).ChallengeOf(g.Name, pi.Partition) == nil {
+		// Some clients commit a revoked partition late, when they may have it back.
+		return pl != nil && offset > 0 && offset == pl.challenges.told[layout.KeyOf(pi)] && offset < pi.Frontier.LowWatermark().Offset
 	}
 	if offset < pi.Frontier.LowWatermark().Offset {
 		return true
