@@ -93,10 +93,11 @@ func (d *daemon) goDown(down time.Duration, left []mark.Run) {
 	})
 }
 
-// elected notes a change of the leader. The next one cannot ask a daemon that is down for its runs. l may be nil.
+// elected notes a change of the leader. The next one cannot ask a daemon that is down for its runs, and refuses a first fetch
+// after the stored offset, which it cannot tell from a seek. l may be nil.
 func (l *laneWorld) elected() {
 	if l != nil {
-		l.marksLost = l.marksLost || l.someDaemonIsGone()
+		l.marksLost = l.marksLost || l.someDaemonIsGone() || l.w.ep.Setting.Lanes.LastProcessed
 	}
 }
 
