@@ -112,6 +112,12 @@ func TestWhatACommitOf700Means(t *testing.T) {
 			w.commit(690)
 			w.grant("g", "m", reader.Client)
 		}, "dropped"},
+		"a report overtakes the recall of a new leader": {func(w *world) {
+			w.Forget("g")
+			w.Follow("g", slices.Values([]Grant{{Place: place, Member: "m", Client: reader.Client}}), true, w.now)
+			w.serve(Served, 600, 700)
+			w.serve(Recalled, 400, 600)
+		}, "stored"},
 		"a connection resumes after the commit without a claim": {func(w *world) { w.terms.ResumesAfter = true; w.serve(Served, 501, 700) }, "stored"},
 	} {
 		t.Run(name, func(t *testing.T) {

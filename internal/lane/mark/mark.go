@@ -66,6 +66,8 @@ type Mark struct {
 	unbegun bool
 	// stopped says that a fetch above the mark was refused.
 	stopped bool
+	// early has the runs of an inherited mark that have overtaken the [Recalled] ones before them.
+	early spans
 
 	refused   int64 // the highest offset that was refused
 	announced bool  // see [Mark.Lost]
@@ -196,6 +198,14 @@ func (m *Mark) take(r *Run, t Terms, shared bool) {
 		case m.origin != regranted:
 			// A connection was admitted for another mark. It may still be the member's, such as one that it has had under a former member id.
 			m.doubt()
+			if m.origin == inherited {
+				m.early.add(r.From, r.To)
+			}
+		}
+	}
+	for _, s := range m.early {
+		if s.from <= m.to {
+			m.to = max(m.to, s.to)
 		}
 	}
 }
