@@ -209,7 +209,7 @@ func TestNumbersOfATopicThatGrowsOrIsRecreated(t *testing.T) {
 		s.writeKeys("orders", 100, "a")
 		s.writeKeys("orders", 0, lanes.key(101))
 		bubble.Advance(time.Second)
-		require.Equal(t, [][]int64{nil, nil, {1}}, [][]int64{f.offsetsAt(100, 0), f.offsetsAt(2, 0), f.offsetsAt(101, 0)},
+		require.Equal(t, [][]int64{nil, nil, {1}}, [][]int64{f.offsetsAt(100, 0), s.fetcher().offsetsAt(2, 0), f.offsetsAt(101, 0)},
 			"the new partitions are hidden, and a number with two meanings has no records")
 
 		_, err = admin.DeleteTopic(t.Context(), "orders")

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/wire"
 )
 
 // LaneDoubter knows whether the daemon has kept up with its cluster.
@@ -22,6 +23,31 @@ func (s *Server) laneDoubt() *lane.Doubt {
 // doubtsNumbers reports whether a request could give a member records or a position under a lane's number that this daemon does not know.
 func (s *Server) doubtsNumbers(key int16) bool {
 	return (key == keyFetch || key == kmsg.ListOffsets.Int16()) && s.laneDoubt() != nil
+}
+
+// maxNotedMetadata bounds the Metadata requests that are read whole only to note them. It has room for thousands of topics.
+const maxNotedMetadata = 256 << 10
+
+// notesCopy reports whether a request may give a producer a copy of metadata that lanes will have to wait for, although there are none yet.
+func (s *Server) notesCopy(h wire.Header) bool {
+	return h.Key == keyMetadata && s.cfg.Lanes != nil && h.Size <= min(maxNotedMetadata, s.wire.MaxHeldBytes)
+}
+
+// StaleProducers returns the producers whose copies of a dead-letter topic's metadata lack some of its numbers. It first closes the
+// connections of those in reconnect, each at a moment without a request in flight, which makes them read Metadata.
+func (s *Server) StaleProducers(id [16]byte, reconnect []lane.Client) []lane.StaleProducer {
+	t := s.catalog.LaneTables().ByID(id)
+	if t == nil {
+		return nil
+	}
+	s.mu.Lock()
+	for c, up := range s.conns {
+		if up.client.RefreshesAtClose(reconnect) {
+			closeAfter(c, 0)
+		}
+	}
+	s.mu.Unlock()
+	return s.clients.StaleProducers(t, reconnect)
 }
 
 // Produces reports whether a client has sent a Produce request for a topic to this server within the last five minutes, and is still

@@ -302,6 +302,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, portID int32) {
 	}
 	defer up.fetch.Close()
 	defer up.produce.Close()
+	defer up.client.Close()
 	if s.cfg.Readers != nil {
 		up.fetchNotes = s.cfg.Readers.Open()
 		up.fetch.Notes = up.fetchNotes

@@ -127,7 +127,7 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 	} else if h.Key == keyFetch {
 		u.expectLookup()
 	}
-	if u.concernsScaling(h) || u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) || u.srv.doubtsNumbers(h.Key) ||
+	if u.concernsScaling(h) || u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) || u.srv.doubtsNumbers(h.Key) || u.srv.notesCopy(h) ||
 		h.Key == kmsg.ListOffsets.Int16() && u.fetchNotes != nil {
 		return wire.Look, nil
 	}

@@ -163,6 +163,13 @@ func (g *loadedGroup) listLogEnds() {
 	}
 }
 
+// showDeadLetters prepares the dead-letter topics of a group that has lanes switched on, and needs none yet.
+func (g *loadedGroup) showDeadLetters() {
+	if g.Leader.Config.Lanes.Enabled && g.Image != nil && len(g.Image.Members) > 0 && g.LaneState.Mode(g.Name).Enabled() {
+		ranges.ShowDeadLetters(&g.Group)
+	}
+}
+
 // backlogWantsLanes takes the results, and reports whether they show a backlog that the members do not share.
 func (g *loadedGroup) backlogWantsLanes(results []event.Backlog) bool {
 	return g.Image != nil && ranges.NoteLoads(&g.Group, results) && g.Leader.Now < g.Loads.UnevenUntil

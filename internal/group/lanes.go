@@ -130,6 +130,7 @@ func (m *Machine) listBacklogs() {
 			m.leveller.watch(g.Image)
 		} else {
 			g.listLogEnds()
+			g.showDeadLetters()
 		}
 		m.listInspection(g)
 	}

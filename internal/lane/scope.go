@@ -14,7 +14,5 @@ func (ts *Tables) Any(f func(*Table) bool) bool {
 	return false
 }
 
-// InAnyScope reports whether a client is in the scope of any table.
-func (ts *Tables) InAnyScope(c Client) bool {
-	return ts.Any(func(t *Table) bool { return t.CountOf(c) > 0 })
-}
+// All yields the tables in no order.
+func (ts *Tables) All(yield func(*Table) bool) { ts.Any(func(t *Table) bool { return !yield(t) }) }

@@ -16,14 +16,18 @@ type Registry struct {
 	log        *zap.Logger
 	activity   *activity
 	collisions *recentSet // those that were logged
+	copies     copies
 }
 
 // NewRegistry returns an empty registry. Any client can cause lines in log, so it should be sampled.
 func NewRegistry(topics *catalog.Catalog, log *zap.Logger) *Registry {
-	return &Registry{catalog: topics, log: log, activity: newActivity(), collisions: newRecentSet(collisionLogPause, maxCollisions)}
+	return &Registry{
+		catalog: topics, log: log, activity: newActivity(), collisions: newRecentSet(collisionLogPause, maxCollisions),
+		copies: copies{all: make(map[copyKey][]metadataCopy)},
+	}
 }
 
-// Conn is what one connection has shown of its client. Except for Library, only the goroutine that reads from the client may use it.
+// Conn is what one connection has shown of its client. Except for Library and RefreshesAtClose, only the goroutine that reads from the client may use it.
 type Conn struct {
 	Host string // the client's, in Kafka's form; set before the first request
 
@@ -33,6 +37,8 @@ type Conn struct {
 	role      role
 	noted     libraryNote
 	decoyed   decoyedAssignment
+	publisher atomic.Pointer[lane.Client] // see notePublisher; nil: the connection is none of those
+	closed    atomic.Bool
 }
 
 // Open returns the state of a new connection, which is to the bootstrap port or to that of a broker.

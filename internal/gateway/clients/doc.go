@@ -9,6 +9,8 @@
 // The lane table of a topic lists the clients that are shown its lanes: the scope. A producer may have the client id of a consumer, so in
 // a narrow scope a request must also look like a consumer's. If a member then misses its lanes, the leader widens its reach.
 //
+// A dead-letter topic is shown with blank numbers to all that may be producers beside the members (dead_letters.go).
+//
 // # How a member learns of its lanes
 //
 // A member must read Metadata before it hands a new lane number to its application. Most libraries do so on demand. librdkafka does so

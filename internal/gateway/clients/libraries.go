@@ -2,6 +2,7 @@ package clients
 
 import (
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -84,9 +85,21 @@ type Library struct {
 	spareConnection bool
 	// unqueued: its producers queue no records by partition, so their partition count may fall outside a transaction.
 	unqueued bool
-	// publishesDeadLetters: its frameworks send a failed record to the same partition number of a dead-letter topic. So each client
-	// without a consumer's id counts as such a producer.
-	publishesDeadLetters bool
+
+	// How a producer learns of the numbers of a dead-letter topic.
+
+	// awaitsPartitions: its producer reads Metadata until it finds a partition that it does not know.
+	awaitsPartitions bool
+	// refreshesAtClose: its producer keeps a connection open, and reads Metadata when it loses one.
+	refreshesAtClose bool
+	// keepsConnection: it keeps the connection on which it has read Metadata for as long as it runs.
+	keepsConnection bool
+	// copyAge is how long it uses a Metadata response by default, if that is longer than usual.
+	copyAge time.Duration
+	// readsAllTopics: its producer may take a topic from a response for all topics.
+	readsAllTopics bool
+	// copiesAtStart: it does so at its start, before the daemon knows its host for a member's. So the members' client ids count on any host.
+	copiesAtStart bool
 }
 
 // versions includes both bounds. The zero value is empty.
@@ -100,7 +113,7 @@ var libraries = []*Library{
 		names:  []string{"apache-kafka-java"},
 		marker: cache.EmptyBatch, allCodecs: true,
 		StandbyAliases: true, RetriesAdmin: true, RestatesAfterAnyError: true,
-		refresh: lane.RefreshOnDemand, publishesDeadLetters: true,
+		refresh: lane.RefreshOnDemand, awaitsPartitions: true,
 	},
 	{
 		names:     []string{"librdkafka", "confluent-kafka-dotnet", "confluent-kafka-go", "confluent-kafka-javascript", "confluent-kafka-python"},
@@ -109,6 +122,7 @@ var libraries = []*Library{
 		Aliases: true, LookupsAfterFetches: true,
 		refresh: lane.RefreshOnDemand, signs: lane.Declares, refreshesAsLeader: true, decoyTopicID: true,
 		distinct: true, forbidsAutoCreation: true,
+		refreshesAtClose: true,
 	},
 	{
 		names: []string{"kgo"}, defaultID: "kgo", // franz-go
@@ -122,15 +136,23 @@ var libraries = []*Library{
 		marker: cache.EmptyBatch, allCodecs: true,
 		refresh: lane.RefreshOnDemand, signs: lane.AsksBeforeJoin,
 		distinct: true, combines: true, shownWhileRejoining: true,
+		keepsConnection: true, copyAge: 10 * time.Minute, readsAllTopics: true, copiesAtStart: true,
 	},
 	{
 		defaultID: "kafkajs", skipsName: true, newest: map[kmsg.Key]int16{kmsg.Produce: 7, kmsg.Fetch: 11, kmsg.Metadata: 6},
 		refresh:  lane.RefreshOnDemand,
 		distinct: true, spareConnection: true, unqueued: true,
+		keepsConnection: true,
 	},
-	{names: []string{"kafka-python"}, idPrefix: "kafka-python-", skipsName: true, marker: cache.EmptyBatch, refresh: lane.RefreshOnDemand},
+	{
+		names: []string{"kafka-python"}, idPrefix: "kafka-python-", skipsName: true, marker: cache.EmptyBatch, refresh: lane.RefreshOnDemand,
+		refreshesAtClose: true, readsAllTopics: true,
+	},
 	// aiokafka names itself only from 0.15 on.
-	{names: []string{"aiokafka"}, fetchesAfterV0: versions{11, math.MaxInt16}, marker: cache.CommitBatch, refresh: lane.RefreshOnDemand},
+	{
+		names: []string{"aiokafka"}, fetchesAfterV0: versions{11, math.MaxInt16}, marker: cache.CommitBatch, refresh: lane.RefreshOnDemand,
+		refreshesAtClose: true, readsAllTopics: true,
+	},
 	// kafka-go takes an empty batch for the start of the log, and hands control records to its application.
 	{fetchesAfterV0: versions{10, 10}, marker: cache.NoMarker, allCodecs: true},
 	// The consumer of rskafka advances by records only.
@@ -145,5 +167,5 @@ var (
 	// unnamed has sent no name, or no ApiVersions: kafkajs sends that on its first connection only. It may also be kafka-go.
 	unnamed = &Library{marker: cache.NoMarker}
 	// unnamedV0 has sent ApiVersions v0, as kafka-go and aiokafka do.
-	unnamedV0 = &Library{marker: cache.NoMarker, refresh: lane.RefreshOnDemand}
+	unnamedV0 = &Library{marker: cache.NoMarker, refresh: lane.RefreshOnDemand, refreshesAtClose: true, readsAllTopics: true}
 )

@@ -11,26 +11,22 @@ import (
 // Producer is the sender of a Produce request. It is never changed.
 type Producer struct {
 	lane.Client
-	library   *Library
-	publishes bool // see mayPublish
+	library *Library
 }
 
 // NewProducer returns the sender of a Produce request of a version.
 func (cn *Conn) NewProducer(clientID string, version int16) *Producer {
-	return &Producer{cn.Sender(clientID), cn.libraryOf(clientID, kmsg.Produce, version), cn.mayPublish(clientID)}
+	c := &Producer{cn.Sender(clientID), cn.libraryOf(clientID, kmsg.Produce, version)}
+	cn.notePublisher(publisherOf(c.library, clientID), c.Client)
+	return c
 }
 
 // CountIn returns the highest [lane.ScopedClient.Count] that the producer can have been shown.
-func (c *Producer) CountIn(t *lane.Table) int32 {
-	if c.publishes {
-		return max(t.CountOf(c.Client), t.CountOf(lane.ProducersAt(c.Host)))
-	}
-	return t.CountOf(c.Client)
-}
+func (c *Producer) CountIn(t *lane.Table) int32 { return t.HighestCountOf(c.Client) }
 
 // InAnyScope reports whether the producer may be shown the lanes of any topic.
 func (c *Producer) InAnyScope(tables *lane.Tables) bool {
-	return tables.InAnyScope(c.Client) || c.publishes && tables.InAnyScope(lane.ProducersAt(c.Host))
+	return tables.Any(func(t *lane.Table) bool { return c.CountIn(t) > 0 })
 }
 
 // MergesSequences reports whether a producer in the scope may use several numbers for one partition.

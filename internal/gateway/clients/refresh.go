@@ -27,7 +27,7 @@ func (cn *Conn) NoteLibrary(req *wire.Request) {
 	if key := kmsg.Key(req.Msg.Key()); key != kmsg.JoinGroup && key != kmsg.Heartbeat && key != kmsg.ConsumerGroupHeartbeat {
 		return
 	}
-	cn.role.noteMember(req.Msg)
+	cn.noteMember(req.Msg)
 	if !cn.noted.at.IsZero() && cn.noted.clientID == req.ClientID && time.Since(cn.noted.at) < libraryRenewal {
 		return
 	}

@@ -36,13 +36,20 @@ func (cn *Conn) NoteKey(key int16) {
 	r := &cn.role
 	switch key {
 	case int16(kmsg.Fetch):
-		r.consumes = true
+		cn.noteConsumer()
 	case int16(kmsg.Produce), int16(kmsg.InitProducerID), int16(kmsg.AddPartitionsToTxn), int16(kmsg.AddOffsetsToTxn), int16(kmsg.EndTxn), int16(kmsg.TxnOffsetCommit):
 		r.produces = true
 	case int16(kmsg.Metadata):
 		if !r.openedAt.IsZero() {
 			r.spare, r.openedAt = time.Since(r.openedAt) > spareAfter, time.Time{}
 		}
+	}
+}
+
+func (cn *Conn) noteConsumer() {
+	if !cn.role.consumes {
+		cn.role.consumes = true
+		cn.publisher.Store(nil)
 	}
 }
 
@@ -74,10 +81,10 @@ func (cn *Conn) noteAutoCreation(clientID string) {
 }
 
 // noteMember takes a member's request.
-func (r *role) noteMember(msg kmsg.Request) {
-	r.consumes = true
+func (cn *Conn) noteMember(msg kmsg.Request) {
+	cn.noteConsumer()
 	member, _, _ := messages.GroupOf(msg)
-	r.noteGroup(member.Group)
+	cn.role.noteGroup(member.Group)
 }
 
 // NoteLanes records that the client has listed the offsets of a lane.

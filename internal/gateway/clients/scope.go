@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"regexp"
 	"slices"
 	"time"
 
@@ -18,10 +17,11 @@ type Requester struct {
 	lane.Client
 	role
 	library   *Library
-	bootstrap bool // the connection is to the bootstrap port, where every client begins
-	named     bool // the request names its topics
-	noCreate  bool // it has allow_auto_topic_creation=false
-	publishes bool // it may come from a producer of dead letters
+	publisher *Library // see publisherOf; nil unless the request is Metadata
+	bootstrap bool     // the connection is to the bootstrap port, where every client begins
+	named     bool     // the request names its topics
+	noCreate  bool     // it has allow_auto_topic_creation=false
+	publishes bool     // it may come from a producer of dead letters
 }
 
 // AdminRequester returns the sender of a request other than Metadata.
@@ -36,25 +36,14 @@ func (cn *Conn) MetadataRequester(clientID string, req *kmsg.MetadataRequest) *R
 		Client: cn.Sender(clientID), role: cn.role, library: cn.libraryOf(clientID, kmsg.Metadata, req.Version), bootstrap: cn.bootstrap,
 		named: len(req.Topics) > 0, noCreate: req.Version >= versionAutoCreation && !req.AllowAutoTopicCreation,
 	}
-	// Java's producers allow the creation of topics, and its admin clients do not.
-	q.publishes = q.named && cn.mayPublish(clientID) && (!q.noCreate || producerID.MatchString(clientID))
+	q.publisher = publisherOf(q.library, clientID)
+	q.publishes = q.mayPublish()
+	cn.noteCopies(q, req)
 	if q.library.forbidsAutoCreation && q.named && !q.noCreate {
 		cn.role.autoCreates = true
 		cn.noteAutoCreation(clientID)
 	}
 	return q
-}
-
-// The client ids that Java, Spring Boot and the Python libraries give to producers and to consumers.
-var (
-	producerID = regexp.MustCompile(`(^|-)producer-\d+$`)
-	consumerID = regexp.MustCompile(`^consumer-.+-|-consumer$`)
-)
-
-// mayPublish reports whether a client counts as a producer for [lane.ProducersAt]. A Java consumer with a client id of its own does, on all
-// its connections: it cannot be told from a producer at its first request, and a count that changes would make its group rebalance.
-func (cn *Conn) mayPublish(clientID string) bool {
-	return cn.Library().publishesDeadLetters && !consumerID.MatchString(clientID) || producerID.MatchString(clientID)
 }
 
 // CountFor returns the [lane.ScopedClient.Count] that applies to a request. hidden says that the client is a scoped client, and the request
@@ -65,10 +54,8 @@ func (reg *Registry) CountFor(q *Requester, t *lane.Table) (count int32, hidden 
 			count = t.CountOf(q.Client)
 		}
 	}
-	if q.publishes {
-		count = max(count, t.CountOf(lane.ProducersAt(q.Host)))
-	}
-	return count, hidden
+	published, _ := q.publishedCount(t)
+	return max(count, published), hidden
 }
 
 // reaches reports whether a request of a scoped client is shown the lanes. This daemon's own observations count before the leader has
@@ -123,8 +110,8 @@ func (reg *Registry) NoteCount(q *Requester, t *lane.Table) int32 {
 	count, hidden := reg.CountFor(q, t)
 	if count > 0 {
 		reg.activity.note(lane.Shown, q.Client, t.Topic, time.Now())
-		if q.publishes {
-			reg.activity.note(lane.Shown, lane.ProducersAt(q.Host), t.Topic, time.Now())
+		if published, as := q.publishedCount(t); published > 0 {
+			reg.activity.note(lane.Shown, as, t.Topic, time.Now())
 		}
 	}
 	if hidden && (q.library.combines || !q.produces) {

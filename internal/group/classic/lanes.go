@@ -28,7 +28,7 @@ func (g *Group) withoutLanes(members []image.MemberImage) {
 	}
 	removed, balanced := whole.Restrict(g.protocol, parts, func(topic string, numbers []int32) (int32, bool) {
 		// A client may remember lanes after it has left the scope, or count as a producer of dead letters.
-		if t := g.Leader.Durable.LaneTable(topic); t != nil && (t.CountOf(lane.Client(leader)) > 0 || t.CountOf(lane.ProducersAt(leader.Host)) > 0 ||
+		if t := g.Leader.Durable.LaneTable(topic); t != nil && (t.HighestCountOf(lane.Client(leader)) > 0 ||
 			slices.Contains(numbers, t.First) && !g.LaneState.Tables.Of(t.Topic).Retiring()) {
 			return g.Leader.Durable.Topic(topic).Partitions, true
 		}

@@ -42,9 +42,11 @@ type Survey struct {
 	Clients  []lane.Client // may be empty
 	// Narrow says that those of Clients that are not in the scope yet will be [lane.Narrow]. Producers that would not notice are not reported.
 	Narrow bool
-	// Poll marks a survey that is repeated while the topic has lanes, and waits for no table. It also finds DeadLetters.
+	// Poll marks a survey that is repeated while a group of the topic has lanes switched on, and waits for no table. It also finds DeadLetters.
 	Poll            bool
 	DeadLetterNames []string
+	// TakesDeadLetters asks for StaleProducers, and makes those read Metadata that can be made to.
+	TakesDeadLetters bool
 
 	// Refreshes is a result, parallel to Clients. If it is nil, all of them refresh on demand.
 	Refreshes []lane.Refresh
@@ -55,6 +57,10 @@ type Survey struct {
 	Activity []lane.Activity
 	// DeadLetters is a result: the existing topics of DeadLetterNames and of [lane.SpringDeadLetters], by name.
 	DeadLetters []TopicSeen
+	// DeadLettersUnknown is a result: Kafka has not told which exist.
+	DeadLettersUnknown bool
+	// StaleProducers is a result: those that may not know all numbers that the table shows them.
+	StaleProducers []lane.StaleProducer
 	// Spread is a result, if Sequence is not 0.
 	Spread Spread
 }

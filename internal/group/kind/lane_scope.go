@@ -28,6 +28,7 @@ type scopeState struct {
 
 	named       map[string]time.Duration // the dead-letter topics that groups name, with the time at which one last did
 	deadLetters []string                 // those that exist, and those with Spring Kafka's names; sorted
+	lookedFor   []string                 // the named ones, as of the poll that has found deadLetters
 }
 
 type clientState struct {
@@ -149,15 +150,15 @@ func (t *TopicLanes) Poll(named []string, urgent bool) {
 	if urgent {
 		pause = urgentPollPause
 	}
-	if table == nil || s.polling || s.polled && r.Now-s.polledAt < pause {
+	if s.polling || s.polled && r.Now-s.polledAt < pause {
 		return
 	}
 	s.polling = true
 	s.polled, s.polledAt = true, r.Now
 	maps.DeleteFunc(s.named, func(_ string, at time.Duration) bool { return r.Now-at > needLasts })
 	survey := event.Survey{Topic: t.name, ID: t.id, Poll: true, DeadLetterNames: slices.Sorted(maps.Keys(s.named))}
-	for _, v := range table.Scope {
-		survey.Clients = append(survey.Clients, v.Client)
+	for i := 0; table != nil && i < len(table.Scope); i++ {
+		survey.Clients = append(survey.Clients, table.Scope[i].Client)
 	}
 	r.Effects.Lanes.Surveys = append(r.Effects.Lanes.Surveys, survey)
 }
@@ -175,17 +176,16 @@ func (t *TopicLanes) takeActivity(s *event.Survey) (news bool) {
 func (t *TopicLanes) takePoll(s *event.Survey) {
 	t.scope.polling = false
 	news := t.takeActivity(s)
-	var names []string
-	for _, topic := range s.DeadLetters {
-		names = append(names, topic.Name)
-		news = news || !slices.Contains(t.scope.deadLetters, topic.Name)
-		t.tables.leader.Dispatch(topic)
+	if !s.DeadLettersUnknown {
+		var names []string
+		for _, topic := range s.DeadLetters {
+			names = append(names, topic.Name)
+			t.tables.leader.Dispatch(topic)
+		}
+		news = news || !slices.Equal(names, t.scope.deadLetters) || !slices.Equal(s.DeadLetterNames, t.scope.lookedFor)
+		t.scope.deadLetters, t.scope.lookedFor = names, s.DeadLetterNames
 	}
-	t.scope.deadLetters = names
 	if news {
 		t.wake()
 	}
 }
-
-// DeadLetterTopics returns the sorted names of the existing dead-letter topics of all groups, as of the last poll.
-func (t *TopicLanes) DeadLetterTopics() []string { return t.scope.deadLetters }

@@ -56,7 +56,8 @@ type TopicLanes struct {
 
 	surveyedAt time.Duration // when the last survey other than a poll began
 
-	staleCheck *staleCheck // nil: there was none
+	staleCheck  *staleCheck // nil: there was none
+	staleCopies []StaleCopy // of a dead-letter topic, as of the last survey
 
 	numberings map[int32]lane.Numbering // a cache by first number, for the numbers of indexed
 	indexed    tableExtent
@@ -201,7 +202,7 @@ func (t *TopicLanes) Provide(group string, needs *LaneNeeds) {
 		t.survey(unsurveyed)
 	case changed || slices.ContainsFunc(needs.Members, t.lacksReach): // maintain sees to the other scoped clients
 		t.propose(t.updateReach(next), nil)
-	case t.AppliedByAll != table, needs.Confirms && t.Spread == event.SpreadUnconfirmed && r.Now >= t.surveyedAt+RetryDelay:
+	case t.staleCopiesDue(), t.AppliedByAll != table, needs.Confirms && t.Spread == event.SpreadUnconfirmed && r.Now >= t.surveyedAt+RetryDelay:
 		t.survey(nil)
 	}
 }
@@ -266,7 +267,7 @@ func (t *TopicLanes) propose(next *lane.Table, stored func()) {
 func (t *TopicLanes) survey(clients []lane.Client) {
 	t.busy, t.surveyed = true, t.Table()
 	t.surveyedAt = t.tables.leader.Now
-	s := event.Survey{Topic: t.name, ID: t.id, Clients: clients, Narrow: t.narrows()}
+	s := event.Survey{Topic: t.name, ID: t.id, Clients: clients, Narrow: t.narrows(), TakesDeadLetters: t.surveyed.TakesDeadLetters()}
 	if t.surveyed != nil {
 		s.Sequence = t.surveyed.Sequence
 	}
@@ -285,6 +286,7 @@ func (ts *LaneTables) Surveyed(s *event.Survey) {
 		return // it belongs to an earlier term, or to a deleted topic
 	}
 	t.noteRises(s)
+	t.takeStaleCopies(s)
 	t.takeActivity(s)
 	t.busy, t.AppliedByAll = false, t.surveyed
 	t.Spread = s.Spread

@@ -100,12 +100,16 @@ func hasPiece(pieces []assignment.Piece, r keyrange.Range, w keyrange.Worker) bo
 	return slices.Contains(pieces, assignment.Piece{Range: r, Worker: w})
 }
 
-// spreadNumber returns the number of a lane, and whether every daemon shows it to the member.
+// spreadNumber returns the number of a lane, and whether every daemon shows it to the member; that of a new lane also to its producers.
 func (pl *Planner) spreadNumber(t *kind.TopicLanes, mb *Member, key layout.Key, r keyrange.Range) (int32, bool) {
 	l := lane.Lane{Partition: key.Partition, Range: r}
 	n, ok := t.Numbering(pl.group.Name).Known(l)
 	spread, known := t.AppliedByAll.Lane(n)
-	return n, ok && known && spread == l && t.AppliedByAll.CountOf(lane.Client(mb.Client)) > n
+	if !ok || !known || spread != l || t.AppliedByAll.CountOf(lane.Client(mb.Client)) <= n {
+		return n, false
+	}
+	inCut := pl.isInCut(partitionRange{key, r})
+	return n, inCut || pl.showsProducers(mb, key.Topic, n)
 }
 
 // ReconcilePartition is [Planner.EachMove] within a reconciliation. It also queues the changes that need no member.

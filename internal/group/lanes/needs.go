@@ -34,7 +34,11 @@ func (pl *Planner) provideLanes() {
 			if n := needs[t.Name]; len(n.Scope) > 0 || pl.leader.Durable.LaneTable(t.Name) != nil {
 				unshown = append(unshown, pl.tendScope(ts, t.Name)...)
 				pl.lanes.Tables.Of(t.Name).Provide(pl.group.Name, n)
-				pl.provideDeadLetters(t.Name, n.Scope)
+			} else if pl.mode.Enabled() {
+				pl.lanes.Tables.Of(t.Name).Poll(namedDeadLetters(pl.group, t.Name), false)
+			}
+			if pl.serves() {
+				provideDeadLetters(pl.group, t.Name, demand.members)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func (pl *Planner) replanBy(at time.Duration) {
 	}
 }
 
-// awaitsRefresh reports whether a piece of a co-partitioned set has a number that its owner cannot use yet.
+// awaitsRefresh reports whether a piece of a co-partitioned set has a number that its owner, or a producer beside it, cannot use yet.
 func (pl *Planner) awaitsRefresh(cp *copartitioned) bool {
 	var last time.Duration
 	for i := 0; len(cp.pieces) > 1 && i < len(cp.keys); i++ {
@@ -34,6 +34,7 @@ func (pl *Planner) awaitsRefresh(cp *copartitioned) bool {
 			if number, spread := pl.spreadNumber(t, mb, cp.keys[i], p.Range); spread {
 				last = max(last, mb.staleUntil(t, number))
 			}
+			last = max(last, pl.awaitsProducers(mb, partitionRange{cp.keys[i], p.Range}))
 		}
 	}
 	if last > 0 {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
@@ -105,7 +104,7 @@ func (pl *Planner) tendScope(ts *topicSet, topic string) (unshown []*Member) {
 			pl.watchdog.keep(lane.SharedWithProducer(lane.Warning, client, topic, "only some connections are shown the lanes, and a member was slow to find its own"))
 		}
 	}
-	t.Poll(pl.namedDeadLetters(topic), len(idle) > 0)
+	t.Poll(namedDeadLetters(pl.group, topic), len(idle) > 0)
 	return unshown
 }
 
@@ -118,36 +117,5 @@ func (pl *Planner) delayRejoins(unshown []*Member) {
 		} else if mb.reminder.notBefore == 0 {
 			mb.reminder.notBefore = pl.leader.Now + reachPatience
 		}
-	}
-}
-
-// namedDeadLetters returns the dead-letter topics whose names depend on the group.
-func (pl *Planner) namedDeadLetters(topic string) []string {
-	return append([]string{lane.CloudStreamDeadLetters(topic, pl.group.Name)}, pl.lanes.Options(pl.group.Name).DeadLetterTopics...)
-}
-
-// provideDeadLetters shows the producers beside the members as many numbers of each dead-letter topic as the members see of a topic.
-func (pl *Planner) provideDeadLetters(topic string, members []lane.Client) {
-	t := pl.lanes.Tables.Of(topic)
-	existing := t.DeadLetterTopics()
-	if len(existing) == 0 {
-		return
-	}
-	for _, name := range append(lane.SpringDeadLetters(topic, existing), pl.namedDeadLetters(topic)...) {
-		if name == topic || !slices.Contains(existing, name) {
-			continue
-		}
-		var blanks []lane.ScopedClient
-		for _, c := range members {
-			count := t.Table().CountOf(c)
-			if count == 0 {
-				continue
-			}
-			blanks = append(blanks, lane.ScopedClient{Client: lane.ProducersAt(c.Host), Count: count})
-			if slices.Contains(pl.lanes.Options(pl.group.Name).DeadLetterTopics, name) { // in some libraries a producer has the consumer's id
-				blanks = append(blanks, lane.ScopedClient{Client: c, Count: count})
-			}
-		}
-		pl.lanes.Tables.Of(name).Provide(pl.group.Name, &kind.LaneNeeds{Blanks: blanks, BlanksOnly: true})
 	}
 }

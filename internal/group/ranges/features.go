@@ -16,6 +16,9 @@ import (
 // ListLogEnds adds the lookups of a classic or consumer group with lanes switched on to the effects.
 func ListLogEnds(g *kind.Group) { loads.ListLogEnds(g) }
 
+// ShowDeadLetters has the dead-letter topics of such a group shown with the numbers of its future lanes.
+func ShowDeadLetters(g *kind.Group) { lanes.ShowDeadLetters(g) }
+
 // NoteLoads takes the results of lookups for a group of any kind, and reports whether any of them shows a backlog.
 func NoteLoads(g *kind.Group, results []event.Backlog) (behind bool) { return loads.Note(g, results) }
 

@@ -91,30 +91,6 @@ func TestAMemberThatMissesItsLanesAsksAgain(t *testing.T) {
 	}
 }
 
-func TestDeadLetterTopicsGetTheNumbersOfTheirTopic(t *testing.T) {
-	w := newWatchdogWorld(t, "g", application{})
-	w.setSwitch(lane.On, lane.Options{DeadLetterTopics: []string{"failed"}})
-	w.split()
-	names := []string{"error.t.g", "failed", "t-dlt", "t-retry-1000", "t.DLT"}
-	w.observe = func(s *event.Survey) { // the topics are created after the split
-		for i, name := range names {
-			if s.Poll && (name[0] == 't' || slices.Contains(s.DeadLetterNames, name)) {
-				s.DeadLetters = append(s.DeadLetters, event.TopicSeen{Name: name, ID: image.TopicID{9, byte(i)}, Partitions: 1})
-			}
-		}
-	}
-	for _, further := range []int{0, 12} {
-		w.start(further, w.app)
-		w.run(10 * time.Second)
-		member := lane.Client(w.consumers[0].client)
-		for _, name := range names {
-			table := w.Leader.Image().LaneTable(name)
-			require.Equal(t, w.table().CountOf(member), table.CountOf(lane.ProducersAt(member.Host)), name)
-			require.Equal(t, name == "failed", table.CountOf(member) > 0, name)
-		}
-	}
-}
-
 // saramaWorld returns a split group at rest, whose members read Metadata only before they join.
 func saramaWorld(t *testing.T) *watchdogWorld {
 	w := newWatchdogWorld(t, "g", application{})

@@ -12,12 +12,12 @@ import (
 // deadLetterAge is how old the id and the partition count of a dead-letter topic may be.
 const deadLetterAge = 5 * time.Second
 
-// findDeadLetters returns [event.Survey.DeadLetters].
-func (svc *Service) findDeadLetters(ctx context.Context, s *event.Survey) (found []event.TopicSeen) {
+// findDeadLetters returns [event.Survey.DeadLetters], and whether Kafka has told.
+func (svc *Service) findDeadLetters(ctx context.Context, s *event.Survey) (found []event.TopicSeen, known bool) {
 	list := svc.cfg.Directory.TopicList(false)
 	if list == nil {
 		if list = svc.cfg.Directory.TopicList(true); list == nil {
-			return nil
+			return nil, false
 		}
 	}
 	names := slices.DeleteFunc(append(lane.SpringDeadLetters(s.Topic, list.Names), s.DeadLetterNames...), func(name string) bool {
@@ -37,7 +37,9 @@ func (svc *Service) findDeadLetters(ctx context.Context, s *event.Survey) (found
 	for _, name := range slices.Compact(names) {
 		if id, partitions, ok := svc.cfg.Directory.LookupName(name); ok && partitions > 0 {
 			found = append(found, event.TopicSeen{Name: name, ID: id, Partitions: partitions})
+		} else if !svc.cfg.Directory.FreshName(name, deadLetterAge) {
+			return nil, false
 		}
 	}
-	return found
+	return found, true
 }

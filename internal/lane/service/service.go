@@ -49,6 +49,7 @@ type Gateway interface {
 	RefreshOf(c lane.Client) lane.Refresh
 	Activity(c lane.Client, topic string, id [16]byte) lane.Activity
 	ProducesInScope(c lane.Client, topic string, id [16]byte, narrow bool) bool
+	StaleProducers(id [16]byte, reconnect []lane.Client) []lane.StaleProducer
 }
 
 // Homes says where a group runs, and takes it from Kafka when one of its keys is to be parked.
@@ -101,6 +102,7 @@ type Service struct {
 func New(node Node, cfg Config) *Service {
 	svc := &Service{node: node, cfg: cfg}
 	handleSurvey(cfg.Admin, svc.ownSurvey)
+	opStaleProducers.Handle(cfg.Admin, svc.serveStaleProducers)
 	opSwitch.Handle(cfg.Admin, svc.serveSwitch)
 	opKeyChange.Handle(cfg.Admin, svc.serveKeyChange)
 	opPassed.Handle(cfg.Admin, svc.servePassed)

@@ -24,6 +24,13 @@ const (
 
 // Survey implements coordinator.LaneSource.
 func (svc *Service) Survey(ctx context.Context, s *event.Survey) {
+	if s.Poll {
+		found, known := svc.findDeadLetters(ctx, s)
+		s.DeadLetters, s.DeadLettersUnknown = found, !known
+		if len(s.Clients) == 0 {
+			return
+		}
+	}
 	var unconfirmed atomic.Bool
 	s.Producers = findProducers(ctx, s, func(ctx context.Context, part *Survey) []Surveyed {
 		_, daemons := svc.goneDaemons()
@@ -39,8 +46,8 @@ func (svc *Service) Survey(ctx context.Context, s *event.Survey) {
 	if gone, _ := svc.goneDaemons(); len(gone) > 0 {
 		s.Spread = event.SpreadToLiving
 	}
-	if s.Poll {
-		s.DeadLetters = svc.findDeadLetters(ctx, s)
+	if s.TakesDeadLetters {
+		s.StaleProducers = svc.refreshProducers(ctx, s.ID)
 	}
 }
 

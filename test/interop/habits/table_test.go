@@ -34,7 +34,7 @@ var (
 )
 
 func table() []row {
-	rows := slices.Concat(unsafeHabits, startHabits, consumerHabits, logHabits, bystanders, reportedHabits, vouchedHabits)
+	rows := slices.Concat(unsafeHabits, startHabits, consumerHabits, logHabits, bystanders, unawareHabits, reportedHabits, vouchedHabits)
 	if *long {
 		rows = append(rows, row{name: "idle producers outlast the scope", app: threeLibraries, play: idleProducers(outlastScope)})
 	}
