@@ -134,6 +134,7 @@ func (pl *Planner) continueTurn(mb *Member) {
 		begun = begun || pl.hasBegun(u)
 		if reached := pl.watcher.reachedBy(u.key, u.slots); reached > u.reached {
 			u.reached, t.movedAt = reached, pl.leader.Now
+			begun = true // its commit may come before the news of its fetch
 		}
 	}
 	if begun && !t.helps {

@@ -57,6 +57,16 @@ func TestAMemberThatReadsFewerLanesThanItHoldsCatchesUpAndFallsBack(t *testing.T
 	}{
 		"eager":       {false, func(*watchdogWorld) {}},
 		"cooperative": {true, func(*watchdogWorld) {}},
+		"commits outrun the news of fetches": {false, func(w *watchdogWorld) {
+			search := w.search
+			w.search = func(b *event.Backlog) {
+				search(b)
+				for i := range b.Ranges {
+					r := &b.Ranges[i].Reading
+					r.Fetched = r.Fetched && b.AskedAt-r.GrantedAt > 5*time.Second
+				}
+			}
+		}},
 		"an election in a turn": {false, func(w *watchdogWorld) {
 			for !w.hasRestingLanes() {
 				w.run(laneStep)
