@@ -10,7 +10,7 @@ const [letters, bootstrap, topic, groupId] = process.argv.slice(2)
 
 const kafka = new Kafka({ brokers: [bootstrap], connectionTimeout: 30000, logLevel: logLevel.NOTHING })
 const producer = kafka.producer()
-const consumer = kafka.consumer({ groupId, heartbeatInterval: 1000, maxWaitTimeInMs: 1000 })
+const consumer = kafka.consumer({ groupId, heartbeatInterval: 1000, sessionTimeout: 90000, maxWaitTimeInMs: 1000 })
 
 /** @param {{batch: {partition: number, messages: {offset: string, key: Buffer}[]}}} payload */
 async function eachBatch({ batch: { partition, messages } }) {

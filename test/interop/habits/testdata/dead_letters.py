@@ -39,10 +39,9 @@ def librdkafka(**producer_settings: str) -> None:
 def kafka_python() -> None:
     from kafka import KafkaConsumer, KafkaProducer
 
-    producer = KafkaProducer(bootstrap_servers=bootstrap)
-    consumer = KafkaConsumer(
-        topic, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=1000, session_timeout_ms=45000
-    )
+    common = {"bootstrap_servers": bootstrap, "api_version_auto_timeout_ms": 30000}
+    producer = KafkaProducer(**common)
+    consumer = KafkaConsumer(topic, group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=1000, session_timeout_ms=45000, **common)
     while not stopped.is_set():
         for records in consumer.poll(timeout_ms=2000).values():
             for r in records:
