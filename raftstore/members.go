@@ -53,6 +53,10 @@ func (s *Store) Members() []Member {
 	return members
 }
 
+// LeaderTimeout bounds how long after its last contact with its leader a node may still name it. Raft looks at that contact only once in
+// up to two heartbeat timeouts.
+func (s *Store) LeaderTimeout() time.Duration { return 3 * s.cfg.HeartbeatTimeout }
+
 // voters lists the other voters, and reports whether this node is a voter.
 func (s *Store) voters() (self bool, others []uint64) {
 	for _, server := range s.configuration().Servers {

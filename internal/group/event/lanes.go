@@ -63,6 +63,14 @@ type Survey struct {
 	StaleProducers []lane.StaleProducer
 	// Spread is a result, if Sequence is not 0.
 	Spread Spread
+	// Unconfirmed is a result, if Sequence is not 0; nil: all daemons have the table.
+	Unconfirmed *Unconfirmed
+}
+
+// Unconfirmed describes the daemons that have not confirmed the table of a [Survey].
+type Unconfirmed struct {
+	SilentFor time.Duration // the least time for which one of them has not been heard from
+	TrustsFor time.Duration // how long after its last contact with a leader a daemon may still trust its tables
 }
 
 // Spread says which daemons are known to apply the table of a [Survey].

@@ -57,6 +57,7 @@ type TopicLanes struct {
 	surveyedAt time.Duration // when the last survey other than a poll began
 
 	staleCheck  *staleCheck // nil: there was none
+	silence     silence
 	staleCopies []StaleCopy // of a dead-letter topic, as of the last survey
 
 	numberings map[int32]lane.Numbering // a cache by first number, for the numbers of indexed
@@ -287,6 +288,7 @@ func (ts *LaneTables) Surveyed(s *event.Survey) {
 	}
 	t.noteRises(s)
 	t.takeStaleCopies(s)
+	t.noteSilence(s)
 	t.takeActivity(s)
 	t.busy, t.AppliedByAll = false, t.surveyed
 	t.Spread = s.Spread

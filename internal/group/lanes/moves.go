@@ -109,7 +109,7 @@ func (pl *Planner) spreadNumber(t *kind.TopicLanes, mb *Member, key layout.Key, 
 		return n, false
 	}
 	inCut := pl.isInCut(partitionRange{key, r})
-	return n, inCut || pl.showsProducers(mb, key.Topic, n)
+	return n, !t.AwaitsSilentDaemon(n, inCut) && (inCut || pl.showsProducers(mb, key.Topic, n))
 }
 
 // ReconcilePartition is [Planner.EachMove] within a reconciliation. It also queues the changes that need no member.

@@ -2,12 +2,15 @@ package service
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -15,8 +18,8 @@ import (
 
 const (
 	doubtInterval = 250 * time.Millisecond
-	// tablesTrustedFor is how long after it last had a leader a daemon relies on its lane tables. It covers an ordinary election, and is too
-	// short for a first split, which waits for the silent daemon in each survey, followed by a growth of the topic.
+	// tablesTrustedFor is how long after it last had a leader a daemon relies on its lane tables. It covers an ordinary election. The leader
+	// grants no new number for that long after a daemon has fallen silent.
 	tablesTrustedFor = 3 * time.Second
 	// countsAfter is the time without a leader after which the daemon notes Kafka's partition counts, while it still can trust them.
 	countsAfter  = time.Second
@@ -140,6 +143,26 @@ func (svc *Service) Doubt() *lane.Doubt {
 		return d.Doubt()
 	}
 	return nil
+}
+
+// unconfirmed returns [event.Survey.Unconfirmed]. lags says that one of the daemons that were asked has not confirmed the table.
+func (svc *Service) unconfirmed(lags bool) *event.Unconfirmed {
+	if !svc.node.Clustered() {
+		return nil
+	}
+	silentFor, asked := time.Duration(math.MaxInt64), svc.node.Peers()
+	_, members := svc.node.Membership()
+	if lags {
+		silentFor = 0
+	} else if len(asked)+1 == len(members) {
+		return nil
+	}
+	for _, m := range members {
+		if m.ID != svc.node.ID() && m.Silent >= 0 && !slices.ContainsFunc(asked, func(c *admin.Client) bool { return c.ID == m.ID }) {
+			silentFor = min(silentFor, m.Silent)
+		}
+	}
+	return &event.Unconfirmed{SilentFor: silentFor, TrustsFor: svc.node.Store().LeaderTimeout() + tablesTrustedFor}
 }
 
 type ownReplica struct {

@@ -31,11 +31,14 @@ func (svc *Service) Survey(ctx context.Context, s *event.Survey) {
 			return
 		}
 	}
-	var unconfirmed atomic.Bool
+	var unconfirmed, lags atomic.Bool
 	s.Producers = findProducers(ctx, s, func(ctx context.Context, part *Survey) []Surveyed {
 		_, daemons := svc.goneDaemons()
 		responses := svc.surveyAll(ctx, part)
-		if len(responses) < daemons || slices.ContainsFunc(responses, func(r Surveyed) bool { return !r.Applied }) {
+		if slices.ContainsFunc(responses, func(r Surveyed) bool { return !r.Applied }) {
+			lags.Store(true)
+		}
+		if len(responses) < daemons || lags.Load() {
 			unconfirmed.Store(true)
 		}
 		return responses
@@ -45,6 +48,9 @@ func (svc *Service) Survey(ctx context.Context, s *event.Survey) {
 	}
 	if gone, _ := svc.goneDaemons(); len(gone) > 0 {
 		s.Spread = event.SpreadToLiving
+	}
+	if s.Sequence > 0 {
+		s.Unconfirmed = svc.unconfirmed(lags.Load())
 	}
 	if s.TakesDeadLetters {
 		s.StaleProducers = svc.refreshProducers(ctx, s.ID)
