@@ -3,6 +3,7 @@ package habits
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -27,7 +28,7 @@ const noteStaleProducer = `must first refresh its metadata`
 // unawareHabits are those of clients that take lanes for partitions like any others.
 var unawareHabits = []row{
 	{name: "reader of all partitions", short: true, app: librdkafka("plain"), play: besideReaders(kcatReaders)},
-	{name: "reader of all partitions up to their ends", app: driver("kafka-python"), play: besideReaders(pythonReader), uncommitted: onePoll},
+	{name: "reader of all partitions up to their ends", app: driver("aiokafka"), play: besideReaders(pythonReader), uncommitted: onePoll},
 	{name: "reader of all partitions in a cluster", app: librdkafka("plain"), play: besideReaders(kcatReaders), partitions: 3, bed: threeOfEach},
 
 	{name: "reads one partition at a time", app: boundedReader, play: oneOfTwoStops},
@@ -64,7 +65,7 @@ func kcatReaders(g *group) [][]string {
 }
 
 func pythonReader(g *group) [][]string {
-	python := pods.Driver(g.T, "kafka-python", "").Command(g.bootstrap, g.Topic, g.name, member.DefaultID, "").Args[0]
+	python := pods.Driver(g.T, "aiokafka", "").Command(g.bootstrap, g.Topic, g.name, member.DefaultID, "").Args[0]
 	return [][]string{{python, "testdata/read_all.py", g.bootstrap, g.Topic}}
 }
 
@@ -216,7 +217,7 @@ func (m *instance) forward(send func(number int32, values [][]byte) error) error
 		}
 		for number := range values {
 			if err := send(number, values[number]); err != nil {
-				m.T.Logf("instance %d of %s has lost dead letters: %v", m.id, m.name, err)
+				m.T.Logf("instance %d of %s has lost dead letters for number %d: %v", m.id, m.name, number, err)
 			}
 		}
 		return m.processAndCommit(client, records)
@@ -256,7 +257,11 @@ func saramaForwarder(letters string) application {
 			for _, value := range values {
 				messages = append(messages, &sarama.ProducerMessage{Topic: letters, Partition: number, Value: sarama.ByteEncoder(value)})
 			}
-			return producer.SendMessages(messages)
+			err := producer.SendMessages(messages)
+			if all, ok := errors.AsType[sarama.ProducerErrors](err); ok {
+				return all[0]
+			}
+			return err
 		})
 	}
 }
