@@ -26,11 +26,10 @@ func (m *Machine) claimLanes(ev *event.ClaimLanes) {
 	for i := range ev.Claims {
 		verdict, gaps, changed := m.lanes.Marks.Claim(&ev.Claims[i], ev.Final, m.leader.Now)
 		r.Verdicts[i], r.Gaps = verdict, append(r.Gaps, gaps...)
-		if changed == "" {
-			continue
-		}
-		if k, ok := m.laneKindOf(changed).(fencedKind); ok {
-			k.MarkExceeded()
+		for _, name := range changed {
+			if k, ok := m.laneKindOf(name).(fencedKind); ok {
+				k.MarkExceeded()
+			}
 		}
 	}
 	m.leader.Reply(ev.Req, r)

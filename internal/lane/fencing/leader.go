@@ -285,6 +285,9 @@ func (svc *Service) search(ctx context.Context, gaps []mark.Gap) (empty []mark.R
 				conclusive = false
 				continue
 			}
+			if g.From < r.Bounds.Start && r.Bounds.Start > 0 {
+				empty = append(empty, mark.Run{Reader: mark.Reader{Place: g.Place}, Kind: mark.Deleted, From: g.From, To: r.Bounds.Start})
+			}
 			next := r.Next[0]
 			to := max(next.Offset, r.Bounds.Start)
 			empty = append(empty, mark.Run{Reader: mark.Reader{Place: g.Place}, Kind: mark.Empty, From: g.From, To: max(g.From, min(to, g.To))})

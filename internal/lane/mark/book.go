@@ -147,7 +147,7 @@ func (b *Book) Take(runs []Run) {
 	for i := range runs {
 		r := &runs[i]
 		marks, held := b.byPlace[r.Reader.Place], 0
-		if r.Kind != Empty {
+		if r.Kind != Empty && r.Kind != Deleted {
 			marks, held = b.marksOf(&r.Reader)
 		}
 		for _, m := range marks {
@@ -160,8 +160,8 @@ func (b *Book) Take(runs []Run) {
 func (b *Book) Cover(c Coverage, now time.Duration) { b.complete, b.absent = now-c.For, c.Absent }
 
 // Claim decides a claim. If it is refused, gaps has the offsets that may yet turn out to be served or empty. final says that the leader has
-// looked into those. changed is then the group, if any, that has lost a mark by the claim or has a breach.
-func (b *Book) Claim(c *Claim, final bool, now time.Duration) (v Verdict, gaps []Gap, changed string) {
+// looked into those. changed then has the groups that have lost a mark by the claim, or have a breach.
+func (b *Book) Claim(c *Claim, final bool, now time.Duration) (v Verdict, gaps []Gap, changed []string) {
 	marks, held := b.marksOf(&c.Reader)
 	v = Verdict{Admitted: held == 0 || plant.UnfencedFetch, From: c.Offset, To: c.Offset} // only members are fenced
 	for _, m := range marks {
@@ -172,15 +172,19 @@ func (b *Book) Claim(c *Claim, final bool, now time.Duration) (v Verdict, gaps [
 		}
 	}
 	if v.Admitted {
-		return v, nil, ""
+		return v, nil, nil
 	}
 	for _, m := range marks {
 		m.stopped = m.stopped || final
-	}
-	m := marks[slices.IndexFunc(marks, func(m *Mark) bool { return m.held })]
-	alone := c.OthersIdle > min(now-m.gotAt, c.AdmittedAgo)
-	if final && held == 1 && alone && c.RefusedFor >= claimPatience && b.exceed(m, c.Offset, false) {
-		changed = m.group
+		if !final || !m.held || c.RefusedFor < claimPatience {
+			continue
+		}
+		// A breach needs the proof that the fetch is the member's. A mark that may be lost does not: its member would wait for ever if it
+		// commits only after further records, and a stranger causes no more than one new grant.
+		isMember := held == 1 && c.OthersIdle > min(now-m.gotAt, c.AdmittedAgo)
+		if (isMember || b.mayBeLost(m)) && b.exceed(m, c.Offset, false) {
+			changed = append(changed, m.group)
+		}
 	}
 	return Verdict{}, gaps, changed
 }
@@ -215,14 +219,19 @@ func (b *Book) Commit(group string, p Place, stored, offset int64) (admitted, ch
 	return false, b.exceed(m, offset, true)
 }
 
+// mayBeLost reports whether a member may have been served more than its mark shows. An absent daemon admits no connection anew, so it
+// cannot have served a lane that was granted again since it went.
+func (b *Book) mayBeLost(m *Mark) bool {
+	return m.standing == doubtful || m.since < b.complete || b.absent && m.origin != regranted
+}
+
 // exceed takes an offset of the member above its mark, and reports whether that changes anything.
 func (b *Book) exceed(m *Mark, offset int64, byCommit bool) (changed bool) {
 	m.refused = max(m.refused, offset)
 	switch {
 	case m.standing >= lost:
 		return false
-	// An absent daemon admits no connection anew, so it cannot have served a lane that was granted again since it went.
-	case m.standing == doubtful, m.since < b.complete, b.absent && m.origin != regranted, 0 < m.offer.round && m.offer.round < offerRounds:
+	case b.mayBeLost(m), 0 < m.offer.round && m.offer.round < offerRounds:
 		m.standing = lost
 		return true
 	// Some clients commit a revoked partition late, even under a new member id, or keep its offset in a map. That is no proof of a skip:

@@ -69,6 +69,8 @@ func TestWhatACommitOf700Means(t *testing.T) {
 		"no record lies between":   {func(w *world) { w.Take([]Run{{Reader{Place: place}, Empty, 500, 700}}) }, "stored"},
 		"the lane was advanced":    {func(w *world) { w.terms.Stored = 650; w.serve(Served, 650, 700) }, "stored"},
 		"out of range":             {func(w *world) { w.serve(Reset, 500, 500) }, "stored"},
+		"retention has passed it":  {func(w *world) { w.Take([]Run{{Reader{Place: place}, Deleted, 500, 501}}) }, "stored"},
+		"or only another group":    {func(w *world) { w.Take([]Run{{Reader{Place: place}, Deleted, 400, 500}}) }, "breach"},
 		"out of range after a hop": {func(w *world) { w.serve(Reset, 600, 600) }, "breach"},
 		"a reset lasts for one":    {func(w *world) { w.serve(Reset, 500, 500); w.admits(600) }, "lost"},
 		"it was served long ago":   {func(w *world) { w.serve(Recalled, 0, 700) }, "breach"},
@@ -173,10 +175,27 @@ func TestWhenAFetchCountsAgainstTheMember(t *testing.T) {
 			test.change(w, &c)
 			v, _, changed := w.Claim(&c, true, w.now+10*time.Second)
 			require.False(t, v.Admitted)
-			require.Equal(t, test.counts, changed == "g")
+			require.Equal(t, test.counts, slices.Contains(changed, "g"))
 			require.Equal(t, test.counts, w.TakeBreach("g") != nil)
 		})
 	}
+}
+
+func TestACrashStallsNoGroupsThatShareAClient(t *testing.T) {
+	w := newWorld(t)
+	w.grant("h", "n", reader.Client)
+	w.now += 10 * time.Second
+	w.Cover(Coverage{For: 5 * time.Second}, w.now)
+	claim := &Claim{Reader: reader, Offset: 700, RefusedFor: claimPatience, AdmittedAgo: Never}
+	_, _, changed := w.Claim(claim, true, w.now)
+	require.Equal(t, []string{"g", "h"}, changed)
+	for group, member := range map[string]string{"g": "m", "h": "n"} {
+		require.True(t, w.Of(group, place).IsLost())
+		require.Nil(t, w.TakeBreach(group))
+		w.grant(group, member, reader.Client)
+	}
+	_, _, changed = w.Claim(claim, true, w.now)
+	require.Empty(t, changed, "a stranger at that offset causes no second grant")
 }
 
 func TestOwnOffsetsAreBelievedOnlyWhereTheyWere(t *testing.T) {

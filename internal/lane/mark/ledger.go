@@ -100,7 +100,7 @@ func (l *Ledger) add(p *page, kind Kind, from, to int64, now time.Time) {
 	case Recalled:
 		p.handed.add(from, to)
 		return
-	case Empty:
+	case Empty, Deleted:
 		return
 	case Served:
 		if dropped := p.unreported.add(from, to); dropped {

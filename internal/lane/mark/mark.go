@@ -178,6 +178,11 @@ func (m *Mark) take(r *Run, t Terms, shared bool) {
 		if continues {
 			m.to = max(m.to, r.To)
 		}
+	case Deleted:
+		if m.to < r.To {
+			m.open = true
+			m.doubt()
+		}
 	case Recalled:
 		if continues && m.origin == inherited {
 			m.to = max(m.to, r.To)

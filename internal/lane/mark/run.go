@@ -28,6 +28,7 @@ const (
 	Reset                // the fetch at From has got OFFSET_OUT_OF_RANGE, so the reader goes on where its reset policy says
 	Recalled             // like Served, but at any time in the past; it counts only for the grants of a former leader
 	Empty                // the log has no record of the lane there, for any client
+	Deleted              // the log begins at To, so a reader below that goes on by its reset policy; sarama does so without a fetch
 )
 
 // Run is a stretch of offsets of a lane, from From up to To, exclusive.
