@@ -33,6 +33,8 @@ import (
 // The chosen offset lies inside the log, because sarama resets at any other without a fetch. It lies below the commit, so that a fault could
 // repeat records but skip none. These invariants keep it from doing even that:
 //
+//   - It is told only if fetches under the owner's client id have been seen, since the hold goes by that id. Otherwise the owner first
+//     gets the partition with the real commit, as a rehearsal. A member that fetches under another id never gets beyond that.
 //   - It is told only after every daemon has confirmed its hold, which is replicated and does not expire. A daemon keeps it across a crash,
 //     and answers a fetch there with neither records nor OFFSET_OUT_OF_RANGE.
 //   - The hold stays until the owner has been sent an assignment without the partition. A new leader finds the hold, and sees to that.
@@ -57,7 +59,7 @@ const (
 // challengePhase is the state of a [challenge].
 //
 //	clearing → asking → passed
-//	asking → clearing, once, if an eager owner may have kept its position
+//	asking → clearing, after a rehearsal, and once if an eager owner may have kept its position
 //	any → abandoned → lifting
 type challengePhase uint8
 
@@ -79,6 +81,7 @@ type challenge struct {
 	commit    int64
 	chosen    int64  // the offset that OffsetFetch returns in place of commit; 0: it returns the real one
 	heldFrom  uint64 // the sequence of the first lane table that has the holds; 0: none has yet
+	rehearsal bool   // chosen is 0 only until the owner has been seen to fetch
 	confirmed bool   // all daemons apply the holds
 	asked     bool   // the owner has been answered by OffsetFetch
 	cleared   bool   // the owner is known to have had no position at the grant
@@ -243,7 +246,10 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 	if answer == observe.AtChosen && !c.misled() { // the owner cannot know that offset yet
 		answer = observe.Unclear
 	}
-	mayBeginAtCommit := pl.mode == lane.NoMerge || c.chosen == 0 && c.asked
+	if answer == observe.Unanswered && c.rehearsal && pi.Frontier.LowWatermark().Offset > c.commit { // it reads unseen
+		answer = observe.Unclear
+	}
+	mayBeginAtCommit := !c.rehearsal && (pl.mode == lane.NoMerge || c.chosen == 0 && c.asked)
 	switch {
 	case !holds && !c.confirmed:
 		if now >= c.since+challengePatience {
@@ -253,6 +259,8 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 		c.phase = clearing
 	case !holds, answer == observe.Unanswered:
 		c.since = now // the owner is paused, or loads its state, so waiting costs it nothing
+	case c.rehearsal && (answer == observe.AtCommit || answer == observe.Unclear && pl.group.Observed.HasFetched(c.client.ID)):
+		c.phase, c.heldFrom = clearing, 0
 	case answer == observe.AtChosen:
 		c.phase = passed
 		pl.watchdog.memory.SetResumed(pl.watchdog.memory.KeptFor(lane.CauseFirstFetch) == nil)
@@ -264,7 +272,7 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 		c.giveUp(pl, key, "the log has lost the offset that its member was to fetch")
 	case answer == observe.Unclear:
 		if now >= c.since+challengePatience {
-			c.giveUp(pl, key, "no fetch can be attributed to "+clientText(c.owner)+"; give it a client.id of its own, and if its "+
+			c.giveUp(pl, key, "no fetch can be attributed to "+clientText(c.owner)+"; give all its requests a client.id of its own, and if its "+
 				"connections come from several addresses, set --group.lanes.scope client-id")
 		}
 	case !c.cleared:

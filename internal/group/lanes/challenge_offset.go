@@ -20,6 +20,9 @@ func (c *challenge) prepare(pl *Planner, pi *image.PartitionImage) {
 	if commit := pi.Frontier.LowWatermark().Offset; c.heldFrom == 0 || commit != c.commit { // a transaction may end after the release
 		c.commit, c.chosen = commit, pl.chooseOffset(key, commit)
 		c.heldFrom, c.confirmed = 0, false
+		if c.rehearsal = c.chosen > 0 && !pl.group.Observed.HasFetched(c.client.ID); c.rehearsal {
+			c.chosen = 0
+		}
 	}
 	t := pl.lanes.Tables.Of(key.Topic)
 	if c.heldFrom == 0 && t.KeepsHold(pl.group.Name, func(h lane.Hold) bool {

@@ -71,6 +71,16 @@ func (h *holding) isHeldWhole(st *image.State) bool {
 	return h.slots == keyrange.Whole() && st.LaneTable(h.topic).HoldsWhole(lane.Client(h.member.client), h.partition, 0)
 }
 
+// HasFetched reports whether a member with a client id is known to fetch under that id.
+func (g *Group) HasFetched(clientID string) bool {
+	for _, m := range g.members { // the order is not seen
+		if m.fetches && m.client.ID == clientID {
+			return true
+		}
+	}
+	return false
+}
+
 // LastOwner returns the id of the member that was the last to hold a whole partition; "" if it has left, or is not known.
 func (g *Group) LastOwner(pi *image.PartitionImage) string {
 	if h := g.holdings[part{pi.Topic, pi.Partition, keyrange.Whole()}]; h != nil {

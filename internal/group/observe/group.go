@@ -48,6 +48,7 @@ type member struct {
 	generation int32           // of an eager member's assignment; else 0
 	access     map[string]bool // READ by topic; missing: not known
 	unchecked  bool            // access may lack a subscribed topic
+	fetches    bool            // an inspection has found a fetch under its client id
 	oldFetch   bool
 	version    int16 // of Fetch, if oldFetch
 

@@ -122,6 +122,7 @@ func (g *Group) Take(in *event.Inspection) (accessChanged bool) {
 func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Duration) {
 	h.Idle = min(found.Idle, askedAt-h.GrantedAt)
 	h.DaemonGone = found.DaemonGone
+	h.member.fetches = h.member.fetches || found.Fetched || found.Own
 	if found.Fetched {
 		h.Fetched, h.Last = true, found.Last
 		h.Served = max(h.Served, found.Served)

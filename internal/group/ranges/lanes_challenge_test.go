@@ -299,6 +299,39 @@ func TestADoubtSplitsNothingAndIsTriedAgain(t *testing.T) {
 	w.requireLanesWithoutHarm()
 }
 
+// For example, kafka-go's ConsumerGroup leaves the fetches to readers with their own dialers.
+func TestAMemberThatFetchesUnderAnotherIDIsToldOnlyItsCommit(t *testing.T) {
+	w := newLateWorld(t, false, application{})
+	w.inspect = func(in *event.Inspection) { in.Complete, in.Unguarded = true, true }
+	w.Failover(true)
+	w.setMode(lane.On)
+	for range 2 * time.Minute / time.Second {
+		w.run(time.Second)
+		require.Zero(t, w.chosen())
+		require.False(t, w.isSplit())
+	}
+}
+
+func TestMembersThatStartTogetherAreStillToldAChosenOffset(t *testing.T) {
+	for name, app := range map[string]application{"it follows OffsetFetch": {}, "its own offsets agree": {store: map[int32]int64{}}} {
+		t.Run(name, func(t *testing.T) {
+			w := newLateWorld(t, false, app)
+			w.keep(0)
+			w.run(time.Minute)
+			w.setMode(lane.On)
+			w.start(4, w.app)
+			if app.store == nil {
+				w.requireLanesWithoutHarm()
+				require.True(t, w.Leader.Image().LaneTrust(w.group).Resumed)
+				return
+			}
+			w.run(30 * time.Second)
+			require.False(t, w.isSplit())
+			w.requireFindings("withheld first_fetch")
+		})
+	}
+}
+
 func TestAChallengeWaitsForAPausedMember(t *testing.T) {
 	w := newLateWorld(t, true, application{})
 	w.app.skips = skipsAll
