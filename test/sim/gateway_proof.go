@@ -138,8 +138,14 @@ func (l *laneWorld) passFence(commit *event.Commit, serve func()) {
 		serve()
 		return
 	}
-	c := l.w.cluster
+	c, waits := l.w.cluster, true
+	l.w.after(l.w.ep.Setting.Session/3, func() {
+		if waits { // only injected delays take that long, and the member's heartbeats wait behind its commit
+			l.fault(0)
+		}
+	})
 	l.prove(func() []mark.Gap { return c.leading().Unproven(commit) }, func(proven bool) {
+		waits = false
 		if proven {
 			serve()
 		} else {
