@@ -26,7 +26,7 @@ func (s *LaneState) fenceTerms(group string, p mark.Place) mark.Terms {
 	if im := s.leader.Durable.Group(group); im != nil && im.Ranges != nil {
 		if pi := im.Ranges.Partition(p.Topic, p.ID, p.Lane.Partition); pi != nil {
 			low, _ := pi.Frontier.Low(p.Lane.Range)
-			t.Stored = low.Offset
+			t.Stored, t.All = low.Offset, &pi.Frontier
 		}
 	}
 	return t

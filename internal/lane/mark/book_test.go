@@ -61,15 +61,20 @@ func TestWhatACommitOf700Means(t *testing.T) {
 		before func(*world)
 		want   string
 	}{
-		"nothing was served":       {func(*world) {}, "breach"},
-		"it was served":            {func(w *world) { w.serve(Served, 500, 700) }, "stored"},
-		"all but one offset":       {func(w *world) { w.serve(Served, 500, 699) }, "breach"},
-		"runs in any order":        {func(w *world) { w.Take([]Run{{reader, Served, 600, 700}, {reader, Served, 500, 600}}) }, "stored"},
-		"a run beyond a hole":      {func(w *world) { w.serve(Served, 600, 700) }, "lost"},
-		"no record lies between":   {func(w *world) { w.Take([]Run{{Reader{Place: place}, Empty, 500, 700}}) }, "stored"},
-		"the lane was advanced":    {func(w *world) { w.terms.Stored = 650; w.serve(Served, 650, 700) }, "stored"},
-		"out of range":             {func(w *world) { w.serve(Reset, 500, 500) }, "stored"},
-		"retention has passed it":  {func(w *world) { w.Take([]Run{{Reader{Place: place}, Deleted, 500, 501}}) }, "stored"},
+		"nothing was served":      {func(*world) {}, "breach"},
+		"it was served":           {func(w *world) { w.serve(Served, 500, 700) }, "stored"},
+		"all but one offset":      {func(w *world) { w.serve(Served, 500, 699) }, "breach"},
+		"runs in any order":       {func(w *world) { w.Take([]Run{{reader, Served, 600, 700}, {reader, Served, 500, 600}}) }, "stored"},
+		"a run beyond a hole":     {func(w *world) { w.serve(Served, 600, 700) }, "lost"},
+		"no record lies between":  {func(w *world) { w.Take([]Run{{Reader{Place: place}, Empty, 500, 700}}) }, "stored"},
+		"the lane was advanced":   {func(w *world) { w.terms.Stored = 650; w.serve(Served, 650, 700) }, "stored"},
+		"out of range":            {func(w *world) { w.serve(Reset, 500, 500) }, "stored"},
+		"retention has passed it": {func(w *world) { w.Take([]Run{{Reader{Place: place}, Deleted, 500, 501}}) }, "stored"},
+		"but not the other lanes": {func(w *world) {
+			w.terms.All = new(keyrange.Frontier)
+			w.terms.All.Raise(keyrange.Whole(), keyrange.Position{Offset: 600})
+			w.Take([]Run{{Reader{Place: place}, Deleted, 500, 501}})
+		}, "breach"},
 		"or only another group":    {func(w *world) { w.Take([]Run{{Reader{Place: place}, Deleted, 400, 500}}) }, "breach"},
 		"out of range after a hop": {func(w *world) { w.serve(Reset, 600, 600) }, "breach"},
 		"a reset lasts for one":    {func(w *world) { w.serve(Reset, 500, 500); w.admits(600) }, "lost"},

@@ -11,6 +11,8 @@ import (
 // Terms is what a mark needs to know of its lane and its group, at the moment of a decision.
 type Terms struct {
 	Stored int64 // the lane's stored offset, which the daemon may have advanced
+	// All has the stored offsets of all lanes of the partition; nil if the group has none.
+	All *keyrange.Frontier
 	// Lifted says that the fence admits everything: the group has --force, or some daemon keeps no marks.
 	Lifted bool
 	// ResumesAfter says that the members may be clients that commit the offset of their last record, and begin one after it.
@@ -18,6 +20,15 @@ type Terms struct {
 	// OwnOffsets says that the members may keep the lanes' offsets outside Kafka, as --no-merge allows. One member then goes on where
 	// another has stopped, which may be beyond the stored offset.
 	OwnOffsets bool
+}
+
+// allBelow reports whether no lane of the partition has a stored offset at or above start.
+func (t Terms) allBelow(start int64) bool {
+	if t.All == nil {
+		return true
+	}
+	high, _ := t.All.High(keyrange.Whole())
+	return high.Offset < start
 }
 
 // standing says what an offset above a mark means.
@@ -179,7 +190,7 @@ func (m *Mark) take(r *Run, t Terms, shared bool) {
 			m.to = max(m.to, r.To)
 		}
 	case Deleted:
-		if m.to < r.To {
+		if m.to < r.To && t.allBelow(r.To) { // a single slow lane has to go on at the log start
 			m.open = true
 			m.doubt()
 		}
