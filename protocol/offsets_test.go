@@ -188,7 +188,7 @@ func TestOffsetFetchSingle(t *testing.T) {
 	in := &kmsg.OffsetFetchRequest{Group: "g", RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
 	eachVersion(t, 1, 7, func(t *testing.T, v int16) {
 		req := translate(t, in, v)
-		require.Equal(t, event.Fetch{Req: reqID, ClientID: &client.ID, RequireStable: v >= 7, Groups: []event.FetchGroup{{
+		require.Equal(t, event.Fetch{Req: reqID, ClientID: &client.ID, ClientHost: client.Host, RequireStable: v >= 7, Groups: []event.FetchGroup{{
 			Group: "g", MemberEpoch: -1, Topics: []image.PartitionSet{{Topic: "orders", Partitions: []int32{0, 1}}}, IDs: []image.TopicID{orders.ID},
 		}}}, req.Event(reqID))
 		resp := answered[*kmsg.OffsetFetchResponse](t, req.Answer(event.FetchResult{Groups: []event.FetchedGroup{{
@@ -248,7 +248,7 @@ func TestOffsetFetchBatched(t *testing.T) {
 		if v >= 9 {
 			epoch = 3
 		}
-		require.Equal(t, event.Fetch{Req: reqID, ClientID: &client.ID, RequireStable: true, Groups: []event.FetchGroup{
+		require.Equal(t, event.Fetch{Req: reqID, ClientID: &client.ID, ClientHost: client.Host, RequireStable: true, Groups: []event.FetchGroup{
 			{Group: "g", MemberID: from(v, 9, new("m")), MemberEpoch: epoch, Topics: set, IDs: ids},
 			{Group: "h", MemberEpoch: -1, All: true},
 			{Group: "bad", MemberEpoch: -1},

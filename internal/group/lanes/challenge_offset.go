@@ -20,7 +20,8 @@ func (c *challenge) prepare(pl *Planner, pi *image.PartitionImage) {
 	if commit := pi.Frontier.LowWatermark().Offset; c.heldFrom == 0 || commit != c.commit { // a transaction may end after the release
 		c.commit, c.chosen = commit, pl.chooseOffset(key, commit)
 		c.heldFrom, c.confirmed = 0, false
-		if c.rehearsal = c.chosen > 0 && !pl.group.Observed.HasFetched(c.client.ID); c.rehearsal {
+		c.rehearsal = c.chosen > 0 && !pl.group.Observed.HasFetched(c.client.ID)
+		if c.rehearsal {
 			c.chosen = 0
 		}
 	}

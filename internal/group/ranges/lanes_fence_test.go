@@ -157,7 +157,7 @@ func TestALostMarkRepeatsOnlyUncommittedRecords(t *testing.T) {
 }
 
 func TestASeekAfterAnElectionSkipsNothing(t *testing.T) {
-	inBothProtocols(t, func(t *testing.T, w *watchdogWorld) {
+	inBothProtocols(t, func(_ *testing.T, w *watchdogWorld) {
 		w.Failover(true)
 		c := w.consumers[2]
 		c.positions[c.fallBehind()] = int64(len(w.keys))
