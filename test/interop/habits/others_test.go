@@ -206,7 +206,9 @@ func pythonForwarder(client, library string) func(string) application {
 	return func(letters string) application { return script(client, "dead_letters.py", library+"@"+letters) }
 }
 
-func kafkajsForwarder(letters string) application { return script("kafkajs", "dead_letters.js", letters) }
+func kafkajsForwarder(letters string) application {
+	return script("kafkajs", "dead_letters.js", letters)
+}
 
 // forward runs a member of franz-go that passes the offset of each record to another library's producer.
 func (m *instance) forward(send func(number int32, values [][]byte) error) error {
