@@ -50,8 +50,9 @@ SERIAL = $(filter ./internal/group ./internal/group/%,$(PACKAGES)) \
 	./test/sim ./internal/view ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 serial-packages:
 	@echo $(SERIAL)
-# These tests check a daemon that is built without the race detector, or read source files. The detector would only slow them down.
-BLACK_BOX = ./test/abuse ./test/arch ./test/crash ./test/linear
+# These tests check a daemon that is built without the race detector, read source files, or are benchmarks. The detector would only slow
+# them down.
+BLACK_BOX = ./test/abuse ./test/arch ./test/crash ./test/linear ./test/virtual
 TEST = go test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/auth/principal"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
 	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/group"
@@ -71,6 +72,8 @@ type Config struct {
 
 	Release    string        // this program's version, announced to the other daemons
 	LogDropped func() uint64 // lines of the log that were dropped so far, for the metrics; nil: none ever is
+	// Network carries the connections of clients, of HTTP and to Kafka; nil: TCP. Tests in virtual time use one in memory.
+	Network peer.Network
 }
 
 // AnyBrokerID is the value of FirstBrokerID when it is not set. A broker's port is then chosen by its id modulo the number of ports.

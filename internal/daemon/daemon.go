@@ -234,6 +234,9 @@ func (p *process) startDirectory() error {
 	if err != nil {
 		return err
 	}
+	if p.cfg.Network != nil {
+		security = gateway.Security(kafka.Security(security).WithDial(p.cfg.Network.DialContext))
+	}
 	gatewayDirectory, err := gateway.NewDirectory(gateway.DirectoryConfig{
 		Seeds:              p.cfg.KafkaBrokers,
 		Ports:              p.cfg.ports(),

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/connlimit"
+	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
@@ -94,7 +96,7 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	if !loopback(p.cfg.HTTP) && opts.TLS == nil && !p.cfg.HTTPAccess.Insecure {
 		log.Warn("THE TOKEN FOR HTTP TRAVELS IN CLEAR TEXT: set --http-tls-cert and --http-tls-key", zap.String("http", p.cfg.HTTP))
 	}
-	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.HTTP)
+	ln, err := cmp.Or[gateway.Network](p.cfg.Network, &net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.HTTP)
 	if err != nil {
 		return portError("http", err)
 	}

@@ -150,6 +150,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		SASL:   strings.HasPrefix(p.cfg.Security.Protocol, "SASL_"),
 		TLS:    clients,
 
+		Network:   p.cfg.Network,
 		Proxies:   &p.cfg.LoadBalancer.Proxies,
 		Principal: p.cfg.TLS.principal(),
 		KeyPairs:  pairs,

@@ -22,6 +22,8 @@ import (
 type Config struct {
 	// Listen is the address of the bootstrap listener; the broker ports are bound on the same host.
 	Listen string
+	// Network opens the listeners; nil: TCP.
+	Network Network
 	// Ports maps broker ids to ports.
 	Ports Ports
 	// Proxies are the networks whose connections begin with a PROXY header; nil: none. It is a pointer so that Config is comparable.

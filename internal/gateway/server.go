@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,11 @@ type noMetrics struct{}
 func (noMetrics) Request(int16, int16) {}
 func (noMetrics) Bytes(int, int)       {}
 func (noMetrics) Connections(int)      {}
+
+// Network opens listeners, as net.ListenConfig does.
+type Network interface {
+	Listen(ctx context.Context, network, addr string) (net.Listener, error)
+}
 
 // Opener is called for each new client connection, and returns the handler of the APIs that the daemon serves itself. ended is called
 // once the connection has closed.
@@ -134,7 +140,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 		conns: map[*wire.Conn]*upstream{}, reachedAt: map[string]time.Time{}, redialling: map[string]bool{},
 	}
 	s.tokens.srv = s
-	s.listen = (&net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}).Listen
+	s.listen = cmp.Or[Network](cfg.Network, &net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}).Listen
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
 	s.cache, s.closeCache = cfg.Cache, func() {}
 	if s.cache == nil {
