@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,6 +18,8 @@ type assignedGroups struct {
 	some   atomic.Bool // groups is not empty; lets readers skip the lock otherwise
 	mu     sync.RWMutex
 	groups map[string]assignedGroup
+	// subscribers has the groups with lanes switched on, by the clients of their members. A list is replaced, never changed.
+	subscribers map[lane.Client][]lane.Subscriber
 
 	changed chan struct{} // capacity 1: subscriptions have changed
 }
@@ -24,10 +27,11 @@ type assignedGroups struct {
 type assignedGroup struct {
 	topics  []string
 	isRange bool
+	clients []lane.Client // of its members, if it has lanes switched on; sorted and distinct
 }
 
 func newAssignedGroups() *assignedGroups {
-	return &assignedGroups{groups: make(map[string]assignedGroup), changed: make(chan struct{}, 1)}
+	return &assignedGroups{groups: make(map[string]assignedGroup), subscribers: make(map[lane.Client][]lane.Subscriber), changed: make(chan struct{}, 1)}
 }
 
 func (s *assignedGroups) get(name string) (g assignedGroup, ok bool) {
@@ -117,6 +121,7 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	g, ok := assignedGroupOf(m, name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.index(name, s.groups[name], g)
 	if !ok {
 		delete(s.groups, name)
 		s.some.Store(len(s.groups) > 0)
@@ -130,6 +135,35 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	}
 }
 
+// index moves a group in s.subscribers from its old clients to its present ones.
+func (s *assignedGroups) index(name string, old, g assignedGroup) {
+	if slices.Equal(old.clients, g.clients) && slices.Equal(old.topics, g.topics) {
+		return
+	}
+	for _, c := range old.clients {
+		s.subscribers[c] = slices.DeleteFunc(slices.Clone(s.subscribers[c]), func(o lane.Subscriber) bool { return o.Group == name })
+		if len(s.subscribers[c]) == 0 {
+			delete(s.subscribers, c)
+		}
+	}
+	for _, c := range g.clients {
+		s.subscribers[c] = append(slices.Clip(s.subscribers[c]), lane.Subscriber{Group: name, Topics: g.topics})
+	}
+}
+
+// laneClientsOf returns [assignedGroup.clients].
+func laneClientsOf(m *group.Machine, name string) (clients []lane.Client) {
+	im := m.Image().Group(name)
+	if im == nil || im.IsStreams() || m.Image().App(name) != nil || !m.LanesOn(name) {
+		return nil
+	}
+	for i := range im.Members {
+		clients = append(clients, lane.Client(im.Members[i].Client))
+	}
+	slices.SortFunc(clients, lane.Compare)
+	return slices.Compact(clients)
+}
+
 func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
 	topics, byRanges, ok := m.Image().AssignedTopics(name)
 	if im := m.Image().Group(name); !ok && im != nil && (len(im.Members) > 0 && m.LanesOn(name) || m.Image().App(name) != nil) {
@@ -139,9 +173,12 @@ func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
 				topics = append(topics, in.Topic)
 			}
 		}
-		return assignedGroup{topics: topics}, true // their partition counts decide whether it needs lanes, or a pause
+		return assignedGroup{topics: topics, clients: laneClientsOf(m, name)}, true // their partition counts decide whether it needs lanes, or a pause
 	}
-	return assignedGroup{topics, byRanges}, ok
+	if !ok {
+		return assignedGroup{}, false
+	}
+	return assignedGroup{topics, byRanges, laneClientsOf(m, name)}, true
 }
 
 func (s *assignedGroups) signalChange() {
@@ -156,9 +193,11 @@ func (s *assignedGroups) load(m *group.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.groups)
+	clear(s.subscribers)
 	for _, im := range m.Image().Groups() {
 		if g, ok := assignedGroupOf(m, im.Name); ok {
 			s.groups[im.Name] = g
+			s.index(im.Name, assignedGroup{}, g)
 		}
 	}
 	s.some.Store(len(s.groups) > 0)
@@ -170,6 +209,17 @@ func (l *Loop) MayHoldLanes(group, topic string) bool {
 	g, _ := l.core.assigned.get(group)
 	_, subscribed := slices.BinarySearch(g.topics, topic)
 	return g.isRange && subscribed
+}
+
+// LaneSubscribers returns the groups with lanes switched on that have a client as a member; nil if there are none. Any goroutine may call it.
+func (l *Loop) LaneSubscribers(c lane.Client) []lane.Subscriber {
+	s := l.core.assigned
+	if !s.some.Load() {
+		return nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.subscribers[c]
 }
 
 // VerifiedEnds returns the stored log end of each group whose members read a partition as lanes. It waits for the loop.

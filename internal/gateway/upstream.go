@@ -126,6 +126,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		u.beginLookup()
 	} else if h.Key == keyFetch {
 		u.expectLookup()
+		if u.fetch.Arrived(h.ClientID) {
+			return wire.Look, nil
+		}
 	}
 	if u.concernsScaling(h) || u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) || u.srv.doubtsNumbers(h.Key) || u.srv.notesCopy(h) ||
 		h.Key == kmsg.ListOffsets.Int16() && u.fetchNotes != nil {

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
@@ -100,9 +99,9 @@ type Room interface {
 type Fetch struct {
 	Request
 	cache      *Cache
-	order      []int             // the indexes of Parts in the order in which they take records; nil: their own order
-	pools      []pool            // the lanes that share their limits on records; see lane_level.go
-	laneBytes  map[fetch.Log]int // the uncompressed bytes that the lanes of each log have taken in this pass
+	order      []int            // the indexes of Parts in the order in which they take records; nil: their own order
+	pools      []pool           // the lanes that share their limits on records; see lane_pool.go
+	laneBytes  map[[16]byte]int // the uncompressed bytes that the lanes of each topic have taken in this pass
 	arrived    time.Time
 	signal     chan struct{} // is signalled when a read or a request for bounds has ended for which a part waits
 	released   atomic.Bool   // tells the reads at the end of a log that this fetch no longer waits for them
@@ -127,6 +126,7 @@ func (c *Cache) Begin(req Request) *Fetch {
 			p.log = f.logOf(p)
 		}
 	}
+	shareLimits(f.Parts)
 	f.pools = poolsOf(f.Parts)
 	f.quiet = f.allQuiet()
 	return f
@@ -136,7 +136,7 @@ func (c *Cache) Begin(req Request) *Fetch {
 // pass counts on records to shrink, by compression or by sharing batches, until that has gone wrong once.
 func (f *Fetch) limits() limits {
 	return limits{
-		bytes: f.MaxBytes, first: true, laneRecords: f.MaxLaneRecords,
+		bytes: f.MaxBytes, first: true, laneRecords: f.MaxLaneRecords, fill: f.Fill,
 		compressed: f.Uncompressed == 0 && !f.overshot, merged: f.Fill && f.Uncompressed != 0 && !f.overshot,
 	}
 }
@@ -230,6 +230,7 @@ type state struct {
 	counted                        int           // the bytes that count towards MinBytes
 	more                           bool          // a log has records that the response lacks, so it should not wait for MinBytes
 	backlog, reading               bool          // each is true if it is set for any part; see [Result]
+	yields                         bool          // lanes of other logs wait for a read
 	gap                            bool          // a part that was below the log end on arrival has a marker, and is not filtered
 	deferred, postponed, verifying bool          // each is true if it is set for any part; see [Result]
 	slack                          time.Duration // the longest extension of the wait that any part gets for a slow leader
@@ -261,8 +262,8 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 		if due = !marked.After(deadline); due {
 			until = marked
 		}
-	case !s.records && s.backlog && f.hurried:
-		// Kafka has records for a part, but the broker's part of the response must not wait long for them.
+	case !s.records && s.backlog && (f.hurried || s.yields):
+		// Kafka has records for a part, but the broker's part of the response, or the lanes of other logs, must not wait long for them.
 		until = f.arrived.Add(recordsWait)
 	case !s.records && s.backlog:
 		// Kafka has records for a part, and the response would be empty without them.
@@ -293,13 +294,13 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
 	clear(f.laneBytes)
 	for i := range f.pools {
-		f.pools[i].level(total, now)
+		s.yields = f.pools[i].handOut(total, f.arrived, now) || s.yields
 	}
 	var verifying time.Time
 	for p := range f.inTurn {
 		limit := total
 		limit.bytes, limit.first = min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0
-		limit.laneBytesTaken = f.laneBytes[p.Bucket.Log]
+		limit.laneBytesTaken = f.laneBytes[p.Bucket.TopicID]
 		// Records that are selected by key range are copied into memory of their own, so they have a further limit.
 		if p.Ranges != nil {
 			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)

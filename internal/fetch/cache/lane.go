@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -21,9 +20,11 @@ type Lane struct {
 	End int64
 	// MaxRecords bounds the records of the result; at least 1.
 	MaxRecords int
-	// Pooled lets the lane share MaxRecords with others of its log (lane_level.go). While those are further behind it yields: it gets no
+	// Pooled lets the lane share MaxRecords with others of its topic (lane_pool.go). While those are further behind it yields: it gets no
 	// record, or one if it is Due.
 	Pooled, Due bool
+	// Whole says that the part is a real partition under its own number. Below the log start it is out of range, as at a broker.
+	Whole bool
 }
 
 // laneState is what is known of one lane in the log of a leader epoch.
@@ -73,7 +74,7 @@ func (l *logCache) skipEmpty(s *laneState, at position) position {
 func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	state, records := l.lane(p.Ranges[0]), min(p.maxRecords, limit.laneRecords)
 	from, shrinks := p.reached.offset, state.expectedShrinking(limit)
-	room := l.laneRoom(p.MaxBytes, limit.laneBytesTaken)
+	room := l.laneRoom(p, limit)
 	for p.reached.offset < p.Lane.End {
 		s := l.buckets[0].find(p.reached.offset, l.readAfter(now))
 		if s == nil || s.memory == nil {
@@ -103,15 +104,37 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	}
 }
 
-// laneRoom returns the uncompressed bytes that a lane may take, after other lanes of the log have taken some. Together they get no more
-// records than Kafka fits into maxBytes, or a poll would be longer than any on Kafka. A small rest stays unused: a consumer may pay for each
-// lane of a response as for a full batch.
-func (l *logCache) laneRoom(maxBytes int32, taken int) int {
-	all := int(float64(maxBytes) * float64(l.sizes.plain) / float64(max(l.sizes.stored, 1)))
-	if rest := all - taken; rest >= all/4 {
-		return rest
+// laneRoom returns the uncompressed bytes that a lane may take, after other lanes of the topic have taken some. A consumer with an overhead
+// leaves a small rest unused: it may pay for each lane of a response as for a full batch.
+func (l *logCache) laneRoom(p *Part, limit limits) int {
+	one := l.kafkaBytes(p)
+	if rest := p.limitsShared*one - limit.laneBytesTaken; !limit.fill || rest >= one/4 {
+		return min(rest, one)
 	}
 	return 0
+}
+
+// kafkaBytes returns the uncompressed size of the whole batches that Kafka fits into a part's limit.
+func (l *logCache) kafkaBytes(p *Part) int {
+	stored := int64(p.MaxBytes)
+	if batch := l.sizes.stored / max(l.sizes.batches, 1); 0 < batch && batch < stored {
+		stored -= stored % batch
+	}
+	return int(float64(stored) * float64(l.sizes.plain) / float64(max(l.sizes.stored, 1)))
+}
+
+// shareLimits sets the limitsShared of the lanes. Together those of a topic get no more records than Kafka fits into the limit of one
+// partition, or a poll would be longer than any on Kafka. Lanes that add up to several whole partitions get the limits of so many.
+func shareLimits(parts []Part) {
+	slots := make(map[[16]byte]uint64)
+	for i := range parts {
+		if p := &parts[i]; p.Lane != nil {
+			slots[p.Bucket.TopicID] += p.Ranges[0].Size()
+		}
+	}
+	for i := range parts {
+		parts[i].limitsShared = int(max(slots[parts[i].Bucket.TopicID]/keyrange.Whole().Size(), 1))
+	}
 }
 
 func (f *Fetch) countLaneBytes(p *Part) {
@@ -119,10 +142,10 @@ func (f *Fetch) countLaneBytes(p *Part) {
 		return
 	}
 	if f.laneBytes == nil {
-		f.laneBytes = make(map[fetch.Log]int)
+		f.laneBytes = make(map[[16]byte]int)
 	}
 	for _, selection := range p.selected {
-		f.laneBytes[p.Bucket.Log] += selection.Size
+		f.laneBytes[p.Bucket.TopicID] += selection.Size
 	}
 }
 
@@ -188,6 +211,9 @@ func orderOf(parts []Part) []int {
 
 // HasRecords reports whether the result has more than a marker.
 func (p *Part) HasRecords() bool { return p.after > p.Offset }
+
+// CaughtUp reports whether the result leaves no record that the part could be served now.
+func (p *Part) CaughtUp() bool { return !p.full && !p.backlog }
 
 // EndAtLastRecord gives a lane's result the bounds of a log that ends with it, if it has the lane's last record and no marker. Applications
 // compare a record's offset with the high watermark to learn that they have caught up.

@@ -3,6 +3,7 @@ package cache
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -214,7 +215,7 @@ func TestTheLanesOfAPartitionShareItsLimit(t *testing.T) {
 			}
 			var served [3]bool
 			size := 0
-			for i, got := range r.fetchLanes(NoMarker, parts...) {
+			for i, got := range r.request(Request{Parts: slices.Clone(parts), MaxLaneRecords: math.MaxInt, Fill: true}, maxWait) {
 				served[i] = len(got.offsets) > 0
 				size += got.Size
 			}

@@ -83,7 +83,7 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 	switch {
 	case p.reached.offset >= start:
 		return true
-	case p.Filtered(): // the broker answers instead, and the worker's coordinator moves its ranges to the log start
+	case p.Filtered() || p.Lane != nil && p.Lane.Whole: // the broker answers instead, and a worker's coordinator moves its ranges to the log start
 		p.Code = codeOutOfRange
 		return false
 	}

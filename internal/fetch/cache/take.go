@@ -40,6 +40,8 @@ type Part struct {
 	idleAt *read // the last one with which it has waited for a record
 	// maxRecords is Lane.MaxRecords, or the lane's part of a pool; 0: it yields.
 	maxRecords int
+	// limitsShared is the multiple of MaxBytes that a lane shares with the others of its topic.
+	limitsShared int
 	// furthest is the highest offset that a result of this fetch has reached.
 	furthest int64
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
@@ -90,7 +92,8 @@ type limits struct {
 	laneRecords int
 	compressed  bool // lanes may count on their records to shrink as they did last time
 	merged      bool // lanes may count on their uncompressed records to share batches
-	// laneBytesTaken is the uncompressed size of the results that lanes of the part's log have got before it.
+	fill        bool // see [Request.Fill]
+	// laneBytesTaken is the uncompressed size of the results that lanes of the part's topic have got before it.
 	laneBytesTaken int
 }
 
@@ -138,7 +141,7 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.scanned, p.scannedIn = p.reached, b
 	}
 	l.track(f.readerOf(p), p, now)
-	if code := l.readOn(f, p, now); code != 0 && p.Size == 0 && (code != codeOutOfRange || p.Lane == nil) {
+	if code := l.readOn(f, p, now); code != 0 && p.Size == 0 && (code != codeOutOfRange || p.Lane == nil || p.Lane.Whole) {
 		p.Code = code
 		return true
 	}

@@ -96,8 +96,8 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 	return Limit{Total: factor * p.limit, PerLane: factor * max(minRecords, (p.limit+lanes-1)/lanes)}
 }
 
-// HasOverhead reports whether small responses, or those with many lanes, would slow the consumer down.
-func (p *Pace) HasOverhead() bool { return p.overhead > 0 }
+// Overhead returns the consumer's time for a response whatever its size; 0 unless small responses would slow it down.
+func (p *Pace) Overhead() time.Duration { return p.overhead }
 
 // Restart is for a further lane. Its backlog may be that of a slow key, of which one large response would take minutes.
 func (p *Pace) Restart() {

@@ -177,5 +177,5 @@ func TestOneQuickResponseEndsNoOverhead(t *testing.T) {
 		require.Equal(t, fullBatch, slices.Min(consumeUpTo(p, fullBatch, 5, true, transaction)))
 	}
 	consume(p, 2, false, each(0))
-	require.False(t, p.HasOverhead(), "two do")
+	require.Zero(t, p.Overhead(), "two do")
 }

@@ -22,7 +22,7 @@ func (w *Witnesses) entry(topicID [16]byte) *atomic.Int64 {
 
 // Note takes a connection that is being sent records of a topic.
 func (w *Witnesses) Note(p *Pace, topicID [16]byte, now time.Time) {
-	if !p.opening.running() && !p.HasOverhead() {
+	if !p.opening.running() && p.overhead == 0 {
 		w.entry(topicID).Store(now.Add(witnessLife).Unix())
 	}
 }

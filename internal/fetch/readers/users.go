@@ -87,3 +87,18 @@ func (us *users) beside(q *TraceQuery, now time.Time) (others []User) {
 	}
 	return others
 }
+
+// LastUser returns the [GroupKey] of the group for which a client has last used the offset of a partition at this daemon. c may be nil.
+func (c *Conn) LastUser(client Client, topic string, id [16]byte, number int32) (group uint64, ok bool) {
+	if c == nil {
+		return 0, false
+	}
+	us := &c.registry.users
+	us.mu.Lock()
+	defer us.mu.Unlock()
+	last := us.of(usedKey(client, topic, [16]byte{}, number))[0]
+	if byID := us.of(usedKey(client, "", id, number))[0]; byID.at.After(last.at) {
+		last = byID
+	}
+	return last.group, !last.at.IsZero()
+}

@@ -41,7 +41,7 @@ func (f *cachedFetch) capCache(maxBytes int) int {
 		return maxBytes
 	}
 	f.rotates = f.session.ID == 0
-	if f.rotates && f.lanes.count == 0 { // beside a lane all parts have their turns already
+	if f.rotates && f.lanes.paced == 0 { // beside a paced part all parts have their turns already
 		for i := range f.parts {
 			f.parts[i].Turn = f.conn.rotation.served[turnKey{f.cached[i].Topic, f.parts[i].Partition}]
 		}

@@ -62,6 +62,10 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 		}
 		if t.lanes != nil {
 			names = append(names, t.lanes.Topic)
+		} else if f.conn.pacer.wholes.groups != nil && t.view == nil {
+			if name := f.conn.nameOf(t.requested); name != "" {
+				names = append(names, name)
+			}
 		}
 	}
 	return names
@@ -105,6 +109,10 @@ func (f *cachedFetch) plan() error {
 			}
 			c.lane = f.lanePart(&part, &target, denied[target.Topic])
 		case !f.filteredPart(&part, t, denied[t.name], now):
+			c.lane = f.wholePart(&part, t, r, denied)
+			if c.lane != nil {
+				break
+			}
 			if p.Topic != lastDirect {
 				topic := p.Topic.Value()
 				f.direct, lastDirect = append(f.direct, kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}), p.Topic
@@ -124,6 +132,7 @@ func (f *cachedFetch) plan() error {
 	}
 	f.requestEnds()
 	f.planLanes()
+	f.limitPaced()
 	return nil
 }
 

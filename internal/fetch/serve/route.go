@@ -47,8 +47,8 @@ func reservedSessionID(version int16, body []byte) []byte {
 	return body[at : at+4]
 }
 
-// Fetch serves a Fetch request that names a view or a lane or has a filter, and passes any other to the broker. It may change
-// body. An error closes the connection.
+// Fetch serves a Fetch request that names a view, a lane or a paced partition, or has a filter, and passes any other to the broker. It may
+// change body. An error closes the connection.
 func (c *Conn) Fetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -58,6 +58,7 @@ func (c *Conn) Fetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	filter := c.filterOf(req.Rack)
 	resolver := c.Resolver(h.ClientID)
 	needsCache := filter != nil || resolver.Scope.Confined() || c.namesCached(resolver, req) || c.holdsWhole(resolver, h.ClientID)
+	needsCache = c.findsBacklog(h.ClientID, req) || needsCache
 	if session.Incremental(req) {
 		return c.incrementalFetch(h, req, filter, needsCache)
 	}

@@ -40,3 +40,17 @@ func (x *Index) Slots(r keyrange.Range, from int64) iter.Seq2[int64, uint32] {
 		}
 	}
 }
+
+// TimeAt estimates the timestamp of the first record at or after an offset, or of the last record, from the header of its batch.
+func (x *Index) TimeAt(offset int64) float64 {
+	i := min(x.search(offset), len(x.records)-1)
+	j := sort.Search(len(x.batches), func(j int) bool { return x.batches[j].end > i })
+	h, first := &x.batches[j].header, 0
+	if h.attributes&logAppendTime != 0 || h.baseTime > h.maxTime { // the base may be the delete horizon
+		return float64(h.maxTime)
+	}
+	if j > 0 {
+		first = x.batches[j-1].end
+	}
+	return float64(h.baseTime) + float64(h.maxTime-h.baseTime)*float64(i-first)/float64(max(x.batches[j].end-1-first, 1))
+}

@@ -23,6 +23,12 @@ type laneGroups interface {
 	MayHoldLanes(group, topic string) bool
 }
 
+// laneMembers is an optional extension of [Lanes].
+type laneMembers interface {
+	// LaneSubscribers returns the groups with lanes switched on that have a client as a member. It must not block.
+	LaneSubscribers(lane.Client) []lane.Subscriber
+}
+
 // Scaling is the source of the Kafka Streams applications that are scaled in place. Its methods are safe for concurrent use.
 type Scaling interface {
 	// Knowledge is called for most requests of Kafka Streams, and must not block.
@@ -96,6 +102,14 @@ func (c *Catalog) ShownOf(t *lane.Table, count int32) (partitions, shown int32, 
 func (c *Catalog) MayHoldLanes(group, topic string) bool {
 	groups, ok := c.Lanes.(laneGroups)
 	return !ok || groups.MayHoldLanes(group, topic)
+}
+
+// Subscribers returns the groups with lanes switched on that have a client as a member; nil if there are none.
+func (c *Catalog) Subscribers(client lane.Client) []lane.Subscriber {
+	if members, ok := c.Lanes.(laneMembers); ok {
+		return members.LaneSubscribers(client)
+	}
+	return nil
 }
 
 // Knowledge returns what this daemon knows of the scaled applications.

@@ -101,7 +101,7 @@ func TestADeepBacklogIsReadAboutOnce(t *testing.T) {
 	}
 }
 
-func TestALaneYieldsToLowerOnesInADeepBacklog(t *testing.T) {
+func TestALaneYieldsToLowerOnes(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		edit func(low, high *Part)
@@ -109,9 +109,9 @@ func TestALaneYieldsToLowerOnesInADeepBacklog(t *testing.T) {
 	}{
 		{"the lower lane has both limits", func(_, _ *Part) {}, [2]int{8, 0}},
 		{"level lanes share", func(low, high *Part) { high.Offset = low.Offset }, [2]int{4, 4}},
-		{"the lower lane fills its bytes", func(low, _ *Part) { low.MaxBytes, low.Lane.MaxRecords = 2500, 1000 }, [2]int{2, 0}},
+		{"the lower lane fills its bytes", func(low, _ *Part) { low.MaxBytes, low.Lane.MaxRecords = 4500, 1000 }, [2]int{3, 0}},
 		{"the higher lane is not pooled", func(_, high *Part) { high.Lane.Pooled = false }, [2]int{4, 4}},
-		{"the higher lane is near the end", func(_, high *Part) { high.Offset = 1900 }, [2]int{4, 4}},
+		{"the higher lane is near the end", func(_, high *Part) { high.Offset = 1900 }, [2]int{8, 0}},
 		{"the lower lane is held", func(low, _ *Part) { low.Lane.End = 0 }, [2]int{0, 8}},
 		{"the lower lane is quiet", func(low, _ *Part) { low.Ranges[0] = laneOf(3) }, [2]int{0, 8}},
 		{"the lower lane is not cached", func(low, _ *Part) { low.Offset = 700 }, [2]int{8, 0}},

@@ -1,0 +1,150 @@
+package gateway_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/gateway"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/test/bubble"
+)
+
+// pacedLanes makes every client but "stranger" a member of a group with lanes switched on, which reads "orders" and "other".
+type pacedLanes struct{ fetchedLanes }
+
+func (*pacedLanes) LaneSubscribers(c lane.Client) []lane.Subscriber {
+	if c.ID == "stranger" {
+		return nil
+	}
+	return []lane.Subscriber{{Group: "billing", Topics: []string{"orders", "other"}}}
+}
+
+func newPacedStand(t *testing.T, edits ...func(*gateway.Config)) (*stand, *pacedLanes) {
+	lanes := new(pacedLanes)
+	return newStand(t, 1, localFunc(echo), func(c *gateway.Config) {
+		c.Lanes = lanes
+		for _, edit := range edits {
+			edit(c)
+		}
+	}, kfake.SeedTopics(2, "orders", "other", "unsubscribed")), lanes
+}
+
+// drain reads partition 0 of a topic, requires every offset once, and returns the sizes of the responses.
+func (f *fetcher) drain(topic string, records int64, perRecord time.Duration) (sizes []int) {
+	f.t.Helper()
+	for positions := []at{{topic, 0, 0}}; positions[0].offset < records; {
+		from := positions[0].offset
+		got := f.pollRecords(positions, 64<<10)
+		for i, r := range got {
+			require.Equal(f.t, from+int64(i), r.Offset)
+			require.Zero(f.t, r.LeaderEpoch)
+		}
+		sizes = append(sizes, len(got))
+		bubble.Advance(time.Duration(len(got)) * perRecord)
+	}
+	return sizes
+}
+
+func TestAWholePartitionIsPacedOnlyForASlowMember(t *testing.T) {
+	const records, slow = 1500, 30 * time.Millisecond
+	inBubble(t, func(t *testing.T) {
+		s, _ := newPacedStand(t)
+		s.writeAges("orders", records, 100, 0)
+		s.writeAges("unsubscribed", records, 100, 0)
+		sizes := s.fetcher().drain("orders", records, slow)
+		require.Equal(t, []int{1, 1, 16}, sizes[:3])
+		require.LessOrEqual(t, slices.Max(sizes), 130, "a trial has four times a second's work")
+
+		onKafka := s.clientNamed("stranger").drain("orders", records, slow)
+		require.Greater(t, onKafka[0], 400)
+		require.Equal(t, onKafka, s.fetcher().drain("unsubscribed", records, slow))
+	})
+}
+
+func TestAReaderOfAnotherGroupWithAMembersClientIDIsNotPaced(t *testing.T) {
+	notes := new(readers.Registry)
+	s, _ := newPacedStand(t, func(c *gateway.Config) { c.Readers = notes })
+	s.writeAges("orders", 100, 100, 0)
+	for _, tt := range []struct {
+		asked string
+		want  int
+	}{{"audit", 100}, {"billing", 1}} {
+		notes.NoteUse(readers.Use{Client: readers.ClientOf("shared", "/127.0.0.1"), Group: readers.GroupKey(tt.asked), Topic: "orders"}, time.Now())
+		got := 0
+		for try := 0; try < 20 && got != tt.want; try++ { // on a stalling machine the daemon may give up, and ask the broker
+			got = len(s.clientNamed("shared").offsetsAt(0, 0))
+		}
+		require.Equal(t, tt.want, got, tt.asked)
+	}
+}
+
+func TestAFastMemberReturnsToTheBrokerUntilItSlowsDown(t *testing.T) {
+	const records = 20_000
+	inBubble(t, func(t *testing.T) {
+		s, _ := newPacedStand(t)
+		s.writeAges("orders", records, 100, 0)
+		f, positions := s.fetcher(), []at{{"orders", 0, 0}}
+		for range 20 {
+			f.pollRecords(positions, 64<<10)
+		}
+		atBroker := s.brokerFetches("orders")
+		require.Greater(t, len(f.pollRecords(positions, 64<<10)), 400)
+		require.True(t, slices.ContainsFunc(atBroker(), func(r kmsg.FetchRequest) bool { return r.SessionEpoch > 0 }), "the broker has the session")
+		size := 0
+		for range 3 {
+			bubble.Advance(15 * time.Second)
+			size = len(f.pollRecords(positions, 64<<10))
+		}
+		require.Less(t, size, 40)
+	})
+}
+
+func TestTheBrokerServesWhatIsUnusualInAPacedPartition(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := newPacedStand(t)
+		s.writeAges("orders", 1000, 100, 0)
+		f := s.fetcher()
+		require.Len(t, f.offsetsAt(0, 100), 1)
+		_, err := kadm.NewClient(s.direct()).DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {Topic: "orders", At: 500}}})
+		require.NoError(t, err)
+		bubble.Advance(time.Second)
+		for _, offset := range []int64{101, 1001} {
+			f.id, f.epoch = 0, -1
+			require.Equal(t, kerr.OffsetOutOfRange.Code, f.fetch(at{"orders", 0, offset})["orders-0"].ErrorCode)
+		}
+		require.Subset(t, s.fetcher().offsetsAt(0, 995), []int64{995, 999}, "no backlog")
+
+		s.cluster.ControlKey(int16(kmsg.Fetch), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
+			s.cluster.KeepControl()
+			req := kreq.(*kmsg.FetchRequest)
+			if req.Version == 12 { // the client's; the daemon's user is denied
+				return nil, nil, false
+			}
+			resp := req.ResponseKind().(*kmsg.FetchResponse)
+			for _, topic := range req.Topics {
+				p := kmsg.NewFetchResponseTopicPartition()
+				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+				resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
+			}
+			return resp, nil, true
+		})
+		s.writeAges("other", 1000, 100, 0)
+		require.Greater(t, s.fetcher().drain("other", 1000, 30*time.Millisecond)[0], 400)
+	})
+}
+
+func TestUnpacedLanesLeaveWholePartitionsAlone(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := newPacedStand(t, func(c *gateway.Config) { c.UnpacedLanes = true })
+		s.writeAges("orders", 1000, 100, 0)
+		require.Greater(t, s.fetcher().drain("orders", 1000, 30*time.Millisecond)[0], 400)
+	})
+}
