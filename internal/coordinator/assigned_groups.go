@@ -154,7 +154,7 @@ func (s *assignedGroups) index(name string, old, g assignedGroup) {
 // laneClientsOf returns [assignedGroup.clients].
 func laneClientsOf(m *group.Machine, name string) (clients []lane.Client) {
 	im := m.Image().Group(name)
-	if im == nil || im.IsStreams() || m.Image().App(name) != nil || !m.LanesOn(name) {
+	if im == nil || im.ProtocolType == image.StreamsProtocolType || m.Image().App(name) != nil || !m.LanesOn(name) {
 		return nil
 	}
 	for i := range im.Members {
