@@ -51,6 +51,7 @@ const (
 	AsksBeforeJoin                   // a member reads Metadata before it joins, and not afterwards
 	Declares                         // a member's library tells consumers by allow_auto_topic_creation=false
 	AutoCreates                      // and yet a consumer has sent true
+	AsksAfterJoin                    // a member reads Metadata after its JoinGroup is answered, at the latest if it is assigned an unknown number
 )
 
 // Has reports whether s includes all of some signs.

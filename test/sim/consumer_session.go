@@ -19,7 +19,7 @@ func (m *consumer) describe(j *event.Join) {
 		m.kept = slices.Clone(m.held)
 	}
 	m.giveUp(m.eager)
-	if m.has(TraitStalls) || m.dice.chance(300) {
+	if m.has(TraitStalls) && !m.w.ep.Setting.Lanes.AsksAfterJoin || m.dice.chance(300) {
 		m.refresh()
 	}
 	name := "cooperative-sticky"
@@ -33,6 +33,9 @@ func (m *consumer) describe(j *event.Join) {
 
 // assign is the work of a classic leader. It assigns all numbers that it was ever shown, lanes and blanks too.
 func (m *consumer) assign(r event.JoinResult) []image.Assignment {
+	if m.w.ep.Setting.Lanes.AsksAfterJoin {
+		m.refresh()
+	}
 	if m.assignedBy = nil; r.Leader != r.MemberID || len(r.Members) == 0 {
 		return nil
 	}

@@ -29,6 +29,7 @@ type LaneSetting struct {
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
 	LastProcessed bool // they commit the offset of their last record, and resume after the committed one
 
+	AsksAfterJoin  bool // classic consumers read Metadata when their join is answered, as librdkafka does, and the daemons know that
 	KeepsPositions bool // eager consumers go on at their position in a number that they get back, as kafka-python does
 	Seeking        Seeking
 	Sink           Sink

@@ -53,6 +53,9 @@ func (l *laneWorld) survey(s event.Survey) event.Survey {
 		// Any report is safe: it changes the reach between other changes of the table, and makes idle members rejoin.
 		signs := [...]lane.Signs{0, lane.Produced, lane.Hidden, lane.Hidden | lane.AsksBeforeJoin, lane.Hidden | lane.AsksAgain}
 		s.Activity = append(s.Activity, lane.Activity{Signs: signs[int(l.w.now.Seconds()/7)%len(signs)]})
+		if a := &s.Activity[len(s.Activity)-1]; l.w.ep.Setting.Lanes.AsksAfterJoin {
+			a.Signs |= lane.AsksAfterJoin
+		}
 	}
 	return s
 }

@@ -172,6 +172,7 @@ func laneSetting(d dice) Setting {
 		s.Lanes.Eager = 500
 	}
 	s.Lanes.Caches = s.Seats%4 == 0 // no roll, so that recorded episodes keep their other settings
+	s.Lanes.AsksAfterJoin = s.Seats%2 == 1
 	if s.Lanes.Latest {
 		s.Reset = keyrange.ResetLatest
 	}

@@ -210,7 +210,8 @@ func (c *consumer) takeAssignment() {
 	}
 }
 
-// position makes new partitions fetchable: at their committed offsets or the log start, and once Metadata has them.
+// position makes new partitions fetchable: at their committed offsets or the log start, and once Metadata has them. Only Java asks
+// for it again.
 func (c *consumer) position(numbers []int32, parts map[int32]*partition) {
 	offsets := map[int32]int64{}
 	for len(offsets) < len(numbers) && c.life.Err() == nil {
@@ -233,8 +234,12 @@ func (c *consumer) position(numbers []int32, parts map[int32]*partition) {
 		defer c.mu.Unlock()
 		return slices.Max(numbers) < c.known
 	}
-	for wait := time.Duration(0); !knows() && c.sleep(wait); wait = retryBackoff {
+	for wait := time.Duration(0); c.Library == JavaClient && !knows() && c.sleep(wait); wait = retryBackoff {
 		c.refresh()
+	}
+	if !knows() {
+		c.log.Debug("waits in silence for partitions that its Metadata lacks")
+		return
 	}
 	for number, offset := range offsets {
 		if offset == unknown {

@@ -52,13 +52,11 @@ func TestAGrowingGroupLosesLessThanOnRealPartitions(t *testing.T) {
 		app.Cost = CostByKey(cost)
 		return app
 	}
-	cooperative := Java(cost)
-	cooperative.Cooperative = true
 	for _, g := range []growth{
 		{"Java/even", Java(cost), even, 1.3},
 		{"Java/zipf", Java(cost), zipf, 0.5},
 		{"Java/by-key", byKey(Java(cost)), even, 1},
-		{"Java/cooperative", cooperative, even, 1.2},
+		{"Java/cooperative", cooperative(Java(cost)), even, 1.2},
 		{"librdkafka/even", Librdkafka(cost), even, 2},
 		{"librdkafka/zipf", Librdkafka(cost), zipf, 0.5},
 		{"librdkafka/by-key", byKey(Librdkafka(cost)), even, 1.6},

@@ -124,7 +124,7 @@ func (reg *Registry) ProducesInScope(c lane.Client, topic string, id [16]byte, n
 
 // Activity returns this server's observations of a client. An empty host stands for any.
 func (reg *Registry) Activity(c lane.Client, topic string, id [16]byte) (a lane.Activity) {
-	for sign := lane.Produced; sign <= lane.AutoCreates; sign <<= 1 {
+	for sign := lane.Produced; sign <= lane.AsksAfterJoin; sign <<= 1 {
 		if age, ok := reg.activity.age(sign, c, topic, string(id[:]), anyTopic); ok {
 			a.Add(lane.Activity{Signs: sign, HiddenAgo: age})
 		}

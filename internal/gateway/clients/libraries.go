@@ -113,14 +113,14 @@ var libraries = []*Library{
 		names:  []string{"apache-kafka-java"},
 		marker: cache.EmptyBatch, allCodecs: true,
 		StandbyAliases: true, RetriesAdmin: true, RestatesAfterAnyError: true,
-		refresh: lane.RefreshOnDemand, awaitsPartitions: true,
+		refresh: lane.RefreshOnDemand, signs: lane.AsksAfterJoin, awaitsPartitions: true,
 	},
 	{
 		names:     []string{"librdkafka", "confluent-kafka-dotnet", "confluent-kafka-go", "confluent-kafka-javascript", "confluent-kafka-python"},
 		defaultID: "rdkafka",
 		marker:    cache.EmptyControlBatch, allCodecs: true, StartsAtUnstable: true,
 		Aliases: true, LookupsAfterFetches: true,
-		refresh: lane.RefreshOnDemand, signs: lane.Declares, refreshesAsLeader: true, decoyTopicID: true,
+		refresh: lane.RefreshOnDemand, signs: lane.Declares | lane.AsksAfterJoin, refreshesAsLeader: true, decoyTopicID: true,
 		distinct: true, forbidsAutoCreation: true,
 		refreshesAtClose: true,
 	},
@@ -128,7 +128,7 @@ var libraries = []*Library{
 		names: []string{"kgo"}, defaultID: "kgo", // franz-go
 		marker: cache.EmptyBatch, allCodecs: true,
 		Aliases: true, StandbyAliases: true, RetriesAdmin: true,
-		refresh: lane.RefreshThrottled, signs: lane.AsksAgain, decoySubscription: true,
+		refresh: lane.RefreshThrottled, signs: lane.AsksAgain | lane.AsksAfterJoin, decoySubscription: true,
 		distinct: true, combines: true,
 	},
 	{
@@ -140,7 +140,7 @@ var libraries = []*Library{
 	},
 	{
 		defaultID: "kafkajs", skipsName: true, newest: map[kmsg.Key]int16{kmsg.Produce: 7, kmsg.Fetch: 11, kmsg.Metadata: 6},
-		refresh:  lane.RefreshOnDemand,
+		refresh: lane.RefreshOnDemand, signs: lane.AsksAfterJoin,
 		distinct: true, spareConnection: true, unqueued: true,
 		keepsConnection: true,
 	},

@@ -32,8 +32,8 @@ func (cn *Conn) NoteLibrary(req *wire.Request) {
 		return
 	}
 	cn.noted = libraryNote{strings.Clone(req.ClientID), time.Now()}
-	if l := cn.libraryOf(req.ClientID, kmsg.Key(req.Msg.Key()), req.Msg.GetVersion()); l.signs != 0 {
-		cn.registry.activity.note(l.signs, cn.Sender(req.ClientID), anyTopic, time.Now())
+	for signs := cn.libraryOf(req.ClientID, kmsg.Key(req.Msg.Key()), req.Msg.GetVersion()).signs; signs != 0; signs &= signs - 1 {
+		cn.registry.activity.note(signs&-signs, cn.Sender(req.ClientID), anyTopic, time.Now())
 	}
 	cn.registry.activity.note(refreshSign(cn.refreshOf(req.ClientID)), cn.Sender(req.ClientID), anyTopic, time.Now())
 }
@@ -52,9 +52,10 @@ func (reg *Registry) RefreshOf(c lane.Client) lane.Refresh {
 // assignment, or ask for a decoy. The coordinator ignores the assignments in its SyncGroup.
 func (cn *Conn) LeadAlone(clientID string, req *kmsg.JoinGroupRequest, p wire.Permission) wire.Permission {
 	l := cn.Library()
-	if !l.refreshesAsLeader && !l.decoySubscription || !slices.ContainsFunc(req.Protocols, cn.registry.subscribesToLanes) {
+	if !l.refreshesAsLeader && !l.decoySubscription {
 		return p
 	}
+	// Only the response decides, since a topic may get its first lanes while the join waits.
 	return wire.Permission{Finish: func(msg kmsg.Response) (kmsg.Response, error) {
 		resp := msg.(*kmsg.JoinGroupResponse)
 		i := slices.IndexFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return resp.Protocol != nil && p.Name == *resp.Protocol })

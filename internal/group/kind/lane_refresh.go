@@ -63,3 +63,11 @@ func (t *TopicLanes) Usable(c lane.Client, joinedAt time.Duration) (count int32,
 	}
 	return count, 0
 }
+
+// AsksAfterJoin reports whether all members of a client are known to read Metadata between the response to their JoinGroup and the first
+// fetch of a new number.
+func (t *TopicLanes) AsksAfterJoin(c lane.Client) bool {
+	signs, _ := t.Activity(c)
+	r, surveyed := t.rises[c]
+	return signs.Has(lane.AsksAfterJoin) && !signs.Has(lane.AsksBeforeJoin) && surveyed && r.refresh != lane.RefreshOnExpiry
+}

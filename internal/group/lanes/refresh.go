@@ -110,12 +110,15 @@ func (pl *Planner) canHold(ts *topicSet, w keyrange.Worker, key layout.Key, r ke
 
 // NoteRefresh records the numbers that a classic member knows once it has obeyed the demand to rejoin that it is being sent. Some clients read
 // Metadata only before they join, and wait in silence for a partition that it lacked. pl may be nil.
-func (pl *Planner) NoteRefresh(mb *Member) {
+func (pl *Planner) NoteRefresh(mb *Member) { pl.noteMetadata(mb, func(string) bool { return true }) }
+
+// noteMetadata records that a member is about to read the Metadata of some of its topics.
+func (pl *Planner) noteMetadata(mb *Member, reads func(topic string) bool) {
 	if pl == nil || !mb.Plain {
 		return
 	}
 	for _, name := range mb.Topics {
-		if table := pl.leader.Durable.LaneTable(name); table != nil {
+		if table := pl.leader.Durable.LaneTable(name); table != nil && reads(name) {
 			count, _ := pl.lanes.Tables.Of(name).Usable(lane.Client(mb.Client), mb.AddedAt)
 			mb.see(table.ID, count)
 		}

@@ -21,6 +21,7 @@ type Assignee struct {
 
 	Joining        int  // its joins that wait or are in flight
 	Joined         bool // its join was answered, its sync not yet
+	Arriving       bool // it is new, and the response to its join waits for its first lane
 	RejoinDemanded bool
 
 	// The results of the last reconciliation, to which package lanes adds those of split partitions.

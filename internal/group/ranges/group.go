@@ -104,6 +104,7 @@ func (g *Group) Proceed() {
 		g.plan()
 		g.reconcile()
 	}
+	g.answerArrivals()
 	g.securing.AnticipateRevocations()
 	g.compose()
 	g.rearm()
@@ -133,6 +134,8 @@ func (g *Group) rearm() {
 	due = min(due, g.nextStart(), g.nextBackoffEnd(), g.nextHandover(), g.nextDrain())
 	for _, mb := range g.Members {
 		switch {
+		case mb.Arriving:
+			due = min(due, mb.arrival.until)
 		case mb.Sync == 0:
 		case mb.syncAt+syncTimeout > g.Leader.Now:
 			due = min(due, mb.syncAt+syncTimeout)

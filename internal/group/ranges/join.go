@@ -77,6 +77,7 @@ func (g *Group) await(in *joining, mb *member) {
 	if mb != nil {
 		in.wasMember = true
 		g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress}) // supersedes the member's earlier SyncGroup
+		g.refuseArrival(mb, image.RebalanceInProgress)
 		mb.Joining++
 		g.Leader.Renew(&mb.Member)
 	}
@@ -267,7 +268,6 @@ func (g *Group) answerJoined(in *joining, had []layout.Key) {
 		}
 		g.Leader.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
-	mb.Joined = !in.consumer
 	mb.RejoinDemanded = false
 	mb.gaveUp = had
 	mb.declared = mb.declared[:0]
@@ -275,6 +275,17 @@ func (g *Group) answerJoined(in *joining, had []layout.Key) {
 		for _, w := range in.Range.Workers {
 			mb.declared = append(mb.declared, strings.Clone(w.ID))
 		}
+	}
+	if !g.delayArrival(mb, in) {
+		g.welcome(mb, in)
+	}
+}
+
+// welcome sends the response to a member's committed join, and awaits its SyncGroup.
+func (g *Group) welcome(mb *member, in *joining) {
+	mb.Joined = !in.consumer
+	if mb.Joined {
+		g.lanes.NoteJoinResponse(mb.shared())
 	}
 	g.Leader.Renew(&mb.Member)
 	g.Leader.Timers.Arm(&mb.rebalanceEnd, g.Leader.Now+mb.Rebalance)

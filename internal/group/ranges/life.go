@@ -63,6 +63,10 @@ func (g *Group) Deactivate() kind.Conversion {
 		if mb.Profile != nil && g.heartbeats[mb.Sync] != nil {
 			conversion.Requests, mb.Sync = append(conversion.Requests, g.original(mb.Sync, nil)), 0
 		}
+		if in := mb.endArrival(); in != nil {
+			in.MemberID = in.id // the member that it has become joins the rebalance that begins
+			conversion.Requests = append(conversion.Requests, in.Join)
+		}
 		g.dropMember(mb, image.RebalanceInProgress)
 	}
 	for _, in := range g.joins {
@@ -83,13 +87,15 @@ func (g *Group) Deactivate() kind.Conversion {
 func (g *Group) Resign() {
 	for _, mb := range g.Members {
 		g.answerSync(mb, event.SyncResult{Code: image.NotCoordinator})
+		g.refuseArrival(mb, image.NotCoordinator)
 	}
 	g.refuseUpdate(&update{joins: slices.Concat(g.waiting, g.joins), leaves: g.leaves}, image.NotCoordinator)
 }
 
-// AnswerDelayed makes the classic members whose syncs are delayed join again.
+// AnswerDelayed makes the classic members whose syncs or first joins are delayed join again.
 func (g *Group) AnswerDelayed() {
 	for _, mb := range g.Members {
+		g.refuseArrival(mb, image.RebalanceInProgress)
 		if mb.Sync != 0 && mb.Plain && mb.Profile == nil {
 			g.Leader.Renew(&mb.Member)
 			g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress})

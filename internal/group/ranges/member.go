@@ -47,6 +47,7 @@ type member struct {
 	listed        map[heldKey][]event.HeldRange // in its last join
 	listedNumbers []image.PartitionSet          // likewise, of a cooperative classic member
 
+	arrival      arrival       // while it is Arriving
 	syncAt       time.Duration // when its last sync came
 	rebalanceEnd kind.Deadline // the deadline for its JoinGroup or SyncGroup
 }
@@ -166,9 +167,10 @@ func (g *Group) dropRemovedMembers() bool {
 	return true
 }
 
-// dropMember stops the timers of a member that the caller removes from Members, and answers its delayed sync with the code.
+// dropMember stops the timers of a member that the caller removes from Members, and answers its delayed requests with the code.
 func (g *Group) dropMember(mb *member, code image.Code) {
 	g.answerSync(mb, event.SyncResult{Code: code})
+	g.refuseArrival(mb, code)
 	g.Leader.Timers.Disarm(&mb.Expiry)
 	g.Leader.Timers.Disarm(&mb.rebalanceEnd)
 	g.Leader.Timers.Disarm(&mb.revocationEnd)

@@ -29,6 +29,9 @@ func (g *Group) reconcile() {
 		mb.HasReturning = false
 		mb.Holds = false
 		mb.Owes = false
+		if mb.Arriving {
+			g.lanes.NoteJoinResponse(mb.shared())
+		}
 	}
 	if g.lanes != nil {
 		g.lanes.BeginReconcile()
