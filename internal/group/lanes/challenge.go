@@ -38,6 +38,7 @@ import (
 //   - It is told only after every daemon has confirmed its hold, which is replicated and does not expire. A daemon keeps it across a crash,
 //     and answers a fetch there with neither records nor OFFSET_OUT_OF_RANGE.
 //   - The hold stays until the owner has been sent an assignment without the partition. A new leader finds the hold, and sees to that.
+//     Only the split ends it sooner. If that is undone before the owner has had its assignment, the challenge resumes as an abandoned one.
 //   - While the hold stands, no commit lowers the partition's offset.
 //
 // In two cases no other offset is safe, and the real commit is told: the log has no room below it, or a daemon stays away and may still
@@ -93,19 +94,27 @@ type challenge struct {
 // challenges is the planner's state of all of them.
 type challenges struct {
 	running map[layout.Key]*challenge
-	told    map[layout.Key]int64 // the last chosen offset that OffsetFetch may have returned
-	topics  []string             // those whose tables may have holds of a challenge
-	doubts  int                  // attempts that have ended in doubt
-	doubt   string               // the note of the last one
+	split   map[layout.Key]*challenge // those that have ended in a split, while the owner may keep its position
+	told    map[layout.Key]int64      // the last chosen offset that OffsetFetch may have returned
+	topics  []string                  // those whose tables may have holds of a challenge
+	doubts  int                       // attempts that have ended in doubt
+	doubt   string                    // the note of the last one
 	retryAt time.Duration
 }
 
 // misled reports whether the owner may have its position at the chosen offset.
 func (c *challenge) misled() bool { return c.asked && c.chosen > 0 }
 
+// lostPosition reports whether the owner has given up the partition and its position. An eager member gives up everything when it rejoins,
+// but may keep its position if the next assignment has the partition again.
+func (c *challenge) lostPosition() bool {
+	return c.releasedAfter != nil && (c.owner.Cooperative || c.owner.SyncedAt != *c.releasedAfter)
+}
+
 // inheritChallenges abandons the challenges of a former leader, which may have told their offsets.
 func (pl *Planner) inheritChallenges() {
 	pl.challenges.running = make(map[layout.Key]*challenge)
+	pl.challenges.split = make(map[layout.Key]*challenge)
 	pl.challenges.told = make(map[layout.Key]int64)
 	for _, pi := range pl.group.Image.Ranges.Partitions {
 		if h := pl.leader.Durable.LaneTable(pi.Topic).ChallengeOf(pl.group.Name, pi.Partition); h != nil && len(h.Clients) > 0 {
@@ -158,9 +167,13 @@ func (pl *Planner) candidateOf(key layout.Key) *Member {
 // reconcileChallenges continues, ends and begins challenges, before the partitions are reconciled.
 func (pl *Planner) reconcileChallenges() {
 	running := pl.challenges.running
+	pl.resumeUndone()
 	for _, key := range layout.SortedKeys(running) {
 		switch pi, c := pl.partitionOf(key), running[key]; {
 		case pi == nil || pi.Lanes != nil:
+			if pi != nil && c.owner != nil && c.misled() {
+				pl.challenges.split[key] = c
+			}
 			delete(running, key)
 		case c.phase != lifting && c.step(pl, pi):
 		case pi.Owners.Len() == 0 && pl.leader.Durable.LaneTable(key.Topic).ChallengeOf(pl.group.Name, key.Partition) != nil:
@@ -190,6 +203,21 @@ func (pl *Planner) reconcileChallenges() {
 	}
 }
 
+// resumeUndone keeps a partition that is whole again from an owner whose position may still be the chosen offset.
+func (pl *Planner) resumeUndone() {
+	for _, key := range layout.SortedKeys(pl.challenges.split) {
+		pi, c := pl.partitionOf(key), pl.challenges.split[key]
+		if pi != nil && pl.host.Member(c.owner.ID) == c.owner && !c.lostPosition() {
+			if pi.Lanes != nil {
+				continue
+			}
+			c.phase, pl.challenges.running[key] = abandoned, c
+			pl.challenges.noteTopic(key.Topic)
+		}
+		delete(pl.challenges.split, key)
+	}
+}
+
 // mayKeepPosition reports whether an eager member is known to keep the position and the fetched records of a partition that it gets back in
 // the same rebalance. Any other such member shows that in its first attempt, which costs it a poll.
 func (pl *Planner) mayKeepPosition(mb *Member, pi *image.PartitionImage) bool {
@@ -211,8 +239,7 @@ func (c *challenge) step(pl *Planner, pi *image.PartitionImage) bool {
 	} else if c.releasedAfter == nil {
 		c.releasedAfter = new(c.owner.SyncedAt)
 	}
-	// An eager member gives up everything when it rejoins, but may keep its position if the next assignment has the partition again.
-	lostPosition := !holds && (c.owner.Cooperative || c.owner.SyncedAt != *c.releasedAfter)
+	lostPosition := c.lostPosition()
 	if c.owner.Client != c.client || !pl.mayChallenge(key) || pl.candidateOf(key) == nil || !slices.Contains(pl.copartitions[key].topicSet.members, c.owner) {
 		c.phase = abandoned
 	}

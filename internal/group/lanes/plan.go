@@ -128,6 +128,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	pl.restLanes(p)
 	pl.planDeliveries(p)
 	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.copartitions[key] == nil })
+	maps.DeleteFunc(pl.unsplit, func(key layout.Key, _ int) bool { return pl.copartitions[key] == nil })
 	for _, note := range pl.notes {
 		if !slices.Contains(before, note) {
 			pl.leader.Notice(event.Notice{Kind: event.LanesWithheld, Group: pl.group.Name, Generation: pl.group.Generation, Reason: note})
@@ -145,7 +146,10 @@ func (pl *Planner) setTarget(p *layout.Plan, cp *copartitioned) {
 	postponed := pl.awaitsRefresh(cp) && !pl.isProbing()
 	pl.postponed = pl.postponed || postponed
 	for _, key := range cp.keys {
-		pl.remember(key, cp.pieces)
+		pl.remembered[key] = cp.pieces
+		if !pl.hasLanes(key) {
+			pl.unsplit[key] = len(pieces)
+		}
 		pl.copartitions[key] = cp
 		p.Pieces[p.Index[key]] = pieces
 		if !postponed {
@@ -157,12 +161,18 @@ func (pl *Planner) setTarget(p *layout.Plan, cp *copartitioned) {
 	}
 }
 
-// remember sets the pieces from which the next target of a partition starts. It logs the first target that splits the partition.
-func (pl *Planner) remember(key layout.Key, pieces []lane.Piece) {
-	if len(pieces) > 1 && len(pl.remembered[key]) <= 1 && !pl.hasLanes(key) {
-		pl.leader.Notice(event.Notice{Kind: event.LanesSplit, Group: pl.group.Name, Generation: pl.group.Generation, Subject: key.Subject(), Reason: key.String(), Count: len(pieces)})
+// noticeSplits logs the partitions that have got their first lanes. A target does not tell, since a challenge may yet refuse it.
+func (pl *Planner) noticeSplits() {
+	for _, pi := range pl.group.Image.SplitPartitions() {
+		key := layout.KeyOf(pi)
+		if count := pl.unsplit[key]; count > 0 {
+			pl.leader.Notice(event.Notice{
+				Kind: event.LanesSplit, Group: pl.group.Name, Generation: pl.group.Generation, Subject: key.Subject(), Reason: key.String(),
+				Count: max(count, len(pi.Lanes.Starts)),
+			})
+			delete(pl.unsplit, key)
+		}
 	}
-	pl.remembered[key] = pieces
 }
 
 // maxNotes bounds the reasons that a description lists.

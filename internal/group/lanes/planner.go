@@ -29,6 +29,7 @@ type Planner struct {
 	silent       bool   // see [observe.Group.IsSilent]
 	plannedProbe uint64 // the version of the probe
 
+	unsplit    map[layout.Key]int // the number of pieces in the target of each partition that was whole when that was computed
 	challenges challenges
 	suspects   suspects
 	hurriedAt  time.Duration // when a challenge last asked for a round
@@ -43,7 +44,7 @@ type Planner struct {
 // NewPlanner begins with the stored findings of a range group.
 func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
 	c := &common{group: g, leader: g.Leader, lanes: g.LaneState, host: host, doubts: doubts, remembered: make(map[layout.Key][]lane.Piece)}
-	pl := &Planner{common: c, tickAt: g.Leader.Now, since: g.Leader.Now}
+	pl := &Planner{common: c, tickAt: g.Leader.Now, since: g.Leader.Now, unsplit: make(map[layout.Key]int)}
 	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool)}
 	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
 	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
@@ -78,6 +79,7 @@ func (pl *Planner) Prepare() {
 // BeginReconcile takes the steps that may withdraw the lanes of a partition, before the partitions are reconciled.
 func (pl *Planner) BeginReconcile() {
 	pl.watchLanes()
+	pl.noticeSplits()
 	pl.watchdog.undoSkips()
 	pl.reconcileChallenges()
 	pl.merger.reconcileMerges()

@@ -114,7 +114,7 @@ func (pl *Planner) balanceTopicSet(ts *topicSet) {
 	}
 	for i, cp := range ts.copartitions {
 		for _, key := range cp.keys {
-			pl.remember(key, budget().substitute(cp, d.Pieces[i]))
+			pl.remembered[key] = budget().substitute(cp, d.Pieces[i])
 		}
 	}
 	pl.host.Replan()

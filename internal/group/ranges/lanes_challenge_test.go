@@ -109,6 +109,7 @@ func TestAMemberThatBeginsElsewhereKeepsItsGroupWhole(t *testing.T) {
 				}
 				w.requireFindings("withheld first_fetch")
 				require.Empty(t, w.table().Holds)
+				require.Zero(t, w.noticed(event.LanesSplit))
 				require.Less(t, w.finish(), 50, "it has got records from the chosen offset")
 			}
 		})
@@ -244,6 +245,22 @@ func TestNoEventInAChallengeRepeatsARecord(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The others get their lanes and leave before the owner has asked for its assignment, so the partition is whole again when it does.
+func TestASplitThatIsUndoneAtOnceServesNoChosenOffset(t *testing.T) {
+	w := newLateWorld(t, false, application{keepsPosition: true})
+	owner, answer := w.reachChosen()
+	answer()
+	w.runUntil(func() bool { return owner.positions == nil })
+	w.consumers = w.consumers[1:]
+	w.runUntil(w.isSplit)
+	w.consumers = slices.Insert(w.consumers, 0, owner)
+	w.keep(1)
+	w.consumers, w.rate = nil, 0
+	w.runUntil(func() bool { return !w.isSplit() })
+	w.consumers = []*plainConsumer{owner}
+	require.Zero(t, w.finish(), "repeated records")
 }
 
 func TestTheChosenOffsetIsNeitherStoredNorShown(t *testing.T) {

@@ -1,6 +1,8 @@
 package ranges_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -34,7 +36,7 @@ func newDeadLetterWorld(t *testing.T, options ...func(*group.Config)) *deadLette
 				s.DeadLetters = append(s.DeadLetters, event.TopicSeen{Name: name, ID: image.TopicID{9, byte(i)}, Partitions: 1})
 			}
 		}
-		if s.TakesDeadLetters && w.Now.Before(w.until) {
+		if s.TakesDeadLetters && w.Now.Before(w.until) && w.count < w.shown(s.Topic, lane.AnyProducersAt("/h")) {
 			s.StaleProducers = []lane.StaleProducer{{ID: "letters", Host: "/h", Count: w.count, For: w.until.Sub(w.Now)}}
 		}
 	}
@@ -147,4 +149,36 @@ func TestNoPartitionIsSplitBeforeItsDeadLetterTopicsAreKnown(t *testing.T) {
 	w.unknown = false
 	w.run(15 * time.Second)
 	require.Equal(t, 2, w.working())
+}
+
+// Members come and go, and lanes are halved for slow keys, also for their own owners. The dead-letter topic's surveys are late.
+func TestNoMemberGetsANumberThatAProducerLacks(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			w := newDeadLetterWorld(t)
+			w.cooperative, w.rate = seed%3 == 0, 5
+			w.count, w.until = []int32{102, 106, 114, 130, 640}[seed%5], w.Now.Add(time.Hour)
+			w.delays = func(s *event.Survey) bool { return s.TakesDeadLetters && random.IntN(20) > 0 }
+			w.add(2)
+			for range 12 {
+				switch random.IntN(4) {
+				case 0:
+					w.keep(1 + random.IntN(len(w.consumers)))
+				case 1:
+					w.slowKey = random.IntN(laneKeys)
+				default:
+					w.add(min(1+random.IntN(4), 10-len(w.consumers)))
+				}
+				for range 1 + random.IntN(80) {
+					w.run(laneStep)
+					for _, c := range w.consumers {
+						for number := range c.positions {
+							require.Less(t, number, w.count)
+						}
+					}
+				}
+			}
+		})
+	}
 }

@@ -35,7 +35,8 @@ type laneWorld struct {
 	processed     []int // how often, by offset
 	consumers     []*plainConsumer
 	refresh       lane.Refresh
-	observe       func(*event.Survey) // adds further results; may be nil
+	observe       func(*event.Survey)      // adds further results; may be nil
+	delays        func(*event.Survey) bool // keeps a survey for a later lookup; may be nil
 	producers     []lane.Client
 	lossKnown     bool // lookups know the deleted records
 	denied        bool
@@ -122,8 +123,17 @@ func (w *laneWorld) next(r keyrange.Range, from int64) int64 {
 }
 
 func (w *laneWorld) lookUp() {
+	var delayed []event.Survey
+	defer func() { w.surveys = delayed }()
 	for w.answer(); len(w.surveys) > 0; w.answer() {
-		l := event.LanesLookedUp{Surveys: w.surveys}
+		var l event.LanesLookedUp
+		for _, s := range w.surveys {
+			if w.delays != nil && w.delays(&s) {
+				delayed = append(delayed, s)
+			} else {
+				l.Surveys = append(l.Surveys, s)
+			}
+		}
 		w.surveys = nil
 		for i := range l.Surveys {
 			l.Surveys[i].Producers = w.producers
