@@ -246,14 +246,16 @@ func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *wat
 }
 
 // resumesAtCommit reports whether the members are known to fetch exactly at their committed offsets. The first fetch of a grant shows that.
-// A new leader has seen none, and relies on the stored memory. It does so only once the group has worked on lanes, since the memory that
-// v0.5.0 has stored before that does not tell the two kinds of clients apart.
+// A new leader has seen none, and relies on the stored memory.
+//
+// Neither counts until the group has worked on lanes. An application that commits across no gap would commit the record at which each lane
+// stands, and so pass its trial. And the memory that v0.5.0 has stored until then does not tell the two kinds of clients apart.
 func (ws *Watcher) resumesAtCommit() bool {
 	memory := ws.leader.Durable.LaneTrust(ws.group.Name)
-	if memory.ResumesAfter || ws.group.Observed.SeenToResumeAfter() {
+	if memory.State != trust.Trusted || memory.ResumesAfter || ws.group.Observed.SeenToResumeAfter() {
 		return false
 	}
-	return memory.Resumed && memory.State == trust.Trusted || ws.group.Observed.ResumesAtCommit()
+	return memory.Resumed || ws.group.Observed.ResumesAtCommit()
 }
 
 // mayHaveParkedCommit reports whether a parked slot has a record at its committed offset, or may have had one.

@@ -89,3 +89,16 @@ func TestALaneStopsShortForMembersThatAreSeenToResumeAfterTheirCommit(t *testing
 	w.grow(4, w.app)
 	require.Equal(t, -1, slices.Index(w.processed, 0), "the first lost offset")
 }
+
+// After a rebalance, a tracker of contiguous offsets could commit one record of each lane that stands at a record, and would look healthy.
+func TestAnAdvanceHidesNoApplicationThatCommitsAcrossNoGap(t *testing.T) {
+	w := newLookWorld(t, application{contiguous: true})
+	w.split()
+	for _, c := range w.consumers {
+		c.mustJoin = true
+	}
+	w.run(10 * time.Second)
+	w.requireFindings("warning gaps")
+	w.run(2 * time.Minute)
+	w.requireWhole()
+}
