@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"testing"
 	"time"
 
@@ -34,11 +35,12 @@ func (g *group) judge(o *outcome) {
 			Offset: position, Key: new(c.topic + "/" + c.key), Begun: c.at, Ended: c.at, Done: true,
 		})
 	}
+	reached := progressOf(e.HandlerCalls)
 	e.Explain = func(before, again *oracle.HandlerCall) oracle.Cause {
 		switch {
 		case before.Begun < g.commitsLostAt && g.commitsLostAt < again.Begun:
 			return oracle.ByOutage
-		case g.row.uncommitted > 0 && lastOffset(e.HandlerCalls, before, again.Begun)-before.Offset < int64(g.row.uncommitted):
+		case g.row.uncommitted > 0 && reached.lastOffset(before, again.Begun)-before.Offset < int64(g.row.uncommitted):
 			return oracle.ByPlain
 		}
 		return oracle.Unexplained
@@ -52,15 +54,27 @@ func (g *group) judge(o *outcome) {
 	o.examples = append(o.examples, v.Examples()...)
 }
 
-// lastOffset returns how far the member of a call had come in its partition number before an instant.
-func lastOffset(calls []oracle.HandlerCall, of *oracle.HandlerCall, until int64) int64 {
-	last := of.Offset
-	for _, c := range calls {
-		if c.Begun < until && c.Member == of.Member && c.Worker == of.Worker {
-			last = max(last, c.Offset)
+// progress has the steps by which each member has come further in each of its partition numbers, in the order of time.
+type progress map[[2]string][]*oracle.HandlerCall
+
+func progressOf(calls []oracle.HandlerCall) progress {
+	p := progress{}
+	for _, c := range slices.SortedStableFunc(slices.Values(calls), func(a, b oracle.HandlerCall) int { return cmp.Compare(a.Begun, b.Begun) }) {
+		key := [2]string{c.Member, c.Worker}
+		if steps := p[key]; len(steps) == 0 || c.Offset > steps[len(steps)-1].Offset {
+			p[key] = append(steps, &c)
 		}
 	}
-	return last
+	return p
+}
+
+// lastOffset returns how far the member of a call had come in its partition number before an instant.
+func (p progress) lastOffset(of *oracle.HandlerCall, until int64) int64 {
+	steps := p[[2]string{of.Member, of.Worker}]
+	if i := sort.Search(len(steps), func(i int) bool { return steps[i].Begun >= until }); i > 0 {
+		return max(of.Offset, steps[i-1].Offset)
+	}
+	return of.Offset
 }
 
 func TestEvidence(t *testing.T) {
