@@ -18,8 +18,6 @@ import (
 const (
 	// PromptWithin is for how long after a join owners are told to rejoin. It covers the waits for facts and for cached Metadata.
 	PromptWithin = 15 * time.Second
-	// longFirstPoll exceeds the default interval of automatic commits.
-	longFirstPoll = 7 * time.Second
 	// commitPatience is how long a missing first commit is not worth a warning: the default of max.poll.interval.ms.
 	commitPatience = 5 * time.Minute
 )

@@ -150,8 +150,8 @@ func Resumed(g *kind.Group, topics []string) bool {
 		(g.LaneState.Mode(g.Name).Enabled() || g.LaneState.Levels(g.Name) && g.Image.LaneSpread() > 0) && layout.ViewAmong(&g.Leader.Config, topics) == ""
 }
 
-// NeededAtJoin reports whether new members make the stored generation of a classic group need lanes, and a classic rebalance before them
-// would be of no use, or cost a long poll.
+// NeededAtJoin reports whether new members make the stored generation of a classic group need lanes. A classic rebalance before the
+// split would only cost them a heartbeat interval and a poll.
 func NeededAtJoin(g *kind.Group, joins []*event.Join) bool {
 	im := g.Image
 	if g.Busy || im == nil || im.IsRange() || im.IsConsumer() || !g.LaneState.Mode(g.Name).Enabled() ||
@@ -167,9 +167,7 @@ func NeededAtJoin(g *kind.Group, joins []*event.Join) bool {
 		subscribers = append(subscribers, subscribers[0])
 	}
 	cohorts, _ := cohortsOf(g.Leader.Durable, subscribers)
-	interval := g.Commits.Pace(g.Leader.Now, false).Interval
-	skips := joins[0].Subscription.Cooperative || interval == 0 || interval >= longFirstPoll
-	return slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded && (skips || !c.hasOffsets(im)) })
+	return slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded })
 }
 
 // NeededByRemaining reports whether a range group of only these plain members must not convert back.

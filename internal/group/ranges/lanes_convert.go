@@ -34,8 +34,7 @@ func (g *Group) AwaitConversion(h *event.ConsumerHeartbeat) {
 }
 
 // SplitsAtJoin reports whether a stable classic group is to be converted for a new member that makes it need lanes. A classic
-// rebalance would wait for the owners' polls, and then give them another. An eager group that commits often has that rebalance all the
-// same: it shows whether the members resume from their commits.
+// rebalance would wait for the owners' polls, and then give them another.
 func SplitsAtJoin(g *kind.Group, j *event.Join) bool {
 	return g.State == kind.StateStable && SplitsForJoins(g, []*event.Join{j})
 }

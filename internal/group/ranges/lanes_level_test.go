@@ -21,6 +21,8 @@ func (w *laneWorld) forceOff() {
 // slowLane returns a world whose slowest lane needs some minutes to come level, while records keep arriving.
 func slowLane(t *testing.T) *laneWorld {
 	w := splitWorld(t, 2)
+	// The balancer would move the slow key about, and so slow the other lane too.
+	w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: lane.On, Options: &lane.Options{NoBalance: true}})
 	w.rate, w.slowKey = 100, 7
 	w.run(25 * time.Second)
 	w.rate = 1

@@ -30,7 +30,7 @@ func newBoundedWorld(t *testing.T, cooperative bool) *watchdogWorld {
 	w.split()
 	w.end = -1 // with the default, each commit shows a backlog
 	readOneAtATime(w.consumers[0])
-	w.keep(1)
+	w.leaveBacklogToOne()
 	w.run(20 * time.Second)
 	require.False(t, w.hasRestingLanes())
 	return w
@@ -114,6 +114,15 @@ func (w *watchdogWorld) pauseOneLane() {
 	paused := slices.Max(slices.Collect(maps.Keys(w.consumers[1].positions)))
 	w.app.skips = func(number int32) bool { return number == paused }
 	w.end = -1
+	w.leaveBacklogToOne()
+}
+
+// leaveBacklogToOne makes all members but the first leave. Without a backlog, their lanes could be merged at once.
+func (w *laneWorld) leaveBacklogToOne() {
+	for _, c := range w.consumers[1:] {
+		c.busyUntil = w.Now.Add(time.Minute)
+	}
+	w.run(3 * time.Second)
 	w.keep(1)
 }
 
