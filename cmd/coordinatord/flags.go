@@ -101,7 +101,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 		"highest transaction.version offered to clients: 1, 2, or auto for the brokers' if the daemon has the rights; 0 turns transactional offset commits off")
 	fs.Var(setting.Bytes(&c.ClientBufferBytes), "client-buffer-bytes", "memory for the large responses of all clients together; 0: a quarter of --view-cache-bytes, and at least 16 MiB")
 	fs.Var(setting.Bytes(&c.ViewCacheBytes), "view-cache-bytes", "size of the record cache for views; unless it is set, at most a quarter of the container's memory limit")
-	fs.StringVar(&c.ViewCompression, "view-compression", c.ViewCompression, "codec of the batches that views and filtered fetches send: producer (the codec that they have in Kafka), or none, which saves processor time and sends more bytes")
+	fs.StringVar(&c.ViewCompression, "view-compression", c.ViewCompression, "codec of the batches that views, lanes and filtered fetches send: producer (the codec that they have in Kafka), lz4 (in place of zstd and gzip) or none; the last two save processor time and send more bytes")
 	fs.BoolVar(&c.ViewSeparateOffsets, "view-separate-offsets", c.ViewSeparateOffsets, "keep a group's offsets in a topic and in each of its views apart; a change of the name then needs views move")
 	fs.StringVar(&c.ViewSpillDir, "view-spill-dir", "", "directory for records that slower readers of views still need and that do not fit into --view-cache-bytes; empty: they are read from Kafka again")
 	fs.Var(setting.Bytes(&c.ViewSpillBytes), "view-spill-bytes", "size limit of --view-spill-dir")

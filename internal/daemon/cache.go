@@ -21,6 +21,7 @@ import (
 // The values of --view-compression.
 const (
 	compressionProducer = "producer"
+	compressionLZ4      = "lz4"
 	compressionNone     = "none"
 )
 
@@ -38,7 +39,8 @@ func (p *process) openCache(reg prometheus.Registerer, summaries func() *summary
 	}
 	p.cache = cache.New(cache.Config{
 		Source: p.source, Watch: p.watch, Replicated: summaries, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
-		Known: known, GroupInLog: p.groupInLog, Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
+		Known: known, GroupInLog: p.groupInLog, Spill: p.spill,
+		SaveCPU: p.cfg.ViewCompression == compressionNone, LZ4: p.cfg.ViewCompression == compressionLZ4,
 	})
 	served := func(ctx context.Context, log fetch.Log, epoch int32) int64 {
 		return p.lanes.ServedAnywhere(ctx, log, epoch)

@@ -63,7 +63,7 @@ type Config struct {
 	ClientBufferBytes     int64         // --client-buffer-bytes, at least 4 MiB; 0: it follows the cache
 	MemoryLimit           int64         // of the container, in bytes; 0: none
 	ViewCacheBytes        int64         // --view-cache-bytes, at least 16 MiB
-	ViewCompression       string        // --view-compression: producer or none
+	ViewCompression       string        // --view-compression: producer, lz4 or none
 	ViewSeparateOffsets   bool          // --view-separate-offsets
 	ViewSpillDir          string        // --view-spill-dir; empty: none
 	ViewSpillBytes        int64         // --view-spill-bytes, at least 16 MiB

@@ -320,8 +320,8 @@ func (c *Config) validateLimits() error {
 		return bad(fmt.Sprintf("%d bytes hold too few responses; it must be 0 or at least %d", c.ClientBufferBytes, minClientBuffer), "client-buffer-bytes")
 	case c.ViewSpillBytes < minViewCache:
 		return bad(fmt.Sprintf("%d bytes hold too few records to help a reader; it must be at least %d", c.ViewSpillBytes, minViewCache), "view-spill-bytes")
-	case c.ViewCompression != compressionProducer && c.ViewCompression != compressionNone:
-		return bad(fmt.Sprintf("%q is neither producer nor none", c.ViewCompression), "view-compression")
+	case c.ViewCompression != compressionProducer && c.ViewCompression != compressionLZ4 && c.ViewCompression != compressionNone:
+		return bad(fmt.Sprintf("%q is not producer, lz4 or none", c.ViewCompression), "view-compression")
 	case c.SocketRequestMaxBytes < minRequest:
 		return bad(fmt.Sprintf("%d bytes are too few for ordinary requests; it must be at least %d", c.SocketRequestMaxBytes, minRequest), "socket.request.max.bytes")
 	case c.Connections.Total < 1:

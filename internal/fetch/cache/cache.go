@@ -36,9 +36,9 @@ type Config struct {
 	ReadBytes int32
 	// Spill may be nil. The caller closes it after the cache.
 	Spill *Spill
-	// SaveCPU sends records uncompressed; see [split.Encoding].
-	SaveCPU bool
-	Log     *zap.Logger
+	// SaveCPU sends records uncompressed, and LZ4 in place of zstd and gzip; see [split.Encoding].
+	SaveCPU, LZ4 bool
+	Log          *zap.Logger
 }
 
 // Cache caches the logs that are read by bucket or by key range. It is safe for concurrent use.
@@ -119,7 +119,7 @@ func (c *Cache) Watch() *watch.Watch { return c.cfg.Watch }
 func (c *Cache) inFlightBytes() int64 { return c.cfg.CacheBytes / 8 }
 
 func (c *Cache) encoding(uncompressed split.Codecs) split.Encoding {
-	return split.Encoding{Uncompressed: uncompressed, SaveCPU: c.cfg.SaveCPU}
+	return split.Encoding{Uncompressed: uncompressed, SaveCPU: c.cfg.SaveCPU, LZ4: c.cfg.LZ4}
 }
 
 // log returns the logCache of a key, and creates it if need be.

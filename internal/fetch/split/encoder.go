@@ -13,15 +13,17 @@ const (
 	mergeBytes = 64 << 10
 	// minCompressBytes is the size below which records hardly shrink, while each use of a codec has a fixed cost.
 	minCompressBytes = 2 << 10
-	// largeRecordBytes is the size above which a record is not copied, and keeps its codec under [Encoding.SaveCPU]: uncompressed, it
+	// largeRecordBytes is the size above which a record is not copied, and keeps its codec under any [Encoding]: otherwise it
 	// might exceed the limits of a client that fit the topic.
 	largeRecordBytes = 256 << 10
 )
 
-// Encoding says which batches are sent uncompressed although they were compressed in Kafka.
+// Encoding says which batches are sent otherwise than they were compressed in Kafka.
 type Encoding struct {
 	Uncompressed Codecs // the client lacks them
-	SaveCPU      bool   // all but large records
+	SaveCPU      bool   // all but large records are uncompressed
+	// LZ4 replaces zstd and gzip, which take three times as long to encode, unless the client lacks it or the record is large.
+	LZ4 bool
 }
 
 // Output is encoded batches.
@@ -147,6 +149,9 @@ func varintSize(n int64) int { return (bits.Len64(uint64(n<<1^n>>63)|1) + 6) / 7
 // codecFor returns the codec for the open batch.
 func (e *Encoder) codecFor(size int) codec {
 	with := codec(e.header.attributes & codecMask)
+	if e.how.LZ4 && (with == codecZstd || with == codecGzip) && e.how.Uncompressed&LZ4 == 0 && size <= largeRecordBytes {
+		with = codecLZ4
+	}
 	if !e.header.shrunk || e.how.Uncompressed&(1<<with) != 0 || size < minCompressBytes || e.how.SaveCPU && size <= largeRecordBytes {
 		return codecNone
 	}

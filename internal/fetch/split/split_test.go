@@ -182,6 +182,32 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
+func TestLZ4ReplacesTheCostlyCodecs(t *testing.T) {
+	for _, p := range packers[1:] {
+		own, replaced := codec(p.codec), codec(p.codec)
+		if own == codecZstd || own == codecGzip {
+			replaced = codecLZ4
+		}
+		for name, tt := range map[string]struct {
+			size  int
+			lacks Codecs
+			want  codec
+		}{
+			"usual":                 {5000, 0, replaced},
+			"the client lacks zstd": {5000, Zstd, replaced},
+			"it lacks all others":   {5000, ^Codecs(1 << own), own},
+			"a large record":        {300_000, 0, own},
+		} {
+			set := encodeBatch(nil, kmsg.RecordBatch{}, p, kmsg.Record{Value: make([]byte, tt.size)})
+			got, err := divide(t, new(Splitter), Input{Records: set, Rule: rule(1, 1)}, Encoding{Uncompressed: tt.lacks, LZ4: true})
+			require.NoError(t, err)
+			out := decode(t, got.buckets[0])
+			require.Equal(t, recordsOf(decode(t, set)...), recordsOf(out...))
+			require.Equal(t, tt.want, codec(out[0].codec), "%s: %s", p.name, name)
+		}
+	}
+}
+
 // TestLargeBatches are decompressed into borrowed memory and divided in several chunks, between ordinary ones.
 func TestLargeBatches(t *testing.T) {
 	for _, at := range []int{0, 1, 3, 5, 8} {
