@@ -6,8 +6,12 @@ import (
 )
 
 const (
-	// readsAhead is how many reads are kept ready ahead of a reader, so that a sequential reader does not wait.
-	readsAhead = 3
+	// readsAhead is how many reads are kept ready ahead of a reader, so that a sequential reader does not wait. Each is decompressed on a
+	// processor of its own. A cache that is nearly full keeps only readsAheadWhenFull.
+	readsAhead         = 7
+	readsAheadWhenFull = 3
+	// smallRead is the size in the cache below which a read is not made smaller for the sake of readsAhead.
+	smallRead = 1 << 20
 	// minBatches is the least number of batches for which a read requests any size. A broker cuts the last batch of a response off, and
 	// it is read again; a smaller read requests whole batches.
 	minBatches = 8
@@ -48,7 +52,8 @@ func (s *sizes) perOffset() float64 {
 // plan returns how many bytes a read of at most so many offsets requests, and how many bytes of the cache it is likely to take.
 func (l *logCache) plan(offsets int64) (maxBytes int32, takes int64) {
 	s, cfg := &l.sizes, &l.cache.cfg
-	budget := l.cache.share() / 2
+	share := l.cache.share()
+	budget := min(share/2, max(share/(readsAhead+1), smallRead))
 	if l.key.lanes && l.cache.nearlyFull() {
 		budget = min(budget, cfg.CacheBytes/laneReads)
 	}
@@ -73,12 +78,16 @@ func (l *logCache) plan(offsets int64) (maxBytes int32, takes int64) {
 
 // readAhead begins the next read of a reader that is at an offset, if the log's share of the cache has space for it; takes is that of
 // [logCache.plan]. It looks beyond segments in memory, and beyond responses that are being divided: readers that are faster than the daemon
-// thus keep Kafka and two processors busy with one log.
+// thus keep Kafka and several processors busy with one log.
 func (l *logCache) readAhead(bucket int32, from, takes int64, now time.Time) {
 	if l.sizes.batches == 0 {
 		return // the size of an offset is not known
 	}
-	b, window := &l.buckets[bucket], float64(min(l.cache.share()-takes, readsAhead*takes))
+	ahead := int64(readsAhead)
+	if l.cache.nearlyFull() {
+		ahead = readsAheadWhenFull
+	}
+	b, window := &l.buckets[bucket], float64(min(l.cache.share()-takes, ahead*takes))
 	for offset := from; offset < l.bounds.end && float64(offset-from)*l.sizes.perOffset() <= window; {
 		s, r := b.find(offset, l.readAfter(now)), l.reads[offset]
 		switch {

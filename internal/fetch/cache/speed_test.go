@@ -125,3 +125,32 @@ func TestAFetchOfManyIdleLogsCostsOneRequestForTheirEnds(t *testing.T) {
 		}
 	})
 }
+
+// While no splitter is idle, the responses that wait for one are those that so many processors could decompress at once. The log's share of
+// this cache is to one read as that of the default cache is to a read of zstd.
+func TestOneHotLogHasReadsForMoreThanFourProcessors(t *testing.T) {
+	const viewReaders = 8
+	run(t, 64<<20, func(r *rig) {
+		r.cache.cfg.ReadBytes, r.valueBytes = 8<<20, 30_000
+		r.produce(800, 0)
+		p := r.part(0, 0)
+		p.Offset = r.request(Request{Parts: []Part{p}}, maxWait)[0].next // the cache learns the size of an offset
+		time.Sleep(time.Second)
+		var taken []*split.Splitter
+		for range cap(r.cache.splitters) {
+			taken = append(taken, <-r.cache.splitters)
+		}
+		p.Offset = 450
+		for reader := range uint64(viewReaders) {
+			r.request(Request{Parts: []Part{p}, Reader: reader}, 0)
+		}
+		l := r.cache.log(keyOf(p.Bucket, false, 0))
+		l.mu.Lock()
+		waiting := len(l.reads)
+		l.mu.Unlock()
+		for _, s := range taken {
+			r.cache.splitters <- s
+		}
+		require.Greater(r.t, waiting, 4)
+	})
+}
