@@ -14,27 +14,55 @@ import (
 // and quotas. The client's earlier requests complete first. Only the goroutine that reads the client's requests may call it. The broker
 // must support the request's version. The response has the brokers' own addresses, not the advertised ones.
 func (u *upstream) RoundTrip(clientID string, req kmsg.Request) (kmsg.Response, error) {
-	resp := req.ResponseKind()
-	body, err := u.roundTripBody(clientID, req)
+	responses, err := u.RoundTrips(clientID, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := messages.Decode(resp, req.GetVersion(), body); err != nil {
-		return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(req.Key()), err)
+	return responses[0], nil
+}
+
+// RoundTrips is RoundTrip for requests of one API and version, which are all sent before the first response is read. They must be small
+// enough for the socket's buffers.
+func (u *upstream) RoundTrips(clientID string, reqs ...kmsg.Request) ([]kmsg.Response, error) {
+	bodies, err := u.roundTripBodies(clientID, reqs...)
+	if err != nil {
+		return nil, err
 	}
-	return resp, nil
+	responses := make([]kmsg.Response, len(reqs))
+	for i, req := range reqs {
+		responses[i] = req.ResponseKind()
+		if err := messages.Decode(responses[i], req.GetVersion(), bodies[i]); err != nil {
+			return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(req.Key()), err)
+		}
+	}
+	return responses, nil
 }
 
 // roundTripBody is RoundTrip without decoding the response.
 func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, error) {
+	bodies, err := u.roundTripBodies(clientID, req)
+	if err != nil {
+		return nil, err
+	}
+	return bodies[0], nil
+}
+
+func (u *upstream) roundTripBodies(clientID string, reqs ...kmsg.Request) ([][]byte, error) {
 	if err := u.AwaitIdle(); err != nil {
 		return nil, err
 	}
-	h := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}
+	h := wire.Header{Key: reqs[0].Key(), Version: reqs[0].GetVersion(), ClientID: clientID}
 	if err := u.Connect(h, true); err != nil {
 		return nil, err
 	}
-	body, err := u.roundTripRaw(h, req)
+	var err error
+	slots, bodies := make([]wire.Slot, len(reqs)), make([][]byte, len(reqs))
+	for i := 0; i < len(reqs) && err == nil; i++ {
+		slots[i], err = u.writeRequest(h, reqs[i])
+	}
+	for i := 0; i < len(reqs) && err == nil; i++ {
+		bodies[i], err = u.readInline(slots[i])
+	}
 	if err != nil {
 		if u.login != nil {
 			return nil, messages.ErrLostLogin
@@ -44,17 +72,22 @@ func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, err
 		return nil, err
 	}
 	u.noteResponse()
-	return body, nil
+	return bodies, nil
 }
 
 // roundTripRaw writes a request on the open, idle connection and reads the response body. The caller keeps the in-flight count.
 func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error) {
-	u.corr++
-	s := wire.Slot{Key: h.Key, Version: h.Version, Corr: u.corr}
-	if err := u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(h.ClientID)).AppendRequest(nil, req, u.corr)); err != nil {
+	s, err := u.writeRequest(h, req)
+	if err != nil {
 		return nil, err
 	}
 	return u.readInline(s)
+}
+
+func (u *upstream) writeRequest(h wire.Header, req kmsg.Request) (wire.Slot, error) {
+	u.corr++
+	err := u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(h.ClientID)).AppendRequest(nil, req, u.corr))
+	return wire.Slot{Key: h.Key, Version: h.Version, Corr: u.corr}, err
 }
 
 // readInline flushes the requests that were written since the connection was idle, and reads the body of the next response.

@@ -16,6 +16,8 @@ import (
 type Upstream interface {
 	// RoundTrip sends a request under the client's login, after its earlier ones, and waits for the response.
 	RoundTrip(clientID string, req kmsg.Request) (kmsg.Response, error)
+	// RoundTrips sends small requests of one API and version at once, and returns their responses in the same order.
+	RoundTrips(clientID string, reqs ...kmsg.Request) ([]kmsg.Response, error)
 	// Metadata is RoundTrip with the advertised addresses. While no broker can be reached, the response may come from the cache.
 	Metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	// UntilClosed returns a context that ends with the connection.

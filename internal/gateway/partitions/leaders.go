@@ -2,6 +2,7 @@ package partitions
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,4 +34,15 @@ func (cn *Conn) requestAtLeaders(req kmsg.Request) kmsg.Response {
 		return resp
 	}
 	return req.ResponseKind()
+}
+
+// requestsAtLeaders is requestAtLeaders for several requests at once. It never fails.
+func (cn *Conn) requestsAtLeaders(reqs ...kmsg.Request) ([]kmsg.Response, error) {
+	responses := make([]kmsg.Response, len(reqs))
+	var all sync.WaitGroup
+	for i, req := range reqs {
+		all.Go(func() { responses[i] = cn.requestAtLeaders(req) })
+	}
+	all.Wait()
+	return responses, nil
 }

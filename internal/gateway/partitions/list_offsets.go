@@ -45,7 +45,10 @@ func (cn *Conn) ListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
 			}
 		}
 	}
-	if err := a.send(req, func(req kmsg.Request) (kmsg.Response, error) { return cn.upstream.RoundTrip(h.ClientID, req) }); err != nil {
+	atBroker := func(reqs ...kmsg.Request) ([]kmsg.Response, error) {
+		return cn.upstream.RoundTrips(h.ClientID, reqs...)
+	}
+	if err := a.send(req, atBroker); err != nil {
 		if errors.Is(err, messages.ErrLostLogin) {
 			return wire.Verdict{}, err
 		}
@@ -58,7 +61,7 @@ func (cn *Conn) ListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
 	}
 	own := kmsg.NewPtrListOffsetsRequest()
 	own.ReplicaID, own.IsolationLevel = -1, req.IsolationLevel
-	_ = atLeaders.send(own, func(req kmsg.Request) (kmsg.Response, error) { return cn.requestAtLeaders(req), nil }) // it cannot fail
+	_ = atLeaders.send(own, cn.requestsAtLeaders) // it cannot fail
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	for i := range req.Topics {
 		t := kmsg.NewListOffsetsResponseTopic()
@@ -155,35 +158,57 @@ func (a *offsetQueries) add(t *offsetTarget) {
 	a.rounds[round][topic] = append(a.rounds[round][topic], p)
 }
 
-func (a *offsetQueries) send(like *kmsg.ListOffsetsRequest, roundTrip func(kmsg.Request) (kmsg.Response, error)) error {
-	for _, round := range a.rounds {
-		req := *like
-		req.Topics = nil
-		requested := map[offsetQuery]int64{}
-		for name, partitions := range round {
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic, t.Partitions = name, partitions
-			req.Topics = append(req.Topics, t)
-			for i := range partitions {
-				requested[offsetQuery{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
+// queriesAtOnce bounds the partitions of requests that are in flight together. Their responses fit into a socket's buffer, so the broker
+// never stops reading while the daemon still writes.
+const queriesAtOnce = 512
+
+// send sends the rounds side by side, in waves of at most queriesAtOnce partitions or one round.
+func (a *offsetQueries) send(like *kmsg.ListOffsetsRequest, roundTrips func(...kmsg.Request) ([]kmsg.Response, error)) error {
+	for rounds := a.rounds; len(rounds) > 0; {
+		var wave []kmsg.Request
+		for queries := 0; len(wave) < len(rounds); {
+			req := *like
+			req.Topics = nil
+			for name, partitions := range rounds[len(wave)] {
+				t := kmsg.NewListOffsetsRequestTopic()
+				t.Topic, t.Partitions = name, partitions
+				req.Topics = append(req.Topics, t)
+				queries += len(partitions)
 			}
+			if wave != nil && queries > queriesAtOnce {
+				break
+			}
+			wave = append(wave, &req)
 		}
-		msg, err := roundTrip(&req)
+		responses, err := roundTrips(wave...)
 		if err != nil {
 			return err
 		}
-		resp := msg.(*kmsg.ListOffsetsResponse)
-		for i := range resp.Topics {
-			t := &resp.Topics[i]
-			for j := range t.Partitions {
-				p := &t.Partitions[j]
-				if at, ok := requested[offsetQuery{t.Topic, p.Partition, 0}]; ok {
-					a.results[offsetQuery{t.Topic, p.Partition, at}] = p
-				}
+		for i, resp := range responses {
+			a.note(rounds[i], resp.(*kmsg.ListOffsetsResponse))
+		}
+		rounds = rounds[len(wave):]
+	}
+	return nil
+}
+
+// note takes the response to a round.
+func (a *offsetQueries) note(round map[string][]kmsg.ListOffsetsRequestTopicPartition, resp *kmsg.ListOffsetsResponse) {
+	requested := map[offsetQuery]int64{}
+	for name, partitions := range round {
+		for i := range partitions {
+			requested[offsetQuery{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
+		}
+	}
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			if at, ok := requested[offsetQuery{t.Topic, p.Partition, 0}]; ok {
+				a.results[offsetQuery{t.Topic, p.Partition, at}] = p
 			}
 		}
 	}
-	return nil
 }
 
 // result returns the result of a partition's query, or one with the code missing if there is none.
