@@ -139,7 +139,7 @@ func TestNoPollOnLanesOfThreePartitionsIsLargerThanOnKafka(t *testing.T) {
 			onKafka := len(s.fetcher().pollRecords([]at{{"orders", 0, 0}}, 128<<10))
 			f, positions := s.fetcher(), unevenLanes()
 			var polls []int
-			for range 10 {
+			for range 50 {
 				polls = append(polls, len(f.pollRecords(positions, 128<<10)))
 				bubble.Advance(first)
 			}

@@ -1,11 +1,14 @@
-// Package pace sizes the responses to a consumer of lanes by the time that it takes to consume them.
+// Package pace sizes the responses to a consumer of lanes by the time that it takes to consume them. A member gives a lane back only
+// between two polls, and a poll grows with the backlog. With responses of about a second's work, a lane can be moved within seconds.
 //
-// A member gives a lane back only between two polls, and a poll grows with the backlog. With responses of about a second's work, a lane
-// with a slow key can be halved and moved within seconds.
+// The only evidence is the time from a response to the next fetch. For a consumer that needs 30 ms for a record, the steps are:
 //
-// Small responses starve an application whose time goes to the poll or the batch, as that of a bulk insert does. A trial measures this
-// overhead, and responses then grow until it is a small part of their time. An overhead of seconds shows in the opening of a connection,
-// which then gets full responses at once.
+//  1. The opening sends two single records (opening.go). Had one taken seconds, the consumer would be presumed to have an *overhead*: a
+//     cost for each response whatever its size, as a bulk insert has. It would get full responses at once.
+//  2. The next response has 16 records. The limit doubles while a response takes under half a second, so it settles at 32.
+//  3. Now and then a trial sends four times as many (trial.go). That takes four times as long, so there is no smaller overhead either.
+//
+// The invariant is that pacing costs a consumer little throughput: responses grow until an overhead is an eighth of their time.
 package pace
 
 import (
@@ -25,6 +28,10 @@ const (
 	slow = time.Second
 	// instant is the time for one response below which the next may be four times as large, if all recent ones were as fast.
 	instant = 100 * time.Millisecond
+	// A client that fetches again within prefetched may only be filling its queue, from which it takes a response lane by lane. So the
+	// limit for several lanes then grows by only one part in queueShare, and no lane gets further ahead than that part of the queue.
+	prefetched = 10 * time.Millisecond
+	queueShare = 16
 	// samples is the number of responses that count as recent.
 	samples = 8
 	// overheadShare is the multiple of its overhead that a response may take.
@@ -45,6 +52,7 @@ func Unlimited() Limit { return Limit{Total: maxRecords, PerLane: maxRecords} }
 // goroutine.
 type Pace struct {
 	limit int // 0: firstRecords
+	lanes int // that share it
 
 	// Of the last response:
 	sent    time.Time
@@ -74,6 +82,7 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 	if p.limit == 0 {
 		p.limit = firstRecords
 	}
+	p.lanes = lanes
 	switch {
 	case p.opening.running():
 		p.open(now.Sub(p.sent))
@@ -170,6 +179,8 @@ func (p *Pace) resized(took time.Duration) int {
 	case !p.limited: // the response says nothing about a larger one
 	case took < p.overhead+p.overhead/4:
 		return overheadShare * p.limit
+	case p.lanes > 1 && slices.Min(p.recent) < prefetched && took < tolerated/2:
+		return p.limit + max(p.limit/queueShare, 1)
 	case slices.Max(p.recent) < instant:
 		return 4 * p.limit
 	case p.records > 3*p.before/2: // a client that prefetches has yet to show its time for this size

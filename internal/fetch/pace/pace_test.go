@@ -43,6 +43,17 @@ func TestAFastReaderSoonGetsFullResponses(t *testing.T) {
 	require.GreaterOrEqual(t, consume(opened(), 7, false, each(time.Microsecond))[6], 50_000)
 }
 
+func TestResponsesOfSeveralLanesStayASmallPartOfAClientsQueue(t *testing.T) {
+	p, queued := new(Pace), 0
+	for now, responses := (time.Time{}), 0; queued < 100_000; responses++ {
+		size := p.Limit(now, 4).Total
+		require.LessOrEqual(t, size, firstRecords+queued/queueShare)
+		require.Less(t, responses, 130, "a reader that is really fast needs few more round trips")
+		p.Sent(size, true, now)
+		queued, now = queued+size, now.Add(time.Millisecond)
+	}
+}
+
 func TestResponsesAreAboutASecondsWork(t *testing.T) {
 	for _, prefetches := range []bool{false, true} {
 		for _, cost := range []time.Duration{100 * time.Microsecond, time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond} {
