@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch"
@@ -112,7 +114,17 @@ func (svc *Service) Prove(ctx context.Context, recheck func() []mark.Gap) bool {
 	}
 	empty, conclusive := svc.search(ctx, gaps)
 	_, err = svc.cfg.Machine().LanesServed(event.LanesServed{Runs: empty})
-	return err == nil && (recheck() == nil || conclusive && !awaited)
+	if gaps = recheck(); err != nil || gaps == nil || conclusive && !awaited {
+		return err == nil
+	}
+	reason := "Kafka has not shown in time whether the lane has records in between"
+	if awaited {
+		reason = "a daemon that may have served them does not respond"
+	}
+	svc.delays.Warn("a commit or fetch of a lane has to wait, since its offsets are not known to be served", zap.String("topic", gaps[0].Place.Topic),
+		zap.Int32("partition", gaps[0].Place.Lane.Partition), zap.Stringer("range", gaps[0].Place.Lane.Range),
+		zap.Int64("offset", gaps[0].From), zap.Int64("last_offset", gaps[0].To-1), zap.String("reason", reason))
+	return false
 }
 
 // collector is the leader's state of its rounds, in each of which it asks all daemons for their runs. Callers share a round.

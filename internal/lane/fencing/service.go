@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
@@ -64,6 +65,8 @@ type Service struct {
 	node Node
 	cfg  Config
 	due  chan struct{} // is signalled when the ledger has runs to report; capacity 1
+	// delays logs once in silencePatience, since clients retry at once.
+	delays *zap.Logger
 
 	mu     sync.Mutex // also guards the tracks of all connections
 	ledger *mark.Ledger
@@ -75,6 +78,9 @@ type Service struct {
 // New loads the runs that the daemon has left at its last stop, and registers the service's peer operations.
 func New(node Node, cfg Config) *Service {
 	svc := &Service{node: node, cfg: cfg, due: make(chan struct{}, 1), ledger: mark.NewLedger(time.Now())}
+	svc.delays = cfg.Logger.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+		return zapcore.NewSamplerWithOptions(core, silencePatience, 1, 0)
+	}))
 	svc.load()
 	opReport.Handle(cfg.Admin, svc.serveReport)
 	opRuns.Handle(cfg.Admin, svc.serveRuns)
