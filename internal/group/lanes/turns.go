@@ -14,8 +14,8 @@ import (
 // when they lose one. Say that such a member holds lanes 100 and 101 of a topic with one partition, and reads only 100. Lane 101 would wait
 // for ever, and a merge would repeat the records of lane 100. So the member's lanes take turns:
 //
-//  1. beginTurns finds a member that leaves a lane with a backlog unfetched while it fetches others. Those others then rest: they are taken
-//     out of its assignment, and get no other owner.
+//  1. beginTurns finds a member that leaves a lane with a backlog unread while it fetches others. Those others then rest: they are taken
+//     out of its assignment, and get no other owner. A lane is unread if it was never fetched, or only to fill a queue (isPrefetched).
 //  2. continueTurn waits until the member has brought an unread lane to the log end of that moment, or to the hold of a levelling. That lane
 //     rests too, which makes room for the next. When no unread lane is left, the member gets all of them back.
 //  3. One turn that helps proves little, since any rebalance may end a pause. After the second, the group falls back: its lanes are levelled,
@@ -39,15 +39,18 @@ type turns struct {
 type turn struct {
 	resting []partitionRange
 	unread  []unreadLane
-	helps   bool          // the member has fetched an unread lane
-	movedAt time.Duration // when an unread lane last advanced, or the member last held a resting one
+	// prefetches says that the member fetches lanes that it does not read, so only a commit shows that it has begun one.
+	prefetches bool
+	helps      bool          // the member has fetched an unread lane
+	movedAt    time.Duration // when an unread lane last advanced, or the member last held a resting one
 }
 
 // unreadLane is a lane for which others rest.
 type unreadLane struct {
 	partitionRange
-	goal    int64 // the log end at the start of the turn
-	reached int64 // see [Watcher.reachedBy]
+	goal      int64 // the log end at the start of the turn
+	reached   int64 // see [Watcher.reachedBy]
+	committed bool  // it has moved in the turn
 }
 
 // stepTurns begins, follows and ends the turns of all members.
@@ -88,13 +91,39 @@ func (pl *Planner) beginTurns() {
 			patience = fetchPause
 		}
 		if mb.turns.running == nil && pl.leader.Now >= mb.turns.notBefore && !slices.Contains(due, mb) &&
-			mb.busy.Unexcused(pl.leader.Now, pl.watchdog.unfetchedFor(h)) >= patience {
+			mb.busy.Unexcused(pl.leader.Now, pl.unreadFor(h)) >= patience {
 			due = append(due, mb)
 		}
 	}
 	for _, mb := range due {
 		pl.beginTurn(mb)
 	}
+}
+
+// unreadFor returns how long a lane with a backlog has been left unread.
+func (pl *Planner) unreadFor(h heldLane) time.Duration {
+	if pl.isPrefetched(h) {
+		return min(h.Reading.Idle, h.Age)
+	}
+	return pl.watchdog.unfetchedFor(h)
+}
+
+// isPrefetched reports whether a member has stopped fetching a lane with a backlog before it has committed any of its records. A pause for a
+// retry of the first one looks the same, so it counts only if the member holds more lanes than Kafka could give it partitions.
+func (pl *Planner) isPrefetched(h heldLane) bool {
+	if !h.Pending || !h.Reading.Fetched || h.isFetched() || pl.watchdog.splitOf(h.pi).moved[h.Range] == h.pi.SoleOwner(h.Range).Lease {
+		return false
+	}
+	room := 0
+	for _, name := range h.owner.Topics {
+		room += int(pl.leader.Durable.Topic(name).Partitions)
+	}
+	for _, pi := range pl.group.Image.Ranges.Partitions {
+		for r := range pi.Cut() {
+			room -= layout.OneIf(pl.host.Owner(pi.SoleOwner(r).Worker) == h.owner)
+		}
+	}
+	return room < 0
 }
 
 // beginTurn lets the lanes rest that a member fetches. One that fetches none has another trouble, which the watchdog judges.
@@ -104,8 +133,9 @@ func (pl *Planner) beginTurn(mb *Member) {
 	for h := range pl.eachHeldLane {
 		switch l := (partitionRange{layout.KeyOf(h.pi), h.Range}); {
 		case h.owner != mb:
-		case h.Pending && !h.Reading.Fetched:
-			t.unread = append(t.unread, unreadLane{l, pl.host.Log(l.key).End, pl.watcher.reachedBy(l.key, l.slots)})
+		case h.Pending && !h.Reading.Fetched, pl.isPrefetched(h):
+			t.prefetches = t.prefetches || h.Reading.Fetched
+			t.unread = append(t.unread, unreadLane{partitionRange: l, goal: pl.host.Log(l.key).End, reached: pl.watcher.reachedBy(l.key, l.slots)})
 		default: // also an unread lane without a backlog, which could take the free place
 			t.resting = append(t.resting, l)
 			fetches = fetches || h.isFetched()
@@ -131,9 +161,10 @@ func (pl *Planner) continueTurn(mb *Member) {
 	begun := false
 	for i := range t.unread {
 		u := &t.unread[i]
-		begun = begun || pl.hasBegun(u)
+		begun = begun || pl.hasBegun(t, u)
 		if reached := pl.watcher.reachedBy(u.key, u.slots); reached > u.reached {
 			u.reached, t.movedAt = reached, pl.leader.Now
+			u.committed = true
 			begun = true // its commit may come before the news of its fetch
 		}
 	}
@@ -143,7 +174,7 @@ func (pl *Planner) continueTurn(mb *Member) {
 	}
 	still := pl.watcher.servedSince(t.unread[0].key, t.movedAt)
 	t.unread = slices.DeleteFunc(t.unread, func(u unreadLane) bool {
-		done := pl.hasCaughtUp(&u) || pl.hasBegun(&u) && still >= trust.MinPatience
+		done := pl.hasCaughtUp(&u) || pl.hasBegun(t, &u) && still >= trust.MinPatience
 		if done {
 			t.resting = append(t.resting, u.partitionRange)
 		}
@@ -175,7 +206,10 @@ func (pl *Planner) holdsLane(mb *Member, l partitionRange) bool {
 	return pl.hasLanes(l.key) && pl.host.Owner(pl.partitionOf(l.key).SoleOwner(l.slots).Worker) == mb
 }
 
-func (pl *Planner) hasBegun(u *unreadLane) bool {
+func (pl *Planner) hasBegun(t *turn, u *unreadLane) bool {
+	if t.prefetches {
+		return u.committed
+	}
 	return pl.watcher.watchOf(u.key).backlogs.of(u.slots).Reading.Fetched
 }
 

@@ -51,8 +51,9 @@ type split struct {
 	first     *keyrange.Range // the first lane that a commit has moved forward; nil: none
 	inherited bool            // it was split before this leader followed it, so first says nothing of the past
 	resumed   map[keyrange.Range]resumption
-	neglected map[keyrange.Range]neglect // has no entry without a time
-	cut       []uint32                   // has all ranges of the two maps; nil: not known
+	neglected map[keyrange.Range]neglect        // has no entry without a time
+	moved     map[keyrange.Range]keyrange.Lease // under which a commit has last moved the lane forward
+	cut       []uint32                          // has all ranges of the maps; nil: not known
 }
 
 // followCut forgets the ranges that are no lanes any more.
@@ -62,6 +63,7 @@ func (s *split) followCut(pi *image.PartitionImage) {
 	}
 	s.cut = slices.Clone(pi.Lanes.Starts)
 	maps.DeleteFunc(s.resumed, func(r keyrange.Range, _ resumption) bool { return pi.LaneAt(r.Lo) != r })
+	maps.DeleteFunc(s.moved, func(r keyrange.Range, _ keyrange.Lease) bool { return pi.LaneAt(r.Lo) != r })
 	maps.DeleteFunc(s.neglected, func(r keyrange.Range, _ neglect) bool { return pi.LaneAt(r.Lo) != r })
 }
 
@@ -157,7 +159,7 @@ func (wd *Watchdog) splitOf(pi *image.PartitionImage) *split {
 	s := wd.splits[layout.KeyOf(pi)]
 	if s == nil {
 		bound, _ := pi.Frontier.High(keyrange.Whole())
-		s = &split{committed: bound.Offset, resumed: make(map[keyrange.Range]resumption), neglected: make(map[keyrange.Range]neglect)}
+		s = &split{committed: bound.Offset, moved: make(map[keyrange.Range]keyrange.Lease), resumed: make(map[keyrange.Range]resumption), neglected: make(map[keyrange.Range]neglect)}
 		wd.splits[layout.KeyOf(pi)] = s
 	}
 	return s
@@ -213,6 +215,7 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 		s.first = new(e.Range)
 	}
 	s.committed = max(s.committed, e.Position.Offset)
+	s.moved[e.Range] = pi.SoleOwner(e.Range).Lease
 	wd.movingAt = wd.leader.Now
 	wd.memory.Progressed(s.first.Overlap(e.Range).Empty())
 }
