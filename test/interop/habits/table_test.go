@@ -93,7 +93,8 @@ var consumerHabits = []row{
 // logHabits depend on the offsets that the daemon gives to lanes by itself.
 var logHabits = []row{
 	{name: "resumes after its commit", app: librdkafka("last-processed"), play: oneByOne, reason: noteNotResuming},
-	{name: "resumes after its commit in a new topic", app: librdkafka("last-processed"), play: restartAfterFirstKey, staysSplit: true},
+	// If its first member is alone for a moment after the restart, the lanes merge, and the challenge refuses the next split.
+	{name: "resumes after its commit in a new topic", app: librdkafka("last-processed"), play: restartAfterFirstKey, staysSplit: true, reason: noteNotResuming},
 	{name: "starts at the end of a new topic", app: librdkafka("latest"), play: restartAfterFirstKey},
 	{name: "never commits", app: librdkafka("no-commits"), play: restartWithoutCommits},
 	{name: "skips aborted records in librdkafka", app: librdkafka("plain"), play: abortedTail},
