@@ -316,7 +316,7 @@ func TestResponsesFollowTheReadersPace(t *testing.T) {
 			bubble.Advance(time.Duration(n) * work)
 			return n
 		}
-		require.Equal(t, []int{1, 1, 16, 64, 256, 1024}, []int{next(0), next(0), next(0), next(0), next(0), next(100 * time.Millisecond)})
+		require.Equal(t, []int{1, 1, 16, 64, 256, 1000}, []int{next(0), next(0), next(0), next(0), next(0), next(100 * time.Millisecond)})
 		require.Less(t, next(0), 16)
 	})
 }

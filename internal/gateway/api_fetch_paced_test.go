@@ -148,3 +148,63 @@ func TestUnpacedLanesLeaveWholePartitionsAlone(t *testing.T) {
 		require.Greater(t, s.fetcher().drain("orders", 1000, 30*time.Millisecond)[0], 400)
 	})
 }
+
+// The consumer has a worker for each partition, and fetches when all have finished. One partition has much older records than the other.
+func TestPartitionsThatAreHandledInParallelDoNotWaitForAnOlderOne(t *testing.T) {
+	for name, tt := range map[string]struct {
+		numbers   []int32
+		perRecord time.Duration
+	}{
+		"whole":            {[]int32{0, 1}, 20 * time.Millisecond},
+		"whole, very slow": {[]int32{0, 1}, 300 * time.Millisecond},
+		"in lanes":         {[]int32{100, 101, 102, 103}, 20 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				s, lanes := newPacedStand(t)
+				s.writeAges("orders", 3000, 10, 0)
+				s.writeMany("orders", 1, 1000, "a", "b", "c")
+				lanes.cut(s, "orders", 0, 2)
+				lanes.change(func(t *lane.Table) {
+					t.Lanes = append(t.Lanes, lane.Lane{Partition: 1, Range: t.Lanes[0].Range}, lane.Lane{Partition: 1, Range: t.Lanes[1].Range})
+				})
+				var positions []at
+				for _, number := range tt.numbers {
+					positions = append(positions, at{"orders", number, 0})
+				}
+				f, idle := s.fetcher(), 0
+				for range 20 {
+					var got [2]int
+					for _, r := range f.pollRecords(positions, 1<<20) {
+						got[2*slices.Index(tt.numbers, r.Partition)/len(tt.numbers)]++
+					}
+					if min(got[0], got[1]) == 0 {
+						idle++
+					}
+					bubble.Advance(time.Duration(max(got[0], got[1])) * tt.perRecord)
+				}
+				require.LessOrEqual(t, idle, 4, "responses that leave a partition's worker idle")
+			})
+		})
+	}
+}
+
+// The consumer pays for each poll of up to 500 records.
+func TestAConsumerWithAnOverheadGetsWholePartitionsFromTheBroker(t *testing.T) {
+	for cost, opening := range map[time.Duration]int{300 * time.Millisecond: 10, 1500 * time.Millisecond: 4, 3 * time.Second: 1} {
+		inBubble(t, func(t *testing.T) {
+			s, _ := newPacedStand(t)
+			s.writeAges("orders", 30_000, 10, 0)
+			sizes := func(f *fetcher) (sizes []int) {
+				for positions := []at{{"orders", 0, 0}}; positions[0].offset < 30_000; {
+					n := len(f.pollRecords(positions, 256<<10))
+					sizes = append(sizes, n)
+					bubble.Advance(time.Duration((n+499)/500) * cost)
+				}
+				return sizes
+			}
+			onKafka, paced := sizes(s.clientNamed("stranger")), sizes(s.fetcher())
+			require.LessOrEqual(t, len(paced), len(onKafka)+opening, "%v: %v", cost, paced)
+		})
+	}
+}

@@ -17,12 +17,13 @@ import (
 //   - Only a lane that can be served now keeps others waiting, or one whose next records are being read.
 //   - The lanes of a log wait for one read in each fetch, since a quiet lane may need any number. Those of other logs wait for it at most
 //     recordsWait, since its leader may be slow.
+//   - Lanes that add up to two partitions or more have a pool for each log. On Kafka their consumer could handle so many in parallel.
 //   - Timestamps are the producers' and may be wrong. They decide only the order of partitions, and a lane that is Due never yields.
 
 // poolSteps is the number of steps in a full response. A lane gets ahead of the others by at most one step.
 const poolSteps = 64
 
-// pool has the Pooled lanes of one topic in a fetch, by log.
+// pool has Pooled lanes of one topic in a fetch, by log.
 type pool []pooledLog
 
 type pooledLog struct {
@@ -47,7 +48,7 @@ type pooledLane struct {
 	sharedRoom int
 }
 
-// poolsOf needs the logs of the parts.
+// poolsOf needs the logs of the parts, and their limitsShared.
 func poolsOf(parts []Part) (pools []pool) {
 	for i := range parts {
 		p := &parts[i]
@@ -58,7 +59,10 @@ func poolsOf(parts []Part) (pools []pool) {
 		if !p.Lane.Pooled {
 			continue
 		}
-		j := slices.IndexFunc(pools, func(o pool) bool { return o[0].lanes[0].Bucket.TopicID == p.Bucket.TopicID })
+		j := slices.IndexFunc(pools, func(o pool) bool {
+			first := o[0].lanes[0]
+			return first.log == p.log || first.Bucket.TopicID == p.Bucket.TopicID && p.limitsShared == 1
+		})
 		if j < 0 {
 			j, pools = len(pools), append(pools, nil)
 		}

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"math"
 	"time"
 	"unique"
 
@@ -18,13 +19,14 @@ import (
 // gets one record every maxYield, until the other has caught up. For each fetch, the steps are:
 //
 //  1. The plan finds the *paced* parts: all lanes, and the whole partitions that have a backlog (pacing_whole.go).
-//  2. limitPaced asks the pace for the limit, and decides which parts pool it, so that the cache serves their oldest records first.
+//  2. limitPaced asks the pace for the limit, and decides which lanes pool it, so that the cache serves their oldest records first.
 //  3. reportPaced tells the pace what was sent, and notes each part's turn.
 //
 // The invariants are:
 //
 //   - Pacing only delays records, and never changes their order within a lane or a partition.
 //   - A part that has caught up does not wait for the backlog of another, and no topic waits for another.
+//   - A whole partition gets its share of each response, as on Kafka: its consumer may have a worker for each partition.
 //   - A part that its client fetches again does not hold the others back: it may stay the oldest for ever.
 
 const (
@@ -34,6 +36,8 @@ const (
 	// stalled. A consumer with an overhead may pay that for each part of a response, so it waits for at least yieldOverheads of them.
 	maxYield       = 10 * time.Second
 	yieldOverheads = 32
+	// usualPoll is Java's max.poll.records. A response of a few records more would cost a further poll.
+	usualPoll = 500
 	// nearShare is how many times closer to its log end than the furthest part of its topic a part must be to count as caught up.
 	nearShare = 16
 	// narrowShare is the default number of members that may share a partition.
@@ -82,17 +86,28 @@ func (f *cachedFetch) limitPaced() {
 	if pacer.busy > 0 {
 		sharing = min(sharing, pacer.busy)
 	}
+	var partitions float64
+	for p := range f.eachPaced {
+		partitions += float64(p.Ranges[0].Size()) / float64(keyrange.Whole().Size())
+	}
 	limit := pace.Unlimited()
 	if !f.cfg.Unpaced {
-		f.preparePace()
+		f.preparePace(partitions)
 		limit = pacer.pace.Limit(f.arrived, sharing)
+	}
+	if limit.Total > usualPoll {
+		limit.Total -= limit.Total % usualPoll
+	}
+	if limit.Total > 1 {
+		limit.Total = max(limit.Total, f.lanes.paced-f.lanes.count)
 	}
 	f.lanes.maxRecords = limit.Total
 	lag := func(p *cache.Part) int64 { return max(f.cfg.Cache.Watch().High(p.Bucket.Log)-p.Offset, 1) }
 	deepest := make(map[[16]byte]int64)
-	for p := range f.eachPaced {
+	for p := range f.eachLane {
 		deepest[p.Bucket.TopicID] = max(deepest[p.Bucket.TopicID], lag(p))
 	}
+	wholeShare := int(math.Ceil(float64(limit.Total) / partitions))
 	for i := range f.parts {
 		p := &f.parts[i]
 		last := pacer.turns[turnKey{f.cached[i].Topic, p.Partition}]
@@ -101,21 +116,20 @@ func (f *cachedFetch) limitPaced() {
 			retried := last.response > 0 && p.Offset <= last.offset
 			l.MaxRecords, l.Pooled = limit.PerLane, !retried && nearShare*lag(p) > deepest[p.Bucket.TopicID]
 			l.Due = f.arrived.Sub(last.at) >= max(maxYield, yieldOverheads*pacer.pace.Overhead())
+			if l.Whole {
+				l.MaxRecords, l.Pooled = wholeShare, false
+			}
 		}
 	}
 }
 
-// preparePace tells the connection's pace of the parts of the fetch.
-func (f *cachedFetch) preparePace() {
+// preparePace tells the connection's pace of the parts of the fetch, whose keys add up to so many partitions.
+func (f *cachedFetch) preparePace(partitions float64) {
 	pacer, service := &f.conn.pacer, f.conn.service
 	if f.noteNewParts() {
 		pacer.pace.Restart()
 	}
-	var slots uint64
-	for p := range f.eachPaced {
-		slots += p.Ranges[0].Size()
-	}
-	if slots < keyrange.Whole().Size()/narrowShare { // the lanes may have been cut out for a slow key
+	if partitions*narrowShare < 1 { // the lanes may have been cut out for a slow key
 		pacer.pace.Distrust()
 		return
 	}

@@ -21,7 +21,8 @@ import (
 //
 // That costs processor time, so it lasts only while it is of use. A connection has maxLooks fetches in which the daemon looks for a
 // backlog. It gets them anew when it was silent for longPoll, and after each response that the pace has limited or that is for lanes. So
-// the fetches of a consumer that is fast or has caught up soon pass through to the broker again.
+// the fetches of a consumer that is fast or has caught up soon pass through to the broker again. So do those of one with an overhead,
+// which is best served by Kafka's full responses.
 //
 // The broker serves all that is unusual: the end of the log, offsets outside it, held partitions, and whatever the cache fails to serve.
 
@@ -43,11 +44,11 @@ type wholePacing struct {
 // Arrived takes each Fetch request, and reports whether it must go to [Conn.Fetch] because its whole partitions may be paced.
 func (c *Conn) Arrived(clientID string) bool {
 	w, cfg, now := &c.pacer.wholes, &c.service.cfg, time.Now()
-	if now.Sub(w.lastFetch) >= longPoll && c.pacer.pace.Overhead() == 0 { // with an overhead it is best served by Kafka's full responses
+	if now.Sub(w.lastFetch) >= longPoll {
 		w.looks = maxLooks
 	}
 	w.lastFetch, w.groups = now, nil
-	if w.looks > 0 && !cfg.Unpaced && !now.Before(w.bypassUntil) {
+	if w.looks > 0 && !cfg.Unpaced && c.pacer.pace.Overhead() == 0 && !now.Before(w.bypassUntil) {
 		w.looks--
 		w.groups = cfg.Subscribers(c.client.Sender(clientID))
 	}

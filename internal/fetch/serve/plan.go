@@ -133,6 +133,10 @@ func (f *cachedFetch) plan() error {
 	f.requestEnds()
 	f.planLanes()
 	f.limitPaced()
+	if f.lanes.paced > f.lanes.count && f.conn.pacer.pace.Overhead() > 0 { // this very fetch has shown it
+		f.conn.pacer.wholes.groups = nil
+		return f.plan()
+	}
 	return nil
 }
 
