@@ -65,6 +65,7 @@ type numbered struct {
 	refusable bool          // Kafka would have refused its last commit, too
 
 	challenged bool    // OffsetFetch has told it an offset that the group had not stored
+	straggles  bool    // others have lanes of this whole partition, since it has passed its challenge
 	claiming   bool    // its fetch waits for the verdict of the leader
 	unplaced   bool    // its reset policy has yet to show in a fetch that is served
 	wish       int64   // by how many offsets it seeks forward before the next poll

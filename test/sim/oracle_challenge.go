@@ -69,7 +69,7 @@ func (h *numbered) noteCommit(offset int64) {
 // checkUnheld judges a fetch that a daemon passes on to Kafka. A member that was removed may read anything until it learns of that.
 func (l *laneWorld) checkUnheld(h *numbered) {
 	switch p := h.means.part; {
-	case !h.challenged, h.outOfStep():
+	case !h.challenged && !h.straggles, h.outOfStep():
 	case h.next < p.start:
 		l.w.fail("challenge resets: %s fetches %s at offset %d, which it was told, and the log starts at %d", h.of, p, h.next, p.start)
 	case h.next < p.end():

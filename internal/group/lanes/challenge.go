@@ -28,7 +28,8 @@ import (
 //     neither a poll to wait for nor a buffer to drop.
 //  3. A fetch at 749 passes, and the group is never challenged again. The sink fetches at 1000, and its group stays whole with a finding.
 //     If the fetch cannot be told from those of other readers, there is no split, and the daemon tries again later.
-//  4. The owner gives the partition up again, and only then is the hold lifted.
+//  4. The other members get their lanes at once, since the owner can read nothing. It gives the partition up at its next heartbeat, and
+//     only then is the hold lifted.
 //
 // The chosen offset lies inside the log, because sarama resets at any other without a fetch. It lies below the commit, so that a fault could
 // repeat records but skip none. These invariants keep it from doing even that:
@@ -38,14 +39,14 @@ import (
 //   - It is told only after every daemon has confirmed its hold, which is replicated and does not expire. A daemon keeps it across a crash,
 //     and answers a fetch there with neither records nor OFFSET_OUT_OF_RANGE.
 //   - The hold stays until the owner has been sent an assignment without the partition. A new leader finds the hold, and sees to that.
-//     Only the split ends it sooner. If that is undone before the owner has had its assignment, the challenge resumes as an abandoned one.
 //   - While the hold stands, no commit lowers the partition's offset.
 //
 // In two cases no other offset is safe, and the real commit is told: the log has no room below it, or a daemon stays away and may still
 // serve fetches. That weaker test misses a sink whose offsets agree, so its pass counts for one split only. A partition without a commit has no
 // offset to compare, and a park cannot wait, so neither is challenged.
 //
-// challenge_offset.go chooses, tells and holds the offset, and challenge_moves.go grants and revokes the partition.
+// challenge_offset.go chooses, tells and holds the offset, challenge_moves.go grants and revokes the partition, and challenge_end.go has
+// step 4.
 
 const (
 	// challengeDepth is how far the chosen offset lies below the commit. A sink passes by chance if it is exactly that far behind, which
@@ -59,7 +60,7 @@ const (
 
 // challengePhase is the state of a [challenge].
 //
-//	clearing → asking → passed
+//	clearing → asking → passed → ending → lifting
 //	asking → clearing, after a rehearsal, and once if an eager owner may have kept its position
 //	any → abandoned → lifting
 type challengePhase uint8
@@ -68,6 +69,7 @@ const (
 	clearing  challengePhase = iota // the owner has to lose its position first
 	asking                          // it gets the partition back, and its first fetch is awaited
 	passed                          // it gives the partition up for the lanes
+	ending                          // the partition may be split, but its former owner may still be at the chosen offset
 	abandoned                       // it has to lose its position at the chosen offset before anything else
 	lifting                         // nobody gets the partition until the hold is gone, which a new leader would take for a running challenge
 )
@@ -89,16 +91,16 @@ type challenge struct {
 
 	// releasedAfter is the time of the owner's last assignment that had the partition; nil while it holds the partition.
 	releasedAfter *time.Duration
+	stragglers    []straggler // in the phase ending, which has no owner
 }
 
 // challenges is the planner's state of all of them.
 type challenges struct {
 	running map[layout.Key]*challenge
-	split   map[layout.Key]*challenge // those that have ended in a split, while the owner may keep its position
-	told    map[layout.Key]int64      // the last chosen offset that OffsetFetch may have returned
-	topics  []string                  // those whose tables may have holds of a challenge
-	doubts  int                       // attempts that have ended in doubt
-	doubt   string                    // the note of the last one
+	told    map[layout.Key]int64 // the last chosen offset that OffsetFetch may have returned
+	topics  []string             // those whose tables may have holds of a challenge
+	doubts  int                  // attempts that have ended in doubt
+	doubt   string               // the note of the last one
 	retryAt time.Duration
 }
 
@@ -114,14 +116,17 @@ func (c *challenge) lostPosition() bool {
 // inheritChallenges abandons the challenges of a former leader, which may have told their offsets.
 func (pl *Planner) inheritChallenges() {
 	pl.challenges.running = make(map[layout.Key]*challenge)
-	pl.challenges.split = make(map[layout.Key]*challenge)
 	pl.challenges.told = make(map[layout.Key]int64)
 	for _, pi := range pl.group.Image.Ranges.Partitions {
 		if h := pl.leader.Durable.LaneTable(pi.Topic).ChallengeOf(pl.group.Name, pi.Partition); h != nil && len(h.Clients) > 0 {
 			pl.challenges.noteTopic(pi.Topic)
 			pl.challenges.told[layout.KeyOf(pi)] = h.Offset
+			c := &challenge{phase: abandoned, client: image.Client(h.Clients[0]), chosen: h.Offset, asked: true}
+			if pi.Lanes != nil || pi.Owners.Len() == 0 {
+				c.inheritEnding(pl)
+			}
 			if !plant.ChallengeForgotten {
-				pl.challenges.running[layout.KeyOf(pi)] = &challenge{phase: abandoned, client: image.Client(h.Clients[0]), chosen: h.Offset, asked: true}
+				pl.challenges.running[layout.KeyOf(pi)] = c
 			}
 		}
 	}
@@ -167,15 +172,13 @@ func (pl *Planner) candidateOf(key layout.Key) *Member {
 // reconcileChallenges continues, ends and begins challenges, before the partitions are reconciled.
 func (pl *Planner) reconcileChallenges() {
 	running := pl.challenges.running
-	pl.resumeUndone()
 	for _, key := range layout.SortedKeys(running) {
 		switch pi, c := pl.partitionOf(key), running[key]; {
-		case pi == nil || pi.Lanes != nil:
-			if pi != nil && c.owner != nil && c.misled() {
-				pl.challenges.split[key] = c
-			}
+		case pi == nil:
 			delete(running, key)
-		case c.phase != lifting && c.step(pl, pi):
+		case c.goesOn(pl, pi):
+		case pi.Lanes != nil:
+			delete(running, key)
 		case pi.Owners.Len() == 0 && pl.leader.Durable.LaneTable(key.Topic).ChallengeOf(pl.group.Name, key.Partition) != nil:
 			*c = challenge{phase: lifting}
 		default:
@@ -203,19 +206,15 @@ func (pl *Planner) reconcileChallenges() {
 	}
 }
 
-// resumeUndone keeps a partition that is whole again from an owner whose position may still be the chosen offset.
-func (pl *Planner) resumeUndone() {
-	for _, key := range layout.SortedKeys(pl.challenges.split) {
-		pi, c := pl.partitionOf(key), pl.challenges.split[key]
-		if pi != nil && pl.host.Member(c.owner.ID) == c.owner && !c.lostPosition() {
-			if pi.Lanes != nil {
-				continue
-			}
-			c.phase, pl.challenges.running[key] = abandoned, c
-			pl.challenges.noteTopic(key.Topic)
-		}
-		delete(pl.challenges.split, key)
+// goesOn takes a challenge further, and reports whether it still needs its holds.
+func (c *challenge) goesOn(pl *Planner, pi *image.PartitionImage) bool {
+	if c.phase != ending && (c.phase == lifting || pi.Lanes == nil && !c.step(pl, pi)) {
+		return false
 	}
+	if c.phase != ending && (pi.Lanes != nil || c.mayEndEarly(pl, pi)) {
+		c.beginEnding()
+	}
+	return c.phase != ending || c.stepEnding(pl, pi)
 }
 
 // mayKeepPosition reports whether an eager member is known to keep the position and the fetched records of a partition that it gets back in

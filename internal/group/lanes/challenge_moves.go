@@ -13,7 +13,7 @@ import (
 
 // Challenges reports whether a challenge keeps records from a member. pl may be nil.
 func (pl *Planner) Challenges(mb *Member) bool {
-	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb })
+	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb || c.straggler(mb) != nil })
 }
 
 // IsChallenged reports whether a partition has a challenge. Its member may be none of those that the target gives the lanes.
@@ -21,7 +21,9 @@ func (pl *Planner) IsChallenged(key layout.Key) bool { return pl.challenges.runn
 
 // MustLosePosition reports whether a member is to be sent its assignment at once, because that lacks a challenged partition. pl may be nil.
 func (pl *Planner) MustLosePosition(mb *Member) bool {
-	return pl.hasChallenge(func(c *challenge) bool { return c.owner == mb && (c.phase == clearing || c.phase == abandoned) })
+	return pl.hasChallenge(func(c *challenge) bool {
+		return c.owner == mb && (c.phase == clearing || c.phase == abandoned) || c.straggler(mb) != nil
+	})
 }
 
 func (pl *Planner) hasChallenge(match func(*challenge) bool) bool {
@@ -38,7 +40,7 @@ func (pl *Planner) hasChallenge(match func(*challenge) bool) bool {
 
 // awaitsPass reports whether a challenge of a partition has yet to allow its split.
 func (pl *Planner) awaitsPass(key layout.Key) bool {
-	if c := pl.challenges.running[key]; c != nil && c.phase < abandoned {
+	if c := pl.challenges.running[key]; c != nil && c.phase <= passed {
 		return c.phase != passed
 	}
 	if !pl.needsChallenge(key) || pl.candidateOf(key) == nil {
@@ -50,10 +52,13 @@ func (pl *Planner) awaitsPass(key layout.Key) bool {
 
 // eachChallengeMove is [Planner.EachMove] for a whole partition that a challenge keeps from its target, which it reports.
 func (pl *Planner) eachChallengeMove(key layout.Key, pi *image.PartitionImage, pieces []assignment.Piece, m *Moves) (kept bool) {
+	c, free := pl.challenges.running[key], pi.Owners.Len() == 0
+	for i := 0; c != nil && i < len(c.stragglers); i++ {
+		m.Refresh(c.stragglers[i].Member)
+	}
 	if pi.Lanes != nil {
 		return false
 	}
-	c, free := pl.challenges.running[key], pi.Owners.Len() == 0
 	maySplit := len(pieces) > 1 && pl.copartitions[key] != nil && !slices.ContainsFunc(pl.copartitions[key].keys, pl.awaitsPass)
 	if c == nil && !free || maySplit && free {
 		return false
@@ -73,7 +78,7 @@ func (pl *Planner) eachChallengeMove(key layout.Key, pi *image.PartitionImage, p
 		}
 	}
 	switch {
-	case c == nil, c.phase == lifting:
+	case c == nil, c.phase == ending, c.phase == lifting:
 	case !free:
 		m.Holds(c.owner)
 		if d := pi.DrainAt(0); c.phase != asking && (d == nil || d.Returning) {

@@ -101,7 +101,11 @@ func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, offset in
 	if offset < pi.Frontier.LowWatermark().Offset {
 		return true
 	}
-	return pl != nil && pl.mode != lane.NoMerge && pl.challenges.running[layout.KeyOf(pi)] != nil && pl.challenges.running[layout.KeyOf(pi)].misled()
+	if pl == nil {
+		return false
+	}
+	c := pl.challenges.running[layout.KeyOf(pi)]
+	return c != nil && c.misled() && (pl.mode != lane.NoMerge || c.phase == ending)
 }
 
 // addHolds asks for the hold of all records, which must not stop another group, and for that of the chosen offset, which may. c may be nil.

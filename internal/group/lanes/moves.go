@@ -70,7 +70,7 @@ func (pl *Planner) EachMove(key layout.Key, pi *image.PartitionImage, pieces []a
 			m.Awaits(mb)
 		case mb.Profile == nil && number >= mb.sees[key.ID]:
 			m.Refresh(mb)
-		case held, pl.lacksHold(mb, pi, p.Range), pl.keepsPosition(mb, pi, p.Range):
+		case held, pl.lacksHold(mb, pi, p.Range), pl.keepsPosition(mb, pi, p.Range), pl.mayReadWhole(mb, key):
 		case grantable && pi.FreeIn(p.Range) && !pl.host.AwaitsTransaction(key, p.Range):
 			m.Grant(mb, p.Worker, p.Range)
 		default:

@@ -195,7 +195,7 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, pc *plainCommit, fro
 		}
 	}
 	if pc != nil {
-		if e := &pc.entries[at]; lanes.DropsCommit(g.Group, g.lanes, e.pi, e.Offset) {
+		if e := &pc.entries[at]; e.slots == keyrange.Whole() && lanes.DropsCommit(g.Group, g.lanes, e.pi, e.Offset) {
 			return pc.dropChallenged(e, p), ""
 		}
 		return pc.fill(at, p), ""

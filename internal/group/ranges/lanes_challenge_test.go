@@ -247,10 +247,46 @@ func TestNoEventInAChallengeRepeatsARecord(t *testing.T) {
 	}
 }
 
+func TestTheOthersWorkWhileTheOwnerIsStillAtTheChosenOffset(t *testing.T) {
+	for name, event := range map[string]func(w *lookWorld){
+		"nothing happens":    func(*lookWorld) {},
+		"an election":        func(w *lookWorld) { w.Failover(true) },
+		"lanes are disabled": func(w *lookWorld) { w.setMode(lane.Off) },
+		"the others leave":   func(w *lookWorld) { w.keep(1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachMemberKind(t, application{}, func(w *lookWorld) {
+				owner, answer := w.reachChosen()
+				chosen, handled := w.chosen(), owner.handled
+				owner.beatAt = w.Now.Add(20 * time.Second)
+				answer()
+				w.runUntil(func() bool {
+					return !slices.ContainsFunc(w.consumers[1:], func(c *plainConsumer) bool { return c.handled == 0 })
+				})
+				event(w)
+				w.run(5 * time.Second)
+				require.Equal(w.T, map[int32]int64{0: chosen}, owner.positions)
+				require.Equal(w.T, handled, owner.handled)
+
+				owner.beatAt = w.Now
+				w.run(20 * time.Second)
+				require.Zero(w.T, w.finish(), "repeated records")
+				w.requireFindings()
+				require.Empty(w.T, w.table().Holds)
+			})
+		})
+	}
+}
+
 // The others get their lanes and leave before the owner has asked for its assignment, so the partition is whole again when it does.
 func TestASplitThatIsUndoneAtOnceServesNoChosenOffset(t *testing.T) {
 	w := newLateWorld(t, false, application{keepsPosition: true})
 	owner, answer := w.reachChosen()
+	w.runUntil(func() bool { return !slices.ContainsFunc(w.consumers[1:], func(c *plainConsumer) bool { return c.waitsFor == 0 }) })
+	w.run(2 * laneStep)
+	for _, c := range w.consumers[1:] { // they process nothing, so the lanes stay level
+		c.busyUntil = w.Now.Add(time.Minute)
+	}
 	answer()
 	w.runUntil(func() bool { return owner.positions == nil })
 	w.consumers = w.consumers[1:]

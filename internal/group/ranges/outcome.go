@@ -4,6 +4,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
+	"github.com/coordinatord/coordinatord/internal/group/layout"
 )
 
 // propose proposes the composed record to Raft.
@@ -62,6 +63,9 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 	}
 	for _, in := range fl.joins {
 		g.noteListed(in)
+		if mb := g.ByID[in.id]; mb != nil {
+			g.lanes.NoteJoin(mb.shared(), func(key layout.Key) bool { return owns(mb.listedNumbers, key) })
+		}
 		g.answerJoined(in, fl.gaveUp[in.id])
 	}
 	g.answerLeaves(fl.leaves)
