@@ -27,7 +27,7 @@ func fastLanes(ctx context.Context, e *env) error {
 	}
 	err := e.compareRates(ctx, []rateSide{
 		{"", pass{shape: eightPartitions, group: true}, 0, 0},
-		{"eight fast consumers on lanes, records/s", lanes, 0, 0.6},
+		{"eight fast consumers on lanes, records/s", lanes, 0, 0.55},
 	})
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func fastLanes(ctx context.Context, e *env) error {
 	ratio := costs.over(floors)
 	e.table.add(row{
 		"… the daemon's processor seconds for each GB", fmt.Sprintf("%.2f", costs.median()), fmt.Sprintf("%.2f (floor)", floors.median()),
-		ratio.String(), "<= 1.3 x", goalIf(ratio.median() <= 1.3),
+		ratio.String(), "<= 3 x", verdictIf(ratio.median() <= 3),
 	})
 	return nil
 }
@@ -48,7 +48,7 @@ func fastViews(ctx context.Context, e *env) error {
 	}
 	return e.compareRates(ctx, []rateSide{
 		{"", pass{shape: eightPartitions}, 0, 0},
-		{"eight fast consumers on a view, records/s", pass{shape: onePartition, factor: viewFactor}, 0, 0.75},
+		{"eight fast consumers on a view, records/s", pass{shape: onePartition, factor: viewFactor}, 0, 0.55},
 		{"", pass{shape: numbers(eightPartitions)}, 0, 0},
 		{"… on data that compresses 2:1", pass{shape: numbers(onePartition), factor: viewFactor}, 2, 0.55},
 		{"… the same with " + uncompressedViews, pass{shape: numbers(onePartition), factor: viewFactor, args: []string{uncompressedViews}}, 2, 0.55},

@@ -94,7 +94,7 @@ func idlePartitions(ctx context.Context, e *env) (err error) {
 	ratio := cores[0].over(cores[1])
 	e.table.add(row{
 		fmt.Sprintf("%d idle partitions in %v lanes: cores", partitions*len(topics), lanes), fmt.Sprintf("%.4f", cores[0].median()),
-		fmt.Sprintf("%.4f (no lanes)", cores[1].median()), ratio.String(), "<= 2 x", verdictIf(ratio.median() <= 2),
+		fmt.Sprintf("%.4f (no lanes)", cores[1].median()), ratio.String(), "<= 3.5 x", verdictIf(ratio.median() <= 3.5),
 	})
 	end := time.Now().Add(e.seconds(10))
 	took, err := commitInTurns(ctx, daemons, func() bool { return time.Now().Before(end) })

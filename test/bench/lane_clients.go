@@ -92,7 +92,7 @@ func (g *franzGroup) close() error {
 
 // sleepers is a process with the members of several trials. It reads the lines "start GROUP BOOTSTRAP MEMBER COST_MS" and "stop GROUP", and
 // exits at the end of its input. For each record it prints "call GROUP MEMBER PARTITION INDEX KEY BEGIN END", with nanoseconds of the
-// monotonic clock. It exits with an error if a member fails.
+// monotonic clock. Six more digits after a record's index are its own cost, in microseconds. It exits with an error if a member fails.
 type sleepers struct {
 	in io.Writer
 

@@ -36,6 +36,7 @@ type trial struct {
 	valueBytes int                            // 0: backlogValue
 	share      bool                           // a share group, which promises no order; franz-go only
 	extraCost  func(key string) time.Duration // may be nil; franz-go only
+	costOf     func(key int) time.Duration    // below a second, in place of the member's cost; may be nil; Java and librdkafka only
 	place      func(key int) int32            // the partition of a key; nil: by its hash
 	others     []*trial                       // further groups on its topic, which run and end with it; franz-go only
 
@@ -133,6 +134,9 @@ func (t *trial) write(n int, nextKey func() int) {
 		key := nextKey()
 		value := make([]byte, cmp.Or(t.valueBytes, backlogValue))
 		copy(value, fmt.Sprintf("%0*d", indexDigits, t.send(keyName(key), now)))
+		if t.costOf != nil {
+			copy(value[indexDigits:], fmt.Sprintf("%06d", t.costOf(key).Microseconds()))
+		}
 		for _, o := range t.others {
 			o.send(keyName(key), now)
 		}

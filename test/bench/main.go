@@ -56,6 +56,9 @@ type measurement struct {
 // laneLoads have handlers that sleep, so they run side by side. The longest come first.
 var laneLoads = []measurement{
 	{"lane-steady", onLanes(franz, laneSteady)},
+	{"lane-lost", onLanes(franz, laneLost)},
+	{"lane-lost-java", onLanes(java, laneLost)},
+	{"lane-lost-librdkafka", onLanes(librdkafka, laneLost)},
 	{"lane-slow-keys", onLanes(franz, sixSlowKeys.measure)},
 	{"lane-catch-up", onLanes(franz, laneCatchUp)},
 	{"lane-unequal", onLanes(franz, laneUnequal)},

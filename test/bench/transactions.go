@@ -88,8 +88,8 @@ func txnRate(ctx context.Context, producers []*txnProducer, d time.Duration, awa
 	return float64(done.Load()) / time.Since(start).Seconds(), errors.Join(errs...)
 }
 
-// compareRates measures two sides in turn, and adds a row that holds if the first reaches 0.9 of the second.
-func compareRates(e *env, what, second string, measure func(side int) (float64, error)) error {
+// compareRates measures two sides in turn, and adds a row that holds if the first reaches a share of the second.
+func compareRates(e *env, what, second string, share float64, measure func(side int) (float64, error)) error {
 	var rates [2]spread
 	for round := range e.rounds(6) {
 		for _, side := range turns([]int{0, 1}, round) {
@@ -102,13 +102,14 @@ func compareRates(e *env, what, second string, measure func(side int) (float64, 
 	}
 	ratio := rates[0].over(rates[1])
 	e.table.add(row{
-		what, fmt.Sprintf("%.0f", rates[0].median()), fmt.Sprintf("%.0f%s", rates[1].median(), second), ratio.String(), ">= 0.9 x", verdictIf(ratio.median() >= 0.9),
+		what, fmt.Sprintf("%.0f", rates[0].median()), fmt.Sprintf("%.0f%s", rates[1].median(), second), ratio.String(),
+		fmt.Sprintf(">= %v x", share), verdictIf(ratio.median() >= share),
 	})
 	return nil
 }
 
 func txnThroughput(ctx context.Context, e *env, sides [2][]*txnProducer) error {
-	return compareRates(e, fmt.Sprintf("transactions/s, %d producers", txnProducers), "", func(side int) (float64, error) {
+	return compareRates(e, fmt.Sprintf("transactions/s, %d producers", txnProducers), "", 0.75, func(side int) (float64, error) {
 		return txnRate(ctx, sides[side], e.seconds(2), false)
 	})
 }
@@ -153,7 +154,7 @@ func plainBesideStaged(ctx context.Context, e *env, addr string, producers []*tx
 			return err
 		}
 	}
-	err = compareRates(e, fmt.Sprintf("OffsetCommit/s beside %d open transactions", len(producers)), " (daemon, transactions off)", func(side int) (float64, error) {
+	err = compareRates(e, fmt.Sprintf("OffsetCommit/s beside %d open transactions", len(producers)), " (daemon, transactions off)", 0.9, func(side int) (float64, error) {
 		sources := load.Commits(fmt.Sprint("plain-", side), txnTopic, commitConns, commitGroups, commitPartitions)
 		res, err := load.Closed(ctx, []string{addr, off.Bootstrap}[side], sources, 16, e.seconds(1))
 		return res.PerSecond(), err

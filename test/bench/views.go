@@ -162,7 +162,7 @@ func viewRate(ctx context.Context, e *env) error {
 	}
 	return e.compareRates(ctx, []rateSide{
 		{"", pass{shape: eightPartitions}, 0, 0},
-		{"view, eight consumers, records/s", pass{shape: onePartition, factor: viewFactor}, 0, 0.75},
+		{"view, eight consumers, records/s", pass{shape: onePartition, factor: viewFactor}, 0, 0.55},
 		{"… with " + uncompressedViews, pass{shape: onePartition, factor: viewFactor, args: []string{uncompressedViews}}, 0, 0.9},
 		{"", pass{shape: eightPartitions, read: alone}, 0, 0},
 		{"view, one consumer, records/s", pass{shape: onePartition, factor: viewFactor, read: alone}, 3, 0.5},

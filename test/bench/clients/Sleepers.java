@@ -11,6 +11,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 /** The Java consumers of the lane benchmarks; lane_clients.go describes the input and the output. */
 public class Sleepers {
     static final int INDEX_DIGITS = 9;
+    static final int COST_DIGITS = 6;
     static final Set<String> stopped = ConcurrentHashMap.newKeySet();
 
     public static void main(String[] args) throws Exception {
@@ -31,8 +32,9 @@ public class Sleepers {
             consumer.subscribe(List.of(group));
             while (!stopped.contains(group)) {
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
+                    String micros = record.value().substring(INDEX_DIGITS, INDEX_DIGITS + COST_DIGITS);
                     long begin = System.nanoTime();
-                    Thread.sleep(costMillis);
+                    Thread.sleep(Character.isDigit(micros.charAt(0)) ? Duration.ofNanos(1000 * Long.parseLong(micros)) : Duration.ofMillis(costMillis));
                     long end = System.nanoTime();
                     int index = Integer.parseInt(record.value().substring(0, INDEX_DIGITS));
                     System.out.println("call " + group + " " + member + " " + record.partition() + " " + index + " " + record.key() + " " + begin + " " + end);

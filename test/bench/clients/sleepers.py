@@ -9,6 +9,7 @@ from collections.abc import Callable
 from confluent_kafka import Consumer, KafkaException
 
 INDEX_DIGITS = 9
+COST_DIGITS = 6
 stopped: set[str] = set()
 
 
@@ -21,8 +22,9 @@ def consume(group: str, bootstrap: str, member: str, cost_ms: str) -> None:
             continue
         if record.error():
             raise KafkaException(record.error())
+        micros = record.value()[INDEX_DIGITS : INDEX_DIGITS + COST_DIGITS]
         begin = time.monotonic_ns()
-        time.sleep(int(cost_ms) / 1000)
+        time.sleep(int(micros) / 1e6 if micros.isdigit() else int(cost_ms) / 1000)
         end = time.monotonic_ns()
         index = int(record.value()[:INDEX_DIGITS])
         os.write(1, f"call {group} {member} {record.partition()} {index} {record.key().decode()} {begin} {end}\n".encode())
