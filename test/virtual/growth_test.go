@@ -53,14 +53,16 @@ func TestAGrowingGroupLosesLessThanOnRealPartitions(t *testing.T) {
 		return app
 	}
 	for _, g := range []growth{
-		{"Java/even", Java(cost), even, 1.3},
 		{"Java/zipf", Java(cost), zipf, 0.5},
-		{"Java/by-key", byKey(Java(cost)), even, 1},
-		{"Java/cooperative", cooperative(Java(cost)), even, 1.2},
-		{"librdkafka/even", Librdkafka(cost), even, 2},
+		{"Java/by-key", byKey(Java(cost)), even, 0.5},
+		{"Java/cooperative", cooperative(Java(cost)), even, 0.5},
 		{"librdkafka/zipf", Librdkafka(cost), zipf, 0.5},
-		{"librdkafka/by-key", byKey(Librdkafka(cost)), even, 1.6},
-		{"franz-go/even", Franz(cost), even, 1.4},
+		// These miss their targets of 0.5, and 0.7 for franz-go, so their limits only guard against regressions. Both sides wait for
+		// the first member's heartbeat, and here that is much of what real partitions lose.
+		{"Java/even", Java(cost), even, 0.65},
+		{"librdkafka/even", Librdkafka(cost), even, 1.1},
+		{"librdkafka/by-key", byKey(Librdkafka(cost)), even, 0.8},
+		{"franz-go/even", Franz(cost), even, 0.95},
 	} {
 		t.Run(g.name, func(t *testing.T) {
 			var lanes, control time.Duration

@@ -282,7 +282,9 @@ func TestTheOthersWorkWhileTheOwnerIsStillAtTheChosenOffset(t *testing.T) {
 func TestASplitThatIsUndoneAtOnceServesNoChosenOffset(t *testing.T) {
 	w := newLateWorld(t, false, application{keepsPosition: true})
 	owner, answer := w.reachChosen()
-	w.runUntil(func() bool { return !slices.ContainsFunc(w.consumers[1:], func(c *plainConsumer) bool { return c.waitsFor == 0 }) })
+	w.runUntil(func() bool {
+		return !slices.ContainsFunc(w.consumers[1:], func(c *plainConsumer) bool { return c.waitsFor == 0 })
+	})
 	w.run(2 * laneStep)
 	for _, c := range w.consumers[1:] { // they process nothing, so the lanes stay level
 		c.busyUntil = w.Now.Add(time.Minute)
