@@ -283,8 +283,10 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 		}
 	case holds && !c.cleared && answer < observe.AtChosen && pl.group.Observed.KeptPosition(pi): // it fetches only after its kept records
 		c.phase = clearing
-	case !holds, answer == observe.Unanswered:
+	case !holds, answer == observe.Unanswered && !pl.holdsUpSibling(key):
 		c.since = now // the owner is paused, or loads its state, so waiting costs it nothing
+	case answer == observe.Unanswered:
+		c.stopWaiting(pl, key)
 	case c.rehearsal && (answer == observe.AtCommit || answer == observe.Unclear && pl.group.Observed.HasFetched(c.client.ID)):
 		c.phase, c.heldFrom = clearing, 0
 	case answer == observe.AtChosen:
@@ -306,6 +308,30 @@ func (c *challenge) judge(pl *Planner, pi *image.PartitionImage, holds bool) {
 	default:
 		c.phase = abandoned
 		pl.refuse(lane.Withheld, c.evidence(key, offset))
+	}
+}
+
+// holdsUpSibling reports whether a partition that is co-partitioned with a challenged one waits for nothing else.
+func (pl *Planner) holdsUpSibling(key layout.Key) bool {
+	return slices.ContainsFunc(pl.copartitions[key].keys, func(sibling layout.Key) bool {
+		pi := pl.partitionOf(sibling)
+		return pi != nil && !pl.awaitsPass(sibling) && (pi.Owners.Len() == 0 || pl.IsChallenged(sibling))
+	})
+}
+
+// stopWaiting soon ends the challenge of a partition that the owner has paused, so that its siblings go on. They get a moment's grace,
+// because a sink may have stored an offset of only one.
+func (c *challenge) stopWaiting(pl *Planner, key layout.Key) {
+	patience := challengePatience // the owner may still load its state
+	if c.asked {
+		patience = fetchPatience
+	}
+	switch {
+	case pl.leader.Now < c.since+patience:
+	case pl.watchdog.memory.Resumed:
+		c.phase = passed
+	default:
+		c.giveUp(pl, key, clientText(c.owner)+" does not fetch it")
 	}
 }
 

@@ -77,7 +77,9 @@ func (pl *Planner) Challenge(client image.Client, memberID *string, topics []eve
 				pl.lanes.Client(client) != pl.lanes.Client(c.client) || memberID != nil && *memberID != "" && *memberID != c.owner.ID {
 				continue
 			}
-			c.asked = true
+			if !c.asked {
+				c.asked, c.since = true, pl.leader.Now
+			}
 			if c.chosen > 0 { // the metadata may list finished records by their distance from the real offset
 				p.Offset, p.LeaderEpoch = c.chosen, keyrange.NoLeaderEpoch
 				p.Metadata = ""
