@@ -280,10 +280,14 @@ func (r *row) awaitNoLag(group string) {
 func (r *row) awaitEnd(group, topic string) {
 	r.t.Helper()
 	admin := r.DaemonAdmin()
+	logs := admin
+	if topic != r.input { // Lanes would wait for this client as for a producer, once it has the metadata of a retry topic.
+		logs = r.Admin()
+	}
 	r.Await("the lag is 0", func(c *assert.CollectT) {
 		committed, err := admin.FetchOffsets(r.t.Context(), group)
 		require.NoError(c, err)
-		ends, err := admin.ListEndOffsets(r.t.Context(), topic)
+		ends, err := logs.ListEndOffsets(r.t.Context(), topic)
 		require.NoError(c, err)
 		require.NotEmpty(c, ends[topic])
 		for p, end := range ends[topic] {
