@@ -32,10 +32,13 @@ func TestTheOldestRecordMovesWithTheThroughput(t *testing.T) {
 				}
 				lanes.Add(12, app)
 				control.Add(3, app)
-				time.Sleep(span)
-				ours, theirs := lanes.Oldest().Index, control.Oldest().Index
-				t.Logf("the oldest record has moved by %d of %d handled; on real partitions by %d of %d", ours, len(lanes.Calls()), theirs, len(control.Calls()))
-				require.GreaterOrEqual(t, float64(ours)/float64(theirs), 3.4)
+				// The start counts more at first. A single look could fall just after a rebalance, which levels the lanes by chance.
+				for _, least := range []float64{3, 3, 3.4} {
+					time.Sleep(span / 3)
+					ours, theirs := lanes.Oldest().Index, control.Oldest().Index
+					t.Logf("the oldest record has moved by %d of %d handled; on real partitions by %d", ours, len(lanes.Calls()), theirs)
+					require.GreaterOrEqual(t, float64(ours)/float64(theirs), least)
+				}
 				require.Zero(t, lanes.Tally().Repeated)
 			})
 		})
