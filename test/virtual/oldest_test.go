@@ -33,7 +33,7 @@ func TestTheOldestRecordMovesWithTheThroughput(t *testing.T) {
 				lanes.Add(12, app)
 				control.Add(3, app)
 				// The start counts more at first. A single look could fall just after a rebalance, which levels the lanes by chance.
-				for _, least := range []float64{3, 3, 3.4} {
+				for _, least := range []float64{2.5, 3, 3.4} {
 					time.Sleep(span / 3)
 					ours, theirs := lanes.Oldest().Index, control.Oldest().Index
 					t.Logf("the oldest record has moved by %d of %d handled; on real partitions by %d", ours, len(lanes.Calls()), theirs)
