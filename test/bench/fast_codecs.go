@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// fastCodecs compares the daemon's processor time for the lanes of a zstd topic with that for an lz4 topic. Both compress 3:1, with numbers
+// fastCodecs compares the daemon's processor time for a view of a zstd topic with that for an lz4 topic. Both compress 3:1, with numbers
 // all over their text.
 func fastCodecs(ctx context.Context, e *env) error {
 	const goal = 1.7
-	onLanes := func(codec, sent string) pass {
+	viewOf := func(codec, sent string) pass {
 		shape := smallTopic(codec, 3)
 		shape.megabytes, shape.numbers = 400, true
-		return pass{shape: shape, group: true, args: []string{allLanes, "--view-compression=" + sent}}
+		return pass{shape: shape, factor: viewFactor, args: []string{"--view-compression=" + sent}}
 	}
-	passes := []pass{onLanes("lz4", "producer"), onLanes("zstd", "lz4"), onLanes("zstd", "producer")}
+	passes := []pass{viewOf("lz4", "producer"), viewOf("zstd", "lz4"), viewOf("zstd", "producer")}
 	costs := make([]spread, len(passes))
 	for round := range e.rounds(3) {
 		for turn := range passes {
@@ -31,7 +31,7 @@ func fastCodecs(ctx context.Context, e *env) error {
 			what: what, ours: fmt.Sprintf("%.2f", cost.median()), theirs: fmt.Sprintf("%.2f (lz4 topic)", costs[0].median()), ratio: cost.over(costs[0]).String(),
 		}
 	}
-	asLZ4 := against("lanes of a zstd topic, sent as lz4: the daemon's processor seconds for each GB", costs[1])
+	asLZ4 := against("view of a zstd topic, sent as lz4: the daemon's processor seconds for each GB", costs[1])
 	asLZ4.target, asLZ4.holds = fmt.Sprintf("<= %v x", goal), goalIf(costs[1].over(costs[0]).median() <= goal)
 	e.table.add(asLZ4)
 	e.table.add(against("… sent as zstd", costs[2]))

@@ -18,29 +18,36 @@ func writeHistory(tr *Trial, records int, keys Keys) {
 	}
 }
 
-// Twelve consumers process four times as much as three on Kafka, and the oldest record must move nearly as much faster. librdkafka has
-// prefetched all of its lanes within a second.
+// Twelve consumers process four times as much as three on Kafka. librdkafka has prefetched all of its lanes within a second. How far the
+// group's oldest record moves also depends on how even the members' shares are, so each member's own lanes are checked too.
 func TestTheOldestRecordMovesWithTheThroughput(t *testing.T) {
 	const cost, span = 50 * time.Millisecond, 150 * time.Second
+	run := func(t *testing.T, trial func(*Bench, int) *Trial, members int, app App) (oldest int, calls []Call) {
+		Run(t, func(b *Bench) {
+			tr := trial(b, 3)
+			tr.RecordBytes = 500
+			writeHistory(tr, 60_000, EvenKeys(5000))
+			tr.Add(members, app)
+			time.Sleep(span)
+			oldest, calls = tr.Oldest().Index, tr.Calls()
+			require.Zero(b.T, tr.Tally().Repeated)
+		})
+		return oldest, calls
+	}
 	for name, app := range map[string]App{"librdkafka": Librdkafka(cost), "Java": Java(cost)} {
 		t.Run(name, func(t *testing.T) {
-			Run(t, func(b *Bench) {
-				lanes, control := b.Lanes(3), b.Control(3)
-				for _, tr := range []*Trial{lanes, control} {
-					tr.RecordBytes = 500
-					writeHistory(tr, 60_000, EvenKeys(5000))
+			ours, calls := run(t, (*Bench).Lanes, 12, app)
+			theirs, _ := run(t, (*Bench).Control, 3, app)
+			newest, late := map[int]int{}, 0
+			for _, c := range calls {
+				if c.Index < newest[c.Member]*4/5-1000 {
+					late++
 				}
-				lanes.Add(12, app)
-				control.Add(3, app)
-				// The start counts more at first. A single look could fall just after a rebalance, which levels the lanes by chance.
-				for _, least := range []float64{2.5, 3, 3.4} {
-					time.Sleep(span / 3)
-					ours, theirs := lanes.Oldest().Index, control.Oldest().Index
-					t.Logf("the oldest record has moved by %d of %d handled; on real partitions by %d", ours, len(lanes.Calls()), theirs)
-					require.GreaterOrEqual(t, float64(ours)/float64(theirs), least)
-				}
-				require.Zero(t, lanes.Tally().Repeated)
-			})
+				newest[c.Member] = max(newest[c.Member], c.Index)
+			}
+			t.Logf("the oldest record has moved by %d of %d handled, of which %d late; on real partitions by %d", ours, len(calls), late, theirs)
+			require.GreaterOrEqual(t, float64(ours)/float64(theirs), 3.0)
+			require.Less(t, late, len(calls)/20, "records that their member has handled after much newer ones")
 		})
 	}
 }
