@@ -52,6 +52,9 @@ func stallLine(s laneconfig.Stall) string {
 	if s.Uncommitted { // with auto.offset.reset=latest it may have nothing to read
 		return fmt.Sprintf("possibly stalled: %s/%d has had no commit for %s; its consumer begins at offset %d or later", s.Topic, s.Partition, lasted, s.Offset)
 	}
+	if s.LastRecord {
+		return fmt.Sprintf("possibly stalled: %s/%d at offset %d, for %s; that is its last record, which some clients commit once they have processed it", s.Topic, s.Partition, s.Offset, lasted)
+	}
 	return fmt.Sprintf("stalled: %s/%d at offset %d, for %s", s.Topic, s.Partition, s.Offset, lasted)
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
 )
 
@@ -37,3 +38,6 @@ func (l *Loop) Turnover(group string) (joins int, lost bool) {
 	t := l.turnovers[group]
 	return t.Joins, t.Lost
 }
+
+// Readers is [group.Machine.Readers]. Only a callback of [Loop.ReadGroups] may call it.
+func (l *Loop) Readers(group string) progress.Readers { return l.core.m.Readers(group) }

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/ranges"
 	"github.com/coordinatord/coordinatord/internal/group/streams"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 )
 
 // This file loads and unloads groups, and converts them between kinds. No other file of the package names the kinds.
@@ -189,6 +190,14 @@ func (m *Machine) groupNamed(name string) *kind.Group {
 }
 
 func stepProbe(g *kind.Group, p *kind.Probing) { ranges.StepProbe(g, p) }
+
+// Readers returns who reads each lane of a group, for the judgement of its stalls; nil if it has no lanes.
+func (m *Machine) Readers(name string) progress.Readers {
+	if g := m.loaded[name]; g != nil {
+		return ranges.Readers(&g.Group)
+	}
+	return nil
+}
 
 // endParks retries the parked slots of a group that a function selects, since it cannot keep them from its members.
 func (m *Machine) endParks(name, why string, ends func(image.ParkedSlot) bool) {

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/loads"
 	"github.com/coordinatord/coordinatord/internal/group/stuck"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 )
 
 // Package group reaches the features of range groups through these functions, also for groups of other kinds.
@@ -59,6 +60,9 @@ func StepProbe(g *kind.Group, p *kind.Probing) {
 	}
 	stuck.StepProbe(g, plannerOf(g), memberOf, p)
 }
+
+// Readers is [stuck.Readers].
+func Readers(g *kind.Group) progress.Readers { return stuck.Readers(g) }
 
 // plannerOf returns the lanes of a group of any kind, or nil.
 func plannerOf(g *kind.Group) *lanes.Planner {

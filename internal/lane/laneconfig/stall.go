@@ -7,6 +7,11 @@ type Stall struct {
 	// Offset is the first unprocessed one. The record that fails may lie anywhere in the batch that begins here.
 	Offset  int64 `json:"offset"`
 	Seconds int64 `json:"seconds"` // at least so long
+	// Lo and Hi are the first and the last slot that stand there.
+	Lo uint32 `json:"lo"`
+	Hi uint32 `json:"hi"`
+	// LastRecord says that no record follows, and that the group may be one that commits the offsets of processed records.
+	LastRecord bool `json:"last_record,omitempty"`
 	// Uncommitted says that the group has no commit of the partition, which therefore cannot be split.
 	Uncommitted bool `json:"uncommitted,omitempty"`
 	// Unread says, for people, why the daemon itself has not read the records, or reads them late. No record is then known to fail.

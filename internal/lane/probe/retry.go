@@ -51,7 +51,7 @@ func (p *Probe) convictOf(r *rest) *Culprit {
 // relapse returns a retried record that has failed again, or nil.
 func (p *Probe) relapse() *Culprit {
 	for _, r := range p.rests {
-		if c := p.convictOf(r); c != nil && (r.failures > 0 || r.waited >= p.after) {
+		if c := p.convictOf(r); c != nil && (r.failures > 0 || r.clock.Waited >= p.after) {
 			return c
 		}
 	}

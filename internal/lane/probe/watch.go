@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 )
 
-// This file finds a stall. It only looks: a healthy group notices nothing.
+// This file finds a stall. It only looks: a healthy group notices nothing. A part is stalled once its [progress.Clock] has reached
+// Facts.After under one owner, or three owners have gone in turn without progress, as when a record crashes the application.
 
 const (
 	// stallOwners is how many members must go in turn without progress.
@@ -27,11 +29,11 @@ type rest struct {
 	first   int64
 	records []lane.Record // pending, by the last answer
 
-	lastOwner string        // also after a revocation, while it is a member
-	waited    time.Duration // for which lastOwner has had the records, and no backlog of other parts
-	failures  int           // owners that have gone
-	failedAt  time.Duration // the first of them
-	failedBy  string        // the last
+	lastOwner string         // also after a revocation, while it is a member
+	clock     progress.Clock // under lastOwner
+	failures  int            // owners that have gone
+	failedAt  time.Duration  // the first of them
+	failedBy  string         // the last
 }
 
 // unknownFirst is for a new lane, which the daemon itself advances to its first record.
@@ -42,18 +44,13 @@ type logState struct {
 	start, end int64
 	answeredAt time.Duration
 	took       time.Duration
-	// The records below oldEnd have been there for half of After at least. nextOld replaces it once that is true of it.
-	oldEnd, nextOld int64
-	nextOldAt       time.Duration
+	backlog    progress.Backlog
 }
 
 func (l *logState) take(a *Answer, now, after time.Duration) {
 	l.start, l.end = a.Start, a.End
 	l.answeredAt, l.took = now, a.Took
-	if now-l.nextOldAt >= after/2 {
-		l.oldEnd = l.nextOld
-		l.nextOld, l.nextOldAt = a.End, now
-	}
+	l.backlog.Note(now, a.End, after/2)
 }
 
 func (r *rest) restart(now time.Duration) {
@@ -87,7 +84,7 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 		r.Position = at
 		if moved {
 			r.restart(p.now)
-			busy[at.Owner] = busy[at.Owner] || at.Committed+1 < p.logs[at.Log].oldEnd // a marker may follow the last record
+			busy[at.Owner] = busy[at.Owner] || p.logs[at.Log].backlog.Has(at.Committed)
 		}
 		if l, known := p.logs[at.Log]; known && l.answeredAt == p.now && at.Committed >= l.end { // an older end may lack the bad record
 			r.restart(p.now)
@@ -98,11 +95,7 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 	}
 	p.rests, p.byPart = rests, byPart
 	for _, r := range rests {
-		if busy[r.Owner] && !r.Retries {
-			r.waited = 0
-		} else if p.isServed(r) {
-			r.waited += elapsed
-		}
+		r.clock.Tick(elapsed, progress.Look{Owed: p.isServed(r), Busy: busy[r.Owner], Balks: r.Retries})
 	}
 }
 
@@ -128,10 +121,10 @@ func (r *rest) followOwner(members map[string]bool, now time.Duration) {
 		}
 		r.failures++
 		r.failedBy = r.lastOwner
-		r.lastOwner, r.waited = "", 0
+		r.lastOwner, r.clock.Waited = "", 0
 	}
 	if r.Owner != "" && r.Owner != r.lastOwner {
-		r.lastOwner, r.waited = r.Owner, 0
+		r.lastOwner, r.clock.Waited = r.Owner, 0
 	}
 }
 
@@ -156,7 +149,7 @@ func (p *Probe) stalled() (worst *rest, member string) {
 	for _, r := range p.rests {
 		switch {
 		case len(r.records) == 0 || worst != nil && worst.since <= r.since:
-		case r.waited >= p.after:
+		case r.clock.Waited >= p.after:
 			worst, member = r, r.lastOwner
 		case r.failures >= stallOwners && p.now-r.failedAt >= p.after:
 			worst, member = r, r.failedBy
@@ -189,6 +182,6 @@ func (p *Probe) Resting() bool {
 // Imminent reports whether a probe is running, or may soon begin. A lane that moved now would take its bad record to another member.
 func (p *Probe) Imminent() bool {
 	return p.Running() || p.state == Watching && slices.ContainsFunc(p.rests, func(r *rest) bool {
-		return len(r.records) > 0 && (r.waited >= p.after/2 || r.failures > 1)
+		return len(r.records) > 0 && (r.clock.Waited >= p.after/2 || r.failures > 1)
 	})
 }

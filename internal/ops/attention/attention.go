@@ -103,6 +103,9 @@ func (g *Group) stall() (p Problem, detail string) {
 	if s.Uncommitted {
 		p, detail = NoCommit, fmt.Sprintf("%s/%d has had records for %s, and no first commit", s.Topic, s.Partition, lasted)
 	}
+	if s.Last {
+		p, detail = NoCommit, detail+", its last record; its consumer hangs there, or commits the offsets of processed records"
+	}
 	if more := len(g.Stalls) - 1; more > 0 {
 		detail += fmt.Sprintf(" (and %d more)", more)
 	}

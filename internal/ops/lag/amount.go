@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
 )
 
@@ -84,6 +85,7 @@ type GroupLag struct {
 
 	active   time.Time // see [Group.Active]
 	turnover stall.Turnover
+	readers  progress.Readers
 }
 
 // isActive reports whether the group has members, or has recently had some or committed.

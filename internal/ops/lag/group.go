@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -18,8 +19,9 @@ type Group struct {
 	stall.Turnover
 	Name    string
 	Members int
-	Active  time.Time  // its last commit or change of state
-	Topics  []Topic    // by name
+	Active  time.Time // its last commit or change of state
+	Topics  []Topic   // by name
+	Readers progress.Readers
 	App     *scale.App // nil: the group is not that of an application that is scaled in place
 }
 

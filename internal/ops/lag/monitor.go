@@ -109,7 +109,7 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 	now := time.Now()
 	partitions := 0
 	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point), watches: make(map[string]*stall.Watch)}
-	r.Survey = Survey{Began: cmp.Or(before.Survey.Began, now), Stalls: make(map[string][]stall.Stall)}
+	r.Survey = Survey{Began: cmp.Or(before.Survey.Began, now), Stalls: make(map[string][]stall.Stall), Doubts: make(map[string][]stall.Stall)}
 	for i := range all {
 		g := &all[i]
 		if w := g.watched(before.watches[g.Name]); w != nil {

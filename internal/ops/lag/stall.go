@@ -12,7 +12,7 @@ const maxStalls = 20
 
 // watched returns the watch of a group after this measurement.
 func (g *GroupLag) watched(before *stall.Watch) *stall.Watch {
-	f := stall.Facts{Turnover: g.turnover, Now: g.Time, Active: g.active, Members: g.Members, AtEnd: g.Err == nil && g.Records() == 0}
+	f := stall.Facts{Turnover: g.turnover, Now: g.Time, Active: g.active, Members: g.Members}
 	if !before.Wants(&f) {
 		return nil
 	}
@@ -21,7 +21,7 @@ func (g *GroupLag) watched(before *stall.Watch) *stall.Watch {
 		t := &g.Topics[i]
 		for j := range t.Partitions {
 			if p := &t.Partitions[j]; p.Err == nil && !p.Unread {
-				addHeads(&f, t, p)
+				g.addHeads(&f, t, p)
 			}
 		}
 	}
@@ -36,18 +36,22 @@ func (g *GroupLag) isUnmeasured(at stall.Place) bool {
 	return t != nil && t.Err != nil || g.Members == 0 && at.At < 0 // an empty group without offsets reads no topic
 }
 
-func addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
+func (g *GroupLag) addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 	for i := range p.parts {
 		part := &p.parts[i]
 		if part.committed >= 0 {
 			f.Commits++
 			f.Sum += part.committed
 		}
+		if part.committed >= 0 && p.Records() == 0 {
+			f.SumAtEnd += part.committed
+		}
 		offset := max(part.next, part.from)
 		if part.amount.Records() == 0 || offset >= p.log.stable {
 			continue
 		}
-		h := stall.Head{Topic: t.Name, Partition: p.Partition, At: offset, Offset: offset}
+		h := stall.Head{Topic: t.Name, Partition: p.Partition, At: offset, Offset: offset, Slots: part.Slots, End: p.log.stable}
+		h.Reader = g.readers.Of(t.Name, p.Partition, part.Slots)
 		if part.committed < p.log.start || part.allKeys() { // retention and compaction are no progress
 			h.At = max(-1, part.committed)
 		}
@@ -80,6 +84,7 @@ func (r *Round) Stalls(now *GroupLag) []stall.Stall {
 type Survey struct {
 	Began  time.Time                // the first of the unbroken series of rounds; zero: there is no round
 	Stalls map[string][]stall.Stall // the proven ones, by group
+	Doubts map[string][]stall.Stall // see [stall.Watch.Doubts]; only of the other groups
 	// Early counts the groups that may have stalled before Began, while it is too soon to tell.
 	Early int
 	// Blind counts the active groups whose logs could not be read. Err is the cause for one of them.
@@ -89,9 +94,11 @@ type Survey struct {
 
 func (s *Survey) add(g *GroupLag, w *stall.Watch) {
 	cause, blind := w.Blind()
-	switch stalls := w.Stalls(); {
+	switch stalls, doubts := w.Stalls(), w.Doubts(); {
 	case len(stalls) > 0:
 		s.Stalls[g.Name] = stalls
+	case len(doubts) > 0:
+		s.Doubts[g.Name] = doubts
 	case g.Err != nil:
 		s.Blind++
 		s.Err = g.Err

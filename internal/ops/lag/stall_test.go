@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -18,6 +19,7 @@ func TestStalls(t *testing.T) {
 	at := func(offset int64, members int) Group {
 		g := readerAt("topic", offset).group()
 		g.Members, g.Active = members, time.Now()
+		g.Topics[0].Whole = members > 0
 		return g
 	}
 	for name, tc := range map[string]struct {
@@ -31,6 +33,11 @@ func TestStalls(t *testing.T) {
 			g.Topics = g.Topics[:g.Members]
 			return g
 		}, []stall.Stall{{Uncommitted: true}}},
+		"a topic that is no longer read": {func(int) Group {
+			g := at(7, 1)
+			g.Topics[0].Whole = false
+			return g
+		}, nil},
 		"a backlog":       {func(round int) Group { return at(int64(round), 1) }, nil},
 		"aborted records": {func(int) Group { return at(100, 1) }, nil},
 		"a stopped group": {func(round int) Group {
@@ -50,6 +57,7 @@ func TestStalls(t *testing.T) {
 			now := monitor.Meter.Measure(t.Context(), tc.group(round))
 			for i := range tc.want {
 				tc.want[i].Topic, tc.want[i].For = now.Topics[0].Name, 9*interval
+				tc.want[i].Slots = keyrange.Whole()
 			}
 			require.Equal(t, tc.want, monitor.Last().Stalls(&now), name)
 		})

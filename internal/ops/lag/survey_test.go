@@ -3,6 +3,7 @@ package lag
 import (
 	"context"
 	"errors"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // story is a group of one member on a log of 100 records, under a monitor.
@@ -122,6 +125,43 @@ func TestProvenStalls(t *testing.T) {
 			s.stays(false, long)
 			s.write(1, 1, evenKeys)
 			s.stalls()
+		},
+		"a last record is in doubt until the group stays at another": func(s *story) {
+			doubts := func() []stall.Stall { return s.monitor.Last().Survey.Doubts[s.group.Name] }
+			s.commit(99)
+			s.stays(false, 2*stall.Patience)
+			require.Len(s.t, doubts(), 1)
+			require.True(s.t, doubts()[0].Last)
+			s.write(1, 1, evenKeys)
+			s.commit(100)
+			s.stays(false, long)
+			require.Empty(s.t, doubts())
+			require.Empty(s.t, s.monitor.Last().Stalls(new(s.monitor.Meter.Measure(s.t.Context(), s.group))))
+		},
+		"a lane waits while its member works through another, until it is retried or the other has ended": func(s *story) {
+			const half = 1 << 31
+			s.write(1000, 10, evenKeys)
+			lanes := []progress.Reader{{Member: "m", Slots: keyrange.Range{Hi: half - 1}}, {Member: "m", Slots: keyrange.Range{Lo: half, Hi: math.MaxUint32}}}
+			s.group.Readers = progress.Readers{{Topic: topicName}: lanes}
+			other := int64(8)
+			work := func(stalled bool, d time.Duration) {
+				for range d / interval {
+					other += 10
+					s.group.Topics[0].Positions[0].Steps[1].Offset = other
+					s.stays(stalled, interval)
+				}
+			}
+			s.group.Topics[0].Positions[0].Steps = []Step{{0, 7}, {half, other}}
+			work(false, 3*stall.Patience)
+			require.Empty(s.t, s.monitor.Last().Stalls(new(s.monitor.Meter.Measure(s.t.Context(), s.group))))
+			lanes[0].Balks = true
+			work(false, stall.Patience-interval)
+			work(true, stall.Patience)
+
+			lanes[0].Balks = false
+			s.group.Topics[0].Positions[0].Steps = []Step{{0, 50}, {half, 1100}}
+			s.stays(false, stall.Patience)
+			s.stays(true, stall.Patience)
 		},
 		"a topic that is no longer read": func(s *story) {
 			s.group.Topics[0].Whole = false

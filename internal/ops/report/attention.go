@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/ops/attention"
@@ -45,7 +46,7 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 		g := attentionOf(&s, refused)
 		if s.Home != httpapi.HomeKafka {
 			a.GroupsByState[s.State]++
-			g.Stalls = survey.Stalls[s.Group]
+			g.Stalls = slices.Concat(survey.Stalls[s.Group], survey.Doubts[s.Group])
 			g.Waiting = cmp.Or(g.Waiting, rep.parts.Homes.StuckReturn(s.Group))
 			g.Unguarded = rep.parts.Homes.Unguarded(s.Group)
 			g.ParkedKeys = parked.Keys[s.Group]

@@ -144,6 +144,7 @@ func stallsJSON(stalls []stall.Stall) (out []laneconfig.Stall) {
 	for _, s := range stalls {
 		out = append(out, laneconfig.Stall{
 			Topic: s.Topic, Partition: s.Partition, Offset: s.Offset, Seconds: int64(s.For.Seconds()), Uncommitted: s.Uncommitted, Unread: s.Unread,
+			Lo: s.Slots.Lo, Hi: s.Slots.Hi, LastRecord: s.Last,
 		})
 	}
 	return out

@@ -26,6 +26,7 @@ func (rep *Reporter) progress(ctx context.Context, names ...string) ([]lag.Group
 			g := lag.GroupOf(im, im.Ranges != nil && rep.lanesOn(st, im.Name))
 			g.App = st.App(im.Name)
 			g.Joins, g.Lost = rep.node.Loop().Turnover(im.Name)
+			g.Readers = rep.node.Loop().Readers(im.Name)
 			groups = append(groups, g)
 		}
 	}
@@ -71,7 +72,9 @@ func (rep *Reporter) GroupLag(ctx context.Context, group, topic string) (httpapi
 	if err != nil {
 		return httpapi.GroupLag{}, unavailable(err)
 	}
-	return httpapi.GroupLag{Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, MeasuredAt: g.Time.UTC()}, nil
+	return httpapi.GroupLag{
+		Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, MeasuredAt: g.Time.UTC(),
+	}, nil
 }
 
 // measureNow measures a group at either home: an autoscaler must not go blind during a rollout.

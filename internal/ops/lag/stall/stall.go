@@ -1,12 +1,26 @@
-// Package stall decides from successive measurements whether a group has stopped at a record. It is pure.
+// Package stall decides from successive measurements whether a group has stopped at a record. It is pure. The status, the alerts on it, the
+// description of a group and the web page all show its result.
 //
-// The evidence belongs to the record, and never to a member or a generation, so it outlasts rebalances and restarts.
+// For example, offset 7 is the first unprocessed one of a lane in each measurement. After 30 s the group's description names it as a
+// suspect, and after a minute the status lists the group.
+//
+// [Watch.Next] takes these steps for each such record, a head:
+//
+//  1. It finds out whether a commit is owed; see [Evidence].
+//  2. It lets the head's [progress.Clock] tick, and counts how often the group has started anew.
+//  3. It marks the head as stalled once the clock has reached [Patience], or the members have crashed at it.
+//
+// The evidence belongs to the record, and never to a member or a generation, so it outlasts rebalances and restarts. Only progress at that
+// place ends a stall.
 package stall
 
 import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
@@ -47,7 +61,10 @@ type Place struct {
 type Head struct {
 	Place
 	Offset   int64
+	Slots    keyrange.Range
+	End      int64 // of the log
 	Evidence Evidence
+	Reader   progress.Reader
 	// Unread says why the daemon has not read the record, or reads its log late; "": it has read it.
 	Unread string
 }
@@ -69,10 +86,9 @@ type Facts struct {
 	Heads   []Head
 	// Unmeasured reports whether a place may be missing from Heads only because its partition was not measured.
 	Unmeasured func(Place) bool
-	// Commits is the number of committed offsets, and Sum their sum. AtEnd says that the group has no lag.
-	Commits int
-	Sum     int64
-	AtEnd   bool
+	// Commits is the number of committed offsets, and Sum their sum. SumAtEnd is the part of it in partitions without lag.
+	Commits       int
+	Sum, SumAtEnd int64
 }
 
 // Stall is a record at which a group has stopped.
@@ -80,7 +96,9 @@ type Stall struct {
 	Topic       string
 	Partition   int32
 	Offset      int64
+	Slots       keyrange.Range
 	For         time.Duration
+	Last        bool   // the record is the last one, and the members may have processed it and committed its offset
 	Uncommitted bool   // the group has no offset of the partition
 	Unread      string // see [Head]; the cause may then lie with the daemon or Kafka, and not with the record
 }
@@ -88,21 +106,34 @@ type Stall struct {
 // rest is the history of a head.
 type rest struct {
 	Head
-	since    time.Time
-	due      time.Time     // since when a commit is owed; zero: that is not sure
-	attended time.Duration // for how long the group has had members since then
-	met      bool          // whether it has had any
-	starts   int           // how often it has started anew
-	stalled  bool
+	since   time.Time
+	busyAt  time.Time // when it last waited for another backlog of its reader; else since
+	due     time.Time // since when a commit is owed; zero: that is not sure
+	clock   progress.Clock
+	met     bool // whether the group has had members since then
+	starts  int  // how often it has started anew
+	overdue bool // it is stalled if a commit is really owed
+	stalled bool
 }
 
 // Watch is the memory of one group. It is immutable, and nil is a group that nothing is known of.
 type Watch struct {
-	last        Facts // without Heads and Unmeasured
-	rests       []rest
-	advanced    time.Time // when an offset was last seen to rise
-	commitsNext bool      // the members commit the offset after their last record
+	last     Facts // without Heads and Unmeasured
+	rests    []rest
+	backlogs map[progress.Partition]progress.Backlog
+	advanced time.Time // when an offset was last seen to rise
+	habit    habit
+	restedAt *Place // the first last record at which the group has stayed
 }
+
+// habit says which offset the members commit after a record.
+type habit uint8
+
+const (
+	unknown     habit = iota
+	commitsLast       // that of the record: they have stayed at two last records, and never reached a log end
+	commitsNext
+)
 
 // Wants reports whether [Watch.Next] would keep anything. It needs no heads and no offsets.
 func (w *Watch) Wants(f *Facts) bool {
@@ -122,14 +153,16 @@ func (w *Watch) Next(f *Facts) *Watch {
 	if w == nil {
 		w = new(Watch)
 	}
-	next := &Watch{last: *f, advanced: w.advanced, commitsNext: w.commitsNext}
+	next := &Watch{last: *f, backlogs: make(map[progress.Partition]progress.Backlog), advanced: w.advanced, habit: w.habit, restedAt: w.restedAt}
 	next.last.Heads, next.last.Unmeasured = nil, nil
 	if f.Members == 0 {
 		next.last.Linger = w.last.Linger
 	}
 	if f.Commits == w.last.Commits && f.Sum > w.last.Sum {
 		next.advanced = f.Now
-		next.commitsNext = w.commitsNext || f.AtEnd && f.Members > 0 && w.last.Members > 0 // otherwise it may be a reset
+		if f.SumAtEnd > w.last.SumAtEnd && f.Members > 0 && w.last.Members > 0 { // without members it may be a reset
+			next.habit = commitsNext
+		}
 	}
 	before := make(map[Place]rest, len(w.rests))
 	for _, r := range w.rests {
@@ -138,39 +171,68 @@ func (w *Watch) Next(f *Facts) *Watch {
 			next.rests = append(next.rests, r)
 		}
 	}
+	busy := make(map[string]bool)
 	for _, h := range f.Heads {
-		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last))
+		if h.Reader.Member == "" {
+			continue
+		}
+		partition := progress.Partition{Topic: h.Topic, Number: h.Partition}
+		backlog := w.backlogs[partition]
+		backlog.Note(time.Duration(f.Now.UnixNano()), h.End, suspectAfter/3)
+		next.backlogs[partition] = backlog
+		_, rested := before[h.Place]
+		busy[h.Reader.Member] = busy[h.Reader.Member] || !rested && backlog.Has(h.Offset)
+	}
+	for _, h := range f.Heads {
+		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last, busy[h.Reader.Member]))
 	}
 	return next
 }
 
-// follow adds the last measurement to a rest, which is zero for a new head.
-func (w *Watch) follow(r rest, h Head, before *Facts) rest {
+// follow adds the last measurement to a rest, which is zero for a new head. busy is for [progress.Look].
+func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 	f := &w.last
 	r.since = cmp.Or(r.since, f.Now)
+	if r.busyAt.IsZero() || busy && !h.Reader.Balks {
+		r.busyAt = f.Now
+	}
 	if h.Evidence == Unsubscribed && r.stalled && f.Lost { // its only reader has timed out
 		return r
 	}
 	if h.Evidence == Unsubscribed || r.Evidence == Unsubscribed && f.Members == 0 {
 		h.Evidence = Unsubscribed
-		return rest{Head: h, since: r.since}
+		return rest{Head: h, since: r.since, busyAt: r.since}
+	}
+	if r.Evidence == Last && h.Evidence != Last && w.habit != commitsNext { // only the new record is certainly owed
+		r.due, r.clock = time.Time{}, progress.Clock{}
+		r.busyAt, r.starts = f.Now, 0
 	}
 	r.Head = h
+	if w.habit == unknown && h.Evidence == Last && f.Members > 0 && f.Now.Sub(r.since) >= suspectAfter {
+		w.restedAt = cmp.Or(w.restedAt, &h.Place)
+		if *w.restedAt != h.Place {
+			w.habit = commitsLast
+		}
+	}
 	switch {
-	case r.due.IsZero() && (h.Evidence == Waiting || h.Evidence == Last && w.commitsNext):
+	case r.due.IsZero() && (h.Evidence == Waiting || h.Evidence == Last):
 		r.due = f.Now
 	case r.due.IsZero():
 		return r
 	case f.Members > 0 && before.Members > 0:
-		r.attended += f.Now.Sub(before.Now)
+		r.clock.Tick(f.Now.Sub(before.Now), progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks})
 	case f.Joins != before.Joins:
 		r.starts++
 	}
 	r.met = r.met || f.Members > 0
 	failed := f.Members == 0 && (r.starts >= crashLoop || r.met && f.Lost && f.Linger == 0) || r.starts > crashLoop
-	r.stalled = r.stalled || r.attended >= max(Patience, f.Linger+sessionMargin) || failed && f.Now.Sub(r.due) >= Patience
+	r.overdue = r.clock.Waited >= max(Patience, f.Linger+sessionMargin) || failed && f.Now.Sub(r.due) >= Patience
+	r.stalled = r.stalled || r.overdue && !w.doubts(r)
 	return r
 }
+
+// doubts reports whether the members may have processed a head, and committed its offset.
+func (w *Watch) doubts(r rest) bool { return r.Evidence == Last && w.habit != commitsNext }
 
 func isStalled(r rest) bool { return r.stalled }
 
@@ -185,8 +247,14 @@ func (w *Watch) Suspects() []Stall {
 		if w.last.Members > 0 {
 			tried = w.last.Now
 		}
-		return r.stalled || tried.Sub(r.since) >= suspectAfter
+		healthy := w.last.Members > 0 && (r.Evidence == Last && w.habit == commitsLast || r.Evidence == Unsubscribed && !w.last.Lost)
+		return r.stalled || !healthy && tried.Sub(r.busyAt) >= suspectAfter
 	})
+}
+
+// Doubts returns the last records at which the members have long stayed, while nothing shows whether they hang there or commit that offset.
+func (w *Watch) Doubts() []Stall {
+	return w.list(func(r rest) bool { return r.overdue && w.habit == unknown && w.doubts(r) })
 }
 
 // Blind reports whether the members have long stayed before offsets that could not be read, and why one of them was not.
@@ -213,7 +281,10 @@ func (w *Watch) list(wanted func(rest) bool) (stalls []Stall) {
 	}
 	for _, r := range w.rests {
 		if wanted(r) {
-			stalls = append(stalls, Stall{r.Topic, r.Partition, r.Offset, w.last.Now.Sub(r.since), r.At < 0, r.Unread})
+			stalls = append(stalls, Stall{
+				Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Slots: r.Slots, For: w.last.Now.Sub(r.since),
+				Last: w.doubts(r), Uncommitted: r.At < 0, Unread: r.Unread,
+			})
 		}
 	}
 	slices.SortFunc(stalls, func(a, b Stall) int {
@@ -225,5 +296,8 @@ func (w *Watch) list(wanted func(rest) bool) (stalls []Stall) {
 		}
 		return cmp.Or(cmp.Compare(b.For, a.For), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
-	return slices.Compact(stalls) // lanes whose records were not read share their offset
+	return slices.CompactFunc(stalls, func(a, b Stall) bool { // lanes whose records were not read share their offset
+		a.Slots = b.Slots
+		return a == b
+	})
 }

@@ -1,10 +1,10 @@
 // Draws a partition: slots from left to right, offsets from bottom to top. Each range is filled up to its frontier, and the rest is lag.
 
-/** @import { Int64, KeyRange, Partition } from "./types.js" */
+/** @import { Int64, KeyRange, Partition, Stall } from "./types.js" */
 import { colorOf } from "./colors.js";
 import { h } from "./dom.js";
 import { count, number, ownerName, partitionName, slots } from "./format.js";
-import { stepsIn } from "./frontier.js";
+import { hasStall, stepsIn } from "./frontier.js";
 import { lagAge, lagRecords } from "./lag.js";
 import { name } from "./widgets.js";
 
@@ -12,8 +12,8 @@ const allSlots = 2 ** 32;
 const minSpan = 100; // offsets; a lag of one record must not fill the chart
 const floorY = 85; // percent from the top; even the slowest range keeps some of its color
 
-/** @param {Partition} partition @param {boolean} stuck @param {number} [marked] the slot of a key that was searched for */
-export function chart(partition, stuck, marked) {
+/** @param {Partition} partition @param {Stall[]} stalls @param {number} [marked] the slot of a key that was searched for */
+export function chart(partition, stalls, marked) {
   const top = Math.max(Number(partition.log_end ?? -1), Number(partition.high));
   const span = Math.max(top - Number(partition.low_watermark), Math.min(minSpan, top), 1);
   /** @param {Int64} offset */
@@ -26,7 +26,7 @@ export function chart(partition, stuck, marked) {
     const x = (slot) => (100 * (slot - range.lo)) / width;
     const steps = stepsIn(partition, range);
     const line = steps.map((step) => `${x(step.lo)},${y(step.offset)} ${x(step.hi + 1)},${y(step.offset)}`).join(" ");
-    const held = stuck ? steps.filter((step) => step.offset === partition.low_watermark) : [];
+    const held = steps.filter((step) => hasStall(stalls, step));
     const lag = `lag ${lagRecords(range)}`;
     const title = [
       range.lane && `lane ${range.lane}`, ownerName(range), `${slots(range)}, ${range.state}`, `frontier ${number(range.offset)}, ${lag}`, lagAge(range), range.reason,

@@ -1,10 +1,6 @@
 // What the page derives from a partition's frontier. Nothing here touches the document.
 
-/** @import { Partition, RangeGroup } from "./types.js" */
-import { partitionName } from "./format.js";
-
-/** Three times the default commit interval of plain consumers. */
-const stuckAfterMs = 15_000;
+/** @import { Group, Partition, Stall } from "./types.js" */
 
 /** The steps of the frontier, cut to a range of slots. @param {Partition} partition @param {{ lo: number, hi: number }} range */
 export function stepsIn({ frontier }, { lo, hi }) {
@@ -16,19 +12,12 @@ export function stepsIn({ frontier }, { lo, hi }) {
   return steps;
 }
 
-/**
- * For how many milliseconds the low watermark has stood still although records wait; 0 if the partition is not stuck. The lag has to show in two
- * responses, or the first record after a quiet hour would count.
- * @param {Partition} partition @param {Partition | undefined} before @param {number} now
- */
-function stuckFor(partition, before, now) {
-  if (!partition.lag || !before?.lag || !partition.low_since) return 0;
-  const ms = now - Date.parse(partition.low_since);
-  return ms >= stuckAfterMs ? ms : 0;
+/** The daemon's stalls of a group, without those that may have a harmless cause. @param {Group} group */
+export function stuckKeys({ stalls = [] }) {
+  return stalls.filter((stall) => !stall.uncommitted && !stall.unread && !stall.last_record);
 }
 
-/** Returns stuckFor of each partition of a group. @param {RangeGroup} group @param {RangeGroup | undefined} previous @param {number} now */
-export function stuckTimes(group, previous, now) {
-  const before = new Map(previous?.partitions.map((partition) => [partitionName(partition), partition]));
-  return group.partitions.map((partition) => stuckFor(partition, before.get(partitionName(partition)), now));
+/** @param {Stall[]} stalls @param {{ lo: number, hi: number }} range */
+export function hasStall(stalls, { lo, hi }) {
+  return stalls.some((stall) => stall.lo <= hi && lo <= stall.hi);
 }

@@ -5,6 +5,7 @@ import * as api from "./api.js";
 import { assignColors, ownerChip } from "./colors.js";
 import { h } from "./dom.js";
 import { count, duration, number, partitionName, runs } from "./format.js";
+import { stuckKeys } from "./frontier.js";
 import { homeBadges, homeNote } from "./home.js";
 import { scalingBadge, scalingNote } from "./scaling.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
@@ -18,7 +19,7 @@ import { badge, card, choice, filterField, heading, loaded, name, notice, paged,
 
 export function groupScreen() {
   const resource = api.group(param("name"), paces.detail);
-  const { data, previous, time = 0 } = resource;
+  const { data, time = 0 } = resource;
   assignColors(data?.shared?.workers ?? []);
   return [
     heading(name(param("name")), data && stateBadge(data.state), kindBadge(data), scalingBadge(data?.scaling), ...homeBadges(data ?? {})),
@@ -32,7 +33,7 @@ export function groupScreen() {
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
       group.home !== "kafka" && lagCard(group, time),
       group.home !== "kafka" && whoisCard(topicsOf(group)),
-      group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, previous?.shared, time, foundKey()?.data),
+      group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, stuckKeys(group), foundKey()?.data),
       membersCard(group, time),
       offsetsCard(group),
     ]),

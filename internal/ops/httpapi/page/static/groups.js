@@ -6,7 +6,7 @@ import { attentionCard } from "./attention.js";
 import { kafkaTile, leaderTile } from "./cluster.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
-import { stuckTimes } from "./frontier.js";
+import { stuckKeys } from "./frontier.js";
 import { topicsOf } from "./group.js";
 import { homeBadges } from "./home.js";
 import { scalingBadge } from "./scaling.js";
@@ -66,9 +66,9 @@ function firstSteps() {
 /** Only the groups on the page are described, because each description asks Kafka for log end offsets. @param {GroupSummary[]} page */
 function groupTable(page) {
   const rows = page.map((summary) => {
-    const { data, previous, time = 0, error, status } = api.group(summary.group, paces.list);
+    const { data, error, status } = api.group(summary.group, paces.list);
     const detail = error && status ? undefined : data;
-    return { ...summary, detail, stuck: detail?.shared && stuckTimes(detail.shared, previous?.shared, time).some(Boolean) };
+    return { ...summary, detail, stuck: detail && stuckKeys(detail).length > 0 };
   });
   return table(rows, (row) => row.group, [
     ["Group", (row) => h("a.clamp", { href: groupLink(row.group) }, name(row.group)), "wide"],

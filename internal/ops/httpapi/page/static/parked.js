@@ -12,7 +12,7 @@ export function stuckNotices({ parked, stalls, lanes }) {
   return [
     parked && notice("warn", `${count(parked.length, "key")} parked.`, "Parked records are no part of the lag. They wait for coordinatord keys retry or keys skip."),
     probe && notice("warn", "Probe:", name(`the daemon has been searching for a bad record for ${duration(1000 * probe.seconds)}.${suspect}`)),
-    stall && !probe && notice("warn", "Stalled:",
+    stall && !probe && notice("warn", stall.uncommitted || stall.unread || stall.last_record ? "Possibly stalled:" : "Stalled:",
       name(`${partitionName(stall)} has stood at offset ${stall.offset} for ${duration(1000 * stall.seconds)}${stall.unread ? `; ${stall.unread}.` : ". coordinatord groups describe names the commands that help."}`)),
   ];
 }

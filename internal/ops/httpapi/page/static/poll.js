@@ -4,7 +4,6 @@
  * @template T
  * @typedef {object} Resource
  * @property {T} [data] the last good response; kept while the daemon cannot answer
- * @property {T} [previous] the good response before that
  * @property {number} [time] when data was sent, in Unix milliseconds by the daemon's clock
  * @property {string} [error] why the last request failed
  * @property {number} [status] of the last response; 0 if none came
@@ -117,7 +116,7 @@ async function refresh(path, entry) {
     entry.status = response.status;
     if (response.ok || body.ready === false) {
       const time = Date.parse(response.headers.get("Date") ?? "") || Date.now();
-      Object.assign(entry, { previous: entry.data, data: body, time, error: undefined });
+      Object.assign(entry, { data: body, time, error: undefined });
     } else {
       entry.error = body.error ?? `HTTP status ${response.status}`;
       if (response.status < 500) entry.data = undefined;

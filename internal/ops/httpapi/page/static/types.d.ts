@@ -17,6 +17,7 @@ export interface Scaling { phase: string; factor: number; target: number; paused
 export interface GroupSummary extends Lag, Home { group: string; state: string; type: string; shared?: boolean; scaling?: Scaling }
 export interface Attention { items: AttentionItem[]; omitted?: number; unknown?: string[] }
 export interface AttentionItem { group: string; problem: string; detail: string; next: string }
+export interface Stall extends Position { lo: number; hi: number; seconds: number; uncommitted?: boolean; unread?: string; last_record?: boolean }
 export interface GroupsPage { offset: number; matching: number; total: number; states: Record<string, number>; next?: string; previous?: string }
 
 export interface Group extends Lag, Home {
@@ -33,7 +34,7 @@ export interface Group extends Lag, Home {
   shared?: RangeGroup;
   lanes?: Lanes;
   parked?: ParkedKey[];
-  stalls?: (Position & { seconds: number; unread?: string })[];
+  stalls?: Stall[];
   consumer?: { assignment_epoch: number };
   streams?: StreamsGroup;
 }

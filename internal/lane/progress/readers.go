@@ -1,0 +1,29 @@
+package progress
+
+import "github.com/coordinatord/coordinatord/keyrange"
+
+// Reader is the owner of a lane, as the daemon's record of its fetches shows it. The zero value says that there is no such record.
+type Reader struct {
+	Member string
+	Slots  keyrange.Range
+	Balks  bool // see [Look]
+}
+
+// Partition names a real partition.
+type Partition struct {
+	Topic  string
+	Number int32
+}
+
+// Readers has the readers of a group's lanes. It may be nil.
+type Readers map[Partition][]Reader
+
+// Of returns the reader of the first of some slots.
+func (all Readers) Of(topic string, partition int32, slots keyrange.Range) Reader {
+	for _, r := range all[Partition{topic, partition}] {
+		if r.Slots.Has(slots.Lo) {
+			return r
+		}
+	}
+	return Reader{}
+}
